@@ -399,10 +399,10 @@ model: $(B)/test/sim/sim ## TLC checks the TLA+ model of a slot, and traces of t
 	  python3 test/model/model.py $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) $(B) $(PARTS)
 
 linear: ROUNDS = 10
-linear: server $(B)/test/fault/shim.so ## porcupine checks what clients of three failing servers see (root, Go; ROUNDS, SEED, FAULTS)
+linear: server $(B)/test/fault/shim.so ## porcupine checks what clients of failing servers see (root, Go; ROUNDS, SEED, FAULTS, NODES, REPLICAS)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK) iproute2)
 	@cd test/linear && go test -vet=off . && go build -o $(abspath $(B))/linear/check .
-	@sh test/network.sh python3 test/linear/linear.py --rounds $(ROUNDS) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(B)/linear/check $(FAULTS)
+	@sh test/network.sh python3 test/linear/linear.py --rounds $(ROUNDS) --nodes $(or $(NODES),3) --replicas $(or $(REPLICAS),3) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(B)/linear/check $(FAULTS)
 
 .PHONY: mutants
 mutants: $(SIMS) $(B)/test/scenario/test_raft_scenario $(B)/test/unit/im/holder/test_delivery ## planted faults are found (SEEDS, MUTANTS="name ...")

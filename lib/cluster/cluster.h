@@ -48,11 +48,13 @@ struct wk_call {
     uint64_t number[2];       /* small answers: message id and seq, counts */
     void *mark;               /* scratch of the handler while it holds the call */
     uint64_t term, round;     /* private: of the leadership that handles it; confirms it */
+    uint64_t witness;         /* private: the member that confirms the answer on arrival; 0 */
     uint8_t stage;            /* of multi-step calls */
     bool rides;               /* bookkeeping: its command waits for others (options.ride_ms) */
     uint16_t node;            /* of wk_call_send_node; its handler reads which node asks */
     /* The answer rests on no state that a later leader may have changed.  Handlers set it. */
     bool confirmed;
+    bool nested; /* a read for a call of the same slot, whose confirmation covers it */
     bool saves; /* of machine.save: it is handled while others wait for a hand-over */
     bool settles; /* of machine.settle: it is handled while a node that stops refuses others */
     bool own;     /* private: of wk_slot_send; it waits for no prefetch */

@@ -2,10 +2,112 @@
  * writes that are missing here.  So such an answer leaves only when a majority has said, after the
  * answer was made, that it knows no later leader.  That holds for reads on other threads, too.
  *
- * One heartbeat round serves all answers of a shard's round.  None is needed with one voter, for
- * what ends in the log of the slot, and for what a handler marks as confirmed. */
+ * Nobody is asked with one voter, for what ends in the log of the slot, and for what a handler
+ * marks as confirmed.  Otherwise there are three ways, the first two from feature level 5:
+ *   - A read comes from a voter that is a quorum with the leader.  The answer leaves at once, and
+ *     the voter drops it unless it still follows in that term when it arrives (remote.c).
+ *   - The leader asks its voters.  One frame to a node has the questions of all slots of a shard's
+ *     round.  The shard that casts a slot's votes answers, and the group stays quiet.
+ *   - A heartbeat round, if that has brought no quorum.  It is repeated, or ends the leadership. */
 #include "cluster/internal.h"
+#include "base/cursor.h"
+#include "base/level.h"
 #include "cluster/cluster.h"
+
+/* The controller's group decides for itself whom it hears (machine.admits). */
+static bool confirm_has_witnesses(const struct wk_slot *s)
+{
+    const struct wk_cluster *c = s->cluster;
+
+    return s->raft && s->cure != WK_CURE_OPEN && !s->machine->admits && c->opt.level &&
+           atomic_load_explicit(c->opt.level, memory_order_relaxed) >= WK_LEVEL_5 &&
+           !wk_cluster_is_outdated(c);
+}
+
+static bool confirm_is_member(const struct wk_slot *s, uint16_t node, uint64_t member)
+{
+    return member && wk_member_node(member) == node &&
+           wk_cluster_standing(s->cluster, node) == WK_STANDING_MEMBER;
+}
+
+uint64_t wk_confirm_witness(const struct wk_slot *s, uint16_t node, uint64_t term)
+{
+    WK_ASSERT_SHARD(s->shard);
+    if (!confirm_has_witnesses(s))
+        return 0;
+    return confirm_is_member(s, node, wk_raft_leader_in(s->raft, term)) ? s->member : 0;
+}
+
+/* The items of a round leave in one frame, which counts as one message. */
+static void confirm_send(struct wk_slot *s, uint16_t node, enum wk_wire_kind kind, uint64_t term,
+                         uint64_t round)
+{
+    struct wk_slot_runner *r = wk_slot_runner(s);
+    struct wk_buf *b = wk_wire_begin(s->cluster->wire, s->shard, node, WK_LINK_RAFT, kind, s->id);
+
+    wk_buf_u64(b, term);
+    wk_buf_u64(b, round);
+    if (kind == WK_WIRE_FOLLOWS)
+        wk_buf_u64(b, s->member);
+    wk_wire_end(s->cluster->wire, s->shard);
+    wk_count(&r->count.raft_messages, r->confirm_sent[node] != (uint32_t)s->shard->rounds);
+    r->confirm_sent[node] = (uint32_t)s->shard->rounds;
+}
+
+static void confirm_on_question(struct wk_cluster *c, uint32_t slot, uint16_t node,
+                                wkim_slice bytes)
+{
+    struct wk_slot *s = wk_slot_at(c, slot);
+    struct wk_cursor cur = wk_cursor(bytes);
+    const uint64_t term = wk_cursor_u64(&cur), round = wk_cursor_u64(&cur);
+
+    if (!cur.bad && wk_confirm_witness(s, node, term))
+        confirm_send(s, node, WK_WIRE_FOLLOWS, term, round);
+}
+
+/* Rounds begin anew after a restart, but then in a later term. */
+static void confirm_on_answer(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    struct wk_slot *s = wk_slot_at(c, slot);
+    struct wk_cursor cur = wk_cursor(bytes);
+    const uint64_t term = wk_cursor_u64(&cur), round = wk_cursor_u64(&cur);
+    const uint64_t member = wk_cursor_u64(&cur);
+
+    if (cur.bad || round > s->rounds || wk_list_empty(&s->confirming) ||
+        !confirm_has_witnesses(s) || !confirm_is_member(s, node, member))
+        return;
+    const uint64_t reached = wk_raft_witnessed(s->raft, member, term, round);
+    if (reached)
+        wk_confirm_heard(s, &(struct wk_raft_read_state){ .tag = reached, .code = WKIM_OK }, 1);
+}
+
+void wk_confirm_listen(struct wk_cluster *c)
+{
+    wk_wire_take(c->wire, WK_WIRE_CONFIRM, confirm_on_question);
+    wk_wire_take(c->wire, WK_WIRE_FOLLOWS, confirm_on_answer);
+}
+
+static void confirm_by_heartbeats(struct wk_slot *s)
+{
+    const struct wk_raft_event ev = { .type = WK_RAFT_READ_INDEX, .u.read = s->rounds };
+
+    s->beat_round = s->rounds;
+    if (!s->raft || wk_replica_try(s, &ev) != WKIM_OK)
+        wk_confirm_end(s);
+}
+
+bool wk_confirm_look(struct wk_slot *s)
+{
+    if (wk_list_empty(&s->confirming))
+        return false;
+    const uint64_t oldest = WK_CONTAINER(s->confirming.next, struct wk_call, link)->round;
+    if (oldest <= s->looked_round && oldest > s->beat_round) {
+        s->rounds++;
+        confirm_by_heartbeats(s);
+    }
+    s->looked_round = s->rounds;
+    return true;
+}
 
 /* Whoever was refused may ask elsewhere; anything else may have been done. */
 static void confirm_fails(struct wk_call *c)
@@ -28,6 +130,9 @@ bool wk_confirm_first(struct wk_call *c)
     }
     if (wk_replica_sole(s))
         return false;
+    if (c->nested || (confirm_is_member(s, c->node, c->witness) && confirm_has_witnesses(s) &&
+                      wk_raft_witness_suffices(s->raft, c->witness)))
+        return false;
     wk_list_push(&s->unconfirmed, &c->link);
     wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->confirm);
     return true;
@@ -36,19 +141,26 @@ bool wk_confirm_first(struct wk_call *c)
 void wk_confirm_stage(struct wk_shard *sh, struct wk_deferred *h)
 {
     struct wk_slot *s = WK_CONTAINER(h, struct wk_slot, confirm);
-    struct wk_raft_event ev = { .type = WK_RAFT_READ_INDEX };
     struct wk_list *n;
     (void)sh;
 
     if (wk_list_empty(&s->unconfirmed))
         return; /* the leadership ended, and they with it */
-    ev.u.read = ++s->rounds;
+    s->rounds++;
     while ((n = wk_list_pop(&s->unconfirmed))) {
         WK_CONTAINER(n, struct wk_call, link)->round = s->rounds;
         wk_list_push(&s->confirming, n);
     }
-    if (wk_replica_try(s, &ev) != WKIM_OK)
-        wk_confirm_end(s);
+    if (!confirm_has_witnesses(s)) {
+        confirm_by_heartbeats(s);
+        return;
+    }
+    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
+        const uint16_t node = wk_member_node(s->conf.voters[i]);
+        if (s->conf.voters[i] != s->member && node < WK_NODES_MAX)
+            confirm_send(s, node, WK_WIRE_CONFIRM, s->hard_term, s->rounds);
+    }
+    wk_slot_watch(s);
 }
 
 void wk_confirm_then(struct wk_slot *s, void (*then)(struct wk_slot *s))

@@ -237,6 +237,7 @@ static struct dispatched *dispatch_new(const struct wk_dispatch *d, struct wk_ca
                               .since_ms = d->slot->shard->now_ms };
     if (m->kind)
         e->kind = (uint8_t)m->kind(m->user, c->op, wk_blob_slice(c->in));
+    e->remote.reads = e->kind == WK_CALL_READS;
     return e;
 }
 
@@ -332,10 +333,11 @@ bool wk_dispatch_look(struct wk_slot *s)
 {
     struct wk_dispatch *d = s->dispatch;
     const uint64_t now = s->shard->now_ms;
+    const bool confirms = wk_confirm_look(s);
     struct wk_list home;
 
     if (!d || wk_list_empty(&d->calls))
-        return false;
+        return confirms;
     wk_list_init(&home);
     dispatch_pump(d);
     if (wk_dispatch_reaches(s))
@@ -346,7 +348,7 @@ bool wk_dispatch_look(struct wk_slot *s)
         dispatch_give_up(d, &home);
     dispatch_end_old(d, &home);
     dispatch_go_home(&home);
-    return !wk_list_empty(&d->calls);
+    return confirms || !wk_list_empty(&d->calls);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */

@@ -125,6 +125,7 @@ struct wk_slot {
     void (*then)(struct wk_slot *s); /* wk_confirm_then */
     uint64_t then_round;
     uint64_t rounds;            /* numbers of them */
+    uint64_t looked_round, beat_round; /* the latest at the last look; the latest with heartbeats */
     struct wk_handover handover;
     struct wk_prefetch prefetch;
     struct wk_seed *seed;       /* its rows become those of another replica; NULL */
@@ -199,6 +200,7 @@ struct wk_slot_runner {
     struct wk_list seeds, cuts; /* seed.c, cut.c */
     uint64_t said_ms;           /* when a message was last refused aloud */
     uint32_t ticks;
+    uint32_t confirm_sent[WK_NODES_MAX]; /* the shard's round of the last such item (confirm.c) */
     uint64_t fled_ms;           /* a leadership that leaves this disk is told again by then */
     uint64_t slow_ms, sick_told_ms; /* the disk counts as slow until; WK_WIRE_SICK was sent at */
     _Atomic uint32_t shared_leads; /* slots it leads and others could, as of the last tick */
@@ -375,6 +377,10 @@ void wk_confirm_stage(struct wk_shard *sh, struct wk_deferred *h);
 void wk_confirm_then(struct wk_slot *s, void (*then)(struct wk_slot *s));
 void wk_confirm_heard(struct wk_slot *s, const struct wk_raft_read_state *reads, uint32_t n);
 void wk_confirm_end(struct wk_slot *s);            /* nobody will confirm what waits */
+bool wk_confirm_look(struct wk_slot *s);           /* at late rounds; true: look again */
+/* This replica's member id, if it can confirm that the node leads in that term; else 0. */
+uint64_t wk_confirm_witness(const struct wk_slot *s, uint16_t node, uint64_t term);
+void wk_confirm_listen(struct wk_cluster *c);
 
 /* handover.c: the leadership goes to another voter without a failed call.  @shard */
 void wk_handover_listen(struct wk_cluster *c);

@@ -27,9 +27,11 @@ static void remote_write(const struct wk_remote_call *r, uint64_t term)
     const struct wk_call *c = r->call;
     struct wk_wire *w = c->cluster->wire;
     struct wk_shard *s = wk_slot_at(c->cluster, c->slot)->shard;
-    struct wk_buf *b =
-        wk_wire_begin(w, s, r->node, wk_remote_class(term), WK_WIRE_CALL, c->slot);
+    struct wk_buf *b = wk_wire_begin(w, s, r->node, wk_remote_class(term),
+                                     r->witness ? WK_WIRE_READ : WK_WIRE_CALL, c->slot);
 
+    if (r->witness)
+        wk_buf_u64(b, r->witness);
     wk_buf_u64(b, r->number);
     wk_buf_u64(b, term);
     wk_buf_u64(b, c->waiting ? atomic_load(c->waiting) : 0);
@@ -59,6 +61,8 @@ int wk_remote_send(struct wk_remote_call *r, uint16_t node, uint64_t term)
     if (wk_map_put(&re->calls, &r->entry, wk_slice(&r->number, sizeof(r->number))) != WKIM_OK)
         return WKIM_ENOMEM;
     r->node = node;
+    r->term = term;
+    r->witness = r->reads ? wk_confirm_witness(wk_slot_at(cl, r->call->slot), node, term) : 0;
     r->bytes = (uint32_t)bytes;
     re->to[node].bytes += bytes;
     wk_list_push(&re->to[node].calls, &r->link);
@@ -109,6 +113,11 @@ static void remote_on_answer(struct wk_cluster *cl, uint32_t slot, uint16_t node
     wk_buf_bytes(&c->out, out.p, out.n);
     if (cur.bad || c->out.oom)
         c->code = cur.bad ? WKIM_EPROTO : WKIM_ENOMEM;
+    if (r->witness && r->witness != wk_confirm_witness(wk_slot_at(cl, slot), node, r->term)) {
+        wk_buf_clear(&c->out); /* the leader may have asked nobody else */
+        c->code = WKIM_EUNKNOWN;
+        r->lost = true;
+    }
     wk_remote_cancel(r);
     r->back(r);
 }

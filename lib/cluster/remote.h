@@ -19,8 +19,10 @@ struct wk_remote_call {
     /* The answer is in the call, or WKIM_EUNKNOWN: the link went. */
     void (*back)(struct wk_remote_call *r);
     struct wk_served *served; /* this node has it */
+    uint64_t term, witness;   /* wk_confirm_witness when it was sent */
     uint32_t bytes;
     uint16_t node;
+    bool reads; /* it can be repeated at any time */
     bool lost; /* it came back without an answer */
 };
 

@@ -155,6 +155,7 @@ int wk_serve_here(struct wk_remote_call *r, uint64_t term)
     if (!sv)
         return WKIM_ENOMEM;
     sv->asked = r;
+    sv->call.nested = c->nested && r->reads;
     sv->call.waiting = c->waiting;
     r->served = sv;
     serve_run(s, sv);
@@ -170,11 +171,13 @@ void wk_serve_forget(struct wk_served *sv)
 }
 
 /* What makes no sense has no answer: it comes from no node of ours. */
-static void serve_on_call(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
+static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes,
+                       bool witnessed)
 {
     struct wk_slot *s = wk_slot_at(cl, slot);
     size_t *under_way = &cl->serve[s->shard->index].bytes[node];
     struct wk_cursor cur = wk_cursor(bytes);
+    const uint64_t witness = witnessed ? wk_cursor_u64(&cur) : 0;
     const uint64_t number = wk_cursor_u64(&cur);
     const uint64_t term = wk_cursor_u64(&cur);
     const uint64_t waiting = wk_cursor_u64(&cur);
@@ -198,8 +201,19 @@ static void serve_on_call(struct wk_cluster *cl, uint32_t slot, uint16_t node, w
     atomic_init(&sv->waiting, waiting);
     sv->call.waiting = &sv->waiting;
     sv->call.node = node;
+    sv->call.witness = witness;
     *under_way += sv->bytes;
     serve_run(s, sv);
+}
+
+static void serve_on_call(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    serve_take(cl, slot, node, bytes, false);
+}
+
+static void serve_on_read(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    serve_take(cl, slot, node, bytes, true);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -208,6 +222,8 @@ int wk_serve_new(struct wk_cluster *c)
 {
     c->serve = wk_calloc(c->opt.n_shards, sizeof(*c->serve));
     wk_wire_take(c->wire, WK_WIRE_CALL, serve_on_call);
+    wk_wire_take(c->wire, WK_WIRE_READ, serve_on_read);
+    wk_confirm_listen(c);
     return c->serve ? WKIM_OK : WKIM_ENOMEM;
 }
 

@@ -279,7 +279,7 @@ static bool wire_concerns(const struct wk_cluster *cl, uint16_t node, uint8_t ki
 {
     if (wk_cluster_is_outdated(cl))
         return false;
-    if (kind == WK_WIRE_CALL || kind == WK_WIRE_ANSWER)
+    if (kind == WK_WIRE_CALL || kind == WK_WIRE_READ || kind == WK_WIRE_ANSWER)
         return true;
     return wk_cluster_standing(cl, node) == WK_STANDING_MEMBER &&
            (slot == WK_SLOT_CONTROL || atomic_load_explicit(&cl->belongs, memory_order_acquire));

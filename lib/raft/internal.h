@@ -118,6 +118,7 @@ struct wk_raft_progress {
     uint64_t kept_commit;  /* the commit index that it has on disk */
     uint64_t active_tick;  /* tick of its last message */
     uint64_t acked_round;
+    uint64_t witnessed;    /* the caller's latest round that it has answered (R18) */
     uint64_t beat_commit, beat_round; /* commit index of its heartbeats, and since which round */
     uint64_t window_bytes;
     struct wk_raft_fifo window; /* struct wk_raft_window_slot */

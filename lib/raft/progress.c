@@ -8,7 +8,7 @@ void wk_raft_progress_reset(struct wk_raft_progress *p, uint64_t next, uint64_t 
     p->snapshot_index = p->snapshot_round = 0;
     p->sent_commit = p->kept_commit = 0;
     p->active_tick = now;
-    p->acked_round = p->beat_commit = p->beat_round = 0;
+    p->acked_round = p->witnessed = p->beat_commit = p->beat_round = 0;
     p->window_bytes = 0;
     wk_raft_fifo_pop(&p->window, p->window.n);
     p->state = WK_RAFT_PROBE;

@@ -243,6 +243,14 @@ bool wk_raft_can_be_quiet(const struct wk_raft *r, wk_raft_reachable reachable, 
 /* Ticks since the last message from a leader, or since the start. */
 uint64_t wk_raft_unheard_ticks(const struct wk_raft *r);
 
+/* R18.  Whom this member can confirm as the leader of that term; 0: nobody. */
+uint64_t wk_raft_leader_in(const struct wk_raft *r, uint64_t term);
+/* Whether this member leads, and is a quorum together with that one. */
+bool wk_raft_witness_suffices(const struct wk_raft *r, uint64_t id);
+/* Member `id` has confirmed this leader in one of the caller's rounds, whose numbers grow.  Returns
+ * the latest round that a quorum has confirmed; 0: none. */
+uint64_t wk_raft_witnessed(struct wk_raft *r, uint64_t id, uint64_t term, uint64_t round);
+
 enum wk_raft_peer_state { WK_RAFT_PROBE, WK_RAFT_REPLICATE, WK_RAFT_SNAPSHOT_STATE };
 
 struct wk_raft_status {

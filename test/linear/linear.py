@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records what clients of three real servers see under faults, and has CHECK (check.go) judge it."""
+"""Records what clients of real servers see under faults, and has CHECK (check.go) judge it."""
 import argparse
 import collections
 import json
@@ -207,12 +207,15 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=len(FAULTS))
     parser.add_argument("--seed", type=int, default=int.from_bytes(os.urandom(3), "big"))
+    parser.add_argument("--nodes", type=int, default=3, choices=(3, 5))
+    parser.add_argument("--replicas", type=int, default=3, choices=(3, 5))
     parser.add_argument("check", type=pathlib.Path, metavar="CHECK")
     parser.add_argument("faults", nargs="*", default=FAULTS, metavar="FAULT", help="taken in turn")
     opt = parser.parse_args()
     srv.PROGRAM = str(opt.check.resolve().parent / "server")
     print("seed %d" % opt.seed, flush=True)
-    field, verdict = nemesis.Field(opt.seed), None
+    nemesis.OPTIONS["cluster"]["slotReplicaCount"] = opt.replicas
+    field, verdict = nemesis.Field(opt.seed, opt.nodes), None
     try:
         history = play(field, opt)
         verdict = judge(opt.check, "history.jsonl", history)

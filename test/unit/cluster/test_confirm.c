@@ -1,0 +1,223 @@
+/* Reads are confirmed by witnesses: with few messages, and never for a leader that was replaced. */
+#include "three.h"
+#include "base/level.h"
+
+#define SLOTS 12
+#define QUIET_MS 2500
+
+static enum wk_call_kind kind_of(void *user, uint16_t op, wkim_slice in)
+{
+    (void)user, (void)in;
+    return op == OP_GET ? WK_CALL_READS : WK_CALL_CHANGES;
+}
+
+/* Returns the leader of slot 0, whose counter is 1. */
+static unsigned start(unsigned count)
+{
+    static struct wk_slot_machine reading;
+
+    reading = machine;
+    reading.kind = kind_of;
+    nodes_new(&n, count, &(struct cl_options){ .shards = 1, .slots = SLOTS, .machine = &reading },
+              1);
+    assert_int_equal(add(0, 1), 1);
+    nodes_pass(&n, QUIET_MS);
+    return (unsigned)nodes_leader(&n, 0);
+}
+
+static struct wk_cluster_counters counters(void)
+{
+    struct wk_cluster_counters sum = { 0 };
+    struct wk_wal_counters log = { 0 };
+
+    for (unsigned i = 0; i < n.n; i++)
+        wk_cluster_count(n.node[i].cluster, &sum, &log);
+    return sum;
+}
+
+static void read_begin(struct cl_call *call, unsigned node, uint32_t slot)
+{
+    struct wk_buf in = number(0);
+
+    cl_begin(&n.node[node], call, OP_GET, slot, &in);
+}
+
+static void assert_read(struct cl_call *call, uint64_t value)
+{
+    assert_true(call->done);
+    assert_int_equal(call->call.code, WKIM_OK);
+    assert_int_equal(call->call.number[0], value);
+    wk_call_fini(&call->call);
+}
+
+/* The messages that it takes to read the first slots.  No time passes. */
+static uint64_t cost_of_reads(unsigned node, uint32_t slots)
+{
+    const uint64_t before = counters().raft_messages;
+    struct cl_call calls[SLOTS];
+
+    for (uint32_t i = 0; i < slots; i++)
+        read_begin(&calls[i], node, i);
+    nodes_rest(&n);
+    for (uint32_t i = 0; i < slots; i++)
+        assert_read(&calls[i], i == 0);
+    return counters().raft_messages - before;
+}
+
+static void hold(unsigned a, unsigned b, bool is)
+{
+    n.link[a][b].held = n.link[b][a].held = is;
+}
+
+static bool another_leads(struct nodes *all, void *old)
+{
+    for (unsigned i = 0; i < all->n; i++) {
+        if (i != *(unsigned *)old && wk_cluster_slot(all->node[i].cluster, 0)->serving)
+            return true;
+    }
+    return false;
+}
+
+static void a_voter_of_three_confirms_its_own_read(void **state)
+{
+    (void)state;
+    assert_int_equal(cost_of_reads((start(3) + 1) % 3, 1), 0);
+}
+
+static void one_exchange_confirms_all_slots_and_wakes_none(void **state)
+{
+    (void)state;
+    assert_int_equal(cost_of_reads(start(3), SLOTS), 2 * 2);
+    assert_int_equal(counters().quiet_slots, 3 * SLOTS);
+}
+
+static void five_nodes_need_one_exchange_for_each_pair(void **state)
+{
+    (void)state;
+    assert_in_range(cost_of_reads(start(5), SLOTS), 4 * 2, 5 * 4 * 2);
+    assert_int_equal(counters().quiet_slots, 5 * SLOTS);
+}
+
+static void below_level_5_heartbeats_confirm(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+
+    for (unsigned i = 0; i < n.n; i++)
+        n.node[i].level = WK_LEVEL_4;
+    assert_int_equal(cost_of_reads(leader, SLOTS), SLOTS * 2 * 2);
+}
+
+static void heartbeats_replace_lost_questions(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+    struct cl_call call;
+
+    nodes_pass(&n, 5000); /* it is dormant */
+    n.mute[leader] = true;
+    begin(&call, leader, OP_GET, 0, 0);
+    nodes_rest(&n);
+    n.mute[leader] = false;
+    assert_false(call.done);
+    nodes_pass(&n, 300);
+    assert_read(&call, 1);
+}
+
+static void an_asker_that_has_voted_since_asks_again(void **state)
+{
+    (void)state;
+    unsigned old = start(3);
+    const unsigned asker = (old + 1) % 3;
+    struct cl_call call;
+
+    n.slow[old] = 1000;
+    nodes_hold(&n, old, true);
+    read_begin(&call, asker, 0);
+    nodes_until(&n, another_leads, &old);
+    assert_int_equal(add(0, 1), 2);
+    assert_false(call.done);
+    n.mute[old] = true; /* so it answers before it hears of the next term */
+    hold(old, (old + 2) % 3, true);
+    nodes_hold(&n, old, false);
+    nodes_rest(&n);
+    assert_read(&call, 2);
+}
+
+static void two_of_five_confirm_nothing(void **state)
+{
+    (void)state;
+    unsigned old = start(5);
+    const unsigned asker = (old + 1) % 5;
+    struct cl_call call;
+
+    n.slow[old] = n.slow[asker] = 1000;
+    for (unsigned i = 2; i < 5; i++) {
+        hold(old, (old + i) % 5, true);
+        hold(asker, (old + i) % 5, true);
+    }
+    nodes_until(&n, another_leads, &old);
+    read_begin(&call, asker, 0);
+    nodes_rest(&n);
+    assert_true(wk_cluster_slot(n.node[old].cluster, 0)->serving);
+    assert_false(call.done);
+    n.slow[old] = n.slow[asker] = 0;
+    nodes_until(&n, is_done, &call);
+    assert_int_not_equal(call.call.code, WKIM_OK);
+    wk_call_fini(&call.call);
+}
+
+static void an_answer_to_an_earlier_round_confirms_no_later_read(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3), voter = (leader + 1) % 3;
+    struct cl_call first, second;
+
+    hold(leader, (leader + 2) % 3, true);
+    n.link[voter][leader].held = true;
+    read_begin(&first, leader, 0);
+    nodes_rest(&n);
+    hold(leader, voter, true);
+    read_begin(&second, leader, 0);
+    nodes_rest(&n);
+    n.link[voter][leader].held = false;
+    nodes_rest(&n);
+    assert_read(&first, 1);
+    assert_false(second.done);
+    hold(leader, voter, false);
+    nodes_rest(&n);
+    assert_read(&second, 1);
+}
+
+static void a_transfer_that_overtakes_an_answer_fails_no_read(void **state)
+{
+    (void)state;
+    const unsigned old = start(3), heir = (old + 1) % 3;
+    struct cl_call call;
+
+    n.late_ms[old] = 100;
+    read_begin(&call, heir, 0);
+    nodes_pass(&n, n.late_ms[old] / 2);
+    wk_shard_own(&n.node[old].shards[0]);
+    assert_int_equal(
+        wk_slot_hand_over(wk_cluster_slot(n.node[old].cluster, 0), (uint16_t)(heir + 1)), WKIM_OK);
+    nodes_until(&n, is_done, &call);
+    assert_read(&call, 1);
+    assert_int_equal(counters().calls_again, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_voter_of_three_confirms_its_own_read, gone),
+        cmocka_unit_test_teardown(one_exchange_confirms_all_slots_and_wakes_none, gone),
+        cmocka_unit_test_teardown(five_nodes_need_one_exchange_for_each_pair, gone),
+        cmocka_unit_test_teardown(below_level_5_heartbeats_confirm, gone),
+        cmocka_unit_test_teardown(heartbeats_replace_lost_questions, gone),
+        cmocka_unit_test_teardown(an_asker_that_has_voted_since_asks_again, gone),
+        cmocka_unit_test_teardown(two_of_five_confirm_nothing, gone),
+        cmocka_unit_test_teardown(an_answer_to_an_earlier_round_confirms_no_later_read, gone),
+        cmocka_unit_test_teardown(a_transfer_that_overtakes_an_answer_fails_no_read, gone),
+    };
+    return cmocka_run_group_tests_name("confirm", tests, NULL, NULL);
+}

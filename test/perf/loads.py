@@ -133,10 +133,11 @@ def conversation_sync(run: Run) -> Figures:
                 "first_call_us": first_us}
 
 
-def wrk(server: Wkim, script: str, seconds: float) -> Figures:
+def wrk(server: Wkim, script: str, seconds: float, *arguments: str, connections: int = 64) -> Figures:
     cpu = server.cpu_s()
-    out = subprocess.run(["wrk", "-t1", "-c64", f"-d{max(1, round(seconds))}", "-s", ROOT / "test/perf/http" / script,
-                          f"http://127.0.0.1:{server.http}"], capture_output=True, text=True, timeout=seconds + 60)
+    out = subprocess.run(["wrk", "-t1", f"-c{connections}", f"-d{max(1, round(seconds))}", "-s",
+                          ROOT / "test/perf/http" / script, f"http://127.0.0.1:{server.http}", *arguments],
+                         capture_output=True, text=True, timeout=seconds + 60)
     found = re.search(r"([1-9]\d*) requests in.*Requests/sec: *([\d.]+)", out.stdout, re.DOTALL)
     if out.returncode or not found or "Non-2xx" in out.stdout:
         raise Failed(f"wrk {script}: {out.stdout[-800:]}{out.stderr[-300:]}")

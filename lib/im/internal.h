@@ -330,6 +330,8 @@ struct im_shard {
     struct wk_bucket copies[WK_CLASSES], reads[WK_CLASSES], rows[WK_CLASSES];
     struct wk_map lines;       /* line.c */
     struct im_counters count;
+    uint64_t small_round;      /* of the shard, in which small reads have cost ... */
+    size_t small_bytes;
     struct im_keeper *keeper;
     struct im_cache *summaries; /* channel/summary.c */
     uint64_t summary_serial;
@@ -504,6 +506,12 @@ enum wk_call_result im_read_for_user(struct im_slot *is, struct wk_call *c, wkim
 enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,
                                           im_read_fn run,
                                           void (*after)(struct im_slot *is, struct wk_call *c));
+/* As a quick im_read_for_user, or with an empty uid as im_read_then, but run() is first tried on
+ * the shard (store/small_read.h).  If that fails, c's answer is taken back and a reader runs it
+ * again, so it may keep nothing else that rests on a failed read. */
+enum wk_call_result im_read_small(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                  im_read_fn run,
+                                  void (*after)(struct im_slot *is, struct wk_call *c));
 /* As im_read, for a call to the node: it may have no replica of the call's slot. */
 enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,
                                      void (*run)(struct im *im, struct wk_call *c));

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "cluster/wire.h"
 #include "im/log_time.h"
+#include "store/small_read.h"
 
 _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives the same answer");
 
@@ -11,6 +12,8 @@ _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives t
 #define QUESTION_BYTES_QUICK 16384 /* a longer one names hundreds of things to look for */
 #define CONVERSATIONS_QUICK 4096
 #define OWNER_LOW_PRIORITY 1 /* of jobs; users share those above it */
+#define SMALL_READ_BYTES (256u << 10) /* the budget of one read on the shard */
+#define SMALL_ROUND_BYTES (2u << 20)  /* of those of a round; readers take the rest */
 
 size_t im_answer_room(const struct wk_call *c)
 {
@@ -35,6 +38,8 @@ size_t im_page_room(const struct wk_call *c)
 struct read {
     struct wk_read_job job;
     struct wk_post post;
+    struct wk_deferred back; /* instead of the post, if it ran on the shard */
+    bool small;
     struct im *im;
     struct im_slot *is; /* NULL: run_for_node */
     struct wk_shard *shard;
@@ -109,6 +114,37 @@ static void step_job_done(struct wk_read_job *j)
     wk_shard_post(r->shard, &r->post);
 }
 
+static void step_back_in_round(struct wk_shard *s, struct wk_deferred *d)
+{
+    step_back(s, &WK_CONTAINER(d, struct read, back)->post);
+}
+
+/* False: the call is as it was.  As after a reader, it goes on when its handler has returned. */
+static bool step_try_on_shard(struct read *r)
+{
+    struct im_shard *sh = &r->is->im->shards[r->shard->index];
+    struct wk_call *c = r->call;
+
+    if (sh->small_round != r->shard->rounds)
+        sh->small_bytes = 0;
+    sh->small_round = r->shard->rounds;
+    if (r->job.slow || r->job.owner == OWNER_LOW_PRIORITY || sh->small_bytes > SMALL_ROUND_BYTES ||
+        !wk_slot_term(r->is->slot) ||
+        !wk_small_read_begin(wk_slot_store(r->is->slot), SMALL_READ_BYTES))
+        return false;
+    struct wk_call before = *c;
+    step_run_job(&r->job);
+    if (!wk_small_read_end(&sh->small_bytes)) {
+        c->out.n = before.out.n;
+        before.out = c->out;
+        *c = before;
+        return false;
+    }
+    r->back.run = step_back_in_round;
+    wk_shard_defer(r->shard, WK_STAGE_COMMIT, &r->back);
+    return true;
+}
+
 static enum wk_call_result step_submit(struct wk_cluster *cl, struct wk_call *c, struct read what)
 {
     struct read *r = wk_calloc(1, sizeof(*r));
@@ -122,6 +158,8 @@ static enum wk_call_result step_submit(struct wk_cluster *cl, struct wk_call *c,
         r->job.done = step_job_done;
         r->may_be_long = r->job.slow || r->job.owner;
         r->job.slow |= wk_blob_slice(c->in).n > QUESTION_BYTES_QUICK;
+        if (r->small && step_try_on_shard(r))
+            return WK_CALL_PENDING;
         rc = wk_readers_submit(wk_cluster_readers(cl), &r->job);
     }
     if (rc == WKIM_OK)
@@ -171,6 +209,15 @@ enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c,
     return step_submit(wk_slot_cluster(is->slot), c,
                        (struct read){ .job.owner = step_owner_of(is, uid), .is = is, .run = run,
                                       .scanned = uid, .after = after });
+}
+
+enum wk_call_result im_read_small(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                  im_read_fn run,
+                                  void (*after)(struct im_slot *is, struct wk_call *c))
+{
+    return step_submit(wk_slot_cluster(is->slot), c,
+                       (struct read){ .job.owner = uid.n ? step_owner_of(is, uid) : 0,
+                                      .small = true, .is = is, .run = run, .after = after });
 }
 
 enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,
@@ -251,6 +298,7 @@ void im_ask_for(struct im_slot *is, struct wk_call *c, uint32_t slot, enum im_op
     a->waiting = c;
     wk_call_init(&a->call, (uint16_t)op, in, step_answered);
     a->call.slot = slot;
+    a->call.nested = slot == c->slot && c->term && !c->confirmed;
     a->call.origin = wk_slot_shard(is->slot);
     atomic_init(&a->bytes, wk_call_waiting(c));
     a->call.waiting = is->im->alone ? c->waiting : &a->bytes;

@@ -14,6 +14,7 @@
 #include "store/rocks_convert.h"
 #include "store/rocks_heal.h"
 #include "store/rocks_options.h"
+#include "store/small_read.h"
 
 #define STALL_CHECK_MS 20
 #define ROW_OVERHEAD_BYTES 96 /* of a row in a memtable, beside key and value */
@@ -96,6 +97,8 @@ static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_va
     struct rocks *r = self;
 
     atomic_fetch_add_explicit(&r->rows_read, 1, memory_order_relaxed);
+    if (wk_small_read_is_on())
+        return wk_small_read_get(r->cached, c, key, fn, arg);
     return rock_get_by(r, r->read, c, key, fn, arg);
 }
 
@@ -113,7 +116,8 @@ static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range
     struct rocks *r = self;
 
     wk_rocks_steps_begin();
-    const int rc = wk_rocks_scan(r->db, r->family[c], range, fn, arg);
+    const int rc = wk_small_read_is_on() ? wk_small_read_scan(r->cached, c, range, fn, arg)
+                                         : wk_rocks_scan(r->db, r->family[c], range, fn, arg);
     atomic_fetch_add_explicit(&r->rows_read, 1 + wk_rocks_steps_take(), memory_order_relaxed);
     return rocks_note_damage(r, rc);
 }

@@ -1,6 +1,9 @@
 /* Scans a range of one RocksDB column family. */
 #include "store/rocks_options.h"
 #include "store/rocks_heal.h"
+#include "store/small_read.h"
+
+#define SMALL_SKIPS_MAX 32 /* deleted or overwritten rows in a row, which no budget sees */
 
 static rocksdb_iterator_t *scan_seek(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                                      const rocksdb_readoptions_t *o, bool descending)
@@ -82,6 +85,8 @@ int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
     rocksdb_readoptions_t *o = rocksdb_readoptions_create();
 
     wk_rocks_set_tier(o, tier);
+    if (wk_small_read_is_on())
+        rocksdb_readoptions_set_max_skippable_internal_keys(o, SMALL_SKIPS_MAX);
     rocksdb_readoptions_set_iterate_lower_bound(o, (const char *)range->lo.p, range->lo.n);
     rocksdb_readoptions_set_iterate_upper_bound(o, (const char *)range->hi.p, range->hi.n);
     rocksdb_readoptions_set_total_order_seek(o, !range->one_prefix);

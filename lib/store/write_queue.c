@@ -13,6 +13,7 @@
 #include "base/thread.h"
 #include "store/key.h"
 #include "store/overlay.h"
+#include "store/small_read.h"
 
 #define CELLS 4096u
 /* When a flush is late, new writes are refused and one memtable is left for those under way.  If
@@ -226,12 +227,25 @@ static int queue_copy(struct write_queue *q, struct wk_buf *out)
     return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+/* A small read may write a short batch itself, but waits for no other thread's. */
+static int queue_admit_small_read(struct lane *l, uint64_t number)
+{
+    if (l->written >= number)
+        return WKIM_OK;
+    pthread_mutex_lock(&l->lock);
+    const int rc = l->taken.n ? wk_small_read_fail() : wk_small_read_charge(l->filling.n);
+    pthread_mutex_unlock(&l->lock);
+    return rc;
+}
+
 static int queue_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
 {
     struct write_queue *q = self;
     struct wk_buf queued = WK_BUF_INIT;
     struct lane *l = queue_lane(q, key); /* a row without one is never queued */
 
+    if (l && wk_small_read_is_on() && queue_admit_small_read(l, *queue_cell(l, c, key)) != WKIM_OK)
+        return WKIM_EAGAIN;
     if (!l || queue_drain(l, *queue_cell(l, c, key), NULL) == WKIM_OK)
         return q->ops->get(q->self, c, key, fn, arg);
     int rc = queue_copy(q, &queued);
@@ -249,9 +263,12 @@ static int queue_scan(void *self, enum wk_column c, const struct wk_range *r, wk
     struct wk_buf queued = WK_BUF_INIT;
     struct lane *l = queue_lane_of_range(q, r->lo, r->hi);
     const bool one_cell = l && queue_same_prefix(r->lo, r->hi, queue_prefix_bytes(c));
+
+    if (wk_small_read_is_on() &&
+        (!l || queue_admit_small_read(l, one_cell ? *queue_cell(l, c, r->lo) : l->newest)))
+        return wk_small_read_fail();
     const int drained =
         one_cell ? queue_drain(l, *queue_cell(l, c, r->lo), NULL) : queue_empty(q, l, NULL);
-
     if (drained == WKIM_OK)
         return q->ops->scan(q->self, c, r, fn, arg);
     int rc = queue_copy(q, &queued);

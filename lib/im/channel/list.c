@@ -357,5 +357,5 @@ static void list_has_read(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_list_has_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read(is, c, list_has_read);
+    return im_read_small(is, c, WK_LIT(""), list_has_read, NULL);
 }

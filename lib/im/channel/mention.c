@@ -62,16 +62,23 @@ static int mention_take(void *arg, wkim_slice key, wkim_slice value)
     return seq >= s->first;
 }
 
+int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
+{
+    struct wk_key k;
+    const int rc = mention_get(is, im_key_with_number(&k, key, 0), seq);
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
                      uint64_t seen, uint64_t *seq)
 {
-    struct wk_key k;
     uint64_t newest;
-    int rc = mention_get(is, im_key_with_number(&k, key, 0), &newest);
+    int rc = im_mention_newest(is, key, &newest);
 
     *seq = 0;
     if (newest <= seen)
-        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+        return rc;
     struct search s = { mention_sender(uid), im_wall_ms(is->im), UINT64_MAX };
     const wkim_slice names[] = { uid, EVERYBODY };
     for (int red_dot = is->im->opt.quiet_uncounted; red_dot < 2; red_dot++) {

@@ -15,6 +15,8 @@
 /* The first message after `seen` that mentions uid and counts as unread; 0: none.  Reader thread */
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
                      uint64_t seen, uint64_t *seq);
+/* No later message mentions anybody.  Reader thread */
+int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq);
 
 /* The rest: @shard of the slot. */
 /* Call it just before a command is proposed that stores the payloads among these bytes. */

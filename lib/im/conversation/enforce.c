@@ -57,5 +57,5 @@ static void enforce_read_hidden(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_conv_hidden_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read(is, c, enforce_read_hidden);
+    return im_read_small(is, c, WK_LIT(""), enforce_read_hidden, NULL);
 }

@@ -23,5 +23,5 @@ static void read_group(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read(is, c, read_group);
+    return im_read_small(is, c, WK_LIT(""), read_group, NULL);
 }

@@ -1,9 +1,8 @@
-/* Newest numbers and messages of many channels of one slot at once (IM_HEADS), on a reader
- * thread. */
+/* Newest numbers and messages of many channels of one slot at once (IM_HEADS). */
 #include "im/history/history.h"
 #include "im/channel/gaps.h"
-#include "im/channel/mention.h"
 #include "im/event/event.h"
+#include "im/history/head_cache.h"
 #include "im/history/shown.h"
 
 /* A sync asks all slots at once.  One that is longer than these for each is a slow job. */
@@ -67,8 +66,6 @@ static int head_put(struct im_slot *is, struct im_head *h, struct wk_buf *rows, 
 static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_item *w,
                     struct scan *s, struct wk_buf *out)
 {
-    struct wk_store *st = wk_slot_store(is->slot);
-    uint32_t slot = wk_slot_id(is->slot);
     const struct im_shown shown = { .key = w->key, .from = w->from, .hidden = w->hidden,
                                     .now_ms = s->now_ms, .each = w->count ? head_take : NULL,
                                     .arg = s };
@@ -84,8 +81,8 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_it
         return rc;
     h->last = b.last;
     h->floor = b.first - 1;
-    rc = b.last ? wk_sent_get(st, slot, &w->key, uid, &h->own) : WKIM_OK;
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+    rc = b.last ? im_head_own(is, &w->key, uid, &h->own) : WKIM_OK;
+    if (rc != WKIM_OK)
         return rc;
     uint64_t seen = im_read_to(w->read, w->forced, h->own);
     seen = seen > w->hidden ? seen : w->hidden;
@@ -95,7 +92,7 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_it
     h->holes = count.gaps;
     s->scanned += count.scanned;
     if (rc == WKIM_OK && w->count && seen + h->holes < h->last)
-        rc = im_mention_first(is, &w->key, uid, seen, &h->mention_seq);
+        rc = im_head_mention(is, &w->key, uid, seen, &h->mention_seq);
     if (h->mention_seq > h->last) /* it was stored during this read */
         h->mention_seq = 0;
     if (rc != WKIM_OK)
@@ -192,5 +189,7 @@ enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c)
 
     (void)im_heads_decode(&r, wk_blob_slice(c->in)); /* heads_read reports bad bytes */
     c->number[1] = 0;
-    return im_read_for_user(is, c, r.uid, heads_are_slow(is->im, &r), heads_read, heads_done);
+    if (heads_are_slow(is->im, &r))
+        return im_read_for_user(is, c, r.uid, true, heads_read, heads_done);
+    return im_read_small(is, c, r.uid, heads_read, heads_done);
 }

@@ -1,19 +1,23 @@
-/* Reading messages of one channel.  Runs on reader threads. */
+/* Reading messages of one channel.  Runs on reader threads, or as a small read. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
 #include "im/channel/msgno.h"
 #include "im/event/event.h"
 #include "im/history/by_id.h"
+#include "im/history/head_cache.h"
 #include "im/history/internal.h"
 #include "im/skipped.h"
 
 #define PAGE_QUICK 1000 /* messages; a longer page is a slow job */
+#define PAGE_SMALL 200  /* a longer one is not tried on the shard */
+#define PAGE_CACHED 50  /* a longer one would hardly fit into a cached head */
 
 struct collect {
     const struct im *im;
     struct wk_buf *out;
     uint64_t n, limit, first, last;
+    uint64_t low; /* for history_take_cached */
     uint64_t now_ms;
     size_t room; /* bytes, but one message always fits; the rest is reported as "more" */
     bool cut;
@@ -140,9 +144,39 @@ static int history_look_beyond(const struct im_gaps *g, const struct im_range *r
     const bool up = r->pull_up && (r->start || r->end);
     const uint64_t low = up ? col->last + 1 : 1;
     const uint64_t high = up ? UINT64_MAX : col->first - 1;
+    const uint64_t next = up ? low : high;
+    struct wk_buf row = WK_BUF_INIT;
 
     col->cut = false;
-    return low > high ? WKIM_OK : im_gaps_scan(g, low, high, !up, history_find_shown, col);
+    if (next < g->bounds.first || next > g->bounds.last)
+        return WKIM_OK;
+    /* It is usually the next one, and a get costs far less than a scan. */
+    if (wk_message_get(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), &g->key, next, &row) ==
+        WKIM_OK)
+        (void)history_find_shown(col, next, wk_buf_slice(&row));
+    wk_buf_fini(&row);
+    return col->cut ? WKIM_OK : im_gaps_scan(g, low, high, !up, history_find_shown, col);
+}
+
+static int history_take_cached(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct collect *c = arg;
+
+    if (seq < c->low)
+        return 1;
+    if (c->n == c->limit)
+        return history_find_shown(c, seq, record);
+    (void)history_take(c, seq, record);
+    return c->cut;
+}
+
+/* The newest page, which also sets col->cut as history_look_beyond would. */
+static int history_scan_cached(const struct im_gaps *g, struct collect *col)
+{
+    col->low = g->bounds.first;
+    const int rc = im_head_scan(g->is, &g->key, history_take_cached, col);
+
+    return rc >= 0 && !col->out->oom ? history_reverse(col->out) : rc;
 }
 
 static void history_sync_read(struct im_slot *is, struct wk_call *c)
@@ -156,7 +190,7 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
 
     c->stage = r.events_basic;
     c->mark = (void *)(uintptr_t)with_events;
-    c->code = rc != WKIM_OK ? rc : im_bounds_get(is, &r.key, &b);
+    c->code = rc != WKIM_OK ? rc : im_head_bounds(is, &r.key, &b);
     if (c->code != WKIM_OK)
         return;
     if (b.first < r.viewer.first_seq)
@@ -165,8 +199,12 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
                            .now_ms = im_wall_ms(is->im),
                            .room = room < most ? room : most };
     const struct im_gaps g = { is, r.key, b, col.now_ms };
+    const bool cached = !start && !end && r.limit <= PAGE_CACHED &&
+                        im_head_page_repeats(is, &r.key) && !im_gaps_possible(&g);
     if (r.limit == 0)
         rc = WKIM_OK; /* none */
+    else if (cached)
+        rc = history_scan_cached(&g, &col);
     else if (start == 0 && end == 0)
         rc = history_scan_newest(&g, b.first, b.last, &col);
     else if (r.pull_up)
@@ -175,7 +213,7 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
         rc = history_scan_down(&g, start, end, &col);
     if (rc >= 0)
         rc = im_events_annotate_for(is, &c->out, r.viewer.uid, r.events_basic, false, with_events);
-    if (rc >= 0 && col.n && (col.n >= r.limit || col.cut))
+    if (rc >= 0 && !cached && col.n && (col.n >= r.limit || col.cut))
         rc = history_look_beyond(&g, &r, &col);
     c->code = rc < 0 ? rc : WKIM_OK;
     c->number[0] = col.n;
@@ -220,7 +258,7 @@ static int history_find_start(struct find *f, struct im_slot *is, struct wk_chan
                               struct wk_buf *out)
 {
     *f = (struct find){ .is = is, .key = key, .now_ms = im_wall_ms(is->im), .out = out };
-    return im_bounds_get(is, &f->key, &f->b);
+    return im_head_bounds(is, &f->key, &f->b);
 }
 
 struct giving {
@@ -373,14 +411,18 @@ bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
 
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct im_range r;
+    struct im_range r = { .limit = 0 };
 
     if (c->op == IM_MESSAGE_SYNC && im_range_decode(&r, wk_blob_slice(c->in)) == WKIM_OK &&
         r.limit > PAGE_QUICK)
         return im_read_slowly(is, c, history_sync_read, history_sync_done);
     if (c->op == IM_MESSAGE_GET && im_history_each_is_slow(is, wk_blob_slice(c->in)))
         return im_read_slowly(is, c, history_get_read, NULL);
+    if (c->op == IM_MESSAGE_SYNC && r.limit <= PAGE_SMALL)
+        return im_read_small(is, c, WK_LIT(""), history_sync_read, history_sync_done);
     if (c->op == IM_MESSAGE_SYNC)
         return im_read_then(is, c, history_sync_read, history_sync_done);
-    return im_read(is, c, c->op == IM_MESSAGE_GET ? history_get_read : history_last_read);
+    if (c->op == IM_MESSAGE_GET)
+        return im_read(is, c, history_get_read);
+    return im_read_small(is, c, WK_LIT(""), history_last_read, NULL);
 }

@@ -1,6 +1,6 @@
 /* IM_NEWEST: sequence number and time of the newest message that each of many conversations shows,
  * which is all that a sync needs to choose its page.  Channels in memory answer on the shard; the
- * others are read on a reader thread. */
+ * others are read. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
 #include "im/history/shown.h"
@@ -66,6 +66,8 @@ static void newest_read(struct im_slot *is, struct wk_call *c)
             continue;
         s.arg = &found;
         c->code = im_shown_scan(is, &s, &bounds);
+        if (c->code != WKIM_OK)
+            break;
         const uint64_t numbers[] = { htobe64(found.seq), htobe64(found.ms) };
         memcpy(at, numbers, ANSWER_BYTES);
         channels++;
@@ -103,5 +105,6 @@ enum wk_call_result im_newest_handle(struct im_slot *is, struct wk_call *c)
     if (c->code != WKIM_OK || unknown == 0)
         return WK_CALL_DONE;
     const bool slow = unknown > CHANNELS_QUICK || im_quota_of(is->im, uid)->low_priority;
-    return im_read_for_user(is, c, uid, slow, newest_read, newest_done);
+    return slow ? im_read_for_user(is, c, uid, true, newest_read, newest_done)
+                : im_read_small(is, c, uid, newest_read, newest_done);
 }

@@ -69,5 +69,5 @@ static void revised_read(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_revised_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read(is, c, revised_read);
+    return im_read_small(is, c, WK_LIT(""), revised_read, NULL);
 }

@@ -1,5 +1,7 @@
 #include "im/history/shown.h"
 #include "im/channel/gaps.h"
+#include "im/history/head_cache.h"
+#include "store/small_read.h"
 
 struct scan {
     const struct im *im;
@@ -26,7 +28,7 @@ static int shown_take(void *arg, uint64_t seq, wkim_slice bytes)
 static int shown_scan_with_gaps(struct im_gaps *g, struct scan *scan)
 {
     const struct im_shown *s = scan->shown;
-    const int rc = im_bounds_get(g->is, &g->key, &g->bounds);
+    const int rc = im_head_bounds(g->is, &g->key, &g->bounds);
     const uint64_t last = g->bounds.last;
 
     *scan->bounds = g->bounds;
@@ -37,9 +39,18 @@ static int shown_scan_with_gaps(struct im_gaps *g, struct scan *scan)
 
 int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bounds *bounds)
 {
+    struct scan scan = { is->im, shown, bounds };
     struct wk_row_channel row;
 
-    return im_shown_scan_row(is, shown, &row, bounds);
+    if (!wk_small_read_is_on())
+        return im_shown_scan_row(is, shown, &row, bounds);
+    int rc = im_head_bounds(is, &shown->key, bounds);
+    if (rc != WKIM_OK || !shown->each)
+        return rc;
+    struct im_gaps g = { is, shown->key, *bounds, shown->now_ms };
+    rc = im_gaps_possible(&g) ? shown_scan_with_gaps(&g, &scan)
+                              : im_head_scan(is, &shown->key, shown_take, &scan);
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 int im_shown_scan_row(struct im_slot *is, const struct im_shown *shown, struct wk_row_channel *row,

@@ -1,4 +1,4 @@
-/* The messages that a conversation shows.  Reader thread. */
+/* The messages that a conversation shows.  Reader thread, or a small read. */
 #ifndef WK_IM_HISTORY_SHOWN_H
 #define WK_IM_HISTORY_SHOWN_H
 #include "im/channel/bounds.h"

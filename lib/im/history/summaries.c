@@ -1,5 +1,5 @@
 /* IM_UNREAD and IM_UNCHANGED answer for many channels on the shard, from their summaries
- * (channel/summary.h).  What a summary lacks is read on a reader thread, and cached unless the
+ * (channel/summary.h).  What a summary lacks is read from the store, and cached unless the
  * channel has changed meanwhile. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
@@ -135,7 +135,7 @@ static void summaries_take_newest(struct im_summary *s, uint64_t seq, uint64_t m
     s->has_newest = true;
 }
 
-/* ---- on a reader thread ---------------------------------------------------------------------- */
+/* ---- on a reader thread, or as a small read -------------------------------------------------- */
 
 static bool summaries_found_newest(void *arg, const struct wk_record *r, wkim_slice bytes)
 {
@@ -218,12 +218,14 @@ static int summaries_take_checked(const struct request *r, struct lookup *l, uin
             wk_row_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), IM_TABLE_EXPIRY,
                         WK_LIT(""), wk_slice(&from, sizeof(from)), summaries_found_expiry, slot_ms);
     }
+    if (rc < 0)
+        return rc;
     if (until_ms <= r->now_ms)
         until_ms = *slot_ms;
     if (!s->checked_ms || until_ms < s->until_ms)
         s->until_ms = until_ms;
     s->checked_ms = r->since_ms;
-    return rc < 0 ? rc : WKIM_OK;
+    return WKIM_OK;
 }
 
 /* For all misses at once, because they share a scan of the expiry index. */
@@ -264,12 +266,15 @@ static void summaries_read(struct im_slot *is, struct wk_call *c)
     while (c->code == WKIM_OK && r->n_read < r->n_misses && r->scanned < MESSAGES_JOB) {
         struct lookup *l = &r->misses[r->n_read];
         const enum need need = summaries_need(r, l);
+        const struct lookup before = *l;
         if (need == NEED_NOTHING)
             r->n_read++;
         else if (need == NEED_ROW || need == NEED_NEWEST)
             c->code = summaries_read_channel(r, l);
         else
             c->code = summaries_read_user(r, l, need);
+        if (c->code != WKIM_OK) /* a reader goes on where a small read has failed */
+            *l = before;
     }
 }
 
@@ -390,7 +395,8 @@ static bool summaries_submit(struct request *r)
     const wkim_slice owner = r->background ? WK_LIT(WKIM_SYSTEM_UID) : r->uids[0];
     const bool slow = r->n_misses > MISSES_QUICK || im_quota_of(is->im, owner)->low_priority;
 
-    if (im_read_for_user(is, r->call, owner, slow, summaries_read, summaries_job_done) ==
+    if ((slow ? im_read_for_user(is, r->call, owner, true, summaries_read, summaries_job_done)
+              : im_read_small(is, r->call, owner, summaries_read, summaries_job_done)) ==
         WK_CALL_DONE)
         return false;
     is->summaries.busy |= r->background;

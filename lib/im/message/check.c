@@ -114,14 +114,16 @@ bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *r
     return !row->disband && (row->history ? row->history : im->opt.history) != WK_HISTORY_JOINED;
 }
 
-/* On a reader thread, so that cold channels neither block the shard nor evict busy ones. */
+/* From the store, so that cold channels evict no busy ones. */
 static void check_read(struct im_slot *is, struct wk_call *c)
 {
     struct checking *x = c->mark;
     (void)is;
 
-    for (size_t i = 0; i < x->check.n_keys; i++)
+    for (size_t i = 0; i < x->check.n_keys; i++) {
+        x->verdicts[i] = (struct im_verdict){ .first_seq = 0 };
         x->verdicts[i].code = check_judge(x, &x->asks[i], &x->verdicts[i]);
+    }
 }
 
 /* Answers from the cache come back while the loop runs. */
@@ -143,8 +145,9 @@ static void check_ask_source(struct checking *x)
         return;
     x->trusted = im_is_system(is->im, wk_slot_shard(is->slot)->index, x->check.uid);
     if (c->code != WKIM_OK ||
-        im_read_for_user(is, c, x->check.uid, x->check.n_keys > CHANNELS_QUICK, check_read,
-                         check_end) == WK_CALL_DONE)
+        (x->check.n_keys > CHANNELS_QUICK
+             ? im_read_for_user(is, c, x->check.uid, true, check_read, check_end)
+             : im_read_small(is, c, x->check.uid, check_read, check_end)) == WK_CALL_DONE)
         check_end(is, c);
 }
 

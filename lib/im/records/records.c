@@ -126,7 +126,7 @@ static void record_get(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_record_get_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read(is, c, record_get);
+    return im_read_small(is, c, WK_LIT(""), record_get, NULL);
 }
 
 struct record_page {

@@ -33,7 +33,7 @@ static int admit_read(struct im_slot *is, struct wk_call *c, uint64_t first_seq,
     if (!view)
         return WKIM_ENOMEM;
     *view = (struct im_update_view){ first_seq, from_source ? im_members_ref(from_source) : NULL };
-    if (im_read_then(is, c, im_update_read, admit_read_done) == WK_CALL_DONE)
+    if (im_read_small(is, c, WK_LIT(""), im_update_read, admit_read_done) == WK_CALL_DONE)
         admit_read_done(is, c);
     return WKIM_OK;
 }

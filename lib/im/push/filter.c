@@ -90,6 +90,7 @@ static void filter_read(struct im_slot *is, struct wk_call *c)
     const uint64_t now_ms = im_wall_ms(is->im);
     struct im_push_candidate user;
 
+    wk_buf_clear(&f->found);
     while (c->code == WKIM_OK && im_push_candidate_next(&user, &candidates))
         c->code = filter_read_user(f, &user, now_ms);
 }
@@ -296,9 +297,11 @@ enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c)
         f->is = is;
         f->call = c;
         /* All selections together take the turns of one user. */
-        if (im_read_for_user(is, c, WK_LIT(WKIM_SYSTEM_UID), slow, filter_read, filter_rows_read) !=
-            WK_CALL_DONE)
-            return WK_CALL_PENDING;
+        const wkim_slice owner = WK_LIT(WKIM_SYSTEM_UID);
+        if ((slow ? im_read_for_user(is, c, owner, true, filter_read, filter_rows_read)
+                  : im_read_small(is, c, owner, filter_read, filter_rows_read)) == WK_CALL_DONE)
+            filter_continue(f); /* ends the call with its error */
+        return WK_CALL_PENDING;
     }
     wk_free(f);
     return WK_CALL_DONE;

@@ -11,6 +11,7 @@
 #include "proto/content.h"
 
 #define TITLE_BYTES_MAX 400
+#define SHARD_DEVICES_MAX 16
 #define SHARD_MEMBERS_MAX 128 /* more are gone through on a reader thread */
 
 struct selection {
@@ -264,7 +265,7 @@ static bool select_from_memory(struct selection *s)
     return true;
 }
 
-/* ---- on a reader thread: the answer ---------------------------------------------------------- */
+/* ---- the answer: on a reader thread, or as a small read, which may be repeated --------------- */
 
 static uint32_t select_sender_slot(const struct selection *s)
 {
@@ -333,16 +334,25 @@ static int select_keep(struct selection *s, wkim_slice target)
     return rc == WKIM_OK && own_seq < s->request.seq ? select_put(s, t) : rc;
 }
 
+static struct wk_cursor select_targets_of(const struct selection *s, uint32_t slot)
+{
+    const struct wk_cursor *targets = wk_scatter_answer(s->filters, slot);
+
+    return targets && !s->failed[slot] ? *targets : wk_cursor(WK_LIT(""));
+}
+
 static void select_read_answer(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
 
+    wk_buf_clear(&s->names);
+    wk_buf_clear(&s->undecided);
     c->code = s->any_device ? select_read_names(s) : WKIM_OK;
     wk_buf_str(&c->out, wk_buf_slice(&s->record));
     for (uint32_t slot = 0; slot < wk_cluster_slot_count(wk_slot_cluster(is->slot)); slot++) {
-        struct wk_cursor *targets = wk_scatter_answer(s->filters, slot);
-        while (c->code == WKIM_OK && !s->failed[slot] && targets && wk_cursor_left(targets))
-            c->code = select_keep(s, wk_cursor_str(targets));
+        struct wk_cursor targets = select_targets_of(s, slot);
+        while (c->code == WKIM_OK && wk_cursor_left(&targets))
+            c->code = select_keep(s, wk_cursor_str(&targets));
     }
     if (c->code == WKIM_OK && s->any_failed)
         c->code = select_add_candidates(s, NULL);
@@ -360,9 +370,14 @@ static void select_read_answer(struct im_slot *is, struct wk_call *c)
 static void select_read(struct selection *s, im_read_fn run, im_read_fn after)
 {
     const struct im_channel *ch = im_channel_peek(s->is, &s->request.key);
+    const bool few =
+        s->filtered && !s->any_failed && wk_scatter_sum(s->filters) <= SHARD_DEVICES_MAX;
 
     s->newest = ch && ch->last_seq == s->request.seq;
-    if ((s->group ? im_read_slowly : im_read_then)(s->is, s->call, run, after) == WK_CALL_DONE)
+    const enum wk_call_result result =
+        few ? im_read_small(s->is, s->call, WK_LIT(""), run, after)
+            : (s->group ? im_read_slowly : im_read_then)(s->is, s->call, run, after);
+    if (result == WK_CALL_DONE)
         select_end(s->is, s->call);
 }
 
@@ -408,8 +423,7 @@ static void select_filtered(struct wk_scatter *filters)
     for (uint32_t slot = 0; slot < s->is->im->n_owners; slot++) {
         s->failed[slot] |= wk_scatter_code_of(filters, slot) != WKIM_OK;
         s->any_failed |= s->failed[slot];
-        const struct wk_cursor *targets = s->failed[slot] ? NULL : wk_scatter_answer(filters, slot);
-        s->any_device |= targets && select_has_device(*targets);
+        s->any_device |= select_has_device(select_targets_of(s, slot));
     }
     if (s->any_failed || s->any_device) {
         select_ask_sender(s);

@@ -383,7 +383,13 @@ static void clocks_follow_peers(struct wk_clocks *k)
     }
     clocks_note_since(&k->doubted_us, k->settled && llabs(to - k->base) > AGREE_US, k->now_us);
     if (clocks_is_confirmed(k)) {
+        /* If a peer's time is there already, it knows whether that was a leap: this machine may
+         * only have been paused. */
+        const bool catches_up = k->settled && latest && to - k->base > LEAP_US &&
+                                llabs(clocks_distance(latest->time, to)) <= WRONG_US;
         clocks_move(k, to);
+        if (catches_up)
+            clocks_take_lag(k, &latest->state);
         k->doubted_us = 0;
     }
     k->settled = true;

@@ -18,6 +18,7 @@ static struct machine {
     struct wk_clocks_state last;
     struct wk_setbacks setbacks;
     int64_t offset_ms;
+    uint64_t paused_ms; /* which its monotonic clock has missed */
 } machines[NODES + 1];
 static uint32_t members;
 static uint64_t now_ms, there_ms, back_ms; /* the last two: how long probes and answers take */
@@ -26,7 +27,9 @@ static const struct wk_log no_log;
 
 static uint64_t read_now_us(void *user)
 {
-    return (now_ms + 77000 * (uint64_t)((struct machine *)user - machines)) * 1000;
+    const struct machine *m = user;
+
+    return (now_ms - m->paused_ms + 77000 * (uint64_t)(m - machines)) * 1000;
 }
 
 static uint64_t read_wall_ms(void *user)
@@ -245,6 +248,26 @@ static void without_a_majority_the_latest_time_counts(void **state)
     assert_all_is_well(1);
 }
 
+static void a_machine_that_was_paused_reports_no_leap(void **state)
+{
+    for (int count = 2; count <= NODES; count++) {
+        begin((uint32_t)count);
+        for (int id = 1; id <= count; id++)
+            start(id, 0);
+        run(3);
+        now_ms += 2 * HOUR_MS;
+        machines[2].paused_ms = 2 * HOUR_MS;
+        machines[2].offset_ms = -2 * HOUR_MS;
+        run(8);
+        assert_true(status(2).wrong);
+        machines[2].offset_ms = 0;
+        run(3);
+        for (int id = 1; id <= count; id++)
+            assert_all_is_well(id);
+        end(state);
+    }
+}
+
 static void older_releases_vote_with_their_hello(void **state)
 {
     (void)state;
@@ -443,6 +466,7 @@ int main(void)
         cmocka_unit_test_teardown(a_leap_of_the_majority_delays_deletion_on_later_nodes_too, end),
         cmocka_unit_test_teardown(nodes_that_start_with_different_clocks_delete_nothing, end),
         cmocka_unit_test_teardown(slow_answers_raise_no_alarm_and_hide_no_fault, end),
+        cmocka_unit_test_teardown(a_machine_that_was_paused_reports_no_leap, end),
         cmocka_unit_test_teardown(without_a_majority_the_latest_time_counts, end),
         cmocka_unit_test_teardown(older_releases_vote_with_their_hello, end),
         cmocka_unit_test_teardown(a_single_node_delays_deletion_after_a_leap, end),

@@ -21,7 +21,6 @@ static int document_store(struct wk_control *k, const struct wk_members *m, bool
 
     if (rc != WKIM_OK)
         return rc;
-    flush |= k->newest && m->level > k->newest->m.level; /* or a restart could lower the level */
     wk_members_encode(m, 0, &b);
     rc = b.oom ? wk_fail(err, WKIM_ENOMEM, "out of memory")
                : wk_control_own_put(k, "document", wk_buf_slice(&b), flush, err);
@@ -162,19 +161,21 @@ static bool document_take(struct wk_control *k, struct wk_control_document *d)
     return joins;
 }
 
-void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
+static void document_not_kept(const struct wk_control *k, struct wk_members *m_take,
+                              const struct wkim_error *err)
+{
+    wk_log(k->opt.log, wk_control_wants_restart(k) ? WK_LOG_WARN : WK_LOG_ERROR, "control",
+           "document_not_kept", "code=%s reason=\"%s\"", wkim_err_name(err->code), err->text);
+    wk_members_fini(m_take);
+}
+
+static void document_adopt(struct wk_control *k, struct wk_members *m_take)
 {
     struct wkim_error err = { 0 };
-
-    if (wk_control_wants_restart(k) || (k->newest && m_take->version <= k->newest->m.version)) {
-        wk_members_fini(m_take);
-        return;
-    }
     struct wk_control_document *d = document_new(k, m_take, &err);
+
     if (!d) {
-        wk_log(k->opt.log, wk_control_wants_restart(k) ? WK_LOG_WARN : WK_LOG_ERROR, "control",
-               "document_not_kept", "code=%s reason=\"%s\"", wkim_err_name(err.code), err.text);
-        wk_members_fini(m_take);
+        document_not_kept(k, m_take, &err);
         return;
     }
     if (d->member)
@@ -190,6 +191,96 @@ void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
     wk_control_document_tell(k);
     if (joins)
         wk_cluster_belong(k->cluster);
+}
+
+/* ---- a higher feature level: on disk first, or a restart could lower it ---------------------- */
+
+struct wk_control_saving {
+    struct wk_read_job job;
+    struct wk_post back;
+    struct wk_control *k;
+    struct wk_members m, next; /* next: the newest that came meanwhile */
+    struct wkim_error err;
+};
+
+static void document_save(struct wk_read_job *j)
+{
+    struct wk_control_saving *s = WK_CONTAINER(j, struct wk_control_saving, job);
+    struct wk_store *store = s->k->opt.store;
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_txn *txn = NULL;
+
+    wk_members_encode(&s->m, 0, &b);
+    int rc = b.oom || wk_txn_new(&txn, store) != WKIM_OK
+                 ? wk_fail(&s->err, WKIM_ENOMEM, "out of memory")
+                 : wk_store_raise_level(store, s->m.level, &s->err);
+    if (rc == WKIM_OK) {
+        wk_value_put(txn, WK_CONTROL_OWN, WK_LIT("document"), wk_buf_slice(&b));
+        rc = wk_txn_commit(txn, &s->err);
+    }
+    s->err.code = rc == WKIM_OK ? wk_store_flush(store, &s->err) : rc;
+    wk_txn_free(txn);
+    wk_buf_fini(&b);
+}
+
+static void document_saved(struct wk_read_job *j)
+{
+    struct wk_control_saving *s = WK_CONTAINER(j, struct wk_control_saving, job);
+
+    wk_shard_post(s->k->home, &s->back);
+}
+
+static void document_back(struct wk_shard *shard, struct wk_post *p)
+{
+    struct wk_control_saving *s = WK_CONTAINER(p, struct wk_control_saving, back);
+    (void)shard;
+
+    s->k->saving = NULL;
+    if (s->err.code == WKIM_OK) {
+        document_adopt(s->k, &s->m);
+        wk_control_hurry(s->k);
+    } else {
+        document_not_kept(s->k, &s->m, &s->err);
+    }
+    wk_control_adopt(s->k, &s->next);
+    wk_free(s);
+}
+
+static void document_save_first(struct wk_control *k, struct wk_members *m_take)
+{
+    struct wk_control_saving *s = wk_calloc(1, sizeof(*s));
+
+    if (s) {
+        *s = (struct wk_control_saving){ .job = { .run = document_save, .done = document_saved },
+                                         .back.run = document_back,
+                                         .k = k,
+                                         .m = *m_take };
+        s->job.slow = true;
+        wk_members_init(&s->next);
+    }
+    if (s && wk_readers_submit(wk_cluster_readers(k->cluster), &s->job) == WKIM_OK) {
+        k->saving = s;
+        wk_members_init(m_take);
+        return;
+    }
+    wk_free(s);
+    document_not_kept(k, m_take, &(struct wkim_error){ WKIM_EBUSY, "no thread can store it" });
+}
+
+void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
+{
+    if (wk_control_wants_restart(k) || (k->newest && m_take->version <= k->newest->m.version) ||
+        (k->saving && m_take->version <= k->saving->next.version)) {
+        wk_members_fini(m_take);
+    } else if (k->saving) {
+        wk_members_fini(&k->saving->next);
+        k->saving->next = *m_take;
+        wk_members_init(m_take);
+    } else if (k->cluster && k->belongs && m_take->level > k->newest->m.level) {
+        document_save_first(k, m_take);
+    } else {
+        document_adopt(k, m_take);
+    }
 }
 
 int wk_control_document_read(struct wk_control *k, struct wkim_error *err)

@@ -78,6 +78,7 @@ struct wk_control {
     uint64_t started_ms;
     struct wk_found *found;
     struct wk_buf stored; /* of the founding */
+    struct wk_control_saving *saving; /* document.c; NULL: no document waits for the disk */
 
     pthread_mutex_t lock;         /* of own, belongs, newest, met, waits, changes, reached, zone */
     char reached[WK_MEMBERS_ADDRESSES_BYTES]; /* for the next beat; "": there is no news */

@@ -266,7 +266,7 @@ static void pulse_back(struct wk_call *c)
     wk_call_fini(c);
     wk_free(p);
     /* The leader has kept the question until now: it gets the next one at once. */
-    if (rc == WKIM_OK && (kept || news) && k->belongs &&
+    if (rc == WKIM_OK && (kept || news) && k->belongs && !k->saving &&
         node == wk_cluster_leader(k->cluster, WK_SLOT_CONTROL))
         wk_control_pulse(k, node);
 }

@@ -1,8 +1,8 @@
 /* The file MET: which start of each other node this one was last linked with.  By it a restored
  * copy of their data is recognised also after a restart of this node.
  *
- * A record for each node id: uuid, u64 boot, CRC-32C.  It is written when a link opens and not
- * synced, since a shard must not wait for the disk: after a power cut it may know less. */
+ * A record for each node id: uuid, u64 boot, CRC-32C.  It is written in the background when a link
+ * opens, and not synced: after a crash it may know less. */
 #include "node/links.h"
 #include <dirent.h>
 #include <errno.h>
@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "base/folder.h"
 #include "base/hash.h"
+#include "base/mem.h"
 #include "control/control.h"
 #include "node/data.h"
 
@@ -84,16 +85,52 @@ void wk_node_met_read(const struct wkim_node *n)
     close(fd);
 }
 
-void wk_node_met_write(const struct wkim_node *n, const struct wk_members_claim *claim)
-{
-    struct met_record r = { .boot = htobe64(claim->boot) };
-    const int fd = met_open(n->data_dir, O_WRONLY | O_CREAT);
+struct met_job {
+    struct wk_read_job job;
+    const struct wkim_node *node;
+    uint16_t id;
+    struct met_record record;
+};
 
-    memcpy(r.uuid, claim->uuid, sizeof(r.uuid));
-    r.crc = met_crc(&r);
-    if (fd < 0 || pwrite(fd, &r, sizeof(r), (off_t)(claim->id * sizeof(r))) != sizeof(r))
-        wk_log(&n->log, WK_LOG_WARN, "node", "start_not_kept", "node=%u reason=\"%s/MET: %s\"",
-               claim->id, n->data_dir, strerror(errno));
+static void met_not_kept(const struct wkim_node *n, uint16_t id, int error)
+{
+    wk_log(&n->log, WK_LOG_WARN, "node", "start_not_kept", "node=%u reason=\"%s/MET: %s\"", id,
+           n->data_dir, strerror(error));
+}
+
+static void met_write(struct wk_read_job *job)
+{
+    const struct met_job *j = WK_CONTAINER(job, struct met_job, job);
+    const int fd = met_open(j->node->data_dir, O_WRONLY | O_CREAT);
+    const ssize_t size = sizeof(j->record);
+
+    if (fd < 0 || pwrite(fd, &j->record, sizeof(j->record), j->id * size) != size)
+        met_not_kept(j->node, j->id, errno);
     if (fd >= 0)
         close(fd);
+}
+
+static void met_written(struct wk_read_job *job)
+{
+    wk_free(WK_CONTAINER(job, struct met_job, job));
+}
+
+void wk_node_met_write(const struct wkim_node *n, const struct wk_members_claim *claim)
+{
+    struct met_job *j = wk_malloc(sizeof(*j));
+
+    if (!j) {
+        met_not_kept(n, claim->id, ENOMEM);
+        return;
+    }
+    *j = (struct met_job){ .job = { .run = met_write, .done = met_written, .slow = true },
+                           .node = n,
+                           .id = claim->id,
+                           .record.boot = htobe64(claim->boot) };
+    memcpy(j->record.uuid, claim->uuid, sizeof(j->record.uuid));
+    j->record.crc = met_crc(&j->record);
+    if (wk_readers_submit(n->background, &j->job) != WKIM_OK) {
+        met_not_kept(n, claim->id, EBUSY);
+        wk_free(j);
+    }
 }

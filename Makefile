@@ -432,6 +432,7 @@ fault: all $(B)/test/fault/shim.so ## full disk, failing storage, damaged files,
 ROUNDS ?= 100
 FAULTS ?=
 nemesis: all $(B)/test/fault/shim.so ## people chat over three servers while nodes and cables fail (root; ROUNDS, SEED, FAULTS="kill ...")
+	$(call install_deps,nftables)
 	@sh test/suites.sh "python3 test/nemesis/orders.py" "python3 test/nemesis/orders.py --pause 70" \
 	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds $(ROUNDS) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(FAULTS)"
 

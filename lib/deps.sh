@@ -37,6 +37,7 @@ program() {
     g++) echo "${CXX%% *}" ;;
     abigail-tools) echo abidiff ;;
     iproute2) echo ip ;;
+    nftables) echo nft ;;
     protobuf-c-compiler) echo protoc-c ;;
     make | npm | openssl | pkg-config | python3) echo "$1" ;;
     esac

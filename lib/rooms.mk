@@ -147,6 +147,7 @@ THIRD_proto  := jansson.h
 THIRD_hook   := jansson.h zlib.h
 THIRD_backup := snappy-c.h
 THIRD_store  := rocksdb/c.h
+THIRD_cluster := sys/param.h
 THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
 THIRD_node := jansson.h

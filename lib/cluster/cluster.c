@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "cluster/path.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
 #include "cluster/survey.h"
@@ -117,7 +118,8 @@ static int cluster_check_slot_count(struct wk_cluster *c, struct wkim_error *err
 
 static int cluster_hear_nodes(struct wk_cluster *c)
 {
-    int rc = wk_wire_new(&c->wire, c);
+    c->paths = wk_paths_new(&c->opt);
+    int rc = c->paths ? wk_wire_new(&c->wire, c) : WKIM_ENOMEM;
 
     if (rc == WKIM_OK)
         rc = wk_remote_new(c);
@@ -166,7 +168,7 @@ static int cluster_make_slots(struct wk_cluster *c, struct wkim_error *err)
     }
     atomic_store(&c->phases[WK_SLOT_STARTING], o->slot_count);
     atomic_init(&c->belongs, !o->control);
-    int rc = c->slots ? WKIM_OK : WKIM_ENOMEM;
+    int rc = c->slots ? wk_vitals_new(c) : WKIM_ENOMEM;
     if (rc == WKIM_OK && o->transport)
         rc = cluster_hear_nodes(c);
     return rc == WKIM_OK ? rc : wk_fail(err, rc, "cluster: out of memory");
@@ -317,6 +319,8 @@ void wk_cluster_free(struct wk_cluster *c)
     wk_serve_free(c);
     wk_remote_free(c);
     wk_wire_free(c->wire);
+    wk_paths_free(c->paths);
+    wk_vitals_free(c);
     wk_maintain_free(c);
     wk_free(c->slots);
     wk_free(c->quiet);

@@ -250,6 +250,7 @@ struct wk_cluster_options {
     /* Any thread: WKIM_OK and the free and all bytes; NULL: ask the system */
     int (*space)(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes);
     bool sync;
+    bool probes; /* idle disks and connections are tested (survey.h); needs loaders */
     /* For simulations: there are no threads, who made the cluster calls wk_wal_writer_run and
      * wk_maintain_run (driven.h). */
     bool driven;

@@ -5,11 +5,12 @@
  * follow the leadership.  When nothing comes of it, they are handled here.
  *
  * Who asks is a planner (wk_slot_hand_over), a node that is about to stop (wk_cluster_leave), or
- * the leader itself when its disk keeps others waiting or is slow (survey.c).  Such a node tells
- * the others, or they would hand the leadership back at once. */
+ * the leader itself when its disk keeps others waiting or it is not fit (survey.h).  Such a node
+ * tells the others, or they would hand the leadership back at once. */
 #include "cluster/internal.h"
 #include "base/cores.h"
 #include "cluster/cluster.h"
+#include "cluster/vitals.h"
 #include "cluster/wire.h"
 
 #define REST_MS 1000   /* for what is under way */
@@ -35,12 +36,12 @@ enum wk_health wk_cluster_health(const struct wk_cluster *c, uint16_t node, uint
 bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
 {
     return wk_cluster_health(c, node, now_ms) != WK_HEALTH_WELL ||
-           now_ms < atomic_load(&c->slow_ms[node]) || atomic_load(&c->slow_disk[node]);
+           now_ms < atomic_load(&c->slow_ms[node]) || wk_vitals_fitness(c, node, now_ms) != WK_FIT;
 }
 
-static bool handover_disk_is_slow(const struct wk_cluster *c)
+static enum wk_fitness handover_fitness(const struct wk_slot_runner *r)
 {
-    return atomic_load(&c->slow_disk[c->opt.node_id]);
+    return wk_vitals_fitness(r->cluster, (uint16_t)r->cluster->opt.node_id, r->shard->now_ms);
 }
 
 /* An entry that cannot be applied parks every replica: another leader would not help. */
@@ -135,7 +136,7 @@ static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t
 
     if (wk_cluster_health(s->cluster, node, s->shard->now_ms) != WK_HEALTH_WELL)
         return (uint16_t)(s->handover.fled_to - node);
-    const bool quick = !atomic_load(&s->cluster->slow_disk[node]);
+    const bool quick = wk_vitals_fitness(s->cluster, node, s->shard->now_ms) == WK_FIT;
     return 1ull << 63 | (uint64_t)quick << 62 | (uint64_t)steady << 61 | match;
 }
 
@@ -367,15 +368,21 @@ static uint16_t handover_find_quick(const struct wk_slot *s)
     return count ? fit[s->id / n % count] : 0;
 }
 
-static void handover_relieve_disk(struct wk_slot *s)
+/* A node that hangs cannot settle, and may not get through the first entry of its term. */
+static void handover_relieve(struct wk_slot *s, enum wk_fitness fitness)
 {
     const uint16_t heir = handover_find_quick(s);
+    const bool settles =
+        fitness != WK_UNFIT && s->shard->now_ms < wk_slot_runner(s)->fit_ms + SICK_MS;
 
-    if (heir && wk_slot_settle(s, heir, SICK_MS) && handover_begin(s, heir, true) == WKIM_OK)
+    if (!heir || (settles && !wk_slot_settle(s, heir, SICK_MS)))
+        return;
+    if ((s->led ? handover_begin(s, heir, true) : handover_unled(s, handover_find(s, heir))) ==
+        WKIM_OK)
         s->handover.fled_ms = s->shard->now_ms;
 }
 
-static void handover_tick_slot(struct wk_slot *s, bool sick)
+static void handover_tick_slot(struct wk_slot *s, bool sick, enum wk_fitness fitness)
 {
     const struct wk_cluster *c = s->cluster;
     const uint64_t since_ms =
@@ -385,8 +392,8 @@ static void handover_tick_slot(struct wk_slot *s, bool sick)
         handover_look(s);
     else if (atomic_load(&c->leaving) && wk_slot_settle(s, 0, c->leave_settle_ms))
         (void)handover_begin(s, 0, true);
-    else if (!sick && s->led && since_ms >= SICK_MS && handover_disk_is_slow(c))
-        handover_relieve_disk(s);
+    else if (!sick && since_ms >= SICK_MS && fitness != WK_FIT)
+        handover_relieve(s, fitness);
     else if (sick ? since_ms >= SICK_MS : s->led && since_ms >= AGAIN_MS && handover_log_is_slow(s))
         handover_flee(s, sick);
 }
@@ -396,9 +403,14 @@ void wk_handover_tick(struct wk_slot_runner *r)
     const struct wk_cluster *c = r->cluster;
     enum wk_health health = handover_store_health(c);
     const bool all_sick = health != WK_HEALTH_WELL;
+    const enum wk_fitness fitness = handover_fitness(r);
     uint32_t leads = 0;
 
-    wk_quiet_review(r, all_sick || atomic_load(&c->leaving) || handover_disk_is_slow(c));
+    if (fitness == WK_FIT)
+        r->fit_ms = r->shard->now_ms;
+    if (fitness == WK_UNFIT && r->slow_ms <= r->shard->now_ms) /* it may send no reports */
+        r->slow_ms = r->shard->now_ms + SICK_TELL_MS;
+    wk_quiet_review(r, all_sick || atomic_load(&c->leaving) || fitness != WK_FIT);
     for (uint32_t i = r->shard->index; i < c->n_groups; i = wk_slot_after(i, c->opt.n_shards)) {
         struct wk_slot *s = &c->slots[i];
         if (c->quiet[i] >= WK_QUIET_YES)
@@ -407,7 +419,7 @@ void wk_handover_tick(struct wk_slot_runner *r)
             health = s->trouble.code == WKIM_ECORRUPT ? WK_HEALTH_DAMAGED : WK_HEALTH_FAILING;
         if (!s->leading || wk_replica_sole(s))
             continue;
-        handover_tick_slot(s, all_sick || handover_is_sick(s));
+        handover_tick_slot(s, all_sick || handover_is_sick(s), fitness);
         leads += s->leading && handover_any_voter_stays(s);
     }
     if (!r->beats.leaders_may_rest) /* else quiet ones were not counted */

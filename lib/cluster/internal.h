@@ -202,6 +202,7 @@ struct wk_slot_runner {
     uint32_t ticks;
     uint32_t confirm_sent[WK_NODES_MAX]; /* the shard's round of the last such item (confirm.c) */
     uint64_t fled_ms;           /* a leadership that leaves this disk is told again by then */
+    uint64_t fit_ms;            /* when the node was last fit to lead */
     uint64_t slow_ms, sick_told_ms; /* the disk counts as slow until; WK_WIRE_SICK was sent at */
     _Atomic uint32_t shared_leads; /* slots it leads and others could, as of the last tick */
     struct wk_post leave, settle;
@@ -258,6 +259,8 @@ struct wk_cluster {
     struct wk_serve *serve;      /* calls of other nodes, by shard */
     struct wk_tunnels *tunnels;  /* NULL without a transport, as the next */
     struct wk_survey *survey;
+    struct wk_paths *paths;
+    struct wk_vitals *vitals;    /* also without a transport */
     _Atomic uint32_t phases[WK_SLOT_PHASES]; /* slots in each */
     _Atomic bool refusing, rides_ended;
     _Atomic bool belongs;       /* wk_cluster_belong */
@@ -268,7 +271,7 @@ struct wk_cluster {
     _Atomic uint32_t stops[WK_NODES_MAX]; /* the link over which the node said that it stops */
     _Atomic uint64_t sick_ms[WK_NODES_MAX][WK_HEALTHS]; /* what a node said of itself holds until */
     _Atomic uint64_t slow_ms[WK_NODES_MAX];             /* the same: it is well, but slow */
-    _Atomic bool slow_disk[WK_NODES_MAX]; /* by its latest report (survey.c); of this node too */
+    _Atomic uint8_t fitness[WK_NODES_MAX]; /* enum wk_fitness (survey.c) */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     struct {

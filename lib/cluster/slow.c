@@ -1,38 +1,72 @@
 #include "cluster/slow.h"
 
-#define SLOW_US 50000u /* a quicker disk is never worth moving leaders */
-#define SLOW_FACTOR 5u
+#include <sys/param.h>
+
 #define SLOW_SAMPLES 5u
+#define STALLED_MS 5000u
+#define STALL_S_MAX 3u   /* of one sample: a single pause proves nothing */
+#define FORGIVEN_MS 250u /* by a good sample */
+#define PEAK_US_MAX 2000000u
 #define GOOD_SAMPLES 15u
-#define GOOD_SAMPLES_MAX 960u
 #define SETBACK 5u /* good samples that a slow one cancels */
 #define RELAPSE_MS 1800000u
 
-static bool slow_exceeds(uint64_t own_us, uint64_t peers_us)
+static bool slow_exceeds(uint64_t own_us, uint64_t least_us, uint64_t peers_us)
 {
-    return own_us >= SLOW_US && own_us >= SLOW_FACTOR * peers_us;
+    return own_us >= least_us && own_us >= WK_SLOW_FACTOR * peers_us;
 }
 
-static void slow_begin(struct wk_slow *s, uint32_t own_us, uint32_t peers_us, uint64_t now_ms)
+static void slow_begin(struct wk_slow *s, const struct wk_slow_limits *limits, uint32_t own_us,
+                       uint32_t peers_us)
 {
-    const bool relapse = s->recovered_ms && now_ms < s->recovered_ms + RELAPSE_MS;
-    const uint32_t needed = relapse ? 2 * s->needed : GOOD_SAMPLES;
+    const bool relapse = s->recovered_ms && s->sampled_ms < s->recovered_ms + RELAPSE_MS;
 
     *s = (struct wk_slow){ .is = true,
                            .own_us = own_us,
                            .peers_us = peers_us,
-                           .needed = needed < GOOD_SAMPLES_MAX ? needed : GOOD_SAMPLES_MAX };
+                           .needed =
+                               MIN(relapse ? 2 * s->needed : GOOD_SAMPLES, limits->proof_max) };
 }
 
-void wk_slow_sample(struct wk_slow *s, uint32_t own_us, uint32_t peers_us, uint64_t now_ms)
+/* Overloaded nodes stall in turns, so a stall is compared with the peers' recent worst. */
+static void slow_count_stall(struct wk_slow *s, uint32_t stall_us, uint32_t own_us,
+                             uint32_t peers_us, uint64_t passed_ms)
 {
+    const uint32_t faded_us = MIN(s->peak_us, PEAK_US_MAX) / 4 * 3;
+    const uint32_t lasted_s = ((uint32_t)MIN(passed_ms, own_us / 1000) + 500) / 1000;
+
+    s->peak_us = MAX(peers_us, faded_us);
+    if (slow_exceeds(own_us, stall_us, s->peak_us))
+        s->stalled_ms += 1000 * (lasted_s ? MIN(lasted_s, STALL_S_MAX) : 1);
+    else
+        s->stalled_ms -= MIN(s->stalled_ms, FORGIVEN_MS);
+}
+
+void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint32_t own_us,
+                    uint32_t peers_us, uint64_t now_ms)
+{
+    const uint64_t passed_ms = now_ms - s->sampled_ms;
+
+    s->sampled_ms = now_ms;
     if (!s->is) {
-        s->score = slow_exceeds(own_us, peers_us) ? s->score + 1 : 0;
-        if (s->score == SLOW_SAMPLES)
-            slow_begin(s, own_us, peers_us, now_ms);
-    } else if (slow_exceeds(2ull * own_us, peers_us)) {
-        s->score = s->score > SETBACK ? s->score - SETBACK : 0;
+        s->score = slow_exceeds(own_us, limits->slow_us, peers_us) ? s->score + 1 : 0;
+        slow_count_stall(s, limits->stall_us, own_us, peers_us, passed_ms);
+        if (s->score == SLOW_SAMPLES || s->stalled_ms >= STALLED_MS)
+            slow_begin(s, limits, own_us, peers_us);
+    } else if (slow_exceeds(2ull * own_us, limits->slow_us, peers_us)) {
+        s->score -= MIN(s->score, SETBACK);
     } else if (++s->score == s->needed) {
-        *s = (struct wk_slow){ .needed = s->needed, .recovered_ms = now_ms };
+        *s = (struct wk_slow){ .needed = s->needed, .sampled_ms = now_ms, .recovered_ms = now_ms };
     }
+}
+
+bool wk_slow_is_doubted(const struct wk_slow *s)
+{
+    return s->is || s->score || s->stalled_ms;
+}
+
+void wk_slow_excuse(struct wk_slow *s)
+{
+    if (!s->is)
+        s->score = s->stalled_ms = 0;
 }

@@ -1,20 +1,35 @@
-/* Decides whether this node's disk is far slower than its peers'.  Pure.
+/* Decides whether a resource (a disk, the shards, a path) is far slower than its peers.  Pure.
  *
- * A disk becomes slow after several slow samples in a row.  It recovers after a longer run of good
- * ones, measured against stricter limits, and that run doubles with each relapse. */
+ * It becomes slow after several slow samples in a row, or after stalls that keep returning.  It
+ * recovers after a longer run of good samples, measured against stricter limits, and that run
+ * doubles with each relapse. */
 #ifndef WK_CLUSTER_SLOW_H
 #define WK_CLUSTER_SLOW_H
 #include <stdbool.h>
 #include <stdint.h>
 
+#define WK_SLOW_FACTOR 5U
+#define WK_SLOW_FAILED UINT32_MAX /* as a sample: the work failed */
+
+struct wk_slow_limits {
+    uint32_t slow_us, stall_us; /* the least sample of each kind */
+    uint32_t proof_max;         /* the most good samples that a recovery takes */
+};
+
 struct wk_slow {
     bool is;
     uint32_t own_us, peers_us; /* the sample that made it slow */
     uint32_t score;            /* samples that speak for a change */
+    uint32_t stalled_ms;       /* lately; good samples wear it down */
+    uint32_t peak_us;          /* of the peers, lately */
     uint32_t needed;           /* good samples until it recovers */
-    uint64_t recovered_ms;     /* 0: never */
+    uint64_t sampled_ms;
+    uint64_t recovered_ms; /* 0: never */
 };
 
-/* At most one a second: the mean time of this node's syncs, and the typical one of its peers. */
-void wk_slow_sample(struct wk_slow *s, uint32_t own_us, uint32_t peers_us, uint64_t now_ms);
+/* About one a second: how long the work took here, and how long it typically takes elsewhere. */
+void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint32_t own_us,
+                    uint32_t peers_us, uint64_t now_ms);
+bool wk_slow_is_doubted(const struct wk_slow *s); /* it is slow, or looks so */
+void wk_slow_excuse(struct wk_slow *s);           /* the latest samples had another cause */
 #endif

@@ -3,36 +3,60 @@
  * A report (WK_WIRE_REPORT) is:
  *   u32 slots whose leader the node reaches
  *   u32 us of its latest syncs, u8 their age in seconds, u8 whether it wants fresh ones from all
- *   u8 whether its disk is slow, u32 own us and u32 peers' us when it was found so
- *   u8 bytes left out, str rest of the bitmap of the members to which it has a connection
- *   str for each member that it cannot connect to: u16 node, u16 relay, u8 whether that lasts */
+ *   u8 whether it declines to lead, u32 own us and u32 peers' us when its syncs were found slow
+ *   u8 bytes left out, str rest of the bitmap of the members to which it has a working connection
+ *   str for each member to which it has none: u16 node, u16 relay, u8 enum lack
+ * Release 0.4.0 stops here.
+ *   u32 us of its reads, of its shards, and of its best path
+ *   u8 bits of its slow resources, u8 of those that hang, u8 whether it is isolated */
 #include "cluster/survey.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/cursor.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
-#include "cluster/slow.h"
+#include "cluster/path.h"
 #include "cluster/tunnel.h"
 
 #define TICK_MS 250
-#define SECOND_TICKS 4
+#define SAMPLE_MS 1000
 #define STALE_TICKS 16   /* a report counts for so long */
 #define TUNNEL_TICKS 3   /* without a connection; the next dial usually succeeds sooner */
 #define BROKEN_TICKS 20  /* longer than a report about a dead node can outlive it */
 #define CUT_OFF_TICKS 12 /* nodes learn of a leader's loss at different times */
 #define FRESH_S 10       /* older sync times are not compared */
+#define IDLE_S 2         /* without a sync; then the disk is probed */
+#define FULL_SIZE_S 4U   /* between such probes of a good path, at least */
+#define PROMISING_S 8    /* of good samples: a node may take clients over such a path */
+#define PAUSE_US 500000  /* shards that are so late explain what their paths showed */
 #define SET_BYTES (WK_NODES_MAX / 8)
+#define SHARDS_BIT (1U << WK_RESOURCE_SHARDS)
+
+/* Whatever is quicker is never worth moving leaders or traffic. */
+static const struct resource {
+    struct wk_slow_limits limits;
+    const char *slow, *recovered, *field; /* for the log */
+} resources[WK_RESOURCES] = {
+    { { 50000, 500000, 960 }, "disk_slow", "disk_recovered", "sync_ms" },
+    { { 100000, 500000, 960 }, "reads_slow", "reads_recovered", "read_ms" },
+    { { 300000, 500000, 960 }, "shards_slow", "shards_recovered", "wait_ms" },
+};
+static const struct wk_slow_limits path_limits = { 200000, 200000, 120 }; /* TCP's least timeout */
+
+enum lack { LACK_BRIEF, LACK_LASTING, LACK_UNRELIABLE };
 
 struct report {
     uint8_t age_ticks;
     uint32_t reached;
-    uint32_t sync_us; /* 0: it has not written yet */
+    uint32_t us[WK_RESOURCES], path_us; /* 0: unknown */
     uint8_t sync_age_s;
-    bool compares;            /* its disk is slow, or looks so */
-    struct wk_slow_disk slow; /* node 0: it is not */
+    bool compares; /* its syncs are slow, or look so */
+    bool declines;
+    bool isolated; /* none of its paths works, while others do */
+    uint8_t slow, hung;
     uint8_t connected[SET_BYTES];
     struct wk_buf missing; /* as on the wire */
 };
@@ -41,16 +65,17 @@ struct wk_survey {
     struct wk_cluster *cluster;
     struct wk_shard *shard;
     struct wk_timer tick;
-    uint32_t ticks;
+    uint64_t sampled_ms, late_ms; /* the latter: of the worst tick since */
+    uint32_t samples, peers;
+    bool stalled; /* before the last tick */
     uint16_t self;
     struct report own, *reports[WK_NODES_MAX];
     uint8_t missing_ticks[WK_NODES_MAX]; /* others reach the node, and this one cannot connect */
     uint16_t tried[WK_NODES_MAX];        /* the relay of the latest attempt */
-    struct wk_wal_syncs syncs;           /* as of the last sample */
-    uint32_t stalled_s;                  /* for so long, one sync has been under way */
-    struct wk_slow slow;
+    uint8_t silent_ticks[WK_NODES_MAX];  /* linked, since its last report */
+    struct wk_slow slow[WK_RESOURCES], paths[WK_NODES_MAX];
     uint8_t behind_ticks;
-    _Atomic bool cut_off;
+    _Atomic bool cut_off, isolated;
     struct wk_survey_faults faults; /* under the cluster's lock */
 };
 
@@ -66,8 +91,9 @@ static void survey_set_add(uint8_t *set, uint16_t node)
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
-static void survey_write_report(const struct report *r, struct wk_buf *out)
+static void survey_write_report(const struct wk_survey *s, struct wk_buf *out)
 {
+    const struct report *r = &s->own;
     size_t first = 0, end = SET_BYTES;
 
     while (end > 0 && !r->connected[end - 1])
@@ -75,29 +101,34 @@ static void survey_write_report(const struct report *r, struct wk_buf *out)
     while (first < end && !r->connected[first])
         first++;
     wk_buf_u32(out, r->reached);
-    wk_buf_u32(out, r->sync_us);
+    wk_buf_u32(out, r->us[WK_RESOURCE_SYNC]);
     wk_buf_u8(out, r->sync_age_s);
     wk_buf_u8(out, r->compares);
-    wk_buf_u8(out, r->slow.node != 0);
-    wk_buf_u32(out, r->slow.own_us);
-    wk_buf_u32(out, r->slow.peers_us);
+    wk_buf_u8(out, r->declines);
+    wk_buf_u32(out, s->slow[WK_RESOURCE_SYNC].own_us);
+    wk_buf_u32(out, s->slow[WK_RESOURCE_SYNC].peers_us);
     wk_buf_u8(out, (uint8_t)first);
     wk_buf_str(out, wk_slice(r->connected + first, end - first));
     wk_buf_str(out, wk_buf_slice(&r->missing));
+    wk_buf_u32(out, r->us[WK_RESOURCE_READ]);
+    wk_buf_u32(out, r->us[WK_RESOURCE_SHARDS]);
+    wk_buf_u32(out, r->path_us);
+    wk_buf_u8(out, r->slow);
+    wk_buf_u8(out, r->hung);
+    wk_buf_u8(out, r->isolated);
 }
 
 /* Later releases may append fields. */
-static bool survey_read_report(struct report *r, uint16_t node, wkim_slice bytes)
+static bool survey_read_report(struct report *r, wkim_slice bytes)
 {
     struct wk_cursor c = wk_cursor(bytes);
 
     r->reached = wk_cursor_u32(&c);
-    r->sync_us = wk_cursor_u32(&c);
+    r->us[WK_RESOURCE_SYNC] = wk_cursor_u32(&c);
     r->sync_age_s = wk_cursor_u8(&c);
     r->compares = wk_cursor_u8(&c);
-    r->slow.node = wk_cursor_u8(&c) ? node : 0;
-    r->slow.own_us = wk_cursor_u32(&c);
-    r->slow.peers_us = wk_cursor_u32(&c);
+    r->declines = wk_cursor_u8(&c);
+    (void)wk_cursor_u64(&c);
     const size_t first = wk_cursor_u8(&c);
     const wkim_slice connected = wk_cursor_str(&c), missing = wk_cursor_str(&c);
 
@@ -108,15 +139,25 @@ static bool survey_read_report(struct report *r, uint16_t node, wkim_slice bytes
         memcpy(r->connected + first, connected.p, connected.n);
     wk_buf_clear(&r->missing);
     wk_buf_bytes(&r->missing, missing.p, missing.n);
+    r->us[WK_RESOURCE_READ] = wk_cursor_u32(&c);
+    r->us[WK_RESOURCE_SHARDS] = wk_cursor_u32(&c);
+    r->path_us = wk_cursor_u32(&c);
+    r->slow = wk_cursor_u8(&c);
+    r->hung = wk_cursor_u8(&c);
+    r->isolated = wk_cursor_u8(&c);
+    if (c.bad) { /* it knows only of its syncs */
+        r->slow = r->declines;
+        r->hung = r->declines && r->us[WK_RESOURCE_SYNC] / 1000 >= WK_VITALS_HUNG_MS;
+    }
     return true;
 }
 
 /* The next entry of report.missing; false at the end. */
-static bool survey_next_missing(struct wk_cursor *c, uint16_t *node, uint16_t *relay, bool *lasted)
+static bool survey_next_missing(struct wk_cursor *c, uint16_t *node, uint16_t *relay, uint8_t *lack)
 {
     *node = wk_cursor_u16(c);
     *relay = wk_cursor_u16(c);
-    *lasted = wk_cursor_u8(c);
+    *lack = wk_cursor_u8(c);
     return !c->bad && *node < WK_NODES_MAX;
 }
 
@@ -132,10 +173,8 @@ static void survey_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, w
 
     if (!r)
         return;
-    const bool valid = survey_read_report(r, node, bytes);
-
-    r->age_ticks = valid ? 0 : STALE_TICKS;
-    atomic_store(&c->slow_disk[node], valid && r->slow.node);
+    r->age_ticks = survey_read_report(r, bytes) ? 0 : STALE_TICKS;
+    s->silent_ticks[node] = 0;
 }
 
 /* NULL: the node has said nothing lately. */
@@ -144,15 +183,36 @@ static const struct report *survey_report(const struct wk_survey *s, uint16_t no
     return s->reports[node] && s->reports[node]->age_ticks < STALE_TICKS ? s->reports[node] : NULL;
 }
 
+static const struct report *survey_any_report(const struct wk_survey *s, uint16_t node)
+{
+    return node == s->self ? &s->own : survey_report(s, node);
+}
+
 static void survey_age_reports(struct wk_survey *s)
 {
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        const bool linked = wk_cluster_member_link(s->cluster, node);
         struct report *r = s->reports[node];
 
         if (r && r->age_ticks < STALE_TICKS)
-            r->age_ticks = wk_cluster_member_link(s->cluster, node) ? (uint8_t)(r->age_ticks + 1)
-                                                                    : STALE_TICKS;
+            r->age_ticks = linked ? (uint8_t)(r->age_ticks + 1) : STALE_TICKS;
+        if (!linked)
+            s->silent_ticks[node] = 0;
+        else if (s->silent_ticks[node] < BROKEN_TICKS)
+            s->silent_ticks[node]++;
     }
+}
+
+/* The bits of a node's resources that hang. */
+static unsigned survey_hung(const struct wk_survey *s, uint16_t node)
+{
+    const struct report *r = survey_any_report(s, node);
+
+    if (r)
+        return r->hung;
+    return s->silent_ticks[node] == BROKEN_TICKS && !wk_slow_is_doubted(&s->paths[node])
+               ? SHARDS_BIT
+               : 0;
 }
 
 static void survey_send(const struct wk_survey *s)
@@ -162,10 +222,79 @@ static void survey_send(const struct wk_survey *s)
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         if (!wk_wire_link(w, s->shard, node))
             continue;
-        survey_write_report(&s->own,
-                            wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_REPORT, 0));
+        survey_write_report(s, wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_REPORT, 0));
         wk_wire_end(w, s->shard);
     }
+}
+
+/* ---- paths ----------------------------------------------------------------------------------- */
+
+static bool survey_is_direct(const struct wk_survey *s, uint16_t node)
+{
+    return wk_tunnels_is_direct(s->cluster->tunnels, node) && !s->paths[node].is;
+}
+
+/* In the view of either end. */
+static bool survey_is_unreliable(const struct wk_survey *s, uint16_t node)
+{
+    const struct report *r = survey_report(s, node);
+    struct wk_cursor c = wk_cursor(r ? wk_buf_slice(&r->missing) : wk_slice(NULL, 0));
+    uint16_t other, relay;
+    uint8_t lack;
+
+    while (r && survey_next_missing(&c, &other, &relay, &lack))
+        if (other == s->self && lack == LACK_UNRELIABLE)
+            return true;
+    return s->paths[node].is;
+}
+
+/* A path is compared with the best one of a third node, and with the shards at its ends. */
+static void survey_judge_path(struct wk_survey *s, uint16_t node, uint32_t late_us)
+{
+    const struct report *end = survey_report(s, node);
+    const uint32_t end_us = end ? end->us[WK_RESOURCE_SHARDS] : 0;
+    const uint32_t shards_us = MAX(s->own.us[WK_RESOURCE_SHARDS], end_us);
+    uint32_t best_us = 0;
+
+    for (uint16_t third = 1; late_us >= path_limits.slow_us / 2 && third < WK_NODES_MAX; third++) {
+        const struct report *r = third == node ? NULL : survey_report(s, third);
+
+        if (r && r->path_us && (!best_us || r->path_us < best_us))
+            best_us = r->path_us;
+    }
+    if (shards_us >= PAUSE_US)
+        wk_slow_excuse(&s->paths[node]);
+    wk_slow_sample(&s->paths[node], &path_limits, late_us, MAX(best_us, shards_us),
+                   s->shard->now_ms);
+}
+
+/* A single bad path does not tell which end is at fault. */
+static void survey_paths(struct wk_survey *s)
+{
+    const struct wk_cluster *c = s->cluster;
+    uint32_t working = 0, failing = 0;
+
+    s->own.path_us = 0;
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        struct wk_slow *path = &s->paths[node];
+        const bool turn = s->self < node && (s->samples + node) % MAX(s->peers, FULL_SIZE_S) == 0;
+        const struct wk_path_sample got = wk_path_sample(c, node, turn || wk_slow_is_doubted(path));
+
+        if (got.restarted || wk_cluster_standing(c, node) == WK_STANDING_REMOVED)
+            *path = (struct wk_slow){ 0 };
+        else if (got.late_us)
+            survey_judge_path(s, node, got.late_us);
+        if (got.late_us && (!s->own.path_us || got.late_us < s->own.path_us))
+            s->own.path_us = got.late_us;
+        if (path->is ? path->score < PROMISING_S
+                     : path->stalled_ms && survey_is_unreliable(s, node))
+            failing++;
+        else
+            working += wk_tunnels_is_direct(c->tunnels, node);
+    }
+    s->samples++;
+    s->peers = working + failing;
+    s->isolated = s->own.isolated = !working && failing > 1;
 }
 
 /* ---- links ----------------------------------------------------------------------------------- */
@@ -176,15 +305,15 @@ static void survey_find_running(const struct wk_survey *s, uint8_t running[SET_B
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const struct report *r = survey_report(s, node);
 
-        if (!r)
+        if (!r || r->hung & SHARDS_BIT)
             continue;
         struct wk_cursor c = wk_cursor(wk_buf_slice(&r->missing));
         uint16_t other, relay;
-        bool lasted;
+        uint8_t lack;
 
         for (size_t i = 0; i < SET_BYTES; i++)
             running[i] |= r->connected[i];
-        while (survey_next_missing(&c, &other, &relay, &lasted))
+        while (survey_next_missing(&c, &other, &relay, &lack))
             if (relay)
                 survey_set_add(running, other);
     }
@@ -194,8 +323,7 @@ static bool survey_can_relay(const struct wk_survey *s, uint16_t relay, uint16_t
 {
     const struct report *r = survey_report(s, relay);
 
-    return r && survey_set_has(r->connected, node) &&
-           wk_tunnels_is_direct(s->cluster->tunnels, relay);
+    return r && survey_set_has(r->connected, node) && survey_is_direct(s, relay);
 }
 
 /* Relays are tried in turn.  Starting behind the target spreads the tunnels over them. */
@@ -208,7 +336,7 @@ static void survey_open_tunnel(struct wk_survey *s, uint16_t node)
 
         if (!survey_can_relay(s, relay, node))
             continue;
-        if (wk_tunnel_open(s->cluster->tunnels, node, relay))
+        if (wk_tunnel_open(s->cluster->tunnels, node, relay, survey_is_unreliable(s, node)))
             s->tried[node] = relay;
         return;
     }
@@ -221,7 +349,13 @@ static void survey_mend(struct wk_survey *s, uint16_t node)
 
     if (relay && survey_report(s, relay) && !survey_can_relay(s, relay, node))
         wk_tunnel_close(t, node);
-    if (s->self < node && s->missing_ticks[node] >= TUNNEL_TICKS)
+    if (s->self >= node || (!s->reports[node] && !s->missing_ticks[node]))
+        return;
+    const bool unreliable = survey_is_unreliable(s, node);
+
+    if (relay && !unreliable && wk_path_is_proven(s->cluster, node))
+        wk_tunnel_close(t, node);
+    else if (unreliable || s->missing_ticks[node] >= TUNNEL_TICKS)
         survey_open_tunnel(s, node);
 }
 
@@ -230,11 +364,13 @@ static void survey_count_missing(struct wk_survey *s, uint16_t node, bool missin
     const struct wk_log *log = s->cluster->opt.log;
     uint8_t *ticks = &s->missing_ticks[node];
 
+    if (s->paths[node].is && *ticks < BROKEN_TICKS)
+        *ticks = BROKEN_TICKS - 1; /* it has lasted already */
     if (!missing)
         *ticks = 0;
     else if (*ticks < BROKEN_TICKS && ++*ticks == BROKEN_TICKS)
         wk_log(log, WK_LOG_WARN, "cluster", "link_down",
-               "node=%u relay=%u text=\"the node runs, but this one cannot connect to it\"", node,
+               "node=%u relay=%u text=\"the node runs, but no connection to it works\"", node,
                wk_tunnel_relay(s->cluster->tunnels, node));
 }
 
@@ -247,20 +383,22 @@ static bool survey_links(struct wk_survey *s)
     survey_find_running(s, running);
     wk_buf_clear(&s->own.missing);
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
-        const bool direct = wk_tunnels_is_direct(c->tunnels, node);
+        const bool direct = survey_is_direct(s, node);
+        const bool unreliable = s->paths[node].is && wk_tunnels_connection(c->tunnels, node);
         const enum wk_standing standing = wk_cluster_standing(c, node);
 
-        if (direct && standing == WK_STANDING_MEMBER)
+        if (direct && standing == WK_STANDING_MEMBER && !(survey_hung(s, node) & SHARDS_BIT))
             survey_set_add(connected, node);
         survey_count_missing(s, node,
                              !direct && node != s->self && standing != WK_STANDING_REMOVED &&
-                                 survey_set_has(running, node));
+                                 (unreliable || survey_set_has(running, node)));
         survey_mend(s, node);
         if (!s->missing_ticks[node])
             continue;
         wk_buf_u16(&s->own.missing, node);
         wk_buf_u16(&s->own.missing, wk_tunnel_relay(c->tunnels, node));
-        wk_buf_u8(&s->own.missing, s->missing_ticks[node] == BROKEN_TICKS);
+        wk_buf_u8(&s->own.missing,
+                  unreliable ? LACK_UNRELIABLE : s->missing_ticks[node] == BROKEN_TICKS);
     }
     const bool changed = memcmp(connected, s->own.connected, SET_BYTES) != 0;
 
@@ -300,7 +438,7 @@ static void survey_reach(struct wk_survey *s)
     atomic_store(&s->cut_off, s->behind_ticks == CUT_OFF_TICKS && survey_lacks_link(s));
 }
 
-/* ---- disks ----------------------------------------------------------------------------------- */
+/* ---- resources ------------------------------------------------------------------------------- */
 
 static int survey_compare_us(const void *a, const void *b)
 {
@@ -310,7 +448,7 @@ static int survey_compare_us(const void *a, const void *b)
 }
 
 /* The upper median: with two slow disks of three, every write waits for one anyway.  0: unknown. */
-static uint32_t survey_peers_us(const struct wk_survey *s)
+static uint32_t survey_peers_us(const struct wk_survey *s, enum wk_resource of, uint32_t *best_us)
 {
     uint32_t all[WK_NODES_MAX];
     size_t n = 0;
@@ -318,41 +456,29 @@ static uint32_t survey_peers_us(const struct wk_survey *s)
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const struct report *r = survey_report(s, node);
 
-        if (r && r->sync_us && r->sync_age_s <= FRESH_S)
-            all[n++] = r->sync_us;
+        if (r && r->us[of] && (of != WK_RESOURCE_SYNC || r->sync_age_s <= FRESH_S))
+            all[n++] = r->us[of];
     }
     qsort(all, n, sizeof(*all), survey_compare_us);
+    *best_us = n ? all[0] : 0;
     return n ? all[n / 2] : 0;
 }
 
-static void survey_judge_disk(struct wk_survey *s)
+/* Without peers there is nobody to be slower than.  A disk is not blamed for a lack of CPU. */
+static void survey_judge(struct wk_survey *s, enum wk_resource r, uint32_t peers_us)
 {
-    struct wk_cluster *c = s->cluster;
-    const uint32_t peers_us = survey_peers_us(s);
-    const bool was = s->slow.is;
+    const uint32_t own_us = s->own.us[r];
+    const uint32_t cpu_us = r == WK_RESOURCE_SHARDS ? 0 : s->own.us[WK_RESOURCE_SHARDS];
+    const bool was = s->slow[r].is;
 
-    /* Without peers there is nobody to be slower than. */
-    wk_slow_sample(&s->slow, s->own.sync_us, peers_us ? peers_us : s->own.sync_us,
-                   s->shard->now_ms);
-    if (s->slow.is == was)
+    wk_slow_sample(&s->slow[r], &resources[r].limits, own_us,
+                   peers_us ? MAX(peers_us, cpu_us) : own_us, s->sampled_ms);
+    if (s->slow[r].is == was)
         return;
-    s->own.slow =
-        (struct wk_slow_disk){ s->slow.is ? s->self : 0, s->slow.own_us, s->slow.peers_us };
-    wk_log(c->opt.log, s->slow.is ? WK_LOG_WARN : WK_LOG_INFO, "cluster",
-           s->slow.is ? "disk_slow" : "disk_recovered", "sync_ms=%u peers_ms=%u",
-           s->own.sync_us / 1000, peers_us / 1000);
-}
-
-/* 0: nothing was written in the last second. */
-static uint64_t survey_sample_us(struct wk_survey *s)
-{
-    const struct wk_wal_syncs before = s->syncs;
-
-    s->syncs = wk_wal_writer_syncs(s->cluster->writer);
-    const uint64_t count = s->syncs.count - before.count;
-
-    s->stalled_s = !count && before.busy && s->syncs.busy ? s->stalled_s + 1 : 0;
-    return count ? 1 + (s->syncs.us - before.us) / count : s->stalled_s * 1000000ull;
+    s->own.slow ^= (uint8_t)(1U << r);
+    wk_log(s->cluster->opt.log, was ? WK_LOG_INFO : WK_LOG_WARN, "cluster",
+           was ? resources[r].recovered : resources[r].slow, "%s=%u peers_ms=%u",
+           resources[r].field, own_us / 1000, peers_us / 1000);
 }
 
 static bool survey_anyone_compares(const struct wk_survey *s)
@@ -363,38 +489,58 @@ static bool survey_anyone_compares(const struct wk_survey *s)
     return s->own.compares;
 }
 
-/* A sample is judged a second late, when the peers have reported theirs of the same writes.  While
- * any disk is in doubt all nodes measure theirs, so the outcome does not depend on traffic. */
-static void survey_disk(struct wk_survey *s)
+/* A sample is judged a second late, when the peers have reported theirs of the same time. */
+static void survey_sample(struct wk_survey *s, enum wk_resource r)
 {
-    const uint64_t us = survey_sample_us(s);
+    uint32_t best_us;
+    const uint32_t peers_us = survey_peers_us(s, r, &best_us);
+    const uint32_t us = wk_vitals_sample(s->cluster, r, best_us);
 
-    if (s->own.sync_us && s->own.sync_age_s == 0)
-        survey_judge_disk(s);
-    if (us) {
-        s->own.sync_us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
-        s->own.sync_age_s = 0;
-    } else if (s->own.sync_age_s < UINT8_MAX) {
-        s->own.sync_age_s++;
-    }
-    s->own.compares = s->slow.is || s->slow.score > 0;
-    if (survey_anyone_compares(s))
-        wk_wal_writer_probe(s->cluster->writer);
+    if (s->own.us[r] && (r != WK_RESOURCE_SYNC || s->own.sync_age_s == 0))
+        survey_judge(s, r, peers_us);
+    if (us || r != WK_RESOURCE_SYNC)
+        s->own.us[r] = us;
+    if (r == WK_RESOURCE_SYNC)
+        s->own.sync_age_s = us ? 0 : (uint8_t)MIN(s->own.sync_age_s + 1, UINT8_MAX);
+}
+
+/* While any disk is in doubt all nodes measure theirs, so the outcome does not depend on traffic.
+ */
+static void survey_resources(struct wk_survey *s)
+{
+    const struct wk_cluster *c = s->cluster;
+    uint32_t *shards_us = &s->own.us[WK_RESOURCE_SHARDS];
+
+    for (enum wk_resource r = 0; r < WK_RESOURCES; r++)
+        survey_sample(s, r);
+    if (s->late_ms * 1000 > *shards_us) /* nobody else sees a pause of all shards */
+        *shards_us = (uint32_t)MIN(s->late_ms * 1000, INT32_MAX);
+    s->late_ms = 0;
+    s->own.compares = wk_slow_is_doubted(&s->slow[WK_RESOURCE_SYNC]);
+    if (survey_anyone_compares(s) ||
+        (c->opt.probes && s->own.sync_age_s >= IDLE_S && c->space.level == WK_SPACE_ENOUGH))
+        wk_wal_writer_probe(c->writer);
+    if (c->opt.probes)
+        wk_vitals_probe_read(c);
+}
+
+static void survey_find_hung(struct wk_survey *s)
+{
+    s->own.hung = 0;
+    for (enum wk_resource r = 0; r < WK_RESOURCES; r++)
+        if (wk_vitals_wait_ms(s->cluster, r, s->shard->now_ms) >= WK_VITALS_HUNG_MS)
+            s->own.hung |= (uint8_t)(1U << r);
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
 
-static const struct report *survey_any_report(const struct wk_survey *s, uint16_t node)
-{
-    return node == s->self ? &s->own : survey_report(s, node);
-}
-
 static void survey_add_link(const struct wk_survey *s, struct wk_survey_faults *f, uint16_t a,
-                            uint16_t b, uint16_t relay)
+                            uint16_t b, uint16_t relay, bool connects)
 {
-    struct wk_broken_link link = { a < b ? a : b, a < b ? b : a, relay, 0 };
+    struct wk_broken_link link = { a < b ? a : b, a < b ? b : a, relay, 0, connects };
 
-    if (f->n_links == WK_SURVEY_FAULTS_MAX)
+    /* Connections live on shards. */
+    if (f->n_links == WK_SURVEY_FAULTS_MAX || (survey_hung(s, a) | survey_hung(s, b)) & SHARDS_BIT)
         return;
     for (uint32_t i = 0; i < f->n_links; i++)
         if (f->links[i].low == link.low && f->links[i].high == link.high)
@@ -408,6 +554,25 @@ static void survey_add_link(const struct wk_survey *s, struct wk_survey_faults *
     f->links[f->n_links++] = link;
 }
 
+static void survey_add_node(struct wk_survey *s, struct wk_survey_faults *f, uint16_t node)
+{
+    const struct report *r = s->silent_ticks[node] >= STALE_TICKS && !s->paths[node].is
+                                 ? s->reports[node] /* silence is no recovery */
+                                 : survey_any_report(s, node);
+    const unsigned hung = survey_hung(s, node), bad = hung | (r ? r->slow : 0U);
+    const bool own = node == s->self;
+    enum wk_fitness fitness = r && r->declines ? WK_FIT_TO_FOLLOW : WK_FIT;
+
+    if (r ? r->isolated || (hung && !own) : hung || (s->paths[node].is && !s->own.isolated))
+        fitness = WK_UNFIT;
+    atomic_store_explicit(&s->cluster->fitness[node], (uint8_t)fitness, memory_order_relaxed);
+    for (enum wk_resource i = 0; bad && i < WK_RESOURCES; i++)
+        if (bad >> i & 1 && f->n_nodes < WK_SURVEY_FAULTS_MAX)
+            f->nodes[f->n_nodes++] =
+                (struct wk_slow_node){ node, i, hung >> i & 1, own ? s->slow[i].own_us : 0,
+                                       own ? s->slow[i].peers_us : 0 };
+}
+
 static void survey_publish(struct wk_survey *s)
 {
     struct wk_survey_faults f = { 0 };
@@ -415,17 +580,16 @@ static void survey_publish(struct wk_survey *s)
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const struct report *r = survey_any_report(s, node);
 
+        survey_add_node(s, &f, node);
         if (!r)
             continue;
         struct wk_cursor c = wk_cursor(wk_buf_slice(&r->missing));
         uint16_t other, relay;
-        bool lasted;
+        uint8_t lack;
 
-        while (survey_next_missing(&c, &other, &relay, &lasted))
-            if (lasted)
-                survey_add_link(s, &f, node, other, relay);
-        if (r->slow.node && f.n_disks < WK_SURVEY_FAULTS_MAX)
-            f.disks[f.n_disks++] = r->slow;
+        while (survey_next_missing(&c, &other, &relay, &lack))
+            if (lack != LACK_BRIEF)
+                survey_add_link(s, &f, node, other, relay, lack == LACK_UNRELIABLE);
     }
     pthread_mutex_lock(&s->cluster->lock);
     s->faults = f;
@@ -434,11 +598,21 @@ static void survey_publish(struct wk_survey *s)
 
 void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out)
 {
-    out->n_links = out->n_disks = 0;
+    out->n_links = out->n_nodes = 0;
     pthread_mutex_lock(&c->lock);
     if (c->survey)
         *out = c->survey->faults;
     pthread_mutex_unlock(&c->lock);
+}
+
+/* Passing calls on needs no sync. */
+const char *wk_survey_obstacle(const struct wk_cluster *c, uint64_t now_ms)
+{
+    if (wk_vitals_hangs_alone(c, WK_RESOURCE_SHARDS, now_ms))
+        return "has a thread that hangs";
+    if (c->survey && wk_vitals_hangs_alone(c, WK_RESOURCE_READ, now_ms))
+        return "cannot read from its disk";
+    return c->survey && c->survey->isolated ? "has no reliable link" : NULL;
 }
 
 bool wk_survey_is_cut_off(const struct wk_cluster *c)
@@ -452,20 +626,29 @@ static void survey_tick(struct wk_timer *t)
 {
     struct wk_survey *s = WK_CONTAINER(t, struct wk_survey, tick);
     struct wk_cluster *c = s->cluster;
+    const uint64_t now_ms = s->shard->now_ms, late_ms = t->at_ms ? now_ms - t->at_ms : 0;
 
-    (void)wk_timer_arm(&s->shard->timers, t, s->shard->now_ms + TICK_MS);
+    (void)wk_timer_arm(&s->shard->timers, t, now_ms + TICK_MS);
     wk_tunnels_tick(c->tunnels);
     if (!c->opt.level || atomic_load(c->opt.level) < WK_LEVEL_4 || !atomic_load(&c->belongs))
         return;
-    const bool due = ++s->ticks % SECOND_TICKS == 0;
+    /* A long stall is judged before the next one can begin. */
+    const bool due = now_ms >= s->sampled_ms + SAMPLE_MS || s->stalled;
 
+    s->late_ms = MAX(s->late_ms, late_ms);
     survey_age_reports(s);
     survey_reach(s);
-    if (due)
-        survey_disk(s);
+    survey_find_hung(s);
+    if (due) {
+        survey_resources(s);
+        s->sampled_ms = now_ms;
+        s->stalled = late_ms >= SAMPLE_MS;
+        if (wk_tunnels_are_probed(c->tunnels))
+            survey_paths(s);
+    }
+    s->own.declines = s->own.slow || s->own.isolated;
     if (survey_links(s) || due)
         survey_send(s);
-    atomic_store(&c->slow_disk[s->self], s->slow.is);
     survey_publish(s);
 }
 

@@ -6,12 +6,15 @@
  *   u8 type, u8 class, u16 from, u16 to, u64 session, body
  *
  * OPEN and ACCEPT carry the sender's identity, which is checked like the hello of a connection.
- * Classes overtake each other, so the node that accepts sends no data before it receives some. */
+ * Classes overtake each other, so the node that accepts sends no data before it receives some.
+ *
+ * The ends need no agreement on a held connection: one that gets a frame over it uses it too. */
 #include "cluster/tunnel.h"
 
 #include <pthread.h>
 
 #include "base/cursor.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "cluster/wire.h"
 
@@ -21,7 +24,7 @@
 #define ATTEMPT_TICKS 8
 
 /* Part of the protocol between nodes. */
-enum type { TYPE_OPEN = 1, TYPE_ACCEPT = 2, TYPE_DATA = 3, TYPE_CLOSE = 4 };
+enum type { TYPE_OPEN = 1, TYPE_ACCEPT = 2, TYPE_DATA = 3, TYPE_CLOSE = 4, TYPE_REPLACE = 5 };
 
 struct head {
     uint8_t type, class;
@@ -44,29 +47,51 @@ struct wk_tunnels {
     const struct wk_tunnel_events *events;
     struct wk_transport transport;
     uint16_t self;
-    _Atomic uint32_t direct[WK_NODES_MAX]; /* numbers of connections */
-    _Atomic uint16_t relays[WK_NODES_MAX]; /* of open tunnels */
-    pthread_mutex_t lock;                  /* never held while sending */
+    _Atomic uint32_t direct[WK_NODES_MAX];   /* numbers of connections: in use, */
+    _Atomic uint32_t held[WK_NODES_MAX];     /* not used yet, */
+    _Atomic uint32_t replaced[WK_NODES_MAX]; /* and given up but still open */
+    pthread_rwlock_t arrivals;               /* shared while a connection's frame is passed on */
+    _Atomic uint16_t relays[WK_NODES_MAX];   /* of open tunnels */
+    pthread_mutex_t lock;                    /* never held while sending */
     uint32_t opened;
     struct tunnel to[WK_NODES_MAX];
 };
 
 /* ---- state, under the lock ------------------------------------------------------------------- */
 
+/* Even a doubtful connection is better than no link. */
 static void tunnel_end(struct wk_tunnels *t, uint16_t node)
 {
+    const uint32_t held = atomic_load(&t->held[node]);
+
     if (t->to[node].state == OPEN)
         t->events->link(t->cluster, node, 0);
     t->to[node] = (struct tunnel){ .state = CLOSED };
     atomic_store(&t->relays[node], 0);
+    if (!held)
+        return;
+    atomic_store(&t->direct[node], held);
+    t->events->link(t->cluster, node, held);
+    atomic_store(&t->held[node], 0);
+}
+
+static void tunnel_disconnect(struct wk_tunnels *t, uint16_t node)
+{
+    if (!atomic_exchange(&t->direct[node], 0))
+        return;
+    for (uint16_t other = 1; other < WK_NODES_MAX; other++)
+        if (t->to[other].relay == node)
+            tunnel_end(t, other);
+    t->events->link(t->cluster, node, 0);
 }
 
 /* False: the node is connected, or the relay is not. */
-static bool tunnel_begin(struct wk_tunnels *t, uint16_t node, uint16_t relay, uint64_t session)
+static bool tunnel_begin(struct wk_tunnels *t, uint16_t node, uint16_t relay, uint64_t session,
+                         bool replace)
 {
     const uint32_t relay_link = atomic_load(&t->direct[relay]);
 
-    if (!relay_link || atomic_load(&t->direct[node]))
+    if (!relay_link || (!replace && wk_tunnels_connection(t, node)))
         return false;
     tunnel_end(t, node);
     t->to[node] = (struct tunnel){ .state = t->self < node ? OPENING : ACCEPTED,
@@ -80,6 +105,12 @@ static void tunnel_establish(struct wk_tunnels *t, uint16_t node)
 {
     struct tunnel *to = &t->to[node];
 
+    if (wk_tunnels_is_direct(t, node)) { /* the next tick closes it */
+        pthread_rwlock_wrlock(&t->arrivals);
+        atomic_store(&t->replaced[node], atomic_load(&t->direct[node]));
+        pthread_rwlock_unlock(&t->arrivals);
+        tunnel_disconnect(t, node);
+    }
     to->state = OPEN;
     to->silent_ticks = 0;
     to->link = TUNNEL_LINK | ++t->opened;
@@ -191,13 +222,13 @@ static void tunnel_on_open(struct wk_tunnels *t, uint16_t relay, const struct he
                            wkim_slice claim)
 {
     if (h->from > t->self || t->events->standing(t->cluster, relay) != WK_STANDING_MEMBER ||
-        wk_tunnels_is_direct(t, h->from))
+        (h->type == TYPE_OPEN && wk_tunnels_is_direct(t, h->from)))
         return;
     wk_tunnel_close(t, h->from);
     if (!tunnel_admits(t, h->from, claim))
         return;
     pthread_mutex_lock(&t->lock);
-    const bool begun = tunnel_begin(t, h->from, relay, h->session);
+    const bool begun = tunnel_begin(t, h->from, relay, h->session, h->type == TYPE_REPLACE);
     const struct tunnel to = t->to[h->from];
     pthread_mutex_unlock(&t->lock);
     if (begun)
@@ -281,13 +312,24 @@ static bool tunnel_head_read(struct wk_cursor *c, struct head *h)
            h->from < WK_NODES_MAX && h->to && h->to < WK_NODES_MAX;
 }
 
+static int tunnel_pass_on(struct wk_tunnels *t, uint16_t from, struct wk_blob *frame)
+{
+    pthread_rwlock_rdlock(&t->arrivals);
+    const int rc =
+        atomic_load(&t->replaced[from]) ? WKIM_OK : t->events->frame(t->cluster, from, frame);
+    pthread_rwlock_unlock(&t->arrivals);
+    return rc;
+}
+
 int wk_tunnels_receive(struct wk_tunnels *t, uint16_t from, struct wk_blob *frame)
 {
     struct wk_cursor c = wk_cursor(wk_blob_slice(frame));
     struct head h;
 
+    if (atomic_load(&t->held[from]))
+        wk_tunnel_close(t, from);
     if (!frame->n || frame->p[0] != WK_WIRE_TUNNEL)
-        return t->events->frame(t->cluster, from, frame);
+        return tunnel_pass_on(t, from, frame);
     /* The relay vouches for the sender, so it passes on only what a node says in its own name. */
     if (!tunnel_head_read(&c, &h) || (h.to == t->self) == (h.from == from))
         return WKIM_EPROTO;
@@ -295,7 +337,7 @@ int wk_tunnels_receive(struct wk_tunnels *t, uint16_t from, struct wk_blob *fram
         tunnel_forward(t, &h, frame);
     else if (h.type == TYPE_DATA)
         tunnel_on_data(t, from, &h, wk_cursor_rest(&c));
-    else if (h.type == TYPE_OPEN)
+    else if (h.type == TYPE_OPEN || h.type == TYPE_REPLACE)
         tunnel_on_open(t, from, &h, wk_cursor_rest(&c));
     else if (h.type == TYPE_ACCEPT)
         tunnel_on_accept(t, from, &h, wk_cursor_rest(&c));
@@ -306,22 +348,23 @@ int wk_tunnels_receive(struct wk_tunnels *t, uint16_t from, struct wk_blob *fram
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
+bool wk_tunnels_are_probed(const struct wk_tunnels *t)
+{
+    return t->opt->probes && t->opt->level && atomic_load(t->opt->level) >= WK_LEVEL_5;
+}
+
 void wk_tunnels_connected(struct wk_tunnels *t, uint16_t node, uint32_t link)
 {
     pthread_mutex_lock(&t->lock);
-    const uint32_t before = atomic_exchange(&t->direct[node], link);
-
-    for (uint16_t other = 1; before && before != link && other < WK_NODES_MAX; other++)
-        if (t->to[other].relay == node)
-            tunnel_end(t, other);
-    if (link)
+    tunnel_disconnect(t, node);
+    atomic_store(&t->replaced[node], 0);
+    atomic_store(&t->held[node], link);
+    if (link && (t->to[node].state < ACCEPTED || !wk_tunnels_are_probed(t)))
         tunnel_end(t, node);
-    if (link || before)
-        t->events->link(t->cluster, node, link);
     pthread_mutex_unlock(&t->lock);
 }
 
-bool wk_tunnel_open(struct wk_tunnels *t, uint16_t node, uint16_t relay)
+bool wk_tunnel_open(struct wk_tunnels *t, uint16_t node, uint16_t relay, bool replace)
 {
     uint64_t session;
 
@@ -330,11 +373,11 @@ bool wk_tunnel_open(struct wk_tunnels *t, uint16_t node, uint16_t relay)
         wk_clock_random(t->opt->clock, &session, sizeof(session)) != WKIM_OK)
         return false;
     pthread_mutex_lock(&t->lock);
-    const bool begun = tunnel_begin(t, node, relay, session);
+    const bool begun = tunnel_begin(t, node, relay, session, replace);
     const struct tunnel to = t->to[node];
     pthread_mutex_unlock(&t->lock);
     if (begun)
-        tunnel_introduce(t, node, &to, TYPE_OPEN);
+        tunnel_introduce(t, node, &to, replace ? TYPE_REPLACE : TYPE_OPEN);
     return begun;
 }
 
@@ -356,6 +399,19 @@ void wk_tunnels_tick(struct wk_tunnels *t)
             tunnel_end(t, node);
     }
     pthread_mutex_unlock(&t->lock);
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        const uint32_t link = atomic_load(&t->replaced[node]);
+
+        if (link)
+            tunnel_lost(t, node, link, WK_LINK_CALL);
+    }
+}
+
+uint32_t wk_tunnels_connection(const struct wk_tunnels *t, uint16_t node)
+{
+    const uint32_t held = atomic_load(&t->held[node]);
+
+    return held ? held : atomic_load(&t->direct[node]);
 }
 
 bool wk_tunnels_is_direct(const struct wk_tunnels *t, uint16_t node)
@@ -386,12 +442,15 @@ struct wk_tunnels *wk_tunnels_new(struct wk_cluster *c, const struct wk_cluster_
     t->transport = (struct wk_transport){ .send = tunnel_send, .lost = tunnel_lost, .user = t };
     t->self = (uint16_t)opt->node_id;
     pthread_mutex_init(&t->lock, NULL);
+    pthread_rwlock_init(&t->arrivals, NULL);
     return t;
 }
 
 void wk_tunnels_free(struct wk_tunnels *t)
 {
-    if (t)
-        pthread_mutex_destroy(&t->lock);
+    if (!t)
+        return;
+    pthread_rwlock_destroy(&t->arrivals);
+    pthread_mutex_destroy(&t->lock);
     wk_free(t);
 }

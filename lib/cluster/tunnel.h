@@ -23,16 +23,21 @@ void wk_tunnels_free(struct wk_tunnels *t);
 /* Like opt->transport, for links of both kinds. */
 const struct wk_transport *wk_tunnels_transport(const struct wk_tunnels *t);
 
-/* What the transport reports.  A connection replaces a tunnel at once. */
+/* Whether connections are probed (path.h).  Then a new one is held back until its tunnel is closed;
+ * otherwise it replaces the tunnel at once. */
+bool wk_tunnels_are_probed(const struct wk_tunnels *t);
+/* What the transport reports. */
 void wk_tunnels_connected(struct wk_tunnels *t, uint16_t node, uint32_t link);
 int wk_tunnels_receive(struct wk_tunnels *t, uint16_t from, struct wk_blob *frame);
 
+uint32_t wk_tunnels_connection(const struct wk_tunnels *t,
+                               uint16_t node); /* in use or held; or 0 */
 bool wk_tunnels_is_direct(const struct wk_tunnels *t, uint16_t node);
 uint16_t wk_tunnel_relay(const struct wk_tunnels *t, uint16_t node); /* 0: no tunnel is open */
 
 /* Only the node with the lower id opens.  Does nothing during an earlier attempt, and returns
- * false then.  The attempt may fail silently. */
-bool wk_tunnel_open(struct wk_tunnels *t, uint16_t node, uint16_t relay);
+ * false then.  The attempt may fail silently.  `replace`: also in place of a connection. */
+bool wk_tunnel_open(struct wk_tunnels *t, uint16_t node, uint16_t relay, bool replace);
 void wk_tunnel_close(struct wk_tunnels *t, uint16_t node);
 /* Ends attempts and tunnels that have been silent for WK_TUNNEL_SILENT_TICKS calls. */
 #define WK_TUNNEL_SILENT_TICKS 16

@@ -2,6 +2,7 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "cluster/clocks.h"
+#include "cluster/path.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
 #include "cluster/tunnel.h"
@@ -332,6 +333,8 @@ static int wire_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *fr
 
 int wk_cluster_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *frame)
 {
+    if (wk_paths_receive(cl, node, frame))
+        return WKIM_OK;
     return wk_tunnels_receive(cl->tunnels, node, frame);
 }
 

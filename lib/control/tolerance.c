@@ -12,7 +12,8 @@ static void tolerance_find_up(const struct wk_control *k, const struct wk_member
         const uint16_t id = m->nodes[i].id;
 
         up[id] = (id == k->opt.self.id || wk_cluster_member_link(k->cluster, id)) &&
-                 wk_cluster_health(k->cluster, id, now_ms) == WK_HEALTH_WELL;
+                 wk_cluster_health(k->cluster, id, now_ms) == WK_HEALTH_WELL &&
+                 wk_vitals_fitness(k->cluster, id, now_ms) != WK_UNFIT;
     }
 }
 

@@ -378,6 +378,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                         4 * node_budget(n->cfg, "storage.memtableSize"),
                                     .log_expires = wkim_config_int(n->cfg, "retention.on"),
                                     .disk_files = !n->world,
+                                    .probes = !n->world,
                                     .data_dir = n->data_dir,
                                     .sync = wkim_config_int(n->cfg, "storage.sync") };
     int rc = n->world ? WKIM_OK : wk_node_links_new(n, &o, err);

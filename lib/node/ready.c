@@ -20,6 +20,7 @@ int wkim_node_ready(const wkim_node *n)
     const struct wk_cluster *c = n->cluster;
 
     return c && !wk_node_links_is_out(n) && !wk_cluster_is_apart(c) &&
+           !wk_survey_obstacle(c, wk_node_now_ms(n)) &&
            wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
            wk_cluster_in_phase(c, WK_SLOT_SERVING) + wk_cluster_in_phase(c, WK_SLOT_FOLLOWING) +
                    wk_cluster_in_phase(c, WK_SLOT_READ_ONLY) !=
@@ -123,14 +124,17 @@ const char *wk_node_unready(wkim_node *n)
         return "is stopping";
     if (wk_node_is_restoring(n))
         return "is being restored";
+    const char *why = n->cluster ? wk_survey_obstacle(n->cluster, wk_node_now_ms(n)) : NULL;
+
+    if (why)
+        return why;
     if (!n->control)
         return wkim_node_ready(n) ? NULL : "can serve no slot";
     if (atomic_load(&n->caught_up) && wkim_node_ready(n))
         return NULL;
     if (wk_node_status(n, &s) != WKIM_OK)
         return "cannot read its cluster status";
-    const char *why = ready_obstacle(n, s);
-
+    why = ready_obstacle(n, s);
     if (!why && !atomic_load(&n->caught_up))
         why = ready_start(n, s);
     wk_status_free(s);

@@ -52,13 +52,15 @@ static uint64_t host_until_ms(const struct wk_sim_host *h, uint64_t at_ms)
 }
 
 /* A paused process finds its turns later, one that has ended never. */
-static bool host_put_off(struct wk_sim_host *h, struct wk_timer *t)
+static bool host_put_off(struct wk_sim_host *h, struct wk_timer *t, uint64_t held_until)
 {
+    const uint64_t until = held_until > h->paused_until ? held_until : h->paused_until;
+
     if (!h->up)
         return true;
-    if (h->paused_until <= h->time->now_us)
+    if (until <= h->time->now_us)
         return false;
-    wk_sim_arm(h->time, t, h->paused_until - h->time->now_us);
+    wk_sim_arm(h->time, t, until - h->time->now_us);
     return true;
 }
 
@@ -77,7 +79,7 @@ void wk_sim_host_touch(struct wk_sim_host *h)
                                : wk_sim_delay(&h->rng, h->sync_us));
     const bool jobs = h->background && wk_readers_queued(h->background) > 0;
     if ((jobs || wk_readers_queued(h->readers) > 0) && !h->reads.pos)
-        wk_sim_arm(h->time, &h->reads, wk_sim_delay(&h->rng, h->read_us));
+        wk_sim_arm(h->time, &h->reads, h->steady ? h->read_us : wk_sim_delay(&h->rng, h->read_us));
 }
 
 static void host_shard_wake(void *user)
@@ -105,7 +107,7 @@ static void host_shard_turn(struct wk_timer *t)
     struct wk_shard *s = turns->shard;
     struct wk_sim_host *h = turns->host;
 
-    if (host_put_off(h, t))
+    if (host_put_off(h, t, turns->held_until))
         return;
     wk_shard_awake(s);
     const uint64_t next = wk_sim_host_poll(h, s);
@@ -122,7 +124,7 @@ static void host_writer_turn(struct wk_timer *t)
 {
     struct wk_sim_host *h = WK_CONTAINER(t, struct wk_sim_host, writes);
 
-    if (host_put_off(h, t))
+    if (host_put_off(h, t, h->syncs_held_until))
         return;
     wk_wal_writer_set_round_us(wk_cluster_writer(h->cluster), h->sync_us);
     wk_wal_writer_run(wk_cluster_writer(h->cluster), host_now_us(h) / 1000);
@@ -133,7 +135,7 @@ static void host_reader_turn(struct wk_timer *t)
 {
     struct wk_sim_host *h = WK_CONTAINER(t, struct wk_sim_host, reads);
 
-    if (host_put_off(h, t))
+    if (host_put_off(h, t, h->reads_held_until))
         return;
     (void)wk_readers_run(h->readers);
     if (h->background)
@@ -145,7 +147,7 @@ static void host_upkeep_turn(struct wk_timer *t)
 {
     struct wk_sim_host *h = WK_CONTAINER(t, struct wk_sim_host, upkeep);
 
-    if (host_put_off(h, t))
+    if (host_put_off(h, t, 0))
         return;
     wk_maintain_run(h->cluster, host_now_us(h) / 1000);
     wk_sim_arm(h->time, t, WK_MAINTAIN_MS * WK_SIM_MS);

@@ -10,6 +10,7 @@
 
 struct wk_sim_turns { /* of a shard */
     struct wk_timer timer;
+    uint64_t held_until; /* it alone stands still */
     struct wk_sim_host *host;
     struct wk_shard *shard;
 };
@@ -24,8 +25,9 @@ struct wk_sim_host {
     uint64_t clock_us;         /* its monotonic clock is so far ahead of true time */
     int64_t wall_ms;           /* its wall clock, too */
     uint64_t paused_until;     /* as by SIGSTOP */
+    uint64_t syncs_held_until, reads_held_until;
     uint64_t sync_us, read_us; /* mean times of the disk at present */
-    bool steady;               /* every sync takes exactly sync_us */
+    bool steady;               /* every sync and read takes exactly so long */
     bool scarce;               /* the disk says that there is hardly room left */
     char dir[8];               /* the argument of wk_sim_host_space */
     struct wk_sim_disk *disk;

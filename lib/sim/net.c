@@ -22,7 +22,7 @@ struct way {
     } lanes[WK_LINK_CLASSES];
     struct pair *pair;
     struct wk_sim_host *from, *to;
-    bool mute;
+    bool mute, jammed;
 };
 
 /* Two nodes and their link. */
@@ -32,6 +32,8 @@ struct pair {
     uint32_t link;      /* number; 0: there is none */
     uint32_t told[2];   /* what the sender of each way knows */
     bool cut;
+    uint64_t late_us;
+    size_t bytes_max;
     struct wk_timer tell[2], dial, silence;
 };
 
@@ -127,14 +129,19 @@ static void net_send(void *user, uint16_t to, uint32_t link, enum wk_link_class 
     struct lane *l = &way->lanes[class];
 
     WK_ASSERT(to != from->id && to <= n->opt.count);
-    if (link != way->pair->link || !frame_take->n ||
+    if (link && link == way->pair->link && way->pair->bytes_max &&
+        frame_take->n > way->pair->bytes_max) {
+        way->jammed = true;
+        wk_sim_arm_sooner(n->time, &way->pair->silence, SILENCE_US);
+    }
+    if (link != way->pair->link || !frame_take->n || way->jammed ||
         (class == WK_LINK_RAFT && n->loss && wk_rng_below(&n->opt.rng, n->loss) == 0)) {
         wk_blob_unref(frame_take);
         return;
     }
     struct frame *f = wk_sim_must(calloc(1, sizeof(*f)));
     f->blob = frame_take;
-    f->due_us = n->time->now_us + wk_sim_delay(&n->opt.rng, n->delay_us);
+    f->due_us = n->time->now_us + way->pair->late_us + wk_sim_delay(&n->opt.rng, n->delay_us);
     if (f->due_us < l->last_due_us)
         f->due_us = l->last_due_us;
     l->last_due_us = f->due_us;
@@ -206,6 +213,7 @@ static void net_pair_break(struct pair *p, uint64_t notice_us)
 {
     wk_sim_disarm(p->net->time, &p->silence);
     for (unsigned i = 0; i < 2; i++) {
+        p->ways[i].jammed = false;
         for (unsigned k = 0; k < WK_LINK_CLASSES; k++)
             net_lane_clear(&p->ways[i].lanes[k]);
     }
@@ -275,7 +283,7 @@ void wk_sim_net_mute(struct wk_sim_net *n, unsigned a, unsigned b, bool mute)
     way->mute = mute;
     if (mute && p->link)
         wk_sim_arm_sooner(n->time, &p->silence, SILENCE_US);
-    if (!p->ways[0].mute && !p->ways[1].mute)
+    if (!p->ways[0].mute && !p->ways[1].mute && !p->ways[0].jammed && !p->ways[1].jammed)
         wk_sim_disarm(n->time, &p->silence);
     if (mute) {
         for (unsigned k = 0; k < WK_LINK_CLASSES; k++)
@@ -283,6 +291,13 @@ void wk_sim_net_mute(struct wk_sim_net *n, unsigned a, unsigned b, bool mute)
     } else {
         net_way_arm(way);
     }
+}
+
+void wk_sim_net_impair(struct wk_sim_net *n, unsigned a, unsigned b, uint64_t late_us,
+                       size_t bytes_max)
+{
+    net_pair_of(n, a, b)->late_us = late_us;
+    net_pair_of(n, a, b)->bytes_max = bytes_max;
 }
 
 void wk_sim_net_slow(struct wk_sim_net *n, uint64_t delay_us)

@@ -27,6 +27,10 @@ void wk_sim_net_down(struct wk_sim_net *n, const struct wk_sim_host *of, bool si
  * sends arrives at b, and nobody is told. */
 void wk_sim_net_cut(struct wk_sim_net *n, unsigned a, unsigned b, bool cut);
 void wk_sim_net_mute(struct wk_sim_net *n, unsigned a, unsigned b, bool mute);
+/* Frames between the two are so much later.  One of over bytes_max (0: no limit) never arrives, nor
+ * what follows it on that connection. */
+void wk_sim_net_impair(struct wk_sim_net *n, unsigned a, unsigned b, uint64_t late_us,
+                       size_t bytes_max);
 void wk_sim_net_slow(struct wk_sim_net *n, uint64_t delay_us);
 void wk_sim_net_lossy(struct wk_sim_net *n,
                       uint64_t one_of); /* of the frames that may be lost; 0: none */

@@ -36,6 +36,7 @@ struct wk_readers {
     int width, width_min, width_max; /* jobs that may run at a time */
     int turn;                    /* the line that is asked first */
     uint64_t rejected, running;  /* running: slow jobs included */
+    uint64_t epoch, overdue;     /* quick jobs that run since an earlier epoch */
     bool stopping;
     int n_threads;
     pthread_t threads[];
@@ -150,6 +151,7 @@ static void reader_do(struct wk_readers *r, struct wk_read_job *j, bool timed)
 {
     struct line *line = reader_line_of(r, j);
     const uint16_t owner = j->owner;
+    const uint64_t epoch = r->epoch;
 
     pthread_mutex_unlock(&r->lock);
     const bool adapts = timed && r->width_max > r->width_min;
@@ -166,6 +168,7 @@ static void reader_do(struct wk_readers *r, struct wk_read_job *j, bool timed)
     line->owners[owner].spent_us += took_us + 1;
     r->running--;
     r->slow_running -= line == &r->lines[SLOW];
+    r->overdue -= line != &r->lines[SLOW] && epoch != r->epoch;
 }
 
 bool wk_readers_run(struct wk_readers *r)
@@ -308,6 +311,20 @@ void wk_readers_stats(struct wk_readers *r, struct wk_readers_stats *out)
     pthread_mutex_lock(&r->lock);
     *out = (struct wk_readers_stats){ r->queued, r->queue_max, r->rejected, r->running };
     pthread_mutex_unlock(&r->lock);
+}
+
+bool wk_readers_overdue(struct wk_readers *r)
+{
+    if (!r)
+        return false;
+    pthread_mutex_lock(&r->lock);
+    const bool overdue = r->overdue != 0;
+    if (!overdue) {
+        r->epoch++;
+        r->overdue = r->running - (uint64_t)r->slow_running;
+    }
+    pthread_mutex_unlock(&r->lock);
+    return overdue;
 }
 
 size_t wk_readers_queued(struct wk_readers *r)

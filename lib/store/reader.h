@@ -26,6 +26,8 @@ void wk_readers_stop(struct wk_readers *r); /* finishes what was accepted, joins
 void wk_readers_free(struct wk_readers *r); /* stops first */
 int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j); /* WKIM_OK or WKIM_EBUSY */
 size_t wk_readers_queued(struct wk_readers *r);
+/* A quick job still runs that ran when this last returned false.  r may be NULL. */
+bool wk_readers_overdue(struct wk_readers *r);
 struct wk_readers_stats {
     uint64_t queued, capacity, rejected;
     uint64_t running; /* taken by a thread, whose done may not have returned yet */

@@ -19,6 +19,7 @@ struct wk_wal_writer {
     _Atomic uint64_t took_us, ended_us; /* the quicker of the last two rounds, and their end */
     uint64_t last_took_us;
     struct wk_wal_syncs syncs; /* under mu */
+    _Atomic uint64_t failures;
     uint64_t driven_us;
     struct wk_wal_submit probe;
     struct wk_wal_submit *held, **held_end; /* taken and not reported yet, in order */
@@ -289,6 +290,8 @@ void wk_wal_writer_run(struct wk_wal_writer *w, uint64_t now_ms)
         w->pause_ms = PAUSE_MIN_MS;
     else
         w->pause_ms = w->pause_ms * 2 < PAUSE_MAX_MS ? w->pause_ms * 2 : PAUSE_MAX_MS;
+    if (rc == WKIM_EIO)
+        w->failures++;
     w->retry_ms = rc == WKIM_OK ? 0 : now_ms + w->pause_ms;
     atomic_store_explicit(&w->fault, rc, memory_order_relaxed);
 }
@@ -486,13 +489,15 @@ struct wk_wal_syncs wk_wal_writer_syncs(struct wk_wal_writer *w)
     pthread_mutex_lock(&w->mu);
     struct wk_wal_syncs syncs = w->syncs;
     pthread_mutex_unlock(&w->mu);
-    syncs.busy = w->opt.driven ? wk_wal_writer_due_ms(w) == 0 : w->busy_us != 0;
+    syncs.busy = w->probes || w->head || w->busy_us;
+    syncs.failures = w->failures;
     return syncs;
 }
 
 void wk_wal_writer_probe(struct wk_wal_writer *w)
 {
     atomic_store(&w->probes, true);
+    atomic_store(&w->marks, true); /* segments that hold only probes must go too */
     wk_wal_writer_wake(w);
 }
 

@@ -86,7 +86,8 @@ uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w);
 /* The rounds so far, and the time that they spent writing and syncing. */
 struct wk_wal_syncs {
     uint64_t count, us;
-    bool busy; /* another one is under way */
+    uint64_t failures; /* rounds that ended with WKIM_EIO */
+    bool busy;         /* another one is under way, or due */
 };
 struct wk_wal_syncs wk_wal_writer_syncs(struct wk_wal_writer *w);
 /* Asynchronous: an idle writer syncs a record that changes nothing, to measure the disk. */

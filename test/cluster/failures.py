@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 
 import gray
 import three
@@ -330,6 +331,33 @@ def hang_disk(site):
     site.addCleanup(control.end)
     site.nodes[0].post("/message/send", MESSAGE)
     return control.end
+
+
+def hang(site, *place: str) -> Callable[[], None]:
+    """Without any traffic, the others take over and no longer count on the node."""
+    *sound, node = site.nodes
+    control = faults(node)
+    configure(node, {"limits": {"shards": 4}})  # the first one has no link
+    site.start()
+    control.set(*place, delay_ms=600_000)
+    site.addCleanup(control.end)
+
+    def relieved() -> None:
+        status = gray.status(sound[0])
+        site.assertEqual(status["replication"]["survives_nodes"], 0)
+        site.assertNotIn(gray.node_id(node), [slot["leader"] for slot in status["slots"]])
+        site.assertEqual(node.call("GET", "/health")[0], 500)
+        gray.check_served(sound)
+    srv.eventually(relieved, 60)
+    return control.end
+
+
+def hang_reads(site) -> Callable[[], None]:
+    return hang(site, "state", "read")
+
+
+def hang_thread(site) -> Callable[[], None]:
+    return hang(site, "shard 0", "turn")
 
 
 def damage_table(site):

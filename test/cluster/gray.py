@@ -23,14 +23,15 @@ def ready(nodes):
     return [node for node in nodes if node.call("GET", "/readyz")[0] == 200]
 
 
-def check_served(nodes):
+def check_served(nodes, size: int = 3):
     """Each of these nodes stores a message in every slot."""
     count = status(nodes[0])["slot_count"]
     names = [next(name for i in itertools.count() if zlib.crc32((name := f"probe{i}").encode()) % count == slot)
              for slot in range(count)]
 
     def send(node, name):
-        code, answer = node.post("/message/send", {"from_uid": "probe", "channel_id": name, "channel_type": 2, "payload": "aGk="})
+        code, answer = node.post("/message/send", {"from_uid": "probe", "channel_id": name, "channel_type": 2,
+                                                   "payload": "aGkh" * (size // 3)})
         assert code == 200, f"node {node_id(node)} is ready, but cannot send to {name}: {answer}"
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
         list(pool.map(lambda pair: send(*pair), itertools.product(nodes, names)))
@@ -43,6 +44,19 @@ def check_links(nodes, broken):
         found = reasons(node)
         assert sorted(r["nodes"] for r in found if r["key"] in LINK_KEYS) == wanted, (node_id(node), found)
         assert not [r for r in found if r["key"] in OUTAGE_KEYS], (node_id(node), found)
+
+
+def check_blamed(nodes: list, culprit) -> None:
+    """Each of these nodes names the culprit or its links, and no other node."""
+    for node in nodes:
+        found = [r for r in reasons(node) if r["severity"] != "notice"]
+        assert found and all(node_id(culprit) in r.get("nodes", [r.get("node")]) for r in found), (node_id(node), found)
+
+
+def check_healthy(nodes: list) -> None:
+    for node in nodes:
+        found = [r for r in reasons(node) if r["severity"] != "notice"]
+        assert not found, (node_id(node), found)
 
 
 def leads(node):

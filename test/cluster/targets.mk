@@ -15,3 +15,9 @@ restore-large: server load mirror app-packages ## seven nodes restored onto five
 	$(call install_deps,$(DEPS_TEST) postgresql)
 	@sh test/sdk/npm.sh
 	@sh test/suites.sh "sh test/network.sh python3 test/cluster/cluster.py restore_large"
+
+STARVED_S ?= 600
+.PHONY: starved
+starved: server ## three nodes get a tenth of the CPU time; no leader may move (idle machine; STARVED_S)
+	$(call install_deps,$(DEPS_TEST))
+	@sh test/suites.sh "WKIM_STARVED_S=$(STARVED_S) sh test/network.sh python3 test/cluster/cluster.py starved"

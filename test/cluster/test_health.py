@@ -34,6 +34,7 @@ Row = collections.namedtuple("Row", "cause ready verdict problems section option
 QUICK = {
     "partial_outage": Row(f.kill_two_that_share_a_slot, "+++xx", "critical", OUTAGE, MAJORITY),
     "link_down": Row(f.lose_link_one_way, "+++", "degraded", "link_down", LINK),
+    "thread_hangs": Row(f.hang_thread, "++-", "critical", "node_stalled:2", "a-node-stalls"),
     "all_disks_full": Row(f.fill_disks, "+++", "critical",
                           "replicas_in_trouble:0 replicas_in_trouble:1 replicas_in_trouble:2", DISK),
     "unknown_command": Row(f.log_unknown_command, "+", "critical", "replicas_in_trouble:0", "a-slot-cannot-apply-a-log-entry"),
@@ -63,6 +64,7 @@ SLOW = {
     "disk_fails": Row(f.fail_disk, "+++", "critical", "replicas_in_trouble:2", DISK),
     "disk_slow": Row(f.slow_disk, "+", "degraded", "disk_slow:0", DISK),
     "one_disk_slow": Row(f.slow_one_disk, "+++", "degraded", "disk_slow:2", "one-disk-is-slower-than-the-others"),
+    "reads_hang": Row(f.hang_reads, "++-", "critical", "node_not_ready:2 disk_slow:2", "readiness"),
     "disk_hangs": Row(f.hang_disk, "+++", "critical", "disk_slow:2", DISK),
     "corrupt_in_cluster": Row(f.damage_table, "+++", "critical", "state_damaged:2", "corrupt-data-in-a-cluster"),
     "corrupt_alone": Row(f.damage_table, "+", "critical", "state_damaged:0", "corrupt-data-on-a-single-node"),
@@ -178,6 +180,19 @@ for name, case in (QUICK | SLOW if os.environ.get("WKIM_ALL_FAILURES") else QUIC
     setattr(Failures, f"test_{name}", lambda self, row=case: self.check(row))
 
 
+class HungDisk(Site):
+    def test_a_handshake_does_not_wait_for_it(self) -> None:
+        self.plan(3)
+        node, control = self.nodes[0], f.faults(self.nodes[0])
+        self.start()
+        control.set("MET", "write", delay_ms=600_000)
+        self.addCleanup(control.end)
+        self.nodes[1].kill()
+        self.nodes[1].start(three.READY_S)
+        srv.wait_for(lambda: control.met("MET", "write"))
+        srv.eventually(lambda: f.gray.check_served([node]), 60)
+
+
 class ExitCode(Site):
     def test_only_what_a_restart_affects_holds_up_an_upgrade(self):
         """A relay in front of a healthy node adds one problem at a time, since some take minutes to cause."""
@@ -197,7 +212,7 @@ class ExitCode(Site):
         for code, severity, keys in (
                 (0, "degraded", "webhook_lag jwks_unavailable search_index_stopped files_low of_a_later_release"),
                 (0, "critical", "disk_low"),
-                (1, "degraded", "node_offline link_down figures_missing disk_slow connections_refused"),
+                (1, "degraded", "node_offline node_stalled link_down figures_missing disk_slow connections_refused"),
                 (1, "critical", "certificate_expired of_a_later_release")):
             for key in keys.split():
                 problem.update(key=key, severity=severity, text="it has " + key)

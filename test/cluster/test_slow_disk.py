@@ -132,6 +132,15 @@ class OneNode(srv.Running, unittest.TestCase):
         self.assertEqual([m["client_msg_no"] for m in self.member.history(limit=21)][:20],
                          [f"late{i}" for i in range(20)])
 
+    def test_the_verdict_names_a_read_that_hangs(self) -> None:
+        def named() -> bool:
+            return "disk_slow" in [reason["key"] for reason in self.node.call("GET", "/cluster/health")[1]["reasons"]]
+        self.restart()
+        with self.login(USERS[2]) as client, self.disk.frozen():
+            client.send("room", 2, b"hello")
+            srv.wait_for(named, 60)
+        srv.wait_for(lambda: not named(), 60)
+
     def test_loading_a_chat_takes_no_more_reads_when_it_is_spread_over_more_files(self):
         slow, ids, reads = chat(self.node, "a", "b"), [], []
         for i in range(11):

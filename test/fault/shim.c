@@ -2,7 +2,7 @@
  *
  * WKIM_FAULTS names the file; class Faults of load.py writes it.  Only files below a folder called
  * "log", "state", "webhook-dead" or "copies" are touched, so that the server's own log files and
- * sockets stay as they are. */
+ * sockets stay as they are.  The file MET and the first two shards can be delayed too. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/uio.h>
@@ -23,8 +25,8 @@
 #define WALL_S 1000000000 /* seconds: since 1970, not since the boot */
 #define SLICE_NS 100000000
 
-enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, LOOK, OPERATIONS };
-enum area { LOG, STATE, DEAD, COPIES, AREAS };
+enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, LOOK, TURN, OPERATIONS };
+enum area { LOG, STATE, DEAD, COPIES, SHARD_0, SHARD_1, MET, AREAS };
 
 struct fault {
     _Atomic int32_t error;    /* errno of a call that is not made */
@@ -59,6 +61,9 @@ static int met(enum operation op, const char *path)
                      : strstr(path, "/log/")          ? LOG
                      : strstr(path, "/webhook-dead/") ? DEAD
                      : strstr(path, "/copies/")       ? COPIES
+                     : strstr(path, "/MET/")          ? MET
+                     : !strcmp(path, "wk-shard-0")    ? SHARD_0
+                     : !strcmp(path, "wk-shard-1")    ? SHARD_1
                                                       : -1;
 
     if (area < 0)
@@ -188,6 +193,16 @@ OPENS(open64)
 
 OPENS_AT(openat)
 OPENS_AT(openat64)
+
+/* ---- threads --------------------------------------------------------------------------------- */
+int epoll_wait(int fd, struct epoll_event *events, int n, int timeout_ms)
+{
+    char thread[16];
+
+    if (control && control->active && prctl(PR_GET_NAME, thread) == 0)
+        (void)met(TURN, thread);
+    return epoll_pwait(fd, events, n, timeout_ms, NULL);
+}
 
 /* ---- clock ----------------------------------------------------------------------------------- */
 static void step(struct timespec *t)

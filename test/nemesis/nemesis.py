@@ -16,13 +16,14 @@ for room in ("api", "cluster", "fault"):
 import three  # noqa: E402
 from three import srv  # noqa: E402
 import check  # noqa: E402
+import defects  # noqa: E402, F401 (it registers its faults)
 import faults  # noqa: E402
 import lasting  # noqa: E402, F401 (it registers its faults)
 import load  # noqa: E402
 import network  # noqa: E402
 import people  # noqa: E402
 
-OPTIONS = {"cluster": {"slotCount": 16, "joinToken": "secret"}, "whitelistOffOfPerson": True,
+OPTIONS = {"cluster": {"slotCount": 16, "joinToken": "secret"}, "whitelistOffOfPerson": True, "limits": {"shards": 2},
            "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"},
            "managerToken": "boss"}      # who asks is on another host
 SPREAD_S, WHOLE_S = 90, 6           # slots move within this time; so long there is nothing to do

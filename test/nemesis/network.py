@@ -54,6 +54,12 @@ class Host:
         """What this host sends to the other one is lost."""
         self.run("ip", "neigh", "replace", other.address, "lladdr", NOWHERE, "nud", "permanent", "dev", "eth0")
 
+    def drop(self, others: list["Host"], match: str) -> None:
+        """Packets from the others that match this nftables expression are lost.  Replaces the last call."""
+        rules = "".join(f"ip saddr {other.address} {match} drop; " for other in others)
+        self.run("nft", "table ip wk; delete table ip wk; "
+                        f"table ip wk {{ chain in {{ type filter hook input priority 0; {rules}}}; }}")
+
     def crawl(self, others, rate="400kbit"):
         """What it sends to the others waits in a queue of this rate."""
         tc = ("tc", "class", "add", "dev", "eth0", "parent", "1:", "classid")

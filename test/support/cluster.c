@@ -524,7 +524,9 @@ bool cl_logging(const struct cl *c)
         if ((s->newest_persist || s->log_moves) && !(c->halted >> s->shard->index & 1))
             return true;
     }
-    return false;
+    /* Virtual time must not run away from a probe either. */
+    return c->cluster->wire && !c->halted && !wk_wal_writer_fault(c->cluster->writer) &&
+           wk_wal_writer_syncs(c->cluster->writer).busy;
 }
 
 bool cl_reading(const struct cl *c)

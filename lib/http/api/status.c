@@ -9,6 +9,8 @@
 #include "http/render.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/cluster.h"
+#include "node/node.h"
 #include "node/restore.h"
 
 #include <stdio.h>
@@ -45,6 +47,10 @@ void wk_api_health(struct wk_req *r)
         return;
     }
     status_say_ready(wk_req_node(r), text, sizeof(text));
+    const wkim_node *n = wk_req_node(r);
+    const char *why = n->cluster ? wk_survey_obstacle(n->cluster, wk_node_now_ms(n)) : NULL;
+    if (why)
+        (void)snprintf(text, sizeof(text), "the node %s", why);
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"message\":");
     wk_jsonbuf_cstr(&b,

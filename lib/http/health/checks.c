@@ -78,13 +78,19 @@ static bool checks_disk_lags(wkim_node *n, long long id, json_t *list)
     struct wk_survey_faults f;
 
     wk_survey_faults(n->cluster, &f);
-    for (const struct wk_slow_disk *d = f.disks; d < f.disks + f.n_disks; d++) {
-        if (d->node != id)
+    for (const struct wk_slow_node *d = f.nodes; d < f.nodes + f.n_nodes; d++) {
+        const char *work = d->resource == WK_RESOURCE_SYNC ? "sync" : "read";
+
+        if (d->node != id || d->resource == WK_RESOURCE_SHARDS || !d->own_us)
             continue;
-        wk_problem_add(list, WK_PROBLEM_NODE_SLOW, id, d->own_us / 1000,
-                       "the disk of node %lld is far slower than the others: a sync took %u ms, "
-                       "against %u ms",
-                       id, d->own_us / 1000, d->peers_us / 1000);
+        if (d->own_us == WK_SLOW_FAILED)
+            wk_problem_add(list, WK_PROBLEM_NODE_SLOW, id, 0,
+                           "the disk of node %lld is unreliable: %ss keep failing", id, work);
+        else
+            wk_problem_add(list, WK_PROBLEM_NODE_SLOW, id, d->own_us / 1000,
+                           "the disk of node %lld is far slower than the others: a %s took %u ms, "
+                           "against %u ms",
+                           id, work, d->own_us / 1000, d->peers_us / 1000);
         return true;
     }
     return false;
@@ -92,8 +98,14 @@ static bool checks_disk_lags(wkim_node *n, long long id, json_t *list)
 
 static void checks_disk_speed(wkim_node *n, long long id, json_t *list)
 {
-    const long long ms = (long long)wk_cluster_log_delay_ms(n->cluster);
+    long long ms = (long long)wk_cluster_log_delay_ms(n->cluster);
 
+    for (enum wk_resource r = WK_RESOURCE_SYNC; r <= WK_RESOURCE_READ; r++) {
+        const uint32_t wait_ms = wk_vitals_wait_ms(n->cluster, r, wk_node_now_ms(n));
+
+        if (wait_ms >= WK_VITALS_HUNG_MS && wait_ms > ms)
+            ms = wait_ms;
+    }
     if (ms <= DISK_STUCK_MS && checks_disk_lags(n, id, list))
         return;
     if (ms > DISK_SLOW_MS)

@@ -34,7 +34,6 @@ static const struct {
     { "disk_low", "replicas_in_trouble" },
     { "disk_slow", "replicas_in_trouble" },
     { "acks_slow", "replicas_in_trouble" },
-    { "acks_slow", "disk_slow" },
     { "acks_slow", "delivery_behind" },
     { "files_low", "connections_refused" },
     { "logins_failing", "replicas_in_trouble" },
@@ -51,12 +50,32 @@ static const struct {
     { "slot_leaderless", "link_not_relayed" },
     { "slots_more", "link_not_relayed" },
     { "logins_failing", "link_not_relayed" },
+    { "figures_missing", "link_not_relayed" },
+    { "node_not_ready", "node_stalled" },
+    { "node_offline", "node_stalled" },
+    { "figures_missing", "node_stalled" },
 };
+
+/* Sound nodes wait for the slots of a slow one, or for a bad link. */
+static bool overview_delays_all(const json_t *all)
+{
+    static const char *const causes[] = { "disk_slow", "node_stalled", "link_down",
+                                          "link_not_relayed" };
+
+    for (size_t i = 0; i < json_array_size(all); i++)
+        for (size_t k = 0; k < sizeof(causes) / sizeof(causes[0]); k++)
+            if (wk_problem_is(json_array_get(all, i), causes[k]))
+                return true;
+    return false;
+}
 
 static bool overview_is_effect(const json_t *problem, const json_t *all)
 {
     if (wk_problem_is(problem, "node_duplicate")) /* every peer reports it */
         return problem != wk_problem_find(all, "node_duplicate", wk_doc_int(problem, "node"));
+    if ((wk_problem_is(problem, "acks_slow") || wk_problem_is(problem, "logins_failing")) &&
+        overview_delays_all(all))
+        return true;
     for (size_t i = 0; i < sizeof(effects) / sizeof(effects[0]); i++)
         if (wk_problem_is(problem, effects[i].effect) &&
             (wk_problem_find(all, effects[i].cause, wk_doc_int(problem, "node")) ||

@@ -9,19 +9,37 @@
 static void verdict_links(const struct wk_survey_faults *f, json_t *list)
 {
     for (const struct wk_broken_link *l = f->links; l < f->links + f->n_links; l++) {
+        const char *state = l->connects ? "unreliable" : "down";
         json_t *problem =
             l->relay ? wk_problem_add(list, WK_PROBLEM_LINK_DOWN, 0, l->relay,
-                                      "the link between nodes %u and %u is down; node %u relays "
+                                      "the link between nodes %u and %u is %s; node %u relays "
                                       "their traffic",
-                                      l->low, l->high, l->relay)
+                                      l->low, l->high, state, l->relay)
                      : wk_problem_add(list, WK_PROBLEM_LINK_NOT_RELAYED, 0, 0,
-                                      "the link between nodes %u and %u is down, and no node can "
+                                      "the link between nodes %u and %u is %s, and no node can "
                                       "relay their traffic",
-                                      l->low, l->high);
+                                      l->low, l->high, state);
 
         json_object_set_new(problem, "nodes", json_pack("[i, i]", l->low, l->high));
         json_object_set_new(problem, "subject", json_sprintf("%u-%u", l->low, l->high));
     }
+}
+
+static void verdict_add_stall(json_t *list, unsigned node, bool hangs)
+{
+    wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_NODE_STALLED, node, 0,
+                                           hangs ? "a thread of node %u hangs"
+                                                 : "node %u stalls far longer than the others",
+                                           node),
+                            hangs ? WK_SEVERITY_CRITICAL : WK_SEVERITY_DEGRADED);
+}
+
+/* Such a node may be unable to report its own problems. */
+static void verdict_stalls(const struct wk_survey_faults *f, json_t *list)
+{
+    for (const struct wk_slow_node *n = f->nodes; n < f->nodes + f->n_nodes; n++)
+        if (n->resource == WK_RESOURCE_SHARDS)
+            verdict_add_stall(list, n->node, n->hangs);
 }
 
 /* A node that another one reaches is not offline. */
@@ -109,11 +127,17 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
     struct wk_survey_faults faults;
 
     wk_survey_faults(n->cluster, &faults);
-    /* A node that the others have shut out knows nothing about them. */
-    if (!wk_cluster_is_outdated(n->cluster) && !wk_problem_find(waits, "node_removed", 0)) {
-        if (!faults.n_links || !wk_survey_is_cut_off(n->cluster)) /* else they do have leaders */
+    /* A node that hangs, or that the others have shut out, knows nothing about them. */
+    if (wk_vitals_wait_ms(n->cluster, WK_RESOURCE_SHARDS, wk_node_now_ms(n)) >= WK_VITALS_HUNG_MS) {
+        verdict_add_stall(list, s->node, true);
+    } else if (!wk_cluster_is_outdated(n->cluster) && !wk_problem_find(waits, "node_removed", 0)) {
+        const bool cut_off =
+            wk_survey_is_cut_off(n->cluster) || wk_survey_obstacle(n->cluster, wk_node_now_ms(n));
+
+        if (!faults.n_links || !cut_off) /* else they do have leaders */
             verdict_slots(n, s, list);
         verdict_links(&faults, list);
+        verdict_stalls(&faults, list);
         verdict_nodes(s, waits, &faults, list);
         verdict_versions(s, list);
         wk_check_old_clocks(n, s, list);

@@ -3,15 +3,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/level.h"
 #include "cluster/survey.h"
+#include "defect.h"
 #include "node.h"
 #include "places.h"
 
 #define LIMIT_S 15
-#define WATCH_S 6     /* then the rules must hold for so long */
-#define ANSWER_S 11   /* every call is answered by then */
-#define RECOVERY_S 90 /* a disk may have relapsed before */
-#define RESTART_S 10  /* of a node that was still stopping */
+#define WATCH_S 6      /* then the rules must hold for so long */
+#define ANSWER_S 11    /* every call is answered by then */
+#define RECOVERY_S 150 /* a disk may have relapsed before */
+#define RESTART_S 10   /* of a node that was still stopping */
 #define SLOW_SYNC_US 300000
 
 struct gray {
@@ -19,7 +21,9 @@ struct gray {
     struct wk_rng rng;
     unsigned nodes;
     bool down[NODES_MAX][NODES_MAX];
-    unsigned slow; /* id of the only slow node; 0: none */
+    unsigned slow;             /* id of the only slow node; 0: none */
+    enum wk_resource resource; /* of that node */
+    struct defect defect;
     bool watching;
     unsigned owed; /* answers to sends that must succeed */
 };
@@ -33,6 +37,27 @@ struct send {
 static struct wk_cluster *cluster_of(const struct gray *g, unsigned node)
 {
     return g->world->nodes[node]->host.cluster;
+}
+
+static uint64_t now_ms(const struct gray *g, unsigned node)
+{
+    return wk_clock_now_us(&g->world->nodes[node]->host.clock) / 1000;
+}
+
+static bool is_ready(const struct gray *g, unsigned node)
+{
+    return !wk_survey_obstacle(cluster_of(g, node), now_ms(g, node)) &&
+           !wk_survey_is_cut_off(cluster_of(g, node));
+}
+
+/* The defect is a reason for the node to be unready, and to know little of the others. */
+static bool is_disabled(const struct gray *g, unsigned node)
+{
+    const struct defect *d = &g->defect;
+
+    return d->world && d->node == node &&
+           (d->all_links || (d->manner == HUNG && (d->resource == WK_RESOURCE_READ ||
+                                                   d->resource == WK_RESOURCE_SHARDS)));
 }
 
 /* ---- the network as it is -------------------------------------------------------------------- */
@@ -109,19 +134,25 @@ static void send_to(struct gray *g, unsigned node, uint32_t slot)
     wk_buf_fini(&b);
     s->call.slot = slot;
     s->node = g->world->nodes[node];
-    if (g->watching && !wk_survey_is_cut_off(c) && has_majority(g, slot)) {
+    if (g->watching && is_ready(g, node) && has_majority(g, slot)) {
         s->gray = g;
         g->owed++;
     }
     wk_call_send(c, &s->call);
 }
 
+/* A balancer asks every node once a second. */
 static void pass(const struct gray *g, uint64_t us)
 {
-    const uint64_t until = g->world->time.now_us + us;
+    for (; us > 0; us -= WK_SIM_S) {
+        const uint64_t until = g->world->time.now_us + WK_SIM_S;
 
-    while (!g->world->rule && wk_sim_step(&g->world->time, until))
-        ;
+        while (!g->world->rule && wk_sim_step(&g->world->time, until))
+            ;
+        for (unsigned node = 0; g->defect.world && node < g->nodes; node++)
+            if (!is_ready(g, node) && !is_disabled(g, node))
+                world_fail(g->world, "ready", "n%u can serve and is not ready", node + 1);
+    }
 }
 
 /* One second in which every slot gets a message; from every node while the rules are watched. */
@@ -139,6 +170,18 @@ static void chat(struct gray *g)
 
 /* ---- rules ----------------------------------------------------------------------------------- */
 
+/* Between its connections, the node is named as offline. */
+static bool names_links_of(const struct gray *g, unsigned node, const struct wk_survey_faults *f)
+{
+    const uint16_t id = (uint16_t)(g->defect.node + 1);
+
+    for (const struct wk_broken_link *l = f->links; l < f->links + f->n_links; l++)
+        if (l->low != id && l->high != id)
+            return false;
+    return !f->n_nodes && (f->n_links || g->defect.manner != SLOW) &&
+           wk_vitals_fitness(cluster_of(g, node), id, now_ms(g, node)) == WK_UNFIT;
+}
+
 /* A node that is more than two hops from some other cannot know of every fault. */
 static bool verdict_is_right(const struct gray *g, unsigned node)
 {
@@ -146,6 +189,8 @@ static bool verdict_is_right(const struct gray *g, unsigned node)
     unsigned down = 0;
 
     wk_survey_faults(cluster_of(g, node), &f);
+    if (g->defect.all_links)
+        return names_links_of(g, node, &f);
     for (unsigned a = 0; a < g->nodes; a++)
         for (unsigned b = 0; b < a; b++)
             down += g->down[a][b] && (within(g, node, 2) & (1u << a | 1u << b));
@@ -155,8 +200,8 @@ static bool verdict_is_right(const struct gray *g, unsigned node)
         if (!g->down[l->low - 1][l->high - 1] || has_relay != (l->relay != 0))
             return false;
     }
-    return f.n_links == down && f.n_disks == (g->slow != 0) &&
-           (!g->slow || f.disks[0].node == g->slow);
+    return f.n_links == down && f.n_nodes == (g->slow != 0) &&
+           (!g->slow || (f.nodes[0].node == g->slow && f.nodes[0].resource == g->resource));
 }
 
 static void check_nodes(const struct gray *g)
@@ -164,7 +209,12 @@ static void check_nodes(const struct gray *g)
     struct world *w = g->world;
 
     for (unsigned i = 0; i < g->nodes; i++) {
-        if (wk_survey_is_cut_off(cluster_of(g, i)) && reaches_all(g, i, 2))
+        if (is_disabled(g, i))
+            continue;
+        if (g->slow && g->defect.world && g->defect.manner == HUNG &&
+            wk_vitals_fitness(cluster_of(g, i), (uint16_t)g->slow, now_ms(g, i)) != WK_UNFIT)
+            world_fail(w, "tolerance", "n%u counts on n%u, which hangs", i + 1, g->slow);
+        if (!is_ready(g, i) && reaches_all(g, i, 2))
             world_fail(w, "ready", "n%u reaches every node and is not ready", i + 1);
         if (!verdict_is_right(g, i))
             world_fail(w, "verdict", "n%u does not name exactly the faults that exist", i + 1);
@@ -174,19 +224,22 @@ static void check_nodes(const struct gray *g)
 static void check_leaders(const struct gray *g)
 {
     for (uint32_t slot = 0; g->slow && slot < g->world->plan.slots; slot++)
-        if (wk_cluster_slot(cluster_of(g, g->slow - 1), slot)->leading)
+        if (wk_cluster_leader(cluster_of(g, g->slow % g->nodes), slot) == g->slow)
             world_fail(g->world, "leaders", "n%u is slow and leads slot %u", g->slow, slot);
 }
 
 /* Nodes must not depend on failed calls to learn of a fault, so half the runs are nearly idle. */
 static void watch(struct gray *g)
 {
-    const unsigned busy_s = draw(&g->rng, 2) ? LIMIT_S : g->slow != 0;
+    const bool comes_and_goes = g->defect.manner == LOSSY || g->defect.manner == FLAPPING;
+    const unsigned busy_s = draw(&g->rng, 2) || comes_and_goes ? LIMIT_S : 0;
 
     for (unsigned s = 0; s < busy_s; s++)
         chat(g);
     pass(g, (LIMIT_S - busy_s) * WK_SIM_S);
     g->watching = true;
+    if (g->defect.world)
+        check_nodes(g);
     for (unsigned s = 0; s < WATCH_S && !g->world->rule; s++) {
         chat(g);
         check_leaders(g);
@@ -217,12 +270,12 @@ static void heal(struct gray *g)
     }
     for (unsigned s = 0; s < RECOVERY_S && right < g->nodes; s++) {
         pass(g, WK_SIM_S);
-        for (right = 0; right < g->nodes && verdict_is_right(g, right);)
+        for (right = 0; right < g->nodes && verdict_is_right(g, right) && is_ready(g, right);)
             right++;
     }
     check_nodes(g);
     for (unsigned i = 1; i < g->nodes; i++)
-        if (atomic_load(&cluster_of(g, 0)->slow_disk[i + 1]))
+        if (wk_vitals_fitness(cluster_of(g, 0), (uint16_t)(i + 1), now_ms(g, 0)) != WK_FIT)
             world_fail(w, "leaders", "n%u has recovered and gets no leaders back", i + 1);
 }
 
@@ -254,7 +307,7 @@ static void slow_one_disk(struct gray *g)
     g->slow = wk_cluster_leader(cluster_of(g, 0), 0);
     world_trace(g->world, "gray: the disk of n%u is slow", g->slow);
     if (g->slow)
-        node_disk_speed(g->world->nodes[g->slow - 1], SLOW_SYNC_US);
+        g->world->nodes[g->slow - 1]->host.sync_us = SLOW_SYNC_US;
 }
 
 static uint64_t terms(const struct gray *g)
@@ -276,6 +329,40 @@ static void play_all_disks_slow(struct gray *g)
     watch(g);
     if (terms(g) != before)
         world_fail(g->world, "leaders", "all disks are slow, and a leader has moved");
+}
+
+/* As under a CPU quota, each node runs for a short part of every period. */
+static void play_all_starved(struct gray *g)
+{
+    struct world *w = g->world;
+    const uint64_t before = terms(g), end_us = w->time.now_us + LIMIT_S * WK_SIM_S * 2;
+
+    world_trace(w, "gray: all nodes lack CPU");
+    while (!w->rule && wk_sim_step(&w->time, end_us)) {
+        const unsigned node = (unsigned)draw(&g->rng, g->nodes);
+        struct wk_sim_host *h = &w->nodes[node]->host;
+
+        if (w->time.now_us < h->paused_until + 20 * WK_SIM_MS)
+            continue;
+        send_to(g, node, (uint32_t)draw(&g->rng, w->plan.slots));
+        h->paused_until = w->time.now_us + (200 + draw(&g->rng, 400)) * WK_SIM_MS;
+        check_nodes(g);
+    }
+    if (terms(g) != before)
+        world_fail(w, "leaders", "all nodes lack CPU, and a leader has moved");
+}
+
+static void play_defect(struct gray *g)
+{
+    const struct defect *d = &g->defect;
+
+    defect_begin(&g->defect, g->world);
+    g->slow = d->resource == DEFECT_LINK ? 0 : d->node + 1;
+    g->resource = d->resource;
+    for (unsigned peer = 0; peer < g->nodes; peer++)
+        g->down[d->node][peer] = g->down[peer][d->node] = d->peers >> peer & 1;
+    watch(g);
+    defect_end(&g->defect);
 }
 
 /* Five nodes with three replicas: a slot may live on both ends of a link, or on neither. */
@@ -315,10 +402,14 @@ void gray_play(struct world *w)
     pass(&g, RESTART_S * WK_SIM_S);
     heal(&g);
     keep_three_replicas(&g);
-    const uint64_t kind = draw(&g.rng, 6);
+    const uint64_t kind = draw(&g.rng, w->plan.level >= WK_LEVEL_5 ? 24 : 6);
 
     if (kind == 0) {
         play_all_disks_slow(&g);
+    } else if (kind == 6) {
+        play_all_starved(&g);
+    } else if (kind > 6) {
+        play_defect(&g);
     } else {
         if (kind <= 2)
             slow_one_disk(&g);

@@ -227,6 +227,7 @@ static int make_cluster(struct node *n)
                                     .data_dir = n->host.dir,
                                     .space = wk_sim_host_space,
                                     .sync = true,
+                                    .probes = true,
                                     .driven = true };
     struct wkim_error err = { 0 };
 

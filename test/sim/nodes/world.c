@@ -51,7 +51,7 @@ void plan_draw(struct plan *p)
     plan_number(&p->length, 500 + draw(&r, 10000));
     plan_number(&p->moves, p->seed % 3 == 2 ? 2 : 1);
     if (p->gray == GRAY_ON)
-        plan_number(&p->level, p->seed % 2 ? WK_LEVEL_4 : WK_LEVEL_NEWEST);
+        plan_number(&p->level, p->seed % 5 == 1 ? WK_LEVEL_4 : WK_LEVEL_NEWEST);
     plan_number(&p->level, p->seed % 7 == 3 ? 1 : p->seed % 7 == 5 ? 3 : 2);
 }
 

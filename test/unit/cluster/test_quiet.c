@@ -7,7 +7,7 @@
 #define CALM_MS 2500 /* until groups are quiet, also beside a member that has to time out */
 #define FAILOVER_MS 3000
 #define BEAT_BYTES 9    /* an item without content */
-#define REPORT_BYTES 32 /* once a second (survey.c) */
+#define REPORT_BYTES 47 /* once a second (survey.c) */
 
 static struct wk_slot *replica(unsigned node, uint32_t slot)
 {
@@ -169,7 +169,7 @@ static void a_follower_without_its_leader_causes_no_election(void **state)
 }
 
 /* Each shard in turn, for one of them sends the beats. */
-static void only_the_groups_of_a_stuck_shard_get_new_leaders(void **state)
+static void a_stuck_shard_loses_its_groups_first_and_then_its_node(void **state)
 {
     (void)state;
     for (uint32_t stuck = 0; stuck < 2; stuck++) {
@@ -189,9 +189,11 @@ static void only_the_groups_of_a_stuck_shard_get_new_leaders(void **state)
         nodes_pass(&n, FAILOVER_MS);
         assert_int_not_equal(nodes_leader(&n, stuck), node);
         assert_int_equal(add(stuck, 1), 1);
+        assert_int_equal(replica(node, other)->lead_term, term);
         nodes_pass(&n, 5000);
         n.node[node].halted = 0;
-        assert_int_equal(replica(node, other)->lead_term, term);
+        assert_int_not_equal(nodes_leader(&n, other), node);
+        nodes_pass(&n, 20000); /* it recovers */
     }
     become_quiet();
 }
@@ -364,7 +366,7 @@ int main(void)
         THREE(a_leader_that_is_not_heard_is_replaced),
         THREE(a_leader_that_hears_nobody_is_replaced),
         THREE(a_follower_without_its_leader_causes_no_election),
-        THREE(only_the_groups_of_a_stuck_shard_get_new_leaders),
+        THREE(a_stuck_shard_loses_its_groups_first_and_then_its_node),
         THREE(a_failed_leader_on_a_living_node_is_replaced),
         THREE(a_leader_whose_followers_failed_steps_down),
         THREE(a_follower_whose_core_began_anew_finds_its_leader),

@@ -11,6 +11,7 @@
 #define MS 1000u
 #define NEVER 5000u
 
+static const struct wk_slow_limits limits = { 50 * MS, 500 * MS, 960 };
 static uint64_t now_ms;
 
 /* Samples until the state changes. */
@@ -20,7 +21,7 @@ static unsigned until_change(struct wk_slow *s, uint32_t own_us, uint32_t peers_
     unsigned n = 0;
 
     for (; s->is == was && n < NEVER; n++)
-        wk_slow_sample(s, own_us, peers_us, now_ms += 1000);
+        wk_slow_sample(s, &limits, own_us, peers_us, now_ms += 1000);
     return n;
 }
 
@@ -42,8 +43,23 @@ static void short_stalls_change_nothing(void **state)
 
     (void)state;
     for (unsigned i = 0; i < 100; i++) {
-        wk_slow_sample(&s, i % 5 ? 2000 * MS : MS, MS, now_ms += 1000);
+        wk_slow_sample(&s, &limits, i % 5 ? 400 * MS : MS, MS, now_ms += 1000);
         assert_false(s.is);
+    }
+}
+
+static void stalls_count_if_they_return_and_the_peers_have_none(void **state)
+{
+    struct wk_slow rare = { 0 }, shared = { 0 }, alone = { 0 };
+
+    (void)state;
+    for (unsigned i = 0; i < 100; i++) {
+        now_ms += 1000;
+        wk_slow_sample(&rare, &limits, i % 20 < 3 ? 2000 * MS : MS, MS, now_ms);
+        wk_slow_sample(&shared, &limits, i % 2 ? 900 * MS : MS, i % 4 ? MS : 900 * MS, now_ms);
+        wk_slow_sample(&alone, &limits, i % 2 ? 900 * MS : MS, MS, now_ms);
+        assert_false(rare.is || shared.is);
+        assert_int_equal(alone.is, i >= 13);
     }
 }
 
@@ -55,7 +71,7 @@ static void a_disk_near_the_limit_does_not_flap(void **state)
     assert_int_equal(until_change(&s, 50 * MS, MS), 5);
     assert_int_equal(until_change(&s, 30 * MS, MS), NEVER);
     for (unsigned i = 0; i < 100; i++) {
-        wk_slow_sample(&s, i % 4 ? MS : 300 * MS, MS, now_ms += 1000);
+        wk_slow_sample(&s, &limits, i % 4 ? MS : 300 * MS, MS, now_ms += 1000);
         assert_true(s.is);
     }
 }
@@ -80,6 +96,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_disk_far_slower_than_its_peers_is_slow),
         cmocka_unit_test(short_stalls_change_nothing),
+        cmocka_unit_test(stalls_count_if_they_return_and_the_peers_have_none),
         cmocka_unit_test(a_disk_near_the_limit_does_not_flap),
         cmocka_unit_test(each_relapse_doubles_the_wait_until_the_disk_has_been_well_for_long),
     };

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/level.h"
 #include "cluster/tunnel.h"
 
 #define NODES 3
@@ -104,7 +105,7 @@ static void say(uint16_t from, const char *text)
 
 static void open_tunnel(void)
 {
-    assert_true(wk_tunnel_open(ends[1].tunnels, 2, RELAY));
+    assert_true(wk_tunnel_open(ends[1].tunnels, 2, RELAY, false));
     deliver();
 }
 
@@ -184,6 +185,33 @@ static void nothing_of_the_tunnel_arrives_after_a_connection(void **state)
     assert_got(2, "a");
 }
 
+static void a_tunnel_replaces_a_connection_and_the_next_one_is_held(void **state)
+{
+    static const _Atomic uint32_t level = WK_LEVEL_5;
+    struct wk_blob *frame = wk_blob_copy("d", 1);
+
+    (void)state;
+    for (uint16_t id = 1; id <= 2; id++) {
+        ends[id].opt.probes = true;
+        ends[id].opt.level = &level;
+        wk_tunnels_connected(ends[id].tunnels, (uint16_t)(3 - id), 7);
+    }
+    assert_true(wk_tunnel_open(ends[1].tunnels, 2, RELAY, true));
+    deliver();
+    assert_int_equal(wk_tunnels_receive(ends[2].tunnels, 1, frame), WKIM_OK); /* too late */
+    wk_tunnels_connected(ends[1].tunnels, 2, 8);
+    wk_tunnels_connected(ends[2].tunnels, 1, 8);
+    say(1, "t");
+    deliver();
+    assert_got(2, "t");
+    wk_tunnel_close(ends[1].tunnels, 2);
+    assert_int_equal(ends[1].links[2], 8);
+    assert_int_equal(wk_tunnels_receive(ends[2].tunnels, 1, frame), WKIM_OK);
+    assert_int_equal(ends[2].links[1], 8);
+    assert_got(2, "td");
+    wk_blob_unref(frame);
+}
+
 static void either_end_can_refuse_the_other(void **state)
 {
     (void)state;
@@ -210,7 +238,7 @@ static void a_silent_tunnel_ends(void **state)
 static void cut_frames_and_wrong_senders_are_refused(void **state)
 {
     (void)state;
-    assert_true(wk_tunnel_open(ends[1].tunnels, 2, RELAY));
+    assert_true(wk_tunnel_open(ends[1].tunnels, 2, RELAY, false));
     struct wk_blob *whole = queue[0].frame;
 
     for (size_t n = 1; n < whole->n; n++) {
@@ -231,6 +259,7 @@ int main(void)
         TEST(a_frame_lost_behind_the_relay_ends_the_link_on_both_sides),
         TEST(nothing_of_the_tunnel_arrives_after_a_connection),
         TEST(either_end_can_refuse_the_other),
+        TEST(a_tunnel_replaces_a_connection_and_the_next_one_is_held),
         TEST(a_silent_tunnel_ends),
         TEST(cut_frames_and_wrong_senders_are_refused),
     };

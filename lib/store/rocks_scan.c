@@ -85,8 +85,10 @@ int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
     rocksdb_readoptions_t *o = rocksdb_readoptions_create();
 
     wk_rocks_set_tier(o, tier);
-    if (wk_small_read_is_on())
+    if (wk_small_read_is_on()) {
+        (void)wk_rocks_steps_take(); /* those of this thread's probes are not its rows */
         rocksdb_readoptions_set_max_skippable_internal_keys(o, SMALL_SKIPS_MAX);
+    }
     rocksdb_readoptions_set_iterate_lower_bound(o, (const char *)range->lo.p, range->lo.n);
     rocksdb_readoptions_set_iterate_upper_bound(o, (const char *)range->hi.p, range->hi.n);
     rocksdb_readoptions_set_total_order_seek(o, !range->one_prefix);

@@ -115,7 +115,7 @@ USES_im/update       := base crypto shard proto store cluster im im/channel im/d
 USES_im/group        := base shard proto store cluster im im/channel im/deliver im/message im/history im/update
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records im/update
-USES_im/erasure      := base shard proto store cluster im im/channel im/event im/user im/message im/history im/update
+USES_im/erasure      := base shard proto store cluster im im/channel im/conversation im/event im/user im/message im/history im/update
 USES_im/people       := base crypto shard proto store cluster im im/channel im/user im/message im/update
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search

@@ -44,7 +44,7 @@ struct SettingsChange {
 
 struct UnreadTotal {
     uint64_t total = 0, muted = 0; // outside and inside muted conversations
-    bool partial = false;          // over 20,000 conversations, so some may not be counted
+    bool partial = false;          // over 250,000 live conversations, so some may not be counted
 
     static UnreadTotal from_reply(const wkim_reply *r)
     {

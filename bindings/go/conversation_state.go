@@ -28,7 +28,7 @@ const (
 // UnreadTotal counts a user's unread messages.
 type UnreadTotal struct {
 	Total, Muted uint64 // outside and inside muted conversations
-	Partial      bool   // the user has over 20,000 conversations, so some may not be counted
+	Partial      bool   // the user has over 250,000 live conversations, so some may not be counted
 }
 
 // Inbox is one user's state of their conversations. It needs feature level 3.

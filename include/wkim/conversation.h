@@ -184,7 +184,7 @@ typedef struct wkim_unread_total {
     size_t size;
     uint64_t total;  /* unread messages outside muted conversations */
     uint64_t muted;  /* and inside them */
-    int32_t partial; /* 1: uid has over 20,000 conversations, so some may not be counted */
+    int32_t partial; /* 1: uid has over 250,000 active or unread conversations; some are left out */
     int32_t reserved;
 } wkim_unread_total;
 WKIM_API const wkim_unread_total *wkim_reply_unread_total(const wkim_reply *r);

@@ -222,6 +222,11 @@ struct im_slot {
     struct wk_list window;     /* messages of the slot that not all receivers have for sure */
     struct wk_list window_link; /* while there are any (window.c) */
     struct im_outbox *outbox;  /* effects that this leader owes; may be NULL */
+    struct im_notices {        /* outbox.h */
+        struct wk_buf items;   /* (str im_notice)* that are in no row yet */
+        uint64_t now_ms, entry;
+        bool unsent;           /* the outbox may have rows that are not in memory */
+    } notices;
     struct wk_timer outbox_retry; /* looks at the outbox again */
     struct wk_list statuses;   /* rows of connections under way or owed (status.c) */
     struct wk_timer status_retry;
@@ -335,6 +340,7 @@ struct im_shard {
     struct im_keeper *keeper;
     struct im_cache *summaries; /* channel/summary.c */
     uint64_t summary_serial;
+    bool tidying;               /* conversation/account.c */
     struct im_recent recent;
 };
 
@@ -478,6 +484,10 @@ enum im_round_kind {
 int im_round_get(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice *value);
 int im_round_put(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice value);
 void im_round_clear(struct im_slot *is);
+/* The store and the round together, for a table in which an empty value means no row. */
+int im_row_get(struct im_slot *is, enum im_table table, wkim_slice key, struct wk_buf *out);
+int im_row_put(struct im_slot *is, struct wk_txn *txn, enum im_table table, wkim_slice key,
+               const struct wk_buf *value);
 /* steps.c: bytes that the answer of a read may have.  Less while the caller has others to take, or
  * many small questions at once could fill the memory. */
 #define IM_ANSWER_BYTES_MAX (48u << 20)

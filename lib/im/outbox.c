@@ -13,6 +13,7 @@
 #define WINDOW_UIDS 512
 #define CALL_BYTES 65536 /* a call takes no further part beyond this */
 #define SECOND_ROW 0x8000u
+#define ENTRY_ROW 0x7fffu /* above the number of any command */
 
 /* Of one leadership. */
 struct im_outbox {
@@ -207,8 +208,8 @@ struct cutter {
 static int outbox_cut_uid(struct cutter *c, wkim_slice stored_id, wkim_slice uid, bool shared)
 {
     struct wk_cursor effect = wk_cursor(uid);
-    struct queue *q =
-        outbox_queue_of(c->outbox, c->e.kind == IM_EFFECT_PUSH ? wk_cursor_str(&effect) : uid);
+    const bool nested = c->e.kind == IM_EFFECT_PUSH || c->e.kind == IM_EFFECT_NOTICES;
+    struct queue *q = outbox_queue_of(c->outbox, nested ? wk_cursor_str(&effect) : uid);
 
     if (!q)
         return WKIM_ENOMEM;
@@ -264,6 +265,7 @@ static int outbox_cut(struct cutter *c, wkim_slice body)
             : c->e.kind == IM_EFFECT_RENEW   ? IM_CONV_ERASE
             : c->e.kind == IM_EFFECT_PUSH    ? IM_PUSH_REGISTER
             : c->e.kind == IM_EFFECT_SUSPEND ? IM_CONV_SUSPEND
+            : c->e.kind == IM_EFFECT_NOTICES ? IM_SLEEP
                                              : IM_CONV_LEAVE;
     for (uint32_t n = 0; rc == WKIM_OK && wk_cursor_left(&in); n++) {
         const wkim_slice uid = wk_cursor_str(&in);
@@ -528,6 +530,7 @@ static void outbox_read(struct im_slot *is)
     if (o)
         rc = wk_outbox_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), o->unread,
                             outbox_read_row, &c);
+    is->notices.unsent = rc < 0;
     if (rc < 0) {
         outbox_postpone(is);
         wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "effects_postponed", "slot=%u code=%s",
@@ -605,4 +608,76 @@ void im_outbox_drop_all(struct im_slot *is)
         outbox_release(outbox_run_at(n), &home);
     outbox_unref(o);
     outbox_answer(&home);
+}
+
+/* ---- notices --------------------------------------------------------------------------------- */
+
+void im_notices_add(struct im_slot *is, const struct im_notice *n, uint64_t now_ms)
+{
+    struct im_notices *all = &is->notices;
+    struct wk_buf b = WK_BUF_INIT;
+
+    if (!all->items.n || now_ms > all->now_ms)
+        all->now_ms = now_ms;
+    im_notice_encode(&b, n);
+    wk_buf_str(&all->items, wk_buf_slice(&b));
+    all->items.oom |= b.oom;
+    wk_buf_fini(&b);
+}
+
+void im_notices_write(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct im_notices *all = &is->notices;
+
+    if (all->items.oom)
+        wk_txn_fail(txn, WKIM_ENOMEM);
+    if (!all->items.n)
+        return;
+    const struct im_effect_spec e = { .kind = IM_EFFECT_NOTICES, .now_ms = all->now_ms };
+    im_outbox_put(is, txn, cmd ? cmd->id : all->entry << 16 | ENTRY_ROW, &e,
+                  wk_buf_slice(&all->items));
+    wk_buf_fini(&all->items);
+    all->unsent = true;
+    if (cmd && cmd->call)
+        cmd->call->stage = 1;
+}
+
+void im_notices_send(struct im_slot *is)
+{
+    if (is->notices.unsent && is->outbox)
+        outbox_read(is);
+}
+
+struct wk_cursor im_notices_of(wkim_slice part)
+{
+    struct wk_cursor c = wk_cursor(part);
+
+    im_channel_key_decode(&c, &(struct wk_channel_key){ 0 });
+    (void)wk_cursor_u64(&c);
+    return c;
+}
+
+enum wk_call_result im_wakes_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+    const uint32_t slot = wk_cursor_u32(&in);
+    struct im_notice notice;
+
+    im_notices_send(is);
+    struct wk_map_entry *e =
+        is->outbox ? wk_map_get(&is->outbox->queues, wk_slice(&slot, sizeof(slot))) : NULL;
+    const struct wk_list *parts = e ? &WK_CONTAINER(e, struct queue, entry)->parts : NULL;
+    for (const struct wk_list *n = e ? parts->next : NULL; n != parts; n = n->next) {
+        const struct part *p = outbox_part_at(n);
+        struct wk_cursor all = im_notices_of(wk_buf_slice(&p->request));
+        while (p->run->op == IM_SLEEP &&
+               im_notice_decode(&notice, wk_cursor_str(&all)) == WKIM_OK) {
+            if (notice.state == IM_AWAKE)
+                im_notice_encode(&c->out, &notice);
+        }
+    }
+    c->code = in.bad ? WKIM_EPROTO : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (!is->outbox || is->notices.unsent)
+        c->code = WKIM_EBUSY;
+    return WK_CALL_DONE;
 }

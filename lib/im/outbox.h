@@ -3,6 +3,7 @@
  * whoever leads.  @shard of the slot. */
 #ifndef WK_IM_OUTBOX_H
 #define WK_IM_OUTBOX_H
+#include "im/dormancy_requests.h"
 #include "im/internal.h"
 
 /* Bits of an effect: the channel is a person, each uid means the pair with it; also the other
@@ -15,7 +16,8 @@ enum im_effect {
     IM_EFFECT_REMOVE = 2,
     IM_EFFECT_RENEW = 3,
     IM_EFFECT_PUSH = 4,
-    IM_EFFECT_SUSPEND = 5 /* from level 4 */
+    IM_EFFECT_SUSPEND = 5, /* from level 4 */
+    IM_EFFECT_NOTICES = 6  /* from level 5; its "uids" are im_notice */
 };
 struct im_effect_spec {
     uint8_t kind;
@@ -37,4 +39,12 @@ bool im_outbox_start(struct im_slot *is, const struct im_command *cmd);
 int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_outbox_recover(struct im_slot *is);
 void im_outbox_drop_all(struct im_slot *is);
+
+/* Any command can cause notices, also one that uses both of its rows.  So they are gathered, and
+ * written as the row of `cmd`, or with NULL as the last row of their log entry. */
+void im_notices_add(struct im_slot *is, const struct im_notice *n, uint64_t now_ms);
+void im_notices_write(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+void im_notices_send(struct im_slot *is); /* on the leader, between rounds */
+struct wk_cursor im_notices_of(wkim_slice part); /* its (str im_notice)* */
+enum wk_call_result im_wakes_handle(struct im_slot *is, struct wk_call *c);
 #endif

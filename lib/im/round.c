@@ -75,3 +75,27 @@ int im_round_put(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wk
     r->value = copy;
     return WKIM_OK;
 }
+
+/* The numbers of tables are above those of enum im_round_kind. */
+int im_row_get(struct im_slot *is, enum im_table table, wkim_slice key, struct wk_buf *out)
+{
+    wkim_slice value = WK_LIT("");
+    int rc = im_round_get(is, (enum im_round_kind)table, key, &value);
+
+    wk_buf_bytes(out, value.p, value.n);
+    if (rc == WKIM_ENOTFOUND)
+        rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), (uint8_t)table, key, out);
+    return out->oom ? WKIM_ENOMEM : rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_row_put(struct im_slot *is, struct wk_txn *txn, enum im_table table, wkim_slice key,
+               const struct wk_buf *value)
+{
+    if (value->oom)
+        return WKIM_ENOMEM;
+    if (value->n)
+        wk_row_put(txn, wk_slot_id(is->slot), (uint8_t)table, key, wk_buf_slice(value));
+    else
+        wk_row_delete(txn, wk_slot_id(is->slot), (uint8_t)table, key);
+    return im_round_put(is, (enum im_round_kind)table, key, wk_buf_slice(value));
+}

@@ -615,6 +615,8 @@ static int data_join(struct data *d, const char *state, wkim_error *err)
         wk_slot_count_put(t, d->slots);
     for (size_t i = 0; rc == WKIM_OK && d->log && wk_wal_group(d->log, i, &g) == WKIM_OK; i++)
         data_join_slot(d, s, t, &g);
+    if (rc == WKIM_OK && !wk_node_met_any(d->dir))
+        wk_indexes_drop(t, d->slots);
     if (rc == WKIM_OK)
         rc = wk_txn_commit(t, err);
     if (rc == WKIM_OK && d->state_damaged)

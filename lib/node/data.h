@@ -9,6 +9,8 @@
  * any slot names.  Commits by `t`. */
 int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint32_t slots,
                     wkim_error *err);
+/* A channel may have lost its sleepers, so the indexes of conversations are built again. */
+void wk_indexes_drop(struct wk_txn *t, uint32_t slots);
 
 /* ---- mark.c: files that hold one number ------------------------------------------------------ */
 #define WK_MARK_IMPORT "IMPORT"     /* an import is not finished; a hash of its sources' paths */

@@ -70,3 +70,9 @@ int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint
     }
     return rc ? wk_fail(err, rc, "the new state cannot be read: %s", wkim_strerror(rc)) : rc;
 }
+
+void wk_indexes_drop(struct wk_txn *t, uint32_t slots)
+{
+    for (uint32_t slot = 0; slot < slots; slot++)
+        wk_row_delete_prefix(t, slot, IM_TABLE_CONV_INDEX, WK_LIT(""));
+}

@@ -38,7 +38,7 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     channel_key(&k, slot, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
     /* The oldest that holds the row, so that earlier releases can read it. */
-    const uint8_t format = row->folded_revision                ? FORMAT
+    const uint8_t format = row->folded_revision || row->has_sleepers ? FORMAT
                            : row->has_roles || row->known_only ? 4
                            : row->history || row->renewed      ? 3
                                                                : 2;
@@ -66,8 +66,10 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     }
     if (format >= 4)
         wk_buf_u8(b, row->has_roles);
-    if (format >= 5)
+    if (format >= 5) {
         wk_buf_varint(b, row->folded_revision);
+        wk_buf_u8(b, row->has_sleepers);
+    }
     wk_txn_put_end(t);
 }
 
@@ -111,8 +113,10 @@ static int channel_decode(void *arg, wkim_slice value)
     }
     if (format >= 4)
         row.has_roles = wk_cursor_u8(&c);
-    if (format >= 5)
+    if (format >= 5) {
         row.folded_revision = wk_cursor_varint(&c);
+        row.has_sleepers = wk_cursor_u8(&c);
+    }
     if (c.bad || wk_cursor_left(&c) != 0 || (row.known_only && format < 4))
         return WKIM_ECORRUPT;
     *(struct wk_row_channel *)arg = row;

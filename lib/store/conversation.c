@@ -3,7 +3,7 @@
 #include "store/txn.h"
 #include "store/browse.h"
 
-#define FORMAT 2
+#define FORMAT 3
 #define FLAG_DELETED 1
 #define FLAG_ACTIVATED 2
 #define FLAG_WITHHELD 4
@@ -35,7 +35,8 @@ void wk_conversation_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
 
     conversation_key(&k, slot, uid, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
-    wk_buf_u8(b, row->state_ms ? FORMAT : 1);
+    const uint8_t format = row->dormancy.generation ? FORMAT : row->state_ms ? 2 : 1;
+    wk_buf_u8(b, format);
     wk_buf_u8(b, row->kind);
     wk_buf_u8(b, (uint8_t)((row->deleted ? FLAG_DELETED : 0) |
                            (row->activated ? FLAG_ACTIVATED : 0) |
@@ -46,11 +47,17 @@ void wk_conversation_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
     wk_buf_varint(b, conversation_zigzag(row->unread_shift));
     wk_buf_varint(b, row->created_ms);
     wk_buf_varint(b, row->updated_ms);
-    if (row->state_ms) {
+    if (format >= 2) {
         wk_buf_varint(b, row->state_ms);
         wk_buf_varint(b, conversation_zigzag(row->mute_until));
         wk_buf_u8(b, (uint8_t)((row->pinned ? SETTING_PINNED : 0) |
                                (row->has_extra ? SETTING_EXTRA : 0)));
+    }
+    if (format >= 3) {
+        wk_buf_varint(b, row->dormancy.generation);
+        wk_buf_u8(b, row->dormancy.state);
+        wk_buf_varint(b, row->dormancy.rank_ms);
+        wk_buf_varint(b, row->dormancy.changed_ms);
     }
     wk_txn_put_end(t);
 }
@@ -87,6 +94,12 @@ static int conversation_decode(void *arg, wkim_slice value)
         const uint8_t settings = wk_cursor_u8(&c);
         row.pinned = settings & SETTING_PINNED;
         row.has_extra = settings & SETTING_EXTRA;
+    }
+    if (format >= 3) {
+        row.dormancy.generation = wk_cursor_varint(&c);
+        row.dormancy.state = wk_cursor_u8(&c);
+        row.dormancy.rank_ms = wk_cursor_varint(&c);
+        row.dormancy.changed_ms = wk_cursor_varint(&c);
     }
     if (c.bad || wk_cursor_left(&c) != 0 ||
         (flags & ~(FLAG_DELETED | FLAG_ACTIVATED | FLAG_WITHHELD)))

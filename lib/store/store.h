@@ -190,6 +190,7 @@ struct wk_row_channel {
     bool renewed;             /* an erasure removed one: the next starts at the next message */
     bool known_only;          /* from feature level 4: as in the user's profile */
     bool has_roles;           /* from feature level 4: im/channel/roles.h */
+    bool has_sleepers;        /* from feature level 5: im/channel/sleepers.h */
     uint8_t history;          /* enum wk_member_history */
     uint64_t last_seq_floor;  /* numbers up to here were given out, also when rows are deleted */
     uint64_t retained_from;   /* numbers below are deleted: readers do not see them any more */
@@ -259,6 +260,12 @@ int wk_system_uid_scan(struct wk_store *s, uint32_t slot, int (*each)(void *arg,
 /* ---- conversations --------------------------------------------------------------------------- */
 /* From feature level 4, the kind of a chat whose user is on the deny list: it is not shown. */
 #define WK_CONVERSATION_SUSPENDED 2
+/* From feature level 5, the place of a row in its user's index (im/conversation/index.h). */
+struct wk_dormancy {
+    uint64_t generation; /* of that index; 0: it is in none */
+    uint64_t rank_ms, changed_ms;
+    uint8_t state;
+};
 struct wk_row_conversation {
     uint8_t kind;              /* 0 chat, 1 command, or WK_CONVERSATION_SUSPENDED */
     bool deleted;              /* row removed by the user; hidden until a newer message */
@@ -271,6 +278,7 @@ struct wk_row_conversation {
     bool pinned, has_extra;
     int64_t mute_until;        /* Unix time in seconds; -1: always */
     uint64_t state_ms;         /* when it was last configured or cleared */
+    struct wk_dormancy dormancy;
 };
 void wk_conversation_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
                          const struct wk_channel_key *ch, const struct wk_row_conversation *row);

@@ -9,20 +9,20 @@ from nodes import IDLE_S, LOG_BYTES, MIB, SEGMENT_BYTES, load
 from traffic import FRIENDS, WEEKLY_MESSAGES
 
 # What comes and goes in a week.
-USER, GROUP, DIRECT_CHAT = 1, 1, len(FRIENDS)
+USER, GROUP, DIRECT_CHAT, DRAFT = 1, 1, len(FRIENDS), 1
 
 # The rows that may stay of these for good. No other table may grow.
 KEPT = {
     "CHANNEL": USER + GROUP + DIRECT_CHAT,  # sequence numbers never repeat, and bans outlive a user
     "SENT": DIRECT_CHAT,  # who_may_write "known" asks whether the peer who stays has ever written
     "REVOKED": USER,  # the user's JWTs stay invalid
-    "CONVERSATION": DIRECT_CHAT,  # of the peer who stays
-    "CONV_EXTRA": DIRECT_CHAT,
+    "CONVERSATION": DRAFT,  # the peer who stays still sees the chat with a draft
+    "CONV_EXTRA": DRAFT,
 }
 # By how many rows two counts may differ. The feed is trimmed in steps, a restart can put off the removal of unused
 # rows to a later week, and some rows follow the leaders and connections.
 NOISE = collections.defaultdict(lambda: 6, FEED=4 * WEEKLY_MESSAGES, TOMBSTONE=80, WITHDRAWN=80, SWEEP=2 * load.SLOTS,
-                                HOLDER=3 * load.SLOTS, DELIVERED=load.SLOTS)
+                                HOLDER=3 * load.SLOTS, DELIVERED=load.SLOTS, FORGOTTEN=load.SLOTS)
 IDLE_ROWS = 30 * load.SLOTS * IDLE_S  # each slot polls its queues, however many chats it has
 
 

@@ -27,6 +27,20 @@ class Forget(srv.Running, unittest.TestCase):
         ben.send("again")
         self.assertEqual([m["message_seq"] for m in ann.history()], [2])
 
+    def test_an_empty_direct_chat_ends_its_conversations_unless_they_have_settings(self) -> None:
+        node = self.serve(OPTIONS)
+        ann, ben = (User(node, uid, channel_id=peer, channel_type=1) for uid, peer in (("ann", "ben"), ("ben", "ann")))
+        ann.send("hello")
+        ann.ok("/conversations/settings", uid="ann", pinned=True)
+        coverage = ben.ok("/conversation/list", uid="ben")["coverage"]
+        ann.ok("/messages/retention", through_seq=1)
+        srv.wait_for(lambda: node.post("/conversation/channels", {"uid": "ben"}) == (200, []), 60, "the row to end")
+        self.assertTrue(ben.ok("/conversation/list", uid="ben", completed_coverage=coverage)["reset_required"])
+        ann.send("again")
+        for uid, expected in ("ann", (0, True)), ("ben", (1, False)):
+            [row] = ann.ok("/conversation/list", uid=uid)["conversations"]
+            self.assertEqual((row["unread"], row["pinned"]), expected)
+
     def test_dead_letters_leave_the_disk(self) -> None:
         hook = Receiver()
         hook.status = 503

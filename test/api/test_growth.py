@@ -86,8 +86,7 @@ CASES = {
         Case("changes", {**BOB, **LIMIT, "completed_coverage": lambda node: node.coverage})],
     "/conversation/sync": [
         Case("long chats", {**BOB, "msg_count": 5}),
-        Case("many chats", {"uid": "carl", "msg_count": 1, "page": 1, "page_size": PAGE},
-             scans="a send writes nothing for each recipient, so the order is only known from all chats")],
+        Case("many chats", {"uid": "carl", "msg_count": 1, "page": 1, "page_size": PAGE})],
     "/conversation/syncByChannels": per_chat(lambda chat: {**BOB, "msg_count": PAGE, "channels": [chat]}),
     "/conversation/syncMessages": [
         case._replace(name=f"{case.name}, order {order}") for order in (0, 1)
@@ -290,6 +289,34 @@ class Growth(unittest.TestCase):
         before = large.rows_read()
         self.assertEqual(large.ok("/conversations/unread", uid="dora")["total"], large.size)
         self.assertLess(large.rows_read() - before, SIZE)
+
+    def test_dead_chats_cost_nothing(self):
+        def whole_list(node):
+            page = node.ok("/conversation/list", uid="erik", limit=2 * SIZE)
+            self.assertTrue(page["done"])
+            return len(page["conversations"])
+
+        for node in self.nodes:
+            peers = [f"u{i:05}" for i in range(node.size)]
+            node.ok("/message/sendbatch", from_uid="erik", subscribers=peers, payload=b64("hi"))
+            node.in_parallel(lambda peer, node=node: node.ok("/conversations/delete", uid="erik", channel_id=peer,
+                                                             channel_type=1), peers[10:])
+            srv.eventually(lambda node=node: whole_list(node), 120)
+        self.assertEqual(self.check("dead chats", whole_list), (10, 10))
+
+    def test_ten_times_the_commands_cost_at_most_fifteen_times(self):
+        def fetch(node):
+            for _ in range(10):
+                node.ok("/message/sendbatch", from_uid="fred", subscribers=[f"u{i:05}" for i in range(node.size // 5)],
+                        payload=b64("do"), header={"sync_once": 1})
+            before, count = node.rows_read(), 0
+            while page := node.ok("/message/sync", uid="fred", limit=50):
+                node.ok("/message/syncack", uid="fred", last_message_seq=page[-1]["message_seq"])
+                count += len(page)
+            self.assertEqual(count, 2 * node.size)
+            return node.rows_read() - before
+        small, large = self.nodes
+        srv.eventually(lambda: self.assertLessEqual(fetch(large), 15 * fetch(small)))   # background work reads too
 
     def test_an_update_cursor_through_ten_times_the_deletions_costs_at_most_twelve_times(self):
         def follow(node):

@@ -28,6 +28,10 @@ void commands_due(struct commands *c, struct wk_buf *out);
 /* commands_sweep.c */
 void commands_sweep_list(struct commands *c, struct wk_buf *out);
 void commands_sweep_remove(struct commands *c, struct wk_buf *out);
+/* commands_dormant.c */
+void commands_conv_index(struct commands *c, struct wk_buf *out);
+void commands_sleep(struct commands *c, struct wk_buf *out);
+void commands_notices(struct commands *c, struct wk_buf *out);
 /* commands_people.c */
 void commands_profile(struct commands *c, struct wk_buf *out);
 void commands_report(struct commands *c, struct wk_buf *out);

@@ -5,6 +5,7 @@
 #include "im/channel/load.h"
 #include "im/channel/msgno.h"
 #include "im/channel/roles.h"
+#include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/channel/tail.h"
 #include "im/channel/watch.h"
@@ -363,6 +364,7 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     if (!ch->row.created_ms)
         ch->row.created_ms = now;
     ch->row.updated_ms = now;
+    im_sleepers_wake(is, txn, ch, now);
     im_channel_save(is, txn, ch);
     return WKIM_OK;
 }

@@ -1,5 +1,6 @@
 /* Subscribers, allow and deny lists, and what their changes mean for conversations. */
 #include "im/channel/channel.h"
+#include "im/channel/sleepers.h"
 #include <wkim/channel.h>
 #include "im/channel/revision.h"
 #include "im/level.h"
@@ -281,6 +282,7 @@ int im_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         row->updated_ms = c.now_ms;
         if (c.list == WK_LIST_SUBSCRIBER && c.op == WKIM_LIST_OP_ADD)
             row->exists = true;
+        im_sleepers_wake(is, txn, l.channel, c.now_ms);
         im_channel_save(is, txn, l.channel);
         rc = cmd ? list_effects(&l, cmd) : WKIM_OK;
     }

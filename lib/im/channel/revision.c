@@ -1,5 +1,6 @@
 #include "im/channel/revision.h"
 #include "im/channel/channel.h"
+#include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/log_time.h"
 #include "store/uncommitted.h"
@@ -33,7 +34,7 @@ int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint
     return rc == WKIM_ENOTFOUND ? im_revision_folded(is, ch, revision) : rc;
 }
 
-static int revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+int im_revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
 {
     wkim_slice value = { NULL, 0 };
     struct wk_key k;
@@ -51,6 +52,19 @@ static int revision_current(struct im_slot *is, const struct wk_channel_key *ch,
     return rc;
 }
 
+static int revision_wake(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
+                         uint64_t now_ms)
+{
+    struct wk_row_channel row;
+    struct im_channel *ch;
+    int rc = im_channel_row(is, key->type, key->id, &row);
+
+    if (rc == WKIM_OK && row.has_sleepers &&
+        (rc = im_channel_get(is, key->type, key->id, &ch)) == WKIM_OK)
+        im_sleepers_wake(is, txn, ch, now_ms);
+    return rc;
+}
+
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
                         uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision)
 {
@@ -58,8 +72,10 @@ int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_
     struct wk_buf entry = WK_BUF_INIT;
     struct wk_key k;
     uint64_t last;
-    int rc = revision_current(is, ch, &last);
+    int rc = im_revision_current(is, ch, &last);
 
+    if (rc == WKIM_OK)
+        rc = revision_wake(is, txn, ch, now_ms);
     if (rc != WKIM_OK)
         return rc;
     if (*revision)
@@ -130,7 +146,7 @@ static int revision_forget(struct im_slot *is, struct wk_txn *txn, const struct 
     bool reactions = false;
     struct wk_key k;
     uint64_t last;
-    int rc = revision_current(is, ch, &last);
+    int rc = im_revision_current(is, ch, &last);
 
     if (rc != WKIM_OK || !last)
         return rc;

@@ -17,6 +17,7 @@ int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint
 int im_revision_folded(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);
 
 /* The rest is for apply. */
+int im_revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);
 /* Moves the index entry of a message (uid empty) or receipt from *revision to a new revision. */
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
                         uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision);

@@ -52,6 +52,21 @@ struct im_user_summary *im_user_summary_get(struct im_slot *is, uint64_t serial,
     return summary_find(is, serial, 0, uid, add ? sizeof(struct im_user_summary) : 0);
 }
 
+/* No serial is as high as the complement of an epoch. */
+struct im_cached *im_summary_enter_account(struct im_slot *is, wkim_slice uid, size_t value_bytes)
+{
+    struct wk_key k;
+
+    if (!is->summaries.epoch && value_bytes)
+        is->summaries.epoch = ++summary_shard(is)->summary_serial;
+    k.n = 0;
+    k.rc = WKIM_OK;
+    wk_key_u64(&k, ~is->summaries.epoch);
+    wk_key_id(&k, uid);
+    return im_cache_enter(summary_shard(is)->summaries, wk_key_slice(&k),
+                          k.rc == WKIM_OK ? value_bytes : 0);
+}
+
 void im_summaries_reset(struct im_slot *is)
 {
     is->summaries.epoch = 0;

@@ -33,6 +33,8 @@ struct im_user_summary {
 struct im_summary *im_summary_get(struct im_slot *is, const struct wk_channel_key *key, bool add);
 struct im_user_summary *im_user_summary_get(struct im_slot *is, uint64_t serial, wkim_slice uid,
                                             bool add);
+/* im_cache_enter on im_shard.summaries, for the rows of a user (conversation/account.c). */
+struct im_cached *im_summary_enter_account(struct im_slot *is, wkim_slice uid, size_t value_bytes);
 void im_summary_clear(struct im_slot *is, struct im_summary *s); /* and its users' */
 void im_summaries_reset(struct im_slot *is); /* drops all that is cached of the slot */
 

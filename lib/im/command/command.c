@@ -5,10 +5,10 @@
 #include "im/access_requests.h"
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
-#include "im/conversation/conversation.h"
+#include "im/conversation/view.h"
 #include "im/outbox.h"
 
-#define ROWS_MAX 20000
+#define FIRST_ROWS 32              /* of a large account; each further chunk is twice as long */
 #define LIMIT_DEFAULT 200
 #define LIMIT_MAX 10000
 #define GENERATIONS 4             /* answers of sync that an acknowledgement can still mean */
@@ -77,79 +77,34 @@ int im_command_rows(struct im_slot *is, struct wk_txn *txn, uint64_t id, struct 
 
 /* ---- /message/sync --------------------------------------------------------------------------- */
 
-struct item {
-    uint32_t off, len; /* stored id in text */
-    uint32_t slot;
-    uint8_t type;
-    bool ask;          /* in this round; after it: some had no room */
-    uint64_t from;
-    uint64_t n;
-    wkim_slice records; /* borrowed from the answers of the channels' slots */
+/* The rows come in chunks, which are ranked.  Commands are then read from as many of their channels
+ * as should fill the answer: the batch.  An item's head.recents has its records, and head.cut says
+ * that it is to be asked. */
+struct sync {
+    struct im_conv_view view;
+    size_t first, end;       /* the items of the batch */
+    size_t asked;            /* those of them that have commands */
+    uint32_t left;           /* commands that the answer still takes */
+    bool full;               /* it has no room for some */
+    struct wk_buf handed;    /* the row */
+    struct wk_buf start;     /* the name after which the rows were begun; empty: at the first */
+    bool wrapped;            /* the rows up to that one are under way */
+    uint64_t last, max;      /* of this answer, as in struct generation */
+    struct wk_buf positions;
 };
 
-struct sync {
-    struct im_slot *is;
-    struct wk_call *call;
-    wkim_slice uid;    /* borrowed from call->in */
-    uint32_t limit;
-    struct wk_buf text, handed;
-    struct item *items;
-    size_t n, cap;
-    int rc;
-    struct wk_scatter *heads, *again; /* the records are borrowed from them */
-};
+static struct sync *command_sync_of(struct im_conv_view *v)
+{
+    return WK_CONTAINER(v, struct sync, view);
+}
 
 static void command_free_sync(struct sync *s)
 {
-    wk_scatter_free(s->heads);
-    wk_scatter_free(s->again);
-    wk_buf_fini(&s->text);
+    im_conv_view_fini(&s->view);
     wk_buf_fini(&s->handed);
-    wk_free(s->items);
+    wk_buf_fini(&s->start);
+    wk_buf_fini(&s->positions);
     wk_free(s);
-}
-
-static wkim_slice command_item_id(const struct sync *s, const struct item *it)
-{
-    return wk_slice(s->text.p ? s->text.p + it->off : NULL, it->len);
-}
-
-static int command_row_found(void *arg, const struct wk_channel_key *key,
-                             const struct wk_row_conversation *row)
-{
-    struct sync *s = arg;
-
-    if (row->kind != 1)
-        return 0;
-    if (s->n == ROWS_MAX)
-        return 1;
-    if (s->n == s->cap) {
-        size_t cap = s->cap ? s->cap * 2 : 16;
-        struct item *v = wk_realloc(s->items, cap * sizeof(*v));
-        if (!v)
-            return WKIM_ENOMEM;
-        s->items = v;
-        s->cap = cap;
-    }
-    s->items[s->n] = (struct item){ .off = (uint32_t)s->text.n, .len = (uint32_t)key->id.n,
-                                    .type = key->type, .from = row->read_seq + 1 };
-    wk_buf_bytes(&s->text, key->id.p, key->id.n);
-    if (s->text.oom)
-        return WKIM_ENOMEM;
-    s->n++;
-    return 0;
-}
-
-/* Reader thread. */
-static void command_read_rows(struct im_slot *is, struct wk_call *c)
-{
-    struct sync *s = c->mark;
-    struct wk_store *st = wk_slot_store(is->slot);
-    int rc = wk_conversation_scan(st, wk_slot_id(is->slot), s->uid, command_row_found, s);
-
-    if (rc >= 0 && s->n)
-        rc = wk_row_get(st, wk_slot_id(is->slot), IM_TABLE_HANDED, s->uid, &s->handed);
-    s->rc = rc < 0 && rc != WKIM_ENOTFOUND ? rc : WKIM_OK;
 }
 
 /* One answered sync: the number of its last message, its highest number, and (key, u64 last handed
@@ -169,41 +124,88 @@ static int command_decode_generation(struct generation *g, wkim_slice in)
     return c.bad ? WKIM_EPROTO : WKIM_OK;
 }
 
-/* The answer, and in gen what it hands out. */
-static void command_collect(struct sync *s, struct wk_buf *gen)
+/* A large account goes on at the first channel of its last answer, and wraps around.  Otherwise
+ * every page would pass all channels that the earlier ones have emptied. */
+static int command_begin(struct sync *s)
 {
-    struct wk_buf positions = WK_BUF_INIT;
-    struct wk_buf *out = &s->call->out;
-    uint64_t left = s->limit, last = 0, max = 0;
+    struct im_account *a = &s->view.account;
+    const int rc = wk_row_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), IM_TABLE_HANDED,
+                              a->uid, &s->handed);
+    struct wk_cursor row = wk_cursor(wk_buf_slice(&s->handed));
+    const bool small = a->whole && a->n_rows <= IM_ACCOUNT_SMALL;
+    struct wk_channel_key key;
+    struct generation g;
 
-    for (size_t i = 0; i < s->n && left; i++) {
-        const struct item *it = &s->items[i];
-        struct wk_cursor cur = wk_cursor(it->records);
+    a->from[IM_ORDER_COMMANDS] = IM_FRONT;
+    s->view.max = small ? IM_ACCOUNT_SMALL : FIRST_ROWS;
+    if (small || wk_cursor_u8(&row) != HANDED_FORMAT ||
+        command_decode_generation(&g, wk_cursor_str(&row)) != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    row = wk_cursor(g.positions);
+    im_channel_key_decode(&row, &key);
+    if (row.bad || !im_key_id(&key).command)
+        return WKIM_OK;
+    im_account_seek(a, &key);
+    if (!a->after.oom)
+        a->after.p[a->after.n - 1]--; /* just in front of it; the byte is one of the suffix */
+    wk_buf_bytes(&s->start, a->after.p, a->after.n);
+    return s->start.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+static void command_read_rows(struct im_slot *is, struct wk_call *c)
+{
+    struct sync *s = c->mark;
+    struct im_conv_view *v = &s->view;
+    struct wk_key k;
+
+    if (!v->max)
+        c->code = command_begin(s);
+    else if (v->max < IM_ACCOUNT_CHUNK)
+        v->max *= 2;
+    if (c->code == WKIM_OK)
+        c->code = im_conv_view_next(v);
+    for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        const struct wk_channel_key key = { it->type, im_conv_view_id(v, it) };
+        it->slot = im_channel_slot(wk_slot_cluster(is->slot), key.type, key.id);
+        it->head.newest_seq = it->from = it->row.read_seq + 1; /* unless it can be ranked */
+        if (s->wrapped && wk_slice_cmp(im_conv_name(&k, &key), wk_buf_slice(&s->start)) > 0) {
+            v->n = i;
+            wk_buf_clear(&v->account.after);
+        }
+    }
+    s->end = 0;
+}
+
+/* Adds the batch to the answer. */
+static void command_collect(struct sync *s)
+{
+    struct im_conv_view *v = &s->view;
+    struct wk_buf *out = &v->call->out;
+
+    for (size_t i = s->first; i < s->end && s->left; i++) {
+        const struct im_conv_item *it = &v->items[i];
+        struct wk_cursor cur = wk_cursor(it->head.recents);
         bool any = false;
-        for (; left && wk_cursor_left(&cur) && !cur.bad; left--) {
+        for (; s->left && wk_cursor_left(&cur) && !cur.bad; s->left--) {
             wkim_slice bytes = wk_cursor_str(&cur);
             struct wk_record r;
-            if (out->n + bytes.n > im_page_bytes(s->call->op == IM_CMD_SYNC_AS))
+            if (out->n + bytes.n > im_page_bytes(v->enforce)) {
+                s->full = true;
                 break;
+            }
             if (wk_record_decode(&r, bytes) != WKIM_OK)
                 continue;
             wk_buf_str(out, bytes);
-            last = r.message_seq;
-            max = last > max ? last : max;
+            s->last = r.message_seq;
+            s->max = s->last > s->max ? s->last : s->max;
             any = true;
         }
         if (any) {
-            im_channel_key_encode(&positions, it->type, command_item_id(s, it));
-            wk_buf_u64(&positions, last);
+            im_channel_key_encode(&s->positions, it->type, im_conv_view_id(v, it));
+            wk_buf_u64(&s->positions, s->last);
         }
     }
-    if (positions.n) {
-        wk_buf_u64(gen, last);
-        wk_buf_u64(gen, max);
-        wk_buf_bytes(gen, positions.p, positions.n);
-    }
-    gen->oom |= positions.oom;
-    wk_buf_fini(&positions);
 }
 
 /* The new row: this answer first, then the earlier ones.  False: it says nothing new. */
@@ -235,21 +237,21 @@ static bool command_handed_row(const struct sync *s, const struct wk_buf *gen, s
 
 static void command_answer(struct sync *s)
 {
-    struct wk_call *c = s->call;
-    struct im_slot *is = s->is;
+    struct wk_call *c = s->view.call;
+    struct im_slot *is = s->view.is;
     struct wk_buf gen = WK_BUF_INIT, row = WK_BUF_INIT, in = WK_BUF_INIT;
     bool propose = false;
 
-    if (s->rc == WKIM_OK)
-        command_collect(s, &gen);
-    if (s->rc == WKIM_OK && gen.n && command_handed_row(s, &gen, &row)) {
-        wk_buf_str(&in, s->uid);
+    wk_buf_u64(&gen, s->last);
+    wk_buf_u64(&gen, s->max);
+    wk_buf_bytes(&gen, s->positions.p, s->positions.n);
+    if (s->view.rc == WKIM_OK && s->positions.n && command_handed_row(s, &gen, &row)) {
+        wk_buf_str(&in, s->view.uid);
         wk_buf_bytes(&in, row.p, row.n);
         propose = true;
     }
-    if (gen.oom || row.oom || in.oom || c->out.oom)
-        s->rc = WKIM_ENOMEM;
-    c->code = s->rc;
+    const bool oom = s->positions.oom || gen.oom || row.oom || in.oom || c->out.oom;
+    c->code = oom ? WKIM_ENOMEM : s->view.rc;
     command_free_sync(s);
     wk_buf_fini(&gen);
     wk_buf_fini(&row);
@@ -262,127 +264,173 @@ static void command_answer(struct sync *s)
 }
 
 static void command_heads_done(struct wk_scatter *heads);
+static void command_read_on(struct im_slot *is, struct wk_call *c);
+
+/* Replaces *to.  False: the call has failed. */
+static bool command_new_round(struct sync *s, struct wk_scatter **to)
+{
+    struct im_conv_view *v = &s->view;
+
+    wk_scatter_free(*to);
+    *to = NULL;
+    if (v->rc == WKIM_OK)
+        v->rc = wk_scatter_new(to, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
+    if (v->rc == WKIM_OK)
+        return true;
+    command_answer(s);
+    return false;
+}
 
 /* Asks up to slots_max slots, which share the room of one answer. */
 static void command_ask(struct sync *s, struct wk_scatter **to, uint32_t slots_max)
 {
+    struct im_conv_item *items = s->view.items;
     uint32_t slots = 0;
 
-    if (s->rc == WKIM_OK)
-        s->rc = wk_scatter_new(to, wk_slot_cluster(s->is->slot), wk_slot_shard(s->is->slot));
-    if (s->rc != WKIM_OK) {
-        command_answer(s);
+    if (!command_new_round(s, to))
         return;
-    }
-    for (size_t i = 0; i < s->n && slots < slots_max; i++) {
-        if (s->items[i].ask && !wk_scatter_answer(*to, s->items[i].slot)) {
-            (void)wk_scatter_request(*to, s->items[i].slot);
+    for (size_t i = s->first; i < s->end && slots < slots_max; i++) {
+        if (items[i].head.cut && !wk_scatter_answer(*to, items[i].slot)) {
+            (void)wk_scatter_request(*to, items[i].slot);
             slots++;
         }
     }
-    for (size_t i = 0; slots && i < s->n; i++) {
-        struct item *it = &s->items[i];
-        it->ask = it->ask && wk_scatter_answer(*to, it->slot);
-        if (!it->ask)
+    for (size_t i = s->first; slots && i < s->end; i++) {
+        struct im_conv_item *it = &items[i];
+        it->head.cut = it->head.cut && wk_scatter_answer(*to, it->slot);
+        if (!it->head.cut)
             continue;
         struct wk_buf *b = wk_scatter_request(*to, it->slot);
         if (!b->n) {
-            wk_buf_u32(b, s->limit);
+            wk_buf_u32(b, s->left);
             wk_buf_u32(b, IM_PAGE_BYTES_MAX / slots);
         }
-        im_channel_key_encode(b, it->type, command_item_id(s, it));
+        im_channel_key_encode(b, it->type, im_conv_view_id(&s->view, it));
         wk_buf_u64(b, it->from);
     }
     wk_scatter_send(*to, IM_CMD_HEADS, command_heads_done, s);
 }
 
+/* Goes on with the next batch, the next chunk, or the answer. */
+static void command_continue(struct im_conv_view *v)
+{
+    struct sync *s = command_sync_of(v);
+    const bool done = v->rc != WKIM_OK || !s->left || (s->full && v->call->out.n);
+    const bool wraps = !v->account.after.n && s->start.n && !s->wrapped;
+    const size_t least = 2 * s->asked; /* the last batch had fewer than its numbers promised */
+    uint64_t waiting = 0;
+
+    s->asked = 0;
+    for (s->first = s->end; !done && s->end < v->n && (waiting < s->left || s->asked < least);) {
+        struct im_conv_item *it = &v->items[s->end++];
+        it->head.cut = !it->omit && it->head.newest_seq >= it->from;
+        waiting += it->head.cut ? it->head.newest_seq - it->row.read_seq : 0;
+        s->asked += it->head.cut;
+    }
+    wk_scatter_free(v->again);
+    v->again = NULL;
+    if (s->asked) {
+        command_ask(s, &v->heads, UINT32_MAX);
+    } else if (!done && (v->account.after.n || wraps)) {
+        s->wrapped |= wraps;
+        command_read_on(v->is, v->call);
+    } else {
+        command_answer(s);
+    }
+}
+
 static void command_heads_done(struct wk_scatter *heads)
 {
     struct sync *s = wk_scatter_user(heads);
+    struct im_conv_view *v = &s->view;
     bool cut = false;
 
-    s->rc = wk_scatter_code(heads);
-    for (size_t i = 0; s->rc == WKIM_OK && i < s->n; i++) {
-        struct item *it = &s->items[i];
-        if (!it->ask)
+    v->rc = wk_scatter_code(heads);
+    for (size_t i = s->first; v->rc == WKIM_OK && i < s->end; i++) {
+        struct im_conv_item *it = &v->items[i];
+        if (!it->head.cut)
             continue;
         struct wk_cursor *cur = wk_scatter_answer(heads, it->slot);
-        it->records = wk_cursor_str(cur);
-        it->ask = wk_cursor_u8(cur);
-        cut |= it->ask;
+        it->head.recents = wk_cursor_str(cur);
+        it->head.cut = wk_cursor_u8(cur);
+        cut |= it->head.cut;
         if (cur->bad)
-            s->rc = WKIM_EPROTO;
+            v->rc = WKIM_EPROTO;
     }
-    if (cut && !s->again)
-        command_ask(s, &s->again, AGAIN_SLOTS_MAX);
-    else
-        command_answer(s);
+    if (cut && !v->again) {
+        command_ask(s, &v->again, AGAIN_SLOTS_MAX);
+        return;
+    }
+    s->full |= cut;
+    if (v->rc == WKIM_OK)
+        command_collect(s);
+    command_continue(v);
 }
 
 /* A temporary channel is made for the receivers of its commands, so its row is the permission. */
-static bool command_needs_access(const struct item *it)
+static bool command_needs_access(const struct im_conv_item *it)
 {
-    return it->type != WKIM_CHANNEL_TEMP && it->type != WKIM_CHANNEL_PERSON;
+    return it->type != WKIM_CHANNEL_TEMP && it->type != WKIM_CHANNEL_PERSON &&
+           it->head.newest_seq >= it->from;
 }
 
 static void command_access_done(struct wk_scatter *access)
 {
-    struct sync *s = wk_scatter_user(access);
+    struct im_conv_view *v = wk_scatter_user(access);
     struct im_access_item verdict;
 
-    s->rc = wk_scatter_code(access);
-    for (size_t i = 0; s->rc == WKIM_OK && i < s->n; i++) {
-        struct item *it = &s->items[i];
+    v->rc = wk_scatter_code(access);
+    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
         if (!command_needs_access(it))
             continue;
         if (!im_access_item_take(&verdict, wk_scatter_answer(access, it->slot)))
-            s->rc = WKIM_EPROTO;
+            v->rc = WKIM_EPROTO;
         else if (-verdict.error != WKIM_EDENIED)
-            s->rc = -verdict.error;
-        it->ask = !verdict.error;
+            v->rc = -verdict.error;
+        it->omit = verdict.error;
     }
-    wk_scatter_free(access);
-    command_ask(s, &s->heads, UINT32_MAX);
+    command_continue(v);
 }
 
-static void command_ask_access(struct sync *s)
+static void command_ask_access(struct im_conv_view *v)
 {
-    struct wk_scatter *access;
     wkim_channel_id id;
 
-    s->rc = wk_scatter_new(&access, wk_slot_cluster(s->is->slot), wk_slot_shard(s->is->slot));
-    if (s->rc != WKIM_OK) {
-        command_answer(s);
+    if (!command_new_round(command_sync_of(v), &v->heads))
         return;
-    }
-    for (size_t i = 0; i < s->n; i++) {
-        const struct item *it = &s->items[i];
+    for (size_t i = 0; i < v->n; i++) {
+        const struct im_conv_item *it = &v->items[i];
         if (!command_needs_access(it))
             continue;
-        struct wk_buf *b = wk_scatter_request(access, it->slot);
+        struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
         if (!b->n)
-            im_access_encode(b, &(struct im_access){ .uid = s->uid });
-        wkim_channel_id_read(&id, it->type, command_item_id(s, it));
+            im_access_encode(b, &(struct im_access){ .uid = v->uid });
+        wkim_channel_id_read(&id, it->type, im_conv_view_id(v, it));
         im_channel_key_encode(b, it->type, id.base);
     }
-    wk_scatter_send(access, IM_ACCESS, command_access_done, s);
+    wk_scatter_send(v->heads, IM_ACCESS, command_access_done, v);
 }
 
 static void command_rows_read(struct im_slot *is, struct wk_call *c)
 {
-    struct sync *s = c->mark;
+    struct im_conv_view *v = &((struct sync *)c->mark)->view;
+    (void)is;
 
-    if (c->code != WKIM_OK)
-        s->rc = c->code;
-    for (size_t i = 0; i < s->n; i++) {
-        struct item *it = &s->items[i];
-        it->slot = im_channel_slot(wk_slot_cluster(is->slot), it->type, command_item_id(s, it));
-        it->ask = true;
-    }
-    if (s->rc == WKIM_OK && c->op == IM_CMD_SYNC_AS)
-        command_ask_access(s);
+    v->rc = c->code;
+    v->done = v->enforce ? command_ask_access : command_continue;
+    if (im_conv_view_can_rank(v))
+        im_conv_view_rank(v, v->done);
     else
-        command_ask(s, &s->heads, UINT32_MAX);
+        v->done(v);
+}
+
+static void command_read_on(struct im_slot *is, struct wk_call *c)
+{
+    const struct sync *s = c->mark;
+    (void)is;
+
+    im_account_read(&s->view.account, c, !s->view.max, command_read_rows, command_rows_read);
 }
 
 enum wk_call_result im_cmd_sync_handle(struct im_slot *is, struct wk_call *c)
@@ -394,19 +442,18 @@ enum wk_call_result im_cmd_sync_handle(struct im_slot *is, struct wk_call *c)
         c->code = WKIM_ENOMEM;
         return WK_CALL_DONE;
     }
-    s->is = is;
-    s->call = c;
-    s->uid = wk_cursor_str(&cur);
-    s->limit = wk_cursor_u32(&cur);
-    s->limit = s->limit == 0 ? LIMIT_DEFAULT : s->limit > LIMIT_MAX ? LIMIT_MAX : s->limit;
+    s->view = (struct im_conv_view){ .is = is, .call = c, .enforce = c->op == IM_CMD_SYNC_AS };
+    s->view.uid = wk_cursor_str(&cur);
+    s->left = wk_cursor_u32(&cur);
+    s->left = s->left == 0 ? LIMIT_DEFAULT : s->left > LIMIT_MAX ? LIMIT_MAX : s->left;
     c->mark = s;
-    c->code = cur.bad || s->uid.n == 0 ? WKIM_EINVAL : WKIM_OK;
-    enum wk_call_result res = WK_CALL_DONE;
-    if (c->code == WKIM_OK)
-        res = im_scan_conversations(is, c, s->uid, command_read_rows, command_rows_read);
-    if (res == WK_CALL_DONE)
+    c->code = cur.bad || s->view.uid.n == 0 ? WKIM_EINVAL : WKIM_OK;
+    if (c->code != WKIM_OK) {
         command_free_sync(s);
-    return res;
+        return WK_CALL_DONE;
+    }
+    im_conv_view_open(&s->view, command_read_on);
+    return WK_CALL_PENDING;
 }
 
 /* ---- the channels' slots: commands from a number on, oldest first ---------------------------- */

@@ -49,12 +49,9 @@ int im_conv_catch_up_rows(struct im_conv_view *v, wkim_slice named)
     struct absent a = { .view = v, .first = v->n, .left = v->n };
     struct wk_cursor c = wk_cursor(named);
     uint64_t kept_since_ms;
-    int rc = im_conv_view_date(v);
+    int rc = WKIM_OK;
 
-    if (v->stale)
-        v->since_ms = 0;
-    v->max *= 2;
-    if (rc == WKIM_OK && v->since_ms)
+    if (v->since_ms)
         rc = im_left_read(v->is, v->uid, &kept_since_ms, catch_up_add_left, &a);
     while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
         struct wk_channel_key key;
@@ -86,6 +83,7 @@ void im_conv_catch_up_choose(const struct im_conv_view *v, struct im_conv_item *
         it->omit = true;
     } else {
         it->omit = newest <= (known ? known : it->row.read_seq) && !im_conv_view_changed(v, it);
+        it->news |= (known && newest > known) || (v->since_ms && im_conv_view_changed(v, it));
         /* The last message always comes.  After a revision, so do those that the client has. */
         const uint64_t from = it->revised ? 1 : known < newest ? known + 1 : newest;
         it->from = from > it->from ? from : it->from;

@@ -1,6 +1,7 @@
 /* Conversation rows of a user, in the slot of the uid.  A row holds positions and settings;
  * unread counts are computed when they are asked for. */
 #include "im/conversation/conversation.h"
+#include "im/conversation/account.h"
 #include "im/conversation/state.h"
 #include "im/history_requests.h"
 #include "im/outbox.h"
@@ -33,8 +34,9 @@ int im_conv_get(struct im_slot *is, wkim_slice uid, const struct wk_channel_key 
     return WKIM_OK;
 }
 
-int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
-                const struct wk_channel_key *ch, const struct wk_row_conversation *row)
+static int conversation_store(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
+                              const struct wk_channel_key *ch,
+                              const struct wk_row_conversation *row)
 {
     struct wk_buf key = WK_BUF_INIT;
     int rc = conversation_round_key(&key, uid, ch);
@@ -51,7 +53,35 @@ int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
         wk_conversation_delete(txn, wk_slot_id(is->slot), uid, ch);
     if (!row && !im_key_id(ch).command)
         im_conv_extra_put(is, txn, uid, ch, WK_LIT(""));
+    im_account_changed(is, uid, ch, row);
     return WKIM_OK;
+}
+
+int im_conv_put_dormant(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
+                        const struct wk_channel_key *ch, const struct wk_row_conversation *row,
+                        struct wk_dormancy dormancy)
+{
+    struct wk_row_conversation before = { 0 }, after = row ? *row : before;
+    struct wk_buf bytes = WK_BUF_INIT;
+    struct im_index_head head;
+    int rc = im_index_get(is, uid, &head, &bytes);
+
+    wk_buf_fini(&bytes);
+    if (rc == WKIM_OK && head.generation)
+        rc = im_conv_get(is, uid, ch, &before);
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        return rc;
+    dormancy.generation = head.generation;
+    after.dormancy = row && head.generation ? dormancy : (struct wk_dormancy){ 0 };
+    if (head.generation)
+        im_index_move(is, txn, uid, ch, &before.dormancy, &after.dormancy);
+    return conversation_store(is, txn, uid, ch, row ? &after : NULL);
+}
+
+int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
+                const struct wk_channel_key *ch, const struct wk_row_conversation *row)
+{
+    return im_conv_put_dormant(is, txn, uid, ch, row, (struct wk_dormancy){ .state = IM_AWAKE });
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */

@@ -87,6 +87,8 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
             rc = im_conv_remove_apply(is, txn, &part);
         else if (part.op == IM_CONV_ERASE)
             rc = im_conv_renew_apply(is, txn, &part);
+        else if (part.op == IM_SLEEP)
+            rc = im_conv_notices_apply(is, txn, part.in);
         else if (part.op == IM_PUSH_REGISTER)
             rc = im_push_store_effects(&registry, part.in);
     }

@@ -85,3 +85,31 @@ int im_left_read(struct im_slot *is, wkim_slice uid, uint64_t *kept_since_ms,
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : c.bad ? WKIM_ECORRUPT : rc;
 }
+
+int im_left_forget(struct im_slot *is, struct wk_txn *txn, uint64_t changed_ms)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = im_row_get(is, IM_TABLE_FORGOTTEN, WK_LIT(""), &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+
+    if (rc == WKIM_OK && changed_ms > wk_cursor_u64(&c)) {
+        wk_buf_clear(&row);
+        wk_buf_u64(&row, changed_ms);
+        rc = im_row_put(is, txn, IM_TABLE_FORGOTTEN, WK_LIT(""), &row);
+    }
+    wk_buf_fini(&row);
+    return rc;
+}
+
+int im_left_forgotten(struct im_slot *is, uint64_t *kept_since_ms)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    const int rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_FORGOTTEN,
+                              WK_LIT(""), &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+    const uint64_t ms = wk_cursor_u64(&c);
+
+    *kept_since_ms = ms > *kept_since_ms ? ms : *kept_since_ms;
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}

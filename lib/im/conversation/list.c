@@ -25,15 +25,18 @@ static void list_free(struct list *l)
     wk_free(l);
 }
 
-static int list_row_found(void *arg, const struct wk_channel_key *key,
-                          const struct wk_row_conversation *row)
+static int list_read_page(struct list *l)
 {
-    struct list *l = arg;
+    struct im_account *a = &l->view.account;
 
-    if (row->kind != 0 || l->view.is->im->opt.conversations_off)
-        return 0;
-    int rc = im_conv_view_add(&l->view, key, row);
-    l->more = rc == 1;
+    if (l->view.since_ms)
+        a->from[IM_ORDER_CHANGED] = l->view.since_ms;
+    else
+        a->from[IM_ORDER_LISTED] = IM_FRONT;
+    if (l->after.id.n)
+        im_account_seek(a, &l->after);
+    const int rc = im_conv_view_next(&l->view);
+    l->more = a->after.n != 0;
     return rc;
 }
 
@@ -80,20 +83,19 @@ static int list_read_named(struct list *l)
 static void list_read_rows(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
-    struct wk_store *st = wk_slot_store(is->slot);
-    uint32_t slot = wk_slot_id(is->slot);
-    int rc;
+    int rc = WKIM_OK;
 
     if (l->n_named)
         rc = list_read_named(l);
-    else
-        rc = wk_conversation_scan_after(st, slot, l->view.uid, l->after.id.n ? &l->after : NULL,
-                                        list_row_found, l);
+    else if (!is->im->opt.conversations_off)
+        rc = list_read_page(l);
     if (rc >= 0 && !l->n_named)
         rc = im_left_read(is, l->view.uid, &l->kept_since_ms,
                           l->view.since_ms && !l->after.id.n ? list_gone_found : NULL, l);
     if (rc >= 0 && !l->n_named)
         rc = im_conv_view_date(&l->view);
+    if (rc >= 0 && !l->n_named && l->view.since_ms)
+        rc = im_left_forgotten(is, &l->kept_since_ms);
     if (l->view.stale && l->kept_since_ms < l->view.since_ms)
         l->kept_since_ms = l->view.since_ms;
     if (l->view.since_ms && l->kept_since_ms >= l->view.since_ms) { /* changes are missing */
@@ -108,6 +110,10 @@ static void list_choose(struct im_conv_item *it, const struct im_conv_view *v)
 {
     it->from = it->row.deleted_seq + 1;
     it->omit = im_conv_view_hidden(v, it);
+    if (!it->omit && v->account.wakes) { /* a slot that has failed is not waited for again */
+        it->slot = im_channel_slot(wk_slot_cluster(v->is->slot), it->type, im_conv_view_id(v, it));
+        it->omit = it->unresolved = wk_scatter_code_of(v->account.wakes, it->slot) != WKIM_OK;
+    }
 }
 
 /* What the item is in the answer; 0: nothing. */
@@ -173,9 +179,12 @@ static void list_encode(struct im_conv_view *v)
 
     list_put_gone(l, &rows);
     size_t looked = list_put_items(l, &rows);
-    if (looked && (l->more || looked < v->n))
+    const struct wk_channel_key last = im_conv_name_key(wk_buf_slice(&v->account.after));
+    if (looked && looked < v->n)
         im_channel_key_encode(&next, v->items[looked - 1].type,
                               im_conv_view_id(v, &v->items[looked - 1]));
+    else if (l->more)
+        im_channel_key_encode(&next, last.type, last.id);
     wk_buf_str(&c->out, wk_buf_slice(&next));
     wk_buf_bytes(&c->out, rows.p, rows.n);
     c->number[0] = l->view.start_ms;
@@ -218,6 +227,14 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
     im_conv_view_revise(&l->view, list_check);
 }
 
+static void list_opened(struct im_slot *is, struct wk_call *c)
+{
+    const struct list *l = c->mark;
+    (void)is;
+
+    im_account_read(&l->view.account, c, true, list_read_rows, list_rows_read);
+}
+
 static int list_decode(struct list *l, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
@@ -251,11 +268,12 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     l->view.start_ms = wk_slot_shard(is->slot)->wall_ms;
     c->mark = l;
     c->code = list_decode(l, wk_blob_slice(c->in));
-    enum wk_call_result res = WK_CALL_DONE;
-    if (c->code == WKIM_OK && l->n_named)
-        res = im_read_then(is, c, list_read_rows, list_rows_read);
-    else if (c->code == WKIM_OK)
-        res = im_read_for_user(is, c, l->view.uid, false, list_read_rows, list_rows_read);
+    if (c->code == WKIM_OK && !l->n_named) {
+        im_conv_view_open(&l->view, list_opened);
+        return WK_CALL_PENDING;
+    }
+    const enum wk_call_result res =
+        c->code == WKIM_OK ? im_read_then(is, c, list_read_rows, list_rows_read) : WK_CALL_DONE;
     if (res == WK_CALL_DONE)
         list_free(l);
     return res;

@@ -2,13 +2,16 @@
  * of each channel from the channels' slots, then one answer.  When most rows will not be in
  * the answer, a cheap round ranks them first, and messages are read for the page only.
  *
+ * A large account is ranked in chunks, and of its dormant rows only the newest are read.
+ *
  * A catch-up (view.followed) shows what a list of changes would, in the form of a sync.  Its
  * version is the start of the answer, and it always ranks. */
 #include "im/conversation/choice.h"
 #include <stdlib.h>
 #include <wkim/conversation.h>
 
-#define ROWS_MAX 20000 /* conversations of one user that are looked at */
+#define ROWS_MAX 20000 /* that a request names, or that a catch-up without pages answers */
+#define SPARE_ROWS 8   /* ranked beyond the page, for those that go before they are read */
 #define CHANNELS_MAX 100000 /* that /conversation/channels names */
 #define PAGE_DEFAULT 100
 #define PAGE_MAX 500
@@ -19,6 +22,10 @@
 
 struct sync {
     struct im_conv_view view;
+    struct im_conv_view best; /* only its items: the first ones of the earlier chunks */
+    enum im_order order;
+    size_t top;               /* dormant rows of that order that are read; 0: not chosen yet */
+    bool chunked;             /* the view does not have all rows */
     bool by_channels;
     uint64_t version;
     uint32_t only_unread, page, page_size;
@@ -33,13 +40,80 @@ struct sync {
 static void sync_free(struct sync *s)
 {
     im_conv_view_fini(&s->view);
+    im_conv_view_fini(&s->best);
     wk_free(s);
 }
 
-static int sync_row_found(void *arg, const struct wk_channel_key *key,
-                          const struct wk_row_conversation *row)
+static size_t sync_cap(const struct sync *s)
 {
-    return im_conv_view_add(arg, key, row);
+    return (size_t)s->view.is->im->opt.conversations_max;
+}
+
+static size_t sync_page_size(const struct sync *s)
+{
+    return !s->page_size ? PAGE_DEFAULT : s->page_size < PAGE_MAX ? s->page_size : PAGE_MAX;
+}
+
+/* How many conversations there can be up to the end of the page. */
+static size_t sync_end(const struct sync *s)
+{
+    const size_t cap = sync_cap(s);
+    const size_t end = s->page ? s->page * sync_page_size(s) : cap > ROWS_MAX ? cap : ROWS_MAX;
+
+    return s->view.followed || end < cap ? end : cap;
+}
+
+/* How many of the newest conversations have to be known. */
+static size_t sync_depth(const struct sync *s)
+{
+    return (sync_end(s) < sync_cap(s) ? sync_end(s) : sync_cap(s)) + SPARE_ROWS;
+}
+
+/* To a client without a version, the unread conversations are news. */
+static bool sync_needs_unread(const struct sync *s)
+{
+    return s->view.followed && !s->view.since_ms && sync_end(s) >= sync_cap(s);
+}
+
+/* Selects the dormant rows that sync_shows can accept. */
+static int sync_select(struct sync *s)
+{
+    struct im_conv_view *v = &s->view;
+    struct im_account *a = &v->account;
+    const int rc = v->followed ? im_conv_view_date(v) : WKIM_OK;
+
+    if (v->stale)
+        v->since_ms = 0;
+    const bool all = v->followed ? !v->since_ms : !s->version && !s->only_unread;
+    s->order = all ? IM_ORDER_NEWEST : IM_ORDER_AHEAD;
+    s->top = sync_depth(s);
+    if (sync_needs_unread(s))
+        a->from[IM_ORDER_CHANGED] = IM_FRONT;
+    else if (!all && !s->only_unread)
+        a->from[IM_ORDER_CHANGED] = (v->followed ? v->since_ms : s->version / NS_PER_MS) + 1;
+    for (struct wk_cursor c = wk_cursor(s->listed); a->indexed && wk_cursor_left(&c) && !c.bad;) {
+        struct wk_channel_key key;
+        im_channel_key_decode(&c, &key);
+        if (wk_cursor_u64(&c) && !c.bad)
+            im_account_name(a, &key);
+    }
+    return rc;
+}
+
+static int sync_read_chunk(struct sync *s)
+{
+    struct im_conv_view *v = &s->view;
+    struct im_account *a = &v->account;
+    int rc = s->top ? WKIM_OK : sync_select(s);
+
+    if (rc == WKIM_OK && !a->after.n)
+        rc = im_account_top(a, s->order, s->top);
+    v->max = IM_ACCOUNT_CHUNK;
+    if (rc == WKIM_OK)
+        rc = im_conv_view_next(v);
+    s->chunked |= a->after.n || a->from[s->order] > 1;
+    v->max += ROWS_MAX;
+    return rc == WKIM_OK && v->followed && !a->after.n ? im_conv_catch_up_rows(v, s->listed) : rc;
 }
 
 /* Reader thread: the rows. */
@@ -50,9 +124,7 @@ static void sync_read_rows(struct im_slot *is, struct wk_call *c)
     (void)is;
 
     if (!s->by_channels) {
-        rc = im_conv_choose(&s->view, sync_row_found, &s->view.text);
-        if (rc >= 0 && s->view.followed)
-            rc = im_conv_catch_up_rows(&s->view, s->listed);
+        rc = sync_read_chunk(s);
         s->view.rc = rc < 0 ? rc : WKIM_OK;
         return;
     }
@@ -168,7 +240,7 @@ static int sync_newest_first(const void *a, const void *b)
         return x->rank_ms < y->rank_ms ? 1 : -1;
     if (x->type != y->type)
         return x->type < y->type ? -1 : 1;
-    return x->key_off < y->key_off ? -1 : 1;
+    return x->number < y->number ? -1 : 1;
 }
 
 static void sync_encode(struct im_conv_view *v)
@@ -224,17 +296,31 @@ static void sync_sort(struct im_conv_view *v)
 /* How many of n sorted conversations the request asks for, and where they begin. */
 static size_t sync_window(const struct sync *s, size_t n, size_t *first)
 {
-    const uint64_t most = s->view.is->im->opt.conversations_max;
-    const size_t end = n < most ? n : (size_t)most;
-    uint64_t size = s->page_size ? s->page_size : PAGE_DEFAULT;
+    const size_t end = n < sync_end(s) ? n : sync_end(s);
+    const size_t at = s->page ? (s->page - 1) * sync_page_size(s) : 0;
 
-    *first = 0;
-    if (!s->page)
-        return end;
-    size = size > PAGE_MAX ? PAGE_MAX : size;
-    const uint64_t at = (uint64_t)(s->page - 1) * size;
-    *first = at < end ? (size_t)at : end;
-    return size < end - *first ? (size_t)size : end - *first;
+    *first = at < end ? at : end;
+    return end - *first;
+}
+
+/* Leaves the items that are shown, in their order.  Beyond the cap, a catch-up has only news. */
+static void sync_sift(struct sync *s)
+{
+    struct im_conv_view *v = &s->view;
+    size_t n = 0;
+
+    for (size_t i = 0; i < v->n; i++) {
+        if (sync_shows(s, &v->items[i]))
+            v->items[n++] = v->items[i];
+    }
+    v->n = n;
+    sync_sort(v);
+    if (!v->followed || n <= sync_cap(s))
+        return;
+    for (size_t i = v->n = sync_cap(s); i < n; i++) {
+        if (v->items[i].news || v->items[i].removed)
+            v->items[v->n++] = v->items[i];
+    }
 }
 
 static void sync_choose_page(struct sync *s)
@@ -242,15 +328,10 @@ static void sync_choose_page(struct sync *s)
     struct im_conv_view *v = &s->view;
     size_t first;
 
-    s->n_shown = 0;
-    for (size_t i = 0; i < v->n; i++) {
-        if (sync_shows(s, &v->items[i]))
-            v->items[s->n_shown++] = v->items[i];
-    }
-    v->n = s->n_shown;
-    sync_sort(v);
+    sync_sift(s);
+    s->n_shown = v->n;
     v->n = sync_window(s, s->n_shown, &first);
-    s->more = first + v->n < s->n_shown && first + v->n < v->is->im->opt.conversations_max;
+    s->more = first + v->n < s->n_shown;
     for (size_t i = 0; first && i < v->n; i++) {
         const struct im_conv_item other = v->items[i];
         v->items[i] = v->items[first + i];
@@ -291,12 +372,59 @@ static void sync_page_read(struct im_conv_view *v)
     sync_answer(s);
 }
 
-static void sync_ranked(struct im_conv_view *v)
+static void sync_read_on(struct im_slot *is, struct wk_call *c);
+
+/* Whether a dormant row that was not read could stand in front of the page's end. */
+static bool sync_is_shallow(const struct sync *s)
 {
+    const struct im_conv_view *v = &s->view;
+    const uint64_t from = v->account.from[s->order];
+    const size_t last = sync_end(s) < sync_cap(s) ? sync_end(s) : sync_cap(s) - 1;
+
+    return from > 1 &&
+           (last >= v->n || (!v->items[last].removed && v->items[last].rank_ms + 1 < from));
+}
+
+/* Adds a chunk to the earlier ones.  True: more has to be read. */
+static bool sync_merge(struct sync *s)
+{
+    struct im_conv_view *v = &s->view;
+
+    v->rc = im_conv_view_move(v, &s->best);
+    sync_sift(s);
+    if (v->n > sync_end(s) + SPARE_ROWS)
+        v->n = sync_end(s) + SPARE_ROWS;
+    if (v->rc == WKIM_OK && v->account.after.n)
+        v->rc = im_conv_view_move(&s->best, v);
+    else if (sync_is_shallow(s))
+        s->top *= 4;
+    else
+        return false;
+    return v->rc == WKIM_OK;
+}
+
+static void sync_chosen(struct im_conv_view *v)
+{
+    struct sync *s = WK_CONTAINER(v, struct sync, view);
+
     for (size_t i = 0; v->followed && i < v->n; i++)
         im_conv_catch_up_choose(v, &v->items[i]);
-    sync_choose_page(WK_CONTAINER(v, struct sync, view));
+    if (v->rc == WKIM_OK && s->chunked && sync_merge(s)) {
+        sync_read_on(v->is, v->call);
+        return;
+    }
+    sync_choose_page(s);
     im_conv_view_ask(v, sync_page_read);
+}
+
+static void sync_ranked(struct im_conv_view *v)
+{
+    const struct sync *s = WK_CONTAINER(v, struct sync, view);
+
+    if (sync_needs_unread(s) && (s->chunked || v->n > sync_cap(s)))
+        im_conv_view_find_unread(v, sync_chosen);
+    else
+        sync_chosen(v);
 }
 
 /* A row that is asked for the messages after some position usually has none to show. */
@@ -307,7 +435,7 @@ static bool sync_ranking_pays(const struct sync *s)
 
     for (size_t i = 0; i < n; i++)
         with_position += s->view.items[i].from > 1;
-    return (n > RANK_FROM_ROWS && with_position > n / 2) ||
+    return s->chunked || (n > RANK_FROM_ROWS && with_position > n / 2) ||
            n > RANK_FROM_PAGES * sync_window(s, n, &first);
 }
 
@@ -318,7 +446,7 @@ static void sync_checked(struct im_conv_view *v)
     if (v->followed || (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s)))
         im_conv_view_rank(v, sync_ranked);
     else
-        im_conv_view_ask(v, sync_all_read);
+        im_conv_view_ask(v, s->chunked ? sync_ranked : sync_all_read);
 }
 
 static void sync_revised(struct im_conv_view *v)
@@ -335,6 +463,16 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
     if (v->rc == WKIM_OK)
         v->rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
     im_conv_view_revise(v, sync_revised);
+}
+
+static void sync_read_on(struct im_slot *is, struct wk_call *c)
+{
+    const struct sync *s = c->mark;
+    const struct im_account *a = &s->view.account;
+    (void)is;
+
+    im_account_read(a, c, s->view.followed || a->has_extra || a->indexed, sync_read_rows,
+                    sync_rows_read);
 }
 
 static int sync_decode(struct sync *s, wkim_slice in)
@@ -384,11 +522,12 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
         return WK_CALL_DONE;
     }
     c->mark = s;
-    enum wk_call_result res = WK_CALL_DONE;
-    if (c->code == WKIM_OK && s->by_channels)
-        res = im_read_then(is, c, sync_read_rows, sync_rows_read);
-    else if (c->code == WKIM_OK)
-        res = im_scan_conversations(is, c, s->view.uid, sync_read_rows, sync_rows_read);
+    if (c->code == WKIM_OK && !s->by_channels) {
+        im_conv_view_open(&s->view, sync_read_on);
+        return WK_CALL_PENDING;
+    }
+    const enum wk_call_result res =
+        c->code == WKIM_OK ? im_read_then(is, c, sync_read_rows, sync_rows_read) : WK_CALL_DONE;
     if (res == WK_CALL_DONE)
         sync_free(s);
     return res;

@@ -2,11 +2,11 @@
  * Below that, or if the data source has to be asked, the first user gets a view of all
  * conversations that reads no messages. */
 #include "im/conversation/state.h"
-#include "im/conversation/choice.h"
+#include "im/conversation/view.h"
 #include "im/history_requests.h"
 #include "im/level.h"
 
-#define ROWS_MAX 20000
+#define ROWS_MAX 250000 /* awake or unread ones of a user; with more, the total is partial */
 #define BATCH_ROWS 4096 /* after these, no other user is added */
 
 /* Where the count of a conversation is found, and what it is added to. */
@@ -21,11 +21,14 @@ struct total {
     struct im_conv_unread request;
     uint64_t now_ms;
     struct wk_buf uids;  /* (str)* */
-    struct wk_buf rows;  /* (flag muted, im_unread_item)* of the user under way */
     struct wk_buf terms; /* struct term */
-    bool has_new;        /* the user under way has a row for new_key */
-    uint8_t n_users;
+    bool by_view;
+    uint8_t n_users; /* whose rows have all been read; the next one is under way */
+    bool has_new;    /* that user has a row for new_key */
+    size_t n_rows;   /* of that user so far */
     struct im_conv_total sums[IM_UNREAD_USERS_MAX];
+    size_t n_accounts, n_open;
+    struct im_account accounts[];
 };
 
 static struct total *total_of(struct im_conv_view *v)
@@ -37,7 +40,8 @@ static void total_free(struct total *t)
 {
     im_conv_view_fini(&t->view);
     wk_buf_fini(&t->uids);
-    wk_buf_fini(&t->rows);
+    for (size_t i = 0; i < t->n_accounts; i++)
+        im_account_fini(&t->accounts[i]);
     wk_buf_fini(&t->terms);
     wk_free(t);
 }
@@ -53,52 +57,90 @@ static void total_finish(struct total *t, int rc)
     wk_call_finish(c);
 }
 
+static int total_add_term(struct total *t, const struct wk_channel_key *key,
+                          const struct wk_row_conversation *row)
+{
+    const struct im_unread head = { .enforce = t->request.enforce,
+                                    .background = t->request.new_seq != 0,
+                                    .uids = wk_buf_slice(&t->uids) };
+    const struct im_unread_item item = { .user = t->n_users,
+                                         .key = *key,
+                                         .read = row->read_seq,
+                                         .forced = im_conv_forced(row),
+                                         .hidden = row->deleted_seq };
+    const struct term term = { im_channel_slot(wk_slot_cluster(t->view.is->slot), key->type,
+                                               key->id),
+                               t->n_users, im_conv_is_muted(row, t->now_ms) };
+    struct wk_buf *request = wk_scatter_request(t->view.heads, term.slot);
+
+    if (!request->n)
+        im_unread_encode(request, &head);
+    im_unread_item_encode(request, &item);
+    wk_buf_bytes(&t->terms, &term, sizeof(term));
+    return t->terms.oom ? WKIM_ENOMEM : 0;
+}
+
+static int total_add_row(void *arg, const struct wk_channel_key *key,
+                         const struct wk_row_conversation *row)
+{
+    struct total *t = arg;
+
+    t->n_rows++;
+    t->has_new |=
+        key->type == t->request.new_key.type && wk_slice_eq(key->id, t->request.new_key.id);
+    if (im_conv_key_hidden(&t->view, key))
+        return 0;
+    return t->by_view ? im_conv_view_add(&t->view, key, row) : total_add_term(t, key, row);
+}
+
 /* The push of a pair's first message can overtake the effect that creates the row. */
-static int total_read_user(struct total *t, wk_conversation_each each, struct wk_buf *taken)
+static int total_read_chunk(struct total *t, struct im_account *a)
 {
     const struct wk_row_conversation row = { .read_seq = t->request.new_seq - 1 };
 
-    t->view.n = 0;
-    t->has_new = false;
-    wk_buf_clear(taken);
-    int rc = im_conv_choose(&t->view, each, taken);
-    if (rc >= 0 && t->request.new_seq && !t->has_new)
-        rc = each(&t->view, &t->request.new_key, &row);
-    return rc < 0 ? rc : WKIM_OK;
+    t->view.uid = a->uid;
+    if (!a->after.n) {
+        t->n_rows = t->has_new = false;
+        a->from[IM_ORDER_CHANGED] = IM_FRONT;
+        if (t->request.new_seq)
+            im_account_name(a, &t->request.new_key);
+    }
+    int rc = im_account_next(a, IM_ACCOUNT_CHUNK, total_add_row, t);
+    if (rc != WKIM_OK || (a->after.n && t->n_rows < ROWS_MAX))
+        return rc;
+    if (t->request.new_seq && !t->has_new)
+        rc = total_add_row(t, &t->request.new_key, &row);
+    t->sums[t->n_users++].partial = a->after.n != 0;
+    return rc;
 }
 
-static void total_note_key(struct total *t, const struct wk_channel_key *key)
+static void total_read(struct im_slot *is, struct wk_call *c)
 {
-    t->has_new |=
-        key->type == t->request.new_key.type && wk_slice_eq(key->id, t->request.new_key.id);
-}
-
-/* ---- one user, by a view --------------------------------------------------------------------- */
-
-static int total_add_row(void *view, const struct wk_channel_key *key,
-                         const struct wk_row_conversation *row)
-{
-    total_note_key(total_of(view), key);
-    return im_conv_view_add(view, key, row);
-}
-
-static void total_read_rows(struct im_slot *is, struct wk_call *c)
-{
-    struct im_conv_view *v = c->mark;
+    struct total *t = c->mark;
     (void)is;
 
-    c->code = total_read_user(total_of(v), total_add_row, &v->text);
-    for (size_t i = 0; i < v->n; i++)
-        v->items[i].omit = im_conv_view_hidden(v, &v->items[i]);
+    t->view.n = t->view.text.n = t->terms.n = 0;
+    do
+        c->code = total_read_chunk(t, &t->accounts[t->n_users]);
+    while (c->code == WKIM_OK && !t->by_view && t->n_users < t->n_open &&
+           t->terms.n / sizeof(struct term) < BATCH_ROWS);
 }
 
-static void total_answer(struct im_conv_view *v)
+static void total_read_on(struct im_slot *is, struct wk_call *c);
+
+static void total_continue(struct total *t, int rc)
+{
+    if (rc == WKIM_OK && !t->n_users)
+        total_read_on(t->view.is, t->view.call);
+    else
+        total_finish(t, rc);
+}
+
+static void total_viewed(struct im_conv_view *v)
 {
     struct total *t = total_of(v);
     struct im_conv_total *sum = t->sums;
 
-    t->n_users = 1;
-    *sum = (struct im_conv_total){ .partial = v->n > ROWS_MAX };
     for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
         struct im_conv_row row;
         if (v->items[i].omit)
@@ -106,93 +148,12 @@ static void total_answer(struct im_conv_view *v)
         im_conv_view_row(v, &v->items[i], &row);
         *(im_conv_is_muted(&v->items[i].row, t->now_ms) ? &sum->muted : &sum->total) += row.unread;
     }
-    total_finish(t, v->rc);
+    total_continue(t, v->rc);
 }
 
 static void total_checked(struct im_conv_view *v)
 {
-    im_conv_view_ask(v, total_answer);
-}
-
-static void total_rows_read(struct im_slot *is, struct wk_call *c)
-{
-    struct im_conv_view *v = c->mark;
-    (void)is;
-
-    v->rc = c->code;
-    im_conv_view_check(v, total_checked);
-}
-
-static void total_by_view(struct total *t)
-{
-    struct im_conv_view *v = &t->view;
-
-    v->uid = t->request.uid;
-    v->n = 0;
-    if (im_scan_conversations(v->is, v->call, v->uid, total_read_rows, total_rows_read) ==
-        WK_CALL_DONE)
-        total_finish(t, v->call->code);
-}
-
-/* ---- several users, by IM_UNREAD ------------------------------------------------------------- */
-
-static int total_add_item(void *view, const struct wk_channel_key *key,
-                          const struct wk_row_conversation *row)
-{
-    struct total *t = total_of(view);
-    const struct im_unread_item item = { .user = t->n_users,
-                                         .key = *key,
-                                         .read = row->read_seq,
-                                         .forced = im_conv_forced(row),
-                                         .hidden = row->deleted_seq };
-
-    total_note_key(t, key);
-    t->view.n++;
-    if (im_conv_key_hidden(&t->view, key))
-        return 0;
-    wk_buf_u8(&t->rows, im_conv_is_muted(row, t->now_ms));
-    im_unread_item_encode(&t->rows, &item);
-    return t->rows.oom ? WKIM_ENOMEM : 0;
-}
-
-static void total_distribute(struct total *t)
-{
-    const struct im_unread head = { .enforce = t->request.enforce,
-                                    .background = t->request.new_seq != 0,
-                                    .uids = wk_buf_slice(&t->uids) };
-    struct wk_cursor rows = wk_cursor(wk_buf_slice(&t->rows));
-    struct im_unread_item item;
-
-    while (wk_cursor_left(&rows)) {
-        struct term term = { .user = t->n_users, .muted = wk_cursor_u8(&rows) };
-        const uint8_t *bytes = rows.p;
-        if (!im_unread_item_take(&item, &rows))
-            return;
-        term.slot = im_channel_slot(wk_slot_cluster(t->view.is->slot), item.key.type, item.key.id);
-        struct wk_buf *request = wk_scatter_request(t->view.heads, term.slot);
-        if (!request->n)
-            im_unread_encode(request, &head);
-        wk_buf_bytes(request, bytes, (size_t)(rows.p - bytes));
-        wk_buf_bytes(&t->terms, &term, sizeof(term));
-    }
-}
-
-static void total_read_batch(struct im_slot *is, struct wk_call *c)
-{
-    struct total *t = total_of(c->mark);
-    struct wk_cursor uids = wk_cursor(wk_buf_slice(&t->uids));
-    (void)is;
-
-    while (c->code == WKIM_OK && wk_cursor_left(&uids) && t->n_users < IM_UNREAD_USERS_MAX &&
-           t->terms.n / sizeof(struct term) < BATCH_ROWS) {
-        im_field_get_uid(&uids, &t->view.uid);
-        c->code = uids.bad ? WKIM_EPROTO : total_read_user(t, total_add_item, &t->rows);
-        if (c->code == WKIM_OK)
-            total_distribute(t);
-        t->sums[t->n_users++].partial = t->view.n > ROWS_MAX;
-    }
-    if (t->terms.oom)
-        c->code = WKIM_ENOMEM;
+    im_conv_view_ask(v, total_viewed);
 }
 
 /* The answer ends in front of the first user who has an undecided conversation. */
@@ -208,65 +169,73 @@ static void total_counted(struct wk_scatter *answers)
         const uint64_t unread = wk_cursor_u64(answer);
         if (unread == IM_UNDECIDED) {
             t->n_users = term.user;
+            t->by_view = true;
+            t->sums[term.user] = (struct im_conv_total){ .total = 0 };
+            wk_buf_clear(&t->accounts[term.user].after);
             break;
         }
         *(term.muted ? &t->sums[term.user].muted : &t->sums[term.user].total) += unread;
         rc = answer->bad ? WKIM_EPROTO : WKIM_OK;
     }
-    if (rc == WKIM_OK && !t->n_users)
-        total_by_view(t);
-    else
-        total_finish(t, rc);
+    total_continue(t, rc);
 }
 
-static void total_batch_read(struct im_slot *is, struct wk_call *c)
+static void total_ask(struct im_slot *is, struct wk_call *c)
 {
-    struct total *t = total_of(c->mark);
+    struct total *t = c->mark;
     (void)is;
 
-    if (c->code == WKIM_OK)
-        wk_scatter_send(t->view.heads, IM_UNREAD, total_counted, t);
-    else
+    if (c->code != WKIM_OK)
         total_finish(t, c->code);
+    else if (t->by_view)
+        im_conv_view_check(&t->view, total_checked);
+    else
+        wk_scatter_send(t->view.heads, IM_UNREAD, total_counted, t);
 }
 
-static void total_by_batch(struct total *t)
+static void total_read_on(struct im_slot *is, struct wk_call *c)
 {
-    struct im_slot *is = t->view.is;
-    struct wk_call *c = t->view.call;
-    enum wk_call_result res = WK_CALL_DONE;
+    struct total *t = c->mark;
+    const struct im_account *slowest = t->accounts;
 
-    wk_buf_str(&t->uids, t->request.uid);
-    wk_buf_bytes(&t->uids, t->request.others.p, t->request.others.n);
-    c->code = t->uids.oom ? WKIM_ENOMEM
-                          : wk_scatter_new(&t->view.heads, wk_slot_cluster(is->slot),
-                                           wk_slot_shard(is->slot));
-    if (c->code == WKIM_OK && t->request.others.n)
-        res = im_read_for_user(is, c, WK_LIT(WKIM_SYSTEM_UID), true, total_read_batch,
-                               total_batch_read);
-    else if (c->code == WKIM_OK)
-        res = im_scan_conversations(is, c, t->request.uid, total_read_batch, total_batch_read);
-    if (res == WK_CALL_DONE)
-        total_finish(t, c->code);
+    while (slowest->whole && slowest + 1 < t->accounts + t->n_open)
+        slowest++;
+    wk_scatter_free(t->view.heads);
+    t->view.heads = NULL;
+    if (c->code == WKIM_OK)
+        c->code =
+            wk_scatter_new(&t->view.heads, wk_slot_cluster(is->slot), wk_slot_shard(is->slot));
+    im_account_read(slowest, c, false, total_read, total_ask);
 }
 
 enum wk_call_result im_conv_unread_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct total *t = wk_calloc(1, sizeof(*t));
+    const bool by_view = im_level(is->im) < WK_LEVEL_4;
+    wkim_slice uids[IM_UNREAD_USERS_MAX];
+    struct im_conv_unread r;
+    size_t n = 0;
 
-    c->code = t ? im_conv_unread_decode(&t->request, wk_blob_slice(c->in)) : WKIM_ENOMEM;
-    if (!t || c->code != WKIM_OK) {
-        wk_free(t);
+    c->code = im_conv_unread_decode(&r, wk_blob_slice(c->in));
+    struct wk_cursor others = wk_cursor(r.others);
+    for (uids[n++] = r.uid; !by_view && wk_cursor_left(&others) && n < IM_UNREAD_USERS_MAX; n++)
+        im_field_get_uid(&others, &uids[n]);
+    const bool valid = c->code == WKIM_OK && !others.bad;
+    struct total *t = valid ? wk_calloc(1, sizeof(*t) + n * sizeof(*t->accounts)) : NULL;
+    if (!t) {
+        c->code = valid ? WKIM_ENOMEM : WKIM_EPROTO;
         return WK_CALL_DONE;
     }
-    t->view = (struct im_conv_view){
-        .is = is, .call = c, .enforce = t->request.enforce, .max = ROWS_MAX + 1
-    };
+    t->view = (struct im_conv_view){ .is = is, .call = c, .enforce = r.enforce, .max = SIZE_MAX };
+    t->request = r;
     t->now_ms = im_wall_ms(is->im);
-    c->mark = &t->view;
-    if (im_level(is->im) >= WK_LEVEL_4)
-        total_by_batch(t);
-    else
-        total_by_view(t);
+    t->by_view = by_view;
+    t->n_accounts = t->n_open = n;
+    for (size_t i = 0; i < n; i++) {
+        t->accounts[i].uid = uids[i];
+        wk_buf_str(&t->uids, uids[i]);
+    }
+    c->mark = t;
+    c->code = t->uids.oom ? WKIM_ENOMEM : WKIM_OK;
+    im_accounts_open(is, c, t->accounts, &t->n_open, false, total_read_on);
     return WK_CALL_PENDING;
 }

@@ -8,6 +8,7 @@
 
 void im_conv_view_fini(struct im_conv_view *v)
 {
+    im_account_fini(&v->account);
     wk_scatter_free(v->heads);
     wk_scatter_free(v->again);
     wk_buf_fini(&v->text);
@@ -19,22 +20,29 @@ wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_it
     return wk_slice(v->text.p ? v->text.p + it->key_off : NULL, it->key_len);
 }
 
+static bool view_has_room(struct im_conv_view *v)
+{
+    if (v->n == v->cap) {
+        size_t cap = v->cap ? v->cap * 2 : 64;
+        struct im_conv_item *items = wk_realloc(v->items, cap * sizeof(*items));
+        if (!items)
+            return false;
+        v->items = items;
+        v->cap = cap;
+    }
+    return true;
+}
+
 int im_conv_view_add(struct im_conv_view *v, const struct wk_channel_key *key,
                      const struct wk_row_conversation *row)
 {
     if (v->n == v->max)
         return 1;
-    if (v->n == v->cap) {
-        size_t cap = v->cap ? v->cap * 2 : 64;
-        struct im_conv_item *items = wk_realloc(v->items, cap * sizeof(*items));
-        if (!items)
-            return WKIM_ENOMEM;
-        v->items = items;
-        v->cap = cap;
-    }
+    if (!view_has_room(v))
+        return WKIM_ENOMEM;
     struct im_conv_item *it = &v->items[v->n];
     *it = (struct im_conv_item){ .key_off = (uint32_t)v->text.n, .key_len = (uint32_t)key->id.n,
-                                 .type = key->type, .row = *row };
+                                 .type = key->type, .row = *row, .number = v->added++ };
     wk_buf_bytes(&v->text, key->id.p, key->id.n);
     if (v->text.oom)
         return WKIM_ENOMEM;
@@ -49,11 +57,46 @@ int im_conv_view_add(struct im_conv_view *v, const struct wk_channel_key *key,
     return 0;
 }
 
+void im_conv_view_open(struct im_conv_view *v, im_read_fn opened)
+{
+    v->account.uid = v->uid;
+    v->n_accounts = 1;
+    im_accounts_open(v->is, v->call, &v->account, &v->n_accounts, v->partial, opened);
+}
+
+static int view_row_found(void *v, const struct wk_channel_key *key,
+                          const struct wk_row_conversation *row)
+{
+    return im_conv_view_add(v, key, row);
+}
+
+int im_conv_view_next(struct im_conv_view *v)
+{
+    v->n = 0;
+    wk_buf_clear(&v->text);
+    return im_account_next(&v->account, v->max, view_row_found, v);
+}
+
+int im_conv_view_move(struct im_conv_view *to, struct im_conv_view *from)
+{
+    for (size_t i = 0; i < from->n; i++) {
+        const struct im_conv_item *it = &from->items[i];
+        const uint32_t key_off = (uint32_t)to->text.n;
+        wk_buf_bytes(&to->text, im_conv_view_id(from, it).p, it->key_len + it->extra_len);
+        if (to->text.oom || !view_has_room(to))
+            return WKIM_ENOMEM;
+        to->items[to->n] = *it;
+        to->items[to->n++].key_off = key_off;
+    }
+    from->n = from->text.n = 0;
+    return WKIM_OK;
+}
+
 int im_conv_view_get(const struct im_conv_view *v, const struct wk_channel_key *key,
                      struct wk_row_conversation *out)
 {
-    int rc =
-        wk_conversation_get(wk_slot_store(v->is->slot), wk_slot_id(v->is->slot), v->uid, key, out);
+    const struct im_account unopened = { .uid = v->uid, .is = v->is };
+    int rc = im_account_get(v->account.is ? &v->account : &unopened, key, out);
 
     if (rc == WKIM_OK && out->kind == WK_CONVERSATION_SUSPENDED)
         rc = WKIM_ENOTFOUND;
@@ -208,6 +251,43 @@ void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view 
         im_newest_item_encode(b, &item);
     }
     wk_scatter_send(v->heads, IM_NEWEST, view_ranked, v);
+}
+
+static void view_unread_found(struct wk_scatter *unread)
+{
+    struct im_conv_view *v = wk_scatter_user(unread);
+
+    v->rc = wk_scatter_code(unread);
+    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        it->news = !it->omit && wk_cursor_u64(wk_scatter_answer(unread, it->slot));
+    }
+    v->done(v);
+}
+
+void im_conv_view_find_unread(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+{
+    struct wk_buf uid = WK_BUF_INIT;
+
+    if (!view_begin(v, done))
+        return;
+    wk_buf_str(&uid, v->uid);
+    for (size_t i = 0; i < v->n; i++) {
+        const struct im_conv_item *it = &v->items[i];
+        const struct im_unread_item item = { .key = { it->type, im_conv_view_id(v, it) },
+                                             .read = it->row.read_seq,
+                                             .forced = im_conv_forced(&it->row),
+                                             .hidden = it->row.deleted_seq };
+        if (it->omit)
+            continue;
+        struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
+        if (!b->n)
+            im_unread_encode(b, &(struct im_unread){ .uids = wk_buf_slice(&uid) });
+        im_unread_item_encode(b, &item);
+        b->oom |= uid.oom;
+    }
+    wk_buf_fini(&uid);
+    wk_scatter_send(v->heads, IM_UNREAD, view_unread_found, v);
 }
 
 static size_t view_bytes_of(const struct im_conv_item *it)

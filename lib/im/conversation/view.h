@@ -1,8 +1,8 @@
 /* Conversations of one user on their way into an answer: rows of the uid's slot, then what the
- * channels' slots know of each.  Private to the room; used by sync.c and list.c. */
+ * channels' slots know of each.  For this room and im/command. */
 #ifndef WK_IM_CONVERSATION_VIEW_H
 #define WK_IM_CONVERSATION_VIEW_H
-#include "cluster/scatter.h"
+#include "im/conversation/account.h"
 #include "im/conversation/conversation.h"
 #include "im/state_requests.h"
 
@@ -17,6 +17,8 @@ struct im_conv_item {
     bool revised;              /* stored messages or the access have changed since since_ms */
     bool absent;               /* the user has no row */
     bool removed;              /* a sync tells that the conversation is gone */
+    bool news;                 /* a catch-up tells it also beyond conversation.userMaxCount */
+    size_t number;             /* in the order of the rows */
     struct wk_row_conversation row;
     uint64_t known;            /* the last message that the client has; 0: none */
     uint64_t from;             /* messages from this number on */
@@ -28,6 +30,8 @@ struct im_conv_view {
     struct im_slot *is;
     struct wk_call *call;
     wkim_slice uid;            /* borrowed */
+    struct im_account account;
+    size_t n_accounts;
     uint32_t count;            /* messages per channel */
     size_t max;                /* rows */
     bool partial;              /* a slot that fails leaves its items unresolved */
@@ -38,7 +42,7 @@ struct im_conv_view {
     uint64_t start_ms;         /* the next since_ms, plus IM_CONV_OVERLAP_MS */
     struct wk_buf text;
     struct im_conv_item *items;
-    size_t n, cap;
+    size_t n, cap, added;
     int rc;
     struct wk_scatter *heads, *again;
     void (*done)(struct im_conv_view *v);
@@ -46,6 +50,12 @@ struct im_conv_view {
 };
 
 void im_conv_view_fini(struct im_conv_view *v);
+/* im_accounts_open for v->uid. */
+void im_conv_view_open(struct im_conv_view *v, im_read_fn opened);
+/* Within im_account_read: replaces the items with the account's next v->max rows. */
+int im_conv_view_next(struct im_conv_view *v);
+/* Appends the items of `from` to `to`, and empties it. */
+int im_conv_view_move(struct im_conv_view *to, struct im_conv_view *from);
 /* 0: taken, 1: there are max already, < 0 WKIM_ENOMEM: as a scan's callback returns. */
 int im_conv_view_add(struct im_conv_view *v, const struct wk_channel_key *key,
                      const struct wk_row_conversation *row);
@@ -96,6 +106,8 @@ bool im_conv_view_changed(const struct im_conv_view *v, const struct im_conv_ite
 void im_conv_catch_up_begin(struct im_conv_view *v, uint64_t version_ms);
 /* Reader thread.  Adds absent items for what the client may still show.  named: (key, u64)*. */
 int im_conv_catch_up_rows(struct im_conv_view *v, wkim_slice named);
+/* Sets `news` of ranked items that have unread messages.  done() as for im_conv_view_ask. */
+void im_conv_view_find_unread(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* Of a ranked item: omits it, marks it as removed, or sets the messages to read. */
 void im_conv_catch_up_choose(const struct im_conv_view *v, struct im_conv_item *it);
 /* withheld.c: the end of im_conv_view_check, if the view is followed.  Calls v->done. */

@@ -1,5 +1,6 @@
 #include "im/erasure/erasure.h"
 #include "im/channel/summary.h"
+#include "im/conversation/account.h"
 #include "im/message/message.h"
 #include "im/user/user.h"
 
@@ -13,6 +14,9 @@ int im_user_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_HANDED, uid);
     wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_LEFT, uid);
     int rc = im_round_put(is, IM_ROUND_LEFT, uid, WK_LIT(""));
+    if (rc == WKIM_OK)
+        rc = im_index_put(is, txn, uid, NULL);
+    im_account_changed(is, uid, NULL, NULL);
     while (rc == WKIM_OK && wk_cursor_left(&c))
         rc = im_device_delete(is, txn, uid, wk_cursor_u8(&c));
     return rc;

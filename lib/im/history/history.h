@@ -50,4 +50,7 @@ struct wk_keep im_limits_of(const struct im_options *o, const struct wk_keep *ow
  * events. */
 void im_drop_encode(const struct im *im, struct wk_buf *out, const struct wk_record *r,
                     size_t bytes);
+/* idle.c */
+enum wk_call_result im_idle_handle(struct im_slot *is, struct wk_call *c);
+int im_sleep_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

@@ -1,6 +1,7 @@
 /* What goes with a deleted channel: its lists, conversations, messages, events and commands. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
+#include "im/channel/sleepers.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/outbox.h"
@@ -146,6 +147,7 @@ int im_channel_dissolve(struct im_slot *is, struct wk_txn *txn, const struct im_
         rc = purge_lists(&p);
     ch->row.disband = ch->row.exists = true;
     ch->row.updated_ms = now_ms;
+    im_sleepers_wake(is, txn, ch, now_ms);
     im_channel_save(is, txn, ch);
     return rc == WKIM_OK ? purge_receipts(&p) : rc;
 }
@@ -176,6 +178,7 @@ int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct
     ch->row.disband = true;
     ch->row.exists = true;
     ch->row.updated_ms = now;
+    im_sleepers_wake(is, txn, ch, now);
     for (size_t i = 0; all && rc == WKIM_OK && i < sizeof(steps) / sizeof(steps[0]); i++)
         rc = steps[i](&(struct purge){ is, txn, cmd, ch, key, now });
     im_channel_save(is, txn, ch);

@@ -9,6 +9,8 @@
 #include "im/deliver/deliver.h"
 #include "im/history/shown.h"
 #include "im/message/check.h"
+#include "im/message/message.h"
+#include "im/access_requests.h"
 
 #define MISSES_QUICK 32 /* reading more of them is a slow job */
 #define MISSES_JOB 256  /* a job ends after these, and the rest is another */
@@ -114,6 +116,10 @@ static enum need summaries_unread(const struct request *r, struct lookup *l)
 static enum need summaries_need(const struct request *r, struct lookup *l)
 {
     l->answer = IM_UNDECIDED;
+    if (r->call->op == IM_ACCESS) { /* the first visible message, or 0 */
+        l->answer = l->user.denied ? 0 : l->user.first_seq;
+        return l->user.has_access ? NEED_NOTHING : NEED_ACCESS;
+    }
     return r->since_ms ? summaries_unchanged(r, l) : summaries_unread(r, l);
 }
 
@@ -368,7 +374,7 @@ static int summaries_walk(struct request *r, size_t most)
     while (wk_cursor_left(&r->items)) {
         struct wk_cursor next = r->items;
         struct lookup l = { .at = out->n };
-        if (r->since_ms)
+        if (r->call->op != IM_UNREAD)
             im_channel_key_decode(&next, &l.item.key);
         else
             (void)im_unread_item_take(&l.item, &next);
@@ -377,7 +383,7 @@ static int summaries_walk(struct request *r, size_t most)
         const bool miss = summaries_look_up(r, &l) != NEED_NOTHING;
         if (miss && r->n_misses >= most)
             break;
-        wk_count(&r->is->count->summaries[miss], 1);
+        wk_count(&r->is->count->summaries[miss], r->call->op != IM_ACCESS);
         wk_buf_u64(out, l.answer);
         if (out->oom || (miss && summaries_add_miss(r, &l) != WKIM_OK))
             return WKIM_ENOMEM;
@@ -403,6 +409,20 @@ static bool summaries_submit(struct request *r)
     return true;
 }
 
+static int summaries_encode_access(struct wk_buf *out)
+{
+    struct wk_buf answers = *out;
+
+    *out = (struct wk_buf)WK_BUF_INIT;
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&answers)); wk_cursor_left(&c);) {
+        struct im_access_item item = { .first_seq = wk_cursor_u64(&c) };
+        item.error = item.first_seq ? 0 : -WKIM_EDENIED;
+        im_access_item_encode(out, &item);
+    }
+    wk_buf_fini(&answers);
+    return out->oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
 /* The badges of one message come from every slot at once.  Their jobs run one after the other, so
  * that they neither fill the readers' queue nor read the same channel many times. */
 static void summaries_continue(struct request *r)
@@ -421,6 +441,8 @@ static void summaries_continue(struct request *r)
         if (summaries_submit(r))
             return;
     }
+    if (c->code == WKIM_OK && c->op == IM_ACCESS)
+        c->code = summaries_encode_access(&c->out);
     wk_free(r->misses);
     wk_free(r);
     wk_call_finish(c);
@@ -451,7 +473,14 @@ static int summaries_decode(struct request *r, const struct wk_call *c)
 {
     struct im_unchanged unchanged;
     struct im_unread unread;
+    struct im_access access;
 
+    if (c->op == IM_ACCESS) {
+        const int rc = im_access_decode(&access, wk_blob_slice(c->in));
+        r->uids[r->n_uids++] = access.uid;
+        r->items = wk_cursor(access.keys);
+        return rc;
+    }
     if (c->op == IM_UNCHANGED) {
         const int rc = im_unchanged_decode(&unchanged, wk_blob_slice(c->in));
         r->uids[r->n_uids++] = unchanged.uid;
@@ -472,6 +501,8 @@ static int summaries_decode(struct request *r, const struct wk_call *c)
 
 enum wk_call_result im_summaries_handle(struct im_slot *is, struct wk_call *c)
 {
+    if (c->op == IM_ACCESS && (is->im->opt.source.members || is->im->opt.source.info))
+        return im_access_handle(is, c);
     struct request *r = c->mark = wk_malloc(sizeof(*r));
 
     if (!r) {

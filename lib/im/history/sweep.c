@@ -3,6 +3,7 @@
 #include "im/channel/channel.h"
 #include "im/history/internal.h"
 #include "im/message/message.h"
+#include "im/outbox.h"
 #include "store/uncommitted.h"
 
 #define PERIOD_MS (30 * UINT64_C(86400000)) /* without retention.forgetAfter */
@@ -17,6 +18,12 @@ static bool sweep_parse_key(struct im_swept *r)
 
     if (r->table == WK_TABLE_SENT)
         return wk_sent_key_decode(&c, &r->channel, &r->rest);
+    if (r->table == WK_TABLE_CHANNEL) {
+        r->channel.type = wk_cursor_u8(&c);
+        r->channel.id = wk_cursor_str16(&c);
+        r->value = WK_LIT(""); /* `state` stands for it */
+        return !c.bad && r->channel.id.n <= WK_ID_BYTES_MAX;
+    }
     im_channel_key_decode(&c, &r->channel);
     r->rest = wk_cursor_rest(&c);
     return !c.bad;
@@ -40,7 +47,9 @@ int im_sweep_consider(struct wk_store *store, uint32_t slot, const struct wk_bro
                           .value = wk_slice(row->stored.p + 1, row->stored.n - 1) };
     int rc = WKIM_OK;
 
-    if (rule->scope != IM_SWEEP_ROW)
+    if (r.table == WK_TABLE_CHANNEL && sweep_parse_key(&r))
+        r.state = row->u.channel;
+    else if (rule->scope != IM_SWEEP_ROW)
         rc = sweep_parse_key(&r) ? wk_channel_get(store, slot, &r.channel, &r.state)
                                  : WKIM_ENOTFOUND;
     if (rc != WKIM_OK || !rule->unused(&r))
@@ -232,12 +241,15 @@ int im_sweep_remove_apply(struct im_slot *is, struct wk_txn *txn, const struct i
         const struct im_sweep_rule *rule = im_sweep_rule(item.table, list.forget);
 
         wk_buf_clear(&value);
-        rc =
-            rule ? wk_uncommitted_row_get(txn, slot, item.table, item.key, &value) : WKIM_ENOTFOUND;
-        struct im_swept r = { item.table, item.key, wk_buf_slice(&value), .is = is, .txn = txn };
+        rc = rule ? WKIM_OK : WKIM_ENOTFOUND;
+        if (rule && item.table != WK_TABLE_CHANNEL)
+            rc = wk_uncommitted_row_get(txn, slot, item.table, item.key, &value);
+        struct im_swept r = { item.table, item.key,   wk_buf_slice(&value),
+                              .is = is,   .txn = txn, .listed_ms = list.time_ms };
         if (rc == WKIM_OK)
             rc = sweep_remove(rule, &r, item.digest);
     }
     wk_buf_fini(&value);
+    im_notices_write(is, txn, cmd); /* in front of the effects of a later message */
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }

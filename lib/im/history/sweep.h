@@ -40,6 +40,7 @@ struct im_swept {
     struct im_slot *is;
     struct wk_txn *txn;
     struct im_channel *ch;
+    uint64_t listed_ms;
 };
 
 struct im_sweep_rule {

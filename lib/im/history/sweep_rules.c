@@ -5,9 +5,11 @@
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
+#include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/erasure_row.h"
 #include "im/history/history.h"
+#include "im/outbox.h"
 
 static uint64_t rule_first_number(wkim_slice bytes)
 {
@@ -74,6 +76,14 @@ static bool rule_is_abandoned(const struct im_swept *r)
     return rule_is_disbanded(r) || (!r->state.n_subscribers && im_roles_from(r->value).owned);
 }
 
+/* The users whom the id names get their rows again with the next message. */
+static bool rule_has_conversations(const struct im_swept *r)
+{
+    return r->state.erased_to && (r->state.conversations || r->state.renewed) &&
+           r->channel.type != WKIM_CHANNEL_AGENT && im_key_id(&r->channel).n_uids &&
+           !r->state.n_deny; /* that would also resume a suspended one */
+}
+
 /* ---- removal --------------------------------------------------------------------------------- */
 
 static int rule_remove_row(const struct im_swept *r)
@@ -108,6 +118,22 @@ static int rule_fold_revision(const struct im_swept *r)
     im_channel_save(r->is, r->txn, r->ch);
     (void)rule_remove_row(r);
     return im_revision_forget_messages(r->is, r->txn, &r->channel, 0, 0);
+}
+
+static int rule_forget_conversations(const struct im_swept *r)
+{
+    const wkim_channel_id id = im_key_id(&r->channel);
+    struct im_notice n = { .key = r->channel, .state = IM_FORGOTTEN, .changed_ms = r->listed_ms };
+
+    for (uint8_t i = 0; i < id.n_uids; i++) {
+        n.uid = id.uids[i];
+        if (n.uid.n && wk_uid_fits(n.uid))
+            im_notices_add(r->is, &n, r->listed_ms);
+    }
+    r->ch->row.conversations = r->ch->row.renewed = false;
+    im_sleepers_wake(r->is, r->txn, r->ch, r->listed_ms);
+    im_channel_save(r->is, r->txn, r->ch);
+    return WKIM_OK;
 }
 
 static int rule_remove_group(const struct im_swept *r)

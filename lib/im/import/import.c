@@ -8,6 +8,7 @@
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
 #include "im/channel/roles.h"
+#include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
@@ -34,7 +35,10 @@ static int import_channel_of(struct import *i, struct im_channel **out)
     struct wk_channel_key key;
 
     im_channel_key_decode(&i->row, &key);
-    return i->row.bad ? WKIM_EPROTO : im_channel_get(i->is, key.type, key.id, out);
+    const int rc = i->row.bad ? WKIM_EPROTO : im_channel_get(i->is, key.type, key.id, out);
+    if (rc == WKIM_OK)
+        im_sleepers_wake(i->is, i->txn, *out, 0);
+    return rc;
 }
 
 static int import_message(struct import *i)

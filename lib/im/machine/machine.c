@@ -85,6 +85,7 @@ static void machine_state_fini(struct im_slot *is)
     wk_map_fini(&is->users);
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
+    wk_buf_fini(&is->notices.items);
     wk_free(is->fresh);
 }
 
@@ -299,6 +300,9 @@ static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, u
     const struct im_command cmd = { machine_command_id(slot, id), op, in, c };
     if (c)
         c->stage = 0;
+    if (im_slot_of(slot)->notices.entry != cmd.id >> 16)
+        im_notices_write(im_slot_of(slot), txn, NULL);
+    im_slot_of(slot)->notices.entry = cmd.id >> 16;
     if (op == IM_LIST_CHANGE)
         im_kept_before_change(im_slot_of(slot), in);
     im_slot_of(slot)->sweep.commands += op != IM_SWEEP_LIST;
@@ -319,6 +323,7 @@ static bool machine_applied(void *user, struct wk_slot *slot, uint64_t id, uint1
 
     if (im_slot_of(slot)->announcements.n || im_slot_of(slot)->departures.n)
         im_hints_announce(im_slot_of(slot));
+    im_notices_send(im_slot_of(slot));
     if (c->code != WKIM_OK || !ops[op].applied)
         return true; /* it was left out, or the rows are all */
     return ops[op].applied(im_slot_of(slot), &cmd);
@@ -424,6 +429,7 @@ static void machine_batch_end(void *user, struct wk_slot *slot, struct wk_txn *t
 {
     (void)user;
     im_sent_write(im_slot_of(slot), txn);
+    im_notices_write(im_slot_of(slot), txn, NULL);
     if (im_slot_of(slot)->changes.dirty)
         im_changes_save(im_slot_of(slot), txn);
 }
@@ -469,6 +475,7 @@ static void machine_undo(void *user, struct wk_slot *slot)
     machine_forget_round(is);
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
+    wk_buf_fini(&is->notices.items);
     im_kept_undo(is);
     machine_forget_rows(is);
     is->restored.loaded = false;

@@ -5,6 +5,7 @@
 #include "im/channel/due.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
+#include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/deliver/pace.h"
@@ -494,6 +495,7 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
     ch->last_seq = r->message_seq;
     ch->newest = im_newest_of(r);
     im_summary_appended(is, &key, r);
+    im_sleepers_wake(is, txn, ch, r->timestamp_ms);
     wk_count(&is->count->stored, 1);
     wk_count(&is->count->stored_bytes, r->payload.n);
     return WKIM_OK;

@@ -4,6 +4,7 @@
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
+#include "im/channel/sleepers.h"
 #include "im/skipped.h"
 
 /* With more fetches under way, a class with a read budget reads on the shard and pays for it. */
@@ -37,6 +38,8 @@ static struct im_channel *prefetch_channels(struct im_slot *is, const struct sen
         im_channel_want(is, &stored, IM_PART_MSGNOS | (s->id.command ? 0 : parts));
     if (ch ? im_skip_may_be_due(is, ch) : is->restored.state.skip != 0)
         (void)im_skips_get(is->slot, &stored, &(struct im_skips){ 0 });
+    if (ch && ch->row.has_sleepers)
+        im_sleepers_prefetch(is, ch);
     if (ch && ch->last_seq)
         (void)im_msgno_prefetch(is, ch, s->record.client_msg_no);
     return s->id.command ? im_channel_want(is, &base, parts) : ch;

@@ -93,9 +93,11 @@ static const struct wk_row_conversation conversation_rows[] = {
     { .kind = 1, .deleted = true, .read_seq = 300, .deleted_seq = 2, .join_seq = 3,
       .unread_shift = -4, .created_ms = 5, .updated_ms = 6, .activated = true },
     { .read_seq = 1, .state_ms = 7, .mute_until = -1, .pinned = true, .has_extra = true },
+    { .read_seq = 1, .dormancy = { .generation = 9, .state = 3, .rank_ms = 5, .changed_ms = 6 } },
 };
 static const char *const conversation_bytes[] = { "010103ac020203070506",
-                                                  "020000010000000000070103" };
+                                                  "020000010000000000070103",
+                                                  "03000001000000000000000009030506" };
 
 static void put_conversation(struct wk_txn *t, const void *row)
 {

@@ -1,0 +1,241 @@
+/* Selects rows of an open account.  A cursor by name keeps a long read in bounded memory, and gives
+ * no row twice, however the index changes meanwhile. */
+#include "im/conversation/account.h"
+#include <stdlib.h>
+
+#define NAMES_BYTES_MAX (1U << 20) /* with more from the index, the table is scanned instead */
+
+struct selection {
+    struct im_account *account;
+    wk_conversation_each each;
+    void *arg;
+    size_t left;
+    wkim_slice after;
+    struct wk_buf names; /* (str)* */
+    wkim_slice *sorted;  /* the same */
+    size_t n_sorted;
+    bool more;
+    uint64_t from; /* of the order that is being scanned */
+    size_t found;  /* likewise */
+};
+
+void im_account_fini(struct im_account *a)
+{
+    wk_scatter_free(a->wakes);
+    wk_buf_fini(&a->rows);
+    wk_buf_fini(&a->named);
+    wk_buf_fini(&a->after);
+    *a = (struct im_account){ .uid = a->uid };
+}
+
+void im_account_name(struct im_account *a, const struct wk_channel_key *key)
+{
+    struct wk_key k;
+
+    if (a->indexed)
+        wk_buf_str(&a->named, im_conv_name(&k, key));
+}
+
+void im_account_seek(struct im_account *a, const struct wk_channel_key *after)
+{
+    wk_buf_clear(&a->after);
+    wk_buf_u8(&a->after, after->type);
+    wk_buf_str16(&a->after, after->id);
+}
+
+bool im_account_row_next(struct wk_cursor *c, wkim_slice *name, struct wk_row_conversation *row)
+{
+    *name = wk_cursor_str(c);
+    const wkim_slice bytes = wk_cursor_bytes(c, sizeof(*row));
+    if (row && !c->bad)
+        memcpy(row, bytes.p, sizeof(*row));
+    return !c->bad;
+}
+
+int im_account_get(const struct im_account *a, const struct wk_channel_key *key,
+                   struct wk_row_conversation *out)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&a->rows));
+    struct wk_key k;
+    wkim_slice name;
+
+    if (!a->whole || a->n_rows > IM_ACCOUNT_SMALL)
+        return wk_conversation_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), a->uid, key,
+                                   out);
+    for (const wkim_slice wanted = im_conv_name(&k, key); im_account_row_next(&c, &name, out);) {
+        if (wk_slice_eq(name, wanted))
+            return WKIM_OK;
+    }
+    return WKIM_ENOTFOUND;
+}
+
+static int select_count(void *arg, uint64_t position, wkim_slice name)
+{
+    struct selection *s = arg;
+    (void)name;
+
+    s->from = position;
+    return --s->left == 0;
+}
+
+int im_account_top(struct im_account *a, enum im_order order, size_t count)
+{
+    struct selection s = { .left = count };
+    const int rc =
+        a->indexed && (!a->whole || a->n_rows > count)
+            ? im_index_scan(a->is, a->uid, order, IM_FRONT - 1, WK_LIT(""), select_count, &s)
+            : WKIM_OK;
+
+    a->from[order] = s.left ? 1 : s.from;
+    return rc;
+}
+
+static int select_compare(const void *a, const void *b)
+{
+    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
+}
+
+static int select_sort(struct selection *s)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&s->names));
+
+    if (s->names.oom || s->account->named.oom)
+        return WKIM_ENOMEM;
+    for (struct wk_cursor all = c; wk_cursor_left(&all); s->n_sorted++)
+        (void)wk_cursor_str(&all);
+    s->sorted = wk_calloc(s->n_sorted + 1, sizeof(*s->sorted));
+    if (!s->sorted)
+        return WKIM_ENOMEM;
+    for (size_t i = 0; i < s->n_sorted; i++)
+        s->sorted[i] = wk_cursor_str(&c);
+    qsort(s->sorted, s->n_sorted, sizeof(*s->sorted), select_compare);
+    return WKIM_OK;
+}
+
+static bool select_wants(const struct selection *s, const struct wk_channel_key *key,
+                         const struct wk_row_conversation *row)
+{
+    const struct im_account *a = s->account;
+    const bool command = row->kind == 1;
+    bool of_kind = false;
+    struct wk_key k;
+
+    if (row->kind == WK_CONVERSATION_SUSPENDED && !a->suspended_too)
+        return false;
+    for (enum im_order o = 0; o < IM_ORDERS; o++) {
+        if (!a->from[o] || command != (o == IM_ORDER_COMMANDS))
+            continue;
+        if (!a->indexed || im_index_position(o, command, &row->dormancy) >= a->from[o])
+            return true;
+        of_kind = true;
+    }
+    if (!of_kind)
+        return false;
+    const wkim_slice name = im_conv_name(&k, key);
+    return bsearch(&name, s->sorted, s->n_sorted, sizeof(name), select_compare) ||
+           (a->wakes &&
+            wk_scatter_code_of(a->wakes, im_channel_slot(wk_slot_cluster(a->is->slot), key->type,
+                                                         key->id)) != WKIM_OK);
+}
+
+/* Counts a row against the maximum.  False: it is one too many. */
+static bool select_has_room(struct selection *s, const struct wk_channel_key *key)
+{
+    s->more = !s->left;
+    if (s->left && --s->left == 0)
+        im_account_seek(s->account, key);
+    return !s->more;
+}
+
+static int select_offer(void *arg, const struct wk_channel_key *key,
+                        const struct wk_row_conversation *row)
+{
+    struct selection *s = arg;
+
+    if (!select_wants(s, key, row))
+        return 0;
+    return select_has_room(s, key) ? s->each(s->arg, key, row) : 1;
+}
+
+static int select_from_rows(struct selection *s)
+{
+    const struct im_account *a = s->account;
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&a->rows));
+    struct wk_channel_key key = im_conv_name_key(s->after);
+    struct wk_row_conversation row;
+    wkim_slice name;
+    int rc = WKIM_OK;
+
+    if (!a->whole)
+        return wk_conversation_scan_after(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot),
+                                          a->uid, s->after.n ? &key : NULL, select_offer, s);
+    while (rc == WKIM_OK && im_account_row_next(&c, &name, &row)) {
+        key = im_conv_name_key(name);
+        if (wk_slice_cmp(name, s->after) > 0)
+            rc = select_offer(s, &key, &row);
+    }
+    return rc;
+}
+
+static int select_from_names(struct selection *s)
+{
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && i < s->n_sorted; i++) {
+        const struct wk_channel_key key = im_conv_name_key(s->sorted[i]);
+        struct wk_row_conversation row;
+        if (wk_slice_cmp(s->sorted[i], s->after) <= 0)
+            continue;
+        if (!select_has_room(s, &key))
+            break;
+        s->after = s->sorted[i];
+        rc = im_account_get(s->account, &key, &row);
+        if (rc == WKIM_OK && select_wants(s, &key, &row))
+            rc = s->each(s->arg, &key, &row);
+        rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    }
+    return rc;
+}
+
+/* The front is sorted by name, so a scan of it alone can end early. */
+static int select_collect(void *arg, uint64_t position, wkim_slice name)
+{
+    struct selection *s = arg;
+
+    if (position < s->from || s->names.n > NAMES_BYTES_MAX)
+        return 1;
+    if (wk_slice_cmp(name, s->after) <= 0)
+        return 0;
+    wk_buf_str(&s->names, name);
+    return s->from == IM_FRONT && s->found++ == s->left;
+}
+
+int im_account_next(struct im_account *a, size_t max, wk_conversation_each each, void *arg)
+{
+    struct wk_buf after = a->after;
+    struct selection s = { a, each, arg, max, .after = wk_buf_slice(&after) };
+    bool by_index = a->indexed && !a->whole && !a->wakes;
+    int rc = after.oom ? WKIM_ENOMEM : WKIM_OK;
+
+    a->after = (struct wk_buf)WK_BUF_INIT;
+    for (enum im_order o = 0; by_index && rc == WKIM_OK && o < IM_ORDERS; o++) {
+        s.from = a->from[o];
+        s.found = 0;
+        if (s.from)
+            rc = im_index_scan(a->is, a->uid, o, IM_FRONT, s.after, select_collect, &s);
+        by_index = s.names.n <= NAMES_BYTES_MAX;
+    }
+    if (!by_index)
+        wk_buf_clear(&s.names);
+    wk_buf_bytes(&s.names, a->named.p, a->named.n);
+    if (rc == WKIM_OK)
+        rc = select_sort(&s);
+    if (rc == WKIM_OK)
+        rc = by_index ? select_from_names(&s) : select_from_rows(&s);
+    if (!s.more)
+        wk_buf_clear(&a->after);
+    wk_free(s.sorted);
+    wk_buf_fini(&s.names);
+    wk_buf_fini(&after);
+    return rc < 0 ? rc : a->after.oom ? WKIM_ENOMEM : WKIM_OK;
+}

@@ -1,0 +1,104 @@
+"""Accounts with more conversations than one answer, or one chunk of rows, holds. CHATS=200000 makes a larger one."""
+
+import itertools
+import os
+import re
+import unittest
+from typing import Any
+
+import client_api
+import server as srv
+from updates import User, b64
+
+CHATS = int(os.environ.get("CHATS", "9000"))
+OPTIONS = {"clientApi": {"requestsPerSecond": 0}, "storage": {"sync": False}, "api": {"metrics": True},
+           "cluster": {"slotCount": 8}}
+
+
+class OldAccounts(srv.Running, unittest.TestCase):
+    def start(self, **options: Any) -> None:
+        self.node = self.serve({**OPTIONS, **options}, start=False)
+        client_api.open_port(self.node)
+        self.node.start()
+        self.phone = client_api.Caller(self.node, "support")
+
+    def ok(self, path: str, **body: Any) -> Any:
+        status, answer = self.node.post(path, {"uid": "support", **body}, timeout=120)
+        self.assertEqual(status, 200, answer)
+        return answer
+
+    def write_to(self, peers: list[str], **header: int) -> None:
+        for at in range(0, len(peers), 500):
+            self.ok("/message/sendbatch", from_uid="support", subscribers=peers[at:at + 500], payload=b64("hi"), header=header)
+
+    def hear_from(self, peers: list[str]) -> None:
+        for peer in peers:
+            User(self.node, peer, channel_id="support", channel_type=1).send("help")
+
+    def rows_read(self) -> int:
+        return int(re.findall(r"^wkim_store_rows_read_total\S* (\d+)", self.node.call("GET", "/metrics")[1], re.M)[0])
+
+    def catch_up(self, version: int) -> list[Any]:
+        rows = []
+        for page in itertools.count(1):
+            rows += self.phone.ok("/conversation/sync", version=version, msg_count=1, page=page, page_size=5)
+            if len(rows) < 5 * page:
+                break
+        return rows
+
+    def test_early_customers_come_back(self) -> None:
+        def expect_unread(peers: list[str]) -> None:
+            self.assertEqual(self.ok("/conversations/unread"), {"total": len(peers), "muted": 0, "partial": False})
+            for ask in self.ok, self.phone.ok:
+                page = ask("/conversation/sync", msg_count=1, page=1, page_size=20)
+                self.assertEqual(len(page), 20)
+                self.assertCountEqual([row["channel_id"] for row in page if row["unread"]], peers)
+
+        def total_is_cheap() -> None:
+            before = self.rows_read()
+            self.ok("/conversations/unread")
+            self.assertLess(self.rows_read() - before, 2000)
+
+        # With a tiny cache, chats need not be idle for long.
+        self.start(conversation={} if "CHATS" in os.environ else {"cacheSize": "32KiB"})
+        peers = [f"customer{i}" for i in range(CHATS)]
+        self.write_to(peers[:-100])
+        for peer in peers[-100:]:  # a page reads all chats that share a millisecond with its last
+            self.write_to([peer])
+        self.hear_from([peers[0], peers[-1]])
+        expect_unread([peers[0], peers[-1]])
+        srv.eventually(total_is_cheap, 600)
+        self.hear_from(peers[1:3])
+        before = self.rows_read()
+        expect_unread([*peers[:3], peers[-1]])
+        self.assertLess(self.rows_read() - before, 6000)
+
+    def test_a_phone_gets_more_changes_than_a_sync_holds(self) -> None:
+        self.start(conversation={"userMaxCount": 10})
+        unread, answered = [f"a{i}" for i in range(13)], [f"b{i}" for i in range(14)]
+        self.hear_from(unread)
+        self.write_to(answered)
+        first = self.catch_up(0)
+        self.assertCountEqual([row["channel_id"] for row in first if row["unread"]], unread)
+        self.assertLessEqual(len(first), 10 + len(unread))
+        self.write_to(unread + answered)
+        version = first[-1]["version"]
+        self.assertCountEqual([row["channel_id"] for row in self.catch_up(version)], unread + answered)
+        self.assertEqual(len(self.phone.ok("/conversation/sync", version=version, msg_count=1)), 27)
+        self.assertEqual(len(self.ok("/conversation/sync", msg_count=1)), 10)
+
+    def test_commands_behind_the_last_page_come_too(self) -> None:
+        self.start(conversation={"cacheSize": "32KiB"})
+        peers, found = [f"peer{i}" for i in range(100)], list[tuple[str, int]]()
+        self.write_to(peers, sync_once=1)
+        while page := self.phone.ok("/message/sync", limit=30):
+            self.assertEqual(self.phone.ok("/message/sync", limit=30), page)
+            self.phone.ok("/message/syncack", last_message_seq=page[-1]["message_seq"])
+            found += [(command["channel_id"], command["message_seq"]) for command in page]
+            if len(found) == 90:
+                self.write_to(peers, sync_once=1)
+        self.assertCountEqual(found, itertools.product(peers, (1, 2)))
+
+
+if __name__ == "__main__":
+    unittest.main()

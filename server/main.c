@@ -98,6 +98,9 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_UPGRADE:
         rc = main_judge(s);
         return rc ? rc : wk_upgrade(s->config);
+    case WK_COMMAND_VERIFY:
+        rc = main_judge(s);
+        return rc ? rc : wk_verify_command(s->config);
     case WK_COMMAND_BACKUP:
         rc = main_judge(s);
         return rc ? rc : wk_backup_command(s->config, s->options);

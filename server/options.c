@@ -99,6 +99,8 @@ static const struct {
      "set the replicas per slot (1, 3, 5, 7 or 9) and show progress"},
     {"upgrade", WK_COMMAND_UPGRADE,
      "enable new features once every node runs this release; no rollback afterwards"},
+    {"verify", WK_COMMAND_VERIFY,
+     "check the running node's tables and replicas now, in the background"},
     {"backup NAME", WK_COMMAND_BACKUP,
      "save the whole cluster in <backup.dir>/NAME, or with - to standard output"},
     {"check-backup DIR", WK_COMMAND_CHECK_BACKUP,

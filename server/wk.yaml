@@ -354,6 +354,8 @@ storage:
   writeThreads: 0                 # insert rows; 0: one below 8 cores, otherwise one per shard up to 16
   compression: lz4                # lz4, zstd (a tenth less space, a tenth more CPU) or none
   cacheSize: 128MiB               # block cache
+  verifyInterval: 168h            # check the tables and compare the replicas; 0: on request or after damage
+  verifyRate: 32MiB               # read per second by that check
 retention:                        # removal of old messages; numbers are never given out again
   on: false                       # true: enforce these limits, those of channels and of messages
                                   # (expired messages are hidden either way; those of visitors stay)

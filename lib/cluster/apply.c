@@ -4,6 +4,7 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/repair.h"
 
 /* Where the bytes of an entry come from: the proposal that still waits, or the log. */
 int wk_apply_entry_bytes(struct wk_slot *s, uint64_t index, struct wk_pending **pending,
@@ -29,7 +30,8 @@ int wk_apply_entry_bytes(struct wk_slot *s, uint64_t index, struct wk_pending **
 /* The machine never hears of such a command. */
 static bool apply_left_out(const struct wk_slot *s, uint64_t index, uint16_t op)
 {
-    return op == WK_SLOT_SKIP || (s->skips.n && wk_skip_listed(s, index, op));
+    return op == WK_SLOT_SKIP || op == WK_SLOT_CHECK ||
+           (s->skips.n && wk_skip_listed(s, index, op));
 }
 
 /* Whether the same command may work later. */
@@ -60,6 +62,10 @@ static int apply_commands(struct wk_slot *s, struct wk_txn *txn, uint64_t index,
         if (c.bad)
             return apply_left_out(s, index, 0) ? WKIM_OK
                                                : apply_impossible(s, index, 0, WKIM_ECORRUPT);
+        if (op == WK_SLOT_CHECK) {
+            wk_buf_str(&s->repair.questions, body);
+            s->ends_round = true;
+        }
         if (apply_left_out(s, index, op))
             continue;
         int rc = m->apply(m->user, s, txn, id, op, body,
@@ -191,6 +197,7 @@ static void apply_undo(struct wk_slot *s)
 
     s->applied_term = s->round_term;
     s->mark = s->round_mark;
+    wk_buf_fini(&s->repair.questions);
     s->conf_changes = false;
     if (s->state)
         m->undo(m->user, s);
@@ -267,6 +274,8 @@ static void apply_finish_slot(struct wk_slot *s, int rc, const char *reason)
         atomic_store(&s->applied, s->round_to);
         wk_cluster_wake(s->cluster);
         s->apply_from = s->round_to + 1;
+        if (s->repair.questions.n || s->repair.questions.oom)
+            wk_checksum_applied(s);
     }
     if (s->bad.index) {
         wk_slot_trouble(s, WK_CURE_SKIP, &s->bad);

@@ -8,6 +8,7 @@
 #include "cluster/remote.h"
 #include "cluster/seed.h"
 #include "cluster/survey.h"
+#include "cluster/verify.h"
 
 #define REQUEST_MS 10000
 #define TIMERS_MIN 64 /* of a shard: arming so many never fails */
@@ -322,6 +323,7 @@ void wk_cluster_free(struct wk_cluster *c)
     wk_paths_free(c->paths);
     wk_vitals_free(c);
     wk_maintain_free(c);
+    wk_verify_free(c);
     wk_free(c->slots);
     wk_free(c->quiet);
     wk_free(c->runners);

@@ -13,20 +13,37 @@ static void copy_mark_name(char room[16], uint32_t slot)
 }
 
 /* Commits it with what is in the transaction. */
-static int copy_mark(struct wk_seed *x, enum wk_mark what)
+static int copy_put_mark(struct wk_txn *txn, uint32_t slot, enum wk_mark what,
+                         const struct wk_raft_snapshot_req *req)
 {
     struct wk_buf b = WK_BUF_INIT;
     char name[16];
 
-    copy_mark_name(name, x->slot->id);
+    copy_mark_name(name, slot);
     wk_buf_u8(&b, (uint8_t)what);
-    wk_buf_u64(&b, x->req.from);
-    wk_buf_u64(&b, x->req.index);
-    wk_buf_u64(&b, x->req.term);
-    wk_raft_conf_encode(&b, &x->req.conf);
-    wk_value_put(x->txn, WK_NODE_ROWS, wk_str(name), wk_buf_slice(&b));
-    const int rc = b.oom ? WKIM_ENOMEM : wk_txn_commit(x->txn, NULL);
+    wk_buf_u64(&b, req->from);
+    wk_buf_u64(&b, req->index);
+    wk_buf_u64(&b, req->term);
+    wk_raft_conf_encode(&b, &req->conf);
+    wk_value_put(txn, WK_NODE_ROWS, wk_str(name), wk_buf_slice(&b));
+    const int rc = b.oom ? WKIM_ENOMEM : wk_txn_commit(txn, NULL);
     wk_buf_fini(&b);
+    return rc;
+}
+
+static int copy_mark(struct wk_seed *x, enum wk_mark what)
+{
+    return copy_put_mark(x->txn, x->slot->id, what, &x->req);
+}
+
+int wk_seed_mark_invalid(struct wk_slot *s, const struct wk_raft_snapshot_req *req)
+{
+    struct wk_txn *txn = NULL;
+    int rc = wk_txn_new(&txn, s->cluster->opt.store);
+
+    if (rc == WKIM_OK)
+        rc = copy_put_mark(txn, s->id, req->index ? WK_MARK_PULLS : WK_MARK_FORGETS, req);
+    wk_txn_free(txn);
     return rc;
 }
 

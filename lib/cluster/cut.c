@@ -3,6 +3,7 @@
 #include "base/cursor.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cluster/repair.h"
 
 #define CUTS_MAX 2 /* of a node at once */
 
@@ -77,7 +78,9 @@ static int cut_make(struct cut *cut)
     int rc = wk_store_cut(&cut->rows, cut->slot->cluster->opt.store, cut->slot->id);
 
     if (rc == WKIM_OK)
-        rc = wk_applied_get(cut->rows, cut->slot->id, &cut->at);
+        rc = wk_slot_stored(cut->rows, cut->slot->id, &cut->at);
+    if (rc == WKIM_ENOTFOUND)
+        rc = WKIM_EAGAIN; /* it is being refilled itself */
     if (rc == WKIM_OK && cut->at.index < cut->index)
         rc = WKIM_EAGAIN;
     if (rc != WKIM_OK) {
@@ -94,6 +97,8 @@ static void cut_read(struct wk_read_job *j)
     const bool to_end = p->to.n == 0;
 
     cut->code = cut->rows ? WKIM_OK : cut_make(cut);
+    if (cut->slot->repair.finding == WK_FINDING_OUTVOTED)
+        cut->code = WKIM_ECORRUPT;
     if (cut->code == WKIM_OK)
         cut->code = wk_part_read(p, cut->rows, cut->slot->id);
     /* The last row says where the part ends, but for that at the end of the column. */

@@ -68,6 +68,20 @@ struct wk_retire_question {
     uint64_t until_ms; /* so long no other question is taken */
 };
 
+/* A command of checksum.c.  It changes no rows; from feature level 5. */
+#define WK_SLOT_CHECK 0xfffe
+
+/* What the verifier knows of a replica, and wants from it (repair.h). */
+struct wk_slot_repair {
+    struct wk_buf questions; /* the WK_SLOT_CHECKs of the round under way, as strings */
+    bool due, refilled;      /* is to be compared; was, since the start.  The verifier's own */
+    _Atomic uint8_t finding; /* enum wk_finding */
+    _Atomic bool accused;    /* another node has found it to differ */
+    _Atomic bool unreadable; /* a damaged block may hold rows of it */
+    _Atomic bool declines;   /* appends */
+    _Atomic bool holds;      /* a snapshot transfer does not begin */
+};
+
 struct wk_slot {
     uint32_t id;
     struct wk_cluster *cluster;
@@ -129,6 +143,7 @@ struct wk_slot {
     struct wk_handover handover;
     struct wk_prefetch prefetch;
     struct wk_seed *seed;       /* its rows become those of another replica; NULL */
+    struct wk_slot_repair repair;
     uint64_t apply_from, apply_to; /* committed, to be applied at this round's commit stage */
     struct wk_list apply_link;
     bool follows;               /* apply_link was put into to_follow, and it is not applied yet */
@@ -273,6 +288,7 @@ struct wk_cluster {
     _Atomic uint64_t slow_ms[WK_NODES_MAX];             /* the same: it is well, but slow */
     _Atomic uint8_t fitness[WK_NODES_MAX]; /* enum wk_fitness (survey.c) */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
+    struct wk_verify *verify;   /* NULL: nothing is verified */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     struct {
         _Atomic bool armed;

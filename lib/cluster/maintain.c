@@ -267,9 +267,9 @@ static void maintain_tell_damage(struct wk_cluster *c, uint64_t now_ms)
         return;
     *told_ms = now_ms;
     wk_log(c->opt.log, WK_LOG_ERROR, "cluster", "state_damaged",
-           "text=\"a table is damaged, some of its rows cannot be read: stop the server, "
-           "wkim-server check-data names them, repair-data keeps the others; a member of a "
-           "cluster is started with an empty dataDir instead, one at a time; keep the old one\"");
+           "text=\"a table is damaged, some of its rows cannot be used: a cluster repairs them "
+           "from other replicas, or logs repair_waits; on a single node stop the server, "
+           "wkim-server check-data names them, repair-data keeps the others\"");
 }
 
 /* Since the last look. */

@@ -206,19 +206,19 @@ struct opening {
 static int open_read(struct wk_slot *s, struct opening *o)
 {
     struct wk_store *st = s->cluster->opt.store;
-    int rc = wk_applied_get(st, s->id, &o->a);
-    const bool exists = rc == WKIM_OK;
+    int rc = wk_seed_mark_get(st, s->id, &o->m);
 
-    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
-        rc = wk_seed_mark_get(st, s->id, &o->m);
+    if (rc != WKIM_OK)
+        return rc;
     if (o->m.what == WK_MARK_GONE)
         s->first = (struct wk_raft_conf){ 0 };
-    if (rc == WKIM_OK)
-        rc = open_conf(s, exists);
-    if (rc != WKIM_OK || o->m.what != WK_MARK_PULLS)
-        return rc;
+    if (o->m.what != WK_MARK_PULLS) {
+        rc = wk_applied_get(st, s->id, &o->a);
+        return rc == WKIM_OK || rc == WKIM_ENOTFOUND ? open_conf(s, rc == WKIM_OK) : rc;
+    }
     /* The rows are between two states: the core asks for the new one and uses neither. */
     s->conf = o->m.req.conf;
+    s->conf_changes = s->conf_unstored = false;
     o->a = (struct wk_row_applied){ .index = o->g.first_index - 1, .term = o->g.base_term };
     return WKIM_OK;
 }

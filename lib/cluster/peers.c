@@ -43,7 +43,7 @@ static bool peers_entry_adds(const struct wk_slot *s, const struct wk_raft_entry
     for (struct wk_cursor c = wk_cursor(wk_blob_slice(e->data)); !c.bad && wk_cursor_left(&c);) {
         const uint16_t op = wk_cursor_u16(&c);
 
-        if (!s->machine->frees(op, wk_cursor_str(&c)))
+        if (!s->machine->frees(op, wk_cursor_str(&c)) && op != WK_SLOT_CHECK)
             return true;
     }
     return false;
@@ -54,6 +54,8 @@ static bool peers_entry_adds(const struct wk_slot *s, const struct wk_raft_entry
  * seconds old, so the commit index must also have stood still. */
 static bool peers_declines(struct wk_slot *s, const struct wk_raft_msg *m, size_t bytes)
 {
+    if (s->repair.declines && m->type == WK_RAFT_MSG_APPEND && m->n_entries)
+        return true; /* refill.c */
     if (m->type != WK_RAFT_MSG_APPEND || !m->n_entries || s->id == WK_SLOT_CONTROL ||
         !wk_space_is_shared(s->cluster) || wk_space_takes(s->cluster, bytes))
         return false;

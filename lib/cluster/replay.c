@@ -82,7 +82,7 @@ static int replay_commands(const struct replay *r, wkim_slice entry)
 
         if (c.bad)
             return replay_is_skipped(r, 0) ? WKIM_OK : WKIM_ECORRUPT;
-        if (op != WK_SLOT_SKIP)
+        if (op != WK_SLOT_SKIP && op != WK_SLOT_CHECK)
             rc = m->apply(m->user, r->slot, r->txn, id, op, body, NULL);
         if (rc == WKIM_EVERSION && replay_is_skipped(r, op))
             rc = WKIM_OK;

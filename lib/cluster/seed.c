@@ -53,7 +53,7 @@ static void seed_try(struct wk_seed *x)
 {
     struct wk_cluster *c = x->slot->cluster;
 
-    if (atomic_load(&c->refusing))
+    if (atomic_load(&c->refusing) || x->slot->repair.holds)
         return;
     if (!x->counted && atomic_fetch_add(&c->seeds, 1) >= SEEDS_MAX) {
         atomic_fetch_sub(&c->seeds, 1);
@@ -125,7 +125,7 @@ static void seed_back(struct wk_shard *sh, struct wk_post *post)
         seed_fail(x, x->rc, "");
     else if (x->logged)
         seed_logged(x);
-    else if (x->superseded)
+    else if (x->superseded || x->slot->repair.holds)
         seed_rest(x, 0);
     else if (x->whole)
         seed_log(x);
@@ -359,6 +359,16 @@ int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req)
     wk_seed_watch(wk_slot_runner(s));
     seed_rest(x, 0);
     return WKIM_OK;
+}
+
+int wk_seed_hold(struct wk_slot *s)
+{
+    struct wk_seed *x = s->seed;
+
+    if (x->state == WK_SEED_READS || x->state == WK_SEED_LOGS)
+        return WKIM_EAGAIN;
+    seed_rest(x, 0);
+    return wk_seed_mark_invalid(s, x->superseded ? &x->next : &x->req);
 }
 
 int wk_slot_forget(struct wk_slot *s, uint64_t left_at)

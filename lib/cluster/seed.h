@@ -72,6 +72,10 @@ void wk_copy_run(struct wk_read_job *j);
 int wk_seed_mark_get(struct wk_store *s, uint32_t slot, struct wk_seed_mark *out);
 
 /* @shard */
+/* Marks the rows as waiting for this state, or with index 0 for their removal. */
+int wk_seed_mark_invalid(struct wk_slot *s, const struct wk_raft_snapshot_req *req);
+/* Makes the transfer rest with such a mark, while repair.holds is set.  WKIM_EAGAIN: ask again. */
+int wk_seed_hold(struct wk_slot *s);
 int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req);
 /* The slot's rows and its log leave this node; then it is not open any more.  Nobody may count on
  * them: by the entry left_at this node was a member no more.  WKIM_OK or WKIM_ENOMEM. */

@@ -232,7 +232,7 @@ static int slot_refusal(const struct wk_slot *s, const struct wk_call *c)
     int rc = wk_cluster_refusal(s->cluster, true);
 
     if (rc == WKIM_OK && (s->cluster->space.level || wk_peers_lack_space(s)) &&
-        !s->machine->frees(c->op, wk_blob_slice(c->in)))
+        c->op != WK_SLOT_CHECK && !s->machine->frees(c->op, wk_blob_slice(c->in)))
         rc = WKIM_ENOSPC;
     return (rc == WKIM_ENOSPC || rc == WKIM_EBUSY) && s->id == WK_SLOT_CONTROL ? WKIM_OK : rc;
 }

@@ -29,6 +29,7 @@ enum wk_wire_kind {
     WK_WIRE_TUNNEL = 15, /* a whole frame to or from a relay (tunnel.c); feature level 4 */
     WK_WIRE_CLOCK = 16, /* clocks_probe.c; only to nodes that support feature level 4 */
     WK_WIRE_PROBE = 20, /* a whole frame that tests a connection (path.c); feature level 5 */
+    WK_WIRE_VERIFY = 21, /* checksum.c; feature level 5 */
     /* Of feature level 5 (confirm.c): */
     WK_WIRE_READ = 24,    /* u64 member that will witness the answer, then as CALL */
     WK_WIRE_CONFIRM = 25, /* u64 term, u64 round: does the receiver follow the sender? */

@@ -124,9 +124,9 @@ int wk_control_own_data(struct wk_control *k, struct wkim_error *err)
 
     for (uint32_t i = 0; i < WK_SLOT_COUNT_MAX && !k->holds; i++) {
         const int rc = wk_applied_get(k->opt.store, i, &row);
-        if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        if (rc != WKIM_OK && rc != WKIM_ENOTFOUND && rc != WKIM_ECORRUPT)
             return wk_fail(err, rc, "slot %u cannot be read: %s", i, wkim_strerror(rc));
-        k->holds = rc == WKIM_OK;
+        k->holds = rc != WKIM_ENOTFOUND;
     }
     return WKIM_OK;
 }

@@ -9,6 +9,7 @@
 
 #define CHUNK_BYTES (1u << 20)
 #define WAIT_MS 200
+#define TRIES 8 /* each avoids the damaged replicas that the earlier ones met */
 #define ID_MASK ((UINT64_C(1) << 53) - 1) /* exact as a JSON number */
 
 struct job {
@@ -124,11 +125,26 @@ static int backup_make(struct job *j)
     return rc < 0 ? rc : WKIM_OK;
 }
 
+/* The head names the applied index of each source, so another source means another beginning.  A
+ * stream that has handed out bytes cannot have one. */
+static int backup_make_around_damage(struct job *j)
+{
+    int rc = backup_make(j);
+
+    for (int i = 1; i < TRIES && rc != WKIM_OK && j->gather.may_retry && !j->offset; i++) {
+        wk_buf_clear(&j->chunk);
+        j->progress.slots = 0;
+        j->err = (wkim_error){ 0 };
+        rc = backup_make(j);
+    }
+    return rc;
+}
+
 static void *backup_main(void *arg)
 {
     struct job *j = arg;
     const struct wk_log *log = &j->gather.node->log;
-    const int rc = backup_make(j);
+    const int rc = backup_make_around_damage(j);
     const uint32_t slots = j->progress.slots, slot_count = j->gather.head.slot_count;
     const bool good = rc == WKIM_OK && slots == slot_count;
     const char *dir = *j->dir ? j->dir : "-";

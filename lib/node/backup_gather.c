@@ -122,14 +122,31 @@ static int gather_ask_leaders(struct wk_gather *g, wkim_error *err)
                    rc == WKIM_ETIMEOUT ? "timed out" : wkim_strerror(rc));
 }
 
+/* The source has no usable replica: the leader is next, and then each node in turn. */
+static void gather_pass_over(struct wk_gather *g, uint32_t slot)
+{
+    const uint16_t leader = wk_cluster_leader(g->node->cluster, slot);
+    uint16_t node = g->source[slot];
+
+    do
+        node = (uint16_t)((node + 1u) % WK_NODES_MAX);
+    while (node != gather_self(g) && !wk_cluster_member_link(g->node->cluster, node));
+    g->instead[slot] = !g->instead[slot] && leader && leader != g->source[slot] ? leader : node;
+}
+
 /* A replica on this node comes first: it needs no network, and shares one snapshot. */
-static uint16_t gather_choose(const struct wk_gather *g, uint32_t slot, bool patient)
+static uint16_t gather_choose(struct wk_gather *g, uint32_t slot, bool patient)
 {
     struct wk_row_applied at;
     const int rc = wk_slot_stored(g->node->store, slot, &at);
 
     if (!g->remote)
         return rc == WKIM_ENOTFOUND ? 0 : gather_self(g);
+    if (g->instead[slot] && !patient && g->source[slot] == g->instead[slot] &&
+        !g->head.applied[slot].index)
+        gather_pass_over(g, slot);
+    if (g->instead[slot])
+        return g->instead[slot];
     if (rc == WKIM_OK && (patient || at.index >= g->wanted[slot]))
         return gather_self(g);
     const uint16_t leader = wk_cluster_leader(g->node->cluster, slot);
@@ -146,6 +163,8 @@ static void gather_note_snapshot(struct wk_gather *g, const wkim_reply *r, bool 
     if (level > g->head.level)
         g->head.level = level;
     for (uint32_t i = 0; i < g->head.slot_count && wk_snapshot_slot_next(&s, &c); i++) {
+        if (g->remote && g->source[i] == (uint16_t)r->tag && !s.index)
+            gather_pass_over(g, i);
         if (g->source[i] == (uint16_t)r->tag && s.index >= g->wanted[i] &&
             (!effects || s.first_effect > g->wanted[i]))
             g->head.applied[i] = (struct wk_row_applied){ s.index, s.term, s.mark };
@@ -167,9 +186,9 @@ static int gather_catch_up(struct wk_gather *g, bool effects, wkim_error *err)
         uint32_t lagging = 0;
 
         rc = WKIM_ETIMEOUT;
-        memset(g->head.applied, 0, sizeof(g->head.applied));
         for (uint32_t i = 0; i < g->head.slot_count; i++)
             g->source[i] = gather_choose(g, i, wk_now_ms() < began_ms + OWN_LAG_MS);
+        memset(g->head.applied, 0, sizeof(g->head.applied));
         gather_send_to_sources(g, WK_SNAPSHOT_TAKE, true);
         for (wkim_reply *r; (r = gather_next(g, wk_now_ms() + LAG_MS)); wkim_reply_free(r)) {
             if (r->code == WKIM_OK)
@@ -188,6 +207,8 @@ static int gather_catch_up(struct wk_gather *g, bool effects, wkim_error *err)
             until_ms = wk_now_ms() + LAG_MS;
         }
     } while (gather_pause(g, until_ms));
+    if (g->instead[slot])
+        return wk_fail(err, rc, "no node has an intact and up-to-date replica of slot %u", slot);
     return wk_fail(err, rc, "slot %u is not known to be up to date on node %u: %s", slot,
                    g->source[slot], rc == WKIM_ETIMEOUT ? "timed out" : wkim_strerror(rc));
 }
@@ -210,8 +231,9 @@ static int gather_replica_count(struct wk_gather *g, wkim_error *err)
 int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 {
     struct wkim_node *n = g->node;
-    int rc = wkim_queue_new(&g->answers);
+    int rc = g->answers ? WKIM_OK : wkim_queue_new(&g->answers);
 
+    g->may_retry = false;
     g->remote = n->control && wkim_node_level(n) >= WK_LEVEL_3;
     g->head.slot_count = wk_cluster_slot_count(n->cluster);
     g->head.unix_ms = wk_clock_wall_ms(n->clock);
@@ -287,6 +309,10 @@ int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_wi
         return wk_fail(err, WKIM_ETIMEOUT,
                        "node %u was lost before slot %u was saved: repeat the backup",
                        g->source[slot], slot);
+    if (g->remote && (rc == WKIM_ECORRUPT || rc == WKIM_EIO)) {
+        gather_pass_over(g, slot);
+        g->may_retry = g->instead[slot] != g->source[slot];
+    }
     return wk_fail(err, rc, "slot %u cannot be read on node %u: %s", slot, g->source[slot],
                    wkim_strerror(rc));
 }

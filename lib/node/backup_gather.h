@@ -10,13 +10,15 @@ struct wk_gather {
     uint64_t id;
     _Atomic bool cancelled; /* any thread may set it */
     struct wk_backup_head head;
+    bool may_retry; /* a read met damage: after another wk_gather_begin it uses another replica */
     /* Private. */
     wkim_queue *answers;
     bool remote;      /* the feature level allows asking other nodes */
     uint32_t pending; /* requests of this round without an answer */
     uint64_t round, renewed_ms;
-    uint64_t wanted[WK_SLOT_COUNT_MAX]; /* applied by the leader */
-    uint16_t source[WK_SLOT_COUNT_MAX]; /* the node that is read; 0: the slot is left out */
+    uint64_t wanted[WK_SLOT_COUNT_MAX];  /* applied by the leader */
+    uint16_t source[WK_SLOT_COUNT_MAX];  /* the node that is read; 0: the slot is left out */
+    uint16_t instead[WK_SLOT_COUNT_MAX]; /* the node to try after an unusable replica; 0: none */
 };
 /* Fills g->head.  Call wk_gather_end also after a failure. */
 int wk_gather_begin(struct wk_gather *g, wkim_error *err);

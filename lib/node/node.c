@@ -1,5 +1,6 @@
 /* Building, starting and stopping a node. */
 #include "node/node.h"
+#include "cluster/verify.h"
 #include "im/restored.h"
 #include "node/cluster.h"
 #include <errno.h>
@@ -391,6 +392,10 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
         rc = wk_cluster_new(&n->cluster, &o, err);
     if (rc == WKIM_OK && im_set_cluster(n->im, n->cluster) != WKIM_OK)
         rc = wk_fail(err, WKIM_ENOMEM, "im: out of memory");
+    if (rc == WKIM_OK && !n->world &&
+        wk_verify_new(n->cluster, node_number(n->cfg, "storage.verifyInterval"),
+                      node_number(n->cfg, "storage.verifyRate")) != WKIM_OK)
+        rc = wk_fail(err, WKIM_ENOMEM, "verification: out of memory");
     return rc;
 }
 
@@ -467,6 +472,8 @@ static int node_start(wkim_node *n, wkim_error *err)
     n->started = true;
     wk_cluster_start(n->cluster);
     wk_node_cluster_configure(n, n->cfg);
+    if (wk_verify_start(n->cluster) != WKIM_OK)
+        return wk_fail(err, WKIM_EAGAIN, "verification: cannot start a thread");
     return wk_node_links_start(n, err);
 }
 
@@ -588,6 +595,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     wk_eraser_free(n->eraser);
     n->eraser = NULL;
     wk_scrub_stop(n);
+    wk_verify_stop(n->cluster);
     atomic_store(&n->stopping, true);
     wk_listen_stopping(n);
     im_keep_stop(n->im);

@@ -5,6 +5,7 @@
 #include <wkim/config.h>
 #include <wkim/node.h>
 
+#include "cluster/verify.h"
 #include "members/replication.h"
 
 /* Zero without a cluster.  *changing: the groups whose members are changing. */

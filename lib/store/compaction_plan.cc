@@ -343,6 +343,18 @@ std::optional<Job> Plan::requested()
     return {};
 }
 
+std::optional<Job> Plan::in_place(uint64_t table) const
+{
+    for (size_t run = 0; run < runs_.size(); run++)
+        for (Table *t : runs_[run].tables)
+            if (t->number == table) {
+                Job job = gather({ run, t }, run);
+                job.level = runs_[run].level;
+                return job;
+            }
+    return {};
+}
+
 uint64_t Plan::debt_bytes() const
 {
     uint64_t bytes = 0;

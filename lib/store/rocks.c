@@ -51,7 +51,7 @@ struct rocks {
     bool flusher_runs, stop;
     _Atomic bool flusher_late; /* a writer waited in vain; changed under turn_lock */
     _Atomic int *fault; /* of the store; ended by the flusher */
-    _Atomic bool *damaged; /* of the store */
+    struct wk_damage damage;
     _Atomic uint32_t failures; /* of the background's writes */
     _Atomic uint64_t stall_checked_ms;
     _Atomic bool stalled;
@@ -68,11 +68,9 @@ static int rocks_fail(struct wkim_error *err, char *text, const char *what)
     return code;
 }
 
-static int rocks_note_damage(const struct rocks *r, int rc)
+static int rocks_note_damage(struct rocks *r, int rc)
 {
-    if (rc == WKIM_ECORRUPT)
-        atomic_store(r->damaged, true);
-    return rc;
+    return wk_damage_note(&r->damage, rc);
 }
 
 static int rock_get_by(struct rocks *r, const rocksdb_readoptions_t *read, enum wk_column c,
@@ -127,7 +125,7 @@ static int rocks_cut(void *self, wkim_slice lo, wkim_slice hi, struct wk_store *
     struct rocks *r = self;
 
     (void)lo; /* where scans begin */
-    return wk_rocks_cut(out, r->db, r->family, hi, r->damaged);
+    return wk_rocks_cut(out, r->db, r->family, hi, &r->damage);
 }
 
 static int rocks_batch_new(void *self, void **out)
@@ -239,9 +237,9 @@ static void rock_on_background_error(void *user, const char *text)
     rock_fault_begin(r, wk_rocks_code_of(text));
 }
 
-static void rock_on_damage(void *user)
+static void rock_on_damage(void *user, const char *text)
 {
-    (void)rocks_note_damage(user, WKIM_ECORRUPT);
+    (void)rocks_note_damage(user, wk_rocks_code_of(text));
 }
 
 /* A file system that tells no size counts as large and empty. */
@@ -706,7 +704,7 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
     snprintf(r->dir, sizeof(r->dir), "%s", dir);
     r->fault = &s->fault;
-    r->damaged = &s->damaged;
+    r->damage.found = &s->damaged;
     r->reserve_bytes = opt ? opt->reserve_bytes : 0;
     r->memtable_bytes = wk_rocks_memtable_bytes(opt);
     r->compactor = wk_compactor_new(&(struct wk_compactor_options){
@@ -741,6 +739,9 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
         rocks_close(r);
         return rc;
     }
+    r->damage.db = r->db;
+    r->damage.compactor = r->compactor;
+    s->damage = &r->damage;
     s->ops = &rocks_ops;
     s->self = r;
     return WKIM_OK;

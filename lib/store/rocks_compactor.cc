@@ -7,11 +7,13 @@
 #include <map>
 #include <mutex>
 #include <numeric>
+#include <utility>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include <rocksdb/db.h>
 #include <rocksdb/version.h>
+#include "store/rocks_damage.h"
 #include "store/rocks_tables.hpp"
 
 using namespace wk_compaction;
@@ -63,6 +65,12 @@ struct Disk {
     uint64_t free = 0, size = 0, reserve = 0;
 
     uint64_t spare() const { return free > reserve ? free - reserve : 0; }
+};
+
+struct Rewrite {
+    uint64_t table;
+    const wk_gaps *gaps;
+    std::optional<Status> result;
 };
 
 uint64_t number_of(const std::string &path)
@@ -143,6 +151,7 @@ struct wk_compactor {
     bool stop = false, woken = false, stepping = false;
     enum { NO_SCRUB, SCRUB_ASKED, SCRUB_RUNS } scrub = NO_SCRUB;
     Status scrub_result;
+    Rewrite *wanted_rewrite = nullptr; // until it begins
 
     // The rest belongs to the compactor's thread.
     rocksdb::DB *db = nullptr;
@@ -156,7 +165,8 @@ struct wk_compactor {
     Limits limits(const Family &f, const Disk &disk) const;
     void mark(Family &f, const Limits &l) const;
     void measure(Family &f) const;
-    Status compact(Family &f, Job job, const Limits &l);
+    Status compact(Family &f, Job job, const Limits &l, const wk_gaps *gaps = nullptr);
+    Status rewrite(const Rewrite &r);
     Status survey(Disk &disk, bool begin_scrub);
     Status step(bool begin_scrub, bool &worked);
     void run();
@@ -295,7 +305,7 @@ void wk_compactor::measure(Family &f) const
     }
 }
 
-Status wk_compactor::compact(Family &f, Job job, const Limits &l)
+Status wk_compactor::compact(Family &f, Job job, const Limits &l, const wk_gaps *gaps)
 {
     const bool late = f.runs.size() >= LEVEL0_URGENT + LEVELS;
     // Tables of equal size, without a small one at the end.
@@ -307,7 +317,7 @@ Status wk_compactor::compact(Family &f, Job job, const Limits &l)
 
     options.compression = rocksdb::kDisableCompressionOption; // that of the family
     options.output_file_size_limit = pieces == 1 ? l.table_bytes * 9 / 8 : live / pieces * 9 / 8;
-    options.max_subcompactions = late ? static_cast<uint32_t>(opt.threads) : 1;
+    options.max_subcompactions = late && !gaps ? static_cast<uint32_t>(opt.threads) : 1;
     output = { std::move(job), l.table_bytes, static_cast<uint64_t>(time(nullptr)) };
     for (const Table *t : output.job.inputs) {
         numbers.push_back(t->number);
@@ -316,7 +326,9 @@ Status wk_compactor::compact(Family &f, Job job, const Limits &l)
             output.deleted_at_s = std::min(output.deleted_at_s, t->deleted_at_s);
     }
     const auto work = [&] {
+        wk_gaps_skip(gaps);
         s = db->CompactFiles(options, f.handle, names, output.job.level, -1, &written);
+        wk_gaps_skip(nullptr);
     };
     (void)db->DisableFileDeletions();
     if (urgent || late)
@@ -352,6 +364,32 @@ Status wk_compactor::survey(Disk &disk, bool begin_scrub)
         }
     }
     return Status::OK();
+}
+
+// Within its level, so that other damaged tables are not in the way.
+Status wk_compactor::rewrite(const Rewrite &r)
+{
+    Disk disk;
+
+    if (Status s = survey(disk, false); !s.ok())
+        return s;
+    for (Family &f : families) {
+        Limits l = limits(f, disk);
+        std::optional<Job> job = Plan(f.runs, l).in_place(r.table);
+
+        if (!job)
+            continue;
+        if (job->bytes > l.room_bytes)
+            return Status::NoSpace();
+        if (job->level == 0) // there, each table is a run
+            l.table_bytes = disk.size;
+        urgent = true;
+        Status s = compact(f, std::move(*job), l, r.gaps);
+        for (auto &[number, t] : f.tables) // they may only have been in a job with this one
+            t.damaged &= !s.ok();
+        return s;
+    }
+    return Status::NotFound();
 }
 
 // Does the most urgent piece of work.  Without any, the result says whether a scrub is complete.
@@ -410,7 +448,8 @@ void wk_compactor::run()
 
     while (!stop) {
         const Clock::time_point began = Clock::now();
-        const bool begin_scrub = scrub == SCRUB_ASKED;
+        Rewrite *const repair = std::exchange(wanted_rewrite, nullptr);
+        const bool begin_scrub = scrub == SCRUB_ASKED && !repair;
         bool worked = false;
 
         if (scrub != SCRUB_RUNS)
@@ -419,12 +458,14 @@ void wk_compactor::run()
         woken = false;
         stepping = true;
         hold.unlock();
-        const Status s = step(begin_scrub, worked);
-        if (s.IsCorruption())
-            opt.damaged(opt.user);
+        const Status s = repair ? rewrite(*repair) : step(begin_scrub, worked);
+        if (s.IsCorruption() && worked)
+            opt.damaged(opt.user, s.ToString().c_str());
         hold.lock();
+        if (repair)
+            repair->result = s;
         stepping = false;
-        const bool rests = !worked || !s.ok();
+        const bool rests = !repair && (!worked || !s.ok());
         if (rests && scrub == SCRUB_RUNS) {
             scrub = NO_SCRUB;
             scrub_result = s;
@@ -504,6 +545,22 @@ char *wk_compactor_scrub(wk_compactor *c, void *cancel)
         c->changed.wait_for(hold, 100ms);
     c->scrub = wk_compactor::NO_SCRUB;
     return c->scrub_result.ok() ? nullptr : strdup(c->scrub_result.ToString().c_str());
+}
+
+char *wk_compactor_rewrite(wk_compactor *c, uint64_t table, const wk_gaps *gaps, void *cancel)
+{
+    const auto &cancelled = *static_cast<std::atomic<bool> *>(cancel);
+    std::unique_lock<std::mutex> hold(c->lock);
+    Rewrite r{ table, gaps, {} };
+
+    c->wanted_rewrite = &r;
+    c->woken = true;
+    c->changed.notify_all();
+    while (!r.result && !(c->wanted_rewrite && (c->stop || cancelled)))
+        c->changed.wait_for(hold, 100ms);
+    c->wanted_rewrite = nullptr;
+    const Status s = r.result.value_or(Status::Incomplete("cancelled"));
+    return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
 
 wk_compactor_stats wk_compactor_get_stats(wk_compactor *c)

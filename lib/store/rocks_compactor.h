@@ -10,13 +10,14 @@
 extern "C" {
 #endif
 struct wk_compactor;
+struct wk_gaps;
 struct wk_compactor_options {
     uint64_t memtable_bytes;
     uint64_t purge_s; /* deleted rows leave the tables after this long; 0: when it pays */
     int threads;      /* of one compaction, while they are behind */
     /* These are called on the compactor's thread.  False: the disk fails, so nothing starts. */
     bool (*space)(void *user, uint64_t *free_bytes, uint64_t *size, uint64_t *reserve);
-    void (*damaged)(void *user);
+    void (*damaged)(void *user, const char *error);
     /* A compaction is complete, and these tables are about to be deleted. */
     void (*merged)(void *user, const uint64_t *tables, size_t n);
     void *user;
@@ -42,6 +43,9 @@ void wk_compactor_await(struct wk_compactor *c);
 /* Blocks until no table holds a row that a flushed write has deleted or replaced.  `cancel` points
  * to an atomic bool.  One call at a time.  NULL or the error (rocksdb_free). */
 char *wk_compactor_scrub(struct wk_compactor *c, void *cancel);
+/* The same for wk_table_rewrite (damage.h).  Once it has begun, it is not cancelled. */
+char *wk_compactor_rewrite(struct wk_compactor *c, uint64_t table, const struct wk_gaps *gaps,
+                           void *cancel);
 struct wk_compactor_stats wk_compactor_get_stats(struct wk_compactor *c);
 #ifdef __cplusplus
 }

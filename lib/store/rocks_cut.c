@@ -10,7 +10,8 @@
 struct cut {
     rocksdb_t *db;
     rocksdb_column_family_handle_t **family;
-    _Atomic bool *damaged;
+    struct wk_damage *damage;
+    uint32_t losses; /* when it was made: a snapshot does not keep the rows of dropped blocks */
     const rocksdb_snapshot_t *snapshot;
     rocksdb_readoptions_t *read;
     rocksdb_iterator_t *it[WK_COLUMN_COUNT];
@@ -24,9 +25,7 @@ static int cut_fail(const struct cut *cut, char *text)
     const int code = wk_rocks_code_of(text);
 
     rocksdb_free(text);
-    if (code == WKIM_ECORRUPT)
-        atomic_store(cut->damaged, true);
-    return code;
+    return wk_damage_note(cut->damage, code);
 }
 
 static void cut_close(void *self)
@@ -79,7 +78,9 @@ static int cut_scan(void *self, enum wk_column c, const struct wk_range *range, 
     }
     cut->scanning[c] = false;
     rocksdb_iter_get_error(it, &text);
-    return text ? cut_fail(cut, text) : rc;
+    if (text)
+        return cut_fail(cut, text);
+    return wk_damage_lost_since(cut->damage, cut->losses, range->lo) ? WKIM_ECORRUPT : rc;
 }
 
 static int cut_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
@@ -94,7 +95,7 @@ static int cut_get(void *self, enum wk_column c, wkim_slice key, wk_backend_valu
         return cut_fail(cut, text);
     const int rc = p ? fn(arg, wk_slice(p, n)) : WKIM_ENOTFOUND;
     rocksdb_free(p);
-    return rc;
+    return wk_damage_lost_since(cut->damage, cut->losses, key) ? WKIM_ECORRUPT : rc;
 }
 
 static const struct wk_backend_ops cut_ops = { .close = cut_close,
@@ -102,7 +103,7 @@ static const struct wk_backend_ops cut_ops = { .close = cut_close,
                                                .scan = cut_scan };
 
 int wk_rocks_cut(struct wk_store *out, rocksdb_t *db, rocksdb_column_family_handle_t **family,
-                 wkim_slice hi, _Atomic bool *damaged)
+                 wkim_slice hi, struct wk_damage *damage)
 {
     struct cut *cut = wk_calloc(1, sizeof(*cut));
 
@@ -112,7 +113,8 @@ int wk_rocks_cut(struct wk_store *out, rocksdb_t *db, rocksdb_column_family_hand
     memcpy(cut->hi, hi.p, hi.n);
     cut->db = db;
     cut->family = family;
-    cut->damaged = damaged;
+    cut->damage = damage;
+    cut->losses = damage->losses;
     cut->snapshot = rocksdb_create_snapshot(db);
     cut->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_snapshot(cut->read, cut->snapshot);

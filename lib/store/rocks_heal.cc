@@ -23,6 +23,7 @@
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
+#include "store/rocks_files.hpp"
 
 // PeriodicTaskScheduler::Default(), which no header has and only an open would call.
 extern "C" void *rocks_timer() __asm__("_ZN7rocksdb21PeriodicTaskScheduler7DefaultEv")
@@ -137,7 +138,7 @@ class Manifest : public rocksdb::FSWritableFileOwnerWrapper {
 class Files : public rocksdb::FileSystemWrapper {
   public:
     explicit Files(Guard &guard)
-        : FileSystemWrapper(rocksdb::FileSystem::Default()), guard_(guard) {}
+        : FileSystemWrapper(wk_rocks_table_files()), guard_(guard) {}
 
     const char *Name() const override { return "wkim"; }
 

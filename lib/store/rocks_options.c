@@ -1,5 +1,6 @@
 #include "store/rocks_options.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include "store/key.h"
 #include "store/rocks_memtable.h"
@@ -35,6 +36,7 @@ static const char *const database_pinned[] = {
     "write_dbid_to_manifest=false",
     "write_identity_file=true",
     "fail_if_options_file_error=false",
+    "compaction_verify_record_count=false", /* a repair leaves out damaged blocks */
     "compaction_readahead_size=2097152",
     "delete_obsolete_files_period_micros=21600000000",
 };
@@ -256,8 +258,21 @@ void wk_rocks_options_fini(struct wk_rocks_options *o)
     o->db = NULL;
 }
 
+static _Thread_local uint64_t failed_table;
+
+uint64_t wk_rocks_take_failed_table(void)
+{
+    const uint64_t table = failed_table;
+
+    failed_table = 0;
+    return table;
+}
+
 int wk_rocks_code_of(const char *text)
 {
+    const char *name = strrchr(text, '/');
+
+    failed_table = name && strstr(name, ".sst") ? strtoull(name + 1, NULL, 10) : 0;
     if (strstr(text, "No space left"))
         return WKIM_ENOSPC;
     if (strstr(text, "No such file")) /* its own files are never missing for another reason */

@@ -2,6 +2,7 @@
 #ifndef WK_STORE_ROCKS_OPTIONS_H
 #define WK_STORE_ROCKS_OPTIONS_H
 #include <rocksdb/c.h>
+#include "base/limits.h"
 #include "store/backend.h"
 
 /* RocksDB insists on a family called "default"; it holds the marker of wk_store_flush only. */
@@ -37,6 +38,21 @@ int wk_rocks_code_of(const char *text); /* of an error of RocksDB */
  * what it holds; else WKIM_ECORRUPT. */
 int wk_look_code_of(const char *text);
 
+/* The table that this thread's last wk_rocks_code_of found damaged, once; 0: none. */
+uint64_t wk_rocks_take_failed_table(void);
+
+/* damage.c */
+struct wk_damage {
+    rocksdb_t *db;
+    struct wk_compactor *compactor;
+    _Atomic bool *found; /* of the store */
+    _Atomic uint64_t suspect;
+    _Atomic uint32_t losses; /* counts the rewrites that dropped blocks */
+    _Atomic uint32_t lost_at[WK_SLOT_COUNT_MAX + 1]; /* the last of them, by slot; then the rest */
+};
+int wk_damage_note(struct wk_damage *d, int rc); /* the result of a read, which it returns */
+bool wk_damage_lost_since(const struct wk_damage *d, uint32_t losses, wkim_slice key);
+
 /* flushed.c; dir: of the store; on_disk: gets the rows as they are there. */
 bool wk_flushed_write(const char *dir, uint64_t no, struct wk_store *on_disk);
 uint64_t wk_flushed_read(const char *dir); /* 0: not known */
@@ -54,9 +70,9 @@ void wk_rocks_set_tier(rocksdb_readoptions_t *o, enum wk_rocks_tier tier);
 int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                        enum wk_rocks_tier tier, const struct wk_range *range, wk_backend_each fn,
                        void *arg);
-/* rocks_cut.c: cut() of the back end.  db, family and damaged outlive *out. */
+/* rocks_cut.c: cut() of the back end.  db, family and damage outlive *out. */
 int wk_rocks_cut(struct wk_store *out, rocksdb_t *db, rocksdb_column_family_handle_t **family,
-                 wkim_slice hi, _Atomic bool *damaged);
+                 wkim_slice hi, struct wk_damage *damage);
 /* rocks_stats.c */
 uint64_t wk_rocks_property(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *name);
 void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,

@@ -16,6 +16,7 @@ from nodes import DAY, MIB, ROOT, srv
 from traffic import PERIOD, STAY, Traffic
 
 sys.path.append(str(ROOT / "test" / "runner"))
+import checksums
 import results
 
 BACKUP_WEEKS = 13
@@ -90,6 +91,7 @@ class Run:
         by_node = [list(samples) for samples in zip(*steady)]
         fullest = [max(samples, key=lambda s: s.fullness) for samples in steady]
         return {serves: [],
+                "the checksums are equal": checksums.problems(self.nodes.all),
                 "the disks stay full": list(bounds.fullness(fullest, self.a.full)),
                 "disk use levels off": [p for samples in by_node for p in bounds.disk_use(samples)],
                 "the log keeps to its size": [p for samples in by_node for p in bounds.log_size(samples)],

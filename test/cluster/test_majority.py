@@ -6,6 +6,9 @@ import unittest
 import three
 from three import srv
 
+# isort: split
+import checksums
+
 OPTIONS = {"cluster": {"joinToken": "secret", "slotCount": 4}}
 ROOMS = ["room%d" % i for i in range(12)]
 WAY_OUT = "docs/operations.md"
@@ -55,7 +58,10 @@ class Majority(three.Running, unittest.TestCase):
         second = srv.Server(srv.merged(OPTIONS, {"cluster": {
             "nodeId": 2, "seed": ["%s:%d" % (first.host, first.ports["cluster"])]}}))
         self.addCleanup(srv.Running.end, self, second)
-        return second.start(three.READY_S)
+        second.start(three.READY_S)
+        srv.wait_for(lambda: not second.call("GET", "/cluster/status")[1]["waits"], 120)
+        self.assertEqual(checksums.problems([first, second]), [])
+        return second
 
     def test_only_the_dead_one_of_three_is_discarded(self):
         asked, _, dead = self.content(3)

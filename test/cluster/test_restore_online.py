@@ -5,6 +5,7 @@ import unittest
 import urllib.request
 
 import restores  # isort: skip
+import checksums
 import console
 import receiver
 import wkproto
@@ -58,6 +59,7 @@ class Online(restores.Restores, unittest.TestCase):
         self.assertEqual({epoch(node) for node in cluster.nodes} - {0}, {epoch(frozen)})
         self.assert_has(cluster, self.acknowledged)
         self.assertEqual(self.say(cluster, "g1"), SKIP + 3)
+        self.assertEqual(checksums.problems(cluster.nodes), [])
         cluster.lose(cluster.leader_of("g1"))
         self.assertEqual(self.say(cluster, "g1", client_msg_no="once"), SKIP + 4)
         self.assertEqual(self.unread(cluster)["g1"], 4)

@@ -6,6 +6,9 @@ import shutil
 from load import Load
 from releases import LEVEL, NEW, V0_1, Case, command, console, launch, run, srv, start, status, wkproto
 
+# isort: split
+import checksums
+
 
 class Clusters(Case):
     def settle(self, cluster, level):
@@ -63,6 +66,7 @@ class Rolling(Clusters):
         load.wait_for_progress()
         load.verify()
         verify()
+        self.assertEqual(checksums.problems(cluster.nodes), [])
         for node in cluster.nodes:
             node.kill()
             self.assert_old_release_refuses(node)

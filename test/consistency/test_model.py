@@ -18,6 +18,9 @@ from model import PERSON, Channel
 from views import VIEWS, unread_totals
 from world import NotNow, World
 
+# isort: split
+import checksums
+
 APPS = [apps.Adapters, apps.Phones]
 FOLLOWERS = [*APPS, followers.UpdateCursors, followers.ConversationLists, followers.Feed, followers.MirrorTables,
              late.RepeatedRecvs, late.Webhooks]
@@ -89,6 +92,7 @@ class Consistency(unittest.TestCase):
             w.settle()
             time.sleep(LIST_OVERLAP_S if number % 6 == 5 else max(0, w.expiry - time.time()))
             self.compare(w, f"round {number}", following)
+        self.assertEqual(checksums.problems(w.nodes), [])
         for make in chosen([copies.backup, copies.export]):
             self.compare(make(w), f"after {make.__name__}")
 
@@ -97,6 +101,7 @@ class Consistency(unittest.TestCase):
         deck = shuffled(w, chosen(outages.DECK))
         outages.play(w, chosen(APPS), lambda count: [self.step(w, deck) for _ in range(count)],
                      lambda when, following: self.compare(w, when, following, views=()), ROUNDS)
+        self.assertEqual(checksums.problems(w.nodes), [])
 
     def run_model(self, offset, count, replicas, play=None, **conversation):
         w = World(self, SEED + offset, count, replicas, conversation | CACHE)

@@ -71,6 +71,11 @@ static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t
     if (wk_problem_find(waits, "state_damaged", 0) &&
         !wk_problem_find(list, "state_damaged", s->node))
         wk_problem_add(list, damaged, s->node, 0, "a table of node %u is damaged", s->node);
+    const struct wk_verify_status found = wk_verify_status(n->cluster);
+    if (found.disputed_slots)
+        wk_problem_add(list, WK_PROBLEM_REPLICAS_DIFFER, s->node, found.disputed_slots,
+                       "%u slots of node %u have no majority of equal replicas, first slot %u",
+                       found.disputed_slots, s->node, found.first_disputed);
 }
 
 static bool checks_disk_lags(wkim_node *n, long long id, json_t *list)

@@ -4,6 +4,7 @@
 #include "entries.h"
 #include "base/clock.h"
 #include "store/backend.h"
+#include "store/damage.h"
 
 static void shell_in_rows(const struct fixture *f, const char *command)
 {
@@ -205,6 +206,69 @@ static void damage_that_only_a_cut_meets_is_noticed(void **state)
     assert_true(wk_store_damaged(f->store));
 }
 
+static uint64_t newest_damaged_table(struct fixture *f)
+{
+    uint64_t table = wk_table_before(f->store, UINT64_MAX);
+
+    while (table && wk_table_check(f->store, table, NULL, NULL) != WKIM_ECORRUPT)
+        table = wk_table_before(f->store, table);
+    return table;
+}
+
+/* The table lies between two others of level 0.  Its first block is damaged, and two neighbours. */
+static void an_open_store_drops_only_the_damaged_blocks(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_gaps *gaps = wk_gaps_new();
+    struct wk_part part = { 0 };
+    _Atomic bool cancel = false;
+    struct wk_store *cut;
+
+    put_random(f, &g1, 1001, 1010);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    put_random(f, &g1, 1, 1000);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    wk_message_delete(f->txn, 1, &g1, 900);
+    put_random(f, &g1, 1011, 1020);
+    fixture_close(f);
+    damage(f, "ls -S *.sst | head -1", "2000 300000 317000");
+    fixture_open(f);
+    const uint64_t table = newest_damaged_table(f);
+    assert_int_equal(wk_store_cut_all(&cut, f->store), WKIM_OK);
+    assert_int_equal(wk_part_read(&part, cut, 1), WKIM_ECORRUPT);
+    assert_int_equal(wk_store_take_suspect(f->store), table);
+    assert_int_equal(wk_table_check(f->store, table, NULL, gaps), WKIM_OK);
+    assert_true(wk_gaps_touch(gaps, 1) && !wk_gaps_touch(gaps, 0) && !wk_gaps_touch(gaps, 2));
+    assert_int_equal(wk_table_rewrite(f->store, table, NULL, &cancel), WKIM_ECORRUPT);
+    wk_store_close(cut);
+
+    assert_int_equal(wk_store_cut_all(&cut, f->store), WKIM_OK);
+    assert_int_equal(wk_table_rewrite(f->store, table, gaps, &cancel), WKIM_OK);
+    assert_int_equal(wk_part_read(&part, cut, 1), WKIM_ECORRUPT); /* it would lack rows */
+    assert_int_equal(wk_part_read(&part, cut, 2), WKIM_OK);
+    wk_store_close(cut);
+    fixture_close(f);
+    fixture_open(f);
+    assert_int_equal(newest_damaged_table(f), 0);
+    assert_in_range(1019 - messages_of(f, &g1), 3 * 16, 3 * 17);
+    wk_part_fini(&part);
+    wk_gaps_free(gaps);
+}
+
+static void a_table_with_a_damaged_footer_is_copied_without_loss(void **state)
+{
+    struct fixture *f = *state;
+    _Atomic bool cancel = false;
+
+    put_random(f, &g1, 1, 1000);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    damage(f, "ls -S *.sst | head -1", "$(($(stat -c %s $f) - 4))");
+    assert_int_equal(wk_table_rewrite(f->store, newest_damaged_table(f), NULL, &cancel), WKIM_OK);
+    fixture_close(f);
+    fixture_open(f);
+    assert_int_equal(messages_of(f, &g1), 1000);
+}
+
 #define MODEL_TABLE 64
 #define MODEL_ROWS 20000
 
@@ -389,6 +453,8 @@ int main(void)
         DISK(a_damaged_block_costs_no_more_without_a_manifest),
         DISK(a_damaged_table_holds_up_no_flush_however_many_follow),
         DISK(damage_that_only_a_cut_meets_is_noticed),
+        DISK(an_open_store_drops_only_the_damaged_blocks),
+        DISK(a_table_with_a_damaged_footer_is_copied_without_loss),
         DISK(a_merge_that_was_killed_at_its_end_changes_no_row),
         DISK(a_merge_that_was_killed_while_it_deleted_changes_no_row),
         DISK(a_flush_that_was_killed_between_its_tables_does_not_count),

@@ -82,6 +82,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_unreachable: (r) => `等待节点 ${r.node}（${r.address}）：${r.reason}`,
   node_sick: (r) => `节点 ${r.node} 的存储出现故障：详情见该节点的状态`,
   state_damaged: (r) => `${whichNode(r)}的数据已损坏`,
+  replicas_differ: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽的副本不一致，且没有多数副本相同`,
   node_removed: () => '本节点已从集群中移除：请停止它',
   replicas_in_trouble: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽出现故障：${r.reason}`,
   seed_unreachable: (r) => `cluster.seed ${r.address}：${r.reason}`,

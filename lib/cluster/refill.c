@@ -1,0 +1,194 @@
+/* Makes a damaged or outvoted replica take a snapshot (seed.c) from a verified leader.
+ *
+ * The replica stays a voter and keeps its term and vote.  The snapshot replaces its log, so it must
+ * cover every entry that the replica has acknowledged: the replica declines appends until the
+ * leader has applied that much, and then restarts as one whose transfer was interrupted. */
+#include "cluster/repair.h"
+#include "base/mem.h"
+
+#define HOLD_MS 3000
+#define POLL_NS 20000000
+
+struct source {
+    const struct wk_comparison *found;
+    struct wk_raft_snapshot_req leader; /* index 0: unknown */
+};
+
+static bool refill_is_good(const struct wk_comparison *found, uint64_t member)
+{
+    for (uint8_t i = 0; i < found->conf.n_voters; i++)
+        if (found->conf.voters[i] == member)
+            return (found->good & ~found->self) >> i & 1;
+    return false;
+}
+
+/* ---- on the slot's shard --------------------------------------------------------------------- */
+
+static int refill_has_valid_rows(struct wk_slot *s, const void *arg)
+{
+    (void)arg;
+    return s->open && !s->seed;
+}
+
+static int refill_give_way(struct wk_slot *s, const void *arg)
+{
+    const struct wk_comparison *found = arg;
+
+    for (uint8_t i = 0; s->leading && i < found->conf.n_voters; i++) {
+        if (!refill_is_good(found, found->conf.voters[i]))
+            continue;
+        s->handover.copy_failed = true; /* so a node with damage in other slots may take over */
+        (void)wk_slot_hand_over(s, wk_member_node(found->conf.voters[i]));
+    }
+    return WKIM_EAGAIN;
+}
+
+/* Entries of an earlier term that lie behind the leader's position were never committed. */
+static bool refill_covers_log(const struct wk_slot *s, const struct wk_raft_snapshot_req *leader)
+{
+    struct wk_wal_group_state g;
+    uint64_t term;
+
+    if (s->newest_persist || s->log_moves ||
+        wk_wal_writer_group_find(s->cluster->writer, s->id, &g) != WKIM_OK || g.code != WKIM_OK)
+        return false;
+    return leader->index >= g.last_index ||
+           (wk_wal_writer_term(s->cluster->writer, s->id, g.last_index, &term) == WKIM_OK &&
+            leader->term > term);
+}
+
+/* The rows of a replica that has left would return if their deletions were lost. */
+static int refill_hold_absent(struct wk_slot *s)
+{
+    struct wk_seed_mark m;
+    const int rc = wk_seed_mark_get(s->cluster->opt.store, s->id, &m);
+
+    if (rc != WKIM_OK || wk_slot_has_data(s))
+        return WKIM_EAGAIN; /* it is about to be opened */
+    if (m.what != WK_MARK_GONE)
+        return WKIM_OK;
+    s->open = true;
+    s->open = wk_slot_forget(s, m.req.term) == WKIM_OK;
+    return WKIM_EAGAIN;
+}
+
+static int refill_try_hold(struct wk_slot *s, const void *arg)
+{
+    const struct source *from = arg;
+
+    s->repair.holds = true;
+    if (s->seed)
+        return wk_seed_hold(s);
+    if (!s->open)
+        return refill_hold_absent(s);
+    s->repair.declines = !s->leading && !s->unfit && from->leader.index &&
+                         refill_is_good(from->found, from->leader.from);
+    if (!s->repair.declines || !refill_covers_log(s, &from->leader))
+        return refill_give_way(s, from->found);
+    const int rc = wk_seed_mark_invalid(s, &from->leader);
+    if (rc != WKIM_OK)
+        return rc;
+    s->repair.finding = WK_FINDING_REFILLING;
+    s->pause_ms = 0;
+    wk_slot_fails(s, WK_CURE_OPEN, WKIM_ECORRUPT, "its rows are refilled from another replica");
+    return WKIM_OK;
+}
+
+/* ---- on the verifier's thread ---------------------------------------------------------------- */
+
+/* After WKIM_OK the rows are marked as invalid, and stay so while repair.holds is set. */
+static int refill_hold(struct wk_slot *s, const struct wk_comparison *found)
+{
+    const uint64_t until_ms = wk_now_ms() + HOLD_MS;
+    struct source from = { .found = found };
+    int rc;
+
+    do {
+        if (found->good && wk_checksum_ask_leader(s, &from.leader) != WKIM_OK)
+            from.leader.index = 0;
+        rc = wk_verify_on_shard(s, refill_try_hold, &from);
+    } while (rc == WKIM_EAGAIN && wk_now_ms() < until_ms && !s->cluster->verify->stop &&
+             nanosleep(&(struct timespec){ 0, POLL_NS }, NULL) == 0);
+    s->repair.declines = false;
+    return rc;
+}
+
+int wk_refill_slot(struct wk_slot *s, const struct wk_comparison *found)
+{
+    const int rc = s->cluster->space.level ? WKIM_ENOSPC : refill_hold(s, found);
+
+    s->repair.holds = false;
+    return rc;
+}
+
+/* No replica gives up its rows before all have a source.  Leaders move at once, for the reads. */
+static int refill_find_sources(struct wk_cluster *c, const struct wk_gaps *gaps,
+                               const struct wk_table_pace *pace, struct wk_comparison *found,
+                               struct wkim_error *err)
+{
+    int rc = WKIM_OK;
+
+    for (uint32_t i = 0; i < c->n_groups; i++) {
+        struct wk_slot *s = &c->slots[i];
+
+        if (!wk_gaps_touch(gaps, s->id) || !wk_verify_on_shard(s, refill_has_valid_rows, NULL))
+            continue;
+        if (wk_checksum_compare(s, false, pace, &found[i]) == WKIM_OK && found[i].good)
+            (void)wk_verify_on_shard(s, refill_give_way, &found[i]);
+        else
+            rc = wk_fail(err, WKIM_EAGAIN, "no other replica of slot %u can be verified", s->id);
+    }
+    return rc;
+}
+
+static int refill_gaps(struct wk_cluster *c, uint64_t table, const struct wk_gaps *gaps,
+                       const struct wk_table_pace *pace, struct wkim_error *err)
+{
+    if (!wk_cluster_can_repair(c))
+        return wk_fail(err, WKIM_EUNSUPPORTED, "a repair needs other replicas and feature level 5");
+    struct wk_comparison *found = wk_calloc(c->n_groups, sizeof(*found));
+    int rc = found ? refill_find_sources(c, gaps, pace, found, err) : WKIM_ENOMEM;
+
+    if (c->space.level)
+        rc = wk_fail(err, WKIM_ENOSPC, "less than storage.reserve is free on the disk");
+    if (wk_gaps_touch(gaps, WK_NODE_ROWS) && wk_gaps_hold_values(gaps))
+        rc = wk_fail(err, WKIM_ECORRUPT, "the damage may include rows that only this node has");
+    for (uint32_t i = 0; rc == WKIM_OK && i < c->n_groups; i++)
+        if (wk_gaps_touch(gaps, c->slots[i].id) && refill_hold(&c->slots[i], &found[i]) != WKIM_OK)
+            rc = wk_fail(err, WKIM_EAGAIN, "no verified replica leads slot %u", c->slots[i].id);
+    if (rc == WKIM_OK)
+        rc = wk_store_flush(c->opt.store, err); /* the marks */
+    if (rc == WKIM_OK)
+        rc = wk_table_rewrite(c->opt.store, table, gaps, &c->verify->stop);
+    for (uint32_t i = 0; i < c->n_groups; i++) {
+        struct wk_slot *s = &c->slots[i];
+
+        if (s->repair.holds && rc == WKIM_OK) {
+            s->repair.finding = WK_FINDING_REFILLING;
+            s->repair.unreadable = false;
+        }
+        s->repair.holds = false;
+    }
+    wk_free(found);
+    return rc;
+}
+
+int wk_refill_table(struct wk_cluster *c, uint64_t table, const struct wk_table_pace *pace,
+                    struct wkim_error *err)
+{
+    struct wk_gaps *gaps = wk_gaps_new();
+    const int located = wk_table_check(c->opt.store, table, pace, gaps);
+    int rc = located;
+
+    for (uint32_t i = 0; i < c->n_groups; i++)
+        if (wk_gaps_touch(gaps, c->slots[i].id))
+            c->slots[i].repair.unreadable = true;
+    /* A plain copy is enough if the store has the damaged part in memory, or does not need it.  It
+     * also shows whether there is space. */
+    if (rc == WKIM_OK || rc == WKIM_ECORRUPT)
+        rc = wk_table_rewrite(c->opt.store, table, NULL, &c->verify->stop);
+    if (rc == WKIM_ECORRUPT && located == WKIM_OK)
+        rc = refill_gaps(c, table, gaps, pace, err);
+    wk_gaps_free(gaps);
+    return rc;
+}

@@ -1,0 +1,91 @@
+/* What verify.c, checksum.c and refill.c share.  Unless noted, calls belong to the verifier's
+ * thread, and block. */
+#ifndef WK_CLUSTER_REPAIR_H
+#define WK_CLUSTER_REPAIR_H
+#include "base/level.h"
+#include "cluster/seed.h"
+#include "cluster/verify.h"
+#include "store/damage.h"
+
+/* About this node's replica.  The numbers are stored. */
+enum wk_finding {
+    WK_FINDING_NONE,
+    WK_FINDING_DISPUTED, /* the replicas differ, and no majority is equal */
+    WK_FINDING_OUTVOTED, /* it differs from a majority */
+    WK_FINDING_REFILLING
+};
+
+/* A replica's checksum of one range of rows. */
+struct wk_checksum {
+    bool heard;
+    int code;
+    uint64_t hash, bytes;
+    struct wk_buf next; /* where the next range begins: u8 column, key; empty: this was the last */
+};
+
+/* The question that the verifier has asked, and its answers so far. */
+struct wk_inquiry {
+    uint64_t number;
+    int code;                                 /* a failure ends the wait */
+    uint32_t awaited;                         /* answers */
+    struct wk_raft_snapshot_req leader;       /* what it has applied */
+    struct wk_checksum of[WK_RAFT_PEERS_MAX]; /* by leader.conf.voters */
+};
+
+struct wk_verify {
+    struct wk_cluster *cluster;
+    uint64_t interval_ms, bytes_per_s;
+    pthread_t thread;
+    bool running;
+    _Atomic bool stop, asked;
+    _Atomic int checksums; /* that readers compute */
+
+    pthread_mutex_t lock; /* for this group */
+    pthread_cond_t wake;
+    struct wk_inquiry inquiry;
+    struct wk_verify_status shown;
+
+    /* The rest belongs to the thread. */
+    struct wk_verify_status pass;
+    uint64_t table;             /* older ones are still to be checked */
+    uint32_t next_slot;         /* index of the next one to compare */
+    struct wk_buf damaged;      /* uint64_t: tables */
+    uint32_t saved_crc;         /* of the file */
+    bool was_damaged;           /* as the store was last told */
+    bool bad_row;               /* WK_TABLE_UNNAMED was met */
+    bool urgent;                /* there is new damage: the pass gives way */
+    uint64_t saved_ms, news_ms; /* when the file was written, and when work last came up */
+    uint64_t paced_us, mend_ms, pass_ms, remind_ms; /* reads, repairs, the pass and the log wait */
+};
+
+/* Sets of voters, by their place in `conf`. */
+struct wk_comparison {
+    struct wk_raft_conf conf;
+    uint32_t all, self;
+    uint32_t read;  /* they have read all their rows */
+    uint32_t equal; /* the largest set of those with the same rows */
+    uint32_t good;  /* `equal`, if it is a majority or all others are damaged; else empty */
+};
+
+static inline bool wk_cluster_can_repair(const struct wk_cluster *c)
+{
+    return c->wire && c->opt.level && *c->opt.level >= WK_LEVEL_5;
+}
+
+/* checksum.c */
+typedef int (*wk_slot_step)(struct wk_slot *s, const void *arg);
+int wk_verify_on_shard(struct wk_slot *s, wk_slot_step step, const void *arg);
+int wk_checksum_ask_leader(struct wk_slot *s, struct wk_raft_snapshot_req *out);
+/* needs_all: WKIM_EAGAIN at once if a voter is away or damaged.  Voters that turn out to differ are
+ * told to compare for themselves. */
+int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table_pace *pace,
+                        struct wk_comparison *out);
+void wk_checksum_listen(struct wk_cluster *c);
+void wk_checksum_applied(struct wk_slot *s); /* the store has s->repair.questions.  @shard */
+
+/* refill.c.  After a failure, nothing is lost and the call can be repeated. */
+int wk_refill_slot(struct wk_slot *s, const struct wk_comparison *found);
+/* The damaged table leaves the store, and the slots that lose rows begin to be refilled. */
+int wk_refill_table(struct wk_cluster *c, uint64_t table, const struct wk_table_pace *pace,
+                    struct wkim_error *err);
+#endif

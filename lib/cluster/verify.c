@@ -1,0 +1,505 @@
+/* The verifier's thread: schedules passes and repairs, and keeps their state in a file.  Each node
+ * judges and repairs only itself. */
+#include "cluster/verify.h"
+#include <errno.h>
+#include "base/cursor.h"
+#include "base/folder.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "cluster/repair.h"
+
+/* u32 CRC-32C of the rest | u64 each: started, finished, tables, slots, differences, next table |
+ * string with a byte for each slot: finding << 1 | due | u64 for each damaged table.
+ * It lies in the store's folder, so `repair-data` replaces it together with the tables. */
+#define FILE_NAME "VERIFY"
+#define LOOK_MS 1000
+#define SAVE_MS 5000 /* of progress; findings are saved at once */
+#define RETRY_MAX_MS 600000
+#define REMIND_MS 60000
+#define DAY_MS 86400000
+
+/* ---- findings -------------------------------------------------------------------------------- */
+
+static size_t verify_n_damaged(const struct wk_verify *v)
+{
+    return v->damaged.n / sizeof(uint64_t);
+}
+
+static uint64_t *verify_damaged(const struct wk_verify *v)
+{
+    return (void *)v->damaged.p;
+}
+
+static bool verify_has_whole_rows(const struct wk_slot *s)
+{
+    struct wk_seed_mark m;
+
+    return wk_seed_mark_get(s->cluster->opt.store, s->id, &m) == WKIM_OK &&
+           m.what != WK_MARK_PULLS && m.what != WK_MARK_FORGETS;
+}
+
+static void verify_news(struct wk_verify *v)
+{
+    v->news_ms = wk_now_ms();
+    v->mend_ms = v->pass_ms = v->saved_ms = 0;
+}
+
+/* What has failed for long is tried less often. */
+static uint64_t verify_retry_ms(const struct wk_verify *v)
+{
+    const uint64_t now_ms = wk_now_ms(), pause_ms = (now_ms - v->news_ms) / 4;
+
+    return now_ms + LOOK_MS / 2 + (pause_ms < RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS);
+}
+
+static void verify_begin_pass(struct wk_verify *v)
+{
+    const struct wk_cluster *c = v->cluster;
+
+    v->pass = (struct wk_verify_status){ .started_ms = wk_clock_wall_ms(c->opt.clock) };
+    v->table = UINT64_MAX;
+    for (uint32_t i = 0; i < c->opt.slot_count; i++)
+        c->slots[i].repair.due = wk_cluster_can_repair(c);
+    verify_news(v);
+}
+
+/* Damage seldom comes alone, so a pass follows. */
+static void verify_add_damage(struct wk_verify *v, uint64_t table)
+{
+    bool known = !table || (table == WK_TABLE_UNNAMED && v->bad_row);
+
+    for (size_t i = 0; i < verify_n_damaged(v); i++)
+        known |= verify_damaged(v)[i] == table;
+    if (known)
+        return;
+    if (table == WK_TABLE_UNNAMED)
+        v->bad_row = true;
+    else
+        wk_buf_bytes(&v->damaged, &table, sizeof(table));
+    v->urgent = true;
+    verify_news(v);
+    if (v->pass.finished_ms)
+        verify_begin_pass(v);
+}
+
+static void verify_save(struct wk_verify *v)
+{
+    const struct wk_cluster *c = v->cluster;
+    struct wk_buf b = WK_BUF_INIT, file = WK_BUF_INIT;
+
+    wk_buf_u64(&b, v->pass.started_ms);
+    wk_buf_u64(&b, v->pass.finished_ms);
+    wk_buf_u64(&b, v->pass.tables_checked);
+    wk_buf_u64(&b, v->pass.slots_compared);
+    wk_buf_u64(&b, v->pass.differences);
+    wk_buf_u64(&b, v->table);
+    wk_buf_varint(&b, c->n_groups);
+    for (uint32_t i = 0; i < c->n_groups; i++)
+        wk_buf_u8(&b, (uint8_t)(c->slots[i].repair.finding << 1 | c->slots[i].repair.due));
+    for (size_t i = 0; i < verify_n_damaged(v); i++)
+        wk_buf_u64(&b, verify_damaged(v)[i]);
+    const uint32_t crc = wk_crc32c(0, b.p, b.n);
+    wk_buf_u32(&file, crc);
+    wk_buf_bytes(&file, b.p, b.n);
+    if (crc != v->saved_crc && !b.oom && !file.oom &&
+        wk_folder_put(wk_store_dir(c->opt.store), FILE_NAME, wk_buf_slice(&file)))
+        v->saved_crc = crc;
+    v->saved_ms = wk_now_ms();
+    wk_buf_fini(&b);
+    wk_buf_fini(&file);
+}
+
+/* Without the file, the first pass is due after one interval.  With a damaged one, at once. */
+static void verify_load(struct wk_verify *v)
+{
+    const struct wk_cluster *c = v->cluster;
+    struct wk_buf b = WK_BUF_INIT;
+    const bool none = !wk_folder_get(wk_store_dir(c->opt.store), FILE_NAME, &b) && errno == ENOENT;
+    struct wk_cursor in = wk_cursor(wk_buf_slice(&b));
+
+    v->saved_crc = wk_cursor_u32(&in);
+    if (in.bad || v->saved_crc != wk_crc32c(0, b.p + 4, b.n - 4)) {
+        v->pass.finished_ms = wk_clock_wall_ms(c->opt.clock);
+        v->asked = !none;
+        wk_buf_fini(&b);
+        return;
+    }
+    v->pass.started_ms = wk_cursor_u64(&in);
+    v->pass.finished_ms = wk_cursor_u64(&in);
+    v->pass.tables_checked = wk_cursor_u64(&in);
+    v->pass.slots_compared = wk_cursor_u64(&in);
+    v->pass.differences = wk_cursor_u64(&in);
+    v->table = wk_cursor_u64(&in);
+    const wkim_slice slots = wk_cursor_bytes(&in, wk_cursor_varint(&in));
+    for (uint32_t i = 0; i < c->n_groups && i < slots.n; i++) {
+        c->slots[i].repair.finding = slots.p[i] >> 1;
+        c->slots[i].repair.due = slots.p[i] & 1;
+        if (wk_cursor_left(&in) && !verify_has_whole_rows(&c->slots[i]))
+            c->slots[i].repair.finding = WK_FINDING_REFILLING; /* killed before it was saved */
+    }
+    while (!in.bad && wk_cursor_left(&in))
+        verify_add_damage(v, wk_cursor_u64(&in));
+    wk_buf_fini(&b);
+}
+
+static void verify_publish(struct wk_verify *v)
+{
+    const struct wk_cluster *c = v->cluster;
+    struct wk_verify_status now = v->pass;
+
+    now.damaged_tables = (uint32_t)verify_n_damaged(v);
+    for (uint32_t i = 0; i < c->n_groups; i++) {
+        const struct wk_slot_repair *r = &c->slots[i].repair;
+
+        now.slots_left += r->due;
+        now.damaged_slots += r->unreadable || r->finding >= WK_FINDING_OUTVOTED;
+        if (r->finding == WK_FINDING_DISPUTED && now.disputed_slots++ == 0)
+            now.first_disputed = c->slots[i].id;
+    }
+    const bool damaged = now.damaged_tables || now.damaged_slots || v->bad_row;
+    if (damaged || v->was_damaged)
+        wk_store_set_damaged(c->opt.store, damaged);
+    v->was_damaged = damaged;
+    pthread_mutex_lock(&v->lock);
+    if (!v->asked)
+        v->shown = now;
+    pthread_mutex_unlock(&v->lock);
+}
+
+static void verify_take_stock(struct wk_verify *v)
+{
+    verify_add_damage(v, wk_store_take_suspect(v->cluster->opt.store));
+    if (!v->saved_ms || v->stop || wk_now_ms() >= v->saved_ms + SAVE_MS)
+        verify_save(v);
+    verify_publish(v);
+}
+
+/* ---- pacing ---------------------------------------------------------------------------------- */
+
+static void verify_sleep(struct wk_verify *v, uint64_t until_ms)
+{
+    pthread_mutex_lock(&v->lock);
+    while (!v->stop && !v->asked && wk_cond_wait_until(&v->wake, &v->lock, until_ms))
+        ;
+    pthread_mutex_unlock(&v->lock);
+    verify_take_stock(v);
+}
+
+static bool verify_gives_way(const struct wk_verify *v)
+{
+    return v->stop || v->asked || v->urgent;
+}
+
+static bool verify_pace_pass(void *user, size_t bytes)
+{
+    struct wk_verify *v = user;
+    const uint64_t now_us = wk_now_us();
+
+    v->paced_us = (v->paced_us > now_us ? v->paced_us : now_us) + bytes * 1000000 / v->bytes_per_s;
+    for (uint64_t ms; !verify_gives_way(v) && (ms = wk_now_ms()) < v->paced_us / 1000;)
+        verify_sleep(v, ms + LOOK_MS < v->paced_us / 1000 ? ms + LOOK_MS : v->paced_us / 1000);
+    return !verify_gives_way(v);
+}
+
+static bool verify_pace_repair(void *user, size_t bytes)
+{
+    (void)bytes;
+    return !((const struct wk_verify *)user)->stop;
+}
+
+/* ---- slots ----------------------------------------------------------------------------------- */
+
+/* After a start, a replica with data may not be open yet. */
+static int verify_has_peers(struct wk_slot *s, const void *arg)
+{
+    (void)arg;
+    return s->open ? !wk_replica_sole(s) : wk_slot_has_data(s);
+}
+
+static void verify_set_finding(struct wk_verify *v, struct wk_slot *s, enum wk_finding finding)
+{
+    if (atomic_exchange(&s->repair.finding, (uint8_t)finding) == finding)
+        return;
+    if (finding == WK_FINDING_OUTVOTED && !s->repair.refilled)
+        verify_news(v); /* one that differs again and again is refilled ever less often */
+    if (finding != WK_FINDING_NONE)
+        wk_log(v->cluster->opt.log, WK_LOG_ERROR, "cluster", "replicas_differ",
+               "slot=%u text=\"%s\"", s->id,
+               finding == WK_FINDING_OUTVOTED ? "this replica is refilled from the majority"
+                                              : "no majority is equal, so nothing is changed");
+    v->saved_ms = 0;
+    verify_take_stock(v);
+}
+
+/* WKIM_ENOTFOUND: there is nothing to compare. */
+static int verify_compare(struct wk_verify *v, struct wk_slot *s, bool needs_all,
+                          const struct wk_table_pace *pace, struct wk_comparison *r)
+{
+    if (!wk_verify_on_shard(s, verify_has_peers, NULL)) {
+        verify_set_finding(v, s, WK_FINDING_NONE);
+        return WKIM_ENOTFOUND;
+    }
+    const int rc = wk_checksum_compare(s, needs_all, pace, r);
+
+    if (rc != WKIM_OK || !(r->self & r->read))
+        return rc == WKIM_OK ? WKIM_EAGAIN : rc;
+    if (r->good)
+        verify_set_finding(v, s, r->self & r->good ? WK_FINDING_NONE : WK_FINDING_OUTVOTED);
+    else if (r->equal != r->read && (r->read == r->all || !s->repair.finding))
+        verify_set_finding(v, s, WK_FINDING_DISPUTED);
+    return WKIM_OK;
+}
+
+static void verify_await_refill(struct wk_verify *v, struct wk_slot *s)
+{
+    if (!verify_has_whole_rows(s))
+        return;
+    wk_log(v->cluster->opt.log, WK_LOG_WARN, "cluster", "replica_repaired", "slot=%u", s->id);
+    s->repair.refilled = true;
+    s->repair.due = s->id != WK_SLOT_CONTROL; /* the leader may have changed meanwhile */
+    v->bad_row = false;
+    verify_set_finding(v, s, WK_FINDING_NONE);
+}
+
+/* ---- repairs --------------------------------------------------------------------------------- */
+
+static bool verify_mend_table(struct wk_verify *v, uint64_t table)
+{
+    const struct wk_table_pace pace = { verify_pace_repair, v };
+    const struct wk_log *log = v->cluster->opt.log;
+    struct wkim_error err = { 0 };
+    const int rc = wk_refill_table(v->cluster, table, &pace, &err);
+
+    if (rc == WKIM_OK) {
+        wk_log(log, WK_LOG_WARN, "cluster", "table_replaced", "table=%06llu.sst",
+               (unsigned long long)table);
+    } else if (rc != WKIM_ENOTFOUND && !v->stop && wk_now_ms() >= v->remind_ms) {
+        v->remind_ms = wk_now_ms() + REMIND_MS;
+        wk_log(log, WK_LOG_WARN, "cluster", "repair_waits", "table=%06llu.sst reason=\"%s\"",
+               (unsigned long long)table, err.code ? err.text : wkim_strerror(rc));
+    }
+    return rc == WKIM_OK || rc == WKIM_ENOTFOUND;
+}
+
+static void verify_mend(struct wk_verify *v)
+{
+    const struct wk_table_pace pace = { verify_pace_repair, v };
+    const struct wk_cluster *c = v->cluster;
+    struct wk_comparison r;
+
+    v->urgent = false;
+    for (size_t i = verify_n_damaged(v); i-- > 0 && !v->stop;) {
+        if (!verify_mend_table(v, verify_damaged(v)[i]))
+            continue;
+        v->damaged.n -= sizeof(uint64_t);
+        verify_damaged(v)[i] = verify_damaged(v)[verify_n_damaged(v)];
+        v->bad_row = false;
+        verify_news(v);
+    }
+    for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups && !v->stop; s++) {
+        if (!v->damaged.n)
+            s->repair.unreadable = false;
+        if (s->repair.finding == WK_FINDING_DISPUTED)
+            (void)verify_compare(v, s, true, &(struct wk_table_pace){ verify_pace_pass, v }, &r);
+        /* So a replica is refilled only after two comparisons. */
+        if (s->repair.finding == WK_FINDING_OUTVOTED &&
+            verify_compare(v, s, false, &pace, &r) == WKIM_OK && r.good && !(r.good & r.self))
+            (void)wk_refill_slot(s, &r);
+    }
+    v->mend_ms = verify_retry_ms(v);
+}
+
+/* ---- the pass -------------------------------------------------------------------------------- */
+
+/* From the newest to the oldest: a compaction checks the tables that it replaces meanwhile. */
+static bool verify_next_table(struct wk_verify *v)
+{
+    struct wk_store *store = v->cluster->opt.store;
+    const struct wk_table_pace pace = { verify_pace_pass, v };
+    const uint64_t table = wk_table_before(store, v->table);
+    const int rc = table ? wk_table_check(store, table, &pace, NULL) : WKIM_ENOTFOUND;
+
+    if (rc == WKIM_EAGAIN || verify_gives_way(v))
+        return false;
+    v->table = table;
+    v->pass.tables_checked += rc != WKIM_ENOTFOUND;
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        verify_add_damage(v, table);
+    return true;
+}
+
+/* False: no slot that is due can be compared now. */
+static bool verify_next_slot(struct wk_verify *v)
+{
+    const struct wk_table_pace pace = { verify_pace_pass, v };
+    const struct wk_cluster *c = v->cluster;
+    struct wk_comparison r;
+
+    for (uint32_t n = 0; n < c->n_groups && !verify_gives_way(v); n++) {
+        struct wk_slot *s = &c->slots[v->next_slot++ % c->n_groups];
+
+        if (!s->repair.due || s->repair.finding == WK_FINDING_REFILLING)
+            continue;
+        const int rc = verify_compare(v, s, true, &pace, &r);
+        if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
+            s->repair.due = false;
+            v->pass.slots_compared += rc == WKIM_OK && !v->pass.finished_ms;
+            v->pass.differences += rc == WKIM_OK && r.equal != r.all;
+            return true;
+        }
+        verify_take_stock(v);
+    }
+    return false;
+}
+
+/* A pass that only waits for another node must not put off the next check of the tables. */
+static bool verify_pass_is_due(const struct wk_verify *v)
+{
+    const uint64_t wall_ms = wk_clock_wall_ms(v->cluster->opt.clock);
+    const uint64_t last_ms = v->pass.started_ms ? v->pass.started_ms : v->pass.finished_ms;
+
+    return v->interval_ms && (v->pass.finished_ms || (!v->table && v->pass_ms)) &&
+           (wall_ms >= last_ms + v->interval_ms || wall_ms + DAY_MS < last_ms);
+}
+
+/* False: there is nothing to do at present. */
+static bool verify_step(struct wk_verify *v)
+{
+    const struct wk_cluster *c = v->cluster;
+    bool due = false;
+
+    if (atomic_exchange(&v->asked, false) || verify_pass_is_due(v))
+        verify_begin_pass(v);
+    verify_take_stock(v);
+    if (v->urgent || wk_now_ms() >= v->mend_ms)
+        verify_mend(v);
+    for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups; s++) {
+        if (s->repair.finding == WK_FINDING_REFILLING)
+            verify_await_refill(v, s);
+        if (s->repair.accused && atomic_exchange(&s->repair.accused, false)) {
+            s->repair.due = true;
+            verify_news(v);
+        }
+        due |= s->repair.due;
+    }
+    if (!v->table && !due && !v->pass.finished_ms) {
+        v->pass.finished_ms = wk_clock_wall_ms(c->opt.clock);
+        v->saved_ms = 0;
+        wk_log(c->opt.log, WK_LOG_INFO, "cluster", "verify_ended",
+               "tables=%llu slots=%llu differences=%llu",
+               (unsigned long long)v->pass.tables_checked,
+               (unsigned long long)v->pass.slots_compared, (unsigned long long)v->pass.differences);
+        return true;
+    }
+    if ((!v->table && !due) || wk_now_ms() < v->pass_ms)
+        return false;
+    const bool worked = (v->table && verify_next_table(v)) || verify_next_slot(v);
+    v->pass_ms = worked || verify_gives_way(v) ? 0 : verify_retry_ms(v);
+    return true;
+}
+
+static void *verify_main(void *arg)
+{
+    struct wk_verify *v = arg;
+
+    pthread_setname_np(pthread_self(), "wk-verify");
+    while (!v->stop)
+        if (!verify_step(v))
+            verify_sleep(v, wk_now_ms() + LOOK_MS);
+    if (v->asked)
+        verify_begin_pass(v); /* for the next start */
+    verify_take_stock(v);
+    return NULL;
+}
+
+/* ---- other threads --------------------------------------------------------------------------- */
+
+int wk_verify_new(struct wk_cluster *c, uint64_t interval_ms, uint64_t bytes_per_s)
+{
+    struct wk_verify *v = c->verify = wk_calloc(1, sizeof(*v));
+
+    if (!v)
+        return WKIM_ENOMEM;
+    v->cluster = c;
+    v->interval_ms = interval_ms;
+    v->bytes_per_s = bytes_per_s;
+    pthread_mutex_init(&v->lock, NULL);
+    wk_cond_init(&v->wake);
+    verify_load(v);
+    verify_news(v);
+    verify_take_stock(v);
+    if (c->wire)
+        wk_checksum_listen(c);
+    return wk_clock_random(c->opt.clock, &v->inquiry.number, sizeof(v->inquiry.number));
+}
+
+int wk_verify_start(struct wk_cluster *c)
+{
+    struct wk_verify *v = c->verify;
+
+    if (v)
+        v->running = wk_thread_start(&v->thread, verify_main, v) == 0;
+    return !v || v->running ? WKIM_OK : WKIM_EAGAIN;
+}
+
+void wk_verify_stop(struct wk_cluster *c)
+{
+    struct wk_verify *v = c->verify;
+
+    if (!v || !v->running)
+        return;
+    pthread_mutex_lock(&v->lock);
+    v->stop = true;
+    pthread_cond_signal(&v->wake);
+    pthread_mutex_unlock(&v->lock);
+    pthread_join(v->thread, NULL);
+    v->running = false;
+}
+
+void wk_verify_free(struct wk_cluster *c)
+{
+    struct wk_verify *v = c->verify;
+
+    if (!v)
+        return;
+    for (unsigned i = 0; i < WK_RAFT_PEERS_MAX; i++)
+        wk_buf_fini(&v->inquiry.of[i].next);
+    wk_buf_fini(&v->damaged);
+    pthread_mutex_destroy(&v->lock);
+    pthread_cond_destroy(&v->wake);
+    wk_free(v);
+}
+
+struct wk_verify_status wk_verify_status(struct wk_cluster *c)
+{
+    struct wk_verify_status out = { 0 };
+
+    if (c->verify) {
+        pthread_mutex_lock(&c->verify->lock);
+        out = c->verify->shown;
+        pthread_mutex_unlock(&c->verify->lock);
+    }
+    out.finished_ms = out.started_ms ? out.finished_ms : 0;
+    return out;
+}
+
+void wk_verify_now(struct wk_cluster *c)
+{
+    struct wk_verify *v = c->verify;
+
+    pthread_mutex_lock(&v->lock);
+    v->asked = true;
+    v->shown.started_ms = wk_clock_wall_ms(c->opt.clock);
+    v->shown.finished_ms = v->shown.differences = 0;
+    v->shown.tables_checked = v->shown.slots_compared = 0;
+    pthread_cond_signal(&v->wake);
+    pthread_mutex_unlock(&v->lock);
+}
+
+bool wk_verify_is_bad(const struct wk_cluster *c, uint32_t slot)
+{
+    const struct wk_slot *s = wk_slot_at(c, slot);
+
+    return s->shared && (s->repair.unreadable || s->repair.finding == WK_FINDING_OUTVOTED);
+}

@@ -1,7 +1,25 @@
-/* How much of a disk storage.reserve keeps free. */
+/* The space of a disk, and how much of it storage.reserve keeps free. */
 #ifndef WK_BASE_DISK_H
 #define WK_BASE_DISK_H
 #include <stdint.h>
+#include <sys/statvfs.h>
+#include <wkim/error.h>
+
+#define WK_LATE_FLUSH 3 /* memtables: writers get this far ahead of the flusher before they wait   \
+                         */
+
+/* Leaves the outputs as they are if the file system does not report a size. */
+__attribute__((unused)) static inline int wk_disk_space(const char *dir, uint64_t *free_bytes,
+                                                        uint64_t *total_bytes)
+{
+    struct statvfs st;
+
+    if (statvfs(dir, &st) != 0 || !st.f_blocks)
+        return WKIM_EIO;
+    *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
+    return WKIM_OK;
+}
 
 /* On a disk below 5 GiB it is at most a twentieth. */
 __attribute__((unused)) static inline uint64_t wk_disk_reserve(uint64_t configured, uint64_t size)

@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/disk.h"
@@ -31,9 +30,9 @@ void wk_ballast_start(const char *dir)
 {
     char path[PATH_MAX];
     const uint64_t size = ballast_find(path, dir);
-    struct statvfs disk;
+    uint64_t free_bytes, total_bytes;
 
-    if (statvfs(dir, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < size)
+    if (wk_disk_space(dir, &free_bytes, &total_bytes) == WKIM_OK && free_bytes < size)
         (void)unlink(path);
 }
 

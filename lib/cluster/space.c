@@ -1,24 +1,10 @@
 #include "cluster/space.h"
 
-#include <sys/statvfs.h>
-
 #include "base/disk.h"
 #include "base/level.h"
 #include "cluster/internal.h"
 
 #define STEP_BYTES (UINT64_C(64) << 10) /* less of the log is not worth counting */
-#define LATE_FLUSH 3                    /* memtables: writers get this far ahead of the flusher */
-
-static int space_ask_system(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes)
-{
-    struct statvfs st;
-
-    if (statvfs(dir, &st) != 0)
-        return WKIM_EIO;
-    *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
-    *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
-    return WKIM_OK;
-}
 
 static uint64_t space_above(uint64_t bytes, uint64_t limit)
 {
@@ -29,7 +15,7 @@ static uint64_t space_above(uint64_t bytes, uint64_t limit)
 static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
 {
     const uint64_t floor = wk_disk_floor(u->reserve), most = c->opt.unflushed_bytes_max;
-    const uint64_t late = most * LATE_FLUSH;
+    const uint64_t late = most * WK_LATE_FLUSH;
     const uint64_t flush = !u->reserve ? 0 : late && late < u->unflushed ? late : u->unflushed;
     const uint64_t needed = floor + floor / 2 + flush;
     const uint64_t refuse = needed > u->reserve ? needed : u->reserve;
@@ -63,7 +49,7 @@ struct wk_space_usage wk_space_measure(struct wk_cluster *c)
     wk_wal_writer_stats(c->writer, &log);
     u.unflushed = space_above(log.bytes_written, c->space.flushed) / STEP_BYTES * STEP_BYTES;
     if (o->data_dir &&
-        (o->space ? o->space : space_ask_system)(o->data_dir, &u.free, &u.total) == WKIM_OK &&
+        (o->space ? o->space : wk_disk_space)(o->data_dir, &u.free, &u.total) == WKIM_OK &&
         u.total) {
         u.reserve = wk_disk_reserve(o->reserve_bytes, u.total);
         space_judge(c, &u);

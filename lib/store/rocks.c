@@ -5,7 +5,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/mem.h"
@@ -18,7 +17,6 @@
 
 #define STALL_CHECK_MS 20
 #define ROW_OVERHEAD_BYTES 96 /* of a row in a memtable, beside key and value */
-#define UNFLUSHED_MEMTABLES_WAIT 3 /* from there on a writer waits for the flusher, for a while */
 #define UNFLUSHED_MEMTABLES_MAX 4  /* from there on for as long as it takes */
 #define FLUSHER_WAIT_MS 2000
 #define READ_TIER_PERSISTED 2
@@ -246,11 +244,9 @@ static void rock_on_damage(void *user, const char *text)
 static bool rock_space(void *user, uint64_t *free_bytes, uint64_t *size, uint64_t *reserve)
 {
     const struct rocks *r = user;
-    struct statvfs disk;
-    const bool known = statvfs(r->dir, &disk) == 0 && disk.f_blocks;
 
-    *size = known ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_C(1) << 40;
-    *free_bytes = known ? (uint64_t)disk.f_bavail * disk.f_frsize : *size;
+    *free_bytes = *size = UINT64_C(1) << 40;
+    (void)wk_disk_space(r->dir, free_bytes, size);
     *reserve = wk_disk_reserve(r->reserve_bytes, *size);
     return !atomic_load(r->fault);
 }
@@ -277,7 +273,7 @@ static void rock_await_flusher(struct rocks *r)
     const uint64_t turns = r->turns, until = wk_now_ms() + FLUSHER_WAIT_MS;
     bool in_time = true;
 
-    while (!atomic_load(&r->flusher_late) && rock_ahead(r, turns, UNFLUSHED_MEMTABLES_WAIT)) {
+    while (!atomic_load(&r->flusher_late) && rock_ahead(r, turns, WK_LATE_FLUSH)) {
         if (in_time)
             in_time = wk_cond_wait_until(&r->turn, &r->turn_lock, until);
         else

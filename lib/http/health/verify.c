@@ -1,4 +1,6 @@
 /* Routes that start and show the verification of this node's data. */
+#include "http/health/monitor.h"
+
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "node/node.h"

@@ -173,7 +173,7 @@ static int look_read_rows(const struct look *l, int family, uint32_t slot, uint3
                           struct wkim_error *err)
 {
     const char from[2] = { (char)(slot >> 8), (char)slot };
-    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(l->db, l->read, l->family[family]);
+    rocksdb_iterator_t *it = wk_rocks_iterator(l->db, l->read, l->family[family]);
     char *text = NULL;
 
     for (rocksdb_iter_seek(it, from, sizeof(from)); rocksdb_iter_valid(it); rocksdb_iter_next(it)) {

@@ -10,6 +10,7 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
+#include "store/rocks_files.hpp"
 #include "store/rocks_tables.hpp"
 
 extern "C" { // base/folder.h is not valid C++
@@ -284,7 +285,7 @@ Status Converter::copy()
             return Status::Corruption(pieces.back(), it->status().ToString());
         last = it->key().ToString();
     }
-    const std::unique_ptr<Iterator> rows(db_->NewIterator(in_order(), family_));
+    const std::unique_ptr<Iterator> rows(wk_rocks_new_iterator(db_, in_order(), family_));
     rows->Seek(last);
     if (rows->Valid() && rows->key() == last)
         rows->Next();

@@ -52,7 +52,7 @@ static rocksdb_iterator_t *cut_iterator(struct cut *cut, enum wk_column c)
         }
     }
     if (!cut->it[c]) {
-        cut->it[c] = rocksdb_create_iterator_cf(cut->db, cut->read, cut->family[c]);
+        cut->it[c] = wk_rocks_iterator(cut->db, cut->read, cut->family[c]);
         cut->made_ms[c] = wk_now_ms();
     }
     return cut->it[c];

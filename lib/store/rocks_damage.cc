@@ -51,6 +51,7 @@ class TableFile : public FSRandomAccessFileOwnerWrapper
             return IOStatus::IOError("cancelled");
         IOStatus s = target()->Read(offset, n, o, result, scratch, debug);
 
+        wk_rocks_note_read(number_, s.ok());
         if (!s.ok() || !skipped || skipped->table != number_)
             return s;
         for (const auto &[begin, block] : skipped->blocks) {

@@ -216,6 +216,7 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
     for (size_t i = 0; i < sizeof(database_pinned) / sizeof(*database_pinned); i++)
         rocks_set_by_name(&o->db, database_pinned[i]);
     rocks_database(o, threads);
+    wk_rocks_prepare_iterators(o->db);
     o->family[0] = rocksdb_options_create();
     for (size_t i = 0; i < sizeof(family_pinned) / sizeof(*family_pinned); i++)
         rocks_set_by_name(&o->family[0], family_pinned[i]);

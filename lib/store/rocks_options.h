@@ -4,6 +4,7 @@
 #include <rocksdb/c.h>
 #include "base/limits.h"
 #include "store/backend.h"
+#include "store/rocks_iterator.h"
 
 /* RocksDB insists on a family called "default"; it holds the marker of wk_store_flush only. */
 #define WK_ROCKS_FAMILIES (WK_COLUMN_COUNT + 1)

@@ -8,7 +8,7 @@
 static rocksdb_iterator_t *scan_seek(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                                      const rocksdb_readoptions_t *o, bool descending)
 {
-    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(db, o, family);
+    rocksdb_iterator_t *it = wk_rocks_iterator(db, o, family);
 
     if (descending)
         rocksdb_iter_seek_to_last(it);

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "store/backend.h"
 #include "store/damage.h"
+#include "store/small_read.h"
 
 static void shell_in_rows(const struct fixture *f, const char *command)
 {
@@ -255,6 +256,69 @@ static void an_open_store_drops_only_the_damaged_blocks(void **state)
     wk_gaps_free(gaps);
 }
 
+#define LEVEL_ROWS 1400
+
+/* One level gets two tables.  The store is closed afterwards. */
+static void put_a_level(struct fixture *f)
+{
+    put_random(f, &g1, 1, LEVEL_ROWS);
+    assert_int_equal(wk_store_compact(f->store, NULL, NULL), WKIM_OK);
+    fixture_close(f);
+}
+
+static void no_scan_passes_over_a_table_with_a_damaged_first_block(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_part part = { 0 };
+    struct wk_store *view;
+    uint64_t n = 0;
+
+    put_a_level(f);
+    damage(f, "find . -name '*.sst' -size +100k | sort | sed -n 2p", "2000");
+    assert_int_equal(wk_store_look(&view, f->path, NULL), WKIM_OK);
+    assert_int_equal(wk_store_look_slot(view, 1, NULL), WKIM_ECORRUPT);
+    wk_store_close(view);
+    fixture_open(f);
+    assert_int_equal(wk_message_scan(f->store, 1, &g1, 0, UINT64_MAX, false, count, &n),
+                     WKIM_ECORRUPT);
+    assert_int_equal(wk_store_take_suspect(f->store), newest_damaged_table(f));
+    assert_int_equal(wk_store_cut_all(&view, f->store), WKIM_OK);
+    assert_int_equal(wk_part_read(&part, view, 1), WKIM_ECORRUPT);
+    assert_int_equal(wk_store_take_suspect(f->store), newest_damaged_table(f));
+    wk_store_close(view);
+    wk_part_fini(&part);
+}
+
+/* The cache gains one block after the other, from either end. */
+static void no_small_read_passes_over_a_table_that_is_not_cached(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_buf row = WK_BUF_INIT;
+
+    put_a_level(f);
+    for (int down = 0; down < 2; down++) {
+        bool whole = false;
+
+        fixture_open(f);
+        for (uint64_t seq = 1; seq <= LEVEL_ROWS; seq++) {
+            const uint64_t at = down ? LEVEL_ROWS + 1 - seq : seq;
+            size_t spent = 0;
+            uint64_t n = 0;
+
+            assert_int_equal(wk_message_get(f->store, 1, &g1, at, &row), WKIM_OK);
+            assert_true(wk_small_read_begin(f->store, SIZE_MAX));
+            (void)wk_message_scan(f->store, 1, &g1, 0, UINT64_MAX, down, count, &n);
+            whole = wk_small_read_end(&spent);
+            if (whole)
+                assert_int_equal(n, LEVEL_ROWS);
+        }
+        assert_true(whole);
+        fixture_close(f);
+    }
+    fixture_open(f);
+    wk_buf_fini(&row);
+}
+
 static void a_table_with_a_damaged_footer_is_copied_without_loss(void **state)
 {
     struct fixture *f = *state;
@@ -454,6 +518,8 @@ int main(void)
         DISK(a_damaged_table_holds_up_no_flush_however_many_follow),
         DISK(damage_that_only_a_cut_meets_is_noticed),
         DISK(an_open_store_drops_only_the_damaged_blocks),
+        DISK(no_small_read_passes_over_a_table_that_is_not_cached),
+        DISK(no_scan_passes_over_a_table_with_a_damaged_first_block),
         DISK(a_table_with_a_damaged_footer_is_copied_without_loss),
         DISK(a_merge_that_was_killed_at_its_end_changes_no_row),
         DISK(a_merge_that_was_killed_while_it_deleted_changes_no_row),

@@ -273,6 +273,8 @@ static bool raft_sender_missed_leaving(const struct wk_raft *r, const struct wk_
                               m->type == WK_RAFT_MSG_APPEND || m->type == WK_RAFT_MSG_SNAPSHOT;
     const uint64_t knows = m->type == WK_RAFT_MSG_SNAPSHOT ? m->index : m->commit;
 
+    if (m->type == WK_RAFT_MSG_HEARTBEAT) /* a late one, about entries of that log */
+        return m->commit > r->log.last && m->commit <= r->opt.left_at;
     return tells_commit && knows < r->opt.left_at;
 }
 

@@ -432,6 +432,24 @@ static void a_group_with_leases_is_never_quiet(void **state)
     }
 }
 
+static void a_member_that_came_back_drops_heartbeats_about_its_former_log(void **state)
+{
+    struct wk_raft_options o = options(3);
+    struct wk_raft_msg m = { .type = WK_RAFT_MSG_HEARTBEAT, .from = 2, .to = 1, .term = 2 };
+    const struct wk_raft_event ev = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
+    struct wk_raft *r;
+    (void)state;
+
+    disk_last = 0;
+    m.commit = o.left_at = 23;
+    assert_int_equal(wk_raft_new(&r, &o, NULL), WKIM_OK);
+    assert_int_equal(wk_raft_step(r, &ev), WKIM_OK);
+    assert_false(wk_raft_has_ready(r));
+    m.commit++;
+    assert_int_equal(wk_raft_step(r, &ev), WKIM_ECORRUPT);
+    wk_raft_free(r);
+}
+
 int main(void)
 {
     oom_install();
@@ -445,6 +463,7 @@ int main(void)
         cmocka_unit_test(a_restored_state_that_lost_entries_is_refused),
         cmocka_unit_test(a_group_whose_log_answers_nonsense_stops_alone),
         cmocka_unit_test(a_broken_invariant_stops_its_group_and_no_other),
+        cmocka_unit_test(a_member_that_came_back_drops_heartbeats_about_its_former_log),
         cmocka_unit_test(a_group_with_leases_is_never_quiet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,3 +64,7 @@ class Bookkeeping(srv.Running, unittest.TestCase):
             self.assertLessEqual(names.count((process / "comm").read_text()), unnamed, names)
 
         srv.eventually(check)
+
+
+if __name__ == "__main__":
+    unittest.main()

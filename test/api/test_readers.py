@@ -206,6 +206,18 @@ class MobileSdks(Case):
         self.assertEqual([c["version"] // 10**6 >= version // 10**6 - OVERLAP_MS for c in last], [True])
         self.assertNotEqual(last[0]["version"], version)
 
+    def test_a_conversation_that_moves_between_pages_hides_no_other(self):
+        self.start()
+        for name in "abcde":
+            self.group(name, 1)
+        first = self.sync(0, page=1, page_size=2)
+        began = version_now()
+        self.bob.ok("/conversations/clear", channel_id=first[0]["channel_id"], channel_type=2, message_seq=1)
+        rest = [c for page in (2, 3) for c in self.sync(0, page=page, page_size=2)]
+        self.assertEqual({c["channel_id"] for c in first + rest}, set("abcde"))
+        self.assertTrue(1 < rest[-1]["version"] <= began - OVERLAP_MS * 10**6, "it is that of the first page")
+        self.assertEqual({c["version"] for c in self.sync(0, page=2, page_size=3)}, {1})
+
     def test_a_channel_that_needs_no_conversation_is_not_removed(self):
         self.start()
         User(self.server, "ann", channel_id="news", channel_type=6).send(text("for all"))

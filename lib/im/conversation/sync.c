@@ -33,7 +33,7 @@ struct sync {
     wkim_slice listed; /* repeated (key, u64) */
     uint64_t n_listed;
     size_t n_shown;    /* items of all pages; those of the chosen one come first */
-    bool more;         /* pages follow the chosen one */
+    bool more;         /* pages follow the chosen one, or the client may have missed one */
     uint64_t began_us; /* of the round */
 };
 
@@ -330,8 +330,15 @@ static void sync_choose_page(struct sync *s)
 
     sync_sift(s);
     s->n_shown = v->n;
-    v->n = sync_window(s, s->n_shown, &first);
-    s->more = first + v->n < s->n_shown;
+    size_t n = sync_window(s, s->n_shown, &first);
+    s->more = false;
+    if (v->followed && s->page && v->rc == WKIM_OK) {
+        const struct im_conv_page page = { s->version, s->page, sync_page_size(s) };
+        s->more = !im_conv_page_place(v, &page, &first);
+        n = v->n - first < page.size ? v->n - first : page.size;
+    }
+    v->n = n;
+    s->more |= first + n < s->n_shown;
     for (size_t i = 0; first && i < v->n; i++) {
         const struct im_conv_item other = v->items[i];
         v->items[i] = v->items[first + i];

@@ -110,6 +110,15 @@ int im_conv_catch_up_rows(struct im_conv_view *v, wkim_slice named);
 void im_conv_view_find_unread(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* Of a ranked item: omits it, marks it as removed, or sets the messages to read. */
 void im_conv_catch_up_choose(const struct im_conv_view *v, struct im_conv_item *it);
+/* bookmark.c, for the sorted items of a catch-up.  Lowers *first if conversations have moved up
+ * since the previous page, and sets start_ms to that of the first page.  False: the earlier pages
+ * are unknown, so the client must keep its version. */
+struct im_conv_page {
+    uint64_t version;
+    uint32_t number;
+    size_t size;
+};
+bool im_conv_page_place(struct im_conv_view *v, const struct im_conv_page *p, size_t *first);
 /* withheld.c: the end of im_conv_view_check, if the view is followed.  Calls v->done. */
 void im_conv_view_mark_withheld(struct im_conv_view *v);
 #endif

@@ -9,6 +9,7 @@ from model import GROUP, USERS, WATCHER, Channel, Conversation
 from world import eventually
 
 # isort: split
+import checksums
 from receiver import Endpoint
 
 
@@ -109,6 +110,7 @@ def play(w, kinds, act, check, rounds):
     for _ in range(2):  # a denial begins and ends, with no other change
         source_denies(w, w.model.groups[-1])
         check("after a denial by the source", following)
+    assert not (differences := checksums.problems(w.nodes)), differences
     restored = copies.load(w, "restore", backup, options=source.options)
     restored.model = saved
     check_copy(restored, "after a restore")

@@ -101,7 +101,6 @@ class Consistency(unittest.TestCase):
         deck = shuffled(w, chosen(outages.DECK))
         outages.play(w, chosen(APPS), lambda count: [self.step(w, deck) for _ in range(count)],
                      lambda when, following: self.compare(w, when, following, views=()), ROUNDS)
-        self.assertEqual(checksums.problems(w.nodes), [])
 
     def run_model(self, offset, count, replicas, play=None, **conversation):
         w = World(self, SEED + offset, count, replicas, conversation | CACHE)

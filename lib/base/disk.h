@@ -5,8 +5,7 @@
 #include <sys/statvfs.h>
 #include <wkim/error.h>
 
-#define WK_LATE_FLUSH 3 /* memtables: writers get this far ahead of the flusher before they wait   \
-                         */
+#define WK_LATE_FLUSH 3 /* memtables: writers get this far ahead of the flusher */
 
 /* Leaves the outputs as they are if the file system does not report a size. */
 __attribute__((unused)) static inline int wk_disk_space(const char *dir, uint64_t *free_bytes,

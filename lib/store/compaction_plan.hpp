@@ -69,7 +69,7 @@ class Plan
     std::optional<Job> merge_level0();
     std::optional<Job> reclaim();
     std::optional<Job> merge_similar();
-    std::optional<Job> requested(); // by `sink` and `rewrite`
+    std::optional<Job> requested();                    // by `sink` and `rewrite`
     std::optional<Job> in_place(uint64_t table) const; // whatever its state and the limits
 
     size_t level0() const { return runs_.size() - (LEVELS - 1); }

@@ -352,7 +352,6 @@ static void outbox_forget(struct im_outbox *o, uint64_t id)
     wk_call_init(c, IM_OUTBOX_DONE, in, outbox_forget_done);
     c->origin = wk_slot_shard(o->is->slot);
     c->mark = o;
-    c->rides = true;
     o->refs++;
     wk_slot_send(o->is->slot, c);
 }

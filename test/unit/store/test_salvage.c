@@ -178,8 +178,9 @@ static void a_damaged_table_holds_up_no_flush_however_many_follow(void **state)
             fixture_open(f);
         }
     }
+    while (!wk_store_damaged(f->store)) /* the next merge meets it again; the alarm ends the wait */
+        usleep(10000);
     alarm(0);
-    assert_true(wk_store_damaged(f->store));
 }
 
 static int pass_row(void *arg, wkim_slice key, wkim_slice value)

@@ -226,9 +226,12 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
     l.job_bytes = std::clamp(disk.spare() / 3, 2 * l.table_bytes,
                              16 * std::max(l.table_bytes, opt.memtable_bytes));
     l.job_bytes = std::min(l.job_bytes, l.room_bytes * 3 / 4);
-    l.level0_tables = &f == &families.front() ? LEVEL0_MESSAGES : LEVEL0_OTHERS;
     l.dead = std::clamp(0.75 * static_cast<double>(disk.spare()) / static_cast<double>(stored),
                         DEAD_MIN, DEAD_MAX);
+    // A chat loads fastest from an unmerged table, but only merged ones give space back.
+    const bool reclaims = opt.purge_s || l.dead < DEAD_MAX;
+    const size_t messages = reclaims ? LEVEL0_MESSAGES : 2 * LEVEL0_MESSAGES;
+    l.level0_tables = &f == &families.front() ? messages : LEVEL0_OTHERS;
     return l;
 }
 

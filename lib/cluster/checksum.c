@@ -11,6 +11,7 @@
 #include "store/part.h"
 
 #define RANGE_BYTES (8 * WK_PART_BYTES)
+#define RANGE_COST_BYTES (2 * WK_PART_BYTES) /* for pacing: its log entry and snapshots */
 #define RUNNING_MAX 4 /* on a node, which may replay many old questions after a start */
 #define LEADER_MS 2000
 #define ANSWER_MS 10000
@@ -476,7 +477,7 @@ int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table
             return WKIM_EAGAIN;
         const struct wk_checksum *sum = &of[__builtin_ctz(r->equal)];
         /* Each voter reads for the passes of all. */
-        if (!pace->read(pace->user, sum->bytes * r->conf.n_voters))
+        if (!pace->read(pace->user, (sum->bytes + RANGE_COST_BYTES) * r->conf.n_voters))
             return WKIM_EAGAIN;
         from = wk_buf_slice(&sum->next);
     }

@@ -229,8 +229,9 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
     l.dead = std::clamp(0.75 * static_cast<double>(disk.spare()) / static_cast<double>(stored),
                         DEAD_MIN, DEAD_MAX);
     // A chat loads fastest from an unmerged table, but only merged ones give space back.
-    const bool reclaims = opt.purge_s || l.dead < DEAD_MAX;
-    const size_t messages = reclaims ? LEVEL0_MESSAGES : 2 * LEVEL0_MESSAGES;
+    const size_t more = 2 * LEVEL0_MESSAGES;
+    const bool roomy = l.dead >= DEAD_MAX && l.job_bytes >= more * opt.memtable_bytes;
+    const size_t messages = roomy && !opt.purge_s ? more : LEVEL0_MESSAGES;
     l.level0_tables = &f == &families.front() ? messages : LEVEL0_OTHERS;
     return l;
 }

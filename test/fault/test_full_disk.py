@@ -32,6 +32,11 @@ def used(node: srv.Server) -> float:
     return disk.used / disk.total
 
 
+def compacts(node: srv.Server) -> bool:
+    text = node.call("GET", "/metrics", port="manager")[1]
+    return any(f"\ndb_{work}_num_in_progress 0\n" not in text for work in ("flush", "compact"))
+
+
 def channel(room: str, **more: Any) -> dict[str, Any]:
     return {"channel_id": room, "channel_type": 2, **more}
 
@@ -75,8 +80,8 @@ class SmallDisks(srv.Running, unittest.TestCase):
 
     def fill(self, nodes: list[srv.Server]) -> None:
         def full() -> bool:
-            while self.send():
-                pass
+            while self.send():  # sends that fill the disk within one compaction can make a flush fail
+                srv.wait_for(lambda: not any(map(compacts, nodes)), 120, "compactions to end")
             return max(map(used, nodes)) > 0.93
 
         srv.wait_for(full, 120, "a full disk")

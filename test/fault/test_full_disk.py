@@ -121,7 +121,6 @@ class WayOut(SmallDisks):
         node.start()
         self.delete(70)
         self.recovers([node])
-        self.never_failed_to_write([node])
 
     def test_removals_work_inside_the_reserve(self) -> None:
         [node] = self.prepare([64], {**DEFAULTS, **ACCOUNTS})

@@ -62,6 +62,7 @@ struct wk_store {
     _Atomic int fault; /* kept by the back end: wk_store_fault */
     _Atomic bool damaged; /* likewise: wk_store_damaged */
     struct wk_damage *damage; /* of the back end, for damage.h; NULL in memory */
+    struct wk_compactor *compactor; /* likewise */
     _Atomic uint64_t deletions; /* txn.c */
     _Atomic uint32_t format; /* as in the FORMAT file; 0 without one */
     char *dir;               /* owned; NULL unless it is open for writing on disk */

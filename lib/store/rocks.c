@@ -41,6 +41,7 @@ struct rocks {
     pthread_mutex_t flush_lock;
     uint64_t memtable_bytes;
     _Atomic uint64_t unflushed; /* estimated bytes in memtables since the last flush began */
+    _Atomic uint64_t flushing;  /* those that the running flush writes */
     /* The thread that flushes when they are many. */
     pthread_t flusher;
     pthread_mutex_t turn_lock;
@@ -241,13 +242,15 @@ static void rock_on_damage(void *user, const char *text)
 }
 
 /* A file system that tells no size counts as large and empty. */
-static bool rock_space(void *user, uint64_t *free_bytes, uint64_t *size, uint64_t *reserve)
+static bool rock_space(void *user, struct wk_compactor_disk *out)
 {
     const struct rocks *r = user;
 
-    *free_bytes = *size = UINT64_C(1) << 40;
-    (void)wk_disk_space(r->dir, free_bytes, size);
-    *reserve = wk_disk_reserve(r->reserve_bytes, *size);
+    out->unflushed = r->unflushed;
+    out->flushing = r->flushing;
+    out->free = out->size = UINT64_C(1) << 40;
+    (void)wk_disk_space(r->dir, &out->free, &out->size);
+    out->reserve = wk_disk_reserve(r->reserve_bytes, out->size);
     return !atomic_load(r->fault);
 }
 
@@ -301,6 +304,7 @@ static void rock_count_unflushed(struct rocks *r, uint64_t bytes)
 static void rock_forget_unflushed(struct rocks *r)
 {
     pthread_mutex_lock(&r->turn_lock);
+    r->flushing = r->unflushed + 1; /* there are always the markers */
     atomic_store(&r->unflushed, 0);
     atomic_store(&r->flusher_late, false);
     pthread_cond_broadcast(&r->turn);
@@ -439,6 +443,7 @@ static int rocks_flush(void *self, struct wkim_error *err)
         wk_compactor_await(r->compactor);
     char *text = faulty ? wk_rocks_resume(r->db, r->family, WK_ROCKS_FAMILIES) : NULL;
     int rc = text ? rocks_fail(err, text, "flush") : rock_flush_locked(r, err);
+    r->flushing = 0;
     if (rc == WKIM_OK)
         atomic_store(r->fault, WKIM_OK);
     pthread_mutex_unlock(&r->flush_lock);
@@ -562,6 +567,11 @@ static bool rocks_stalled(void *self)
     return atomic_load_explicit(&r->stalled, memory_order_relaxed);
 }
 
+uint64_t wk_store_unwritten(const struct wk_store *s)
+{
+    return s->compactor ? wk_compactor_get_stats(s->compactor).unwritten_bytes : 0;
+}
+
 static void rocks_stats(void *self, struct wk_store_stats *out)
 {
     struct rocks *r = self;
@@ -626,8 +636,8 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
 
     if (n < 0 || (size_t)n >= sizeof(path))
         return wk_fail(err, WKIM_ETOOBIG, "store: path %.100s... is too long", dir);
-    uint64_t free_bytes, disk_bytes, reserve;
-    (void)rock_space(r, &free_bytes, &disk_bytes, &reserve);
+    struct wk_compactor_disk disk;
+    (void)rock_space(r, &disk);
     const enum wk_store_compression wanted = opt ? opt->compression : WK_STORE_LZ4;
     size_t i = wanted == WK_STORE_ZSTD ? 0 : wanted == WK_STORE_LZ4 ? 1 : 2;
     for (; !r->db && i < sizeof(compressions) / sizeof(compressions[0]); i++) {
@@ -636,7 +646,7 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
         text = NULL;
         wk_rocks_options_fini(o);
         wk_rocks_options_init(o, opt, compressions[i]);
-        wk_rocks_options_for_disk(o, disk_bytes);
+        wk_rocks_options_for_disk(o, disk.size);
         wk_rocks_watch(o->db, &(struct wk_rocks_watcher){ rock_on_background_error, r });
         for (int f = 0; f < WK_ROCKS_FAMILIES; f++)
             wk_compactor_prepare(r->compactor, o->family[f]);
@@ -678,12 +688,14 @@ static int rock_convert(struct rocks *r, struct wk_store *s, const struct wk_sto
 {
     struct converting state = { s, opt, wk_format_converting(r->dir) };
     struct wk_conversion c = { r->dir, 0, 0, rock_convert_lock, rock_convert_progress, &state };
-    uint64_t disk_bytes;
+    struct wk_compactor_disk disk;
 
     if (!opt || !opt->converting)
         return wk_store_format(r->dir, false, err);
     for (int i = 0; i < WK_COLUMN_COUNT; i++) {
-        (void)rock_space(r, &c.free_bytes, &disk_bytes, &c.reserve_bytes);
+        (void)rock_space(r, &disk);
+        c.free_bytes = disk.free;
+        c.reserve_bytes = disk.reserve;
         char *text = wk_rocks_convert(&c, r->db, r->family[i]);
         if (text)
             return rocks_fail(err, text, "converting the tables");
@@ -736,7 +748,7 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
         return rc;
     }
     r->damage.db = r->db;
-    r->damage.compactor = r->compactor;
+    s->compactor = r->damage.compactor = r->compactor;
     s->damage = &r->damage;
     s->ops = &rocks_ops;
     s->self = r;

@@ -61,8 +61,8 @@ struct Family {
     Clock::time_point refilled_at = Clock::now();
 };
 
-struct Disk {
-    uint64_t free = 0, size = 0, reserve = 0;
+struct Disk : wk_compactor_disk {
+    Disk() : wk_compactor_disk{} {}
 
     uint64_t spare() const { return free > reserve ? free - reserve : 0; }
 };
@@ -168,6 +168,7 @@ struct wk_compactor {
     Status compact(Family &f, Job job, const Limits &l, const wk_gaps *gaps = nullptr);
     Status rewrite(const Rewrite &r);
     Status survey(Disk &disk, bool begin_scrub);
+    bool yields_to_flush(const Disk &disk);
     Status step(bool begin_scrub, bool &worked);
     void run();
 };
@@ -223,6 +224,7 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
                                TABLE_BYTES_MIN, TABLE_BYTES_MAX);
     l.room_bytes = snapshots ? disk.spare() - std::min(disk.spare(), disk.reserve)
                              : disk.free - std::min(disk.free / 16, opt.memtable_bytes);
+    l.room_bytes -= std::min(l.room_bytes, disk.flushing + disk.unflushed);
     l.job_bytes = std::clamp(disk.spare() / 3, 2 * l.table_bytes,
                              16 * std::max(l.table_bytes, opt.memtable_bytes));
     l.job_bytes = std::min(l.job_bytes, l.room_bytes * 3 / 4);
@@ -322,7 +324,10 @@ Status wk_compactor::compact(Family &f, Job job, const Limits &l, const wk_gaps 
     options.compression = rocksdb::kDisableCompressionOption; // that of the family
     options.output_file_size_limit = pieces == 1 ? l.table_bytes * 9 / 8 : live / pieces * 9 / 8;
     options.max_subcompactions = late && !gaps ? static_cast<uint32_t>(opt.threads) : 1;
-    output = { std::move(job), l.table_bytes, static_cast<uint64_t>(time(nullptr)) };
+    output.job = std::move(job);
+    output.table_bytes = l.table_bytes;
+    output.deleted_at_s = static_cast<uint64_t>(time(nullptr));
+    output.unwritten_bytes = static_cast<int64_t>(live);
     for (const Table *t : output.job.inputs) {
         numbers.push_back(t->number);
         names.push_back(std::to_string(t->number) + ".sst");
@@ -341,6 +346,7 @@ Status wk_compactor::compact(Family &f, Job job, const Limits &l, const wk_gaps 
         at_low_priority(db->GetEnv(), work);
     if (s.ok())
         opt.merged(opt.user, numbers.data(), numbers.size());
+    output.unwritten_bytes = 0;
     allow_deletions(db, s);
     split_failed = output.job.split && written.size() <= names.size();
     for (const uint64_t number : numbers)
@@ -355,7 +361,7 @@ Status wk_compactor::survey(Disk &disk, bool begin_scrub)
 {
     uint64_t open = 0;
 
-    if (!opt.space(opt.user, &disk.free, &disk.size, &disk.reserve))
+    if (!opt.space(opt.user, &disk))
         return Status::IOError("the disk takes no writes");
     snapshots = db->GetIntProperty("rocksdb.num-snapshots", &open) && open;
     for (Family &f : families) {
@@ -396,6 +402,20 @@ Status wk_compactor::rewrite(const Rewrite &r)
     return Status::NotFound();
 }
 
+// A flush keeps the tables that jobs replace until it ends, so many small jobs would fill the disk.
+bool wk_compactor::yields_to_flush(const Disk &disk)
+{
+    uint64_t all = 0, live = 0;
+
+    if (!disk.flushing || !db->GetAggregatedIntProperty("rocksdb.total-sst-files-size", &all) ||
+        !db->GetAggregatedIntProperty("rocksdb.live-sst-files-size", &live) ||
+        all <= live + disk.spare() / 16)
+        return false;
+    std::unique_lock<std::mutex> hold(lock);
+    changed.wait_for(hold, 100ms, [this] { return woken; });
+    return true;
+}
+
 // Does the most urgent piece of work.  Without any, the result says whether a scrub is complete.
 Status wk_compactor::step(bool begin_scrub, bool &worked)
 {
@@ -421,6 +441,8 @@ Status wk_compactor::step(bool begin_scrub, bool &worked)
     behind = stall;
     urgent = all[0].dead < DEAD_MAX;
     worked = true;
+    if (yields_to_flush(disk))
+        return Status::OK();
     // A scrub merges everything anyway.  Rows that a snapshot sees cannot be reclaimed.
     for (const auto choose :
          { &Plan::merge_level0, &Plan::reclaim, &Plan::merge_similar, &Plan::requested })
@@ -569,5 +591,7 @@ char *wk_compactor_rewrite(wk_compactor *c, uint64_t table, const wk_gaps *gaps,
 
 wk_compactor_stats wk_compactor_get_stats(wk_compactor *c)
 {
-    return { c->debt_bytes, c->busy, c->behind };
+    const auto unwritten = static_cast<uint64_t>(std::max<int64_t>(c->output.unwritten_bytes, 0));
+
+    return { c->debt_bytes, unwritten, c->busy, c->behind };
 }

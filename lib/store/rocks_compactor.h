@@ -11,12 +11,16 @@ extern "C" {
 #endif
 struct wk_compactor;
 struct wk_gaps;
+struct wk_compactor_disk {
+    uint64_t free, size, reserve;
+    uint64_t flushing, unflushed; /* bytes of the flush that runs, and of the next one */
+};
 struct wk_compactor_options {
     uint64_t memtable_bytes;
     uint64_t purge_s; /* deleted rows leave the tables after this long; 0: when it pays */
     int threads;      /* of one compaction, while they are behind */
     /* These are called on the compactor's thread.  False: the disk fails, so nothing starts. */
-    bool (*space)(void *user, uint64_t *free_bytes, uint64_t *size, uint64_t *reserve);
+    bool (*space)(void *user, struct wk_compactor_disk *out);
     void (*damaged)(void *user, const char *error);
     /* A compaction is complete, and these tables are about to be deleted. */
     void (*merged)(void *user, const uint64_t *tables, size_t n);
@@ -24,8 +28,9 @@ struct wk_compactor_options {
 };
 struct wk_compactor_stats {
     uint64_t debt_bytes;
-    bool busy;   /* it has work, or has not looked since the last flush */
-    bool behind; /* so far that writers should wait */
+    uint64_t unwritten_bytes; /* of the compaction that runs */
+    bool busy;                /* it has work, or has not looked since the last flush */
+    bool behind;              /* so far that writers should wait */
 };
 
 struct wk_compactor *wk_compactor_new(const struct wk_compactor_options *opt);

@@ -4,7 +4,9 @@
 #define WK_STORE_ROCKS_TABLES_HPP
 #include <string.h>
 #include <time.h>
+#include <atomic>
 #include <random>
+#include <utility>
 #include <rocksdb/sst_partitioner.h>
 #include <rocksdb/table_properties.h>
 #include "store/compaction_plan.hpp"
@@ -16,10 +18,11 @@ namespace wk_compaction
 constexpr char SAMPLES[] = "wkim.samples";
 constexpr char DELETED_AT[] = "wkim.deleted.at"; // Unix time, in decimal
 
-// The job that runs.  Written only between jobs.
+// The job that runs.  Only its progress changes meanwhile.
 struct Output {
     Job job;
     uint64_t table_bytes = 0, deleted_at_s = 0;
+    std::atomic<int64_t> unwritten_bytes{ 0 }; // an estimate, so it may fall below zero
 };
 
 // FNV-1a of the size and the beginning, which is enough for an estimate.
@@ -50,15 +53,17 @@ inline bool next_sample(rocksdb::Slice &samples, rocksdb::Slice &key, uint32_t &
 class Sampler : public rocksdb::TablePropertiesCollector
 {
   public:
-    explicit Sampler(uint64_t deleted_at_s) : deleted_at_s_(deleted_at_s) {}
+    explicit Sampler(Output *job) : job_(job) {} // a flush has none
 
     const char *Name() const override { return "wkim"; }
     rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
 
     // One sample from each `step_` bytes, at a random place: rows often repeat in a pattern.
     rocksdb::Status AddUserKey(const rocksdb::Slice &key, const rocksdb::Slice &value,
-                               rocksdb::EntryType type, rocksdb::SequenceNumber, uint64_t) override
+                               rocksdb::EntryType type, rocksdb::SequenceNumber,
+                               uint64_t file_bytes) override
     {
+        file_bytes_ = file_bytes;
         if (type != rocksdb::kEntryRangeDeletion)
             bytes_ += ROW_BYTES + value.size();
         while (bytes_ > next_) {
@@ -82,7 +87,10 @@ class Sampler : public rocksdb::TablePropertiesCollector
             for (const std::string &sample : samples_)
                 all += sample;
         } while (all.size() > SAMPLES_BYTES_MAX && halve());
-        (*out)[DELETED_AT] = std::to_string(deleted_at_s_);
+        (*out)[DELETED_AT] =
+            std::to_string(job_ ? job_->deleted_at_s : static_cast<uint64_t>(time(nullptr)));
+        if (job_)
+            job_->unwritten_bytes -= static_cast<int64_t>(std::exchange(file_bytes_, 0));
         return rocksdb::Status::OK();
     }
 
@@ -99,28 +107,26 @@ class Sampler : public rocksdb::TablePropertiesCollector
         return true;
     }
 
-    const uint64_t deleted_at_s_;
+    Output *const job_;
     std::minstd_rand random_{ static_cast<uint32_t>(clock()) };
     std::vector<std::string> samples_;
-    uint64_t bytes_ = 0, next_ = 0, step_ = 8192;
+    uint64_t bytes_ = 0, next_ = 0, step_ = 8192, file_bytes_ = 0;
 };
 
 class Samplers : public rocksdb::TablePropertiesCollectorFactory
 {
   public:
-    explicit Samplers(const Output &output) : output_(output) {}
+    explicit Samplers(Output &output) : output_(output) {}
 
     const char *Name() const override { return "wkim"; }
 
     rocksdb::TablePropertiesCollector *CreateTablePropertiesCollector(Context context) override
     {
-        const bool flush = context.level_at_creation <= 0;
-
-        return new Sampler(flush ? static_cast<uint64_t>(time(nullptr)) : output_.deleted_at_s);
+        return new Sampler(context.level_at_creation <= 0 ? nullptr : &output_);
     }
 
   private:
-    const Output &output_;
+    Output &output_;
 };
 
 // Ends a table at a cut once it and the tables beneath it are about one table's worth, so that the

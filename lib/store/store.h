@@ -79,6 +79,8 @@ int wk_store_fault(const struct wk_store *s);
 bool wk_store_damaged(const struct wk_store *s);
 /* Grows with commits that delete rows.  Queue rows come and go all the time, and count less. */
 uint64_t wk_store_deletions(const struct wk_store *s);
+/* Bytes that the running compaction has yet to write.  Takes no lock. */
+uint64_t wk_store_unwritten(const struct wk_store *s);
 struct wk_store_stats {
     uint64_t memtable_bytes, disk_bytes, cache_bytes, bytes_written /* flush + compaction */;
     uint64_t message_bytes;        /* of disk_bytes */

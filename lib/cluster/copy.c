@@ -167,6 +167,18 @@ static int copy_members(const struct wk_seed *x, struct wk_raft_conf *out)
     return rc;
 }
 
+/* Entries that will never be applied would hold all later segments, and with them the space for the
+ * next try.  So the log moves up to the offer, for which the core votes already. */
+static int copy_give_up(struct wk_seed *x)
+{
+    const struct wk_slot *s = x->slot;
+
+    if (!wk_wal_writer_bytes_after(s->cluster->writer, s->id, atomic_load(&s->applied)))
+        return WKIM_ENOSPC;
+    x->at = (struct wk_row_applied){ .index = x->req.index, .term = x->req.term };
+    return wk_store_flush(s->cluster->opt.store, NULL); /* the mark comes first */
+}
+
 /* The rows are complete: from here on the log has to follow them. */
 static int copy_finish(struct wk_seed *x)
 {
@@ -174,7 +186,7 @@ static int copy_finish(struct wk_seed *x)
     int rc;
 
     if (x->prunes)
-        return WKIM_ENOSPC;
+        return copy_give_up(x);
     wk_txn_clear(x->txn);
     if (!x->req.index) {
         wk_applied_delete(x->txn, x->slot->id);

@@ -114,11 +114,14 @@ static void maintain_flush(struct wk_cluster *c, const struct wk_wal_stats *st, 
 {
     const uint64_t deletions = wk_store_deletions(c->opt.store);
     struct wkim_error err = { 0 };
+    uint64_t unapplied = 0;
 
     c->upkeep.flushed_at = st->bytes_written;
     c->upkeep.flush_ms = now_ms;
-    for (uint32_t i = 0; i < c->n_groups; i++)
+    for (uint32_t i = 0; i < c->n_groups; i++) {
         c->upkeep.applied[i] = atomic_load_explicit(&c->slots[i].applied, memory_order_acquire);
+        unapplied += wk_wal_writer_bytes_after(c->writer, c->slots[i].id, c->upkeep.applied[i]);
+    }
     int rc = wk_store_flush(c->opt.store, &err);
     if (rc != WKIM_OK) {
         wk_log(c->opt.log, WK_LOG_ERROR, "cluster", "flush_failed", "code=%s reason=\"%s\"",
@@ -127,6 +130,7 @@ static void maintain_flush(struct wk_cluster *c, const struct wk_wal_stats *st, 
     }
     memcpy(c->upkeep.flushed, c->upkeep.applied, c->n_groups * sizeof(*c->upkeep.flushed));
     c->upkeep.deletions = deletions;
+    c->space.unapplied = unapplied;
     c->space.flushed = st->bytes_written;
     maintain_remember(c, now_ms);
 }
@@ -164,7 +168,7 @@ static bool maintain_flush_trims(const struct wk_cluster *c, const struct wk_wal
 }
 
 /* The store reclaims only deletions that are flushed, and a peer without space learns of them only
- * by a snapshot, once the log is trimmed. */
+ * by a snapshot, once the log is trimmed.  Entries that the last flush missed hold space too. */
 static bool maintain_deletions_wait(const struct wk_cluster *c, const struct wk_space_usage *disk,
                                     uint64_t now_ms)
 {
@@ -173,7 +177,8 @@ static bool maintain_deletions_wait(const struct wk_cluster *c, const struct wk_
     const uint64_t wait_ms = urgent ? 2000 : disk->free < disk->total / 6 ? 5000 : 60000;
 
     return (urgent || disk->free < disk->total / 4) && now_ms >= u->flush_ms + wait_ms &&
-           wk_store_deletions(c->opt.store) != u->deletions;
+           (wk_store_deletions(c->opt.store) != u->deletions ||
+            (u->low && c->space.unapplied > disk->reserve / 16));
 }
 
 /* Whether all files of the log have to go, the spare ones too: for their space, or their age. */

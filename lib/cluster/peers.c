@@ -215,19 +215,38 @@ static void peers_receive_led(struct wk_cluster *c, uint32_t slot, uint16_t node
 
 /* ---- what all members have: no log has to keep it for another one (maintain.c) --------------- */
 
+/* Nothing commits, not even a new leader's first entry, if a voter is away and the one that is
+ * needed in its place has no room for the entries that it lacks. */
+static bool peers_need_snapshot(const struct wk_slot *s, const struct wk_raft_status *st)
+{
+    bool away = false, stuck = false;
+
+    for (uint8_t i = 0; i < st->n_peers; i++) {
+        const uint64_t id = st->peers[i].id;
+
+        away |= id != st->id && !wk_cluster_member_link(s->cluster, wk_member_node(id));
+        stuck |= st->peers[i].match < atomic_load(&s->applied) &&
+                 wk_space_member_is(s, id, WK_SPACE_EXHAUSTED);
+    }
+    return away && stuck;
+}
+
 static void peers_tell_all_have(struct wk_slot *s)
 {
     uint64_t index = atomic_load(&s->applied);
     struct wk_wire *w = s->cluster->wire;
     struct wk_raft_status st;
 
-    if (!s->led || index == atomic_load(&s->all_have) || !wk_slot_status(s, &st))
+    if (!s->leading || index == atomic_load(&s->all_have) || !wk_slot_status(s, &st))
+        return;
+    const bool lack = wk_peers_lack_space(s), control = s->id == WK_SLOT_CONTROL;
+    const bool keep = !lack || control || !peers_need_snapshot(s, &st);
+    if (keep && !s->led)
         return;
     /* A member without space cannot reach later deletions through the log: it needs a snapshot. */
-    for (uint8_t i = 0; i < st.n_peers; i++)
+    for (uint8_t i = 0; keep && i < st.n_peers; i++)
         if (st.peers[i].match < index &&
-            (!wk_space_member_is(s, st.peers[i].id, WK_SPACE_EXHAUSTED) ||
-             wk_peers_lack_space(s) || s->id == WK_SLOT_CONTROL))
+            (lack || control || !wk_space_member_is(s, st.peers[i].id, WK_SPACE_EXHAUSTED)))
             index = st.peers[i].match;
     if (index == atomic_exchange(&s->all_have, index))
         return;

@@ -242,9 +242,11 @@ static void seed_log_back(struct wk_shard *sh, struct wk_post *post)
     x->slot->log_moves = false;
     if (x->slot->cluster->ending)
         return;
-    x->logged = x->reset.rc == WKIM_OK;
+    x->logged = x->reset.rc == WKIM_OK && !x->prunes;
     if (x->logged)
         seed_read(x);
+    else if (x->prunes)
+        seed_fail(x, WKIM_ENOSPC, "");
     else
         seed_rest(x, AGAIN_MS);
 }

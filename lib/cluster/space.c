@@ -1,28 +1,32 @@
 #include "cluster/space.h"
 
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/level.h"
 #include "cluster/internal.h"
 
 #define STEP_BYTES (UINT64_C(64) << 10) /* less of the log is not worth counting */
+#define DECAY_US 500000
 
 static uint64_t space_above(uint64_t bytes, uint64_t limit)
 {
     return bytes > limit ? bytes - limit : 0;
 }
 
-/* The next flush counts as written.  A level ends only a quarter of the reserve above the first. */
+/* The next flush and the running compaction count as written.  A level ends only a quarter of the
+ * reserve above the first. */
 static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
 {
     const uint64_t floor = wk_disk_floor(u->reserve), most = c->opt.unflushed_bytes_max;
-    const uint64_t late = most * WK_LATE_FLUSH;
-    const uint64_t flush = !u->reserve ? 0 : late && late < u->unflushed ? late : u->unflushed;
-    const uint64_t needed = floor + floor / 2 + flush;
+    const uint64_t late = most * WK_LATE_FLUSH, unflushed = u->unflushed + c->space.unapplied;
+    const uint64_t flush = late && late < unflushed ? late : unflushed;
+    const uint64_t pending = u->reserve ? flush + wk_store_unwritten(c->opt.store) : 0;
+    const uint64_t needed = floor + floor / 2 + pending;
     const uint64_t refuse = needed > u->reserve ? needed : u->reserve;
     const uint64_t resume = refuse + u->reserve / 4;
-    const int level = u->free < floor + flush ? WK_SPACE_EXHAUSTED
-                      : u->free < refuse      ? WK_SPACE_SCARCE
-                                              : WK_SPACE_ENOUGH;
+    const int level = u->free < floor + pending ? WK_SPACE_EXHAUSTED
+                      : u->free < refuse        ? WK_SPACE_SCARCE
+                                                : WK_SPACE_ENOUGH;
     const bool worse = level > c->space.level;
 
     u->surplus = space_above(u->free, resume);
@@ -31,7 +35,7 @@ static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
     const uint64_t table = most / 4 > u->total / 64 ? u->total / 64 : UINT64_MAX;
     u->flush_budget = table < u->log_budget ? table : u->log_budget;
     c->space.free_bytes = u->free;
-    c->space.incoming_max = u->reserve ? space_above(u->free, floor + flush) / 2 + 1 : 0;
+    c->space.incoming_max = u->reserve ? space_above(u->free, floor * 3 / 4 + pending) / 2 + 1 : 0;
     if (worse || u->free >= resume)
         c->space.level = level;
     c->space.drops += worse;
@@ -56,7 +60,11 @@ struct wk_space_usage wk_space_measure(struct wk_cluster *c)
     }
     /* Appends that Raft rejects never reach the log, so the count also decays. */
     const uint64_t incoming = c->space.incoming, written = log.bytes_written - c->space.measured;
-    c->space.incoming -= incoming - space_above(incoming * 3 / 4, written);
+    const uint64_t now_us = wk_clock_now_us(o->clock);
+    const bool decays = now_us >= c->space.decay_us;
+    c->space.incoming -= incoming - space_above(incoming, written) / 4 * (decays ? 3 : 4);
+    if (decays)
+        c->space.decay_us = now_us + DECAY_US;
     c->space.measured = log.bytes_written;
     c->space.measure_at = log.bytes_written + u.flush_budget / 4;
     pthread_mutex_unlock(&c->space.lock);
@@ -80,9 +88,15 @@ bool wk_space_takes(struct wk_cluster *c, uint64_t bytes)
 {
     const uint64_t most = c->space.incoming_max;
 
-    if (c->space.level == WK_SPACE_EXHAUSTED || (most && c->space.incoming >= most))
+    if (most && bytes > most && c->space.level) /* or it would wait without anyone knowing */
+        c->space.drops += atomic_exchange(&c->space.level, WK_SPACE_EXHAUSTED) == WK_SPACE_SCARCE;
+    if (c->space.level == WK_SPACE_EXHAUSTED)
         return false;
-    c->space.incoming += bytes;
+    uint64_t before = c->space.incoming;
+    do {
+        if (most && before >= STEP_BYTES && before + bytes > most)
+            return false;
+    } while (!atomic_compare_exchange_weak(&c->space.incoming, &before, before + bytes));
     return true;
 }
 

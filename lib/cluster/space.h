@@ -25,9 +25,11 @@ struct wk_space {
     _Atomic uint32_t drops; /* how often the level has become worse */
     _Atomic uint64_t free_bytes;
     _Atomic uint64_t flushed, measure_at; /* in bytes that the log has written */
+    _Atomic uint64_t unapplied; /* log bytes that were not applied when the last flush began */
     /* Appends that were accepted and are not measured yet, and their limit; 0: none. */
     _Atomic uint64_t incoming, incoming_max;
     uint64_t measured; /* the log's bytes_written at the last measurement */
+    uint64_t decay_us; /* when `incoming` next decays */
     /* Until when a peer counts as scarce or exhausted, and any peer does. */
     _Atomic uint64_t peer_ms[WK_NODES_MAX][WK_SPACE_EXHAUSTED], any_ms[WK_SPACE_EXHAUSTED];
 };

@@ -442,6 +442,20 @@ uint32_t wk_wal_writer_segment_after(struct wk_wal_writer *w, uint32_t group, ui
     return seq;
 }
 
+uint64_t wk_wal_writer_bytes_after(struct wk_wal_writer *w, uint32_t group, uint64_t index)
+{
+    uint64_t bytes = 0;
+
+    pthread_mutex_lock(&w->log->mu);
+    const struct wk_wal_group *g = wk_wal_group_get(w->log, group);
+    if (g && index < g->last)
+        for (size_t i = index < g->first ? 0 : wk_wal_group_find_node(g, index + 1); i < g->n_nodes;
+             i++)
+            bytes += g->nodes[g->node_head + i].len;
+    pthread_mutex_unlock(&w->log->mu);
+    return bytes;
+}
+
 void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t index)
 {
     struct wk_wal *l = w->log;

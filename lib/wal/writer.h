@@ -73,6 +73,8 @@ int wk_wal_writer_group_find(struct wk_wal_writer *w, uint32_t group,
                              struct wk_wal_group_state *out);
 /* The segment with the group's first entry after `index`.  UINT32_MAX: there is none. */
 uint32_t wk_wal_writer_segment_after(struct wk_wal_writer *w, uint32_t group, uint64_t index);
+/* The size of the records that hold the entries after `index`. */
+uint64_t wk_wal_writer_bytes_after(struct wk_wal_writer *w, uint32_t group, uint64_t index);
 /* Asynchronous: mark and purge on the writer thread. */
 void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t index);
 /* Asynchronous: starts a new segment.  Older files are deleted, not reused, once compacted. */

@@ -32,11 +32,6 @@ def used(node: srv.Server) -> float:
     return disk.used / disk.total
 
 
-def compacts(node: srv.Server) -> bool:
-    text = node.call("GET", "/metrics", port="manager")[1]
-    return any(f"\ndb_{work}_num_in_progress 0\n" not in text for work in ("flush", "compact"))
-
-
 def channel(room: str, **more: Any) -> dict[str, Any]:
     return {"channel_id": room, "channel_type": 2, **more}
 
@@ -78,10 +73,14 @@ class SmallDisks(srv.Running, unittest.TestCase):
 
         return sum(self.pool.map(one, load.ROOMS * 2))
 
+    def send_until(self, size: int) -> None:
+        while sum(map(len, self.acked.values())) * 20000 < size:
+            srv.wait_for(self.send, 60, "an accepted send")
+
     def fill(self, nodes: list[srv.Server]) -> None:
         def full() -> bool:
-            while self.send():  # sends that fill the disk within one compaction can make a flush fail
-                srv.wait_for(lambda: not any(map(compacts, nodes)), 120, "compactions to end")
+            while self.send():
+                pass
             return max(map(used, nodes)) > 0.93
 
         srv.wait_for(full, 120, "a full disk")
@@ -115,12 +114,13 @@ class WayOut(SmallDisks):
         [node] = self.prepare([16], DEFAULTS)
         self.start()
         self.assertGreater(shutil.disk_usage(disk_of(node)).free, 12 * MIB)
+        self.send_until(8 * MIB)
         self.fill([node])
-        self.assertGreater(sum(map(len, self.acked.values())) * 20000, 8 * MIB)
         node.kill()
         node.start()
         self.delete(70)
         self.recovers([node])
+        self.never_failed_to_write([node])
 
     def test_removals_work_inside_the_reserve(self) -> None:
         [node] = self.prepare([64], {**DEFAULTS, **ACCOUNTS})
@@ -141,8 +141,7 @@ class WayOut(SmallDisks):
     def test_starts_after_another_program_took_the_last_byte(self) -> None:
         [node] = self.prepare([64], load.OPTIONS)
         self.start()
-        while sum(map(len, self.acked.values())) * 20000 < 12 * MIB:
-            srv.wait_for(self.send)
+        self.send_until(12 * MIB)
         node.stop()
         Filler(disk_of(node)).fill()
         node.start()
@@ -173,12 +172,25 @@ class WayOut(SmallDisks):
     def test_one_of_three_fills_and_the_others_go_on(self) -> None:
         nodes = self.prepare([200, 200, 16], load.OPTIONS)
         self.start()
-        while sum(map(len, self.acked.values())) * 20000 < 17 * MIB:
-            srv.wait_for(self.send)
-        self.assertIn("storage.reserve", nodes[2].tail(5000))
+        self.send_until(17 * MIB)
+        srv.eventually(lambda: self.assertIn("storage.reserve", nodes[2].tail(5000)), 60)
         self.delete(85)
         self.recovers(nodes)
         self.site.lose(nodes[0])  # now nothing commits without the small node
+        self.recovers(nodes[1:])
+        self.never_failed_to_write(nodes)
+
+    def test_a_needed_node_fills_while_it_catches_up(self) -> None:
+        nodes = self.prepare([200, 200, 16], load.OPTIONS)
+        self.start()
+        self.site.lose(nodes[2])
+        self.send_until(17 * MIB)
+        self.delete(85)
+        srv.eventually(lambda: self.assertEqual(self.send(10), 2 * load.SLOTS))
+        self.site.lost.clear()
+        self.site.lose(nodes[0])
+        nodes[2].launch()
+        self.site.wait()
         self.recovers(nodes[1:])
         self.never_failed_to_write(nodes)
 

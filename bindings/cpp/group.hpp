@@ -77,6 +77,18 @@ public:
         return change(r, uids.slices);
     }
     Call<> leave(std::string_view id) { return change(request(WKIM_GROUP_LEAVE, id)); }
+    // Leaves, and no user can add the user again; false undoes that. Needs feature level 5.
+    Call<> stay_out(std::string_view id, bool on = true)
+    {
+        wkim_group_request r = request(WKIM_GROUP_STAY_OUT, id);
+        r.ban = on;
+        return change(r);
+    }
+    // Needs feature level 5.
+    Call<> unban(std::string_view id, const Uids &uids)
+    {
+        return change(request(WKIM_GROUP_UNBAN, id), uids.slices);
+    }
     // A new owner makes the previous one an admin.
     Call<> set_role(std::string_view id, std::string_view member, wkim_role role)
     {

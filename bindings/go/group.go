@@ -118,6 +118,21 @@ func (g Groups) Leave(ctx context.Context, id string) error {
 	return g.change(ctx, C.WKIM_GROUP_LEAVE, groupChange{id: id})
 }
 
+// StayOut is Leave, after which no user can add the user again. With false, it undoes that.
+// It needs feature level 5.
+func (g Groups) StayOut(ctx context.Context, id string, on bool) error {
+	c := groupChange{id: id}
+	if on {
+		c.numbers.ban = 1
+	}
+	return g.change(ctx, C.WKIM_GROUP_STAY_OUT, c)
+}
+
+// Unban takes users off the deny list. It needs feature level 5.
+func (g Groups) Unban(ctx context.Context, id string, uids ...string) error {
+	return g.change(ctx, C.WKIM_GROUP_UNBAN, groupChange{id: id, uids: uids})
+}
+
 // SetRole changes a member's role. A new owner makes the previous one an admin.
 func (g Groups) SetRole(ctx context.Context, id, member string, role Role) error {
 	return g.change(ctx, C.WKIM_GROUP_ROLE,

@@ -56,5 +56,8 @@ func TestGroupsHaveRolesMutesAndMentions(t *testing.T) {
 	is(t, node.People("").SetProfile(ctx, wkim.Group(id), wkim.ProfileName, wkim.Profile{}), wkim.ErrInvalid)
 	is(t, errorOf(node.People("").Profiles(ctx, wkim.Group(id))), wkim.ErrInvalid)
 	must(t, ann.Leave(ctx, id))
+	must(t, bob.Unban(ctx, id, "dan"))
+	must(t, node.Groups("eve").StayOut(ctx, id, true))
+	same(t, ok(bob.Add(ctx, id, "dan", "eve")), []string{"eve"})
 	must(t, bob.Disband(ctx, id))
 }

@@ -37,6 +37,9 @@ config:
     channelTypes: [1, 2]
     systemContent: false
     newChatsPerHour: 30
+    groupAddsPerHour: 400
+    emptyChatsPerHour: 100
+    groupAdminsMute: true
   limits:
     sendPerSecondPerUser: 100
   files:

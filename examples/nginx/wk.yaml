@@ -16,6 +16,9 @@ clients:
   channelTypes: [1, 2]            # they write only to people and groups
   systemContent: false            # and send no commands or notices
   newChatsPerHour: 30
+  groupAddsPerHour: 400
+  emptyChatsPerHour: 100
+  groupAdminsMute: true
 limits:
   sendPerSecondPerUser: 100
 files:

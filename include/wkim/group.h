@@ -4,8 +4,8 @@
  *
  * A call with a login_uid is judged as that user.  Without one it acts as the back-end, which may
  * do everything.  A refusal has a wkim_reply_refusal:
- *   WKIM_EDENIED    "channel_not_accessible" (no member, or no such group), "forbidden" (the role),
- *                   "budget_exceeded" (clients.newChatsPerHour), "moderation_refused" (the name)
+ *   WKIM_EDENIED    "channel_not_accessible" (no member, or no such group), "forbidden" (the role,
+ *                   ban or send_ban), "budget_exceeded", "moderation_refused" (the name)
  *   WKIM_ENOTFOUND  "member_not_found"
  *   WKIM_ECONFLICT  "group_full", "limit_reached", "owner_required", "idempotency_conflict" */
 #ifndef WKIM_GROUP_H
@@ -31,7 +31,11 @@ enum wkim_group_action {
     WKIM_GROUP_ROLE = 5,     /* member, role.  A new owner makes the previous one an admin */
     WKIM_GROUP_MUTE = 6,     /* member, mute_until */
     WKIM_GROUP_SETTINGS = 7, /* who_adds, who_sends, max_members; 0 keeps the value */
-    WKIM_GROUP_DISBAND = 8
+    WKIM_GROUP_DISBAND = 8,
+    /* From feature level 5: */
+    WKIM_GROUP_UNBAN = 9,    /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
+    WKIM_GROUP_STAY_OUT = 10 /* as LEAVE.  With ban, no user can add login_uid again, until it is
+                              * repeated without */
 };
 
 typedef struct wkim_group_request {

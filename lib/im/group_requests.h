@@ -7,14 +7,19 @@
 /* clang-format off */
 /* actor: empty for the back-end.  uids and admitted are (str uid)*; ROLE, MUTE and LEAVE have one
  * uid.  request and content are digests of a CREATE, and profile is the im_profile_change with its
- * name.  The leader sets the fields from now_ms to admitted. */
+ * name.  The leader sets the fields from now_ms to admitted, and from level 5 the im_group_rules of
+ * any other action. */
 #define IM_GROUP_CHANGE_FIELDS(X) \
     X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role) X(u64, mute_until) \
     X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) \
     X(str, request) X(u64, content) \
-    X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile)
+    X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile, rules)
 IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_DIGEST_BYTES 16
+#define IM_GROUP_MEMBERS_DEFAULT 1000 /* the limit of a group that a user has made */
+/* current: always set, so it is false for a command of level 4.  accounts: see channel/roles.h. */
+#define IM_GROUP_RULES_FIELDS(X) X(flag, current) X(flag, admins_mute) X(str, accounts)
+IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 
 #define IM_GROUP_USER_FIELDS(X) X(key, key) X(str, uid)
 IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
@@ -23,8 +28,10 @@ IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
 #define IM_ROLES_FIELDS(X) \
     X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries)
 IM_REQUEST(im_roles, IM_ROLES_FIELDS)
-/* An entry, for each user with a higher role or a mute.  absent: not a member at present. */
-#define IM_STANDING_FIELDS(X) X(uid, uid) X(u8, role) X(flag, absent) X(varint, mute_until)
+/* An entry, for each user with a higher role or a mute, or who stays out.  absent: 0 for a member,
+ * else 1, or from level 5 IM_STAYS_OUT: users cannot add them. */
+#define IM_STAYS_OUT 2
+#define IM_STANDING_FIELDS(X) X(uid, uid) X(u8, role) X(u8, absent) X(varint, mute_until)
 IM_REQUEST(im_standing, IM_STANDING_FIELDS)
 /* clang-format on */
 

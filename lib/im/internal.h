@@ -83,6 +83,7 @@ struct im_channel {
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
     uint64_t marked;             /* the generation of its last mark (channel/due.h) */
     uint32_t skipped;            /* at least so many sequence numbers (skipped.h) */
+    uint32_t weight;             /* its part of im_slot.lru_weight; 0: it is in no slot */
     uint32_t spared;             /* times by im_channel_trim, since it was last used */
     uint32_t paid_until_s;       /* monotonic; its first message is charged (new_chat.c) */
     bool list_unpaid;            /* a loader has read the subscribers for a visitor */
@@ -191,7 +192,7 @@ struct im_slot {
     struct wk_list lru;        /* channels, oldest first */
     uint64_t read_bytes;       /* by the shard itself, for channels: see im_count_read */
     size_t msgno_bytes;        /* of their im_msgnos */
-    uint64_t lru_weight;       /* their number, where one with a long id counts as several */
+    uint64_t lru_weight;       /* their number, where a heavy one counts as several */
     /* Of the round under way; empty between rounds. */
     struct im_fresh *fresh;
     size_t n_fresh, cap_fresh;

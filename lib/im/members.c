@@ -432,6 +432,24 @@ size_t im_members_text_bytes(const struct im_members *m)
     return n;
 }
 
+bool im_members_have_room(const struct im_members *m, wkim_slice uids, size_t n_max,
+                          size_t bytes_max)
+{
+    struct im_members_at at = { 0 };
+    size_t n = m->n, bytes = 0;
+    wkim_slice uid;
+
+    for (struct wk_cursor c = wk_cursor(uids); (uid = wk_cursor_str(&c)).n;) {
+        if (!im_members_has(m, uid)) {
+            n++;
+            bytes += uid.n;
+        }
+    }
+    while (n <= n_max && im_members_next(m, &at, &uid))
+        bytes += uid.n;
+    return n == m->n || (n <= n_max && bytes <= bytes_max);
+}
+
 size_t im_members_bytes(const struct im_members *m)
 {
     size_t n = sizeof(*m) + m->cap_chunks * sizeof(*m->chunks);

@@ -31,6 +31,10 @@ int im_members_add(struct im_members **m, struct wk_cluster *c, wkim_slice uid);
 int im_members_remove(struct im_members **m, wkim_slice uid);
 bool im_members_same(const struct im_members *a, const struct im_members *b);
 size_t im_members_text_bytes(const struct im_members *m);
+/* The bound of a list that users fill, with uids that they can make up: whether adding (str uid)*
+ * adds nothing, or stays within both limits.  It depends on the content alone, so apply may ask. */
+bool im_members_have_room(const struct im_members *m, wkim_slice uids, size_t n_max,
+                          size_t bytes_max);
 /* Walk in order; *at starts as zero. NULL at the end. */
 struct im_members_at {
     uint32_t chunk, i;

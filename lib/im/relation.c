@@ -47,7 +47,7 @@ static void relation_add(struct asking *a, struct wk_scatter *s, uint32_t slot, 
 }
 
 void im_relations_ask(struct im *im, struct wk_shard *origin, wkim_slice uid, wkim_slice others,
-                      bool with_chats, im_relations_fn *done, void *user)
+                      bool with_chats, wkim_slice group, im_relations_fn *done, void *user)
 {
     struct wk_cluster *cluster = im->opt.cluster;
     struct asking *a = wk_calloc(1, sizeof(*a) + others.n);
@@ -59,11 +59,14 @@ void im_relations_ask(struct im *im, struct wk_shard *origin, wkim_slice uid, wk
         done(user, WKIM_ENOMEM, NULL);
         return;
     }
-    *a = (struct asking){ .done = done, .user = user, .items_each = with_chats ? 2 : 1 };
+    *a = (struct asking){ .done = done, .user = user, .items_each = 1u + with_chats + !!group.n };
     for (struct wk_cursor c = wk_cursor(others); wk_cursor_left(&c) && !c.bad;) {
         struct im_relations_item item = { .other = wk_cursor_str(&c) };
 
         relation_add(a, s, wk_cluster_slot_of(cluster, item.other), uid, &item);
+        item.chat = group;
+        if (group.n)
+            relation_add(a, s, im_channel_slot(cluster, WKIM_CHANNEL_GROUP, group), uid, &item);
         if (!with_chats)
             continue;
         wk_buf_clear(&chat);

@@ -9,7 +9,10 @@ enum im_relation {
     IM_RELATION_KNOWN_ONLY =
         4,                 /* the other wants no strangers, and has not allow-listed the user */
     IM_RELATION_WROTE = 8, /* the other has written to the user */
-    IM_RELATION_ONLINE = 16
+    IM_RELATION_ONLINE = 16,
+    /* From level 5, if WKIM_SYSTEM_UID asks: */
+    IM_RELATION_UNFIT = 32,  /* the other has ban or send_ban, or is a system account */
+    IM_RELATION_ACCOUNT = 64 /* the other has a token or a profile */
 };
 
 /* Whether the user may write to the other, or add them to a group. */
@@ -21,7 +24,8 @@ static inline bool im_relation_admits(uint8_t r)
 
 #define IM_RELATIONS_FIELDS(X) X(uid, uid) X(bytes, items)
 IM_REQUEST(im_relations, IM_RELATIONS_FIELDS)
-/* Without a chat it asks the other's slot; with the stored id of their chat, the slot of that. */
+/* Without a chat it asks the other's slot; with the stored id of their chat, the slot of that.
+ * Any other id is that of a group. */
 #define IM_RELATIONS_ITEM_FIELDS(X) X(uid, other) X(str, chat)
 IM_REQUEST(im_relations_item, IM_RELATIONS_ITEM_FIELDS)
 
@@ -33,8 +37,9 @@ IM_REQUEST(im_block, IM_BLOCK_FIELDS)
 bool im_relations_are_stored(const struct im *im);
 /* relations: one for each of the others, borrowed; NULL unless code is WKIM_OK. */
 typedef void im_relations_fn(void *user, int code, const uint8_t *relations);
-/* others: (str uid)*; nothing is kept of it.  Without `with_chats`, IM_RELATION_WROTE is not looked
- * up.  done() runs once, perhaps before this returns: on `origin`, or without one on any thread. */
+/* others: (str uid)*; nothing is kept of it.  IM_RELATION_WROTE is looked up in their direct chats
+ * if `with_chats`, and in the group, if one is named.  done() runs once, perhaps before this
+ * returns: on `origin`, or without one on any thread. */
 void im_relations_ask(struct im *im, struct wk_shard *origin, wkim_slice uid, wkim_slice others,
-                      bool with_chats, im_relations_fn *done, void *user);
+                      bool with_chats, wkim_slice group, im_relations_fn *done, void *user);
 #endif

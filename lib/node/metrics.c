@@ -66,7 +66,7 @@ FIXED(SOURCE, "source=\"client\"", "source=\"api\"")
 FIXED(SCOPE, "scope=\"connect\"", "scope=\"ip\"", "scope=\"user\"", "scope=\"send\"",
       "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"", "scope=\"visitors\"")
 FIXED(BUDGET, "budget=\"sends\"", "budget=\"new_chats\"", "budget=\"upload_bytes\"",
-      "budget=\"reports\"")
+      "budget=\"reports\"", "budget=\"group_adds\"", "budget=\"empty_chats\"")
 FIXED(REFUSED, "reason=\"full\"", "reason=\"unavailable\"", "reason=\"limit\"", "reason=\"login\"")
 FIXED(OUT_KIND, "kind=\"first\"", "kind=\"retry\"")
 FIXED(CHANNEL_KIND, "channel_type=\"person\"", "channel_type=\"group\"",

@@ -5,16 +5,18 @@
 #include <wkim/profile.h>
 
 /* Passes the im_profile_change with which a prepared call's request ends, from offset `at` on,
- * through moderation, which may rewrite it.  then(a) sends the call, on any thread; after a refusal
- * the call is answered instead.  Call it on the thread of the public call. */
+ * through moderation, which may rewrite it, and sends the call.  After a refusal
+ * it is answered instead.  Call it on the thread of the public call. */
 struct wk_api_call;
-void wk_api_moderate_profile(struct wk_api_call *a, size_t at, void (*then)(struct wk_api_call *a));
+void wk_api_moderate_profile(struct wk_api_call *a, size_t at);
 
 /* WKIM_OK if users can block each other here; else the error, with its text for wkim_last_error. */
 int wk_people_need_lists(const wkim_node *n);
-/* wkim_user_presence among the members of a group, who need not have written to the user. */
-int wk_members_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids, size_t n_uids,
-                        wkim_queue *q, uint64_t tag);
+/* As wkim_user_presence.  wrote: they must have written to the user, or in `group` if it is named.
+ */
+int wk_people_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids, size_t n_uids,
+                       bool wrote, wkim_slice group, wkim_queue *q, uint64_t tag);
+void wk_reply_silenced(wkim_reply *r); /* explains a refusal of im/actor.h */
 /* wkim_avatar_upload for a back-end, which files.bytesPerDay does not limit. */
 int wk_avatar_upload_uncharged(wkim_node *n, wkim_slice login_uid, uint64_t bytes,
                                wkim_slice content_type, wkim_queue *q, uint64_t tag);

@@ -79,6 +79,10 @@ void wk_quota_configure(struct wk_quota table[WK_CLASSES], const wkim_config *cf
         q->budgets[WK_BUDGET_NEW_CHATS] = (uint64_t)wkim_config_int(cfg, "clients.newChatsPerHour");
         q->budgets[WK_BUDGET_UPLOAD_BYTES] = (uint64_t)wkim_config_int(cfg, "files.bytesPerDay");
         q->budgets[WK_BUDGET_REPORTS] = (uint64_t)wkim_config_int(cfg, "clients.reportsPerHour");
+        q->budgets[WK_BUDGET_GROUP_ADDS] =
+            (uint64_t)wkim_config_int(cfg, "clients.groupAddsPerHour");
+        q->budgets[WK_BUDGET_EMPTY_CHATS] =
+            (uint64_t)wkim_config_int(cfg, "clients.emptyChatsPerHour");
     }
 
     q = &table[WK_CLASS_BACKEND];

@@ -20,6 +20,8 @@ enum wk_budget {
     WK_BUDGET_NEW_CHATS,
     WK_BUDGET_UPLOAD_BYTES,
     WK_BUDGET_REPORTS,
+    WK_BUDGET_GROUP_ADDS, /* peers know these from feature level 5 */
+    WK_BUDGET_EMPTY_CHATS,
     WK_BUDGETS
 };
 

@@ -37,6 +37,7 @@ SUITES = [
     ("test_strangers", None, [], 600),
     ("test_damage", None, [], 600),
     ("test_budgets", None, [], 300),
+    ("test_fair_use", None, [], 600),
     ("test_people", None, [], 300),
     ("test_wire", [], [], 300),
     ("test_kill", ["--rounds", "5"], ["--rounds", "100"], 1200),

@@ -22,7 +22,8 @@ class Table(srv.Running, unittest.TestCase):
     maxDiff = None
 
     def test_a_node_from_init(self):
-        self.assertEqual(rules.from_init()["clients"], {**CLOSED, "newChatsPerHour": 30})
+        self.assertEqual(rules.from_init()["clients"], {**CLOSED, "newChatsPerHour": 30, "groupAddsPerHour": 400,
+                                                        "emptyChatsPerHour": 100, "groupAdminsMute": True})
         rules.check_table(self, {})
 
     def test_lists_and_blocks_hold_for_every_type_that_is_named(self):

@@ -1,4 +1,5 @@
 """Groups that their members manage.  Races, restarts, backups and exports are in test/consistency."""
+import concurrent.futures
 import json
 import time
 import unittest
@@ -200,6 +201,137 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.refusal("/group/member", member=long[127], mute_until=-1, **g), (409, "limit_reached"))
         self.ann.ok("/group/remove", uids=long[:9], **g)
         self.ann.ok("/group/member", member=long[127], mute_until=-1, **g)
+
+    def test_a_member_change_is_one_small_event(self):
+        def told():
+            data = json.loads(device.wait("EVENT", event="group_updated")["data"])
+            return data.get("member_count"), [tuple(member.values()) for member in data.get("members", [{}])]
+
+        self.start()
+        device, reload = self.connect(self.bob), (None, [()])
+        self.create("bob")
+        self.assertEqual(told(), reload)
+        room = {"channel_id": "room"}
+        for path, body, wanted in [
+                ("/group/add", {"uids": ["cat"]}, (3, [("cat", "member", 0)])),
+                ("/group/member", {"member": "cat", "mute_until": -1}, (3, [("cat", "member", -1)])),
+                ("/group/settings", {"who_adds": "all"}, (3, [])), ("/profile/set", {"name": "Ours"}, (None, [])),
+                ("/group/member", {"member": "cat", "role": "owner"}, (3, [("ann", "admin", 0), ("cat", "owner", 0)])),
+                ("/channel/subscriber_remove", {"subscribers": ["cat"]}, (2, [("cat", True), ("ann", "owner", 0)])),
+                ("/group/add", {"uids": [f"u{i}" for i in range(200)]}, reload),
+                ("/channel/subscriber_add", {**room, "subscribers": ["bob"]}, (1, [("bob", "member", 0)])),
+                ("/channel/subscriber_add", {**room, "subscribers": ["bob"]}, None),
+                ("/channel/subscriber_add", {**room, "subscribers": ['d"n']}, (2, [('d"n', "member", 0)])),
+                ("/channel/subscriber_add", {**room, "subscribers": ["bob", "eve"], "reset": 1}, reload)]:
+            self.backend(path, **body)
+            self.assertEqual(wanted and told(), wanted, (path, body))
+
+    def test_the_group_goes_to_a_member_in_good_standing(self):
+        self.start()
+        self.group = {}
+        unfit = [Caller(self.server, uid).uid for uid in ("a-banned", "a-bot", "a-muted", "a-silenced")]
+        self.backend("/channel/info", channel_id="a-banned", channel_type=1, ban=1)
+        self.backend("/channel/info", channel_id="a-silenced", channel_type=1, send_ban=1)
+        self.backend("/user/systemuids_add", uids=["a-bot"])
+        self.backend("/profile/set", uid="named", name="Signs in by JWT")
+        for path, field in (("/group/leave", "login_uid"), ("/group/remove", "uids"),
+                            ("/channel/subscriber_remove", "subscribers"), ("/channel/blacklist_add", "uids")):
+            g = self.create(*unfit, "b-typo", "cat", "dan", "named", "writer")
+            User(self.server, "writer", **g).send("hello")
+            for uid in "a-muted", "dan":
+                self.ann.ok("/group/member", member=uid, role="admin", **g)
+            self.ann.ok("/group/member", member="a-muted", mute_until=-1, **g)
+            owners = ["ann"]
+            for _ in range(7):
+                self.backend(path, **{field: owners[-1] if field == "login_uid" else owners[-1:]})
+                owners.append(self.backend("/group/info")["owner"])
+            self.assertEqual(owners[1:], ["dan", "cat", "named", "writer", "b-typo", "a-muted", "a-banned"], path)
+
+    def test_strangers_have_their_own_budget_and_contacts_are_free(self):
+        self.start(clients={"newChatsPerHour": 3, "groupAddsPerHour": 4})
+        contacts = [f"contact{i}" for i in range(6)]
+        for uid in contacts:
+            User(self.server, uid, channel_id="ann", channel_type=1).send("hello")
+        self.create(*contacts, *"abcd")
+        for _ in range(3):
+            status, answer = self.ann.call("/group/create", {"uids": ["e"]})
+            self.assertEqual((status, "clients.groupAddsPerHour" in answer["msg"]), (429, True))
+        self.create(*contacts)
+        self.assertEqual(self.connect(self.ann).say("bob", 1, b"hi")["reasonCode"], SENT)
+        self.assertEqual(self.ann.refusal("/group/create"), (429, "budget_exceeded"))
+
+    def test_bans_are_bounded_in_bytes_and_can_be_lifted(self):
+        self.start()
+        g = self.create("bob", "cat")
+        self.ann.ok("/group/remove", uids=["bob"], ban=True, **g)
+        self.backend("/channel/blacklist_add", uids=["cat"])
+        self.assertEqual(self.ann.ok("/group/bans", limit=1, **g), {"uids": ["bob"], "next_cursor": "bob", "more": 1})
+        self.assertEqual(self.ann.ok("/group/bans", cursor="bob", **g)["uids"], ["cat"])
+        self.ann.ok("/group/unban", uids=["bob", "cat"], **g)
+        srv.wait_for(lambda: self.cat.ok("/conversation/list")["conversations"])
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob"], **g), {"skipped": []})
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            answers = pool.map(lambda n: User(self.server, "ann", **g).refusal(
+                "/group/remove", ban=True, uids=[f"{n}{i:02000}" for i in range(200)]), range(4))
+        self.assertEqual(sorted(answers), [(200, None)] + [(409, "limit_reached")] * 3)
+
+    def test_who_stays_out_is_not_added_again(self):
+        self.start()
+        g = self.create("bob")
+        self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
+        for _ in range(2):
+            self.bob.ok("/group/leave", stay_out=True, **g)
+        self.ann.ok("/group/remove", uids=["bob"], ban=True, **g)
+        self.ann.ok("/group/unban", uids=["bob"], **g)
+        self.server.kill()
+        self.server.start()
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g), {"skipped": ["bob"]})
+        self.bob.ok("/group/leave", stay_out=False, **g)
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob"], **g), {"skipped": []})
+        self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], -1)
+        self.cat.ok("/group/leave", stay_out=True, **g)
+        self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
+        self.assertEqual(self.backend("/group/add", uids=["cat"]), {"skipped": []})
+
+    def test_admins_of_the_back_end_mute_if_it_allows_that(self):
+        self.start(clients={"groupAdminsMute": True})
+        g = self.group = {"channel_id": "room", "channel_type": 2}
+        self.backend("/channel", subscribers=["ann", "bob", "cat"])
+        self.backend("/group/member", member="ann", role="admin")
+        self.assertEqual(self.cat.refusal("/group/member", member="bob", mute_until=-1, **g), FORBIDDEN)
+        self.assertEqual(self.ann.refusal("/group/remove", uids=["bob"], **g), FORBIDDEN)
+        self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
+        for path in "/group/member", "/conversations/settings":
+            for duration in 60, 3600, 7 * 86_400_000:
+                status, answer = self.ann.call(path, {**g, "member": "bob", "mute_until": duration})
+                self.assertEqual((status, "not a duration" in answer["msg"]), (400, True))
+        self.assertEqual(self.say(self.connect(self.bob)), MUTED)
+
+    def test_adding_a_stranger_does_not_reveal_their_presence(self):
+        def online():
+            return [m["uid"] for m in self.ann.ok("/channel/subscribers", "GET", **g)["subscribers"] if m["online"]]
+
+        self.start()
+        _, bob, cat, _ = map(self.connect, (self.ann, self.bob, self.cat, self.dan))
+        g = self.create("bob", "cat", "dan")
+        self.assertEqual(online(), ["ann"])
+        self.assertEqual((self.say(bob), cat.say("ann", 1, b"hi")["reasonCode"]), (SENT, SENT))
+        self.assertEqual(online(), ["ann", "bob", "cat"])
+        self.bob.ok("/user/block", uids=["ann"])
+        self.assertEqual(online(), ["ann", "cat"])
+
+    def test_a_blocked_person_sees_no_new_receipt(self):
+        self.start()
+        bob, chat = User(self.server, "bob", channel_id="ann", channel_type=1), {"channel_id": "bob", "channel_type": 1}
+        for text in "abc":
+            bob.send(text, header={"red_dot": 1})
+        self.ann.ok("/conversations/read", message_seq="1", **chat)
+        for change, seen in ("/user/block", 1), ("/user/unblock", 3):
+            self.ann.ok(change, uids=["bob"])
+            self.ann.ok("/channel/read", message_seq="2", **chat)
+            self.ann.ok("/conversations/read", message_seq="3", **chat)
+            self.assertEqual([int(read["message_seq"]) for read in bob.ok("/channel/reads")["reads"]], [seen])
+            self.assertEqual(self.ann.ok("/conversations/unread")["total"], 0)
 
     def test_an_older_feature_level_is_named(self):
         server = self.serve()

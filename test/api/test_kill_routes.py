@@ -30,6 +30,7 @@ KEEPS_NOTHING = {
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
     "/channel/messageupdates", "/message/reactions", "/channel/reads", "/file/upload", "/file/links",
     "/conversations/unread", "/push/devices", "/profiles", "/user/blocked", "/user/presence", "/group/info",
+    "/group/bans",
     "/store/get", "/store/scan", "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",
@@ -50,7 +51,7 @@ ELSEWHERE = {"/store/put": "test_records", "/store/delete": "test_records", "/rp
              "/manager/v1/webhooks/dead/replay": "test_webhook_dead", "/manager/v1/webhooks/dead/drop": "test_webhook_dead",
              **dict.fromkeys(["/profile/set", "/user/block", "/user/unblock", "/user/privacy", "/message/report",
                               "/group/create", "/group/add", "/group/remove", "/group/leave", "/group/member",
-                              "/group/settings", "/group/disband"], "test_people")}
+                              "/group/settings", "/group/disband", "/group/unban"], "test_people")}
 GROUP = {"channel_type": 2}
 
 

@@ -68,7 +68,8 @@ class OneNode(People, srv.Running, unittest.TestCase):
             self.assertEqual(self.ok("/user/blocked", uid="ann")["uids"], blocked)
         group = {"channel_id": killed_after("/group/create", uids=["bob"])["channel_id"]}
         for action, body, field, value in [
-                ("add", {"uids": ["eve"]}, "member_count", 3), ("remove", {"uids": ["eve"]}, "member_count", 2),
+                ("add", {"uids": ["eve"]}, "member_count", 3), ("remove", {"uids": ["eve"], "ban": True}, "member_count", 2),
+                ("unban", {"uids": ["eve"]}, "member_count", 2), ("add", {"uids": ["eve"]}, "member_count", 3),
                 ("member", {"member": "bob", "role": "admin"}, "role", "admin"),
                 ("settings", {"who_sends": "admins"}, "who_sends", "admins"), ("leave", {}, "owner", "bob")]:
             killed_after("/group/" + action, **group, **body)

@@ -19,6 +19,10 @@ from updates import User
 ADMINS = {"owner", "admin", "blocked"}
 MEMBERS = ADMINS | {"member", "muted"}
 ACTORS = MEMBERS | {"outsider", "removed"}
+# Each row is also tried by an owner with `send_ban` or `ban`, and by a back-end that fails to name its user.
+NAMELESS = [{"login_uid": ""}, {"login_uid": None}, {"login_uid": " "}, {"LOGIN_UID": ""}, {"uid": ""}, {"uid": None},
+            {"loginUid": "member"}, {"LoginUID": "member"}, {"login-uid": "member"}, {"login_id": "member"}]
+PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report", "/group/leave"}
 OWNER, NOBODY = {"owner"}, set()
 USERS = sorted(ACTORS | {"target", "deputy", "guest"})
 SETTINGS = ["owner", "who_adds", "who_sends", "max_members"]
@@ -70,10 +74,13 @@ CASES = {
     "/group/info": [Case({}, MEMBERS, kind="uses", writes=False, answer=lambda me, got: got["mute_until"] == -(me == "muted"))],
     "/group/add": [Case({"uids": ["guest"]}, ADMINS, lambda me: {} if me == "blocked" else {("member", "guest"): ("member", 0)}, skips),
                    Case({"uids": ["removed", "muted"]}, ADMINS, lambda me: {("member", "removed"): ("member", 0)})],
-    "/group/remove": [Case({"uids": ["target"], "ban": True}, ADMINS, lambda me: {**gone("target"), ("group", "bans"): ["target"]}),
+    "/group/remove": [Case({"uids": ["target"], "ban": True}, ADMINS, lambda me: {**gone("target"), ("group", "bans"): ["target", "troll"]}),
                       Case({"uids": ["target", "deputy"]}, OWNER, lambda me: gone("target", "deputy")),
                       Case({"uids": ["owner"]}, NOBODY)],
-    "/group/leave": [Case({}, MEMBERS, lambda me: gone(me) | (handover("admin") if me == "owner" else {}))],
+    "/group/bans": [Case({}, ADMINS, writes=False, answer=lambda me, got: got["uids"] == ["troll"])],
+    "/group/unban": [Case({"uids": ["troll", "target"]}, ADMINS, lambda me: {("group", "bans"): []})],
+    "/group/leave": [Case(body, MEMBERS, lambda me: gone(me) | (handover("admin") if me == "owner" else {}))
+                     for body in ({}, {"stay_out": True})],
     "/group/member": [
         Case({"member": "member", "role": "admin"}, OWNER, lambda me: {("member", "member"): ("admin", 0)}),
         Case({"member": "deputy", "role": "member"}, OWNER, lambda me: {("member", "deputy"): ("member", 0)}),
@@ -84,7 +91,8 @@ CASES = {
     "/group/settings": [Case({"who_adds": "all", "who_sends": "admins"}, ADMINS,
                              lambda me: {("group", "who_adds"): "all", ("group", "who_sends"): "admins"}),
                         Case({"max_members": 5000}, NOBODY)],
-    "/group/disband": [Case({}, OWNER, lambda me: gone(*USERS) | {("group", key): None for key in SETTINGS})],
+    "/group/disband": [Case({}, OWNER, lambda me: gone(*USERS) | {("group", key): None for key in SETTINGS}
+                            | {("group", "bans"): []})],
 }
 
 
@@ -112,6 +120,7 @@ class Table(srv.Running, unittest.TestCase):
         self.ok("/group/member", {**group, "member": "muted", "mute_until": -1})
         self.message = say(User(self.server, "target", **group))
         self.ok("/group/remove", {**group, "uids": ["removed"]})
+        self.ok("/group/remove", {**group, "uids": ["troll"], "ban": True})
 
     def group_state(self):
         query = f"?channel_id={self.group['channel_id']}&channel_type=2"
@@ -173,6 +182,51 @@ class Table(srv.Running, unittest.TestCase):
             for path, cases in CASES.items():
                 for case in (case for case in cases if create or case.kind != "own"):
                     self.check(path, case, create)
+
+    def flag_owner(self, **flags):
+        self.ok("/channel/info", {"channel_id": "owner", "channel_type": 1, **flags})
+
+    def owned_group(self, **flags):
+        self.flag_owner()
+        self.make_group(lambda **body: self.ok("/group/create", {"login_uid": "owner", **body}))
+        self.flag_owner(**flags)
+
+    def requests(self):
+        """What the owner may do, as (path, body, writes)."""
+        rows = [(path, self.body(case), case.writes) for path, cases in CASES.items() for case in cases if case.allowed]
+        return [*rows, ("/message/revoke", {**self.group, "message_id": self.message}, True),
+                ("/file/upload", {"avatar": True, "size": 1, "content_type": "image/png"}, True)]
+
+    def test_a_silenced_or_banned_owner_only_reads_and_protects_themselves(self):
+        self.start(True)
+        ports = {"client": self.callers["owner"].call,
+                 "api": lambda path, body: self.server.post(path, {**body, "login_uid": "owner", "enforce": True})}
+        for flag, port in itertools.product(("send_ban", "ban"), ports):
+            self.owned_group(**{flag: 1})
+            for i in range(len(self.requests())):
+                path, body, writes = self.requests()[i]
+                before = self.group_state()
+                status, answer = ports[port](path, body)
+                code = "not_author" if path == "/message/revoke" else "forbidden" if writes and path not in PROTECTIVE else None
+                code = "user_banned" if (flag, port) == ("ban", "client") else code
+                self.assertEqual((status, answer.get("code")), (403 if code else 200, code), (flag, port, path, body))
+                if code:
+                    self.assertEqual(self.group_state(), before)
+                elif path == "/group/leave":
+                    self.owned_group(**{flag: 1})
+
+    def test_a_missing_user_never_becomes_the_back_end(self):
+        self.start(True)
+        self.owned_group()
+        before = self.group_state(), self.user_state()
+        for (path, body, _), nameless in itertools.product(self.requests(), NAMELESS):
+            status, answer = self.server.post(path, {**body, **nameless})
+            self.assertEqual((status, "uid" in answer.get("msg", "")), (400, True), (path, body, nameless, answer))
+            if "channel_id" in body and path not in ("/profiles", "/group/create"):
+                self.assertIn(self.callers["outsider"].call(path, {**body, **nameless})[0], (400, 403), (path, body, nameless))
+        self.assertEqual(self.server.post("/group/disband?login_uid=member", self.group)[0], 400)
+        self.assertEqual(self.server.post("/profile/set", {"login_uid": None, "uid": "target", "name": "x"})[0], 400)
+        self.assertEqual((self.group_state(), self.user_state()), before)
 
     def test_without_self_service_no_route_writes(self):
         self.start(False)

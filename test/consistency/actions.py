@@ -359,6 +359,7 @@ def erase(w):
     w.change("/manager/v1/user/erase", {"uid": uid})
     srv.eventually(lambda: w.case.assertEqual(w.ok(f"/manager/v1/user/erase?uid={uid}")["state"], "done"), 120)
     w.model.erase(uid)
+    w.token(uid, 1)
 
 
 # ---- disruptions, which change nothing in the model

@@ -39,7 +39,9 @@ def apply(w, c, request):
     needed = {"leave": MEMBER, "settings": ADMIN, "add": MEMBER if c.settings["who_adds"] == "all" else ADMIN}
     if not (c.owned and c.admits(actor)) or c.role(actor) < needed.get(route, OWNER if role else c.role(uid) + 1):
         return False
-    if (route == "add" and actor in c.silenced | w.model.muted) or (route == "member" and uid not in c.members):
+    if route != "leave" and actor in w.model.muted:
+        return False
+    if (route == "add" and actor in c.silenced) or (route == "member" and uid not in c.members):
         return False
     if role and (uid in c.denied if role == OWNER else uid == c.owner):
         return False
@@ -76,7 +78,7 @@ def perform(w, c, requests, meanwhile=lambda: None):
         w.settle()
     found, certain = read_state(w, c), {i for i, answer in enumerate(answers) if answer is not None}
     for order in (order for n in range(len(requests) + 1) for order in itertools.permutations(range(len(requests)), n)):
-        trial = copy.deepcopy(c, {id(c.messages): c.messages})
+        trial = copy.deepcopy(c, {id(c.messages): c.messages, id(c.barred): c.barred})
         if (certain <= set(order) and all(answers[i] in (apply(w, trial, requests[i]), None) for i in order)
                 and expected_state(trial) == found):
             vars(c).update(vars(trial))
@@ -96,8 +98,10 @@ def draw(w, actor, uid, *more):
 def found_group(w):
     uid, number = w.pick(uid for uid in USERS if uid not in w.model.muted), next(w.counter)
     uids = [WATCHER, uid, *w.random.sample(USERS, 3)]
+    for member in WATCHER, *USERS:      # all have signed in, which counts when an owner is chosen
+        w.token(member, 1)
     made = w.change("/group/create", {"login_uid": uid, "uids": uids, "request_id": f"r{number}"})
-    channel = Channel(made["channel_id"], GROUP, dict.fromkeys(uids, 0), history="joined")
+    channel = Channel(made["channel_id"], GROUP, dict.fromkeys(uids, 0), history="joined", barred=w.model.muted)
     channel.appoint(uid, OWNER)
     channel.follow_membership()
     w.model.channels.append(channel)
@@ -109,6 +113,7 @@ def give_group_away(w):
     c, uid = w.pick((c, uid) for c in w.model.groups[1:] for uid in USERS if c.admits(uid))
     w.change("/group/member", {"channel_id": c.id, "member": uid, "role": "owner"})
     c.appoint(uid, OWNER)
+    c.barred = w.model.muted
 
 
 @action(6)
@@ -146,7 +151,7 @@ def race_admins(w, meanwhile=lambda c: None):
         perform(w, c, [("member", {"login_uid": c.owner, "member": uid, "role": "admin"})])
     perform(w, c, [("member", {"login_uid": c.owner, "member": others[0], "role": "owner"}), draw(w, c.owner, others[1]),
                    draw(w, others[0], others[1]), draw(w, others[1], others[2])], lambda: meanwhile(c))
-    w.change("/group/disband", c.address(c.owner), None)    # a repeat is refused
+    w.change("/group/disband", {"channel_id": c.id} if c.owner in w.model.muted else c.address(c.owner), None)    # a repeat is refused
     assert w.call("/group/info", c.address())[0] == 403
     c.disbanded, c.members, c.denied = True, {}, set()
     c.follow_membership()
@@ -171,7 +176,7 @@ def recall_as_admin(w):
     message = actions.target(w, lambda m: m.channel.owned and m.intact)
     c = message.channel
     uid = w.pick(uid for uid in USERS if uid != message.sender)
-    allowed = c.admits(uid) and c.role(uid) >= ADMIN and not c.hides(message, uid)
+    allowed = c.admits(uid) and c.role(uid) >= ADMIN and not c.hides(message, uid) and uid not in w.model.muted
     w.change("/message/revoke", {**c.address(uid), "message_id": message.id, "enforce": True}, allowed)
     if allowed:
         message.version, message.recalled, message.reactions = message.version + 1, True, set()

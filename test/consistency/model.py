@@ -85,6 +85,7 @@ class Channel:
     roles: dict = field(default_factory=dict)
     seniority: list = field(default_factory=list)
     silenced: set = field(default_factory=set)      # muted here, also after leaving
+    barred: set = field(default_factory=set)        # Model.muted itself, once there is an owner
     settings: dict = field(default_factory=lambda: {"who_adds": "admins", "who_sends": "all"})
 
     @property
@@ -104,7 +105,8 @@ class Channel:
         self.seniority = [uid for uid in self.seniority if uid in self.members] + sorted({*self.members} - {*self.seniority})
         self.roles = {uid: role for uid, role in self.roles.items() if uid in self.members}
         if self.owned and self.members:
-            self.appoint(max((uid for uid in self.seniority if uid not in self.denied), key=self.role), OWNER)
+            self.appoint(max((uid for uid in self.seniority if uid not in self.denied),
+                             key=lambda uid: (uid == self.owner, uid not in self.silenced | self.barred, self.role(uid))), OWNER)
 
     def silences(self, uid):
         return uid in self.silenced or (self.settings["who_sends"] == "admins" and self.role(uid) < ADMIN)

@@ -1,5 +1,5 @@
 #include "commands.h"
-#include "im/group_requests.h"
+#include "im/channel/roles.h"
 
 #define roll(n) commands_roll(c, n)
 
@@ -30,6 +30,18 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
     r.who_sends = (uint8_t)roll(3);
     r.max_members = roll(4) ? 0 : (uint32_t)(3 + roll(9));
     r.webhook = roll(2);
+    /* Numbers that the action does not read choose the forms of level 5. */
+    const bool current = r.action != WKIM_GROUP_CREATE && request[0] % 2;
+    if (current && r.action == WKIM_GROUP_LEAVE) {
+        r.action = r.who_adds ? WKIM_GROUP_STAY_OUT : WKIM_GROUP_UNBAN;
+        r.ban = r.who_sends;
+    }
+    const struct im_heir heir = im_heir_of(WK_LIT("u1"), r.who_sends);
+    const struct im_group_rules rules = { .current = true,
+                                          .admins_mute = r.webhook,
+                                          .accounts = wk_slice(&heir, sizeof(heir)) };
     im_group_change_encode(out, &r);
+    if (current)
+        im_group_rules_encode(out, &rules);
     wk_buf_fini(&uids);
 }

@@ -421,6 +421,9 @@ static void people_and_groups()
     CHECK(Inbox(node, "bob").mentions({group(team.id)}).get().at(0).seq == 1);
     CHECK(Groups(node, "").disband(team.id).result().error().code == WKIM_EINVAL);
     owner.leave(team.id).get();
+    bob.unban(team.id, {"dan"}).get();
+    Groups(node, "eve").stay_out(team.id).get();
+    CHECK(bob.add(team.id, {"dan", "eve"}).get().skipped == Strings{"eve"});
     bob.disband(team.id).get();
     close(client);
 }

@@ -1,4 +1,6 @@
 """Profiles, reports and groups, on an embedded and on a remote node."""
+from functools import partial
+
 import test_application
 import wkim
 from test_remote import Served
@@ -70,6 +72,24 @@ class Embedded(Served):
         groups.leave(team, login_uid="ann")
         groups.disband(team, login_uid="bob")
         self.assertEqual(self.refusal(groups.info, team, login_uid="bob"), "channel_not_accessible")
+
+    def test_a_silenced_banned_or_nameless_owner_changes_nothing(self):
+        node = self.open()
+        groups, people = node.groups, node.people
+        team = groups.create("Team", ["bob", "cat"], login_uid="ann").channel_id
+        calls = [partial(groups.create, "More"), partial(groups.add, team, ["dan"]), partial(groups.mute, team, "bob"),
+                 partial(groups.remove, team, ["cat"], ban=True), partial(groups.unban, team, ["cat"]),
+                 partial(groups.set_role, team, "bob", wkim.Role.ADMIN), partial(people.set_profile, "ann", name="Ad"),
+                 partial(groups.configure, team, who_adds=wkim.GroupWho.ALL), partial(people.avatar_upload, 3, "image/png"),
+                 partial(people.set_profile, team, name="Ad", channel_type=2), partial(groups.disband, team)]
+        for flags in wkim.ChannelFlag.BAN, wkim.ChannelFlag.SEND_BAN:
+            node.channel_set("ann", channel_type=1, flags=flags)
+            for call in calls:
+                self.assertEqual(self.refusal(call, login_uid="ann"), "forbidden", call)
+                self.assertRaisesRegex(wkim.Error, "login_uid", call, login_uid="")
+                self.assertRaises(TypeError, call, loginUid="ann")
+        groups.stay_out(team, login_uid="ann")
+        self.assertEqual(groups.add(team, ["ann"], login_uid="bob"), ["ann"])
 
     def test_asyncio(self):
         async def main():

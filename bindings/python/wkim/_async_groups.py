@@ -42,6 +42,14 @@ class Groups:
     async def leave(self, channel_id: str, *, login_uid: str) -> None:
         await self._change(GroupAction.LEAVE, login_uid, channel_id)
 
+    async def stay_out(self, channel_id: str, on: bool = True, *, login_uid: str) -> None:
+        """Leaves, and no user can add login_uid again.  on=False undoes that.  Needs feature level 5."""
+        await self._change(GroupAction.STAY_OUT, login_uid, channel_id, ban=int(on))
+
+    async def unban(self, channel_id: str, uids: Sequence[str], *, login_uid: Optional[str] = None) -> None:
+        """Node.members with of=List.DENY lists the bans.  Needs feature level 5."""
+        await self._change(GroupAction.UNBAN, login_uid, channel_id, uids)
+
     async def set_role(self, channel_id: str, member: str, role: Role, *, login_uid: Optional[str] = None) -> None:
         """A new owner makes the previous one an admin."""
         await self._change(GroupAction.ROLE, login_uid, channel_id, member=put(member), role=role)

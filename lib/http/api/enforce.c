@@ -1,6 +1,10 @@
 #include "http/api/enforce.h"
 
+#include <strings.h>
+
 #include "http/answer.h"
+#include "http/api/coded.h"
+#include "http/route.h"
 #include "http/text.h"
 #include "node/level.h"
 
@@ -24,6 +28,27 @@ bool wk_enforce_query(struct wk_req *r, bool *enforce)
         return wk_enforce_ready(r, *enforce, wk_req_query(r, "login_uid"));
     wk_answer_coded(r, 400, "invalid_request", "enforce must be true or false");
     return false;
+}
+
+bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
+{
+    bool named = false, unclear = wk_req_query(r, "login_uid").n;
+    const char *key;
+    json_t *v;
+
+    if (wk_decode_root(r) != WKIM_OK || wk_decode_object(r, r->route->body, out) != WKIM_OK)
+        return false;
+    json_object_foreach(r->root, key, v)
+    {
+        if (strcasecmp(key, "login_uid") == 0)
+            named = json_string_length(v);
+        if (takes_uid && strcasecmp(key, "uid") == 0)
+            unclear |= !json_string_length(v);
+        else
+            unclear |= strncasecmp(key, "login", 5) == 0 || strcasecmp(key, "uid") == 0;
+    }
+    return wk_coded_require(r, named || !unclear,
+                            "login_uid must name the acting user; the back-end leaves it out");
 }
 
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply)

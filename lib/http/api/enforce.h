@@ -8,6 +8,9 @@
 bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid);
 /* The same for the parameters `enforce` and `login_uid` of a query. */
 bool wk_enforce_query(struct wk_req *r, bool *enforce);
+/* Decodes the body of a route on which the back-end acts unless a user is named, into `out`.  One
+ * that meant to name a user must not get its own rights by mistake.  False: it is answered. */
+bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid);
 /* Answers 403 and returns true if the access rule has refused the call. */
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply);
 

@@ -45,7 +45,7 @@ static const struct file_body *file_decode(struct wk_req *r)
     }
     if (wk_decode_object(r, r->route->body, b) != WKIM_OK)
         return NULL;
-    if (!b->login_uid.n)
+    if (wk_slice_blank(b->login_uid))
         b->login_uid = b->uid;
     if (file_is_avatar(b))
         return b;

@@ -3,6 +3,8 @@
 
 #include "http/answer.h"
 #include "http/api/coded.h"
+#include "http/api/enforce.h"
+#include "http/api/profile.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -11,10 +13,11 @@
 #define ABSENT INT64_MIN
 
 struct group_body {
-    wkim_slice login_uid, channel_id, name, request_id, member, role, who_adds, who_sends;
+    wkim_slice login_uid, channel_id, name, request_id, member, role, who_adds, who_sends, cursor;
     struct wk_strs uids;
     int64_t mute_until, max_members;
-    const json_t *ban;
+    const json_t *ban, *stay_out;
+    uint32_t limit;
     uint8_t channel_type;
 };
 
@@ -29,6 +32,10 @@ static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, 
                                                  F(mute_until, I64) };
 static const struct wk_field settings_fields[] = { GROUP, F(who_adds, STR), F(who_sends, STR),
                                                    F(max_members, I64) };
+static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
+static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
+WK_BODY(group_leave, "group", leave_fields);
+WK_BODY(group_bans, "group_bans", bans_fields);
 WK_BODY(group_name, "group", name_fields);
 WK_BODY(group_create, "group_create", create_fields);
 WK_BODY(group_add, "group_add", add_fields);
@@ -36,7 +43,9 @@ WK_BODY(group_remove, "group_remove", remove_fields);
 WK_BODY(group_member, "group_member", member_fields);
 WK_BODY(group_settings, "group_settings", settings_fields);
 
-/* By enum wkim_role and enum wkim_group_who. */
+/* By enum wkim_group_action, enum wkim_role and enum wkim_group_who. */
+static const char *const routes[] = { "", "create",   "add",     "remove", "leave", "member",
+                                      "", "settings", "disband", "unban",  NULL };
 static const char *const roles[] = { "", "member", "admin", "owner", NULL };
 static const char *const whos[] = { "", "all", "admins", NULL };
 
@@ -55,17 +64,12 @@ static int32_t group_choice(const char *const *names, wkim_slice given)
     return given.p ? -1 : 0;
 }
 
-/* A back-end that meant to name a user must not get its own rights by mistake. */
 static bool group_decode(struct wk_req *r, struct group_body *b)
 {
     *b = (struct group_body){ .channel_type = WKIM_CHANNEL_GROUP,
                               .mute_until = ABSENT,
                               .max_members = ABSENT };
-    return wk_decode_root(r) == WKIM_OK && wk_decode_object(r, r->route->body, b) == WKIM_OK &&
-           wk_coded_require(r,
-                            b->login_uid.n || !(json_object_get(r->root, "login_uid") ||
-                                                json_object_get(r->root, "uid")),
-                            "login_uid must name the acting user; the back-end leaves it out") &&
+    return wk_decode_with_actor(r, b, false) &&
            wk_coded_require(r, b->channel_type == WKIM_CHANNEL_GROUP, "channel_type must be 2");
 }
 
@@ -102,8 +106,9 @@ static void group_on_added(struct wk_http_call *c, const wkim_reply *reply)
     wk_answer_json(c->req, &b);
 }
 
-static void group_change(struct wk_req *r, enum wkim_group_action action)
+void wk_api_group_change(struct wk_req *r)
 {
+    const int32_t action = group_choice(routes, wk_str(r->route->path + strlen("/group/")));
     const bool adds = action == WKIM_GROUP_CREATE || action == WKIM_GROUP_ADD;
     struct group_body b;
 
@@ -117,7 +122,9 @@ static void group_change(struct wk_req *r, enum wkim_group_action action)
         return;
     const wkim_group_request request = {
         .size = sizeof(request),
-        .action = mutes ? WKIM_GROUP_MUTE : (int32_t)action,
+        .action = mutes        ? WKIM_GROUP_MUTE
+                  : b.stay_out ? WKIM_GROUP_STAY_OUT
+                               : action,
         .login_uid = b.login_uid,
         .channel_id = b.channel_id,
         .name = b.name,
@@ -130,46 +137,11 @@ static void group_change(struct wk_req *r, enum wkim_group_action action)
         .who_adds = group_choice(whos, b.who_adds),
         .who_sends = group_choice(whos, b.who_sends),
         .max_members = limits ? (uint32_t)b.max_members : 0,
-        .ban = json_is_true(b.ban),
+        .ban = json_is_true(b.ban) || json_is_true(b.stay_out),
     };
 
     group_call(r, adds ? group_on_added : wk_coded_then_ok,
                wkim_group_change(wk_req_node(r), &request, wk_req_queue(r), WKIM_TAG(&r->call)));
-}
-
-void wk_api_group_create(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_CREATE);
-}
-
-void wk_api_group_add(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_ADD);
-}
-
-void wk_api_group_remove(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_REMOVE);
-}
-
-void wk_api_group_leave(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_LEAVE);
-}
-
-void wk_api_group_member(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_ROLE);
-}
-
-void wk_api_group_settings(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_SETTINGS);
-}
-
-void wk_api_group_disband(struct wk_req *r)
-{
-    group_change(r, WKIM_GROUP_DISBAND);
 }
 
 static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
@@ -193,13 +165,30 @@ static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
     wk_answer_json(c->req, &b);
 }
 
-void wk_api_group_info(struct wk_req *r)
+static void group_on_asker_of_bans(struct wk_http_call *c, const wkim_reply *reply)
 {
-    struct group_body b;
+    const struct group_body *b = c->req->state;
+    const wkim_group *g = wkim_reply_group(reply);
 
-    if (group_decode(r, &b))
-        group_call(r, group_on_info,
-                   wkim_group_get(wk_req_node(r), b.login_uid, b.channel_id, wk_req_queue(r),
+    if (wk_coded_failed(c, reply))
+        return;
+    if (b->login_uid.n && (g->role < WKIM_ROLE_ADMIN || !g->owner.n))
+        wk_answer_coded(c->req, 403, "forbidden",
+                        "only admins of a group with an owner see its bans");
+    else
+        wk_profile_list_denied(c->req, b->channel_id, b->channel_type, b->cursor, b->limit);
+}
+
+void wk_api_group_read(struct wk_req *r)
+{
+    struct group_body *b = r->state = wk_req_alloc(r, sizeof(*b));
+
+    if (!b)
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    else if (group_decode(r, b))
+        group_call(r,
+                   r->route->body == &wk_body_group_bans ? group_on_asker_of_bans : group_on_info,
+                   wkim_group_get(wk_req_node(r), b->login_uid, b->channel_id, wk_req_queue(r),
                                   WKIM_TAG(&r->call)));
 }
 

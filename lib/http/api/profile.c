@@ -5,6 +5,7 @@
 
 #include "http/answer.h"
 #include "http/api/coded.h"
+#include "http/api/enforce.h"
 #include "http/client/client.h"
 #include "http/route.h"
 #include "node/people.h"
@@ -57,12 +58,14 @@ static const struct people_body *profile_decode(struct wk_req *r, bool needs_use
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return NULL;
     }
-    if (wk_decode_object(r, r->route->body, b) != WKIM_OK)
+    if (needs_user ? wk_decode_object(r, r->route->body, b) != WKIM_OK
+                   : !wk_decode_with_actor(r, b, true))
         return NULL;
     if (!b->login_uid.n)
         b->login_uid = b->uid;
     const bool valid =
-        wk_coded_require(r, b->login_uid.n || !(needs_user || json_is_true(b->enforce)),
+        wk_coded_require(r,
+                         !wk_slice_blank(b->login_uid) || !(needs_user || json_is_true(b->enforce)),
                          "login_uid is required") &&
         wk_coded_require(r, !b->uid.n || wk_slice_eq(b->uid, b->login_uid),
                          "uid and login_uid name different users") &&
@@ -227,16 +230,21 @@ static void profile_on_blocked(struct wk_http_call *c, const wkim_reply *reply)
     wk_answer_json(c->req, &b);
 }
 
+void wk_profile_list_denied(struct wk_req *r, wkim_slice id, uint8_t type, wkim_slice cursor,
+                            uint32_t limit)
+{
+    wk_coded_call(r, profile_on_blocked,
+                  wkim_channel_list_get(wk_req_node(r), WKIM_LIST_DENY, id, type, cursor,
+                                        limit && limit < PAGE_MAX ? limit : PAGE_MAX,
+                                        wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
 void wk_api_user_blocked(struct wk_req *r)
 {
     const struct people_body *b = profile_decode(r, true);
 
     if (b && profile_has_lists(r))
-        wk_coded_call(r, profile_on_blocked,
-                      wkim_channel_list_get(wk_req_node(r), WKIM_LIST_DENY, b->login_uid,
-                                            WKIM_CHANNEL_PERSON, b->cursor,
-                                            b->limit && b->limit < PAGE_MAX ? b->limit : PAGE_MAX,
-                                            wk_req_queue(r), WKIM_TAG(&r->call)));
+        wk_profile_list_denied(r, b->login_uid, WKIM_CHANNEL_PERSON, b->cursor, b->limit);
 }
 
 static void profile_on_privacy(struct wk_http_call *c, const wkim_reply *reply)

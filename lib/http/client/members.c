@@ -2,6 +2,7 @@
 #include "http/client/client.h"
 
 #include <wkim/channel.h>
+#include <wkim/group.h>
 #include <wkim/user.h>
 
 #include "http/answer.h"
@@ -118,10 +119,13 @@ static int members_ask_online(struct wk_req *r, const struct members *all)
         return WKIM_ENOMEM;
     for (size_t i = 0; i < all->n; i++)
         uids[i] = wkim_reply_member(all->list, i)->uid;
-    if (r->user.n && r->thread->http->client_api->self_service &&
+    /* Users fill a group that has an owner, so being in it is no sign of consent. */
+    const bool owned = r->group && wkim_reply_group(r->group)->owner.n;
+    if (r->user.n && (owned || r->thread->http->client_api->self_service) &&
         wk_people_need_lists(node) == WKIM_OK)
-        return wk_members_presence(node, r->user, uids, all->n, wk_req_queue(r),
-                                   WKIM_TAG(&r->call));
+        return wk_people_presence(node, r->user, uids, all->n, owned,
+                                  owned ? wk_req_query(r, "channel_id") : WK_LIT(""),
+                                  wk_req_queue(r), WKIM_TAG(&r->call));
     return wkim_user_online(node, uids, all->n, wk_req_queue(r), WKIM_TAG(&r->call));
 }
 

@@ -15,10 +15,28 @@
 #define MSGNO_BYTES_PER_WEIGHT 4096
 #define MSGNO_BYTES_ALWAYS 16777216 /* of a slot: a small cache must still hold busy channels */
 #define MEMBERS_PER_SPARING 4096
+#define LIST_BYTES_PER_WEIGHT 1024
 
-static uint64_t channel_weight(const struct im_channel *ch)
+/* What users can fill.  Other lists are the back-end's, which sizes the node for them. */
+static size_t channel_user_bytes(const struct im_channel *ch)
 {
-    return 1u + ch->id_len / ID_BYTES_PER_WEIGHT;
+    const struct im_members *members = ch->lists[WK_LIST_SUBSCRIBER];
+    const struct im_members *denied = ch->lists[WK_LIST_DENY];
+
+    if (!ch->roles && ch->type != WKIM_CHANNEL_PERSON)
+        return 0;
+    return wk_blob_slice(ch->roles).n + (denied ? im_members_bytes(denied) : 0) +
+           (members && members->n <= IM_GROUP_MEMBERS_DEFAULT ? im_members_bytes(members) : 0);
+}
+
+void im_channel_weigh(struct im_slot *is, struct im_channel *ch)
+{
+    const uint64_t lists = channel_user_bytes(ch) / LIST_BYTES_PER_WEIGHT;
+    const uint64_t most = is->im->opt.idle_channels_max / 2; /* it must not push itself out */
+
+    is->lru_weight -= ch->weight;
+    ch->weight = 1u + ch->id_len / ID_BYTES_PER_WEIGHT + (uint32_t)(lists < most ? lists : most);
+    is->lru_weight += ch->weight;
 }
 
 void im_channel_forget_undenied(struct im_channel *ch)
@@ -87,7 +105,7 @@ void im_channel_trim(struct im_slot *is)
             continue;
         }
         im_watches_end(is, ch);
-        is->lru_weight -= channel_weight(ch);
+        is->lru_weight -= ch->weight;
         is->msgno_bytes -= im_msgnos_bytes(&ch->msgnos);
         wk_map_remove(&is->channels, &ch->entry);
         wk_count(&is->count->channels, (uint64_t)-1);
@@ -170,7 +188,7 @@ int im_channel_insert(struct im_slot *is, struct im_channel *ch)
     im_watches_end(is, ch);
     wk_list_push(&is->lru, &ch->lru);
     wk_count(&is->count->channels, 1);
-    is->lru_weight += channel_weight(ch);
+    im_channel_weigh(is, ch);
     is->msgno_bytes += im_msgnos_bytes(&ch->msgnos);
     return WKIM_OK;
 }
@@ -269,8 +287,12 @@ int im_channel_read_list(struct im_slot *is, struct im_channel *ch, uint8_t list
 int im_channel_list(struct im_slot *is, struct im_channel *ch, uint8_t list,
                     struct im_members **out)
 {
-    wk_count(&is->count->lists[ch->lists[list] == NULL], 1);
-    const int rc = ch->lists[list] ? WKIM_OK : im_channel_read_list(is, ch, list);
+    const bool missing = !ch->lists[list];
+
+    wk_count(&is->count->lists[missing], 1);
+    const int rc = missing ? im_channel_read_list(is, ch, list) : WKIM_OK;
+    if (missing)
+        im_channel_weigh(is, ch);
     if (rc == WKIM_OK)
         *out = ch->lists[list];
     return rc;
@@ -296,6 +318,7 @@ void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     wk_channel_put(txn, wk_slot_id(is->slot), &key, &ch->row);
     IM_CHANGED(is, txn, .kind = IM_CHANGE_CHANNEL, .channel = key);
     ch->row_stored = true;
+    im_channel_weigh(is, ch);
     if (ch->last_seq)
         im_due_mark(is, txn, ch);
     im_summary_drop(is, &key);

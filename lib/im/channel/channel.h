@@ -18,6 +18,7 @@ int im_channel_list(struct im_slot *is, struct im_channel *ch, uint8_t list,
                     struct im_members **out);
 /* Whether uid is on a list; one that is not in memory is not loaded for it.  1, 0, or an error. */
 int im_channel_look_up(struct im_slot *is, struct im_channel *ch, uint8_t list, wkim_slice uid);
+void im_channel_weigh(struct im_slot *is, struct im_channel *ch); /* after its lists have changed */
 void im_channel_trim(struct im_slot *is); /* frees the least used of too many */
 void im_channel_drop_all(struct im_slot *is);
 uint32_t im_channel_flags(const struct wk_row_channel *r); /* WKIM_CHANNEL_FLAG_*; any thread */
@@ -61,6 +62,7 @@ struct im_list_change {
     size_t op_at;    /* offset of the op in the request */
     uint64_t now_ms;
     wkim_slice uids; /* repeated str */
+    wkim_slice accounts; /* for the choice of an owner (roles.h) */
 };
 enum wk_call_result im_list_split(struct im_slot *is, struct wk_call *c,
                                   const struct im_list_change *ch);

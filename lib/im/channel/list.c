@@ -5,6 +5,7 @@
 #include "im/channel/revision.h"
 #include "im/level.h"
 #include "im/outbox.h"
+#include "im/request.h"
 
 int im_list_parse(struct im_list_change *ch, wkim_slice in, bool source, size_t *n)
 {
@@ -21,6 +22,8 @@ int im_list_parse(struct im_list_change *ch, wkim_slice in, bool source, size_t 
     ch->suspends = ch->op & IM_LIST_SUSPENDS;
     ch->webhook = ch->op & IM_LIST_WEBHOOK;
     ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT | IM_LIST_SUSPENDS | IM_LIST_WEBHOOK);
+    const bool tagged = wk_cursor_left(&c) && *c.p == IM_TAG && wk_cursor_u8(&c);
+    ch->accounts = tagged ? wk_cursor_str(&c) : WK_LIT("");
     ch->now_ms = wk_cursor_u64(&c);
     ch->uids = wk_cursor_rest(&c);
     if (c.bad || ch->list < first || ch->list > last)

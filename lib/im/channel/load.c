@@ -66,6 +66,7 @@ static void load_adopt_parts(struct im_slot *is, struct im_channel *from)
         if (from->lists[list] && !to->lists[list])
             to->lists[list] = im_members_ref(from->lists[list]);
     }
+    im_channel_weigh(is, to);
 }
 
 static void load_end(struct wk_fetch *f)

@@ -1,5 +1,6 @@
 /* Changes a group's roles, in apply. */
 #include "im/channel/roles.h"
+#include <stdlib.h>
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
 #include "store/uncommitted.h"
@@ -51,12 +52,15 @@ static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
 static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct im_standing s,
                        bool crowded)
 {
-    s.absent = !im_members_has(e->ch->lists[WK_LIST_SUBSCRIBER], s.uid);
+    const bool member = im_members_has(e->ch->lists[WK_LIST_SUBSCRIBER], s.uid);
+
+    if (member || s.absent != IM_STAYS_OUT)
+        s.absent = !member;
     if (s.absent)
         s.role = WKIM_ROLE_MEMBER;
     if (!im_is_muted(s, e->now_ms) || (s.absent && crowded))
         s.mute_until = 0;
-    if (s.role > WKIM_ROLE_MEMBER || s.mute_until)
+    if (s.role > WKIM_ROLE_MEMBER || s.mute_until || s.absent == IM_STAYS_OUT)
         im_standing_encode(out, &s);
 }
 
@@ -92,12 +96,40 @@ int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct 
 
 /* ---- the next owner -------------------------------------------------------------------------- */
 
+struct im_heir im_heir_of(wkim_slice uid, enum im_heir_class cls)
+{
+    const uint64_t digest = htobe64(wk_hash64(uid.p, uid.n, 0));
+    struct im_heir heir = { .cls = (uint8_t)cls };
+
+    memcpy(heir.digest, &digest, sizeof(digest));
+    return heir;
+}
+
+int im_heir_compare(const void *a, const void *b)
+{
+    return memcmp(a, b, offsetof(struct im_heir, cls));
+}
+
 struct election {
-    struct im_members *unseen, *admins, *denied;
+    struct im_members *unseen, *admins, *muted, *denied;
+    wkim_slice accounts;
     struct wk_buf heir;
     unsigned rank; /* of the heir: the lowest wins, then the earliest to join, then the first uid */
     uint64_t joined_ms;
 };
+
+static unsigned roles_class(const struct election *v, wkim_slice uid)
+{
+    const struct im_heir key = im_heir_of(uid, IM_HEIR_UNSEEN);
+
+    if (im_members_has(v->denied, uid))
+        return IM_HEIR_UNFIT + 1;
+    if (!v->accounts.n)
+        return IM_HEIR_GOOD;
+    const struct im_heir *known =
+        bsearch(&key, v->accounts.p, v->accounts.n / sizeof(key), sizeof(key), im_heir_compare);
+    return im_members_has(v->muted, uid) ? IM_HEIR_UNFIT : (known ? known : &key)->cls;
+}
 
 static int roles_consider(void *arg, wkim_slice uid, const struct wk_row_member *row)
 {
@@ -106,7 +138,7 @@ static int roles_consider(void *arg, wkim_slice uid, const struct wk_row_member 
 
     if (current <= 0)
         return current;
-    const unsigned rank = 2u * im_members_has(v->denied, uid) + !im_members_has(v->admins, uid);
+    const unsigned rank = 2 * roles_class(v, uid) + !im_members_has(v->admins, uid);
     const bool wins = rank != v->rank ? rank < v->rank
                       : row->created_ms != v->joined_ms
                           ? row->created_ms < v->joined_ms
@@ -127,9 +159,13 @@ static int roles_elect(const struct im_roles_edit *e, struct election *v)
     struct im_standing s;
     int rc = im_members_new(&v->admins);
 
+    if (rc == WKIM_OK)
+        rc = im_members_new(&v->muted);
     while (rc >= 0 && im_standing_next(&s, &c)) {
         if (s.role > WKIM_ROLE_MEMBER)
             rc = im_members_add(&v->admins, wk_slot_cluster(e->is->slot), s.uid);
+        if (rc >= 0 && im_is_muted(s, e->now_ms))
+            rc = im_members_add(&v->muted, wk_slot_cluster(e->is->slot), s.uid);
     }
     v->unseen = im_members_ref(e->ch->lists[WK_LIST_SUBSCRIBER]);
     if (rc >= 0)
@@ -137,6 +173,7 @@ static int roles_elect(const struct im_roles_edit *e, struct election *v)
                                             WK_LIST_SUBSCRIBER, roles_consider, v);
     im_members_unref(v->unseen);
     im_members_unref(v->admins);
+    im_members_unref(v->muted);
     return rc;
 }
 
@@ -144,7 +181,7 @@ int im_roles_settle(const struct im_roles_edit *e)
 {
     const struct im_roles roles = im_roles_of(e->ch);
     const wkim_slice owner = im_roles_owner(roles);
-    struct election v = { .rank = UINT32_MAX };
+    struct election v = { .rank = UINT32_MAX, .accounts = e->accounts };
     struct im_standing heir = { .role = 0 };
     struct im_members *members = NULL;
 

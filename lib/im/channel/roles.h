@@ -27,6 +27,15 @@ static inline struct im_roles im_roles_of(const struct im_channel *ch)
     return im_roles_from(wk_blob_slice(ch->roles));
 }
 
+/* What the leader has learnt about a candidate for owner.  From level 5, a command that may need
+ * one carries an array of these, sorted as bytes.  Whoever it lacks counts as IM_HEIR_UNSEEN. */
+enum im_heir_class { IM_HEIR_GOOD, IM_HEIR_UNSEEN, IM_HEIR_UNFIT };
+struct im_heir {
+    uint8_t digest[8], cls;
+};
+struct im_heir im_heir_of(wkim_slice uid, enum im_heir_class cls);
+int im_heir_compare(const void *a, const void *b);
+
 /* In apply.  These two also bring the entries in line with the members, and drop the mutes that
  * have ended by now_ms. */
 struct im_roles_edit {
@@ -34,6 +43,7 @@ struct im_roles_edit {
     struct wk_txn *txn;
     struct im_channel *ch;
     uint64_t now_ms;
+    wkim_slice accounts; /* (struct im_heir)*; empty: only roles and the deny list count */
 };
 /* Stores `roles`, with `change` in place of its user's entry unless the uid is empty. */
 int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change);

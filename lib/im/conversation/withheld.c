@@ -2,6 +2,7 @@
  * reader that a conversation is back.  The row therefore records that an answer has withheld it,
  * and both the first denial and the first admission after it count as changes of the row. */
 #include "im/conversation/view.h"
+#include "im/actor.h"
 #include "im/level.h"
 #include "im/state_requests.h"
 
@@ -72,17 +73,12 @@ void im_conv_view_mark_withheld(struct im_conv_view *v)
         im_conv_withheld_encode(&in, &(struct im_conv_withheld){ .uid = v->uid,
                                                                  .now_ms = im_wall_ms(v->is->im),
                                                                  .items = wk_buf_slice(&items) });
-    struct wk_blob *request = m && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
     wk_buf_fini(&items);
-    wk_buf_fini(&in);
-    if (!request) {
-        wk_free(m);
+    if (!m) {
         v->done(v);
         return;
     }
     m->view = v;
-    wk_call_init(&m->call, IM_CONV_WITHHELD, request, withheld_marked);
-    m->call.slot = wk_slot_id(v->is->slot);
-    m->call.origin = wk_slot_shard(v->is->slot);
-    wk_call_send(wk_slot_cluster(v->is->slot), &m->call);
+    im_ask(v->is->im, wk_slot_shard(v->is->slot), &m->call, IM_CONV_WITHHELD,
+           wk_slot_id(v->is->slot), &in, withheld_marked);
 }

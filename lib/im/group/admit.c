@@ -1,7 +1,9 @@
-/* On the leader, before the log: what other slots know about a user who adds people. */
+/* On the leader, before the log: what other slots know about the actor, the invited and the heirs.
+ */
 #include "im/group/internal.h"
-#include <wkim/channel.h>
+#include "im/actor.h"
 #include "im/charge.h"
+#include "im/level.h"
 #include "im/relation.h"
 
 struct admission {
@@ -9,24 +11,46 @@ struct admission {
     struct wk_call *call, question;
     struct im_group_change r;        /* borrows from call->in */
     struct wk_buf invited, admitted; /* (str uid)* */
+    uint64_t costs[WK_BUDGETS];
+    uint8_t budget; /* this and the higher ones have been charged */
 };
 
-static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group_change r)
+static struct im_group_rules admit_rules(const struct im *im, wkim_slice accounts)
 {
+    return (struct im_group_rules){ .current = true,
+                                    .admins_mute =
+                                        im->opt.clients.admins_mute && im_level(im) >= WK_LEVEL_5,
+                                    .accounts = accounts };
+}
+
+static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group_change r,
+                          wkim_slice accounts)
+{
+    /* A racing change can make anybody the owner.  With one entry, at least the mutes count then.
+     */
+    const struct im_heir nobody = { .cls = IM_HEIR_UNSEEN };
+    const struct im_group_rules rules =
+        admit_rules(is->im, accounts.n ? accounts : wk_slice(&nobody, sizeof(nobody)));
     struct wk_buf in = WK_BUF_INIT;
 
     r.now_ms = im_wall_ms(is->im);
     r.quiet = is->im->opt.conversations_off;
     r.webhook = im_pending_wanted(is->im, IM_PENDING_GROUP);
+    if (r.action != WKIM_GROUP_CREATE)
+        r.rules.n = 0; /* those of an earlier leader */
     im_group_change_encode(&in, &r);
+    if (r.action != WKIM_GROUP_CREATE && im_level(is->im) >= WK_LEVEL_5)
+        im_group_rules_encode(&in, &rules);
     im_propose_next(is, c, c->op, &in);
 }
 
-static void admit_end(struct admission *a, int result)
+static void admit_end(void *user, int result, wkim_slice accounts)
 {
+    struct admission *a = user;
+
     im_group_result(a->call, result);
     if (result == WKIM_OK)
-        admit_propose(a->is, a->call, a->r);
+        admit_propose(a->is, a->call, a->r, accounts);
     else
         wk_call_finish(a->call);
     wk_buf_fini(&a->invited);
@@ -34,85 +58,99 @@ static void admit_end(struct admission *a, int result)
     wk_free(a);
 }
 
+static void admit_charge(struct admission *a, int result);
+
 static void admit_charged(struct wk_call *c)
 {
     struct admission *a = WK_CONTAINER(c, struct admission, question);
     const int code = c->code;
 
     if (code == WKIM_EDENIED)
-        im_refuse(a->call, im_charge_verdict(a->is->im, WK_BUDGET_NEW_CHATS, code));
+        im_refuse(a->call, im_charge_verdict(a->is->im, a->budget, code));
     a->call->number[0] = c->number[0];
     wk_call_fini(c);
-    admit_end(a, code == WKIM_EDENIED ? IM_GROUP_OVER_BUDGET : code);
+    admit_charge(a, code == WKIM_EDENIED ? IM_GROUP_OVER_BUDGET : code);
+}
+
+/* The people before the group, so that a refused group costs no new chat. */
+static void admit_charge(struct admission *a, int result)
+{
+    const uint64_t *limits = im_quota_of(a->is->im, a->r.actor)->budgets;
+
+    while (result == WKIM_OK && a->budget--) {
+        const struct im_charge charge = { .uid = a->r.actor,
+                                          .budget = a->budget,
+                                          .count = a->costs[a->budget],
+                                          .limit = limits[a->budget] };
+        if (charge.count && charge.limit) {
+            im_charge_send(a->is->im, wk_slot_shard(a->is->slot), &a->question, &charge,
+                           admit_charged);
+            return;
+        }
+    }
+    admit_end(a, result, WK_LIT(""));
 }
 
 static void admit_got_relations(void *user, int code, const uint8_t *relations)
 {
     struct admission *a = user;
-    struct im *im = a->is->im;
+    const bool own_budget = im_quota_of(a->is->im, a->r.actor)->budgets[WK_BUDGET_GROUP_ADDS];
     struct wk_cursor invited = wk_cursor(wk_buf_slice(&a->invited));
-    struct im_charge charge = { .uid = a->r.actor, .budget = WK_BUDGET_NEW_CHATS };
     wkim_slice uid;
 
-    charge.limit = im_quota_of(im, a->r.actor)->budgets[WK_BUDGET_NEW_CHATS];
     if (a->r.action == WKIM_GROUP_CREATE) {
         wk_buf_str(&a->admitted, a->r.actor);
-        charge.count++;
+        a->costs[WK_BUDGET_NEW_CHATS]++;
     }
     for (size_t i = 0; relations && im_uid_next(&uid, &invited); i++) {
         if (im_relation_admits(relations[i])) {
             wk_buf_str(&a->admitted, uid);
-            charge.count++;
+            a->costs[WK_BUDGET_GROUP_ADDS] += !(relations[i] & IM_RELATION_WROTE);
+            a->costs[WK_BUDGET_NEW_CHATS] += !own_budget;
         }
     }
     a->r.admitted = wk_buf_slice(&a->admitted);
-    if (a->invited.oom || a->admitted.oom)
-        code = WKIM_ENOMEM;
-    if (code == WKIM_OK && charge.count && charge.limit)
-        im_charge_send(im, wk_slot_shard(a->is->slot), &a->question, &charge, admit_charged);
-    else
-        admit_end(a, code);
+    admit_charge(a, a->invited.oom || a->admitted.oom ? WKIM_ENOMEM : code);
 }
 
-static void admit_got_flags(struct wk_call *c)
+static void admit_got_actor(struct wk_call *c)
 {
     struct admission *a = WK_CONTAINER(c, struct admission, question);
-    const bool banned = c->number[1] & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN);
-    const int code = c->code == WKIM_ENOTFOUND ? WKIM_OK : c->code;
+    const int code = im_actor_verdict(c);
 
-    wk_call_fini(c);
-    if (code != WKIM_OK || banned)
-        admit_end(a, code != WKIM_OK ? code : IM_GROUP_SILENCED);
+    if (code != WKIM_OK)
+        admit_end(a, code == WKIM_EDENIED ? IM_GROUP_SILENCED : code, WK_LIT(""));
     else if (!a->invited.n)
         admit_got_relations(a, WKIM_OK, NULL);
     else
         im_relations_ask(a->is->im, wk_slot_shard(a->is->slot), a->r.actor,
-                         wk_buf_slice(&a->invited), true, admit_got_relations, a);
+                         wk_buf_slice(&a->invited), true, WK_LIT(""), admit_got_relations, a);
 }
 
-static int admit_invite(struct im_slot *is, struct wk_call *c, const struct im_channel *ch,
-                        const struct im_group_change *r)
+/* Users cannot take the owner out, so a change needs either the actor's bans or the heirs. */
+static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_channel *ch,
+                     const struct im_group_change *r)
 {
+    const bool removes = im_group_leaves(r) || r->action == WKIM_GROUP_REMOVE;
     struct admission *a = wk_malloc(sizeof(*a));
-    struct wk_buf in = WK_BUF_INIT;
     wkim_slice uid;
 
-    im_channel_key_encode(&in, WKIM_CHANNEL_PERSON, r->actor);
-    struct wk_blob *blob = a && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
-    wk_buf_fini(&in);
-    if (!blob) {
-        wk_free(a);
+    if (!a)
         return WKIM_ENOMEM;
+    *a = (struct admission){ .is = is, .call = c, .r = *r, .budget = WK_BUDGETS };
+    if (r->actor.n && !im_group_leaves(r)) {
+        for (struct wk_cursor uids = wk_cursor(r->admitted); im_uid_next(&uid, &uids);) {
+            if (!wk_slice_eq(uid, r->actor) && im_group_may_join(ch, uid) &&
+                !im_group_stays_out(ch, uid))
+                wk_buf_str(&a->invited, uid);
+        }
+        im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, r->actor, admit_got_actor);
+    } else if (im_level(is->im) >= WK_LEVEL_5 &&
+               im_heirs_needed(ch, removes ? r->uids : WK_LIT(""))) {
+        im_heirs_ask(is, ch, r->admitted, admit_end, a);
+    } else {
+        admit_end(a, WKIM_OK, WK_LIT(""));
     }
-    *a = (struct admission){ .is = is, .call = c, .r = *r };
-    for (struct wk_cursor uids = wk_cursor(r->uids); im_uid_next(&uid, &uids);) {
-        if (!wk_slice_eq(uid, r->actor) && im_group_may_join(ch, uid))
-            wk_buf_str(&a->invited, uid);
-    }
-    wk_call_init(&a->question, IM_CHANNEL_GET, blob, admit_got_flags);
-    a->question.slot = wk_cluster_slot_of(wk_slot_cluster(is->slot), r->actor);
-    a->question.origin = wk_slot_shard(is->slot);
-    wk_call_send(wk_slot_cluster(is->slot), &a->question);
     return WKIM_OK;
 }
 
@@ -137,19 +175,16 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
     r->now_ms = im_wall_ms(is->im);
     const bool repeat = admit_is_repeat(is, r);
     r->admitted = adds && !(repeat && r->actor.n) ? r->uids : WK_LIT("");
-    if (!repeat) {
-        int rc = im_group_open(is, &r->key, &ch);
-
-        if (rc == WKIM_OK)
-            rc = im_group_judge(is, ch, r);
-        if (rc != WKIM_OK)
-            return rc;
-        if (adds && r->actor.n)
-            return im_type_is_offered(is->im, r->key.type) ? admit_invite(is, c, ch, r)
-                                                           : IM_GROUP_NOT_OFFERED;
+    if (repeat) {
+        admit_propose(is, c, *r, WK_LIT(""));
+        return WKIM_OK;
     }
-    admit_propose(is, c, *r);
-    return WKIM_OK;
+    int rc = im_group_open(is, &r->key, &ch);
+    if (rc == WKIM_OK)
+        rc = im_group_judge(is, ch, r, admit_rules(is->im, WK_LIT("")));
+    if (rc == WKIM_OK && adds && r->actor.n && !im_type_is_offered(is->im, r->key.type))
+        rc = IM_GROUP_NOT_OFFERED;
+    return rc == WKIM_OK ? admit_ask(is, c, ch, r) : rc;
 }
 
 enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c)

@@ -6,10 +6,13 @@
 #include "im/profile.h"
 #include "store/uncommitted.h"
 
+#define HINTED_MAX 10000 /* members: in a larger audience, each join would cost a fan-out */
+
 struct change {
     struct im_roles_edit e;
     const struct im_command *cmd;
     struct im_group_change r;
+    struct im_group_rules rules;
     struct wk_buf affected; /* (str uid)* */
     struct wk_buf request;  /* the row of IM_TABLE_GROUP_REQUEST */
 };
@@ -26,20 +29,32 @@ static int apply_list(struct change *x, uint8_t list, uint8_t op)
 
     if (x->affected.oom || !x->affected.n)
         return x->affected.oom ? WKIM_ENOMEM : WKIM_OK;
-    if (list == WK_LIST_DENY) /* the removal has taken the conversations */
+    if (list == WK_LIST_DENY &&
+        op == WKIM_LIST_OP_ADD) /* the removal has taken the conversations */
         return im_list_apply(x->e.is, x->e.txn, NULL, &change);
     im_kept_before_members(x->e.is, x->r.key);
     return im_list_apply(x->e.is, x->e.txn, x->cmd, &change);
 }
 
-static int apply_add(struct change *x)
+/* Puts those of uids into x->affected for whom the action changes a list. */
+static void apply_select(struct change *x, wkim_slice uids, bool ban)
 {
+    const bool adds = x->r.action == WKIM_GROUP_CREATE || x->r.action == WKIM_GROUP_ADD;
+    const uint8_t from = x->r.action == WKIM_GROUP_UNBAN ? WK_LIST_DENY : WK_LIST_SUBSCRIBER;
     wkim_slice uid;
 
-    for (struct wk_cursor c = wk_cursor(x->r.admitted); im_uid_next(&uid, &c);) {
-        if (im_group_may_join(x->e.ch, uid))
+    for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);) {
+        if (adds && x->rules.current && x->r.actor.n && im_group_stays_out(x->e.ch, uid))
+            continue;
+        if (im_group_may_join(x->e.ch, uid) ? adds || ban
+                                            : !adds && im_members_has(x->e.ch->lists[from], uid))
             wk_buf_str(&x->affected, uid);
     }
+}
+
+static int apply_add(struct change *x)
+{
+    apply_select(x, x->r.admitted, false);
     return apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD);
 }
 
@@ -75,17 +90,20 @@ static int apply_create(struct change *x)
     return rc == WKIM_OK ? im_roles_store(&x->e, roles, owner) : rc;
 }
 
-static int apply_remove(struct change *x)
+static int apply_remove(struct change *x, bool ban)
 {
-    wkim_slice uid;
-
-    for (struct wk_cursor c = wk_cursor(x->r.uids); im_uid_next(&uid, &c);) {
-        if (im_members_has(x->e.ch->lists[WK_LIST_SUBSCRIBER], uid) ||
-            (x->r.ban && im_group_may_join(x->e.ch, uid)))
-            wk_buf_str(&x->affected, uid);
-    }
+    apply_select(x, x->r.uids, ban);
     const int rc = apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_REMOVE);
-    return rc == WKIM_OK && x->r.ban ? apply_list(x, WK_LIST_DENY, WKIM_LIST_OP_ADD) : rc;
+    return rc == WKIM_OK && ban ? apply_list(x, WK_LIST_DENY, WKIM_LIST_OP_ADD) : rc;
+}
+
+static int apply_stay_out(struct change *x)
+{
+    struct im_standing s = im_roles_find(im_roles_of(x->e.ch), x->r.actor);
+    const int rc = apply_remove(x, false);
+
+    s.absent = x->r.ban ? IM_STAYS_OUT : 1;
+    return rc == WKIM_OK ? im_roles_store(&x->e, im_roles_of(x->e.ch), s) : rc;
 }
 
 static int apply_member(struct change *x)
@@ -119,23 +137,23 @@ static int apply_settings(struct change *x)
     return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
 }
 
-static int apply_disband(struct change *x)
-{
-    im_kept_before_members(x->e.is, x->r.key);
-    return im_channel_dissolve(x->e.is, x->e.txn, x->cmd, x->e.ch, x->r.now_ms);
-}
-
 static int apply_action(struct change *x)
 {
     switch (x->r.action) {
     case WKIM_GROUP_CREATE: return apply_create(x);
     case WKIM_GROUP_ADD: return apply_add(x);
     case WKIM_GROUP_REMOVE:
-    case WKIM_GROUP_LEAVE: return apply_remove(x);
+    case WKIM_GROUP_LEAVE: return apply_remove(x, x->r.ban);
+    case WKIM_GROUP_STAY_OUT: return apply_stay_out(x);
+    case WKIM_GROUP_UNBAN:
+        apply_select(x, x->r.uids, false);
+        return apply_list(x, WK_LIST_DENY, WKIM_LIST_OP_REMOVE);
     case WKIM_GROUP_ROLE:
     case WKIM_GROUP_MUTE: return apply_member(x);
     case WKIM_GROUP_SETTINGS: return apply_settings(x);
-    case WKIM_GROUP_DISBAND: return apply_disband(x);
+    case WKIM_GROUP_DISBAND:
+        im_kept_before_members(x->e.is, x->r.key);
+        return im_channel_dissolve(x->e.is, x->e.txn, x->cmd, x->e.ch, x->r.now_ms);
     default: return WKIM_EPROTO;
     }
 }
@@ -147,14 +165,14 @@ static int apply_judged(struct change *x)
     int rc = im_group_open(x->e.is, &x->r.key, &x->e.ch);
 
     if (rc == WKIM_OK)
-        rc = im_group_judge(x->e.is, x->e.ch, &x->r);
+        rc = im_group_judge(x->e.is, x->e.ch, &x->r, x->rules);
     if (rc == WKIM_OK)
         rc = apply_action(x);
     if (rc != WKIM_OK || (of_users && !x->affected.n))
         return rc;
     done.uids = wk_buf_slice(&x->affected);
     rc = im_roles_settle(&x->e);
-    return rc < 0 ? rc : im_group_notify(&x->e, x->cmd, &done);
+    return rc < 0 ? rc : im_group_notify(&x->e, x->cmd, &done, rc || done.role == WKIM_ROLE_OWNER);
 }
 
 static int apply_unless_repeated(struct change *x)
@@ -194,11 +212,13 @@ int im_group_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     struct change x = { .cmd = cmd };
     int rc = im_group_parse(&x.r, cmd->in);
 
+    if (rc == WKIM_OK && x.r.action != WKIM_GROUP_CREATE && x.r.rules.n)
+        rc = im_group_rules_decode(&x.rules, x.r.rules);
     if (rc != WKIM_OK)
         return rc;
     if (cmd->call)
         cmd->call->number[0] = 0;
-    x.e = (struct im_roles_edit){ is, txn, NULL, x.r.now_ms };
+    x.e = (struct im_roles_edit){ is, txn, NULL, x.r.now_ms, x.rules.accounts };
     rc = x.r.action == WKIM_GROUP_CREATE ? apply_unless_repeated(&x) : apply_judged(&x);
     if (x.affected.oom || x.request.oom)
         rc = WKIM_ENOMEM;
@@ -234,12 +254,20 @@ int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
     int rc = im_list_parse(&c, cmd->in, false, &n);
 
     if (rc == WKIM_OK)
-        rc = im_list_apply(is, txn, cmd, &c);
-    if (rc == WKIM_OK)
         rc = im_channel_get(is, c.key.type, c.key.id, &e.ch);
+    if (rc != WKIM_OK)
+        return rc;
+    const uint64_t before = e.ch->row.n_subscribers;
+    rc = im_list_apply(is, txn, cmd, &c);
+    /* Without roles the hint has no row, so it may depend on the configuration. */
+    if (cmd->call && is->im->opt.clients.self_service && !is->im->opt.source.members &&
+        c.key.type == WKIM_CHANNEL_GROUP && c.list == WK_LIST_SUBSCRIBER && before < HINTED_MAX &&
+        (e.ch->row.n_subscribers != before || c.op == WKIM_LIST_OP_SET))
+        cmd->call->number[0] = IM_GROUP_HINT;
     if (rc != WKIM_OK || !e.ch->roles || c.list == WK_LIST_ALLOW)
         return rc;
     e.now_ms = c.now_ms;
+    e.accounts = c.accounts;
     const int handed_over = im_roles_settle(&e);
     if (handed_over < 0)
         return handed_over;
@@ -249,7 +277,7 @@ int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
                                           .role = WKIM_ROLE_OWNER,
                                           .uids = wk_buf_slice(&heir),
                                           .webhook = c.webhook && handed_over };
-    rc = heir.oom ? WKIM_ENOMEM : im_group_notify(&e, cmd, &done);
+    rc = heir.oom ? WKIM_ENOMEM : im_group_notify(&e, cmd, &done, handed_over);
     wk_buf_fini(&heir);
     return rc;
 }

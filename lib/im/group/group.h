@@ -5,6 +5,8 @@
 
 /* admit.c */
 enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c);
+/* heir.c: IM_LIST_CHANGE */
+enum wk_call_result im_group_list_handle(struct im_slot *is, struct wk_call *c);
 /* apply.c */
 int im_group_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

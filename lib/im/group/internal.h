@@ -5,8 +5,6 @@
 #include "im/channel/roles.h"
 #include "im/group/group.h"
 
-#define IM_GROUP_MEMBERS_DEFAULT 1000 /* the limit of a group that a user has made */
-
 static inline bool im_uid_next(wkim_slice *uid, struct wk_cursor *uids)
 {
     *uid = wk_cursor_str(uids);
@@ -23,15 +21,35 @@ static inline bool im_group_may_join(const struct im_channel *ch, wkim_slice uid
     return !im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid) &&
            !im_members_has(ch->lists[WK_LIST_DENY], uid);
 }
+static inline bool im_group_stays_out(const struct im_channel *ch, wkim_slice uid)
+{
+    return im_roles_find(im_roles_of(ch), uid).absent == IM_STAYS_OUT;
+}
+static inline bool im_group_leaves(const struct im_group_change *r)
+{
+    return r->action == WKIM_GROUP_LEAVE || r->action == WKIM_GROUP_STAY_OUT;
+}
+
+/* heir.c */
+/* Whether a change that takes these users out may need a new owner.  ch is open. */
+bool im_heirs_needed(const struct im_channel *ch, wkim_slice leaving);
+/* done() borrows the accounts (channel/roles.h), and may run before this returns. */
+typedef void im_heirs_fn(void *user, int code, wkim_slice accounts);
+void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice joining,
+                  im_heirs_fn *done, void *user);
 
 /* judge.c */
+int im_group_highest_role(struct im_roles roles, wkim_slice uids);
 int im_group_parse(struct im_group_change *out, wkim_slice in);
 /* The channel, with its subscribers and its deny list in memory. */
 int im_group_open(struct im_slot *is, const struct wk_channel_key *key, struct im_channel **out);
-int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r);
+int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
+                   struct im_group_rules rules);
 void im_group_result(struct wk_call *c, int result);
 
+/* In number[0], from apply to applied. */
+enum { IM_GROUP_HINT = 1, IM_GROUP_WEBHOOK = 2, IM_GROUP_NEW_OWNER = 4 };
 /* notify.c: in apply, after a change that had an effect on r->uids or on the group. */
 int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
-                    const struct im_group_change *r);
+                    const struct im_group_change *r, bool new_owner);
 #endif

@@ -3,6 +3,7 @@
 #include "im/message/check.h"
 
 #define BANS_MAX 10000 /* that users can put on a deny list */
+#define BAN_BYTES_MAX (512u << 10)
 #define ENTRY_BYTES 14 /* at most, beside the uid */
 
 static bool judge_uids_valid(wkim_slice uids)
@@ -23,7 +24,7 @@ int im_group_parse(struct im_group_change *out, wkim_slice in)
     const struct im_group_change *r = out;
 
     if (im_group_change_decode(out, in) != WKIM_OK || r->key.type != WKIM_CHANNEL_GROUP ||
-        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_DISBAND ||
+        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_STAY_OUT ||
         r->actor.n > WK_UID_BYTES_MAX || !judge_uids_valid(r->uids) ||
         !judge_uids_valid(r->admitted))
         return WKIM_EPROTO;
@@ -49,7 +50,7 @@ void im_group_result(struct wk_call *c, int result)
     c->number[1] = result > 0 ? (uint64_t)result : 0;
 }
 
-static int judge_highest_role(struct im_roles roles, wkim_slice uids)
+int im_group_highest_role(struct im_roles roles, wkim_slice uids)
 {
     int highest = WKIM_ROLE_MEMBER;
     struct im_standing s;
@@ -68,22 +69,26 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
     switch (r->action) {
     case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_SETTINGS: return r->max_members ? WKIM_ROLE_OWNER + 1 : WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_UNBAN: return WKIM_ROLE_ADMIN;
     case WKIM_GROUP_REMOVE:
-    case WKIM_GROUP_MUTE: return judge_highest_role(roles, r->uids) + 1;
+    case WKIM_GROUP_MUTE: return im_group_highest_role(roles, r->uids) + 1;
     default: return WKIM_ROLE_OWNER;
     }
 }
 
-static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r)
+static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
+                       bool admins_mute)
 {
     const struct im_roles roles = im_roles_of(ch);
     const struct im_standing actor = im_roles_find(roles, r->actor);
 
+    if (r->action == WKIM_GROUP_STAY_OUT && actor.absent == IM_STAYS_OUT)
+        return WKIM_OK;
     if (im_may_here(is, ch, r->actor, WKIM_ACTION_READ) != IM_PERMITTED)
         return IM_GROUP_NO_ACCESS;
-    if (!roles.owned)
+    if (!roles.owned && !(admins_mute && r->action == WKIM_GROUP_MUTE))
         return IM_GROUP_UNOWNED;
-    if (r->action == WKIM_GROUP_LEAVE)
+    if (im_group_leaves(r))
         return WKIM_OK;
     if (ch->row.ban || (r->action == WKIM_GROUP_ADD && im_is_muted(actor, r->now_ms)))
         return IM_GROUP_SILENCED;
@@ -125,7 +130,19 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
     return bytes > IM_ROLES_BYTES_MAX ? IM_GROUP_MANY_ENTRIES : WKIM_OK;
 }
 
-int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r)
+/* These entries have room of their own, so that admins cannot crowd them out. */
+static int judge_staying_out(const struct im_channel *ch, wkim_slice uid)
+{
+    size_t bytes = uid.n + ENTRY_BYTES;
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_standing_next(&s, &c);)
+        bytes += s.absent == IM_STAYS_OUT && !wk_slice_eq(s.uid, uid) ? s.uid.n + ENTRY_BYTES : 0;
+    return bytes > IM_ROLES_BYTES_MAX / 2 ? IM_GROUP_MANY_ENTRIES : WKIM_OK;
+}
+
+int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
+                   struct im_group_rules rules)
 {
     if (im_key_id(&r->key).command)
         return IM_GROUP_NO_ACCESS;
@@ -133,12 +150,17 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
         return ch->row_stored || ch->last_seq ? IM_GROUP_NO_ACCESS : WKIM_OK;
     if (ch->row.disband || !(ch->row.exists || ch->row.n_subscribers))
         return IM_GROUP_NO_ACCESS;
-    const int rc = r->actor.n ? judge_actor(is, ch, r) : WKIM_OK;
+    const int rc = r->actor.n ? judge_actor(is, ch, r, rules.admins_mute) : WKIM_OK;
     if (rc != WKIM_OK)
         return rc;
     if (r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
         return judge_entry(ch, r);
-    if (r->ban && r->actor.n && ch->row.n_deny >= BANS_MAX)
+    if (r->action == WKIM_GROUP_STAY_OUT)
+        return r->ban ? judge_staying_out(ch, r->actor) : WKIM_OK;
+    if (r->ban && r->actor.n &&
+        (rules.current
+             ? !im_members_have_room(ch->lists[WK_LIST_DENY], r->uids, BANS_MAX, BAN_BYTES_MAX)
+             : ch->row.n_deny >= BANS_MAX))
         return IM_GROUP_MANY_BANS;
     return judge_joins(ch, r);
 }

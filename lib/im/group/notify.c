@@ -1,17 +1,19 @@
 /* Tells the back-end and the members of a change. */
 #include "im/group/internal.h"
 #include <inttypes.h>
+#include <wkim/channel.h>
+#include "im/level.h"
 #include "im/outbox.h"
 #include "im/update/update.h"
 #include "proto/jsonrpc.h"
 
-enum { HINT_ROW = 1, WEBHOOK_ROW = 2 }; /* in number[0], from apply to applied */
+#define MEMBERS_BYTES_MAX 4096 /* in a hint */
 
 static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
                         const struct im_group_change *r)
 {
-    static const char *const actions[] = { "",     "create", "add",      "remove", "leave",
-                                           "role", "mute",   "settings", "disband" };
+    static const char *const actions[] = { "",     "create",   "add",     "remove", "leave", "role",
+                                           "mute", "settings", "disband", "unban",  "leave" };
     const struct im_roles roles = im_roles_of(e->ch);
     wkim_slice uid;
 
@@ -39,7 +41,7 @@ static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
 }
 
 int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
-                    const struct im_group_change *r)
+                    const struct im_group_change *r, bool new_owner)
 {
     struct wk_buf row = WK_BUF_INIT;
 
@@ -49,10 +51,76 @@ int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
         im_pending_put(e->is, e->txn, IM_PENDING_GROUP, cmd->id, wk_buf_slice(&row));
     }
     if (cmd->call)
-        cmd->call->number[0] = HINT_ROW | (r->webhook ? WEBHOOK_ROW : 0);
+        cmd->call->number[0] = IM_GROUP_HINT | (r->webhook ? IM_GROUP_WEBHOOK : 0) |
+                               (new_owner ? IM_GROUP_NEW_OWNER : 0);
     const int rc = row.oom ? WKIM_ENOMEM : im_group_hint_put(e->is, e->txn, cmd->id, &r->key);
     wk_buf_fini(&row);
     return rc;
+}
+
+/* The users whose place in the member list a command may have changed.  False: anybody's. */
+static bool notify_concerned(const struct wk_call *c, wkim_slice *uids)
+{
+    struct im_list_change list;
+    struct im_group_change r;
+    size_t n;
+
+    if (c->op == IM_LIST_CHANGE &&
+        im_list_parse(&list, wk_blob_slice(c->in), false, &n) == WKIM_OK) {
+        *uids = list.list == WK_LIST_DENY ? WK_LIT("") : list.uids;
+        return list.list == WK_LIST_DENY || list.op == WKIM_LIST_OP_ADD ||
+               list.op == WKIM_LIST_OP_REMOVE;
+    }
+    if (c->op != IM_GROUP_CHANGE || im_group_change_decode(&r, wk_blob_slice(c->in)) != WKIM_OK)
+        return false;
+    *uids = r.action == WKIM_GROUP_ADD || r.action == WKIM_GROUP_UNBAN ? r.admitted : r.uids;
+    return r.action != WKIM_GROUP_DISBAND;
+}
+
+static void notify_member(struct wk_buf *b, const struct im_channel *ch, wkim_slice uid,
+                          uint64_t now_ms)
+{
+    if (b->oom || b->n > MEMBERS_BYTES_MAX)
+        return;
+    const struct im_standing s = im_roles_find(im_roles_of(ch), uid);
+    wk_buf_printf(b, "%s{\"uid\":", b->p[b->n - 1] == '[' ? "" : ",");
+    wk_json_string(b, uid);
+    if (im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid))
+        wk_buf_printf(b, ",\"role\":\"%s\",\"mute_until\":%" PRId64 "}", im_role_name(s.role),
+                      im_is_muted(s, now_ms) ? (int64_t)s.mute_until : 0);
+    else
+        wk_buf_printf(b, ",\"removed\":true}");
+}
+
+/* The previous owner is among the concerned users or the admins. */
+static void notify_hint(struct im_slot *is, const struct im_command *cmd,
+                        const struct wk_channel_key *key)
+{
+    const bool new_owner = cmd->call->number[0] & IM_GROUP_NEW_OWNER;
+    const uint64_t now_ms = im_wall_ms(is->im);
+    struct wk_buf b = WK_BUF_INIT;
+    struct im_channel *ch;
+    struct im_standing s;
+    wkim_slice uids, uid;
+
+    if (notify_concerned(cmd->call, &uids) && im_group_open(is, key, &ch) == WKIM_OK) {
+        const struct im_roles roles =
+            im_roles_from(new_owner ? wk_blob_slice(ch->roles) : WK_LIT(""));
+
+        wk_buf_printf(&b, ",\"member_count\":%" PRIu64 ",\"members\":[", ch->row.n_subscribers);
+        for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);) {
+            if (im_roles_find(roles, uid).role == WKIM_ROLE_MEMBER)
+                notify_member(&b, ch, uid, now_ms);
+        }
+        for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+            if (s.role > WKIM_ROLE_MEMBER)
+                notify_member(&b, ch, s.uid, now_ms);
+        }
+        wk_buf_u8(&b, ']');
+    }
+    im_group_hint(is, cmd->id, key,
+                  b.oom || b.n > MEMBERS_BYTES_MAX ? WK_LIT("") : wk_buf_slice(&b));
+    wk_buf_fini(&b);
 }
 
 bool im_group_applied(struct im_slot *is, const struct im_command *cmd)
@@ -61,9 +129,9 @@ bool im_group_applied(struct im_slot *is, const struct im_command *cmd)
     struct wk_channel_key key;
 
     im_channel_key_decode(&in, &key);
-    if (cmd->call->number[0] & WEBHOOK_ROW)
+    if (cmd->call->number[0] & IM_GROUP_WEBHOOK)
         im_pending_tell(is, IM_PENDING_GROUP, WK_CLASS_USER);
-    if (cmd->call->number[0] & HINT_ROW)
-        im_group_hint(is, cmd->id, &key);
+    if (cmd->call->number[0] & IM_GROUP_HINT && im_level(is->im) >= WK_LEVEL_4)
+        notify_hint(is, cmd, &key);
     return im_outbox_applied(is, cmd);
 }

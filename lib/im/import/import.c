@@ -128,7 +128,7 @@ static int import_member(struct import *i)
     im_list_count(&ch->row, list, ch->lists[list]->n);
     ch->row.members_version++;
     im_channel_save(i->is, i->txn, ch);
-    rc = im_roles_settle(&(struct im_roles_edit){ i->is, i->txn, ch, 0 });
+    rc = im_roles_settle(&(struct im_roles_edit){ .is = i->is, .txn = i->txn, .ch = ch });
     return rc < 0 ? rc : WKIM_OK;
 }
 

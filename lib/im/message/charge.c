@@ -1,5 +1,6 @@
 /* The buckets behind im/charge.h. */
 #include "im/charge.h"
+#include "im/actor.h"
 #include "im/level.h"
 
 #define USERS_MAX 262144u /* with a bucket that is not full, per budget and class: 4 MiB */
@@ -13,6 +14,8 @@ static const struct {
     [WK_BUDGET_NEW_CHATS] = { SECOND_US * 3600, IM_REFUSED_NEW_CHATS },
     [WK_BUDGET_UPLOAD_BYTES] = { SECOND_US * 86400, IM_REFUSED_UPLOAD_BYTES },
     [WK_BUDGET_REPORTS] = { SECOND_US * 3600, IM_REFUSED_REPORTS },
+    [WK_BUDGET_GROUP_ADDS] = { SECOND_US * 3600, IM_REFUSED_GROUP_ADDS },
+    [WK_BUDGET_EMPTY_CHATS] = { SECOND_US * 3600, IM_REFUSED_EMPTY_CHATS },
 };
 
 /* Anybody can make visitors, so they cannot crowd the tables of users. */
@@ -68,19 +71,10 @@ static bool charge_is_waived(struct im *im, const struct wk_shard *s, wkim_slice
     return im_is_system(im, s->index, uid);
 }
 
-static void charge_take_here(struct im *im, const struct wk_shard *s, struct wk_call *c,
-                             const struct im_charge *charge)
-{
-    if (!im->alone && !atomic_exchange(&im->budgets_logged, true))
-        wk_log(im->opt.log, WK_LOG_WARN, "im", "budgets_per_node",
-               "text=\"below feature level 4, each node counts a user's budgets by itself: update "
-               "every node, then run `wkim-server upgrade`\"");
-    charge_take(im, s, c, charge);
-}
-
 void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
                     const struct im_charge *charge, void (*done)(struct wk_call *c))
 {
+    const uint32_t level = charge->budget < WK_BUDGET_GROUP_ADDS ? WK_LEVEL_4 : WK_LEVEL_5;
     struct wk_buf in = WK_BUF_INIT;
 
     wk_call_init(c, IM_CHARGE, NULL, done);
@@ -88,22 +82,18 @@ void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
         done(c);
         return;
     }
-    if (im_level(im) < im_op_level(IM_CHARGE)) {
-        charge_take_here(im, s, c, charge);
+    if (im_level(im) < level) {
+        if (!im->alone && !atomic_exchange(&im->budgets_logged, true))
+            wk_log(im->opt.log, WK_LOG_WARN, "im", "budgets_per_node",
+                   "text=\"below feature level %u, each node counts a user's budgets by itself: "
+                   "update every node, then run `wkim-server upgrade`\"",
+                   level);
+        charge_take(im, s, c, charge);
         done(c);
         return;
     }
     im_charge_encode(&in, charge);
-    c->in = in.oom ? NULL : wk_blob_copy(in.p, in.n);
-    wk_buf_fini(&in);
-    if (!c->in) {
-        c->code = WKIM_ENOMEM;
-        done(c);
-        return;
-    }
-    c->slot = wk_cluster_slot_of(im->opt.cluster, charge->uid);
-    c->origin = s;
-    wk_call_send(im->opt.cluster, c);
+    im_ask(im, s, c, IM_CHARGE, wk_cluster_slot_of(im->opt.cluster, charge->uid), &in, done);
 }
 
 enum im_refusal im_charge_verdict(struct im *im, enum wk_budget budget, int code)

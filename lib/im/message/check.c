@@ -1,5 +1,5 @@
 #include "im/message/check.h"
-#include <wkim/channel.h>
+#include "im/actor.h"
 #include "im/client.h"
 #include "im/message/internal.h"
 
@@ -175,10 +175,8 @@ static uint16_t check_question(const struct checking *x, unsigned step, struct w
     }
     if (step == STEP_DELETED || !im_action_writes(x->check.action))
         return 0;
-    if (step == STEP_USER) {
-        im_channel_key_encode(in, WKIM_CHANNEL_PERSON, uid);
+    if (step == STEP_USER)
         return IM_CHANNEL_GET;
-    }
     *whom = im_client_addressee(x->is->im, &id, uid);
     if (!whom->n)
         return 0;
@@ -198,20 +196,13 @@ static void check_ask_slots(struct checking *x)
 
     while (!op && x->step < STEPS)
         op = check_question(x, x->step++, &in, &whom);
-    if (!op) {
+    if (!op)
         check_ask_source(x);
-        return;
-    }
-    wk_call_init(&x->other, op, in.oom ? NULL : wk_blob_copy(in.p, in.n), check_slot_answered);
-    wk_buf_fini(&in);
-    if (!x->other.in) {
-        x->call->code = WKIM_ENOMEM;
-        check_end(x->is, x->call);
-        return;
-    }
-    x->other.slot = wk_cluster_slot_of(cluster, whom);
-    x->other.origin = wk_slot_shard(x->is->slot);
-    wk_call_send(cluster, &x->other);
+    else if (op == IM_CHANNEL_GET)
+        im_actor_ask(x->is->im, wk_slot_shard(x->is->slot), &x->other, whom, check_slot_answered);
+    else
+        im_ask(x->is->im, wk_slot_shard(x->is->slot), &x->other, op,
+               wk_cluster_slot_of(cluster, whom), &in, check_slot_answered);
 }
 
 static void check_slot_answered(struct wk_call *c)
@@ -223,9 +214,8 @@ static void check_slot_answered(struct wk_call *c)
         x->deleted_seq = c->number[0];
     if (c->op == IM_SEND_PEER)
         x->if_known = c->number[1];
-    if (c->op == IM_CHANNEL_GET && (rc == WKIM_OK || rc == WKIM_ENOTFOUND))
-        rc = c->number[1] & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN) ? WKIM_EDENIED
-                                                                                 : WKIM_OK;
+    if (c->op == IM_CHANNEL_GET)
+        rc = im_actor_verdict(c);
     wk_call_fini(c);
     x->verdicts[0].code = rc;
     if (rc == WKIM_OK)

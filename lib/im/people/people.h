@@ -4,6 +4,7 @@
 #include "im/internal.h"
 
 /* profiles.c */
+enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c);
 int im_profile_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_profile_set_applied(struct im_slot *is, const struct im_command *cmd);
 void im_profiles_prefetch(struct im_slot *is, wkim_slice in);

@@ -1,5 +1,6 @@
 #include "im/people/people.h"
 
+#include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/message/check.h"
 #include "im/profile.h"
@@ -8,6 +9,40 @@
 #define KEYS_ON_SHARD 32 /* more are read on a reader thread */
 
 /* ---- changing -------------------------------------------------------------------------------- */
+
+struct admission {
+    struct wk_call question, *call;
+    struct im_slot *is;
+};
+
+static void profiles_got_actor(struct wk_call *question)
+{
+    struct admission *a = WK_CONTAINER(question, struct admission, question);
+
+    a->call->code = im_actor_verdict(question);
+    a->call->number[0] = question->cause;
+    if (a->call->code == WKIM_OK)
+        wk_slot_propose(a->is->slot, a->call);
+    else
+        wk_call_finish(a->call);
+    wk_free(a);
+}
+
+enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_profile_change change;
+
+    if (im_profile_change_decode(&change, wk_blob_slice(c->in)) != WKIM_OK || !change.actor.n ||
+        !(change.fields & IM_PROFILE_TEXTS))
+        return WK_CALL_PROPOSE;
+    struct admission *a = wk_memdup(&(struct admission){ .call = c, .is = is }, sizeof(*a));
+    if (!a) {
+        c->code = WKIM_ENOMEM;
+        return WK_CALL_DONE;
+    }
+    im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, change.actor, profiles_got_actor);
+    return WK_CALL_PENDING;
+}
 
 /* The caller has checked that a user's profile is the actor's own. */
 static int profiles_permit(struct im_slot *is, const struct im_profile_change *change,
@@ -59,7 +94,7 @@ bool im_profile_set_applied(struct im_slot *is, const struct im_command *cmd)
     struct im_profile_change change;
 
     if (cmd->call->stage && im_profile_change_decode(&change, cmd->in) == WKIM_OK)
-        im_group_hint(is, cmd->id, &change.key);
+        im_group_hint(is, cmd->id, &change.key, WK_LIT(",\"members\":[]"));
     return true;
 }
 

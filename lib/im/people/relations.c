@@ -3,11 +3,11 @@
 #include <wkim/profile.h>
 
 #include "im/channel/channel.h"
+#include "im/channel/revision.h"
 #include "im/relation.h"
 #include "im/user/user.h"
 
-#define BLOCKED_BYTES_MAX                                                                          \
-    ((size_t)2 << 20) /* the list is held in memory, and uids can be made up */
+#define BLOCKED_BYTES_MAX ((size_t)2 << 20)
 
 /* Requests that are under way together may pass the limit together. */
 enum wk_call_result im_block_handle(struct im_slot *is, struct wk_call *c)
@@ -15,7 +15,6 @@ enum wk_call_result im_block_handle(struct im_slot *is, struct wk_call *c)
     struct im_channel *ch = NULL;
     struct im_members *denied = NULL;
     struct im_block r;
-    size_t added = 0;
 
     c->code = im_block_decode(&r, wk_blob_slice(c->in));
     if (c->code == WKIM_OK)
@@ -24,10 +23,7 @@ enum wk_call_result im_block_handle(struct im_slot *is, struct wk_call *c)
         c->code = im_channel_list(is, ch, WK_LIST_DENY, &denied);
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
-    for (struct wk_cursor uids = wk_cursor(r.uids); wk_cursor_left(&uids) && !uids.bad;)
-        added += !im_members_has(denied, wk_cursor_str(&uids));
-    if (added && (denied->n + added > WKIM_BLOCKED_MAX ||
-                  im_members_text_bytes(denied) + r.uids.n > BLOCKED_BYTES_MAX)) {
+    if (!im_members_have_room(denied, r.uids, WKIM_BLOCKED_MAX, BLOCKED_BYTES_MAX)) {
         c->code = WKIM_ETOOBIG;
         return WK_CALL_DONE;
     }
@@ -43,11 +39,27 @@ static bool relations_found(struct wk_call *c, int rc)
     return rc == WKIM_OK;
 }
 
+/* Without tokens, nothing tells who has signed in. */
+static uint8_t relations_account(struct im_slot *is, struct wk_call *c,
+                                 const struct wk_channel_key *user)
+{
+    struct wk_store *s = wk_slot_store(is->slot);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_row_device device;
+    struct wk_key k;
+    int rc = wk_row_get(s, c->slot, IM_TABLE_PROFILE, im_key_with_name(&k, user, WK_LIT("")), &row);
+
+    for (uint8_t flag = WKIM_DEVICE_APP; rc == WKIM_ENOTFOUND && flag <= WKIM_DEVICE_PC; flag++)
+        rc = wk_device_get(s, c->slot, user->id, flag, &device, &row);
+    wk_buf_fini(&row);
+    return relations_found(c, rc) || !is->im->opt.token_auth ? IM_RELATION_ACCOUNT : 0;
+}
+
 static uint8_t relations_stored(struct im_slot *is, struct wk_call *c, wkim_slice uid,
                                 const struct im_relations_item *item)
 {
-    const struct wk_channel_key key = { WKIM_CHANNEL_PERSON,
-                                        item->chat.n ? item->chat : item->other };
+    struct wk_channel_key key = { WKIM_CHANNEL_PERSON, item->chat.n ? item->chat : item->other };
+    const wkim_channel_id id = im_key_id(&key);
     struct wk_store *s = wk_slot_store(is->slot);
     struct wk_row_channel row = { 0 };
     struct wk_row_member m;
@@ -55,11 +67,15 @@ static uint8_t relations_stored(struct im_slot *is, struct wk_call *c, wkim_slic
 
     if (wk_slice_eq(uid, item->other))
         return IM_RELATION_WROTE;
+    if (item->chat.n && !wkim_channel_id_peer(&id, uid).n)
+        key.type = WKIM_CHANNEL_GROUP;
     if (item->chat.n)
         return relations_found(c, wk_sent_get(s, c->slot, &key, item->other, &seq))
                    ? IM_RELATION_WROTE
                    : 0;
     (void)relations_found(c, wk_channel_get(s, c->slot, &key, &row));
+    if (wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
+        return row.ban || row.send_ban ? IM_RELATION_UNFIT : relations_account(is, c, &key);
     if (row.n_deny && relations_found(c, wk_member_get(s, c->slot, &key, WK_LIST_DENY, uid, &m)))
         return IM_RELATION_BLOCKS;
     if (row.n_allow && relations_found(c, wk_member_get(s, c->slot, &key, WK_LIST_ALLOW, uid, &m)))
@@ -103,8 +119,10 @@ static void relations_complete(struct im_slot *is, struct wk_call *c)
     (void)im_relations_decode(&r, wk_blob_slice(c->in));
     struct wk_cursor items = wk_cursor(r.items);
     for (size_t i = 0; i < c->out.n && im_relations_item_next(&item, &items); i++) {
-        if (im_is_system(is->im, shard, r.uid) || im_is_system(is->im, shard, item.other))
-            c->out.p[i] &= IM_RELATION_WROTE;
+        if (im_is_system(is->im, shard, item.other))
+            c->out.p[i] = (c->out.p[i] & IM_RELATION_WROTE) | IM_RELATION_UNFIT;
+        else if (im_is_system(is->im, shard, r.uid))
+            c->out.p[i] &= IM_RELATION_WROTE | IM_RELATION_UNFIT | IM_RELATION_ACCOUNT;
         if (!item.chat.n && relations_is_online(is, item.other))
             c->out.p[i] |= IM_RELATION_ONLINE;
     }

@@ -1,5 +1,6 @@
 /* On the leader, before the log: permission, then the sequence number of the message. */
 #include "im/update/update.h"
+#include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
 #include "im/deliver/deliver.h"
@@ -7,6 +8,7 @@
 #include "im/event/event.h"
 #include "im/message/check.h"
 #include "im/history_requests.h"
+#include "im/relation.h"
 
 static void admit_refuse(struct wk_call *c, int result)
 {
@@ -47,34 +49,34 @@ struct lookup {
     uint64_t first_seq;
 };
 
-static void admit_answered(struct wk_call *c);
-
-static int admit_look_up(struct im_slot *is, struct wk_call *c, const struct im_update *u,
-                         uint64_t first_seq)
+/* Frees l. */
+static void admit_end(struct lookup *l, int result)
 {
-    const struct im_lookup by_id = { .key = u->key, .ids = { .n = 1, .array = &u->message_id } };
     struct wk_buf in = WK_BUF_INIT;
 
-    im_lookup_encode(&in, &by_id);
-    struct lookup *l = wk_malloc(sizeof(*l));
-    struct wk_blob *blob = l && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
-    wk_buf_fini(&in);
-    if (!blob) {
-        wk_free(l);
-        return WKIM_ENOMEM;
+    if (result == WKIM_OK) {
+        im_mentions_expect(l->is, l->u.payload);
+        im_update_encode(&in, &l->u);
+        im_propose_next(l->is, l->waiting, l->waiting->op, &in);
+    } else {
+        admit_refuse(l->waiting, result);
     }
-    *l = (struct lookup){ .waiting = c, .is = is, .u = *u, .first_seq = first_seq };
-    wk_call_init(&l->call, IM_MESSAGE_GET, blob, admit_answered);
-    l->call.slot = c->slot;
-    l->call.origin = wk_slot_shard(is->slot);
-    wk_call_send(wk_slot_cluster(is->slot), &l->call);
-    return WKIM_OK;
+    wk_call_fini(&l->call);
+    wk_free(l);
 }
 
+/* A silenced admin has the rights of an author only. */
+static void admit_got_actor(struct wk_call *c)
+{
+    const int rc = im_actor_verdict(c);
+
+    admit_end(WK_CONTAINER(c, struct lookup, call), rc == WKIM_EDENIED ? IM_UPDATE_NOT_AUTHOR : rc);
+}
+
+/* WKIM_OK: it has taken l. */
 static int admit_found(struct lookup *l)
 {
     struct wk_cursor records = wk_cursor(wk_buf_slice(&l->call.out));
-    struct wk_buf in = WK_BUF_INIT;
     struct wk_record r;
 
     if (wk_record_decode(&r, wk_cursor_str(&records)) != WKIM_OK ||
@@ -86,7 +88,11 @@ static int admit_found(struct lookup *l)
     l->u.seq = r.message_seq;
     if (l->waiting->op == IM_REACTION_USERS) {
         l->waiting->number[0] = r.message_seq;
-        return admit_read(l->is, l->waiting, l->first_seq, NULL);
+        wk_call_fini(&l->call);
+        const int rc = admit_read(l->is, l->waiting, l->first_seq, NULL);
+        if (rc == WKIM_OK)
+            wk_free(l);
+        return rc;
     }
     l->u.now_ms = im_wall_ms(l->is->im);
     if (l->waiting->op == IM_REACT)
@@ -94,9 +100,13 @@ static int admit_found(struct lookup *l)
     /* Otherwise the client_msg_no could be that of somebody else's stream. */
     if (l->waiting->op == IM_REVOKE && im_events_shared_name(l->is->im, &r).n)
         l->u.flags |= IM_UPDATE_PURGE_EVENTS;
-    im_mentions_expect(l->is, l->u.payload);
-    im_update_encode(&in, &l->u);
-    im_propose_next(l->is, l->waiting, l->waiting->op, &in);
+    if (l->waiting->op == IM_REVOKE && l->u.flags & IM_UPDATE_ENFORCE &&
+        !wk_slice_eq(r.from_uid, l->u.uid)) {
+        wk_call_fini(&l->call);
+        im_actor_ask(l->is->im, wk_slot_shard(l->is->slot), &l->call, l->u.uid, admit_got_actor);
+    } else {
+        admit_end(l, WKIM_OK);
+    }
     return WKIM_OK;
 }
 
@@ -106,27 +116,59 @@ static void admit_answered(struct wk_call *c)
     const int rc = c->code == WKIM_OK ? admit_found(l) : c->code;
 
     if (rc != WKIM_OK)
-        admit_refuse(l->waiting, rc);
-    wk_call_fini(c);
-    wk_free(l);
+        admit_end(l, rc);
+}
+
+/* In the chat with a blocked person, the call succeeds but the receipt stays where it is. */
+static void admit_got_relation(void *user, int code, const uint8_t *relation)
+{
+    struct lookup *l = user;
+
+    if (relation && *relation & IM_RELATION_BLOCKS)
+        l->u.seq = 0;
+    admit_end(l, code);
+}
+
+static void admit_receipt(struct lookup *l)
+{
+    const wkim_channel_id id = im_key_id(&l->u.key);
+    struct wk_buf reader = WK_BUF_INIT;
+
+    if (l->u.key.type == WKIM_CHANNEL_PERSON && !l->u.blocks_nobody &&
+        im_level(l->is->im) >= WK_LEVEL_4 && im_relations_are_stored(l->is->im))
+        wk_buf_str(&reader, l->u.uid);
+    if (reader.n && !reader.oom)
+        im_relations_ask(l->is->im, wk_slot_shard(l->is->slot), wkim_channel_id_peer(&id, l->u.uid),
+                         wk_buf_slice(&reader), false, WK_LIT(""), admit_got_relation, l);
+    else
+        admit_end(l, reader.oom ? WKIM_ENOMEM : WKIM_OK);
+    wk_buf_fini(&reader);
 }
 
 static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verdict *v)
 {
     struct wk_buf in = WK_BUF_INIT;
-    struct im_update u;
 
-    (void)im_update_decode(&u, wk_blob_slice(c->in));
     if ((c->op == IM_READ_MARK || c->op == IM_RECEIPTS) && v->members > WKIM_RECEIPT_MEMBERS_MAX)
         return IM_UPDATE_CHANNEL_LARGE;
     if (c->op == IM_UPDATES || c->op == IM_RECEIPTS || c->op == IM_REACTION_COUNTS)
         return admit_read(is, c, v->first_seq, v->from_source);
-    if (c->op != IM_READ_MARK)
-        return admit_look_up(is, c, &u, v->first_seq);
-    if (v->from_source && im_members_has(v->from_source, u.uid) && im_level(is->im) >= WK_LEVEL_3)
-        u.flags |= IM_UPDATE_MEMBER;
-    im_update_encode(&in, &u);
-    im_propose_next(is, c, IM_READ_MARK, &in);
+    struct lookup *l = wk_malloc(sizeof(*l));
+    if (!l)
+        return WKIM_ENOMEM;
+    *l = (struct lookup){ .waiting = c, .is = is, .first_seq = v->first_seq };
+    (void)im_update_decode(&l->u, wk_blob_slice(c->in));
+    if (c->op != IM_READ_MARK) {
+        const struct im_list id = { .n = 1, .array = &l->u.message_id };
+        im_lookup_encode(&in, &(struct im_lookup){ .key = l->u.key, .ids = id });
+        im_ask(is->im, wk_slot_shard(is->slot), &l->call, IM_MESSAGE_GET, c->slot, &in,
+               admit_answered);
+        return WKIM_OK;
+    }
+    if (v->from_source && im_members_has(v->from_source, l->u.uid) &&
+        im_level(is->im) >= WK_LEVEL_3)
+        l->u.flags |= IM_UPDATE_MEMBER;
+    admit_receipt(l);
     return WKIM_OK;
 }
 

@@ -3,6 +3,9 @@
  * settles both questions. */
 #include "im/update/update.h"
 #include "im/access_requests.h"
+#include "im/actor.h"
+#include "im/channel/channel.h"
+#include "im/charge.h"
 #include "im/history_requests.h"
 #include "im/state_requests.h"
 
@@ -33,18 +36,42 @@ static void conversation_end(struct admission *a, int code)
 static void conversation_ask(struct admission *a, enum im_op op, struct wk_buf *in_take,
                              void (*answered)(struct wk_call *question))
 {
-    struct wk_cluster *cluster = wk_slot_cluster(a->is->slot);
-    struct wk_blob *in = in_take->oom ? NULL : wk_blob_copy(in_take->p, in_take->n);
-
-    wk_buf_fini(in_take);
     wk_call_fini(&a->question);
-    wk_call_init(&a->question, (uint16_t)op, in, answered);
-    a->question.slot = im_channel_slot(cluster, a->request.key.type, a->request.key.id);
-    a->question.origin = wk_slot_shard(a->is->slot);
-    if (in)
-        wk_call_send(cluster, &a->question);
+    im_ask(a->is->im, wk_slot_shard(a->is->slot), &a->question, (uint16_t)op,
+           im_channel_slot(a->is->im->opt.cluster, a->request.key.type, a->request.key.id), in_take,
+           answered);
+}
+
+static void conversation_charged(struct wk_call *q)
+{
+    struct admission *a = WK_CONTAINER(q, struct admission, question);
+
+    if (q->code == WKIM_EDENIED)
+        im_refuse(a->call, im_charge_verdict(a->is->im, WK_BUDGET_EMPTY_CHATS, q->code));
+    a->call->number[0] = q->number[0];
+    conversation_end(a, q->code);
+}
+
+static void conversation_find(struct im_slot *is, struct wk_call *c)
+{
+    const struct admission *a = c->mark;
+
+    c->code = wk_conversation_get(wk_slot_store(is->slot), c->slot, a->request.uid, &a->request.key,
+                                  &(struct wk_row_conversation){ 0 });
+}
+
+/* Settings make a row for any channel that a user cares to name. */
+static void conversation_charge_if_new(struct im_slot *is, struct wk_call *c)
+{
+    struct admission *a = c->mark;
+    struct im_charge one = { .uid = a->request.uid, .budget = WK_BUDGET_EMPTY_CHATS, .count = 1 };
+
+    one.limit = im_quota_of(is->im, one.uid)->budgets[one.budget];
+    wk_call_fini(&a->question);
+    if (c->code == WKIM_ENOTFOUND)
+        im_charge_send(is->im, wk_slot_shard(is->slot), &a->question, &one, conversation_charged);
     else
-        conversation_end(a, WKIM_ENOMEM);
+        conversation_end(a, c->code);
 }
 
 static void conversation_got_last(struct wk_call *q)
@@ -52,7 +79,14 @@ static void conversation_got_last(struct wk_call *q)
     struct admission *a = WK_CONTAINER(q, struct admission, question);
 
     a->request.last_seq = q->number[0];
-    conversation_end(a, q->code == WKIM_OK && q->number[0] ? a->receipt_code : q->code);
+    a->call->mark = a;
+    if (q->code != WKIM_OK || q->number[0] || !a->request.enforce ||
+        a->request.action != IM_CONV_CONFIGURE ||
+        !im_quota_of(a->is->im, a->request.uid)->budgets[WK_BUDGET_EMPTY_CHATS])
+        conversation_end(a, q->code == WKIM_OK && q->number[0] ? a->receipt_code : q->code);
+    else if (im_read_small(a->is, a->call, a->request.uid, conversation_find,
+                           conversation_charge_if_new) == WK_CALL_DONE)
+        conversation_end(a, a->call->code);
 }
 
 static void conversation_ask_last(struct admission *a)
@@ -118,9 +152,13 @@ enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c)
     a->call = c;
     a->is = is;
     if (a->request.action == IM_CONV_READ_TO && a->request.seq) {
+        const struct im_channel *own =
+            im_channel_peek(is, &(struct wk_channel_key){ WKIM_CHANNEL_PERSON, a->request.uid });
+
         im_update_encode(&in, &(struct im_update){ .key = a->request.key,
                                                    .uid = a->request.uid,
                                                    .seq = a->request.seq,
+                                                   .blocks_nobody = own && !own->row.n_deny,
                                                    .now_ms = im_wall_ms(is->im) });
         conversation_ask(a, IM_READ_MARK, &in, conversation_got_receipt);
     } else {

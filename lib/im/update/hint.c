@@ -2,6 +2,7 @@
  * channel_updated events, repeats the hints of earlier leaders and deletes the hint rows. */
 #include "im/update/update.h"
 #include <inttypes.h>
+#include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
@@ -46,7 +47,9 @@ static void hint_push(struct im_slot *is, const struct im_update *u, wkim_slice 
     struct wk_buf data = WK_BUF_INIT;
 
     hint_begin(&data, name, u->key.type);
-    if (u->version && u->version != OF_GROUP)
+    if (u->version == OF_GROUP)
+        wk_buf_bytes(&data, u->payload.p, u->payload.n);
+    else if (u->version)
         wk_buf_printf(&data,
                       ",\"message_id\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64
                       "\",\"version\":\"%" PRIu64 "\"",
@@ -108,21 +111,6 @@ static void hint_deleted(struct wk_call *c)
     wk_free(c);
 }
 
-/* After a failure the next tick finds the rows again. */
-static void hint_delete(struct im_slot *is, const struct wk_buf *ids)
-{
-    struct wk_call *c = wk_malloc(sizeof(*c));
-    struct wk_blob *in = c && !ids->oom ? wk_blob_copy(ids->p, ids->n) : NULL;
-
-    if (!in) {
-        wk_free(c);
-        return;
-    }
-    wk_call_init(c, IM_HINTS_DONE, in, hint_deleted);
-    c->slot = wk_slot_id(is->slot);
-    wk_call_send(wk_slot_cluster(is->slot), c);
-}
-
 static void hint_arm(struct im_hints *h)
 {
     struct wk_shard *s = wk_slot_shard(h->is->slot);
@@ -150,8 +138,9 @@ static void hint_tick(struct wk_timer *t)
         wk_buf_u64(&ids, id);
     }
     im_channel_trim(h->is);
-    if (ids.n)
-        hint_delete(h->is, &ids);
+    struct wk_call *done = ids.n ? wk_malloc(sizeof(*done)) : NULL;
+    if (done) /* after a failure the next tick finds the rows again */
+        im_ask(h->is->im, NULL, done, IM_HINTS_DONE, wk_slot_id(h->is->slot), &ids, hint_deleted);
     wk_buf_fini(&rows);
     wk_buf_fini(&ids);
 }
@@ -215,7 +204,8 @@ int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
     return rc;
 }
 
-void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key *key)
+void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key *key,
+                   wkim_slice fields)
 {
     struct im_hints *h = is->leads || is->im->alone ? hint_state(is) : NULL;
 
@@ -223,7 +213,7 @@ void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key 
         return;
     if (!h->first_own)
         h->first_own = id;
-    hint_send(is, &(struct im_update){ .key = *key, .version = OF_GROUP });
+    hint_send(is, &(struct im_update){ .key = *key, .version = OF_GROUP, .payload = fields });
     hint_arm(h);
 }
 

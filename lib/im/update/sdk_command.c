@@ -1,6 +1,7 @@
 /* The commands that the mobile SDKs obey: unreadClear with the new count, and conversationDelete.
  * Only the channel's slot knows which applies, so the conversation is listed first. */
 #include "im/update/update.h"
+#include "im/actor.h"
 #include <inttypes.h>
 #include <wkim/conversation.h>
 #include "im/conversation/conversation.h"
@@ -63,22 +64,16 @@ void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_cha
     struct lookup *l = wk_malloc(sizeof(*l));
     struct wk_buf in = WK_BUF_INIT;
 
+    if (!l)
+        return;
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, 1);
     wk_buf_u64(&in, 0);
     im_channel_key_encode(&in, 0, WK_LIT(""));
     wk_buf_varint(&in, 1);
     im_channel_key_encode(&in, key->type, key->id);
-    struct wk_blob *request = l && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
-    wk_buf_fini(&in);
-    if (!request) {
-        wk_free(l);
-        return;
-    }
     l->im = is->im;
     l->row = command_row(is, uid, key);
-    wk_call_init(&l->call, IM_CONV_LIST_AS, request, command_listed);
-    l->call.slot = wk_slot_id(is->slot);
-    l->call.origin = wk_slot_shard(is->slot);
-    wk_call_send(wk_slot_cluster(is->slot), &l->call);
+    im_ask(is->im, wk_slot_shard(is->slot), &l->call, IM_CONV_LIST_AS, wk_slot_id(is->slot), &in,
+           command_listed);
 }

@@ -22,6 +22,7 @@ enum im_update_flag {
 #define IM_UPDATE_FIELDS(X) \
     X(key, key) X(uid, uid) X(u64, message_id) X(u64, seq) X(u64, now_ms) \
     X(u64, version, include /* UPDATES: the WKIM_INCLUDE_* of level 3 */, \
+      blocks_nobody /* READ_MARK: the user's slot has said so */, \
       any_spelling /* REACT: set by the leader from level 3 (spelling.h) */) X(u64, epoch) \
     X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
     X(u8, flags) \
@@ -90,10 +91,12 @@ void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_cha
 /* For a command that starts with a uid and a key, and whose apply sets the call's stage. */
 bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd);
 bool im_update_applied(struct im_slot *is, const struct im_command *cmd);
-/* group_updated, for the command with this id: in apply, and then in applied. */
+/* group_updated, for the command with this id: in apply, and then in applied, where `fields` are
+ * further members of its JSON object, each after a comma. */
 int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                       const struct wk_channel_key *key);
-void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key *key);
+void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key *key,
+                   wkim_slice fields);
 int im_hints_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_hints_announce(struct im_slot *is); /* empties is->announcements and is->departures */
 void im_hints_lead(struct im_slot *is);

@@ -4,6 +4,7 @@
  * all versions must agree on that.  The leader follows it with one DEVICE_QUIT for each custom flag
  * that has a token, and answers the caller after the last one. */
 #include "im/user/user.h"
+#include "im/actor.h"
 
 struct quit_all {
     struct wk_call *waiting;
@@ -55,17 +56,9 @@ static void quit_send(struct im_slot *is, struct quit_one *one, wkim_slice uid, 
     wk_buf_str(&b, uid);
     wk_buf_u32(&b, flag);
     wk_buf_u64(&b, now_ms);
-    struct wk_blob *in = b.oom ? NULL : wk_blob_copy(b.p, b.n);
-    wk_buf_fini(&b);
-    if (!in) {
-        one->all->waiting->code = WKIM_ENOMEM;
-        return;
-    }
-    wk_call_init(&one->call, IM_DEVICE_QUIT, in, quit_answered);
-    one->call.slot = wk_slot_id(is->slot);
-    one->call.origin = wk_slot_shard(is->slot);
     one->all->pending++;
-    wk_call_send(wk_slot_cluster(is->slot), &one->call);
+    im_ask(is->im, wk_slot_shard(is->slot), &one->call, IM_DEVICE_QUIT, wk_slot_id(is->slot), &b,
+           quit_answered);
 }
 
 bool im_quit_all(struct im_slot *is, struct wk_call *c, wkim_slice uid, uint64_t now_ms)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "im/actor.h"
 #include "im/charge.h"
 #include "node/api/target.h"
 
@@ -65,11 +66,13 @@ static void charged_on_checked(struct wk_call *c)
     struct wkim_node *n = x->api->node;
     struct wk_call *answer = &x->api->call;
 
+    if (c->op == IM_CHANNEL_GET)
+        c->code = im_actor_verdict(c);
     answer->code = c->code == WKIM_OK && atomic_load(&n->stopping) ? WKIM_ESTOPPED : c->code;
     answer->reason = c->reason;
     answer->cause = c->cause;
     memcpy(answer->number, c->number, sizeof(c->number));
-    if (answer->code != WKIM_OK) {
+    if (answer->code != WKIM_OK || !x->charge.limit) {
         charged_end(x);
         return;
     }
@@ -83,7 +86,7 @@ void wk_api_send_charged(struct wk_api_call *a, wkim_slice uid, enum wk_budget b
 {
     const uint64_t limit = im_quota_of(a->node->im, uid)->budgets[budget];
 
-    if (!limit || !count) {
+    if (!count) {
         wk_call_send(a->node->cluster, &a->call);
         return;
     }

@@ -1,8 +1,10 @@
 /* The calls of wkim/conversation.h for settings, clearing, reading and the unread total. */
 #include "node/api/target.h"
+#include "im/refusal.h"
 #include "im/state_requests.h"
 #include "node/level.h"
 
+#define YEAR_2017_S 1500000000
 #define ALL_FIELDS (WKIM_CONVERSATION_MUTE | WKIM_CONVERSATION_PIN | WKIM_CONVERSATION_EXTRA)
 
 const wkim_conversation_settings *wkim_reply_conversation_settings(const wkim_reply *r, size_t i)
@@ -32,12 +34,21 @@ static int state_ready(const wkim_node *n, wkim_slice uid)
     return rc == WKIM_OK ? wk_api_require_level(n, WK_LEVEL_3, "conversation state") : rc;
 }
 
+/* A time before 2017 was meant as a duration.  1 is the customary "long ago". */
+int wk_api_check_mute(int64_t until)
+{
+    if (until >= WKIM_MUTE_ALWAYS && (until <= 1 || until >= YEAR_2017_S))
+        return WKIM_OK;
+    return wk_refuse(WKIM_EINVAL,
+                     "mute_until must be a Unix time, 0 (off) or -1 (always), not a duration");
+}
+
 static int state_check_settings(const wkim_conversation_change *c)
 {
     if (!c->fields || c->fields & ~ALL_FIELDS)
         return wk_refuse(WKIM_EINVAL, "name one or more of mute_until, pinned and extra");
-    if (c->mute_until < WKIM_MUTE_ALWAYS)
-        return wk_refuse(WKIM_EINVAL, "mute_until must be a Unix time, 0 (off) or -1 (always)");
+    if (c->fields & WKIM_CONVERSATION_MUTE && wk_api_check_mute(c->mute_until) != WKIM_OK)
+        return WKIM_EINVAL;
     const int rc = wk_api_check_given("extra", c->extra.p, c->extra.n);
     return rc == WKIM_OK ? wk_api_check_bytes("extra", c->extra.n, WKIM_CONVERSATION_EXTRA_MAX)
                          : rc;
@@ -48,14 +59,16 @@ static int state_check_settings(const wkim_conversation_change *c)
 int64_t wk_api_seconds(int64_t time)
 {
     for (int64_t unit = 1000; unit <= 1000000000; unit *= 1000)
-        if (time / unit >= 1500000000 && time / unit <= UINT32_MAX)
+        if (time / unit >= YEAR_2017_S && time / unit <= UINT32_MAX)
             return (time + unit - 1) / unit;
     return time;
 }
 
 static void state_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
-    if (a->call.code == WKIM_EDENIED)
+    if (a->call.code == WKIM_EDENIED && a->call.cause == IM_REFUSED_EMPTY_CHATS)
+        wk_api_fill_over_budget(a, r);
+    else if (a->call.code == WKIM_EDENIED)
         r->refusal = "channel_not_accessible";
 }
 

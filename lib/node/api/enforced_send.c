@@ -2,46 +2,22 @@
 
 #include <string.h>
 
+#include "im/actor.h"
 #include "im/charge.h"
 #include "im/client.h"
 #include "node/send_rules.h"
 
-static void enforced_call(struct wk_enforced *e, uint16_t op, wkim_slice key, struct wk_blob *in,
-                          void (*done)(struct wk_call *c))
-{
-    struct wk_cluster *cluster = e->ns->node->cluster;
-
-    if (!in || e->ns->offers_stopped) {
-        const enum im_refusal why = in ? IM_REFUSED_STOPPING : IM_REFUSED_MEMORY;
-        wk_blob_unref(in);
-        e->then(e, why);
-        return;
-    }
-    wk_call_init(&e->step, op, in, done);
-    e->step.slot = key.n ? wk_cluster_slot_of(cluster, key) : e->api->call.slot;
-    e->step.origin = e->ns->shard;
-    wk_call_send(cluster, &e->step);
-}
-
-/* A connection learns these flags at its login. */
 static void enforced_on_account(struct wk_call *c)
 {
     struct wk_enforced *e = WK_CONTAINER(c, struct wk_enforced, step);
-    const uint64_t flags = c->number[1];
-    const enum im_refusal why = c->code == WKIM_ENOTFOUND            ? IM_PERMITTED
-                                : c->code != WKIM_OK                 ? IM_REFUSED_SENDER_SILENT
-                                : flags & WKIM_CHANNEL_FLAG_BAN      ? IM_REFUSED_USER_BAN
-                                : flags & WKIM_CHANNEL_FLAG_SEND_BAN ? IM_REFUSED_SENDER_SEND_BAN
-                                                                     : IM_PERMITTED;
 
-    wk_call_fini(c);
-    e->then(e, why);
+    (void)im_actor_verdict(c);
+    e->then(e, c->cause);
 }
 
 void wk_enforced_check(struct wk_enforced *e, const struct wk_record *r)
 {
     struct wkim_node *n = e->ns->node;
-    struct wk_buf *in = &e->ns->scratch;
     const struct wk_quota *q = im_quota_of(n->im, r->from_uid);
     enum im_refusal why = e->ns->offers_stopped ? IM_REFUSED_STOPPING : wk_send_rules(e->ns, r);
     uint64_t rest_us;
@@ -51,14 +27,10 @@ void wk_enforced_check(struct wk_enforced *e, const struct wk_record *r)
     if (why == IM_PERMITTED && q->shed_first &&
         !wk_visitor_charge(n, q, r, im_copy_bytes(r), &rest_us))
         why = IM_REFUSED_VISITORS_RATE;
-    if (why != IM_PERMITTED) {
+    if (why == IM_PERMITTED)
+        im_actor_ask(n->im, e->ns->shard, &e->step, r->from_uid, enforced_on_account);
+    else
         e->then(e, why);
-        return;
-    }
-    wk_buf_clear(in);
-    im_channel_key_encode(in, WKIM_CHANNEL_PERSON, r->from_uid);
-    enforced_call(e, IM_CHANNEL_GET, r->from_uid, in->oom ? NULL : wk_blob_copy(in->p, in->n),
-                  enforced_on_account);
 }
 
 static void enforced_on_sent(struct wk_call *c)
@@ -93,8 +65,15 @@ static void enforced_go(struct wk_enforced *e)
     const wkim_slice from = enforced_sender(e, &id);
     const wkim_slice to = im_client_addressee(e->ns->node->im, &id, from);
 
-    enforced_call(e, to.n ? IM_SEND_PEER : IM_SEND, to, wk_blob_ref(e->api->call.in),
-                  enforced_on_sent);
+    if (e->ns->offers_stopped) {
+        e->then(e, IM_REFUSED_STOPPING);
+        return;
+    }
+    wk_call_init(&e->step, to.n ? IM_SEND_PEER : IM_SEND, wk_blob_ref(e->api->call.in),
+                 enforced_on_sent);
+    e->step.slot = to.n ? wk_cluster_slot_of(e->ns->node->cluster, to) : e->api->call.slot;
+    e->step.origin = e->ns->shard;
+    wk_call_send(e->ns->node->cluster, &e->step);
 }
 
 static void enforced_on_charged(struct wk_call *c)

@@ -15,7 +15,6 @@
 #include "im/answer.h"
 #include "im/file_requests.h"
 #include "im/profile.h"
-#include "im/relation.h"
 #include "node/charged.h"
 #include "node/level.h"
 #include "node/people.h"
@@ -90,7 +89,7 @@ static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice
     return WKIM_OK;
 }
 
-/* Avatars have no access rule.  A question about nobody takes an upload to its charge. */
+/* Avatars have no access rule but the uploader's bans (im/actor.h). */
 static int file_begin_avatar(struct asking *s, wkim_node *n, wkim_slice uid)
 {
     int rc = wk_api_require_level(n, WK_LEVEL_4, "an avatar");
@@ -100,8 +99,8 @@ static int file_begin_avatar(struct asking *s, wkim_node *n, wkim_slice uid)
     if (rc != WKIM_OK)
         return rc;
     s->target = (struct wk_api_target){ .node = n, .slot = wk_api_slot(n, uid) };
-    s->op = IM_RELATIONS;
-    im_relations_encode(&s->target.request, &(struct im_relations){ .uid = uid });
+    s->op = IM_CHANNEL_GET;
+    im_channel_key_encode(&s->target.request, WKIM_CHANNEL_PERSON, uid);
     memcpy(s->channel, IM_FILE_AVATARS, sizeof(s->channel));
     return WKIM_OK;
 }
@@ -119,7 +118,7 @@ static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *,
                             tag);
     if (a) {
         a->fill = fill;
-        if (s->op == IM_RELATIONS && !s->charged_bytes)
+        if (s->op == IM_CHANNEL_GET && !s->charged_bytes)
             a->call.done(&a->call);
         else
             wk_api_send_charged(a, s->payer, WK_BUDGET_UPLOAD_BYTES, s->charged_bytes);
@@ -186,6 +185,8 @@ static void file_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     if (r->code == WKIM_OK)
         wk_reply_fill(r, &a->text, WK_REPLY_FILES);
+    if (r->code == WKIM_EDENIED && a->call.op == IM_CHANNEL_GET)
+        wk_reply_silenced(r);
     if (r->code != WKIM_EDENIED || a->call.op != IM_FILES)
         return;
     r->refusal = "channel_not_accessible";

@@ -19,7 +19,8 @@ static const struct {
                              "there is no such group, or the user is not a member" },
     [IM_GROUP_ROLE_TOO_LOW] = { WKIM_EDENIED, "forbidden", "the user's role does not allow this" },
     [IM_GROUP_UNOWNED] = { WKIM_EDENIED, "forbidden",
-                           "the group has no owner, so only the back-end can change it" },
+                           "the group has no owner, so only the back-end can change it; its admins "
+                           "mute with clients.groupAdminsMute at feature level 5" },
     [IM_GROUP_SILENCED] = { WKIM_EDENIED, "forbidden",
                             "the user is muted or banned, or the group is banned" },
     [IM_GROUP_NOT_OFFERED] = { WKIM_EDENIED, "forbidden",
@@ -28,7 +29,8 @@ static const struct {
     [IM_GROUP_FULL] = { WKIM_ECONFLICT, "group_full",
                         "uids would take the group above its max_members" },
     [IM_GROUP_MANY_ENTRIES] = { WKIM_ECONFLICT, "limit_reached",
-                                "the group has too many admins and muted members" },
+                                "the group has too many admins and muted members, or too many stay "
+                                "out" },
     [IM_GROUP_MANY_BANS] = { WKIM_ECONFLICT, "limit_reached", "the group has too many bans" },
     [IM_GROUP_OWNER_REQUIRED] = { WKIM_ECONFLICT, "owner_required",
                                   "member is the owner: give that role to another member first" },
@@ -163,7 +165,7 @@ static int group_put_uids(struct wk_buf *out, const wkim_group_request *g)
     memcpy(uids, g->uids, g->n_uids * sizeof(*uids));
     qsort(uids, g->n_uids, sizeof(*uids), group_by_uid);
     for (size_t i = 0; rc == WKIM_OK && i < g->n_uids; i++) {
-        if (g->action != WKIM_GROUP_REMOVE)
+        if (g->action != WKIM_GROUP_REMOVE && g->action != WKIM_GROUP_UNBAN)
             rc = group_check_user("uids", uids[i]);
         if (!i || !wk_slice_eq(uids[i - 1], uids[i]))
             wk_buf_str(out, uids[i]);
@@ -192,11 +194,13 @@ static int group_check_name(wkim_slice name)
 /* Checks and copies what the action reads. */
 static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim_group_request *g)
 {
-    r->ban = g->action == WKIM_GROUP_REMOVE && g->ban;
+    r->ban = (g->action == WKIM_GROUP_REMOVE || g->action == WKIM_GROUP_STAY_OUT) && g->ban;
     switch (g->action) {
     case WKIM_GROUP_CREATE:
     case WKIM_GROUP_ADD:
+    case WKIM_GROUP_UNBAN:
     case WKIM_GROUP_REMOVE: return group_put_uids(uids, g);
+    case WKIM_GROUP_STAY_OUT:
     case WKIM_GROUP_LEAVE: return group_put_uid(uids, "login_uid", g->login_uid);
     case WKIM_GROUP_ROLE:
         if (g->role < WKIM_ROLE_MEMBER || g->role > WKIM_ROLE_OWNER)
@@ -204,8 +208,8 @@ static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim
         r->role = (uint8_t)g->role;
         return group_put_uid(uids, "member", g->member);
     case WKIM_GROUP_MUTE:
-        if (g->mute_until < WKIM_MUTE_ALWAYS)
-            return wk_refuse(WKIM_EINVAL, "mute_until must be a Unix time, 0 (off) or -1 (always)");
+        if (wk_api_check_mute(g->mute_until) != WKIM_OK)
+            return WKIM_EINVAL;
         r->mute_until = (uint64_t)wk_api_seconds(g->mute_until);
         return group_put_uid(uids, "member", g->member);
     case WKIM_GROUP_SETTINGS:
@@ -264,11 +268,6 @@ static int group_identify(wkim_node *n, struct im_group_change *r, struct identi
     return WKIM_OK;
 }
 
-static void group_moderated(struct wk_api_call *a)
-{
-    wk_call_send(a->node->cluster, &a->call);
-}
-
 static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice name, wkim_queue *q,
                       uint64_t tag)
 {
@@ -290,7 +289,7 @@ static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice 
     rc = wk_api_prepare(&a, n, op, t.slot, &t.request, WK_LIT(""), q, tag);
     if (a) {
         a->fill = group_fill;
-        wk_api_moderate_profile(a, profile_at, group_moderated);
+        wk_api_moderate_profile(a, profile_at);
     }
     return rc;
 }
@@ -312,6 +311,8 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
                                  .action = (uint8_t)g.action };
     rc = group_take(&r, &uids, &g);
     r.uids = wk_buf_slice(&uids);
+    if (rc == WKIM_OK && g.action > WKIM_GROUP_DISBAND)
+        rc = wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
         rc = group_identify(n, &r, &identity, &g);
     if (rc == WKIM_OK)

@@ -79,6 +79,12 @@ static int profile_take_fields(struct im_profile_change *c, const wkim_profile *
     return problem ? wk_refuse(WKIM_EINVAL, "%s", problem) : WKIM_OK;
 }
 
+void wk_reply_silenced(wkim_reply *r)
+{
+    r->refusal = "forbidden";
+    (void)snprintf(r->text, sizeof(r->text), "the user has ban or send_ban");
+}
+
 static void profile_fill_set(struct wk_api_call *a, struct wkim_reply *r)
 {
     const char *text = "the user is not a member of such a group";
@@ -94,11 +100,8 @@ static void profile_fill_set(struct wk_api_call *a, struct wkim_reply *r)
         text = "name is locked by the back-end";
     }
     (void)snprintf(r->text, sizeof(r->text), "%s", text);
-}
-
-static void profile_send(struct wk_api_call *a)
-{
-    wk_call_send(a->node->cluster, &a->call);
+    if (a->call.number[0] == IM_REFUSED_USER_BAN || a->call.number[0] == IM_REFUSED_SENDER_SEND_BAN)
+        wk_reply_silenced(r);
 }
 
 static void profile_answer(struct wk_api_call *a, int code)
@@ -142,7 +145,7 @@ int wkim_profile_set(wkim_node *n, wkim_slice login_uid, const wkim_profile *pro
     if (a->refusal)
         profile_answer(a, WKIM_EDENIED);
     else
-        wk_api_moderate_profile(a, 0, profile_send);
+        wk_api_moderate_profile(a, 0);
     return WKIM_OK;
 }
 
@@ -323,8 +326,8 @@ static void profile_on_relations(void *user, int code, const uint8_t *relations)
     profile_answer(a, code);
 }
 
-static int profile_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids,
-                            size_t n_uids, uint8_t needed, wkim_queue *q, uint64_t tag)
+int wk_people_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids, size_t n_uids,
+                       bool wrote, wkim_slice group, wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
     struct wk_api_call *a = NULL;
@@ -338,8 +341,8 @@ static int profile_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice
     if (!a)
         return rc;
     a->layout = WK_REPLY_NAMES;
-    a->call.number[0] = needed;
-    im_relations_ask(n->im, NULL, login_uid, wk_blob_slice(a->call.in), needed & IM_RELATION_WROTE,
+    a->call.number[0] = IM_RELATION_ONLINE | (wrote ? IM_RELATION_WROTE : 0);
+    im_relations_ask(n->im, NULL, login_uid, wk_blob_slice(a->call.in), wrote, group,
                      profile_on_relations, a);
     return WKIM_OK;
 }
@@ -351,12 +354,5 @@ int wkim_user_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice *uid
     const int rc = wk_people_need_lists(n);
 
     return rc != WKIM_OK ? rc
-                         : profile_presence(n, login_uid, uids, n_uids,
-                                            IM_RELATION_ONLINE | IM_RELATION_WROTE, q, tag);
-}
-
-int wk_members_presence(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids, size_t n_uids,
-                        wkim_queue *q, uint64_t tag)
-{
-    return profile_presence(n, login_uid, uids, n_uids, IM_RELATION_ONLINE, q, tag);
+                         : wk_people_presence(n, login_uid, uids, n_uids, true, WK_LIT(""), q, tag);
 }

@@ -14,7 +14,6 @@ struct staged_profile {
     struct wk_list lane;
     struct wk_sender sender;
     struct wk_api_call *api;
-    void (*then)(struct wk_api_call *a);
     size_t at;
     struct im_profile_change change; /* borrows from the call's request */
 };
@@ -77,7 +76,7 @@ static void staged_on_verdict(struct wk_offer *o)
     if (why == IM_PERMITTED)
         why = staged_rewrite(s, o->payload ? wk_blob_slice(o->payload) : o->shown.payload);
     if (why == IM_PERMITTED)
-        s->then(s->api);
+        wk_call_send(s->api->node->cluster, &s->api->call);
     else
         staged_refuse(s->api, why, o->reason);
     wk_offer_unref(o);
@@ -116,14 +115,14 @@ static void staged_arrive(struct wk_shard *shard, struct wk_post *p)
     wk_free(s);
 }
 
-void wk_api_moderate_profile(struct wk_api_call *a, size_t at, void (*then)(struct wk_api_call *a))
+void wk_api_moderate_profile(struct wk_api_call *a, size_t at)
 {
     const wkim_slice in = wk_blob_slice(a->call.in);
     struct im_profile_change change;
 
     if (im_profile_change_decode(&change, wk_slice(in.p + at, in.n - at)) != WKIM_OK ||
         !change.actor.n || !im_profile_has_text(&change.to) || !wk_stages_enabled(a->node)) {
-        then(a);
+        wk_call_send(a->node->cluster, &a->call);
         return;
     }
     struct staged_profile *s = wk_malloc(sizeof(*s));
@@ -134,7 +133,6 @@ void wk_api_moderate_profile(struct wk_api_call *a, size_t at, void (*then)(stru
     *s = (struct staged_profile){ .post.run = staged_arrive,
                                   .sender = wk_admit_caller(a),
                                   .api = a,
-                                  .then = then,
                                   .at = at,
                                   .change = change };
     wk_list_init(&s->lane);

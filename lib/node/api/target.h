@@ -27,4 +27,5 @@ int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
 void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r);
 /* conversation_state.c: a mute_until in seconds, whichever unit it was given in. */
 int64_t wk_api_seconds(int64_t time);
+int wk_api_check_mute(int64_t until);
 #endif

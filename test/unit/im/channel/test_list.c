@@ -261,6 +261,24 @@ static void long_ids_take_more_room_in_the_cache(void **state)
     assert_in_range(count.channels, 1, 5);
 }
 
+static void block_lists_take_room_in_the_cache(void **state)
+{
+    (void)state;
+    char user[16], uids[2048];
+    struct im_counters count = { 0 };
+
+    cl_free(&c);
+    cl_new(&c, &(struct cl_options){ .slots = 1, .shards = 1, .idle_channels_max = 40 });
+    for (int i = 0; i < 100; i++) {
+        snprintf(user, sizeof(user), "u%d", i / 5);
+        snprintf(uids, sizeof(uids), "%02000d", i);
+        assert_int_equal(
+            cl_list(&c, WKIM_CHANNEL_PERSON, user, WK_LIST_DENY, WKIM_LIST_OP_ADD, uids), WKIM_OK);
+    }
+    im_count(c.im, &count);
+    assert_in_range(count.channels, 1, 4);
+}
+
 static void name_others(int from, int to)
 {
     char group[16];
@@ -307,6 +325,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(long_ids_take_more_room_in_the_cache),
+        T(block_lists_take_room_in_the_cache),
         T(a_long_list_stays_longer_in_the_cache_but_not_for_ever),
         T(add_and_remove_are_idempotent),
         T(set_replaces_and_clear_empties),

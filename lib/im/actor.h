@@ -1,0 +1,17 @@
+/* The check of the acting user's `ban` and `send_ban`, before a write that others would see.
+ * What only protects the user or takes something back does without it: leaving, blocking, privacy,
+ * reporting, and recalling their own message.  A connection learns both flags at its login. */
+#ifndef WK_IM_ACTOR_H
+#define WK_IM_ACTOR_H
+#include "im/im.h"
+#include "im/refusal.h"
+
+/* Initialises c and sends it to a slot.  done() runs on s, maybe before this returns.  @shard s */
+void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, uint32_t slot,
+            struct wk_buf *in_take, void (*done)(struct wk_call *c));
+/* The same for the IM_CHANNEL_GET of the user. */
+void im_actor_ask(struct im *im, struct wk_shard *s, struct wk_call *c, wkim_slice uid,
+                  void (*done)(struct wk_call *c));
+/* Frees that call's buffers.  WKIM_OK, WKIM_EDENIED or why it is not known; also sets c->cause. */
+int im_actor_verdict(struct wk_call *c);
+#endif

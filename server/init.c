@@ -220,6 +220,7 @@ static bool init_write(const struct init *in, const struct node *n)
         { "clientApi.addr", client, "HTTP API for clients. Publish it through a TLS proxy.",
           shares },
         { "clientApi.selfService", "true", "Users manage their profiles and groups.", false },
+        { "clientApi.streams", "true", "Bots stream answers with their own token.", false },
         { "manager.addr", manager, "Console and metrics.", shares },
         { "proxyProtocol.trusted", "127.0.0.1", "List your load balancers here.", false },
         { "limits.maxConnectionsPerUser", "10", NULL, false },

@@ -105,6 +105,7 @@ clientApi:                        # clients call it with their own token (docs/c
   requestsPerSecond: 20           # per user and node
   notifyCmd: false                # announce changes as commands, for the mobile SDKs
   selfService: false              # profiles, blocks, reports and groups (docs/people.md)
+  streams: false                  # clients stream text and stop answers (docs/streams.md)
 push:                             # notifications for offline devices (docs/push.md)
   #httpAddr: http://127.0.0.1:5400
   #inProcess: false               # for programs that embed the node and handle msg.push themselves

@@ -12,7 +12,7 @@ from updates import ROOM, User, b64, edit
 
 FILES = {"s3": {"publicUrl": "https://s3.example.com", "bucket": "chat", "accessKey": "key", "secretKey": "secret"}}
 OPTIONS = {"managerToken": "manager", "search": {"on": True}, "cluster": {"slotCount": 4}, "files": FILES,
-           "message": {"revokeWindow": "1h"}, "clientApi": {"requestsPerSecond": 0}}
+           "message": {"revokeWindow": "1h"}, "clientApi": {"requestsPerSecond": 0, "streams": True}}
 ROUTES = [(method, path) for side, method, path in srv.routes() if side == "CLIENT"]
 # test_self_service.py has the table of these, and check_routes that of all others.
 SELF_SERVICE = [route for route in ROUTES if route[1].startswith(("/profile", "/user/", "/group/", "/message/report"))]
@@ -107,7 +107,8 @@ class Scene:
                 "message_seqs": [1, 2, 3], "client_msg_no": "stream", "from_uid": "insider", "include_private": 1,
                 "message_seq": 2, "last_message_seq": 2, "update_cursor": cursor, "include": ["reactions", "reads"],
                 "emoji": "+1", "on": True, "unread": 3, "pinned": True, "size": 1, "content_type": "a/b",
-                "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False}
+                "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False,
+                "event_id": "2", "event_type": "stream.close"}
         return {**body, "payload": None} if path == "/message/revoke" else body
 
     def state(self):
@@ -147,7 +148,7 @@ def check_routes(test, server):
     for path in (path for method, path in ROUTES if method == "POST"):
         for field in "uid", "login_uid", "UID":
             test.assertEqual(member.call(path, {**scene.body(path, ROOM), field: "insider"})[0], 403, (field, path))
-    for path in "/message/update", "/message/revoke":
+    for path in "/message/update", "/message/revoke", "/message/event":
         test.assertEqual(member.refusal(path, **scene.body(path, ROOM)), (403, "not_author"))
     channels = [ROOM, {**ROOM, "channel_id": "room____cmd"},
                 *({"channel_id": pair, "channel_type": 1} for pair in ("insider@friend", "friend@insider"))]

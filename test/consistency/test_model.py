@@ -8,6 +8,7 @@ import unittest
 import zlib
 
 import actions
+import answers
 import apps
 import copies
 import followers
@@ -121,6 +122,9 @@ class Consistency(unittest.TestCase):
 
     def test_apps_through_outages(self):
         self.run_model(3, count=3, replicas=3, play=self.play_outages)
+
+    def test_streamed_answers_while_leaders_are_killed(self):
+        self.run_model(4, count=3, replicas=3, play=lambda w: answers.play(w, ROUNDS))
 
 
 if __name__ == "__main__":

@@ -1,12 +1,15 @@
 /* Events on messages: /message/event, /message/eventsync. */
 #include "http/answer.h"
+#include "http/api/coded.h"
 #include "http/api/enforce.h"
 #include "http/decode.h"
 #include "http/route.h"
 #include "base/json.h"
 #include "http/text.h"
+#include "node/user_event.h"
 
 #include <wkim/event.h>
+#include <wkim/update.h>
 
 #include <stddef.h>
 #include <stdlib.h>
@@ -18,7 +21,7 @@
 
 struct event_body {
     wkim_slice channel_id, from_uid, client_msg_no, event_id, event_type, event_key, visibility;
-    int64_t message_id, occurred_at, limit;
+    int64_t message_id, occurred_at, limit, text_offset;
     uint64_t from_msg_event_seq;
     uint8_t channel_type, include_private;
     wkim_slice login_uid;
@@ -29,7 +32,8 @@ struct event_body {
 static const struct wk_field event_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),   F(message_id, I64),
     F(client_msg_no, STR), F(event_id, STR), F(event_type, STR), F(event_key, STR),
-    F(visibility, STR), F(occurred_at, I64), F(payload, JSON),
+    F(visibility, STR), F(occurred_at, I64), F(payload, JSON), F(enforce, BOOL),
+    WK_FIELD_WITH(struct event_body, login_uid, STR, WK_FIELD_ADDED), F(text_offset, I64),
 };
 static const struct wk_field sync_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),
@@ -89,6 +93,18 @@ static void event_on(struct wk_http_call *c, const wkim_reply *reply)
     wk_answer_json(c->req, &b);
 }
 
+/* With enforce or text_offset, errors have a code. */
+static void event_on_coded(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (wkim_reply_code(reply) == WKIM_ETOOBIG)
+        wk_answer_coded(c->req, 413, "too_large", wkim_reply_error(reply));
+    else if (wkim_reply_code(reply) == WKIM_ECONFLICT && !wkim_reply_refusal(reply))
+        wk_answer_coded(c->req, 409, "offset_mismatch",
+                        "text_offset is not the length of the text: post stream.snapshot");
+    else if (!wk_coded_failed(c, reply))
+        event_on(c, reply);
+}
+
 static const char *event_missing(const struct event_body *b)
 {
     if (wk_text_blank(b->channel_id))
@@ -102,7 +118,7 @@ static const char *event_missing(const struct event_body *b)
 
 void wk_api_message_event(struct wk_req *r)
 {
-    struct event_body b = {0};
+    struct event_body b = {.text_offset = INT64_MIN};
     wkim_slice payload;
 
     if (wk_decode_object(r, &wk_body_event, &b) != WKIM_OK)
@@ -113,13 +129,23 @@ void wk_api_message_event(struct wk_req *r)
         wk_answer_error(r, problem);
         return;
     }
+    const bool enforce = json_is_true(b.enforce), placed = b.text_offset != INT64_MIN;
+    const wkim_slice actor = !enforce ? WK_LIT("") : b.login_uid.n ? b.login_uid : b.from_uid;
+
+    if (!wk_coded_require(r, !enforce || !wk_text_blank(actor),
+                          "enforce needs the user: login_uid or from_uid") ||
+        !wk_coded_require(r, !placed || b.text_offset >= 0, "text_offset is negative"))
+        return;
+    if (enforce &&
+        (json_is_null(b.payload) || (json_is_object(b.payload) && !json_object_size(b.payload))))
+        b.payload = NULL;
     if (!event_payload_of(r, b.payload, &payload)) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
     const wkim_event e = {.size = sizeof(e),
                           .channel_id = b.channel_id,
-                          .from_uid = b.from_uid,
+                          .from_uid = b.from_uid.n ? b.from_uid : actor,
                           .client_msg_no = b.client_msg_no,
                           .event_id = b.event_id,
                           .event_type = b.event_type,
@@ -129,9 +155,13 @@ void wk_api_message_event(struct wk_req *r)
                           .message_id = b.message_id,
                           .occurred_ms = b.occurred_at > 0 ? (uint64_t)b.occurred_at : 0,
                           .channel_type = b.channel_type};
+    const int rc = wk_event_put_as(wk_req_node(r), &e, actor, b.text_offset, wk_req_queue(r),
+                                   WKIM_TAG(&r->call));
 
-    wk_req_call(&r->call, event_on,
-                wkim_event_put(wk_req_node(r), &e, wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (enforce || placed)
+        wk_coded_call(r, event_on_coded, rc);
+    else
+        wk_req_call(&r->call, event_on, rc);
 }
 
 void wk_api_message_eventsync(struct wk_req *r)

@@ -14,7 +14,7 @@ struct wk_client_api {
     wkim_config *config; /* owned */
     struct wk_rates rates;
     struct wk_rate_limit rate;
-    bool notify_cmd, self_service;
+    bool notify_cmd, self_service, streams;
 };
 
 int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg);

@@ -167,6 +167,7 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
                                       UINT64_C(1000000) * user->request_burst_s };
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");
     c->self_service = wkim_config_int(cfg, "clientApi.selfService");
+    c->streams = wkim_config_int(cfg, "clientApi.streams");
     c->admit = gate_admit;
     c->handle = gate_handle;
     *out = c;

@@ -155,6 +155,14 @@ static void restrict_self_service(struct wk_req *r)
         r->route->handler(r);
 }
 
+static void restrict_streams(struct wk_req *r)
+{
+    if (r->thread->http->client_api->streams)
+        r->route->handler(r);
+    else
+        wk_answer_coded(r, 404, "not_configured", "clientApi.streams is off");
+}
+
 /* A row without WK_ACCESS does not compile. */
 static const struct {
     wk_handler handler, rule;

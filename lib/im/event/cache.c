@@ -22,7 +22,7 @@ void im_cache_recount(struct im_slot *is, struct im_stream *st)
 
     for (size_t i = 0; i < st->n_lanes; i++)
         n += sizeof(struct im_lane) + st->lanes[i]->snapshot.cap + st->lanes[i]->kept.cap +
-             st->lanes[i]->error.cap;
+             st->lanes[i]->error.cap + st->lanes[i]->seen.cap;
     cache_account(is, st, n);
 }
 
@@ -273,7 +273,7 @@ static int cache_add(struct im_slot *is, const struct im_event_target *t, const 
 
 /* Finds or loads the stream of r, and lets the next events of this target find it at once. */
 static int cache_attach(struct im_slot *is, const struct im_event_target *t,
-                        const struct wk_record *r, struct im_stream **out)
+                        const struct wk_record *r, bool by_user, struct im_stream **out)
 {
     struct wk_map *addresses = &is->events->addresses;
     struct im_stream *st =
@@ -295,16 +295,19 @@ static int cache_attach(struct im_slot *is, const struct im_event_target *t,
             return WKIM_ENOMEM;
         st->anchored = true;
         st->passing = !r->message_seq;
+        st->streamed = st->passing || r->setting & WKIM_SETTING_STREAM;
         st->message_id = r->message_id;
         st->message_seq = r->message_seq;
         if (r->expire_s && im_may_expire(is->im, r->from_uid))
             st->expires_ms = im_expires_ms(is->im->opt.clock, r);
     }
-    st->hints = cache_hints(t);
+    *out = st;
     struct wk_map_entry *before = wk_map_get(addresses, wk_buf_slice(&st->address));
+    if (by_user && before) /* or a user could draw a back-end's events to a namesake */
+        return WKIM_OK;
+    st->hints = by_user ? 0 : cache_hints(t);
     if (before)
         wk_map_remove(addresses, before);
-    *out = st;
     return wk_map_put(addresses, &st->by_address, wk_buf_slice(&st->address));
 }
 
@@ -319,7 +322,7 @@ int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream
         int rc = im_stream_name_seq(t.client_msg_no) ? WKIM_EINVAL
                                                      : cache_find_message(is, e, &t, &row, &r);
         if (rc == WKIM_OK)
-            rc = cache_attach(is, &t, &r, &st);
+            rc = cache_attach(is, &t, &r, e->actor.n, &st);
         wk_buf_fini(&row);
         if (rc != WKIM_OK)
             return rc;

@@ -88,7 +88,8 @@ static size_t event_kept_of(const struct im_lane *l, const struct im_event *e,
 {
     if (kind < IM_EVENT_CLOSE)
         return e->payload.n;
-    return e->error.n + (l && l->has_snapshot ? 0 : e->snapshot.n);
+    const size_t had = l ? l->snapshot.n : 0;
+    return e->error.n + (e->snapshot.n > had ? e->snapshot.n - had : 0);
 }
 
 /* Whether the event may make the stream longer: WKIM_OK, ETOOBIG or EBUSY. */
@@ -108,28 +109,26 @@ static int event_make_room(struct im_slot *is, struct im_stream *st, const struc
                                                                                : WKIM_EBUSY;
 }
 
-static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, struct im_stream *st,
-                                       const struct im_event *e)
+/* Back-ends of version 2 may give all deltas one id, which then says nothing. */
+static bool event_ids_count(const struct im_stream *st)
 {
-    const struct im_lane *finish = im_stream_lane(st, WK_LIT(IM_LANE_FINISH));
-    struct im_lane *l = im_stream_lane(st, e->key);
+    for (size_t i = 0; i < st->n_lanes; i++) {
+        if (st->lanes[i]->reuses_ids)
+            return false;
+    }
+    return true;
+}
 
-    if (l && im_lane_terminal(l) && !event_any_open(st))
-        return event_answer(c, e, l->seq, l->status); /* late: the end stays, nobody is told */
-    if (finish || (l && im_lane_terminal(l)))
-        return event_refuse(c, WKIM_EDENIED);
-    if (st->deltas >= is->im->opt.event_deltas_max)
-        return event_refuse(c, WKIM_ETOOBIG);
-    int rc = event_make_room(is, st, l, e, IM_EVENT_DELTA);
+/* Changes the lane in memory.  The caller owes im_flush_want. */
+static int event_write(struct im_slot *is, struct im_stream *st, struct im_lane *l,
+                       const struct im_event *e)
+{
+    const int rc = im_lane_delta(l, e);
+
     if (rc != WKIM_OK)
-        return event_refuse(c, rc);
-    l = event_lane_for(st, e->key);
-    rc = l ? im_lane_delta(l, e) : WKIM_ENOMEM;
-    if (rc != WKIM_OK)
-        return event_refuse(c, rc);
+        return rc;
     if (l->from_uid.n == 0)
         wk_buf_bytes(&l->from_uid, e->from_uid.p, e->from_uid.n);
-    st->deltas++;
     l->delta_ms = wk_slot_shard(is->slot)->now_ms;
     im_quiet_arm(is->events);
     im_cache_recount(is, st);
@@ -138,6 +137,41 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         if (wk_list_empty(&st->dirty))
             wk_list_push(&is->events->dirty, &st->dirty);
     }
+    return WKIM_OK;
+}
+
+static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                                       struct im_event *e)
+{
+    const struct im_lane *finish = im_stream_lane(st, WK_LIT(IM_LANE_FINISH));
+    struct im_lane *l = im_stream_lane(st, e->key);
+
+    if (l && im_lane_terminal(l) && !event_any_open(st))
+        return event_answer(c, e, l->seq, l->status); /* late: the end stays, nobody is told */
+    if (finish || (l && im_lane_terminal(l)))
+        return event_refuse(c, WKIM_EDENIED);
+    const enum im_repeat repeat = l ? im_repeat_find(l, e) : IM_REPEAT_NONE;
+    const uint64_t offset = l && l->text ? l->snapshot.n : 0;
+    if (repeat == IM_REPEAT_SAME && event_ids_count(st))
+        return event_answer(c, e, l->seq, l->status);
+    if (e->bits & IM_EVENT_OFFSET && e->text_offset != offset)
+        return event_refuse(c, WKIM_ECONFLICT);
+    if (st->deltas >= is->im->opt.event_deltas_max)
+        return event_refuse(c, WKIM_ETOOBIG);
+    int rc = event_make_room(is, st, l, e, IM_EVENT_DELTA);
+    if (rc != WKIM_OK)
+        return event_refuse(c, rc);
+    l = event_lane_for(st, e->key);
+    rc = l && im_repeat_make_room(l) == WKIM_OK ? event_write(is, st, l, e) : WKIM_ENOMEM;
+    if (rc != WKIM_OK)
+        return event_refuse(c, rc);
+    im_repeat_note(l, e);
+    l->reuses_ids |= repeat == IM_REPEAT_ID_ONLY;
+    l->saves_seen = im_level(is->im) >= WK_LEVEL_5;
+    st->deltas++;
+    e->text_offset = offset;
+    if (e->bits & IM_EVENT_TEXT)
+        e->bits |= IM_EVENT_OFFSET;
     event_push(is, st, e, l);
     enum wk_call_result res = event_answer(c, e, l->seq, l->status);
     im_flush_want(is->events);
@@ -285,6 +319,10 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
             im_cache_drop(is, st);
         return event_refuse(c, WKIM_ENOMEM);
     }
+    if (e->actor.n) {
+        l->delta_ms = wk_slot_shard(is->slot)->now_ms;
+        im_quiet_arm(is->events);
+    }
     st->seq++;
     im_cache_recount(is, st);
     p->is = is;
@@ -300,6 +338,43 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
     p->call.origin = wk_slot_shard(is->slot);
     wk_slot_send(is->slot, &p->call);
     return WK_CALL_PENDING;
+}
+
+/* The snapshot of stream.finish is the last delta of the lane that the event names, and so goes to
+ * the log with it. */
+static enum wk_call_result event_finish(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                                        struct im_event *e)
+{
+    const bool text = e->bits & IM_EVENT_SNAPSHOT_TEXT;
+    const wkim_slice finish = WK_LIT(IM_LANE_FINISH);
+    const wkim_slice key = wk_slice_eq(e->key, finish) ? WK_LIT("main") : e->key;
+    struct im_lane *l = im_stream_lane(st, key);
+    struct im_event last = *e;
+
+    e->key = finish;
+    if (im_stream_lane(st, finish) || (l ? im_lane_terminal(l) || !im_lane_takes(l, e) : !text))
+        return event_store(is, c, st, e, IM_EVENT_FINISH);
+    last.bits = text ? IM_EVENT_TEXT_WHOLE : 0;
+    last.delta = last.payload = e->snapshot;
+    if (l && im_lane_private(l)) /* the end of the message publishes nothing */
+        last.visibility.n = 0;
+    int rc = event_make_room(is, st, l, e, IM_EVENT_FINISH);
+    if (rc == WKIM_OK)
+        rc = (l = event_lane_for(st, key)) ? event_write(is, st, l, &last) : WKIM_ENOMEM;
+    if (rc != WKIM_OK)
+        return event_refuse(c, rc);
+    const enum wk_call_result res = event_store(is, c, st, e, IM_EVENT_FINISH);
+    im_flush_want(is->events);
+    return res;
+}
+
+/* The ended lane that makes a user's event come too late, or NULL. */
+static const struct im_lane *event_ended_by(const struct im_stream *st, const struct im_event *e,
+                                            enum im_event_kind kind)
+{
+    const struct im_lane *l = kind == IM_EVENT_FINISH ? NULL : im_stream_lane(st, e->key);
+
+    return l && im_lane_terminal(l) ? l : im_stream_lane(st, WK_LIT(IM_LANE_FINISH));
 }
 
 /* The key of a piece of the lane: channel, client_msg_no, lane, number. */
@@ -364,17 +439,23 @@ enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
         rc = WKIM_EBUSY;
     if (rc != WKIM_OK)
         return event_refuse(c, rc);
+    enum im_event_kind kind = im_event_kind_of(e.type);
+    if (e.actor.n && (rc = im_event_authorize(st, &e, kind)) != WKIM_OK)
+        return event_refuse(c, rc);
+    const struct im_lane *end = e.actor.n ? event_ended_by(st, &e, kind) : NULL;
+    if (end) /* an end that is not in the log yet may still be lost */
+        return st->in_flight ? event_refuse(c, WKIM_EBUSY)
+                             : event_answer(c, &e, end->seq, end->status);
     if (e.from_uid.n && st->from_uid.n == 0)
         wk_buf_bytes(&st->from_uid, e.from_uid.p, e.from_uid.n);
     if (e.from_uid.n == 0)
         e.from_uid = st->from_uid.n ? wk_buf_slice(&st->from_uid) : WK_LIT(WKIM_SYSTEM_UID);
-    enum im_event_kind kind = im_event_kind_of(e.type);
     /* As in v2, the end of a message whose lanes have all ended says no id unless the caller
      * did. */
     if (e.message_id == 0 && (kind != IM_EVENT_FINISH || st->n_lanes == 0 || event_any_open(st)))
         e.message_id = st->message_id;
     if (kind == IM_EVENT_FINISH)
-        e.key = WK_LIT(IM_LANE_FINISH);
+        return event_finish(is, c, st, &e);
     return kind == IM_EVENT_DELTA ? event_delta(is, c, st, &e) : event_store(is, c, st, &e, kind);
 }
 

@@ -18,6 +18,7 @@ void im_flush_failed(struct im_events *ev, struct im_stream *st)
         struct im_lane *l = st->lanes[i];
         if (l->status == IM_LANE_OPEN || l->settled)
             l->unsaved = l->unsaved_whole = true;
+        l->seen_saved = 0;
     }
     if (wk_list_empty(&st->dirty))
         wk_list_push(&ev->dirty, &st->dirty);
@@ -68,6 +69,7 @@ bool im_flush_gather(struct im_stream *st, struct wk_buf *b)
         if (b->oom)
             break;
         l->chunk_next++;
+        l->seen_saved = l->saves_seen ? l->seen.n : 0;
         l->unsaved = l->unsaved_whole = false;
         all = b->n < FLUSH_COMMAND_BYTES;
     }

@@ -26,6 +26,7 @@ struct im_stream {
     size_t bytes;           /* counted in im.event_bytes */
     uint32_t in_flight;     /* stored events on their way; it is not freed before they end */
     bool anchored;          /* its message was found */
+    bool streamed;          /* its message was sent as a stream */
     bool passing;           /* its message is never stored, so neither are new events on it */
     bool stale;             /* a command failed, so memory is ahead of the store: read it again */
     bool gone;              /* its message is deleted; freed when nothing is under way any more */
@@ -111,6 +112,9 @@ bool im_cache_room(const struct im_slot *is);
 void im_cache_evict(struct im_slot *is, uint64_t idle_ms, bool (*enough)(const struct im_slot *is));
 void im_cache_unsaved(struct im_events *ev); /* after each change of dirty and flush_call */
 void im_cache_sweep(struct wk_timer *t);
+
+/* user.c: whether e->actor may post the event, which then names its message as the author would. */
+int im_event_authorize(const struct im_stream *st, struct im_event *e, enum im_event_kind kind);
 
 /* flush.c */
 void im_flush_want(struct im_events *ev); /* soon, or now when there is much */

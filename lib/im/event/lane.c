@@ -3,6 +3,9 @@
 
 #define ROW_FORMAT 2 /* 1: nothing behind the snapshot */
 #define CHUNK_FORMAT 1
+#define ROW_FORMAT_SEEN 3 /* these two also have `seen` */
+#define CHUNK_FORMAT_SEEN 2
+#define BIT_REUSES_IDS 4
 
 /* ---- the event ------------------------------------------------------------------------------- */
 
@@ -23,6 +26,10 @@ void im_event_encode(struct wk_buf *out, const struct im_event *e)
         wk_buf_str(out, texts[i]);
     if (e->bits & IM_EVENT_SEARCHED)
         wk_buf_u64(out, e->old_seq);
+    if (e->bits & IM_EVENT_OFFSET)
+        wk_buf_u64(out, e->text_offset);
+    if (e->bits & IM_EVENT_ACTOR)
+        wk_buf_str(out, e->actor);
 }
 
 int im_event_decode(struct im_event *e, wkim_slice in)
@@ -42,6 +49,8 @@ int im_event_decode(struct im_event *e, wkim_slice in)
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         *texts[i] = wk_cursor_str(&c);
     e->old_seq = e->bits & IM_EVENT_SEARCHED ? wk_cursor_u64(&c) : 0;
+    e->text_offset = e->bits & IM_EVENT_OFFSET ? wk_cursor_u64(&c) : 0;
+    e->actor = e->bits & IM_EVENT_ACTOR ? wk_cursor_str(&c) : wk_slice(NULL, 0);
     return c.bad || wk_cursor_left(&c) ? WKIM_EPROTO : WKIM_OK;
 }
 
@@ -66,7 +75,7 @@ enum im_event_kind im_event_kind_of(wkim_slice type)
 void im_lane_fini(struct im_lane *l)
 {
     struct wk_buf *const all[] = { &l->key,      &l->event_id, &l->type, &l->visibility, &l->error,
-                                   &l->from_uid, &l->snapshot, &l->kept };
+                                   &l->from_uid, &l->snapshot, &l->kept, &l->seen };
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         wk_buf_fini(all[i]);
@@ -139,11 +148,17 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e)
     return rc;
 }
 
+bool im_lane_takes(const struct im_lane *l, const struct im_event *e)
+{
+    return e->bits & IM_EVENT_SNAPSHOT_TEXT || (e->snapshot.n && !l->text);
+}
+
 static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_kind kind)
 {
     int rc = WKIM_OK;
 
-    if (!l->has_snapshot && e->snapshot.n)
+    wk_buf_fini(&l->seen);
+    if (im_lane_takes(l, e))
         rc = lane_replace(l, e->snapshot, e->bits & IM_EVENT_SNAPSHOT_TEXT);
     if (rc == WKIM_OK && kind == IM_EVENT_ERROR)
         rc = lane_set(&l->error, e->error);
@@ -162,6 +177,8 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
     if (kind == IM_EVENT_SNAPSHOT) {
         bool text = e->bits & IM_EVENT_TEXT_WHOLE;
         rc = lane_replace(l, text ? e->delta : e->payload, text);
+        if (e->actor.n) /* under moderation, snapshots take the place of deltas */
+            l->status = IM_LANE_OPEN;
     } else if (kind >= IM_EVENT_CLOSE) {
         rc = lane_end(l, e, kind);
     }
@@ -182,6 +199,7 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
     l->seq = seq;
     /* The row of this event holds the whole snapshot: earlier pieces go. */
     l->chunk_first = l->chunk_next;
+    l->seen_saved = l->saves_seen ? l->seen.n : 0;
     l->unsaved = l->unsaved_whole = false;
     return rc;
 }
@@ -204,9 +222,12 @@ int im_lane_settle(struct im_lane *l, const struct im_lane *finish)
 
 void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
 {
-    wk_buf_u8(out, ROW_FORMAT);
+    const bool seen = l->saves_seen && l->seen.n;
+
+    wk_buf_u8(out, seen ? ROW_FORMAT_SEEN : ROW_FORMAT);
     wk_buf_u8(out, l->status);
-    wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->has_snapshot ? 2 : 0)));
+    wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->has_snapshot ? 2 : 0) |
+                             (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_u8(out, l->end_reason);
     wk_buf_u64(out, l->seq);
     wk_buf_u64(out, l->occurred_ms);
@@ -219,17 +240,19 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
     wk_buf_str(out, wk_buf_slice(&l->from_uid));
     wk_buf_str(out, wk_buf_slice(&l->snapshot));
     wk_buf_str(out, wk_buf_slice(&l->kept));
+    if (seen)
+        wk_buf_str(out, wk_buf_slice(&l->seen));
 }
 
 int im_lane_row_decode(struct im_lane *l, wkim_slice in)
 {
     struct wk_buf *const texts[] = { &l->event_id, &l->type,     &l->visibility, &l->error,
-                                     &l->from_uid, &l->snapshot, &l->kept };
+                                     &l->from_uid, &l->snapshot, &l->kept,       &l->seen };
     struct wk_cursor c = wk_cursor(in);
     uint8_t format = wk_cursor_u8(&c);
-    size_t n_texts = sizeof(texts) / sizeof(texts[0]) - (format == 1);
+    size_t n_texts = sizeof(texts) / sizeof(texts[0]) - (format == 1) - (format <= ROW_FORMAT);
 
-    if (format == 0 || format > ROW_FORMAT)
+    if (format == 0 || format > ROW_FORMAT_SEEN)
         return WKIM_ECORRUPT;
     l->status = wk_cursor_u8(&c);
     uint8_t bits = wk_cursor_u8(&c);
@@ -244,32 +267,48 @@ int im_lane_row_decode(struct im_lane *l, wkim_slice in)
         if (lane_set(texts[i], wk_cursor_str(&c)) != WKIM_OK)
             return WKIM_ENOMEM;
     }
+    l->reuses_ids = bits & BIT_REUSES_IDS;
+    l->saves_seen = l->seen.n != 0;
+    l->seen_saved = l->seen.n;
     return c.bad || wk_cursor_left(&c) || l->status > IM_LANE_CANCELLED ? WKIM_ECORRUPT : WKIM_OK;
 }
 
 void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l)
 {
     size_t from = l->unsaved_whole ? 0 : l->unsaved_from;
+    const bool seen = l->saves_seen && l->seen_saved < l->seen.n;
 
-    wk_buf_u8(out, CHUNK_FORMAT);
-    wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->unsaved_whole ? 2 : 0)));
+    wk_buf_u8(out, seen ? CHUNK_FORMAT_SEEN : CHUNK_FORMAT);
+    wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->unsaved_whole ? 2 : 0) |
+                             (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_str(out, wk_buf_slice(&l->visibility));
     wk_buf_str(out, wk_buf_slice(&l->from_uid));
+    if (seen)
+        wk_buf_str(out, wk_slice(l->seen.p + l->seen_saved, l->seen.n - l->seen_saved));
     wk_buf_bytes(out, l->snapshot.p ? l->snapshot.p + from : NULL, l->snapshot.n - from);
 }
 
 int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
+    const uint8_t format = wk_cursor_u8(&c);
 
-    if (wk_cursor_u8(&c) != CHUNK_FORMAT)
+    if (format != CHUNK_FORMAT && format != CHUNK_FORMAT_SEEN)
         return WKIM_ECORRUPT;
     uint8_t bits = wk_cursor_u8(&c);
-    wkim_slice visibility = wk_cursor_str(&c), from = wk_cursor_str(&c), text = wk_cursor_rest(&c);
+    wkim_slice visibility = wk_cursor_str(&c), from = wk_cursor_str(&c);
+    wkim_slice seen = format == CHUNK_FORMAT_SEEN ? wk_cursor_str(&c) : wk_slice(NULL, 0);
+    wkim_slice text = wk_cursor_rest(&c);
     if (c.bad)
         return WKIM_ECORRUPT;
     if (number < l->chunk_first || im_lane_terminal(l))
         return WKIM_OK;
+    if (seen.n && im_repeat_make_room(l) != WKIM_OK)
+        return WKIM_ENOMEM;
+    wk_buf_bytes(&l->seen, seen.p, seen.n);
+    l->reuses_ids |= (bits & BIT_REUSES_IDS) != 0;
+    l->saves_seen = l->seen.n != 0;
+    l->seen_saved = l->seen.n;
     if (bits & 2)
         wk_buf_clear(&l->snapshot);
     wk_buf_bytes(&l->snapshot, text.p, text.n);
@@ -280,7 +319,23 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
     int rc = lane_set(&l->visibility, visibility);
     if (rc == WKIM_OK && from.n)
         rc = lane_set(&l->from_uid, from);
-    return l->snapshot.oom ? WKIM_ENOMEM : rc;
+    return l->snapshot.oom || l->seen.oom ? WKIM_ENOMEM : rc;
+}
+
+void im_lane_strip_ids(struct wk_buf *row, bool chunk)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(row));
+
+    (void)wk_cursor_bytes(&c, chunk ? 2 : 4 + 4 * sizeof(uint64_t));
+    for (int texts = chunk ? 2 : 7; texts; texts--)
+        (void)wk_cursor_str(&c);
+    const size_t at = row->n - wk_cursor_left(&c);
+    (void)wk_cursor_str(&c);
+    if (c.bad || row->p[0] != (chunk ? CHUNK_FORMAT_SEEN : ROW_FORMAT_SEEN))
+        return;
+    row->p[0] = chunk ? CHUNK_FORMAT : ROW_FORMAT;
+    memmove(row->p + at, row->p + row->n - wk_cursor_left(&c), wk_cursor_left(&c));
+    row->n = at + wk_cursor_left(&c);
 }
 
 wkim_slice im_lane_writer(wkim_slice row, bool chunk)

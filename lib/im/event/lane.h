@@ -30,7 +30,9 @@ enum im_event_bits {
     IM_EVENT_TEXT = 1,         /* delta is text to append */
     IM_EVENT_TEXT_WHOLE = 2,   /* payload is a text snapshot; delta is its text */
     IM_EVENT_SNAPSHOT_TEXT = 4, /* snapshot is text, not JSON */
-    IM_EVENT_SEARCHED = 8      /* the whole history was searched for its message: old_seq */
+    IM_EVENT_SEARCHED = 8,     /* the whole history was searched for its message: old_seq */
+    IM_EVENT_OFFSET = 16,      /* has text_offset; in requests from feature level 5 */
+    IM_EVENT_ACTOR = 32        /* has actor; likewise */
 };
 
 /* One event as it arrives.  Slices borrowed. */
@@ -40,6 +42,8 @@ struct im_event {
     int64_t message_id;
     uint64_t occurred_ms, now_ms;
     uint64_t old_seq;                  /* with IM_EVENT_SEARCHED; 0: there is no such message */
+    uint64_t text_offset;              /* bytes of the lane's text before this delta */
+    wkim_slice actor;                  /* the user in whose name it is posted */
     wkim_slice stored_id;              /* of the channel */
     wkim_slice channel_id, from_uid, client_msg_no, event_id, type, key, visibility;
     wkim_slice given_type;             /* as the caller wrote it, for clients; empty: type */
@@ -54,6 +58,10 @@ struct im_lane {
     struct wk_buf key, event_id, type, visibility, error, from_uid;
     struct wk_buf snapshot;   /* text, or JSON */
     struct wk_buf kept;       /* payload of the last stored event when its type is not known */
+    struct wk_buf seen;       /* repeat.c */
+    size_t seen_saved;        /* bytes of it that have a row */
+    bool saves_seen;          /* rows may have it: from feature level 5 */
+    bool reuses_ids;          /* one id has come with two payloads */
     bool text, has_snapshot;
     uint8_t status, end_reason;
     uint64_t seq;             /* of the last stored event, 0: none */
@@ -75,6 +83,15 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e);
 int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kind kind,
                   uint64_t seq);
 
+/* Whether the snapshot of an event that ends the lane replaces what the lane has. */
+bool im_lane_takes(const struct im_lane *l, const struct im_event *e);
+
+/* repeat.c */
+enum im_repeat { IM_REPEAT_NONE, IM_REPEAT_SAME, IM_REPEAT_ID_ONLY };
+enum im_repeat im_repeat_find(const struct im_lane *l, const struct im_event *e);
+int im_repeat_make_room(struct im_lane *l); /* for one im_repeat_note; WKIM_ENOMEM */
+void im_repeat_note(struct im_lane *l, const struct im_event *e);
+
 /* The end of the message ends a lane that is open.  WKIM_ENOMEM: the lane is to be read again. */
 int im_lane_settle(struct im_lane *l, const struct im_lane *finish);
 
@@ -84,5 +101,6 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l);
 int im_lane_row_decode(struct im_lane *l, wkim_slice in);
 void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l);
 int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in);
+void im_lane_strip_ids(struct wk_buf *row, bool chunk); /* for bundles, which any level reads */
 wkim_slice im_lane_writer(wkim_slice row, bool chunk); /* its from_uid, borrowed */
 #endif

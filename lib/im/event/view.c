@@ -48,6 +48,8 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
     view_member(out, ",\"event_key\":", e->key);
     view_number(out, ",\"msg_event_seq\":", seq);
     view_member(out, ",\"stream_status\":", wk_str(im_lane_status_name(status)));
+    if (e->bits & IM_EVENT_OFFSET)
+        view_number(out, ",\"text_offset\":", e->text_offset);
     if (e->visibility.n)
         view_member(out, ",\"visibility\":", e->visibility);
     if (e->payload.n) {

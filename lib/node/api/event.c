@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include "im/event/lane.h"
 #include "im/event/requests.h"
+#include "node/level.h"
 #include "node/node.h"
+#include "node/user_event.h"
 #include "proto/event_payload.h"
 
 struct text {
@@ -63,12 +65,17 @@ static int event_lower(struct wk_arena *arena, wkim_slice *s)
 }
 
 static void event_encode(struct wk_buf *in, const wkim_event *e, wkim_slice type,
-                         const struct wk_event_payload *p, wkim_slice stored_id, uint64_t now_ms)
+                         const struct wk_event_payload *p, wkim_slice stored_id, uint64_t now_ms,
+                         wkim_slice actor, int64_t text_offset)
 {
     wkim_slice key = event_trimmed(e->event_key);
     const struct im_event ev = { .bits = (uint8_t)((p->text ? IM_EVENT_TEXT : 0) |
+                                                   (actor.n ? IM_EVENT_ACTOR : 0) |
+                                                   (text_offset >= 0 ? IM_EVENT_OFFSET : 0) |
                                                    (p->text_snapshot ? IM_EVENT_TEXT_WHOLE : 0) |
                                                    (p->snapshot_text ? IM_EVENT_SNAPSHOT_TEXT : 0)),
+                                 .actor = actor,
+                                 .text_offset = (uint64_t)text_offset,
                                  .end_reason = p->end_reason,
                                  .channel_type = e->channel_type,
                                  .message_id = e->message_id,
@@ -119,23 +126,33 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
 {
     WK_REMOTE_WRITE(&given);
     wkim_event event;
-    const wkim_event *e = &event;
+    const int rc = WK_SIZED_IN(&event, given, "wkim_event");
+
+    return rc == WKIM_OK ? wk_event_put_as(n, &event, WK_LIT(""), -1, q, tag) : rc;
+}
+
+int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t text_offset,
+                    wkim_queue *q, uint64_t tag)
+{
     struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT;
     struct wk_event_payload p;
     struct wk_arena arena;
 
-    int rc = WK_SIZED_IN(&event, given, "wkim_event");
-    if (rc == WKIM_OK)
-        rc = event_check_put(n, e);
+    int rc = event_check_put(n, e);
+    if (rc == WKIM_OK && (actor.n || text_offset >= 0))
+        rc = wk_api_require_level(n, WK_LEVEL_5, "an event with enforce or text_offset");
     if (rc != WKIM_OK)
         return rc;
     wk_arena_init(&arena, 0);
-    wkim_slice type = event_trimmed(e->event_type), from = event_trimmed(e->from_uid);
+    wkim_slice type = event_trimmed(e->event_type);
+    wkim_slice from = actor.n ? actor : event_trimmed(e->from_uid);
     rc = wk_event_payload_read(&p, e->payload, &arena);
     if (rc == WKIM_OK)
         rc = event_lower(&arena, &type);
     if (rc != WKIM_OK)
         wk_refuse(rc, "payload: %s", rc == WKIM_EPROTO ? "it is no JSON" : wkim_strerror(rc));
+    else if (text_offset >= 0 && (!p.text || im_event_kind_of(type) != IM_EVENT_DELTA))
+        rc = wk_refuse(WKIM_EINVAL, "text_offset is only for a stream.delta of kind text");
     if (rc != WKIM_OK) {
         wk_arena_fini(&arena);
         return rc;
@@ -151,10 +168,13 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
         rc = wk_api_check_uid("channel_id", e->channel_id);
     }
     if (rc == WKIM_OK)
-        event_encode(&in, e, type, &p, wk_buf_slice(&sid), wk_clock_wall_ms(n->clock));
+        event_encode(&in, e, type, &p, wk_buf_slice(&sid), wk_clock_wall_ms(n->clock), actor,
+                     text_offset);
     wk_buf_fini(&sid);
     wk_arena_fini(&arena);
-    if (rc != WKIM_OK) {
+    if (rc == WKIM_OK && actor.n)
+        rc = in.oom ? WKIM_ENOMEM : wk_user_event_send(n, wk_buf_slice(&in), q, tag);
+    if (rc != WKIM_OK || actor.n) {
         wk_buf_fini(&in);
         return rc;
     }

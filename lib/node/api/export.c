@@ -4,6 +4,7 @@
 #include "bundle/bundle.h"
 #include "im/conversation/state.h"
 #include "im/erasure/erasure.h"
+#include "im/event/lane.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/report_requests.h"
@@ -260,9 +261,14 @@ static int export_event_row(void *arg, const struct wk_browse_row *at)
     im_channel_key_decode(&c, &k.channel);
     struct wk_item item =
         export_item(at->table == IM_TABLE_LANE ? WK_ITEM_EVENT_STATE : WK_ITEM_EVENT_DELTA, &k);
+    struct wk_buf row = WK_BUF_INIT;
+    wk_buf_bytes(&row, at->u.record.p, at->u.record.n);
+    im_lane_strip_ids(&row, at->table == IM_TABLE_CHUNK);
     item.key = wk_cursor_rest(&c);
-    item.value = at->u.record;
-    return c.bad ? WKIM_ECORRUPT : export_put(e, &item);
+    item.value = wk_buf_slice(&row);
+    const int rc = c.bad ? WKIM_ECORRUPT : row.oom ? WKIM_ENOMEM : export_put(e, &item);
+    wk_buf_fini(&row);
+    return rc;
 }
 
 static int export_hole(void *arg, const struct wk_browse_row *at)

@@ -1,6 +1,7 @@
 /* What the node has in the place of a record.  It is alone, so its store has every slot. */
 #include "node/api/import.h"
 #include "im/conversation/state.h"
+#include "im/event/lane.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/report_requests.h"
@@ -170,6 +171,8 @@ static int compare_row(struct place *p, const struct wk_item *item)
     import_event_key(&event, item);
     const wkim_slice key = item->uid.n ? item->uid : wk_buf_slice(&event);
     const int rc = event.oom ? WKIM_ENOMEM : wk_row_get(p->store, p->slot, table, key, &p->bytes);
+    if (table == IM_TABLE_LANE || table == IM_TABLE_CHUNK)
+        im_lane_strip_ids(&p->bytes, table == IM_TABLE_CHUNK);
     p->same = wk_slice_eq(wk_buf_slice(&p->bytes), item->value);
     wk_buf_fini(&event);
     return rc;

@@ -7,7 +7,9 @@
 #include "node/reply.h"
 #include "node/send_rules.h"
 
+#include "base/json.h"
 #include "im/client.h"
+#include "im/event/lane.h"
 #include "im/update/update.h"
 
 #include <string.h>
@@ -28,6 +30,7 @@ struct staged_send {
     struct im_send_head head; /* this and the record borrow from the call's request */
     struct wk_record record;
     struct im_update edit; /* of IM_EDIT, instead of the head */
+    struct im_event event; /* of IM_EVENT, likewise */
     struct wk_enforced enforced;
     size_t name_len; /* of an enforced send, else 0 */
     uint8_t name[];  /* the sender's name for the channel */
@@ -91,7 +94,7 @@ static struct lane *staged_open_lane(struct wk_node_shard *ns, const struct stag
     wk_buf_clear(&ns->scratch);
     wk_buf_bytes(&ns->scratch, prefix, sizeof(prefix));
     im_channel_key_encode(&ns->scratch, s->record.channel_type, s->record.channel_id);
-    if (s->name_len)
+    if (s->name_len || s->event.actor.n)
         wk_buf_str(&ns->scratch, s->record.from_uid);
     if (ns->scratch.oom)
         return NULL;
@@ -118,6 +121,37 @@ static void staged_drop_empty_lane(struct wk_node_shard *ns, struct lane *lane)
     wk_free(lane);
 }
 
+/* What moderation sees: the snapshot's text if the payload has nothing else, or the payload. */
+static wkim_slice *staged_event_content(struct im_event *e)
+{
+    json_t *root = e->bits & IM_EVENT_SNAPSHOT_TEXT ? wk_json_load(e->payload, 0, NULL) : NULL;
+    const bool final = json_object_size(root) == 1;
+
+    json_decref(root);
+    return final ? &e->snapshot : e->bits & IM_EVENT_TEXT_WHOLE ? &e->delta : &e->payload;
+}
+
+static bool staged_rewrite_event(struct wk_buf *out, struct im_event *e, wkim_slice message)
+{
+    json_t *root = wk_json_load(message, 0, NULL), *value = json_object_get(root, "content");
+    const wkim_slice text = wk_slice(json_string_value(value), json_string_length(value));
+    wkim_slice *content = staged_event_content(e);
+    const bool valid = text.p && (content != &e->payload || wk_slice_eq(text, e->payload));
+    const bool final = content == &e->snapshot;
+    struct wk_buf payload = WK_BUF_INIT;
+
+    wk_buf_printf(&payload, "%s{\"kind\":\"text\",\"text\":", final ? "{\"snapshot\":" : "");
+    wk_json_quote(&payload, text, WK_JSON_PLAIN);
+    wk_buf_bytes(&payload, "}}", final ? 2 : 1);
+    e->payload = wk_buf_slice(&payload);
+    *content = text;
+    im_event_encode(out, e);
+    out->oom |= payload.oom;
+    wk_buf_fini(&payload);
+    json_decref(root);
+    return valid;
+}
+
 static enum im_refusal staged_set_payload(struct wk_node_shard *ns, struct staged_send *s,
                                           wkim_slice payload)
 {
@@ -129,6 +163,9 @@ static enum im_refusal staged_set_payload(struct wk_node_shard *ns, struct stage
         if (payload.n > WKIM_EDIT_BYTES_MAX)
             return IM_REFUSED_PAYLOAD_LONG;
         im_update_encode(&ns->scratch, &s->edit);
+    } else if (s->api->call.op == IM_EVENT) {
+        if (!staged_rewrite_event(&ns->scratch, &s->event, payload))
+            return IM_REFUSED_EVENT_REWRITE;
     } else {
         if (!wk_node_recv_fits(ns->node, &s->record, s->record.channel_id))
             return IM_REFUSED_RECV_LONG;
@@ -160,11 +197,29 @@ static void staged_on_verdict(struct wk_offer *o)
     staged_drop_empty_lane(ns, lane);
 }
 
+/* A user's event is shown as a text message, so that a filter for messages covers streams too. */
+static bool staged_show_event(struct staged_send *s, struct wk_buf *json)
+{
+    wk_buf_clear(json);
+    wk_buf_printf(json, "{\"type\":1,\"content\":");
+    wk_json_quote(json, *staged_event_content(&s->event), WK_JSON_PLAIN);
+    wk_buf_u8(json, '}');
+    s->sender.stages = WK_STAGES_CLIENT;
+    s->record = (struct wk_record){ .channel_type = s->event.channel_type,
+                                    .channel_id = s->event.channel_id,
+                                    .from_uid = s->event.actor,
+                                    .client_msg_no = WK_LIT("____stream"),
+                                    .payload = wk_buf_slice(json) };
+    return !json->oom;
+}
+
 /* An edit is shown as its author would send it. */
 static bool staged_decode(struct staged_send *s)
 {
     const wkim_slice in = wk_blob_slice(s->api->call.in);
 
+    if (s->api->call.op == IM_EVENT)
+        return im_event_decode(&s->event, in) == WKIM_OK && staged_show_event(s, &s->api->text);
     if (s->api->call.op != IM_EDIT)
         return im_send_decode(&s->head, in) == WKIM_OK &&
                wk_record_decode(&s->record, s->head.record) == WKIM_OK;

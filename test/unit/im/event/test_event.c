@@ -178,6 +178,7 @@ static void sixty_four_kilobytes_are_flushed_at_once(void **state)
     for (int i = 0; i < 2; i++) {
         struct wk_buf b = WK_BUF_INIT;
         assert_int_equal(cl_hash(&c), before);
+        e.event_id = wk_str(i ? "f" : "e");
         im_event_encode(&b, &e);
         assert_int_equal(cl_do_code(&c, IM_EVENT, cl_slot(&c, "g"), &b), WKIM_OK);
         cl_settle(&c);

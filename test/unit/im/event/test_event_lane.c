@@ -218,6 +218,54 @@ static void pieces_before_the_stored_event_are_ignored(void **state)
     wk_buf_fini(&old);
 }
 
+static void only_the_newest_ids_are_kept(void **state)
+{
+    struct im_lane l = { 0 };
+    struct im_event e = text("x");
+    uint32_t id;
+    (void)state;
+
+    e.event_id = wk_slice(&id, sizeof(id));
+    for (id = 0; id < 30000; id++) {
+        assert_int_equal(im_repeat_make_room(&l), WKIM_OK);
+        im_repeat_note(&l, &e);
+    }
+    id = 19000;
+    assert_int_equal(im_repeat_find(&l, &e), IM_REPEAT_NONE);
+    id = 20000;
+    assert_int_equal(im_repeat_find(&l, &e), IM_REPEAT_SAME);
+    im_lane_fini(&l);
+}
+
+static void ids_are_saved_only_where_all_nodes_can_read_them(void **state)
+{
+    const struct im_event e = text("x");
+    (void)state;
+
+    for (int saves = 0; saves < 2; saves++) {
+        struct im_lane l = { .saves_seen = saves };
+        struct wk_buf row = WK_BUF_INIT, chunk = WK_BUF_INIT;
+
+        add(&l, "x");
+        im_repeat_note(&l, &e);
+        im_lane_row_encode(&row, &l);
+        im_lane_chunk_encode(&chunk, &l);
+        assert_int_equal(row.p[0], 2 + saves);
+        assert_int_equal(chunk.p[0], 1 + saves);
+        im_lane_strip_ids(&row, false);
+        im_lane_strip_ids(&chunk, true);
+        im_lane_fini(&l);
+        l = (struct im_lane){ 0 };
+        assert_int_equal(im_lane_row_decode(&l, wk_buf_slice(&row)), WKIM_OK);
+        assert_int_equal(im_lane_chunk_apply(&l, 0, wk_buf_slice(&chunk)), WKIM_OK);
+        assert_snapshot(&l, "x");
+        assert_int_equal(l.seen.n, 0);
+        im_lane_fini(&l);
+        wk_buf_fini(&row);
+        wk_buf_fini(&chunk);
+    }
+}
+
 static void cut_rows_are_damage(void **state)
 {
     struct im_lane l = { 0 };
@@ -275,6 +323,8 @@ int main(void)
         cmocka_unit_test(rows_and_pieces_give_the_lane_back),
         cmocka_unit_test(an_event_of_another_type_keeps_its_payload_until_the_next),
         cmocka_unit_test(pieces_before_the_stored_event_are_ignored),
+        cmocka_unit_test(only_the_newest_ids_are_kept),
+        cmocka_unit_test(ids_are_saved_only_where_all_nodes_can_read_them),
         cmocka_unit_test(cut_rows_are_damage),
         cmocka_unit_test(requests_survive_their_coding),
     };

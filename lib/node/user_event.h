@@ -1,0 +1,12 @@
+/* What /message/event needs beside wkim/event.h. */
+#ifndef WK_NODE_USER_EVENT_H
+#define WK_NODE_USER_EVENT_H
+#include <wkim/event.h>
+
+/* wkim_event_put in the name of `actor`, unless that is empty.  With a text_offset that is not
+ * negative, a delta gets WKIM_ECONFLICT unless the lane's text has so many bytes. */
+int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t text_offset,
+                    wkim_queue *q, uint64_t tag);
+/* Sends an encoded IM_EVENT that has an actor, once it has passed the user's checks. */
+int wk_user_event_send(wkim_node *n, wkim_slice request, wkim_queue *q, uint64_t tag);
+#endif

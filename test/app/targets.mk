@@ -14,6 +14,7 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	@sh test/sdk/npm.sh
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh node test/app/adapter.mjs" "sh test/network.sh node test/app/demo.mjs" \
+	  "sh test/network.sh node test/app/streams.mjs" \
 	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py"
 
 app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; each SDK in its other runtime (root)

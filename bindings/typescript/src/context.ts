@@ -3,6 +3,7 @@ import type * as wk from 'wukongimjssdk';
 import type { ClientApi } from './api.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
+import { type StreamChange, Streams } from './streams.js';
 
 /** The SDK's module: `import * as sdk from 'wukongimjssdk'`. */
 export type Sdk = Omit<typeof wk, 'default'>;
@@ -39,6 +40,8 @@ export interface Events {
   profile: ChannelProfile;
   /** The members, roles, mutes or settings of a group may have changed. */
   group: wk.Channel;
+  /** A streamed answer has grown or ended. */
+  stream: StreamChange;
   /** Everybody who is typing in the channel now. */
   typing: { channel: wk.Channel; uids: string[] };
   /** An upload, the store or a listener failed, or background work that will be tried again. After `close`, a message failed. */
@@ -48,9 +51,10 @@ export interface Events {
 export class Context {
   readonly im: wk.WKSDK;
   private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
-    { connection: [], synced: [], update: [], profile: [], group: [], typing: [], error: [] };
+    { connection: [], synced: [], update: [], profile: [], group: [], stream: [], typing: [], error: [] };
   private readonly undo: (() => void)[] = [];
   closed = false;
+  readonly streams: Streams = new Streams(this);
 
   constructor(readonly sdk: Sdk, readonly api: ClientApi, private readonly given?: Platform) {
     this.im = sdk.WKSDK.shared();

@@ -23,6 +23,7 @@ export { ApiError, type ApiOptions, ClientApi, type Store };
 export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniPlatform } from './platform.js';
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
+export type { StreamMessage } from './streams.js';
 export type { GroupInfo, GroupSettings, Role } from './groups.js';
 export type { ChannelProfile, Member, Profile };
 
@@ -177,6 +178,12 @@ class Chat {
 
   react(message: wk.Message, emoji: string, on: boolean = true): Promise<void> {
     return this.change('/message/reaction', message.channel, { message_id: message.messageID, emoji, on });
+  }
+
+  /** Stops the other person's streamed answer in a direct chat. The text so far stays. */
+  async stopStream({ channel, fromUID, clientMsgNo }: wk.Message): Promise<void> {
+    await this.context.post('/message/event', channel,
+      { from_uid: fromUID, client_msg_no: clientMsgNo, event_id: requestId(), event_type: 'stream.cancel' });
   }
 
   /** The read position of each member. */

@@ -3,6 +3,7 @@ import type * as wk from 'wukongimjssdk';
 import { fromBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
+import type { StreamStatus } from './streams.js';
 
 export interface MessageRow {
   message_idstr: string;
@@ -18,6 +19,8 @@ export interface MessageRow {
   updated_at_ms?: number;
   revoke?: number;
   revoker?: string;
+  stream_data?: string;
+  event_meta?: { completed: boolean; events?: { event_key: string; status: StreamStatus | '' }[] };
   reactions?: { emoji: string; count: number; mine: boolean }[];
 }
 
@@ -30,7 +33,7 @@ export function readPositions(rows: ReadRow[] = []): Map<string, number> {
   return new Map(rows.map((row) => [row.uid, Number(row.message_seq)]));
 }
 
-export function toMessage({ sdk, im, api }: Context, channel: wk.Channel, row: MessageRow): wk.Message {
+export function toMessage({ sdk, im, api, streams }: Context, channel: wk.Channel, row: MessageRow): wk.Message {
   const content = toContent(sdk, fromBase64(row.payload ?? ''));
   const identity = { channel, messageID: row.message_idstr, messageSeq: Number(row.message_seq) };
   const isEdit = Boolean(row.version) && !row.revoke;
@@ -56,5 +59,6 @@ export function toMessage({ sdk, im, api }: Context, channel: wk.Channel, row: M
     extraVersion: Number(row.version ?? 0),
     extra: row,
   });
+  streams.attach(message, row);
   return message;
 }

@@ -69,14 +69,16 @@ function receiveMessage(context: Context, packet: wk.RecvPacket): void {
   const message = Object.assign(new sdk.Message(Object.assign(packet, { payload: new Uint8Array(0) })), { content });
   chatManager.sendRecvackPacket(packet);
   if (message.contentType === sdk.MessageContentType.cmd) return chatManager.notifyCMDListeners(message);
+  context.streams.attach(message);
   chatManager.notifyMessageListeners(message);
   channelManager.notifySubscribeIfNeed(message);
 }
 
-function receiveEvent({ sdk, im }: Context, packet: wk.EventPacket): void {
+function receiveEvent({ sdk, im, streams }: Context, packet: wk.EventPacket): void {
   const { data } = packet;
   const event = new sdk.WKEvent(Object.assign(packet, { data: fromLatin1('0') }));
   im.eventManager.notifyEventListeners(Object.assign(event, { data, dataJson: parseJson(data) }));
+  streams.receive(event);
 }
 
 function isolateListeners(context: Context): void {

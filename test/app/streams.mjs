@@ -1,0 +1,88 @@
+// Streamed answers in the adapter.
+import { Server } from '../sdk/server.mjs';
+import { eventually, summary, test } from '../sdk/suite.mjs';
+import { App, RUNS, same } from './client.mjs';
+
+const server = await Server.one({ tokenAuthOn: true, search: { on: true }, cluster: { slotCount: 4 },
+  clientApi: { addr: '127.0.0.1:5400', streams: true, requestsPerSecond: 0 } });
+let ids = 0;
+
+async function answer(uid) {
+  const about = { from_uid: 'bot', channel_id: uid, channel_type: 1, client_msg_no: `n${++ids}` };
+  const post = (kind, payload) => server.post('/message/event', { ...about, event_id: `e${++ids}`, event_type: `stream.${kind}`, payload });
+  await server.post('/message/send', { ...about, is_stream: 1, payload: btoa('{"type":1,"content":""}') });
+  return { post, number: about.client_msg_no, write: (delta) => post('delta', { kind: 'text', delta }) };
+}
+
+async function streams(run) {
+  const check = (name, body) => test(`${run.name}: ${name}`, body);
+  const until = (what, condition) => eventually(what, condition, 60000);
+  const shows = (m, text, status = 'open') => until(text, () => m.streamText === text && m.streamStatus === status);
+  const uid = `ann-${run.name}`;
+  const first = await answer(uid);
+  await first.write('你好🙂');
+  const ann = await new App(run, server).install(uid).synced();
+  const history = () => ann.sdk.chatManager.syncMessages(ann.channel('bot', 1), new ann.names.SyncOptions());
+  const live = ({ number }) => until('the message', () => ann.messages.find((m) => m.clientMsgNo === number));
+  let heard = 0;
+  ann.sdk.eventManager.addEventListener(({ type }) => { heard += type === 'stream.delta'; });
+
+  await check('a page that loads during an answer has all of it, in history, the preview and search', async () => {
+    const [message] = await history();
+    same(message.streamText, '你好🙂');
+    await first.write(' it');
+    await shows(message, '你好🙂 it');
+    await ann.away(() => first.write(' is'));
+    await shows(message, '你好🙂 it is');
+    await first.post('finish', { snapshot: { kind: 'text', text: 'It is Paris.' } });
+    await shows(message, 'It is Paris.', 'closed');
+    await ann.install(uid).synced();
+    const hit = await until('the hit', async () => (await ann.chat.search('paris')).messages[0]);
+    const { lastMessage } = ann.sdk.conversationManager.findConversation(message.channel);
+    for (const m of [hit, lastMessage, ...await history()]) same([m.streamText, m.streamStatus], ['It is Paris.', 'closed']);
+  });
+  await check('a lost delta is read, and one that overtakes the response is kept', async () => {
+    const [bot, texts] = [await answer(uid), []];
+    const message = await live(bot);
+    const { api, im: { chatManager } } = ann.chat;
+    const { onPacket } = chatManager;
+    ann.chat.on('stream', ({ text }) => texts.push(text));
+    chatManager.onPacket = (packet) => (packet.type === 'stream.delta' ? Object.assign(chatManager, { onPacket }) : onPacket(packet));
+    api.post = async (path, body) => {
+      const page = await Object.getPrototypeOf(api).post.call(api, path, body);
+      if (path === '/channel/messagesync' && body.limit === 1) {
+        const before = heard;
+        delete api.post;
+        await bot.write('pay');
+        await until('the delta', () => heard > before);
+      }
+      return page;
+    };
+    await bot.write('Do ');
+    await bot.write('not ');
+    await shows(message, 'Do not pay');
+    same(texts.filter((text) => !'Do not pay'.startsWith(text)), []);
+    await ann.chat.stopStream(message);
+    await shows(message, 'Do not pay', 'cancelled');
+  });
+  await check('an app that appends deltas itself gets none twice', async () => {
+    const bot = await answer(uid);
+    const message = await live(bot);
+    ann.sdk.eventManager.addEventListener(({ type, dataJson }) => {
+      if (type === 'stream.delta') message.streamText = (message.streamText ?? '') + dataJson.payload.delta;
+    });
+    for (const piece of 'ab') await bot.write(piece);
+    await bot.post('close');
+    await shows(message, 'ab', 'closed');
+    same(ann.errors, []);
+  });
+  ann.chat.close();
+}
+
+try {
+  await server.start();
+  for (const run of RUNS) await streams(run);
+} finally {
+  await server.end();
+}
+process.exit(summary());

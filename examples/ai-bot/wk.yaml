@@ -1,5 +1,5 @@
-# For a local trial: the demo page needs an open API.  See docs/security.md before you expose it.
-webhook:
-  httpAddr: http://127.0.0.1:8091/
-  secret: change-me-too
-  focusEvents: [msg.notify]
+# For a local trial.  See docs/security.md before you expose it.
+tokenAuthOn: true
+clientApi:
+  addr: 127.0.0.1:5400
+  streams: true

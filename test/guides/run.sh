@@ -8,6 +8,7 @@ if [ $# = 0 ]; then
         case $page in
         examples/chat-*) ;; # they download packages: make embedded runs them
         examples/flask/*) ;; # likewise: make bindings runs its two layouts
+        examples/ai-bot/*) ;; # likewise: make bindings runs it against a mock
         examples/spring/*) ;; # likewise: make generated-clients
         *) set -- "$@" "$page" ;;
         esac

@@ -117,12 +117,17 @@ func (c *Client) Close() error {
 }
 
 // Send returns when the message is stored. A refusal is a Reason. If ctx ends, the outcome is unknown.
-func (c *Client) Send(ctx context.Context, m Outgoing) (Sent, error) {
+func (c *Client) Send(ctx context.Context, m Outgoing) (Sent, error) { return c.send(ctx, m, nil) }
+
+func (c *Client) send(ctx context.Context, m Outgoing, setting fields) (Sent, error) {
 	if m.ClientMsgNo == "" {
 		m.ClientMsgNo = randomID()
 	}
 	sent, id := Sent{ClientMsgNo: m.ClientMsgNo}, randomID()
-	text := encode(id, "send", m)
+	text := encode(id, "send", struct {
+		Outgoing
+		Setting fields `json:"setting,omitempty"`
+	}{m, setting})
 	if len(text) > requestBytesMax {
 		return sent, fmt.Errorf("wkim: the encoded message has %d bytes, at most %d fit", len(text), requestBytesMax)
 	}

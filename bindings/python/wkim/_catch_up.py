@@ -33,7 +33,7 @@ class CatchUp:
                  tls: Optional[ssl.SSLContext]) -> None:
         if not all(url.startswith(("http://", "https://")) for url in urls):
             raise Error(Err.EINVAL, "catch_up must be the URL of clientApi.addr, as in http://127.0.0.1:5400")
-        self._urls, self._uid, self._tls, self._token = urls, uid, tls, token
+        self.urls, self._uid, self._tls, self._token = urls, uid, tls, token
         self._headers = {"X-WK-Uid": urllib.parse.quote(uid, safe=""), "X-WK-Device-Flag": str(int(device_flag)),
                          "Content-Type": "application/json"}
         self._positions: dict[Channel, int] = {}
@@ -42,7 +42,7 @@ class CatchUp:
 
     async def start(self) -> None:
         """Takes all that is stored now as delivered."""
-        self._authorize()
+        self.authorize()
         self._positions, self._listed, self._coverage = {}, set(), 0
         rows, self._coverage = await self._list()
         self._positions = {channel: _newest(row) for channel, row in rows.items()}
@@ -60,7 +60,7 @@ class CatchUp:
 
     async def missed(self) -> AsyncIterator[Message]:
         """What others have written since, in the order of each chat."""
-        self._authorize()
+        self.authorize()
         rows, coverage = await self._list()
         for channel, row in rows.items():  # a group that is new to the user has been read up to the join
             self._positions.setdefault(channel, 0 if channel[1] == ChannelType.PERSON else row["read_seq"])
@@ -78,7 +78,7 @@ class CatchUp:
                     self._positions[channel] = int(row["message_seq"])
         self._coverage = coverage
 
-    def _authorize(self) -> None:
+    def authorize(self) -> None:
         self._headers["Authorization"] = "Bearer " + self._token()
 
     def _message(self, channel: Channel, row: dict[str, Any]) -> Message:
@@ -111,9 +111,9 @@ class CatchUp:
     async def _post(self, path: str, **body: object) -> dict[str, Any]:
         """Tries each URL once.  A chat that the user may no longer read gives {}."""
         failures = []
-        for url in self._urls:
+        for url in self.urls:
             try:
-                while (response := await asyncio.to_thread(self._exchange, url.rstrip("/") + path, body))[0] == 429:
+                while (response := await asyncio.to_thread(self.exchange, url.rstrip("/") + path, body))[0] == 429:
                     await asyncio.sleep(1)
             except (OSError, http.client.HTTPException) as error:
                 failures.append("%s: %s" % (url, error))
@@ -129,7 +129,7 @@ class CatchUp:
                 raise Error(Err.EDENIED if status in (401, 403) else Err.ECONFIG, "cannot catch up at " + failures[-1])
         raise Error(Err.EAGAIN, "cannot catch up at " + "; ".join(failures))
 
-    def _exchange(self, url: str, body: object) -> tuple[int, str]:
+    def exchange(self, url: str, body: object) -> tuple[int, str]:
         parts = urllib.parse.urlsplit(url)
         connection = (http.client.HTTPSConnection(parts.netloc, timeout=REQUEST_S, context=self._tls)
                       if parts.scheme == "https" else http.client.HTTPConnection(parts.netloc, timeout=REQUEST_S))

@@ -11,13 +11,14 @@ import random
 import ssl
 import threading
 import uuid
-from typing import Any, AsyncIterator, Callable, Coroutine, Iterable, Iterator, NamedTuple, Optional, TypeVar, Union
+from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Iterable, Iterator, NamedTuple, Optional, TypeVar, Union
 
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
 from ._catch_up import CatchUp, stored_id
 from ._extras import SYSTEM_UID, Payload, encode
 from ._library import Error, Path, Refused
 from ._native import LOGGER
+from ._streaming import Answer
 
 try:
     from websockets.asyncio.client import ClientConnection, connect
@@ -142,10 +143,27 @@ class Client:
     async def send(self, channel_id: str, payload: Payload, *, channel_type: int = ChannelType.PERSON,
                    client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0) -> Sent:
         """Returns when the message is stored.  Raises Refused, or ETIMEOUT if the outcome is unknown."""
+        return await self._send_message(channel_id, payload, channel_type, client_msg_no, flags, expire_s)
+
+    async def stream(self, channel_id: str, pieces: Union[Iterable[str], AsyncIterable[str]], *,
+                     channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
+        """Sends a message whose text appears piece by piece.  Returns False if it was stopped before its end.
+
+        It needs catch_up, and clientApi.streams on the server.  Each request is repeated for up to timeout, and no
+        text is doubled or left out.  A plain iterable runs on a thread of its own, so it may block.  If it raises,
+        the stream ends with an error."""
+        if self._catch_up is None:
+            raise Error(Err.EINVAL, "stream() needs catch_up, the URL of the client API")
+        sent = await self._send_message(channel_id, "", channel_type, client_msg_no, Flag.RED_DOT, 0, setting={"stream": True})
+        return await Answer(self._catch_up, self._timeout, channel_id=channel_id, channel_type=channel_type or ChannelType.PERSON,
+                            client_msg_no=sent.client_msg_no, message_id=sent.message_id).write(pieces)
+
+    async def _send_message(self, channel_id: str, payload: Payload, channel_type: int, client_msg_no: str, flags: int,
+                            expire_s: int, **more: object) -> Sent:
         client_msg_no = client_msg_no or uuid.uuid4().hex
         result = await self._request("send", not flags & Flag.NO_PERSIST, {
             "channelId": channel_id, "channelType": channel_type or ChannelType.PERSON, "clientMsgNo": client_msg_no,
-            "payload": base64.b64encode(encode(payload)).decode(), "expire": expire_s,
+            "payload": base64.b64encode(encode(payload)).decode(), "expire": expire_s, **more,
             "header": {name: bool(flags & bit) for name, bit in FLAGS.items()}})
         return Sent(int(result["messageId"]), result["messageSeq"], client_msg_no)
 
@@ -416,6 +434,10 @@ class SyncClient:
              client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0) -> Sent:
         return self._wait(self._client.send(channel_id, payload, channel_type=channel_type,
                                             client_msg_no=client_msg_no, flags=flags, expire_s=expire_s))
+
+    def stream(self, channel_id: str, pieces: Union[Iterable[str], AsyncIterable[str]], *,
+               channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
+        return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no))
 
     def reply(self, message: Message, payload: Payload) -> Sent:
         return self._wait(self._client.reply(message, payload))

@@ -1,4 +1,5 @@
-"""examples/ai-bot against a real server and a mock of the chat completions endpoint."""
+"""Client.stream and examples/ai-bot against a real server and a mock of the chat completions endpoint."""
+import asyncio
 import base64
 import http.server
 import json
@@ -8,8 +9,13 @@ import sys
 import threading
 import unittest
 
-import server as srv
+from test_remote import srv
+from wkim.client import SyncClient
+
+# isort: split
+import client_api
 import wkproto
+from receiver import Endpoint
 
 
 class Model(http.server.BaseHTTPRequestHandler):
@@ -31,26 +37,70 @@ class Model(http.server.BaseHTTPRequestHandler):
         self.wfile.write(f"data: {json.dumps({'choices': [{'delta': {'content': text}}]})}\r\n\r\n".encode())
 
 
+def urls(server):
+    return f"ws://127.0.0.1:{server.ports['ws']}", f"http://127.0.0.1:{server.ports['client']}"
+
+
+class Streams(srv.Running, unittest.TestCase):
+    def start(self, options=None):
+        self.server = client_api.serve(self, options)
+        ws, api = urls(self.server)
+        bot = SyncClient(ws, "bot", token=client_api.Caller(self.server, "bot", flag=0).token, catch_up=api, timeout=120)
+        self.addCleanup(bot.close)
+        return bot.__enter__()
+
+    def shown(self):
+        _, page = self.server.post("/channel/messagesync", {"login_uid": "ann", "channel_id": "bot", "channel_type": 1, "limit": 1})
+        return base64.b64decode(page["messages"][0].get("stream_data", "")).decode()
+
+    def await_text(self, text):
+        srv.eventually(lambda: self.assertEqual(self.shown(), text), 60)
+
+    def test_a_crash_leaves_no_hole(self):
+        async def pieces():
+            yield "不要 "
+            await asyncio.to_thread(self.await_text, "不要 ")
+            self.server.kill()
+            yield "pay"
+            await asyncio.to_thread(self.server.start)
+            await asyncio.to_thread(self.await_text, "不要 pay")
+        self.assertTrue(self.start().stream("ann", pieces()))
+
+    def test_moderation_gets_whole_texts(self):
+        def pieces():
+            yield "sp"
+            self.await_text("sp")
+            yield "am"
+        hook = Endpoint(lambda _path, _headers, body: (
+            200, {}, json.dumps({"allow": b"spam" not in base64.b64decode(json.loads(body)["payload"])}).encode()))
+        self.addCleanup(hook.close)
+        bot = self.start({"webhook": {"before_send": {"enabled": True, "http_addr": hook.url, "timeout": "30s"}}})
+        self.assertRaisesRegex(Exception, "EDENIED.*moderation_refused", bot.stream, "ann", pieces())
+        self.assertEqual(self.shown(), "sp")
+
+
 class Bot(srv.Running, unittest.TestCase):
     def setUp(self):
         self.model = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Model))
         self.model.asked, self.model.go_on = [], threading.Event()
         threading.Thread(target=self.model.serve_forever, daemon=True).start()
         self.addCleanup(self.model.shutdown)
-        port, = srv.free_ports(1)
-        self.server = self.serve({"webhook": {"httpAddr": f"http://127.0.0.1:{port}/", "secret": "change-me-too"}})
-        bot = self.enterContext(subprocess.Popen(
+        self.server = client_api.serve(self)
+        self.caller = client_api.Caller(self.server, "anna")
+        ws, api = urls(self.server)
+        token = client_api.Caller(self.server, "assistant", flag=0).token
+        bot = self.bot = self.enterContext(subprocess.Popen(
             [sys.executable, srv.ROOT / "examples/ai-bot/bot.py"], stdout=subprocess.PIPE,
-            env=dict(os.environ, BOT_API=self.server.base, BOT_PORT=str(port), MODEL_KEY="key", no_proxy="*",
+            env=dict(os.environ, BOT_WS=ws, BOT_CLIENT_API=api, BOT_TOKEN=token, MODEL_KEY="key", no_proxy="*",
                      MODEL_URL=f"http://127.0.0.1:{self.model.server_port}/v1")))
         self.addCleanup(bot.kill)
         self.assertIn(b"write to", bot.stdout.readline())
-        self.anna = wkproto.login(self.server.tcp, "anna")
+        self.anna = wkproto.login(self.server.tcp, "anna", flag=1, token=self.caller.token)
         self.addCleanup(self.anna.close)
 
     def ask(self, text):
         self.anna.send("assistant", 1, json.dumps({"type": 1, "content": text}).encode())
-        self.assertEqual(self.anna.wait("RECV", 30)["fromUid"], "assistant")
+        return self.anna.wait("RECV", 30, fromUid="assistant")["clientMsgNo"]
 
     def event(self):
         event = self.anna.wait("EVENT", 30)
@@ -67,6 +117,13 @@ class Bot(srv.Running, unittest.TestCase):
         _, page = self.server.post("/channel/messagesync",
                                    {"login_uid": "anna", "channel_id": "assistant", "channel_type": 1, "limit": 10})
         self.assertEqual(base64.b64decode(page["messages"][-1]["stream_data"]).decode(), "Hello, 世界 🙂")
+
+    def test_the_bot_learns_that_its_reader_has_stopped_it(self):
+        self.caller.ok("/message/event", channel_id="assistant", channel_type=1, client_msg_no=self.ask("hi"),
+                       event_id="stop", event_type="stream.cancel")
+        self.model.go_on.set()
+        self.assertTrue(self.anna.wait("EVENT", 30, event="stream.finish"))
+        self.assertEqual(self.bot.stdout.readline(), b"anna stopped the answer\n")
 
     def test_a_failing_model_ends_the_stream_with_an_error(self):
         self.ask("fail")

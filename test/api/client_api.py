@@ -107,8 +107,9 @@ class Scene:
                 "message_seqs": [1, 2, 3], "client_msg_no": "stream", "from_uid": "insider", "include_private": 1,
                 "message_seq": 2, "last_message_seq": 2, "update_cursor": cursor, "include": ["reactions", "reads"],
                 "emoji": "+1", "on": True, "unread": 3, "pinned": True, "size": 1, "content_type": "a/b",
-                "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False,
-                "event_id": "2", "event_type": "stream.close"}
+                "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False}
+        if path == "/message/event":
+            return {**body, "message_id": 0, "event_id": "2", "event_type": "stream.close"}
         return {**body, "payload": None} if path == "/message/revoke" else body
 
     def state(self):

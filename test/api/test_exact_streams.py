@@ -110,6 +110,7 @@ class Users(test_streams.Case):
         self.assertEqual([self.post("bot", "delta", delta("x" * n), event_key="long") for n in (210000, 150000, 150000)],
                          ["invalid_request", "open", "too_large"])
         self.assertEqual([self.event("m", "b", enforce=True, from_uid=uid) for uid in ("", "ann", "eve", "bot")], [400, 403, 403, 200])
+        self.assertEqual([self.event("m", "c", enforce=True, from_uid="bot", login_uid=uid) for uid in ("", 7, "ann")], [400, 400, 403])
         self.ok("/channel/info", channel_id="bot", channel_type=1, send_ban=1)
         self.assertEqual([self.post("bot", "finish", payload) for payload in ({"snapshot": whole("x")}, {})],
                          ["channel_not_accessible", "closed"])

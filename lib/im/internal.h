@@ -187,6 +187,7 @@ struct im_slot {
     struct im_counters *count; /* of the slot's shard */
     struct wk_slot *slot;
     struct im_slot *original;  /* set in a dry run of apply, which copies channels from there */
+    struct im_tail *tail; /* only while a reader loads one channel (channel/tail.h) */
     struct wk_map channels, users;
     struct wk_map loads;       /* of channels, under way (channel/load.c) */
     struct wk_list lru;        /* channels, oldest first */

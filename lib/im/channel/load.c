@@ -4,6 +4,7 @@
 #include "cluster/prefetch.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
+#include "im/channel/tail.h"
 #include "im/channel/watch.h"
 #include "store/backend.h"
 
@@ -33,7 +34,8 @@ static uint32_t load_missing(const struct im_channel *ch, uint32_t parts)
 static void load_read(struct wk_fetch *f)
 {
     struct load *l = WK_CONTAINER(f, struct load, fetch);
-    struct im_slot reader = { .im = l->is->im, .slot = l->is->slot };
+    struct im_tail tail = { 0 };
+    struct im_slot reader = { .im = l->is->im, .slot = l->is->slot, .tail = &tail };
     int rc = l->whole ? im_channel_read(&reader, l->ch) : WKIM_OK;
     const uint32_t parts = load_missing(l->ch, l->parts);
 

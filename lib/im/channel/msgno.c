@@ -170,6 +170,22 @@ static int msgno_take_message(void *arg, uint64_t seq, wkim_slice record)
     return rc;
 }
 
+static int msgno_load_messages(struct im_msgnos *m, const struct wk_channel_key *key, uint64_t from,
+                               uint64_t to)
+{
+    const struct im_tail *t = m->is->tail;
+    const uint64_t unknown_to = t && t->last >= to && t->last - t->n < to ? t->last - t->n : to;
+    int rc = from > unknown_to ? WKIM_OK
+                               : im_tail_scan(m->is, key, from, unknown_to, msgno_take_message, m);
+
+    for (uint64_t seq = unknown_to + 1; rc == WKIM_OK && t && seq <= to; seq++) {
+        rc = msgno_fill(m, seq);
+        if (rc == WKIM_OK && m->first_seq + m->n == seq)
+            rc = msgno_append(m, t->fingerprints[seq % IM_TAIL_MAX]);
+    }
+    return rc;
+}
+
 /* Its row, and the messages up to `last` that the row lacks. */
 static int msgno_load_block(struct im_msgnos *m, const struct wk_channel_key *key, uint64_t block,
                             uint64_t last)
@@ -186,7 +202,7 @@ static int msgno_load_block(struct im_msgnos *m, const struct wk_channel_key *ke
         rc = msgno_append(m, wk_cursor_u32(&c));
     wk_buf_fini(&row);
     if (rc == WKIM_OK)
-        rc = im_tail_scan(m->is, key, rest, msgno_block_end(block, last), msgno_take_message, m);
+        rc = msgno_load_messages(m, key, rest, msgno_block_end(block, last));
     m->saved_seq = rest - 1;
     return rc;
 }

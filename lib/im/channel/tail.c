@@ -1,6 +1,7 @@
 /* A scan reads a block of every file that has any message of the channel.  A get reads one block,
  * because the filters rule out the other files. */
 #include "im/channel/tail.h"
+#include "im/channel/msgno.h"
 #include "store/backend.h"
 
 #define WALK_BYTES_MAX 65536 /* in one file; with more, seeking to the end of each is cheaper */
@@ -10,16 +11,23 @@ struct end {
     struct im_newest newest;
     uint64_t seq;
     size_t bytes_left;
+    struct im_tail *passed;
 };
 
 static int tail_take(void *arg, uint64_t seq, wkim_slice record)
 {
     struct end *end = arg;
+    struct im_tail *t = end->passed;
     struct wk_record r;
+    const bool valid = wk_record_decode(&r, record) == WKIM_OK;
 
     end->seq = seq;
-    end->newest =
-        wk_record_decode(&r, record) == WKIM_OK ? im_newest_of(&r) : (struct im_newest){ 0 };
+    end->newest = valid ? im_newest_of(&r) : (struct im_newest){ 0 };
+    if (t) {
+        t->n = seq == t->last + 1 ? t->n + (t->n < IM_TAIL_MAX) : 1;
+        t->last = seq;
+        t->fingerprints[seq % IM_TAIL_MAX] = valid ? im_msgno_fingerprint(r.client_msg_no) : 0;
+    }
     if (record.n >= end->bytes_left)
         return 1;
     end->bytes_left -= record.n;
@@ -57,11 +65,13 @@ static bool tail_find_in_newest(struct im_slot *is, const struct im_channel *ch,
 int im_tail_find(struct im_slot *is, struct im_channel *ch)
 {
     const struct wk_channel_key key = im_channel_key(ch);
-    struct end end = { .bytes_left = WALK_BYTES_MAX };
+    struct end end = { .bytes_left = WALK_BYTES_MAX, .passed = is->tail };
     int rc = WKIM_OK;
 
     if (!tail_find_in_newest(is, ch, &end)) {
         end = (struct end){ .bytes_left = 0 };
+        if (is->tail)
+            is->tail->n = 0;
         rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key,
                              tail_from(&ch->row), UINT64_MAX, true, tail_take, &end);
     }

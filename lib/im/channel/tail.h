@@ -4,6 +4,14 @@
 #define WK_IM_CHANNEL_TAIL_H
 #include "im/internal.h"
 
+#define IM_TAIL_MAX 128
+
+/* The consecutive messages that im_tail_find has passed last, so that msgno.c need not read them. */
+struct im_tail {
+    uint64_t last, n;
+    uint32_t fingerprints[IM_TAIL_MAX]; /* by sequence number, as a ring */
+};
+
 /* Sets last_seq and newest from the stored messages.  The row must have been read. */
 int im_tail_find(struct im_slot *is, struct im_channel *ch);
 /* As an ascending wk_message_scan of a short range; each() returns WKIM_OK or an error. */

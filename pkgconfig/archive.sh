@@ -38,6 +38,7 @@ mv "$tree"/lib/ld-linux* "$tree/libexec/wkim-server"
 $STRIP -o "$tree/lib/wkim-server" "$build/wkim-server"
 $STRIP -o "$tree/bin/wkim-server" "$build/launcher"
 cp server/wkim-backup "$tree/bin/"
+cp server/from_v3.py "$tree/bin/wkim-from-v3"
 cp -R build/web/console build/web/chatdemo server/wk.yaml "$tree/share/wkim/"
 cp CHANGELOG.md "$tree/"
 tar -C "$build/archive" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX,g-s \

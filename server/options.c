@@ -380,6 +380,9 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
             continue;
         }
         i = options_find(arg, &value);
+        if (strncmp(arg, "-config", 7) == 0)
+            return options_bad("convert WuKongIM 3's file with wkim-from-v3, and pass the result "
+                               "with --config: unknown flag", arg);
         if (i == N_OPTIONS)
             return options_bad("unknown flag", arg);
         if (table[i].takes_value && !value) {

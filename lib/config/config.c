@@ -196,6 +196,33 @@ static int config_derive_server_addr(wkim_config *c)
     return config_derive_value(c, "cluster.serverAddr", text);
 }
 
+static int config_derive_compat(wkim_config *c)
+{
+    static const struct {
+        enum wk_compat when;
+        const char *key, *value;
+    } rows[] = {{WK_COMPAT_PROTOCOL_6, "proto.maxVersion", "6"},
+                {WK_COMPAT_JOINED_HISTORY, "channel.history", "joined"},
+                {WK_COMPAT_PEER_CHANNEL_IDS, "cmd.legacyChannelId", "false"},
+                {WK_COMPAT_KNOWN_GROUPS, "channel.createIfNoExist", "false"},
+                {WK_COMPAT_NO_VISITORS, "customerService.visitorsOn", "false"}};
+    int rc = WKIM_OK;
+
+    for (size_t r = 0; rc == WKIM_OK && r < sizeof(rows) / sizeof(rows[0]); r++) {
+        const int i = wk_config_find(rows[r].key, NULL);
+        const struct wk_config_key *k = &wk_config_keys[i];
+        struct wk_config_entry *e = &c->entries[i];
+        const bool on = wk_compat(c, rows[r].when);
+        char reason[200];
+
+        if (on || e->derived)
+            rc = config_derive_value(c, k->name, on ? rows[r].value : k->def);
+        if (e->derived)
+            (void)wk_config_value_parse(k, e->text, &e->num, reason, sizeof(reason));
+    }
+    return rc;
+}
+
 /* Defaults that depend on other keys are recomputed after each change. */
 static int config_derive(wkim_config *c)
 {
@@ -212,7 +239,7 @@ static int config_derive(wkim_config *c)
                                 "run/wukongim.sock");
     if (rc == WKIM_OK)
         rc = config_derive_server_addr(c);
-    return rc;
+    return rc == WKIM_OK ? config_derive_compat(c) : rc;
 }
 
 int wkim_config_new(wkim_config **out)

@@ -64,9 +64,9 @@ static void body_put_message(struct wk_buf *b, const struct wk_record *r, wkim_s
     wk_buf_u8(b, '"');
 }
 
-static void body_notify_message(struct wk_buf *b, const struct wk_record *r)
+static void body_notify_message(struct wk_buf *b, const struct wk_record *r, bool pair_ids)
 {
-    bool person = r->channel_type == WKIM_CHANNEL_PERSON;
+    bool person = r->channel_type == WKIM_CHANNEL_PERSON && !pair_ids;
     wkim_channel_id id;
     wkim_slice from = r->from_uid;
 
@@ -93,7 +93,7 @@ static int body_notify(struct wk_webhook_request *q)
         if (!first)
             wk_buf_u8(&q->body, ',');
         first = false;
-        body_notify_message(&q->body, &r);
+        body_notify_message(&q->body, &r, q->pair_ids);
     }
     wk_buf_u8(&q->body, ']');
     return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
@@ -124,6 +124,8 @@ static wkim_slice body_sent_channel(const struct wk_webhook_request *q)
     wkim_channel_id_read(&id, r->channel_type, r->channel_id);
     if (q->list)
         return id.command ? wk_slice(NULL, 0) : id.stored;
+    if (q->pair_ids && q->event == WK_WEBHOOK_OFFLINE)
+        return id.stored;
     return r->channel_type == WKIM_CHANNEL_PERSON ? body_receiver(&id, r->from_uid) : id.base;
 }
 

@@ -90,7 +90,7 @@ struct wk_webhook_request {
     struct wk_blob *message; /* OFFLINE */
     struct wk_webhook_origin *origin; /* OFFLINE: its row; NULL: none */
     struct wk_record record; /* borrowed from message */
-    bool list;
+    bool list, pair_ids;
     uint32_t compress_above, lane;
     uint64_t node_id;
     size_t bytes;
@@ -165,6 +165,7 @@ struct wk_webhook_options {
     uint64_t rows_max;       /* waiting rows of all events before the oldest are given up */
     size_t offline_bytes_max;
     uint64_t *accepted; /* borrowed: requests that arrived by target, of all machines of a shard */
+    bool pair_ids; /* msg.notify and msg.offline have the stored channel id */
     bool agent; /* messages of agent channels have a receiver of their own */
     bool push;  /* all that is said of OFFLINE holds for PUSH instead, and its "uids" are devices */
 };

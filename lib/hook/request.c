@@ -88,6 +88,7 @@ struct wk_webhook_request *wk_webhook_request_new(struct wk_webhook *w, int even
     r->event = (uint8_t)event;
     r->born_ms = r->due_ms = now_ms;
     r->compress_above = w->opt.compress_above;
+    r->pair_ids = w->opt.pair_ids;
     r->node_id = w->opt.node_id;
     return r;
 }

@@ -275,6 +275,9 @@ static const char *answer_english(const char *text)
 static void answer_put_error(const struct wk_req *r, struct wk_jsonbuf *b, int status,
                              const char *message)
 {
+    if (r->route && wk_req_options(r)->compat[WK_COMPAT_SEND_RESULT] &&
+        strcmp(r->route->path, "/message/send") == 0)
+        wk_jsonbuf_member_cstr(b, "error", message);
     if (!r->route || strncmp(r->route->path, "/manager/v1/", strlen("/manager/v1/")) != 0)
         return;
     wk_jsonbuf_lit(b, ",\"error\":{\"code\":");

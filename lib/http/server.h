@@ -5,6 +5,7 @@
 
 #include "http/http.h"
 
+#include "config/compat.h"
 #include "http/advertise.h"
 #include "http/auth/accounts.h"
 #include "http/auth/attempts.h"
@@ -49,6 +50,7 @@ struct wk_http_options {
     int cmd_legacy_id; /* command channel ids as v2 shows them */
     int trace_on, loki_on, prometheus_on, stress_on;
     int robot_on;
+    bool compat[WK_COMPAT_SWITCHES];
 };
 
 int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim_error *err);

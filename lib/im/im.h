@@ -131,6 +131,8 @@ struct im_options {
     const _Atomic uint32_t *level; /* the feature level, borrowed; NULL: the newest */
     bool token_auth;            /* tokenAuthOn */
     bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
+    bool lists_sender;          /* msg.offline names the sender too */
+    bool event_names_peer, event_quotes_id; /* compat: peerChannelIds, stringEventIds */
     bool allowlist_off_of_person;
     struct im_client_rules clients;
     bool idempotent;

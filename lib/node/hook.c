@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <wkim/push.h>
 #include "hook/hook.h"
+#include "config/compat.h"
 #include "config/config.h"
 #include "node/hook_late.h"
 #include "node/hook_push.h"
@@ -393,6 +394,8 @@ static int hook_setup_events(struct wkim_node *n, struct im_options *o, struct w
     o->pending = focus[TO_ADDRESS] | focus[TO_PROGRAM];
     o->any_device_counts =
         in_process && !n->set.token_auth && !hook_wants(n, TO_ADDRESS, WK_WEBHOOK_OFFLINE);
+    o->lists_sender = wk_compat(n->cfg, WK_COMPAT_ANY_DEVICE_ONLINE);
+    o->any_device_counts |= o->lists_sender;
     return WKIM_OK;
 }
 
@@ -446,6 +449,7 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
         .tries_max = (uint32_t)hook_number(n, "webhook.msgNotifyEventRetryMaxCount"),
         .age_max_ms = hook_number(n, "webhook.maxAge"),
         .clock = n->clock,
+        .pair_ids = wk_compat(n->cfg, WK_COMPAT_PAIR_CHANNEL_IDS),
         .compress_above = (uint32_t)hook_number(n, "channel.subscriberCompressOfCount"),
         .push = h->push,
         .uids_max = h->push ? WK_WEBHOOK_DEVICES_MAX

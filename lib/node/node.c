@@ -241,7 +241,7 @@ static uint64_t node_limit_of(const wkim_config *cfg, const char *key)
 
 static uint8_t node_history(const wkim_config *cfg)
 {
-    if (!wkim_config_is_set(cfg, "channel.history"))
+    if (!wkim_config_is_set(cfg, "channel.history") && !wk_compat(cfg, WK_COMPAT_JOINED_HISTORY))
         return WK_HISTORY_UNSET;
     return strcmp(wkim_config_get(cfg, "channel.history"), "all") == 0 ? WK_HISTORY_ALL
                                                                        : WK_HISTORY_JOINED;
@@ -338,6 +338,8 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .on_hint_command =
             wkim_config_int(n->cfg, "clientApi.notifyCmd") ? wk_node_hint_command : NULL,
         .no_sdk_commands = wk_compat(n->cfg, WK_COMPAT_NO_SDK_COMMANDS),
+        .event_names_peer = wk_compat(n->cfg, WK_COMPAT_PEER_CHANNEL_IDS),
+        .event_quotes_id = wk_compat(n->cfg, WK_COMPAT_STRING_EVENT_IDS),
         .on_changed = wk_node_event_change,
         .on_online = wk_node_event_online,
         .on_report = wk_node_report,

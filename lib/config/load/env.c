@@ -68,7 +68,7 @@ static const char *env_key_of(const char *entry, size_t name_n)
     return NULL;
 }
 
-void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problems *p)
+static void env_read(wkim_config *cfg, char *const *environment, bool ours, struct wk_problems *p)
 {
     char unknown[512] = "";
     size_t used = 0;
@@ -82,6 +82,8 @@ void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problem
         if (strncmp(entry, "WK_", 3) != 0 || entry[n] != '=' || entry[n + 1] == '\0')
             continue;
         key = env_key_of(entry, n);
+        if (ours != (key != NULL) || (!key && wk_config_env_v3(cfg, entry, p)))
+            continue;
         if (key) {
             (void)snprintf(where, sizeof(where), "env %.*s", (int)n, entry);
             wk_config_put(cfg, key, entry + n + 1, 0, WKIM_SOURCE_ENV, where, p);
@@ -92,4 +94,11 @@ void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problem
     }
     if (used)
         wk_problems_add(p, -1, "config: unknown environment variables:%s", unknown);
+}
+
+/* Ours come first: WK_COMPAT decides what the others mean. */
+void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problems *p)
+{
+    env_read(cfg, environment, true, p);
+    env_read(cfg, environment, false, p);
 }

@@ -104,6 +104,17 @@ static void load_check_version_2(const wkim_config *cfg, const char *file, struc
                         wkim_config_get(cfg, "rootDir"), data);
 }
 
+static void load_check_version_3(const wkim_config *cfg, const char *key, struct wk_problems *p)
+{
+    const char *dir = wkim_config_get(cfg, key);
+
+    if (load_holds(dir, "slotmeta") || load_holds(dir, "slotraft"))
+        wk_problems_add(p, !load_holds(wkim_config_get(cfg, "dataDir"), "state"),
+                        "config: %s: \"%s\" holds the data of WuKongIM 3, which is not read in "
+                        "place. Run its wkdb export, then wkim-from-v3 data, and import the result "
+                        "into a new folder (docs/migration.md)", key, dir);
+}
+
 static void load_check_jwt_keys(const wkim_config *cfg, struct wk_problems *p)
 {
     struct im_verifier *verifier;
@@ -131,6 +142,12 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     load_check_folder(cfg, "rootDir", p);
     load_check_folder(cfg, "dataDir", p);
     load_check_version_2(cfg, path, p);
+    load_check_version_3(cfg, "rootDir", p);
+    load_check_version_3(cfg, "dataDir", p);
+    if (wkim_config_int(cfg, "compat.v3Variables") && !wkim_config_int(cfg, "tokenAuthOn") &&
+        !wkim_config_is_set(cfg, "tokenAuthOn"))
+        wk_problems_add(p, 0, "config: tokenAuthOn: off unless set, although later builds of "
+                              "WuKongIM 3 check tokens by default: set it to true or false");
     if (!(flags & WKIM_LOAD_NO_CERTIFICATES))
         wk_tls_check(cfg, flags & WKIM_LOAD_ALL_CERTIFICATES, p);
     load_check_jwt_keys(cfg, p);

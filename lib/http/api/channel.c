@@ -170,6 +170,8 @@ static int channel_check_subscribers(struct wk_req *r, struct wk_channel_body *b
         return 0;
     }
     const char *problem = wk_channel_name_problem(b->channel_id);
+    if (!problem)
+        problem = wk_channel_specs_problem(b);
     if (problem) {
         wk_answer_error(r, problem);
         return 0;

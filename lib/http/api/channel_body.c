@@ -15,7 +15,7 @@ const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS] = {
     F(channel_id, STR),     F(channel_type, U8), F(large, I64),
     F(ban, I64),            F(disband, I64),     F(send_ban, I64),
     F(allow_stranger, I64), WK_FIELD_WITH(struct wk_channel_body, history, STR, WK_FIELD_ADDED),
-    F(reset, I64),          F(subscribers, STRS),
+    F(reset, I64),          F(subscribers, STRS), F(member_specs, JSON),
 };
 static const struct wk_field delete_fields[] = {
     F(channel_id, STR),
@@ -24,7 +24,7 @@ static const struct wk_field delete_fields[] = {
 };
 static const struct wk_field subscriber_fields[] = {
     F(channel_id, STR),      F(channel_type, U8),  F(reset, I64),
-    F(temp_subscriber, I64), F(subscribers, STRS),
+    F(temp_subscriber, I64), F(subscribers, STRS), F(member_specs, JSON),
 };
 static const struct wk_field remove_fields[] = {
     F(channel_id, STR),
@@ -120,7 +120,14 @@ const char *wk_channel_body_problem(const struct wk_channel_body *b)
         return wk_channel_name_problem(b->channel_id);
     if (b->channel_type == WKIM_CHANNEL_PERSON && b->subscribers.n)
         return "不支持个人频道添加订阅者！";
-    return NULL;
+    return wk_channel_specs_problem(b);
+}
+
+const char *wk_channel_specs_problem(const struct wk_channel_body *b)
+{
+    return json_array_size(b->member_specs)
+               ? "WuKongIM 3's member_specs is not supported: list the uids in subscribers"
+               : NULL;
 }
 
 uint32_t wk_channel_body_flags(const struct wk_channel_body *b)

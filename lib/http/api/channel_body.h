@@ -20,6 +20,7 @@
 struct wk_channel_body {
     wkim_slice channel_id, history;
     struct wk_strs subscribers, uids;
+    const json_t *member_specs;
     int64_t large, ban, disband, send_ban, allow_stranger, reset, temp_subscriber, purge;
     uint8_t channel_type;
 };
@@ -63,8 +64,10 @@ const char *wk_channel_body_problem(const struct wk_channel_body *b);
 /* Checks `history` and the feature level that it needs.  False: the request has been answered. */
 bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b);
 uint32_t wk_channel_body_flags(const struct wk_channel_body *b); /* WKIM_CHANNEL_* */
+/* Why the body's member_specs is refused; NULL: it has none. */
+const char *wk_channel_specs_problem(const struct wk_channel_body *b);
 /* Of a channel that is created. */
-#define WK_CHANNEL_FIELDS 10
+#define WK_CHANNEL_FIELDS 11
 extern const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS];
 /* Start a change of a list; its answer is the OK object. */
 void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_channel_body *b,

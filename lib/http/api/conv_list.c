@@ -139,12 +139,12 @@ static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
 }
 
 /* These routes answer even while a slot does not, so its profiles are optional. */
-static bool conv_ready(struct wk_req *r, const struct list_body *b)
+static bool conv_ready(struct wk_req *r, struct list_body *b)
 {
     const struct wk_conv_profiles profiles = { .wanted = json_is_true(b->include_profiles),
                                                .optional = true };
 
-    return wk_enforce_ready(r, json_is_true(b->enforce), b->uid) &&
+    return wk_enforce_by_default(r, &b->enforce, b->uid) &&
            wk_conv_extras_begin(r, &profiles);
 }
 

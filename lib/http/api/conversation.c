@@ -157,7 +157,7 @@ void wk_api_conversation_sync(struct wk_req *r)
     if (!wk_epoch_ready(r))
         return;
     if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
+        !wk_enforce_by_default(r, &b.enforce, b.uid))
         return;
     if (b.uid.n == 0) {
         wk_answer_error(r, UID_EMPTY);

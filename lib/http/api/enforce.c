@@ -19,6 +19,18 @@ bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid)
     return false;
 }
 
+bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid)
+{
+    if (!*enforce && !wk_text_blank(uid) && wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS])
+        *enforce = json_true();
+    return wk_enforce_ready(r, json_is_true(*enforce), uid);
+}
+
+wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid)
+{
+    return !r->user.n && wk_req_options(r)->compat[WK_COMPAT_PEER_CHANNEL_IDS] ? uid : r->user;
+}
+
 bool wk_enforce_query(struct wk_req *r, bool *enforce)
 {
     const wkim_slice text = wk_req_query(r, "enforce");

@@ -13,5 +13,9 @@ bool wk_enforce_query(struct wk_req *r, bool *enforce);
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid);
 /* Answers 403 and returns true if the access rule has refused the call. */
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply);
+/* As wk_enforce_ready, for reads that WuKongIM 3 checks: gives *enforce the default of compat. */
+bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid);
+/* The user from whose side a response names channels, or none. */
+wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid);
 
 #endif

@@ -27,7 +27,7 @@ struct send_header {
 
 struct send_body {
     struct send_header header;
-    wkim_slice client_msg_no, from_uid, channel_id, device_id, topic, payload;
+    wkim_slice client_msg_no, from_uid, sender_uid, channel_id, device_id, topic, payload;
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
     struct wk_strs subscribers;
     int64_t is_stream, no_persist, red_dot, sync_once, wait;
@@ -65,6 +65,7 @@ static const struct wk_field send_fields[] = {
     WK_FIELD_WITH(struct send_body, tag_key, STR, WK_FIELD_TEXT),
     ADDED(device_id, STR),
     ADDED(wait, I64),
+    WK_FIELD_WITH(struct send_body, sender_uid, STR, WK_FIELD_ADDED),
 };
 #undef ADDED
 #undef F
@@ -200,7 +201,9 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
         message_answer_sent(c->req, reply, s);
         return;
     }
-    if (s->wait && message_answer_waiting(c->req, code, reply))
+    const bool as_result =
+        code == WKIM_EDENIED && wk_req_options(c->req)->compat[WK_COMPAT_SEND_RESULT];
+    if (s->wait && !as_result && message_answer_waiting(c->req, code, reply))
         return;
     if (code != WKIM_EDENIED) {
         wk_answer_code(c->req, code, wkim_reply_error(reply));
@@ -211,8 +214,9 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_cstr(&b, message_reason_text(reply));
     wk_jsonbuf_lit(&b, ",\"reason\":");
     wk_jsonbuf_i64(&b, wkim_reply_reason(reply));
-    wk_jsonbuf_lit(&b, ",\"status\":400}");
-    wk_answer_buf(c->req, 400, WK_JSON_TYPE, &b);
+    wk_jsonbuf_lit(&b, as_result ? ",\"message_id\":0,\"message_seq\":0}" : ",\"status\":400}");
+    c->req->thread->http->failed_sends += as_result;
+    wk_answer_buf(c->req, as_result ? 200 : 400, WK_JSON_TYPE, &b);
 }
 
 static int message_start(struct wk_req *r, const wkim_send *s)
@@ -347,6 +351,27 @@ static bool message_enforce_ready(struct wk_req *r, wkim_send s)
     return false;
 }
 
+/* Rewrites a request of version 3 in our terms. */
+static void message_from_v3(struct send_body *b, const bool *compat)
+{
+    wkim_channel_id id;
+
+    if (wk_text_blank(b->from_uid))
+        b->from_uid = b->sender_uid;
+    if (compat[WK_COMPAT_SEND_RESULT])
+        b->wait = 1;
+    if (compat[WK_COMPAT_PAIR_CHANNEL_IDS] && b->channel_type == WKIM_CHANNEL_PERSON) {
+        wkim_channel_id_read(&id, b->channel_type, b->channel_id);
+        if (!id.command && wkim_channel_id_peer(&id, b->from_uid).n)
+            b->channel_id = wkim_channel_id_peer(&id, b->from_uid);
+    }
+    if (compat[WK_COMPAT_CHECKED_SENDS] && !b->enforce)
+        b->enforce = json_boolean(
+            !wk_text_blank(b->from_uid) && !wk_text_equal(b->from_uid, WKIM_SYSTEM_UID) &&
+            !wk_text_equal(b->device_id, "____device") && !b->subscribers.n &&
+            b->channel_type != WKIM_CHANNEL_TEMP);
+}
+
 void wk_api_message_send(struct wk_req *r)
 {
     struct send_body b = {0};
@@ -354,6 +379,7 @@ void wk_api_message_send(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_message_send, &b) != WKIM_OK)
         return;
+    message_from_v3(&b, wk_req_options(r)->compat);
     if (b.payload.n == 0) {
         wk_answer_error(r, "payload不能为空！");
         return;

@@ -28,6 +28,7 @@ struct range_body {
     struct wk_strs include;
     const json_t *enforce;
     uint8_t channel_type;
+    bool by_default; /* the request has no `enforce` */
 };
 
 #define F(name, kind) WK_FIELD(struct range_body, name, kind)
@@ -60,7 +61,8 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
     const struct range_state *s = c->req->state;
 
     wk_jsonbuf_char(b, '{');
-    wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts, c->req->user);
+    wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts,
+                        wk_req_reader(c->req, s->body.login_uid));
     wk_jsonbuf_char(b, '}');
 }
 
@@ -78,6 +80,10 @@ static void read_on_range(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
     struct range_state *s = c->req->state;
 
+    if (s->body.by_default && wkim_reply_refusal(reply)) {
+        wk_answer_coded(c->req, 400, wkim_reply_refusal(reply), wkim_reply_refusal(reply));
+        return;
+    }
     if (wk_enforce_refused(c, reply))
         return;
     if (code == WKIM_OK)
@@ -124,8 +130,10 @@ void wk_api_messagesync(struct wk_req *r)
 
     if (!wk_epoch_ready(r))
         return;
-    if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
+    if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK)
+        return;
+    b.by_default = !b.enforce;
+    if (!wk_enforce_by_default(r, &b.enforce, b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, "channel_id不能为空！");

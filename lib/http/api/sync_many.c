@@ -48,6 +48,7 @@ struct many {
     /* What follows is not decoded. */
     struct wk_many many;
     wkim_slice reader; /* on the client port */
+    wkim_slice viewer; /* wk_req_reader */
     struct item *list;
     size_t n;
     struct wk_jsonbuf *out; /* one per channel, freed with the request */
@@ -175,7 +176,7 @@ static void many_put_ranged(struct wk_jsonbuf *b, const struct many *m, const st
     many_put_key(b, it);
     wk_jsonbuf_char(b, ',');
     wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply, it->reactions.counts,
-                        m->reader);
+                        m->viewer.n && it->login_uid.n ? it->login_uid : m->viewer);
     if (error) {
         wk_jsonbuf_lit(b, ",\"error\":");
         wk_jsonbuf_cstr(b, error);
@@ -361,6 +362,7 @@ static void many_start(struct wk_req *r, struct many *m, const struct wk_objects
         return;
     r->state = m;
     m->reader = r->user;
+    m->viewer = wk_req_reader(r, m->login_uid);
     m->list = list->p;
     m->n = list->n;
     m->out = wk_req_alloc(r, (m->n + 1) * sizeof(*m->out));
@@ -399,6 +401,6 @@ void wk_api_messagesync_batch(struct wk_req *r)
         return;
     else if (wk_text_blank(m->login_uid))
         wk_answer_error(r, "login_uid不能为空！");
-    else
+    else if (wk_enforce_by_default(r, &m->enforce, m->login_uid))
         many_start(r, m, &m->items, 0);
 }

@@ -73,6 +73,8 @@ void im_report_skipped(struct im_report *r, uint32_t shard); /* the shard had no
 
 /* False: of this receiver nobody wants to know whether he is away. */
 bool im_report_concerns(const struct im_parcel *p, wkim_slice uid);
+/* Whether msg.offline may name the user. */
+bool im_report_lists(const struct im *im, const struct im_parcel *p, wkim_slice uid);
 
 /* offline.c: the report becomes a list for msg.offline. */
 struct im_report *im_offline_ask(struct im_slot *is, struct im_parcel *p,

@@ -23,7 +23,7 @@ void im_offline_none(struct im_slot *is, const struct im_offline_row *row, bool 
 static void offline_add_marked(const struct im *im, const struct im_parcel *p, const bool *slots,
                                wkim_slice uid, struct wk_buf *away)
 {
-    if (slots[wk_cluster_slot_of(im->opt.cluster, uid)] && im_report_concerns(p, uid))
+    if (slots[wk_cluster_slot_of(im->opt.cluster, uid)] && im_report_lists(im, p, uid))
         wk_buf_str(away, uid);
 }
 

@@ -32,6 +32,12 @@ bool im_report_concerns(const struct im_parcel *p, wkim_slice uid)
     return !wk_slice_eq(uid, p->record.from_uid) && !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID));
 }
 
+bool im_report_lists(const struct im *im, const struct im_parcel *p, wkim_slice uid)
+{
+    return im->opt.lists_sender ? !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID))
+                                : im_report_concerns(p, uid);
+}
+
 bool im_report_counts_login(const struct im *im, const struct im_login *l)
 {
     return im_login_is_reachable(l) && !l->kicked && !l->coming &&
@@ -42,7 +48,7 @@ void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const s
 {
     struct wk_list *it, *tmp;
 
-    if (!im_report_concerns(r->parcel, uid))
+    if (!im_report_lists(r->im, r->parcel, uid))
         return;
     if (u) {
         WK_LIST_EACH(it, tmp, &u->logins) {

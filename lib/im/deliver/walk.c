@@ -125,7 +125,7 @@ static void walk_report(const struct wk_shard *s, struct im_walk *w, wkim_slice 
                         const struct im_user *u)
 {
     if (im_away_is_deferred(w) && (u || w->logins_unknown)) {
-        if (im_report_concerns(w->parcel, uid))
+        if (im_report_lists(w->im, w->parcel, uid))
             wk_buf_str(&w->unsure, uid);
     } else if (walk_lists_away(w)) {
         im_report_note(w->report, s->index, uid, u);

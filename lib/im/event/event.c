@@ -30,24 +30,43 @@ int im_events_open(struct im_slot *is, uint64_t seed)
 
 /* ---- one event ------------------------------------------------------------------------------- */
 
+static void event_push_to(struct im_slot *is, const struct im_stream *st, const struct im_event *e,
+                          const struct im_lane *l, wkim_slice only)
+{
+    struct wk_buf data = WK_BUF_INIT;
+
+    im_view_push(&data, e, l->seq, l->status, is->im->opt.event_quotes_id ? st : NULL);
+    if (!data.oom)
+        im_fanout_event(is, e->channel_type, e->stored_id, only,
+                        &(struct wk_event){ .timestamp = (int64_t)e->occurred_ms, .id = e->event_id,
+                                            .type = e->given_type.n ? e->given_type : e->type,
+                                            .data = wk_buf_slice(&data) });
+    wk_buf_fini(&data);
+}
+
 static void event_push(struct im_slot *is, const struct im_stream *st, const struct im_event *e,
                        const struct im_lane *l)
 {
     const struct im_lane *lane = im_stream_lane(st, e->key);
     const bool inherited = !e->visibility.n && lane && im_lane_private(lane);
     const wkim_slice to = inherited ? wk_buf_slice(&lane->from_uid) : e->from_uid;
-    struct wk_buf data = WK_BUF_INIT;
     bool owner = !is->im->opt.event_push_private &&
                  (inherited || wk_slice_eq(e->visibility, WK_LIT("private")) ||
                   wk_slice_eq(e->visibility, WK_LIT("restricted")));
 
-    im_view_push(&data, e, l->seq, l->status);
-    if (!data.oom)
-        im_fanout_event(is, e->channel_type, e->stored_id, owner ? to : wk_slice(NULL, 0),
-                        &(struct wk_event){ .timestamp = (int64_t)e->occurred_ms, .id = e->event_id,
-                                            .type = e->given_type.n ? e->given_type : e->type,
-                                            .data = wk_buf_slice(&data) });
-    wk_buf_fini(&data);
+    const wkim_channel_id id = im_key_id(&(struct wk_channel_key){ e->channel_type, e->stored_id });
+
+    if (!is->im->opt.event_names_peer || e->channel_type != WKIM_CHANNEL_PERSON || id.n_uids != 2 ||
+        wk_slice_eq(id.uids[0], id.uids[1])) {
+        event_push_to(is, st, e, l, owner ? to : wk_slice(NULL, 0));
+        return;
+    }
+    for (int i = 0; i < 2; i++) {
+        struct im_event seen = *e;
+        seen.channel_id = id.uids[!i];
+        if (!owner || wk_slice_eq(to, id.uids[i]))
+            event_push_to(is, st, &seen, l, id.uids[i]);
+    }
 }
 
 static enum wk_call_result event_answer(struct wk_call *c, const struct im_event *e, uint64_t seq,

@@ -131,7 +131,9 @@ void im_quiet_fire(struct wk_timer *t);
 
 /* view.c: JSON */
 void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status);
-void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status);
+/* quoted: the stream, if the ids are wanted as strings; else NULL. */
+void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
+                  const struct im_stream *quoted);
 /* Members of a message object, without braces; nothing when no event came. */
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
                      wkim_slice reader, bool basic);

@@ -38,13 +38,21 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
     view_lit(out, "}");
 }
 
-void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status)
+void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
+                  const struct im_stream *quoted)
 {
     view_member(out, "{\"client_msg_no\":", e->client_msg_no);
     view_member(out, ",\"channel_id\":", e->channel_id);
     view_number(out, ",\"channel_type\":", e->channel_type);
     view_member(out, ",\"from_uid\":", e->from_uid);
-    wk_buf_printf(out, ",\"message_id\":%lld", (long long)e->message_id);
+    if (quoted) {
+        wk_buf_printf(out, ",\"message_id\":\"%lld\",\"message_seq\":\"%llu\"",
+                      (long long)(e->message_id ? e->message_id : quoted->message_id),
+                      (unsigned long long)quoted->message_seq);
+        view_member(out, ",\"event_id\":", e->event_id);
+    } else {
+        wk_buf_printf(out, ",\"message_id\":%lld", (long long)e->message_id);
+    }
     view_member(out, ",\"event_key\":", e->key);
     view_number(out, ",\"msg_event_seq\":", seq);
     view_member(out, ",\"stream_status\":", wk_str(im_lane_status_name(status)));

@@ -1,0 +1,171 @@
+"""Moving in from WuKongIM 3: its variables, its folder, and wkim-from-v3."""
+
+import base64
+import hashlib
+import json
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+import server as srv
+import test_version3
+
+ROOM = test_version3.ROOM
+TOOL = sys.executable, str(srv.ROOT / "server" / "from_v3.py")
+ADMIN = {"username": "root", "password": "a long, long one", "permissions": [{"resource": "*", "actions": ["*"]}]}
+SETTINGS = {
+    "node.id": 2,
+    "node.data_dir": "old",
+    "cluster.listen_addr": "127.0.0.1:7012",
+    "cluster.nodes": [{"id": n, "addr": f"127.0.0.1:701{n}"} for n in (1, 2, 3)],
+    "cluster.join_token": "0123456789abcdef0123",
+    "api.listen_addr": "127.0.0.1:5012",
+    "gateway.token_auth_on": True,
+    "gateway.listeners": [{"network": "tcp", "address": "127.0.0.1:5112"}],
+    "manager.users": [ADMIN],
+    "message.person_whitelist_enabled": True,
+    "webhook.focus_events": ["msg.notify", "msg.offline"],
+    "log.max_age": 7,
+}
+VARIABLES = {"WK_" + key.upper().replace(".", "_"): json.dumps(value).strip('"') for key, value in SETTINGS.items()}
+MEANING = {
+    "cluster.nodeId": "2",
+    "cluster.addr": "tcp://127.0.0.1:7012",
+    "cluster.serverAddr": "127.0.0.1:7012",
+    "httpAddr": "127.0.0.1:5012",
+    "tokenAuthOn": "true",
+    "addr": "tcp://127.0.0.1:5112",
+    "wsAddr": "ws://127.0.0.1:5200",
+    "auth.users": "root",
+    "whitelistOffOfPerson": "false",
+    "webhook.focusEvents": "msg.notify.*msg.offline",
+    "log.maxAge": "7d",
+    "customerService.visitorsOn": "false",
+}
+
+
+class Folder(test_version3.Node):
+    def setUp(self) -> None:
+        folder = tempfile.TemporaryDirectory(prefix="wkim-api-")
+        self.addCleanup(folder.cleanup)
+        self.dir = Path(folder.name)
+
+    def command(self, code: int, *words: str, **variables: str) -> str:
+        prefix = "env", f"HOME={self.dir}", *(f"{name}={value}" for name, value in variables.items())
+        done = subprocess.run([*prefix, *words], cwd=self.dir, capture_output=True, text=True, timeout=300, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+
+class Settings(Folder):
+    def check(self, code: int, *words: str, **variables: str) -> str:
+        return self.command(code, srv.PROGRAM, "check-config", "-v", *words, **variables)
+
+    def assert_values(self, shown: str, values: dict[str, str]) -> None:
+        for key, value in values.items():
+            self.assertRegex(shown, rf"(?m)^\s*{key}\W+{value}")
+
+    def test_variables_are_obeyed_or_warned_of(self) -> None:
+        ignored = self.check(0, **VARIABLES)
+        for name in VARIABLES:
+            self.assertRegex(ignored, f"warning: .*{name} .*wukongim3")
+        obeyed = self.check(0, **VARIABLES, WK_CLUSTER_ID="x", WK_COMPAT="wukongim3")
+        self.assert_values(obeyed, {**MEANING, "rootDir": "old", "cluster.initNodes": "1@127.0.0.1:7011.*3@"})
+        self.assertRegex(obeyed, "warning: .*WK_CLUSTER_ID has no effect")
+        both = self.check(0, WK_COMPAT="wukongim3", WK_CLUSTER_NODEID="5", WK_NODE_ID="6")
+        self.assert_values(both, {"cluster.nodeId": "5"})
+        self.assertRegex(both, "(?s)warning: .*WK_NODE_ID.*tokenAuthOn: off unless set")
+
+    def test_a_bad_variable_stops_the_start(self) -> None:
+        for name in "WK_GATEWAY_LISTENERS", "WK_CLUSTER_NODES", "WK_MANAGER_USERS", "WK_GATEWAY_TOKEN_AUTH_ON":
+            for value in "[", "[{}]":
+                self.assertIn(name, self.check(78, WK_COMPAT="wukongim3", **{name: value}))
+
+    def test_its_folder_and_file_are_refused(self) -> None:
+        (self.dir / "old" / "slotmeta").mkdir(parents=True)
+        (self.dir / "old" / "slotmeta" / "LOCK").touch()
+        for words in ("--set", "rootDir=old"), ("--set", "dataDir=old"), ("-c", "wukongim.toml"):
+            self.assertIn("wkim-from-v3", self.check(78, *words))
+
+    def test_the_file_is_converted(self) -> None:
+        lines = (f"{key} = {json.dumps(value, separators=(',', '='))}\n" for key, value in SETTINGS.items())
+        (self.dir / "old.toml").write_text("".join(lines) + "[presence]\nroute_ttl = '90s'\n")
+        convert = *TOOL, "config", "old.toml", "--out", "wk.yaml"
+        self.assertIn("not carried: [presence] route_ttl", self.command(0, *convert))
+        self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old-wkim", "cluster.seed": "127.0.0.1:7011"})
+        self.assertIn("exists", self.command(2, *convert))
+
+
+def message(seq: int) -> dict[str, Any]:
+    row = {"channel_key": "2:room", "message_seq": seq, "message_id": str(2**60 + seq), "server_timestamp_ms": 1787000000000}
+    if seq == 2:  # a leader's barrier
+        return {**row, "from_uid": "", "client_msg_no": "", "payload_b64": base64.b64encode(b"\1" * 25).decode()}
+    return {**row, "from_uid": "ann", "client_msg_no": f"n{seq}", "payload_b64": "e30="}
+
+
+class Data(Folder):
+    def export(self, name: str, last: int, members: list[str], **more: list[dict[str, Any]]) -> None:
+        flags = dict.fromkeys(("ban", "disband", "send_ban", "allow_stranger", "large"), 0)
+        chat = {**ROOM, "tombstone": False, "updated_at_ms": 1787 * 10**15}
+        tables: dict[str, list[dict[str, Any]]] = {
+            "meta.devices": [{"uid": "bob", "device_flag": 1, "device_level": 0, "token": "secret"}],
+            "meta.channels": [{**ROOM, **flags, "subscriber_mutation_version": last}],
+            "meta.subscribers": [
+                *({**ROOM, "uid": uid} for uid in members),
+                {"channel_id": "__wk_internal_memberlist__/deny/1/Ym9i", "channel_type": 1, "uid": "eve"},
+                {"channel_id": "__wk_internal_system_uids__", "channel_type": 99, "uid": "help"},
+            ],
+            "meta.user_channel_memberships": [
+                {**chat, "uid": "ann", "join_seq": 1},
+                {**chat, "uid": "bob", "join_seq": 3, "read_seq": 3},
+                {**chat, "uid": "eve", "tombstone": "eve" not in members},
+            ],
+            "message.channels": [{**ROOM, "channel_key": "2:room"}],
+            "message.messages": [message(seq) for seq in range(1, last + 1)],
+            **more,
+        }
+        (self.dir / name).mkdir()
+        files = []
+        for kind, rows in tables.items():
+            data = "".join(json.dumps({"hash_slot": 0, **row}) + "\n" for row in rows).encode()
+            (self.dir / name / kind).write_bytes(data)
+            files.append({"path": kind, "kind": kind, "rows": len(rows), "sha256": hashlib.sha256(data).hexdigest()})
+        manifest = {"format": "wkdb-import-bundle", "version": 1, "hash_slot_count": 1, "files": files}
+        (self.dir / name / "manifest.json").write_text(json.dumps(manifest))
+
+    def move_in(self, bundle: str) -> None:
+        self.node = self.serve({"compat": ["wukongim3"], "tokenAuthOn": True, "cluster": {"slotCount": 4}}, start=False)
+        self.command(0, srv.PROGRAM, "import", "-c", str(self.node.config), bundle)
+        self.node.start()
+
+    def test_the_newest_replica_moves_in(self) -> None:
+        self.export("behind", 3, ["ann", "bob", "eve"])
+        self.export("ahead", 5, ["ann", "bob"])
+        self.assertIn("replicas differ", self.command(1, *TOOL, "data", "behind", "ahead", "behind", "--out", "bundle"))
+        self.move_in("bundle")
+        self.login("bob", token="secret")
+        self.login("bob", 2, token="wrong")
+        self.assertEqual(self.history("ann", "message_id"), [2**60 + seq for seq in (1, 3, 4, 5)])
+        self.assertEqual(self.history("bob", "message_seq"), [3, 4, 5])
+        lists = (self.ok("/conversation/list", uid=uid)["conversations"] for uid in ("ann", "bob", "eve"))
+        self.assertEqual([[chat["unread"] for chat in chats] for chats in lists], [[0], [2], []])
+        self.assertEqual((self.send("eve")["reason"], self.send("eve", "bob", 1)["reason"]), (3, 4))
+        self.assertEqual(self.send("help")["message_seq"], 6)
+
+    def test_losses_and_damage_are_reported(self) -> None:
+        self.export("node", 1, ["bob", "cat"], future=[{"uid": "ann"}])
+        said = self.command(1, *TOOL, "data", "node", "--out", "one")
+        for loss in "unknown kind future", "beyond the history", "cat in room":
+            self.assertIn(loss, said)
+        self.assertIn("not empty", self.command(2, *TOOL, "data", "node", "--out", "one"))
+        self.assertIn("wkim-from-v3", self.command(2, srv.PROGRAM, "import", "node"))
+        (self.dir / "node" / "meta.devices").write_text("")
+        self.assertIn("checksum", self.command(2, *TOOL, "data", "node", "--out", "two"))
+        self.assertEqual(list((self.dir / "two").iterdir()), [])
+
+
+if __name__ == "__main__":
+    unittest.main()

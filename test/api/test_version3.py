@@ -1,0 +1,120 @@
+"""compat: [wukongim3], and the requests of WuKongIM 3 that need no preset."""
+
+import json
+import unittest
+from typing import Any
+
+import receiver
+import server as srv
+import wkproto
+
+ROOM = {"channel_id": "room", "channel_type": 2}
+
+
+class Node(srv.Running, unittest.TestCase):
+    def start(self, *compat: str, **options: Any) -> None:
+        self.node = self.serve({"compat": compat, "cluster": {"slotCount": 4}, **options})
+        self.ok("/channel", **ROOM, subscribers=["ann", "bob"])
+
+    def ok(self, path: str, **body: Any) -> Any:
+        status, answer = self.node.call("POST" if body else "GET", path, body or None)
+        self.assertEqual(status, 200, answer)
+        return answer
+
+    def send(self, uid: str, to: str = "room", kind: int = 2, **more: Any) -> Any:
+        return self.ok("/message/send", from_uid=uid, channel_id=to, channel_type=kind, payload="e30=", **more)
+
+    def history(self, uid: str, field: str, to: str = "room", kind: int = 2, **more: Any) -> list[Any]:
+        page = self.ok("/channel/messagesync", login_uid=uid, channel_id=to, channel_type=kind, **more)
+        return [message[field] for message in page["messages"]]
+
+    def login(self, uid: str, reason: int = 1, **more: Any) -> wkproto.Client:
+        client = wkproto.Client(self.node.tcp, uid, flag=1, **more)
+        self.addCleanup(client.close)
+        self.connack = client.wait("CONNACK")
+        self.assertEqual(self.connack["reasonCode"], reason)
+        return client
+
+    def refused(self, path: str, **body: Any) -> tuple[int, str]:
+        status, answer = self.node.post(path, body)
+        return status, answer["code"]
+
+
+class Preset(Node):
+    def test_sends_are_checked_and_answered_with_their_reason(self) -> None:
+        self.start("wukongim3")
+        sent = self.send("ann", setting=2)
+        self.assertEqual((sent["reason"], sent["message_seq"]), (1, 1))
+        self.ok("/channel/blacklist_add", **ROOM, uids=["bob"])
+        refusals = self.send("eve"), self.send("bob"), self.send("ann", "nowhere"), self.send("", sender_uid="eve")
+        self.assertEqual([r["reason"] for r in refusals], [3, 4, 5, 3])
+        self.assertEqual(self.history("ann", "setting"), [2])
+        self.ok("/user/systemuids_add", uids=["help"])
+        exempt = self.send("help"), self.send(""), self.send("eve", enforce=False), self.send("eve", device_id="____device")
+        self.assertEqual([r["reason"] for r in exempt], [1] * 4)
+        self.assertEqual(self.send("eve", "", 0, subscribers=["ann"], sync_once=1)["reason"], 1)
+        status, answer = self.node.post("/message/send", ROOM)
+        self.assertEqual(status, 400)
+        self.assertIn("payload", answer["error"])
+
+    def test_reads_are_checked(self) -> None:
+        self.start("wukongim3")
+        self.send("ann")
+        self.ok("/channel/subscriber_add", **ROOM, subscribers=["cat"])
+        self.ok("/conversations/delete", **ROOM, uid="bob")
+        self.send("ann")
+        self.assertEqual([self.history(uid, "message_seq") for uid in ("ann", "bob", "cat")], [[1, 2], [2], [2]])
+        self.assertEqual(self.refused("/channel/messagesync", **ROOM, login_uid="eve")[0], 400)
+        self.assertEqual(self.refused("/channel/messagesync", **ROOM, login_uid="eve", enforce=True)[0], 403)
+        self.assertEqual(self.history("eve", "message_seq", enforce=False), [1, 2])
+        self.assertEqual(self.ok("/channel/messagesyncbatch", login_uid="eve", items=[ROOM])["items"][0]["messages"], [])
+        self.ok("/channel/delete", **ROOM)
+        self.assertEqual(self.ok("/conversation/list", uid="ann")["conversations"], [])
+
+    def test_channel_ids_and_the_offline_rule(self) -> None:
+        hooks = receiver.Receiver()
+        self.addCleanup(hooks.close)
+        self.start("wukongim3", webhook={"httpAddr": hooks.url})
+        self.login("bob")
+        self.send("ann", "ann@bob", 1)
+        offline = srv.wait_for(lambda: hooks.all("msg.offline"))[0][1]
+        self.assertEqual((offline["channel_id"], offline["to_uids"]), ("bob@ann", ["ann"]))
+        self.assertEqual(srv.wait_for(hooks.messages)[0]["channel_id"], "bob@ann")
+        self.assertEqual(self.history("bob", "channel_id", "ann", 1), ["ann"])
+        self.send("ann", sync_once=1)
+        self.assertEqual(srv.wait_for(lambda: self.ok("/message/sync", uid="bob"))[0]["channel_id"], "room")
+
+    def test_each_reader_of_an_event_sees_the_peer(self) -> None:
+        self.start("wukongim3")
+        readers = {"bob": self.login("ann"), "ann": self.login("bob")}
+        sent = self.send("ann", "bob", 1, setting=2, client_msg_no="s")
+        stream = {"channel_id": "bob", "channel_type": 1, "from_uid": "ann", "client_msg_no": "s"}
+        self.ok("/message/event", **stream, event_id="1", event_type="stream.delta", payload={"kind": "text", "delta": "x"})
+        for peer, client in readers.items():
+            data = json.loads(client.wait("EVENT")["data"])
+            self.assertEqual((data["channel_id"], data["message_id"]), (peer, sent["message_idstr"]))
+
+    def test_keys_and_switches_override_the_preset(self) -> None:
+        self.start("wukongim3", "-checkedSends", channel={"createIfNoExist": True})
+        self.assertEqual(self.send("eve", "nowhere")["reason"], 1)
+        self.login("ann", version=6)
+        self.assertEqual(self.connack["serverVersion"], 6)
+
+
+class Everybody(Node):
+    def setUp(self) -> None:
+        self.start()
+
+    def test_sender_uid_is_read_and_member_specs_refused(self) -> None:
+        self.assertNotIn("reason", self.send("", sender_uid="eve"))
+        self.send("bob", sender_uid="eve")
+        body = {**ROOM, "reset": 1, "member_specs": [{"uid": "ann"}]}
+        for path, request in ("/channel", body), ("/channel/subscriber_add", body), ("/channel/batch", {"channels": [body]}):
+            status, answer = self.node.post(path, request)
+            self.assertEqual(status, 400)
+            self.assertIn("member_specs", answer["msg"])
+        self.assertEqual(self.history("ann", "from_uid", enforce=True), ["eve", "bob"])
+
+
+if __name__ == "__main__":
+    unittest.main()

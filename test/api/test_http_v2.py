@@ -29,6 +29,11 @@ NAMES = {"frame": "type", "reason_code": "reasonCode", "from_uid": "fromUid", "c
 EXPLAINED = json.loads((srv.ROOT / "test" / "api" / "explained.json").read_text())
 
 
+def corrected(line):
+    """Version 2 appends the repeated delta of step 422 again."""
+    return line.replace("Hellolo", "Hello").replace("SGVsbG9sbw==", "SGVsbG8=")
+
+
 def path_of(text):
     """ "a[*].b" as ("a", "*", "b"). """
     return () if text == "$" else tuple(
@@ -256,7 +261,7 @@ class Recorded(srv.Running, unittest.TestCase):
         t = self.transcript(server, set(EXPLAINED["added"]))
         good, stale, better = 0, [], 0
         with open(srv.VECTORS / (name + ".jsonl"), encoding="utf-8") as f:
-            steps = [json.loads(line) for line in f if line.strip()]
+            steps = [json.loads(corrected(line)) for line in f if line.strip()]
         for step in steps:
             n = str(step["step"])
             diff = t.step(step, n not in known)

@@ -15,7 +15,10 @@ int ft_calls(const struct wk_fulltext *f, size_t count,
         wkim_reply *reply = NULL;
 
         if (started < count && started - finished < FT_CALLS_MAX) {
-            rc = start(user, started++, queue);
+            wkim_calls_hold();
+            while (rc == WKIM_OK && started < count && started - finished < FT_CALLS_MAX)
+                rc = start(user, started++, queue);
+            wkim_calls_release();
         } else if (wkim_queue_next(queue, &reply, late ? 0 : WAIT_MS) == WKIM_OK) {
             rc = finish(user, (size_t)wkim_reply_tag(reply), reply);
             wkim_reply_free(reply);

@@ -152,6 +152,7 @@ bool ft_follow(struct wk_fulltext *f, size_t pages)
         f->writer.error = SQLITE_NOMEM;
     follow_plan_pass(f, now_us);
     ft_exec(&f->writer, "BEGIN");
+    wkim_calls_hold();
     for (size_t steps = f->n_reads; visited < f->n_slots && steps < pages; visited++) {
         f->next_slot = (f->next_slot + 1) % f->n_slots;
         if (follow_is_due(f, f->next_slot, now_us, f->pass_us)) {
@@ -159,6 +160,7 @@ bool ft_follow(struct wk_fulltext *f, size_t pages)
             steps++;
         }
     }
+    wkim_calls_release();
     for (; f->n_reads && !f->stop && wkim_queue_next(f->pages, &reply, ANSWER_MS) == WKIM_OK;
          f->n_reads--) {
         follow_on_reply(f, reply);

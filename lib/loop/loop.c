@@ -212,9 +212,13 @@ static void loop_look_at_clock(struct wk_loop *l)
 static void loop_on_read(evutil_socket_t fd, short what, void *user)
 {
     struct wk_io *io = user;
+    struct wk_shard *s = io->loop->shard;
     (void)fd;
     (void)what;
     loop_look_at_clock(io->loop);
+    /* A round follows, so posts need no wake-up, unless it has the next rest to end. */
+    if (s->now_ms >= s->rest_until_ms)
+        wk_shard_awake(s);
     io->ready(io, WK_IO_READ);
 }
 

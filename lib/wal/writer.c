@@ -40,9 +40,9 @@ void wk_wal_writer_wake(struct wk_wal_writer *w)
 {
     if (!atomic_load(&w->asleep))
         return;
-    pthread_mutex_lock(&w->mu);
-    pthread_cond_signal(&w->wake);
+    pthread_mutex_lock(&w->mu); /* by now it waits, or will see the work */
     pthread_mutex_unlock(&w->mu);
+    pthread_cond_signal(&w->wake); /* after the unlock, or it would wake only to wait for that */
 }
 
 /* More work does not make a failing disk better: a pause ends by time only. */

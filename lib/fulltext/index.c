@@ -205,8 +205,10 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
         db->error = sqlite3_file_control(db->sql, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
     if (index_is_new(db))
         ft_exec(db, "PRAGMA auto_vacuum = INCREMENTAL");
+    /* The WAL is cut back when it starts over.  Its frames straddle disk blocks, so overwriting one
+     * that has left the page cache waits for a read. */
     ft_exec(db, "PRAGMA mmap_size = 0; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
-                "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 67108864;"
+                "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 1048576;"
                 "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY;"
                 "PRAGMA secure_delete = ON");
     index_check_schema(db, f);

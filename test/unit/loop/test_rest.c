@@ -3,7 +3,9 @@
 #include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <sys/eventfd.h>
 #include <time.h>
+#include <unistd.h>
 #include <cmocka.h>
 #include "base/clock.h"
 #include "node/conn/conn.h"
@@ -82,6 +84,54 @@ static void no_post_is_lost_around_a_rest(void **state)
     sem_destroy(&ran);
 }
 
+struct input {
+    struct wk_io io;
+    struct wk_shard shard;
+    struct wk_post post;
+};
+
+static void post_to_own_shard(struct wk_io *io, int what)
+{
+    struct input *in = WK_CONTAINER(io, struct input, io);
+    (void)what;
+
+    wk_io_close(io);
+    wk_shard_post(&in->shard, &in->post);
+}
+
+static int wakes_for_input(uint64_t rest_until_ms)
+{
+    struct input in = { .post.run = run_and_tell };
+    const int fd = eventfd(1, EFD_CLOEXEC);
+    struct timespec limit;
+    struct wk_loop *loop;
+    int wakes = 0;
+
+    sem_init(&ran, 0, 0);
+    wk_shard_init(&in.shard, 0, 1);
+    in.shard.rest_until_ms = rest_until_ms;
+    assert_int_equal(wk_loop_new(&loop, &in.shard, NULL), WKIM_OK);
+    wk_shard_set_wake(&in.shard, count_wake, &wakes);
+    assert_int_equal(wk_io_open(&in.io, loop, fd, post_to_own_shard), WKIM_OK);
+    assert_int_equal(wk_io_want(&in.io, WK_IO_READ), WKIM_OK);
+    assert_int_equal(wk_loop_start(loop, NULL), WKIM_OK);
+    clock_gettime(CLOCK_REALTIME, &limit);
+    limit.tv_sec += 60;
+    assert_int_equal(sem_timedwait(&ran, &limit), 0);
+    wk_loop_free(loop);
+    wk_shard_fini(&in.shard);
+    sem_destroy(&ran);
+    close(fd);
+    return wakes;
+}
+
+static void a_shard_wakes_itself_only_to_end_a_rest(void **state)
+{
+    (void)state;
+    assert_int_equal(wakes_for_input(0), 0);
+    assert_int_equal(wakes_for_input(UINT64_MAX), 1);
+}
+
 /* The rest in microseconds after two seconds of SENDs, with some clients that send once a second
  * and one that sends `rapid` times a second, and then `silent_ms` without any. */
 static uint64_t rest_after(unsigned clients, unsigned rapid, uint64_t delay_ms, uint64_t silent_ms)
@@ -124,6 +174,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_unhurried_post_lets_a_shard_rest),
         cmocka_unit_test(no_post_is_lost_around_a_rest),
+        cmocka_unit_test(a_shard_wakes_itself_only_to_end_a_rest),
         cmocka_unit_test(a_shard_rests_while_most_sends_are_occasional),
     };
 

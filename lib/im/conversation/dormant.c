@@ -1,6 +1,7 @@
 /* Makes the idle conversations of an account dormant, builds its index, and applies what channels
  * tell its rows (README). */
 #include "im/conversation/account.h"
+#include <sys/param.h>
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
 #include "im/outbox.h"
@@ -16,11 +17,6 @@ uint64_t im_conv_digest(const struct wk_row_conversation *r)
                                 htobe64(r->kind * 4U + r->activated * 2U + r->withheld) };
 
     return wk_hash64(fields, sizeof(fields), 0);
-}
-
-static uint64_t dormant_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 /* ---- apply ----------------------------------------------------------------------------------- */
@@ -52,11 +48,10 @@ static int dormant_apply_notice(struct im_slot *is, struct wk_txn *txn, const st
         return dormant_forget(is, txn, n, &row);
     if (n->state == IM_AWAKE || n->state > IM_FORGOTTEN || n->digest != im_conv_digest(&row))
         return row.dormancy.state ? im_conv_put(is, txn, n->uid, &n->key, &row) : WKIM_OK;
-    const struct wk_dormancy d = {
-        .state = n->state,
-        .rank_ms = dormant_max(n->newest_ms, row.activated ? row.created_ms : 0),
-        .changed_ms = dormant_max(n->changed_ms, dormant_max(row.updated_ms, row.state_ms))
-    };
+    const struct wk_dormancy d = { .state = n->state,
+                                   .rank_ms = MAX(n->newest_ms, row.activated ? row.created_ms : 0),
+                                   .changed_ms =
+                                       MAX(n->changed_ms, MAX(row.updated_ms, row.state_ms)) };
     return im_conv_put_dormant(is, txn, n->uid, &n->key, &row, d);
 }
 
@@ -166,8 +161,8 @@ static void dormant_read(struct im_slot *is, struct wk_call *c)
     if (c->code != WKIM_OK || !s->head.generation || (!crowded && s->n <= awake_max))
         return;
     const uint64_t idle_ms = !awake_max ? 0 : crowded ? IDLE_CROWDED_MS : IDLE_MS;
-    const struct im_idle idle = { .uid = a->uid,
-                                  .before_ms = dormant_max(im_wall_ms(is->im), idle_ms) - idle_ms };
+    const uint64_t now_ms = im_wall_ms(is->im);
+    const struct im_idle idle = { .uid = a->uid, .before_ms = MAX(now_ms, idle_ms) - idle_ms };
     for (struct wk_cursor items = wk_cursor(wk_buf_slice(&s->items)); wk_cursor_left(&items);) {
         const uint64_t used_ms = wk_cursor_u64(&items);
         if (!im_idle_item_take(&item, &items))

@@ -1,6 +1,7 @@
 /* IM_IDLE finds which of a user's conversations can become dormant, on a reader thread.  IM_SLEEP
  * then registers the user with those channels that have not changed meanwhile. */
 #include "im/history/history.h"
+#include <sys/param.h>
 #include "im/channel/channel.h"
 #include "im/channel/expiring.h"
 #include "im/channel/revision.h"
@@ -12,11 +13,6 @@
 static uint64_t idle_stamp(const struct wk_row_channel *row, uint64_t last, uint64_t revision)
 {
     return last + revision + row->members_version + row->updated_ms;
-}
-
-static uint64_t idle_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 static bool idle_take_newest(void *arg, const struct wk_record *r, wkim_slice bytes)
@@ -65,8 +61,7 @@ static int idle_examine(struct im_slot *is, const struct im_idle *r,
     struct im_notice n = {
         .uid = r->uid, .key = item->key, .newest_ms = newest.ms, .digest = item->digest
     };
-    n.changed_ms =
-        expires ? shown.now_ms : idle_max(idle_max(newest.ms, row.updated_ms), revision / 1000);
+    n.changed_ms = expires ? shown.now_ms : MAX(MAX(newest.ms, row.updated_ms), revision / 1000);
     if ((newest.seq && (command || expires || n.changed_ms > r->before_ms)) ||
         (!command && (newest.seq || item->shown) && im_source_owns(is->im, item->key.type)))
         return WKIM_OK;

@@ -2,6 +2,7 @@
  * (channel/summary.h).  What a summary lacks is read from the store, and cached unless the
  * channel has changed meanwhile. */
 #include "im/history/history.h"
+#include <sys/param.h>
 #include "im/channel/channel.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
@@ -46,11 +47,6 @@ struct request {
     wkim_slice uids[IM_UNREAD_USERS_MAX];
 };
 
-static uint64_t summaries_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- what the summaries say; any thread ------------------------------------------------------ */
 
 /* Sets the user's `denied` and `first_seq` in *access.  False: they are not known. */
@@ -93,14 +89,14 @@ static enum need summaries_unread(const struct request *r, struct lookup *l)
 
     if (!l->channel.has_row)
         return NEED_ROW;
-    l->seen =
-        summaries_max(summaries_max(l->item.read, l->item.hidden), l->channel.bounds.first - 1);
+    l->seen = MAX(MAX(l->item.read, l->item.hidden), l->channel.bounds.first - 1);
     if (l->seen < last && !u->has_own)
         return NEED_OWN;
-    l->seen = summaries_max(l->seen, im_read_to(l->item.read, l->item.forced, u->own));
+    const uint64_t read_to = im_read_to(l->item.read, l->item.forced, u->own);
+    l->seen = MAX(l->seen, read_to);
     if (l->seen < last && !summaries_access(r, l, &access))
         return l->of_source ? NEED_NOTHING : NEED_ACCESS;
-    l->seen = summaries_max(l->seen + 1, access.first_seq) - 1;
+    l->seen = MAX(l->seen + 1, access.first_seq) - 1;
     if (l->seen >= last || access.denied) {
         l->answer = 0;
         return NEED_NOTHING;
@@ -126,10 +122,10 @@ static enum need summaries_need(const struct request *r, struct lookup *l)
 static void summaries_take_row(const struct im *im, struct im_summary *s,
                                const struct wk_row_channel *row, uint64_t last)
 {
-    s->bounds = (struct im_bounds){ .first = summaries_max(row->retained_from, 1),
-                                    .last = summaries_max(last, row->last_seq_floor),
+    s->bounds = (struct im_bounds){ .first = MAX(row->retained_from, 1),
+                                    .last = MAX(last, row->last_seq_floor),
                                     .holed_to = row->holed_to };
-    s->changed_ms = summaries_max(s->changed_ms, row->updated_ms);
+    s->changed_ms = MAX(s->changed_ms, row->updated_ms);
     s->neutral = im_check_row_is_neutral(im, row);
     s->has_row = true;
 }
@@ -137,7 +133,7 @@ static void summaries_take_row(const struct im *im, struct im_summary *s,
 static void summaries_take_newest(struct im_summary *s, uint64_t seq, uint64_t ms)
 {
     s->newest_seq = seq;
-    s->changed_ms = summaries_max(s->changed_ms, ms);
+    s->changed_ms = MAX(s->changed_ms, ms);
     s->has_newest = true;
 }
 
@@ -294,7 +290,7 @@ static void summaries_adopt(struct request *r, const struct lookup *l)
     memcpy(r->call->out.p + l->at, &answer, sizeof(answer));
     if (!s || s->serial != l->channel.serial || s->version != l->channel.version)
         return;
-    const uint64_t read_ms = summaries_max(s->read_ms, r->now_ms);
+    const uint64_t read_ms = MAX(s->read_ms, r->now_ms);
     *s = l->channel;
     s->read_ms = read_ms;
     if (!l->user.has_own && !l->user.has_access)

@@ -33,6 +33,8 @@ class Heads(srv.Running, unittest.TestCase):
             self.assertEqual((row["unread"], row.get("mention_seq", 0)), (unread, mention))
             page = self.bob.ok("/channel/messagesync", limit=count, enforce=True)
             self.assertEqual((texts(page["messages"]), page["more"]), (shown[-count:], len(shown) > count))
+            found = self.bob.ok("/messages", message_seqs=list(range(1, 9)), enforce=True)
+            self.assertEqual(texts(found["messages"]), shown)
 
     def change_everything(self) -> None:
         shown = ["one", "long" * 5000, "three", "four"]
@@ -92,6 +94,7 @@ class Heads(srv.Running, unittest.TestCase):
         srv.wait_for(lambda: cost(self.rows_read, lambda: self.sync(20)) < 10)
         srv.wait_for(lambda: cost(self.rows_read, lambda: self.bob.history(limit=20)) < 10)
         srv.wait_for(lambda: cost(self.reader_sleeps, lambda: self.bob.history(limit=20, enforce=True)) == 0)
+        srv.wait_for(lambda: cost(self.reader_sleeps, lambda: self.bob.ok("/messages", message_seqs=[3])) == 0)
 
 
 if __name__ == "__main__":

@@ -211,7 +211,7 @@ static void upkeep_check(struct wk_timer *timer)
         t.limits.max_age_ms += t.now_ms - age_ms;
     if (upkeep_load(is, &t) == WKIM_OK && upkeep_plan(&t))
         upkeep_propose(is, &t);
-    if (t.limits.on && t.head.on)
+    if (t.limits.on && t.head.on && !is->changes.history)
         upkeep_name_history(is);
 }
 

@@ -409,6 +409,14 @@ bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
     return slow;
 }
 
+static bool history_get_is_small(wkim_slice in)
+{
+    struct im_lookup l;
+
+    return im_lookup_decode(&l, in) == WKIM_OK && l.seqs.n <= SEARCHES_QUICK && !l.ids.n &&
+           !l.client_msg_nos.n;
+}
+
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
 {
     struct im_range r = { .limit = 0 };
@@ -422,6 +430,8 @@ enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
         return im_read_small(is, c, WK_LIT(""), history_sync_read, history_sync_done);
     if (c->op == IM_MESSAGE_SYNC)
         return im_read_then(is, c, history_sync_read, history_sync_done);
+    if (c->op == IM_MESSAGE_GET && history_get_is_small(wk_blob_slice(c->in)))
+        return im_read_small(is, c, WK_LIT(""), history_get_read, NULL);
     if (c->op == IM_MESSAGE_GET)
         return im_read(is, c, history_get_read);
     return im_read_small(is, c, WK_LIT(""), history_last_read, NULL);

@@ -349,7 +349,7 @@ void im_update_read(struct im_slot *is, struct wk_call *c)
 
     if (rc == WKIM_OK)
         rc = im_epoch_get(r.store, r.slot, &r.epoch);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && c->op != IM_RECEIPTS)
         rc = im_bounds_get(is, &r.u.key, &r.bounds);
     if (r.bounds.first < view->first_seq)
         r.bounds.first = view->first_seq;

@@ -156,6 +156,13 @@ class OneNode(srv.Running, unittest.TestCase):
         slow.send("last")
         self.assertEqual([m["message_seq"] for m in slow.history(limit=20)], [1, 2, *range(4, 13)])
 
+    def test_a_loaded_chat_recognizes_every_retry(self):
+        old, ids = chat(self.node, "a", "b"), []
+        for count in (1, 2, 135, 1):  # in one table file each
+            ids += [old.send("hello", client_msg_no=f"n{len(ids) + i}") for i in range(count)]
+            self.restart()
+            self.assertEqual([old.send("hello", client_msg_no=f"n{i}") for i in range(len(ids))], ids)
+
     def test_a_replay_reads_no_more_on_the_shard_than_opening_the_slot(self):
         self.restart()
         self.stop()

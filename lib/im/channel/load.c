@@ -34,7 +34,7 @@ static uint32_t load_missing(const struct im_channel *ch, uint32_t parts)
 static void load_read(struct wk_fetch *f)
 {
     struct load *l = WK_CONTAINER(f, struct load, fetch);
-    struct im_tail tail = { 0 };
+    struct im_tail tail = { .fingerprint = im_msgno_fingerprint };
     struct im_slot reader = { .im = l->is->im, .slot = l->is->slot, .tail = &tail };
     int rc = l->whole ? im_channel_read(&reader, l->ch) : WKIM_OK;
     const uint32_t parts = load_missing(l->ch, l->parts);

@@ -1,7 +1,6 @@
 /* A scan reads a block of every file that has any message of the channel.  A get reads one block,
  * because the filters rule out the other files. */
 #include "im/channel/tail.h"
-#include "im/channel/msgno.h"
 #include "store/backend.h"
 
 #define WALK_BYTES_MAX 65536 /* in one file; with more, seeking to the end of each is cheaper */
@@ -26,7 +25,7 @@ static int tail_take(void *arg, uint64_t seq, wkim_slice record)
     if (t) {
         t->n = seq == t->last + 1 ? t->n + (t->n < IM_TAIL_MAX) : 1;
         t->last = seq;
-        t->fingerprints[seq % IM_TAIL_MAX] = valid ? im_msgno_fingerprint(r.client_msg_no) : 0;
+        t->fingerprints[seq % IM_TAIL_MAX] = valid ? t->fingerprint(r.client_msg_no) : 0;
     }
     if (record.n >= end->bytes_left)
         return 1;

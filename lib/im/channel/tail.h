@@ -6,8 +6,9 @@
 
 #define IM_TAIL_MAX 128
 
-/* The consecutive messages that im_tail_find has passed last, so that msgno.c need not read them. */
+/* The consecutive messages that im_tail_find passed last, so that they are read only once. */
 struct im_tail {
+    uint32_t (*fingerprint)(wkim_slice client_msg_no);
     uint64_t last, n;
     uint32_t fingerprints[IM_TAIL_MAX]; /* by sequence number, as a ring */
 };

@@ -78,7 +78,7 @@ static void heir_propose_list(void *user, int code, wkim_slice accounts)
 {
     struct wk_call *c = user;
     struct wk_buf in = WK_BUF_INIT;
-    struct im_list_change change;
+    struct im_list_change change = { .op = 0 };
     size_t n;
 
     c->code = code == WKIM_OK ? im_list_parse(&change, wk_blob_slice(c->in), false, &n) : code;

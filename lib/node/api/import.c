@@ -11,6 +11,7 @@
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
 #include "im/changes.h"
+#include "im/channel/roles.h"
 #include "im/restored.h"
 #include "node/data.h"
 #include "node/level.h"
@@ -233,7 +234,12 @@ static void import_sort_bundles(struct wk_bundle **all, size_t n)
 static int import_check_item(void *node, const struct wk_item *item)
 {
     const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
+    const wkim_slice roles = item->kind == WK_ITEM_GROUP ? item->value : WK_LIT("");
+    struct im_standing s;
 
+    for (struct wk_cursor c = wk_cursor(im_roles_from(roles).entries); im_standing_next(&s, &c);)
+        if (s.absent == IM_STAYS_OUT && wkim_node_level(node) < WK_LEVEL_5)
+            return WKIM_EUNSUPPORTED;
     if ((item->command == WK_CONVERSATION_SUSPENDED || item->kind > WK_ITEM_PUSH_DEVICE) &&
         wkim_node_level(node) < WK_LEVEL_4)
         return WKIM_EUNSUPPORTED;
@@ -256,7 +262,7 @@ static int import_ignore_line(void *user, wkim_slice line)
 static int import_check_bundles(const struct importing *i, struct wk_bundle **all, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_check_item, import_ignore_line, i->node };
-    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_4);
+    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_5);
     int rc = WKIM_OK;
 
     if (i->fresh && i->opt->fresh && wk_bundle_scope(all[0]) == WK_BUNDLE_DELTA)

@@ -90,6 +90,13 @@ static int eraser_sign_out(struct wk_eraser *e)
     struct wk_task *t = &e->task;
     struct wk_buf in = WK_BUF_INIT;
 
+    if (wkim_node_level(t->node) >= WK_LEVEL_5) {
+        struct wk_buf uid = WK_BUF_INIT;
+
+        wk_buf_str(&uid, wk_buf_slice(&e->uid));
+        wk_task_send(t, IM_ERASED_KICK, wk_api_slot(t->node, wk_buf_slice(&e->uid)), &uid);
+        (void)wk_task_wait(t, NULL); /* The sign-out below reaches whom this has missed. */
+    }
     wk_task_note(t, wkim_user_kick(t->node, wk_buf_slice(&e->uid), -1, t->queue, 0));
     wk_buf_u8(&in, 0);
     wk_buf_str(&in, wk_buf_slice(&e->uid));

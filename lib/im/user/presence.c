@@ -593,6 +593,9 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
     c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
     if (cur.bad)
         return WK_CALL_DONE;
+    struct wk_row_channel person;
+    const bool ban = im_channel_row(is, WKIM_CHANNEL_PERSON, uid, &person) == WKIM_OK && person.ban;
+    const char *text = ban ? "the user is banned" : "server kick";
     c->number[1] = 1; /* so that answers that come at once do not end it */
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
         struct im_login *l = presence_login_at(n);
@@ -600,7 +603,7 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
             continue;
         found = l;
         /* Also one that is kicked already: its node may not have heard of that. */
-        presence_kick(is, l, "server kick", silent ? 0 : KICK_DELAY_MS, silent, c);
+        presence_kick(is, l, text, silent ? 0 : KICK_DELAY_MS, silent, c);
     }
     if (found ? presence_may_be_untold(found) : presence_may_be_unlisted(is, node))
         c->code = WKIM_EUNKNOWN;

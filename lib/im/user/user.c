@@ -257,6 +257,18 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
     return true;
 }
 
+enum wk_call_result im_erased_kick_handle(struct im_slot *is, struct wk_call *c)
+{
+    const struct im_kick kick = { "the user is erased", im_quit_kick.delay_ms };
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+    const wkim_slice uid = wk_cursor_str(&in);
+
+    c->code = in.bad ? WKIM_EPROTO : WKIM_OK;
+    for (int flag = 0; !in.bad && flag <= UINT8_MAX; flag++)
+        im_user_kick(is, uid, (uint8_t)flag, &kick);
+    return WK_CALL_DONE;
+}
+
 /* Who comes back with a token before the command is applied is kicked by the command. */
 enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c)
 {

@@ -45,6 +45,7 @@ int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
 bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd);
 int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd);
+enum wk_call_result im_erased_kick_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_devices_handle(struct im_slot *is, struct wk_call *c);
 int im_device_revoke_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

@@ -2,10 +2,11 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { type Context, channelFields } from './context.js';
-import type { Role } from './groups.js';
+import type { GroupChange, Role } from './groups.js';
 import type { ChannelProfile, ProfileRow, Profiles } from './profiles.js';
 import type { Sync } from './sync.js';
 
+const PAGE = 200;
 const ROLES: Record<Role, number> = { member: 0, owner: 1, admin: 2 };
 
 export interface Profile {
@@ -38,10 +39,19 @@ export class Channels {
     this.manager = channelManager;
     context.replace(channelManager, 'channelInfocacheMap', {});
     context.replace(channelManager, 'subscribeCacheMap', new Map());
+    context.replace(channelManager, 'requestQueueMap', new Map());
+    context.replace(channelManager, 'requestSubscribeQueueMap', new Map());
+    // After `close` the providers throw, which keeps the SDK from caching. Apps rarely await these two calls.
+    for (const name of ['fetchChannelInfo', 'syncSubscribes'] as const) {
+      const call = channelManager[name].bind(channelManager);
+      context.replace(channelManager, name, (channel) => call(channel).catch((error) => {
+        if (!context.closed) throw error;
+      }));
+    }
     context.replace(provider, 'channelInfoCallback', (channel) => this.info(channel));
     context.replace(provider, 'syncSubscribersCallback', (channel) => this.subscribers(channel));
     context.on('profile', (profile) => this.profileChanged(profile));
-    context.on('group', (channel) => this.groupChanged(channel));
+    context.on('members', (change) => this.groupChanged(change));
   }
 
   async members(channel: wk.Channel, limit: number = Infinity): Promise<Member[]> {
@@ -61,6 +71,7 @@ export class Channels {
   private async info(channel: wk.Channel): Promise<wk.ChannelInfo> {
     const own = await this.own?.(channel);
     const stored = own?.title !== undefined && own.logo !== undefined ? {} : look(await this.profiles.get(channel));
+    this.context.checkOpen();
     const info = Object.assign(new this.context.sdk.ChannelInfo(),
       { channel, orgData: {}, ...stored }, own, this.sync.conversations.flags(channel));
     this.made.set(info, own);
@@ -70,15 +81,44 @@ export class Channels {
   private async subscribers(channel: wk.Channel): Promise<wk.Subscriber[]> {
     const { context } = this;
     const members = await this.members(channel);
-    const current = await Promise.all(members.map(async (member) => {
-      const { uid, role = 'member' } = member;
-      const profile = member.profile && await this.profiles.get(context.person(uid));
-      return Object.assign(new context.sdk.Subscriber(), { channel, uid, name: profile?.name || uid,
-        avatar: profile?.logo ?? '', role: ROLES[role], version: 0, isDeleted: false, orgData: member });
-    }));
+    const current = await Promise.all(members.map(async (member) =>
+      this.subscriber(channel, member, member.profile && await this.profiles.get(context.person(member.uid)))));
+    context.checkOpen();
     const uids = new Set(members.map(({ uid }) => uid));
     const left = this.manager.getSubscribes(channel).filter(({ uid }) => !uids.has(uid));
     return [...current, ...left.map((one) => Object.assign(new context.sdk.Subscriber(), one, { isDeleted: true }))];
+  }
+
+  private subscriber(channel: wk.Channel, member: Member, profile?: { name: string; logo: string }): wk.Subscriber {
+    const { uid, role = 'member' } = member;
+    return Object.assign(new this.context.sdk.Subscriber(), { channel, uid, name: profile?.name || uid,
+      avatar: profile?.logo ?? '', role: ROLES[role], version: 0, isDeleted: false, orgData: member });
+  }
+
+  /** Applies a change to the SDK's list. Returns false if the list has to be read instead. */
+  private patch({ channel, members, count }: GroupChange): boolean {
+    if (!members) return false;
+    const all = new Map(this.manager.subscribeCacheMap.get(channel.getChannelKey())?.map((one) => [one.uid, one]));
+    const joined: wk.Subscriber[] = [];
+    for (const { removed = false, ...member } of members) {
+      const old = all.get(member.uid);
+      const one = this.subscriber(channel, { online: false, ...old?.orgData, ...member }, old && { name: old.name, logo: old.avatar });
+      if (old || !removed) all.set(one.uid, Object.assign(one, { isDeleted: removed }));
+      if (!removed && (!old || old.isDeleted)) joined.push(one);
+    }
+    const current = [...all.values()].filter((one) => !one.isDeleted);
+    // Another count means that a hint was lost. One page costs no more than the newcomers' profiles, and tells who is online.
+    if (current.length !== (count ?? current.length) || (joined.length && current.length <= PAGE)) return false;
+    this.manager.subscribeCacheMap.set(channel.getChannelKey(), current);
+    this.manager.notifySubscribeChangeListeners(channel);
+    joined.forEach(async ({ uid }) => {
+      const profile = await this.profiles.get(this.context.person(uid));
+      const one = !this.context.closed && this.manager.getSubscribes(channel).find((other) => other.uid === uid);
+      if (!one) return;
+      one.orgData.profile = { name: profile.name, avatar: profile.avatar, extra: profile.extra };
+      this.profileChanged(profile);
+    });
+    return true;
   }
 
   private profileChanged(profile: ChannelProfile): void {
@@ -96,11 +136,12 @@ export class Channels {
     });
   }
 
-  private groupChanged(channel: wk.Channel): void {
+  private groupChanged(change: GroupChange): void {
+    const { channel } = change;
     const key = channel.getChannelKey();
     // The SDK drops a request while another is on its way, whose response may predate the change.
-    if (this.manager.requestSubscribeQueueMap.has(key)) return this.sync.touchGroup(channel);
-    if (!this.manager.subscribeCacheMap.has(key)) return;
+    if (this.manager.requestSubscribeQueueMap.has(key)) return this.sync.touchGroup(change);
+    if (!this.manager.subscribeCacheMap.has(key) || this.patch(change)) return;
     this.manager.syncSubscribes(channel).catch((error) => {
       if (!(error instanceof ApiError && error.code === 'channel_not_accessible')) return this.context.emit('error', error);
       this.manager.subscribeCacheMap.set(key, []);

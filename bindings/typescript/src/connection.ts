@@ -22,6 +22,8 @@ export class Connection {
   private timer?: ReturnType<typeof setTimeout>;
   private failures = 0;
   private tokenRefused = false;
+  /** The text of the packet being handled, if that is a DISCONNECT. The SDK passes on only its code. */
+  private farewell?: string;
 
   constructor(private readonly context: Context, private readonly wsUrl?: string) {
     this.manager = context.im.connectManager;
@@ -29,6 +31,13 @@ export class Connection {
     this.manager.addConnectStatusListener(listener);
     context.replace(context.im.config.provider, 'connectAddrCallback', (open) => void this.attempt(open));
     context.replace(this.manager, 'reConnect', () => this.retry());
+    const { proto } = context.im.config;
+    const decode = proto.decode.bind(proto);
+    context.replace(proto, 'decode', (data) => {
+      const packet = decode(data);
+      this.farewell = packet instanceof context.sdk.DisconnectPacket ? packet.reason : undefined;
+      return packet;
+    });
     context.onClose(() => {
       clearTimeout(this.timer);
       this.manager.removeConnectStatusListener(listener);
@@ -75,7 +84,7 @@ export class Connection {
 
   private end(state: 'kicked' | 'failed', reason: number): void {
     this.manager.needReconnect = false;
-    this.enter({ state, reason });
+    this.enter({ state, reason, ...state === 'kicked' && this.farewell && { text: this.farewell } });
   }
 
   private statusChanged(status: wk.ConnectStatus, reason: number): void {

@@ -1,6 +1,7 @@
 // What the parts of one installation share: the SDK, the API, events and clean-up.
 import type * as wk from 'wukongimjssdk';
-import type { ClientApi } from './api.js';
+import { type ClientApi, retrying } from './api.js';
+import type { GroupChange } from './groups.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
 import { type StreamChange, Streams } from './streams.js';
@@ -13,6 +14,8 @@ export interface ConnectionState {
   state: 'connecting' | 'online' | 'waiting' | 'kicked' | 'failed';
   /** The protocol's reason code, with `kicked` and `failed`. */
   reason?: number;
+  /** The server's words, with `kicked`, if it gave any. */
+  text?: string;
   /** Until the next attempt, with `waiting`. */
   seconds?: number;
 }
@@ -42,6 +45,8 @@ export interface Events {
   group: wk.Channel;
   /** A streamed answer has grown or ended. */
   stream: StreamChange;
+  /** Comes with each `group` event, and says what has changed. */
+  members: GroupChange;
   /** Everybody who is typing in the channel now. */
   typing: { channel: wk.Channel; uids: string[] };
   /** An upload, the store or a listener failed, or background work that will be tried again. After `close`, a message failed. */
@@ -51,8 +56,10 @@ export interface Events {
 export class Context {
   readonly im: wk.WKSDK;
   private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
-    { connection: [], synced: [], update: [], profile: [], group: [], stream: [], typing: [], error: [] };
+    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], typing: [], error: [] };
   private readonly undo: (() => void)[] = [];
+  /** Told when an unsent message changes its status or is given up. */
+  readonly outbox: ((message: wk.Message) => void)[] = [];
   closed = false;
   readonly streams: Streams = new Streams(this);
 
@@ -119,9 +126,18 @@ export class Context {
 
   /** Posts a request about a channel. A response that arrives after `close` must not reach the next user. */
   async post<T = unknown>(path: string, channel: wk.Channel | null, body: object = {}, tries?: number): Promise<T> {
-    const answer = await this.api.post<T>(path, { ...channel && channelFields(channel), ...body }, tries);
-    if (this.closed) throw new Error('the chat is closed');
+    let tried = 0;
+    const answer = await retrying(() => {
+      if (tried++) this.checkOpen();
+      return this.api.post<T>(path, { ...channel && channelFields(channel), ...body }, 1);
+    }, tries);
+    this.checkOpen();
     return answer;
+  }
+
+  /** Call it before touching the SDK after an `await`, or after a listener, which may have signed out. */
+  checkOpen(): void {
+    if (this.closed) throw new Error('the chat is closed');
   }
 
   /** Replaces a member of an SDK object until `close`. */
@@ -131,8 +147,12 @@ export class Context {
     this.onClose(() => { object[name] = before; });
   }
 
-  onClose(action: () => void): void {
+  /** Returns a function that withdraws the action. */
+  onClose(action: () => void): () => void {
     this.undo.unshift(action);
+    return () => {
+      if (this.undo.includes(action)) this.undo.splice(this.undo.indexOf(action), 1);
+    };
   }
 
   close(): void {

@@ -51,6 +51,8 @@ export class Conversations {
   private readonly manager: wk.ConversationManager;
   private readonly rows = new Map<string, ConversationRow>();
   private readonly mentions: Mentions;
+  /** The newest stored message of a conversation whose preview shows an unsent one. */
+  private readonly covered = new WeakMap<wk.Conversation, wk.Message>();
   private coverage = 0;
   /** Messages that arrive while a page is on its way, which it may not include. */
   private meanwhile?: wk.Message[];
@@ -65,6 +67,7 @@ export class Conversations {
       if (message.header.noPersist || message.header.syncOnce) return;
       if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
       this.meanwhile?.push(message);
+      this.cover(this.manager.findConversation(message.channel)?.lastMessage);
       count(message);
       this.mentions.received(message);
     });
@@ -78,8 +81,24 @@ export class Conversations {
   /** The server has stored an own message. A page that was read while it waited has replaced its preview. */
   stored(message: wk.Message): void {
     const shown = this.manager.findConversation(message.channel)?.lastMessage;
+    this.cover(message);
     if (shown && (shown === message || !shown.messageSeq)) this.meanwhile?.push(message);
     else if (!shown || shown.messageSeq < message.messageSeq) this.manager.updateOrAddConversation(message);
+  }
+
+  /** Takes a message that is no longer among the channel's `unsent` ones out of the preview. */
+  withdraw(message: wk.Message, unsent: () => wk.Message[]): void {
+    const conversation = this.manager.findConversation(message.channel);
+    const shown = conversation?.lastMessage?.clientSeq === message.clientSeq;
+    const waiting = this.meanwhile?.indexOf(message) ?? -1;
+    if (message.messageSeq || (!shown && waiting < 0) || unsent().includes(message)) return;
+    if (waiting >= 0) this.meanwhile?.splice(waiting, 1);
+    if (!conversation || !shown) return;
+    const row = this.rows.get(message.channel.getChannelKey());
+    const lastMessage = unsent().pop() ?? this.covered.get(conversation);
+    Object.assign(conversation, { lastMessage, timestamp: lastMessage?.timestamp ?? Math.floor((row?.active_at ?? 0) / 1000) });
+    if (lastMessage || row) this.manager.notifyConversationListeners(conversation, this.context.sdk.ConversationAction.update);
+    else this.manager.removeConversation(message.channel);
   }
 
   /** Pinned conversations first, then the newest. */
@@ -110,6 +129,11 @@ export class Conversations {
     }
   }
 
+  private cover(message?: wk.Message): void {
+    const conversation = message && this.manager.findConversation(message.channel);
+    if (conversation && message.messageSeq > (this.covered.get(conversation)?.messageSeq ?? 0)) this.covered.set(conversation, message);
+  }
+
   private channel(row: ChannelFields): wk.Channel {
     return new this.context.sdk.Channel(row.channel_id, row.channel_type);
   }
@@ -128,12 +152,14 @@ export class Conversations {
     page.unresolved.forEach((row) => this.observer.unresolved(this.channel(row)));
     const replaced = new Set([...page.conversations, ...page.deletes].map((row) => this.channel(row).getChannelKey()));
     for (const message of meanwhile) {
+      this.context.checkOpen();
       if (replaced.has(message.channel.getChannelKey())) this.manager.updateOrAddConversation(message);
     }
     return page;
   }
 
   private put(row: ConversationRow): void {
+    this.context.checkOpen();
     const { sdk, im: { channelManager } } = this.context;
     const channel = this.channel(row);
     const known = this.manager.findConversation(channel);
@@ -145,6 +171,7 @@ export class Conversations {
       extra: row,
     });
     this.rows.set(channel.getChannelKey(), row);
+    this.covered.delete(conversation);
     if (!known) this.manager.conversations.push(conversation);
     this.mentions.set(channel, Number(row.mention_seq ?? 0));
     this.observer.changed(channel, row);
@@ -154,6 +181,7 @@ export class Conversations {
   }
 
   private remove(row: ConversationRow): void {
+    this.context.checkOpen();
     const channel = this.channel(row);
     this.rows.delete(channel.getChannelKey());
     this.observer.changed(channel, row);

@@ -54,6 +54,7 @@ export function uploadTask(context: Context, message: wk.Message): wk.MessageTas
     } catch (error) {
       message.status = MessageStatus.Fail;
       task.status = canceller.reason ? TaskStatus.cancel : TaskStatus.fail;
+      context.notify(context.outbox, message);
       if (!canceller.reason) context.emit('error', error);
     }
     task.update();

@@ -22,6 +22,16 @@ export interface GroupInfo extends GroupSettings {
   mute_until: number;
 }
 
+export interface GroupChange {
+  channel: wk.Channel;
+  /** The new state of those who have joined, left or changed. Undefined if that is not known: read the list again. */
+  members?: { uid: string; role?: Role; mute_until?: number; removed?: boolean }[];
+  /** The number of members afterwards, if it is known. */
+  count?: number;
+  /** The settings or the profile may have changed too. */
+  settings: boolean;
+}
+
 export class Groups {
   constructor(private readonly context: Context, private readonly sync: Sync) {}
 
@@ -45,6 +55,22 @@ export class Groups {
 
   async remove(channel: wk.Channel, uids: string[], { ban = false }: { ban?: boolean } = {}): Promise<void> {
     await this.change('remove', channel, { uids, ban });
+  }
+
+  /** Those who were removed with `ban`. For admins. */
+  async bans(channel: wk.Channel): Promise<string[]> {
+    const uids: string[] = [];
+    let page = { uids, next_cursor: '', more: true };
+    while (page.more) {
+      page = await this.context.post('/group/bans', channel, { cursor: page.next_cursor });
+      uids.push(...page.uids);
+    }
+    return uids;
+  }
+
+  /** They can then be added again. */
+  async unban(channel: wk.Channel, uids: string[]): Promise<void> {
+    await this.change('unban', channel, { uids });
   }
 
   /** The role `owner` hands the group over. */
@@ -74,8 +100,15 @@ export class Groups {
     this.sync.touch(channel);
   }
 
-  // A refusal also suggests that what the app shows is out of date.
-  private change<T>(action: string, channel: wk.Channel, body?: object): Promise<T> {
-    return this.context.post<T>(`/group/${action}`, channel, body).finally(() => this.sync.touchGroup(channel));
+  // A hint names the changed members to those who stay. A refusal suggests that what the app shows is out of date.
+  private async change<T>(action: string, channel: wk.Channel, body?: object): Promise<T> {
+    let members: GroupChange['members'];
+    try {
+      const answer = await this.context.post<T>(`/group/${action}`, channel, body);
+      if (action !== 'leave' && action !== 'disband') members = [];
+      return answer;
+    } finally {
+      this.sync.touchGroup({ channel, members, settings: true });
+    }
   }
 }

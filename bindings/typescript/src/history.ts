@@ -94,9 +94,22 @@ export class History {
   }
 
   async page(channel: wk.Channel, range: object): Promise<{ messages: wk.Message[]; more: boolean }> {
+    this.context.checkOpen();
     const page = await this.context.post<{ messages: MessageRow[]; more: number }>(
       '/channel/messagesync', channel, { ...range, include: ['reactions'] });
     return { messages: page.messages.map((row) => toMessage(this.context, channel, row)), more: Boolean(page.more) };
+  }
+
+  /** Follows the channel's changes from now on, whichever part of its history is read next. */
+  async watch(channel: wk.Channel): Promise<void> {
+    const [cursor, through] = await Promise.all([this.cursor(channel), this.positions.get(channel.getChannelKey())?.through
+      ?? this.page(channel, { limit: 1 }).then(({ messages }) => messages[0]?.messageSeq ?? 0)]);
+    this.position(channel, through).cursor ||= cursor;
+  }
+
+  private async cursor(channel: wk.Channel): Promise<string> {
+    return this.positions.get(channel.getChannelKey())?.cursor
+      || this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => '');
   }
 
   private position(channel: wk.Channel, through: number): Position {
@@ -118,8 +131,7 @@ export class History {
 
   // The cursor comes first, so that no change falls between the two. Without one, following starts with a reset.
   private async load(channel: wk.Channel, options: wk.SyncOptions): Promise<wk.Message[]> {
-    const cursor = this.positions.get(channel.getChannelKey())?.cursor
-      || await this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => '');
+    const cursor = await this.cursor(channel);
     const { messages } = await this.page(channel, { start_message_seq: options.startMessageSeq,
       end_message_seq: options.endMessageSeq, limit: options.limit, pull_mode: options.pullMode });
     this.position(channel, messages[messages.length - 1]?.messageSeq ?? 0).cursor ||= cursor;
@@ -140,6 +152,7 @@ export class History {
         return this.announce(position, { reset: true });
       }
       for (const message of page.messages) {
+        this.context.checkOpen();
         position.through = Math.max(position.through, message.messageSeq);
         if (message.contentType === sdk.MessageContentType.cmd) chatManager.notifyCMDListeners(message);
         else chatManager.notifyMessageListeners(message);

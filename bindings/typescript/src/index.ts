@@ -17,6 +17,7 @@ import { Replies } from './replies.js';
 import { Saved, type Store } from './saved.js';
 import { Sending } from './sending.js';
 import { Sync } from './sync.js';
+import { Timeline, type TimelineOptions } from './timeline.js';
 import { Typing } from './typing.js';
 
 export { ApiError, type ApiOptions, ClientApi, type Store };
@@ -24,8 +25,9 @@ export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniP
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 export type { StreamMessage } from './streams.js';
-export type { GroupInfo, GroupSettings, Role } from './groups.js';
-export type { ChannelProfile, Member, Profile };
+export type { GroupChange, GroupInfo, GroupSettings, Role } from './groups.js';
+export type { TimelineMessage, TimelineSnapshot } from './snapshot.js';
+export type { ChannelProfile, Member, Profile, Timeline, TimelineOptions };
 
 export interface Options extends ApiOptions {
   /** The WebSocket address, in place of the one from /route. */
@@ -90,6 +92,7 @@ class Chat {
       this.sync.history.note(message);
       this.sync.conversations.stored(message);
     }, options.store && new Saved(this.context, options.store, options.url, options.uid));
+    this.context.outbox.push((message) => this.sync.conversations.withdraw(message, () => this.unsent(message.channel)));
     this.signals = new Typing(this.context); // after Sending, which must not see its SENDACKs
     this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
     this.people = new People(this.context);
@@ -111,6 +114,11 @@ class Chat {
     const closing = this.sending.handOver();
     this.context.close();
     closing.start();
+  }
+
+  /** A bounded, live view of a chat. It does nothing until it has a subscriber. */
+  timeline(channel: wk.Channel, options?: TimelineOptions): Timeline {
+    return new Timeline(this.context, this.sync, this.sending, channel, options);
   }
 
   /** The messages that wait or have failed, oldest first. */

@@ -42,13 +42,30 @@ export function fetchPlatform(custom?: (url: string, init: RequestInit) => Promi
   };
 }
 
+/** Alipay and DingTalk say `status` and `headers`. */
+interface UniResponse {
+  statusCode?: number;
+  status?: number;
+  data?: unknown;
+  header?: Record<string, unknown>;
+  headers?: Record<string, unknown>;
+}
+
+function fromUni({ statusCode, status = 0, data = '', headers = {}, header = headers }: UniResponse): HttpResponse {
+  return {
+    status: statusCode ?? status,
+    body: typeof data === 'string' ? data : JSON.stringify(data),
+    header: (name) => Object.entries(header).find(([key]) => key.toLowerCase() === name.toLowerCase())?.[1]?.toString(),
+  };
+}
+
 interface UniRequest extends Omit<HttpRequest, 'headers' | 'body'> {
   header: Record<string, string>;
   data?: string | ArrayBuffer;
   dataType: never;
   timeout: number;
   success(response: { statusCode: number; data: unknown; header?: Record<string, unknown> }): void;
-  fail(error: { errMsg: string }): void;
+  fail(error: UniResponse & { errMsg: string }): void;
 }
 
 const UNI_TIMEOUT_MS = 3_600_000; // The default of a minute would end uploads.
@@ -66,12 +83,9 @@ export function uniPlatform(request: (options: UniRequest) => unknown): Platform
           header: headers,
           dataType: 'text' as never, // uni-app and WeChat spell the type of "not JSON" differently.
           timeout: UNI_TIMEOUT_MS,
-          success: ({ statusCode, data: answer = '', header = {} }) => resolve({
-            status: statusCode,
-            body: typeof answer === 'string' ? answer : JSON.stringify(answer),
-            header: (name) => Object.entries(header).find(([key]) => key.toLowerCase() === name.toLowerCase())?.[1]?.toString(),
-          }),
-          fail: ({ errMsg }) => reject(new Error(errMsg)),
+          success: (response) => resolve(fromUni(response)),
+          // Alipay and DingTalk report an error status as a failure.
+          fail: (error) => (fromUni(error).status >= 300 ? resolve(fromUni(error)) : reject(new Error(error.errMsg))),
         }) as { abort?(): void } | undefined;
         onAbort(() => task?.abort?.());
       });

@@ -53,7 +53,7 @@ export class Profiles {
     }), FRESH_MS);
     context.onClose(() => clearInterval(timer));
     context.onMessage(({ fromUID }) => this.renew(context.person(fromUID)));
-    context.on('group', (channel) => this.renew(channel, 0));
+    context.on('members', ({ channel, settings }) => settings && this.renew(channel, 0));
   }
 
   /** Never fails: without a response, it gives what is known. */

@@ -66,8 +66,13 @@ export class Sending {
       .filter((message) => !message.header.noPersist && (!channel || channel.isEqual(message.channel)));
   }
 
-  resend(message: wk.Message): boolean {
+  reason(message: wk.Message): number | undefined {
+    return this.find(message)?.reason;
+  }
+
+  resend(given: wk.Message): boolean {
     const { sdk, im: { config, taskManager } } = this.context;
+    const message = this.writable(given);
     const packet = this.find(message)?.packet;
     if (!packet || message.status !== sdk.MessageStatus.Fail) return false;
     message.status = sdk.MessageStatus.Wait;
@@ -75,12 +80,13 @@ export class Sending {
     const task = this.uploading.has(packet) && config.provider.messageUploadTask(message);
     if (task) taskManager.addTask(task);
     else this.enqueue(packet);
+    this.changed(this.find(message));
     return true;
   }
 
   discard(message: wk.Message): boolean {
     if (!this.find(message)) return false;
-    message.status = this.context.sdk.MessageStatus.Fail;
+    this.writable(message).status = this.context.sdk.MessageStatus.Fail;
     this.context.im.taskManager.removeTask(message.clientMsgNo);
     this.forget(message.clientSeq);
     return true;
@@ -100,6 +106,15 @@ export class Sending {
   private find({ clientSeq, clientMsgNo }: wk.Message): Unsent | undefined {
     const unsent = this.unsent.get(clientSeq);
     return unsent?.packet.clientMsgNo === clientMsgNo ? unsent : undefined;
+  }
+
+  // A timeline hands out frozen copies. A framework's proxy must see the write itself.
+  private writable(message: wk.Message): wk.Message {
+    return (Object.isFrozen(message) && this.find(message)?.message) || message;
+  }
+
+  private changed(unsent?: Unsent): void {
+    if (unsent) this.context.notify(this.context.outbox, unsent.message);
   }
 
   // The SDK makes a packet, queues it or starts its upload, and then announces its message.
@@ -182,6 +197,7 @@ export class Sending {
     this.uploading.delete(packet);
     this.line(packet);
     this.save(packet.clientSeq);
+    this.changed(unsent);
     this.pump();
   }
 
@@ -210,6 +226,7 @@ export class Sending {
     this.unsent.delete(clientSeq);
     if (unsent) this.failed.delete(unsent);
     if (unsent && !unsent.packet.noPersist) this.saved?.remove(unsent.packet);
+    this.changed(unsent);
     void Promise.resolve().then(() => this.pump()); // The app may be about to discard the next one too.
   }
 
@@ -280,6 +297,7 @@ export class Sending {
       unsent.reason = ack.reasonCode;
       if (!known) this.save(ack.clientSeq);
       this.failed.add(unsent);
+      this.changed(unsent);
       if (this.failed.size > FAILED_MAX) this.forget([...this.failed][0].packet.clientSeq);
     }
     this.dequeue(ack.clientSeq);

@@ -2,13 +2,17 @@
 import type * as wk from 'wukongimjssdk';
 import type { ChannelFields, Context } from './context.js';
 import { Conversations } from './conversations.js';
+import type { GroupChange } from './groups.js';
 import { History } from './history.js';
 import { type MessageRow, toMessage } from './messages.js';
 import type { Profiles } from './profiles.js';
 
 const POLL_MS = 60_000;
+const CHANGES_MAX = 1000; // With more, the member list is read again.
 const RETRY_MS = 3000;
 const HINT_MS = 200; // Gathers the hints of a busy group, which keeps within the user's rate limit.
+
+type Hint = ChannelFields & Pick<GroupChange, 'members'> & { member_count?: number };
 
 /** Channels that wait for some work. */
 class Pending extends Map<string, wk.Channel> {
@@ -33,8 +37,8 @@ export class Sync {
   readonly conversations: Conversations;
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
-  private readonly staleGroups = new Pending();
-  /** Groups that the app has read since their last `group` event. */
+  private readonly staleGroups = new Map<string, GroupChange>();
+  /** Groups that the app has read since it was last told to read them again. */
   private readonly readGroups = new Pending();
   private queue: Promise<unknown> = Promise.resolve();
   private timer?: ReturnType<typeof setTimeout>;
@@ -61,13 +65,14 @@ export class Sync {
     });
     context.replace(config.provider, 'syncConversationsCallback', async () => {
       await this.serial(() => this.list());
+      context.checkOpen();
       this.schedule(0);
       return this.conversations.sorted();
     });
     context.on('connection', ({ state }) => {
       if (state !== 'online') return;
       this.connects++;
-      this.readGroups.forEach((channel) => this.staleGroups.add(channel));
+      this.readGroups.forEach((channel) => this.touchGroup({ channel, settings: true }));
       this.schedule(0);
     });
     this.followReplies();
@@ -85,8 +90,12 @@ export class Sync {
   }
 
   /** Announces a change of the group soon. */
-  touchGroup(channel: wk.Channel): void {
-    this.staleGroups.add(channel);
+  touchGroup({ channel, members, count, settings }: GroupChange): void {
+    const before: GroupChange = this.staleGroups.get(channel.getChannelKey()) ?? { channel, members: [], settings };
+    const merged = members && before.members && new Map([...before.members, ...members].map((one) => [one.uid, one]));
+    const known = merged && merged.size <= CHANGES_MAX && !merged.get(this.context.im.config.uid as string)?.removed;
+    this.staleGroups.set(channel.getChannelKey(), !known ? { channel, settings: true }
+      : { channel, members: [...merged.values()], count: count ?? before.count, settings: settings || before.settings });
     this.schedule(HINT_MS);
   }
 
@@ -114,10 +123,12 @@ export class Sync {
     this.context.onClose(() => chatManager.removeMessageStatusListener(acknowledged));
   }
 
-  private hinted(type: string, data: ChannelFields): void {
+  private hinted(type: string, data: Hint): void {
     if (!/^(message|channel|conversation|group)_updated$/.test(type) || !data?.channel_id) return;
-    const stale = type === 'group_updated' ? this.staleGroups : type === 'channel_updated' ? this.staleHistory : this.staleRows;
-    stale.add(new this.context.sdk.Channel(data.channel_id, data.channel_type));
+    const { members, member_count: count } = data;
+    const channel = new this.context.sdk.Channel(data.channel_id, data.channel_type);
+    if (type === 'group_updated') return this.touchGroup({ channel, members, count, settings: !members?.length });
+    (type === 'channel_updated' ? this.staleHistory : this.staleRows).add(channel);
     this.schedule(HINT_MS);
   }
 
@@ -150,10 +161,11 @@ export class Sync {
     this.due = Infinity;
     if (!context.im.connectManager.connected() || context.closed) return;
     this.unresolved = false;
-    for (const [key, channel] of [...this.staleGroups]) {
+    for (const [key, change] of [...this.staleGroups]) {
       this.staleGroups.delete(key);
-      this.readGroups.delete(key);
-      context.emit('group', channel);
+      if (!change.members) this.readGroups.delete(key);
+      context.emit('members', change);
+      context.emit('group', change.channel);
     }
     const rows = [...this.staleRows.values()];
     if (reconnected || Date.now() - this.listedAt >= POLL_MS) await this.list();
@@ -177,6 +189,7 @@ export class Sync {
       const rows = await context.post<(MessageRow & ChannelFields)[]>('/message/sync', null);
       if (!rows.length) return;
       for (const row of rows) {
+        context.checkOpen();
         const channel = new context.sdk.Channel(row.channel_id, row.channel_type);
         context.im.chatManager.notifyCMDListeners(toMessage(context, channel, row));
       }

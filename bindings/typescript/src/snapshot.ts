@@ -1,0 +1,48 @@
+// Immutable views of a timeline. The SDK changes its messages in place, so a snapshot holds copies.
+import type * as wk from 'wukongimjssdk';
+import type { StreamMessage } from './streams.js';
+
+export type TimelineMessage = StreamMessage & {
+  /** Unique in the snapshot, and the same before and after an own message is stored. */
+  readonly key: string;
+  /** The reason code with which an own message was refused. */
+  readonly reason?: number;
+};
+
+export interface TimelineSnapshot {
+  /** Oldest first. Unless `hasNewer`, the unsent ones follow. One that has not changed is the same object as before. */
+  readonly messages: readonly TimelineMessage[];
+  readonly hasOlder: boolean;
+  readonly hasNewer: boolean;
+  /** The sequence number of the message that was the first unread one at the last jump to 'unread', or 0. */
+  readonly firstUnread: number;
+  readonly loading?: 'jump' | 'older' | 'newer';
+  /** Why the last load failed. */
+  readonly error?: unknown;
+}
+
+// Senders choose their client_msg_no, so it identifies only one's own messages, which have no id at first.
+export function keyOf(message: wk.Message): string {
+  return message.send && message.clientMsgNo ? `own ${message.clientMsgNo}` : message.messageID;
+}
+
+function hasAll(object: object, fields: object): boolean {
+  return Object.entries(fields).every(([name, value]) => Object.is((object as Record<string, unknown>)[name], value));
+}
+
+/** Returns `before` if nothing has changed. */
+export function nextSnapshot(before: TimelineSnapshot | undefined, rows: { message: wk.Message; reason?: number }[],
+  state: Omit<TimelineSnapshot, 'messages'>): TimelineSnapshot {
+  const known = new Map(before?.messages.map((message) => [message.key, message]));
+  const keys = new Set<string>();
+  const copies = rows.map(({ message, reason }): TimelineMessage => {
+    const key = keys.has(keyOf(message)) ? message.messageID : keyOf(message);
+    const copy = known.get(key);
+    keys.add(key);
+    if (copy && copy.reason === reason && hasAll(copy, message)) return copy;
+    return Object.freeze(Object.assign(Object.create(Object.getPrototypeOf(message)), message, { key, reason }));
+  });
+  const same = before?.messages.length === copies.length && hasAll(before.messages, copies);
+  const next = { ...state, messages: same ? before.messages : Object.freeze(copies) };
+  return before && hasAll(before, next) ? before : Object.freeze(next);
+}

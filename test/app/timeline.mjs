@@ -1,0 +1,277 @@
+// The adapter's timeline against the server's history, its member lists, and its silence after close.
+// SEEDS and STEPS lengthen the random walk.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { isDeepStrictEqual } from 'node:util';
+import { Server } from '../sdk/server.mjs';
+import { eventually, summary, test } from '../sdk/suite.mjs';
+import { App, RUNS, same } from './client.mjs';
+
+const [SEEDS, STEPS] = [Number(process.env.SEEDS ?? 2), Number(process.env.STEPS ?? 40)];
+const [PAGE, MAX] = [6, 18];
+const server = await Server.one({ tokenAuthOn: true, storage: { sync: false },
+  clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
+const group = (id) => ({ channel_id: id, channel_type: 2 });
+const say = (id, content, more) => server.send('eve', id, 2, { type: 1, content }, { wait: 1, ...more });
+const texts = (timeline) => Array.from(timeline.getSnapshot().messages, (m) => m.streamText || m.content.text);
+const apps = [];
+
+function check(name, body) {
+  return test(name, () => body().finally(() => apps.splice(0).forEach((c) => c.chat.close())));
+}
+
+async function sayMany(id, count) {
+  for (let i = 1; i <= count; i++) await say(id, `m${i}`);
+}
+
+// `c.hold(pattern)` keeps back the responses of some routes, which the server has already answered.
+async function open(uid, id, run = RUNS[1]) {
+  const c = new App(run, server);
+  let gate;
+  apps.push(Object.assign(c, { room: c.channel(id, 2), paths: [] }));
+  c.hold = (pattern) => {
+    const held = gate = Object.assign([], { pattern, release() { gate = undefined; held.splice(0).forEach((go) => go()); } });
+    return held;
+  };
+  return c.install(uid, { async fetch(url, init) {
+    c.paths.push(new URL(url).pathname);
+    const response = await fetch(url, init);
+    const body = await response.text();
+    if (gate?.pattern.test(url)) await new Promise((go) => gate.push(go));
+    return new Response(body, response);
+  } }).synced();
+}
+
+async function shown(c, options) {
+  const timeline = c.chat.timeline(c.room, { pageSize: PAGE, maxMessages: MAX, ...options });
+  timeline.subscribe(() => {});
+  await eventually('it opens', () => !timeline.getSnapshot().loading);
+  return timeline;
+}
+
+async function restore(name, skip, meanwhile) {
+  const { dir } = await server.post('/cluster/backup', { name });
+  await meanwhile?.();
+  await server.stop();
+  server.options.rootDir = `${server.folder}/${name}`;
+  await server.configure();
+  execFileSync(server.binary, ['restore', dir, '--config', server.config, ...skip ? ['--skip-seq', skip] : []], { stdio: 'pipe' });
+  await server.start();
+}
+
+async function history(id) {
+  return (await server.history('eve', id, 2, { start_message_seq: 1, limit: 10000, include: ['reactions'] })).messages;
+}
+
+// The snapshot is the server's history between its first and last message, and reaches each end that it claims.
+async function agrees(timeline, id, trace) {
+  const all = (await history(id)).map((row) => [row.message_seq, row.revoke ? 'recalled'
+    : atob(row.stream_data ?? '') || JSON.parse(atob(row.payload)).content, row.reactions?.length ?? 0]);
+  let [actual, expected] = [];
+  await eventually('the timeline agrees', () => {
+    const { messages, hasOlder, hasNewer, loading, error } = timeline.getSnapshot();
+    actual = Array.from(messages, (m) => [m.messageSeq, m.remoteExtra.revoke ? 'recalled' : m.streamText || m.content.text, m.reactions?.length ?? 0]);
+    expected = all.filter(([seq]) => (!hasOlder || seq >= actual[0]?.[0]) && (!hasNewer || seq <= actual.at(-1)?.[0]));
+    return !loading && !error && isDeepStrictEqual(actual, expected);
+  }, 90000).catch(() => assert.fail(`after ${trace.slice(-12)}:\n${JSON.stringify(actual)}\n${JSON.stringify(expected)}`));
+}
+
+function changesOf(c, timeline, random) {
+  const id = c.room.channelID;
+  let n = 0;
+  const change = (route, fields) => async () => {
+    const rows = (await history(id)).filter((row) => !row.revoke && !row.stream_data);
+    const near = rows.filter((row) => timeline.getSnapshot().messages.some((m) => m.messageSeq === row.message_seq));
+    const among = [rows, rows.slice(-2), near.length ? near : rows][Math.min(2, random(4))];
+    const row = among[random(among.length)];
+    await server.post(route, { ...group(id), login_uid: 'eve', message_id: row.message_idstr, ...fields(row) });
+  };
+  return {
+    burst: () => sayMany(id, [1, 1, 3, MAX + 2][random(4)]),
+    edit: change('/message/update', (row) => ({ expected_version: row.version ?? '0', expected_content_epoch: c.chat.api.epoch,
+      request_id: `r${++n}`, payload: btoa(JSON.stringify({ type: 1, content: `edit ${n}` })) })),
+    react: change('/message/reaction', (row) => ({ emoji: 'x', on: !row.reactions?.length })),
+    recall: change('/message/revoke', () => ({})),
+    remove: change('/message/delete', (row) => ({ message_id: undefined, message_seqs: [row.message_seq, row.message_seq + 1] })),
+    async stream() {
+      const event = { ...group(id), from_uid: 'eve', client_msg_no: `s${++n}` };
+      await say(id, '', { is_stream: 1, client_msg_no: event.client_msg_no });
+      for (const delta of ['a', 'b']) await server.post('/message/event', { ...event, event_id: delta, event_type: 'stream.delta', payload: { kind: 'text', delta } });
+      await server.post('/message/event', { ...event, event_id: 'end', event_type: 'stream.finish' });
+    },
+  };
+}
+
+async function walk(seed) {
+  let state = seed * 7919;
+  const random = (n) => Math.floor((state = state * 48271 % 2147483647) / 2147483647 * n);
+  const [id, trace] = [`walk${seed}`, []];
+  const any = (actions) => actions[trace[trace.push(Object.keys(actions)[random(Object.keys(actions).length)]) - 1]]();
+  await server.group(id, ['eve', id]);
+  await sayMany(id, 50);
+  const c = await open(id, id, RUNS[seed % 2]);
+  const timeline = await shown(c);
+  const changes = changesOf(c, timeline, random);
+  const faults = [];
+  timeline.subscribe(() => {
+    const { messages } = timeline.getSnapshot();
+    if (messages.length > MAX + 1 || new Set(messages.map((m) => m.key)).size < messages.length) faults.push(texts(timeline));
+  });
+  const moves = { older: timeline.older, newer: timeline.newer, newest: () => timeline.jump('newest'), unread: () => timeline.jump('unread'),
+    anywhere: () => timeline.jump(1 + random(100) + 1000 * (seed - random(2))) };
+  const steps = {
+    change: () => any(changes),
+    moves: () => Promise.all([any(moves), any(moves)]),
+    send: async () => c.acked((await Promise.all([c.send(id, 2, 'own'), changes.burst()]))[0]),
+    away: () => c.away(async () => { for (let i = 0; i < 3; i++) await any(changes); }),
+    async jump() {
+      const rows = await history(id);
+      const seq = rows[random(rows.length)].message_seq;
+      await timeline.jump(seq);
+      assert.ok(timeline.getSnapshot().messages.some((m) => m.messageSeq === seq), `${seq} is shown after ${trace.slice(-12)}`);
+    },
+    async slowPage() {
+      const [held, moved] = [c.hold(/messagesync/), any(moves)];
+      for (let i = 0; i < 2; i++) await any(changes);
+      held.release();
+      await moved;
+    },
+  };
+  for (let step = 0; step < STEPS; step++) {
+    if (step === STEPS >> 1) await c.away(() => restore(id, '1000').then(() => sayMany(id, 10)));
+    else await any(steps);
+    await agrees(timeline, id, trace);
+  }
+  const all = (await history(id)).map((row) => row.message_seq);
+  for (const [from, turn, more] of [['newest', 'older', 'hasOlder'], [1, 'newer', 'hasNewer']]) {
+    const met = new Set();
+    const note = () => timeline.getSnapshot().messages.forEach((m) => met.add(m.messageSeq));
+    for (await timeline.jump(from).then(note); timeline.getSnapshot()[more]; note()) await timeline[turn]();
+    same([...met].sort((a, b) => a - b), all);
+  }
+  same([faults, all.at(-1) - all[0] > 1000], [[], true]);
+}
+
+async function member(id, count, others = []) {
+  await server.group(id, ['eve', id, ...others]);
+  await sayMany(id, count);
+  return open(id, id);
+}
+
+async function reading() {
+  await check('only what was seen is read, and a jump passes over nothing', async () => {
+    const c = await member('reader', 40);
+    const unread = (n) => eventually(`${n} unread`, () => c.sdk.conversationManager.findConversation(c.room).unread === n);
+    await c.chat.read(c.room, 10);
+    const timeline = await shown(c);
+    same([timeline.getSnapshot().firstUnread, texts(timeline)[3]], [11, 'm11']);
+    timeline.seen(12);
+    await timeline.jump(30);
+    timeline.seen(31);
+    await unread(28);
+    await timeline.jump('newest');
+    timeline.seen(40);
+    await unread(0);
+    await sayMany('reader', 30);
+    await eventually('the window stays with its reader', () => timeline.getSnapshot().hasNewer && texts(timeline).includes('m40'));
+    for (const bad of [{ at: 0 }, { at: 'top' }, { pageSize: 201 }, { maxMessages: 10 }]) assert.throws(() => c.chat.timeline(c.room, bad), /must be an integer/);
+  });
+  await check('a slow page does not bring back a deleted message', async () => {
+    const c = await member('slow', 12);
+    const timeline = await shown(c, { at: 'newest' });
+    const [before, held, paged] = [timeline.getSnapshot(), c.hold(/messagesync/), timeline.older()];
+    await eventually('the page is read', () => held.length);
+    await server.post('/message/delete', { ...group('slow'), message_seqs: [2] });
+    await eventually('the deletion', () => c.updates.some((update) => update.deletedSeqs.length));
+    held.release();
+    await paged;
+    same([texts(timeline).slice(0, 2), before.messages.length], [['m1', 'm3'], PAGE]);
+    assert.equal(timeline.getSnapshot().messages.at(-1), before.messages.at(-1));
+  });
+  await check('it follows a restore that reuses numbers, a removal and a return', async () => {
+    const c = await member('restored', 2);
+    const timeline = await shown(c);
+    const shows = (text) => eventually(text, () => String(texts(timeline)) === text, 90000);
+    await restore('again', 0, () => say('restored', 'lost').then(() => shows('m1,m2,lost')).then(() => c.end()));
+    await c.away(() => say('restored', 'new'));
+    await shows('m1,m2,new');
+    await c.away(() => server.post('/channel/subscriber_remove', { ...group('restored'), subscribers: [c.uid] }));
+    await shows('');
+    await server.post('/channel/subscriber_add', { ...group('restored'), subscribers: [c.uid] });
+    await say('restored', 'welcome');
+    await eventually('the return', () => texts(timeline).includes('welcome'));
+  });
+  await check('a refused message can be resent or discarded, and then leaves the preview', async () => {
+    const c = await member('refused', 1);
+    const timeline = await shown(c);
+    const previews = () => c.sdk.conversationManager.conversations.map((one) => one.lastMessage.content.text);
+    const mute = (until) => server.post('/group/member', { ...group('refused'), member: c.uid, mute_until: until });
+    await mute(-1);
+    const sent = [await c.send('refused', 2, 'kept'), await c.send('refused', 2, 'dropped'), await c.send('reader', 2, 'outside')];
+    await Promise.all(sent.map((m) => c.acked(m)));
+    const [, kept, dropped] = timeline.getSnapshot().messages;
+    same([kept.reason > 1, c.chat.discard(dropped), c.chat.discard(sent[2]), previews().some((text) => /dropped|outside/.test(text))], [true, true, true, false]);
+    await mute(0);
+    assert.ok(c.chat.resend(kept));
+    await eventually('it is stored', () => timeline.getSnapshot().messages.find((m) => m.key === kept.key).messageSeq === 2);
+    c.end();
+    c.chat.discard(await c.send('refused', 2, 'offline'));
+    await eventually('it is gone', () => String(texts(timeline)) === 'm1,kept');
+    same([previews(), kept.status], [['kept'], c.names.MessageStatus.Fail]);
+  });
+}
+
+async function others() {
+  await check('a member change does not read a long list again', async () => {
+    const c = await member('hall', 0, Array.from({ length: 450 }, (_, i) => `u${i}`));
+    const find = (uid) => c.sdk.channelManager.getSubscribes(c.room).find((one) => one.uid === uid);
+    await server.post('/profile/set', { uid: 'dana', name: 'Dana' });
+    await c.sdk.channelManager.syncSubscribes(c.room);
+    c.paths.length = 0;
+    await server.post('/group/member', { ...group('hall'), member: 'u7', mute_until: -1 });
+    await server.post('/channel/subscriber_add', { ...group('hall'), subscribers: ['dana'] });
+    await server.post('/channel/subscriber_remove', { ...group('hall'), subscribers: ['u8'] });
+    await eventually('all three', () => find('u7').orgData.mute_until === -1 && find('dana')?.name === 'Dana' && !find('u8'));
+    same(c.paths.filter((path) => path === '/channel/subscribers'), []);
+    await c.away(() => server.post('/channel/subscriber_remove', { ...group('hall'), subscribers: ['u9'] }));
+    await eventually('what was missed', () => !find('u9'));
+  });
+  await check('late responses do not reach the next user', async () => {
+    await server.group('private', ['eve']);
+    await server.post('/profile/set', { ...group('private'), name: 'Secret' });
+    const c = await member('private', 1);
+    const { channelManager } = c.sdk;
+    const [held, timeline, eve] = [c.hold(/subscribers|messagesync|profiles/), c.chat.timeline(c.room), c.channel('evelyn', 1)];
+    await server.post('/profile/set', { uid: 'evelyn', name: 'Evelyn' });
+    timeline.subscribe(() => {});
+    const late = [timeline.jump(1), channelManager.syncSubscribes(c.room), channelManager.fetchChannelInfo(eve)];
+    await eventually('all are answered', () => held.length >= 3);
+    late.push(channelManager.fetchChannelInfo(c.room));
+    await c.install('next').synced();
+    await channelManager.fetchChannelInfo(eve);
+    held.release();
+    await Promise.all(late);
+    same([texts(timeline), channelManager.getSubscribes(c.room), channelManager.getChannelInfo(c.room), channelManager.getChannelInfo(eve).title],
+      [[], [], undefined, 'Evelyn']);
+  });
+  await check('a 401 that Alipay or DingTalk reports as a failure renews the token', async () => {
+    const { ClientApi, uniPlatform } = new App(RUNS[1], server).adapter;
+    for (const status of ['status', 'statusCode']) {
+      const tokens = [await server.token('ali', 1), 'old'];
+      const platform = uniPlatform(({ url, header, success, fail }) => fetch(url, { headers: header }).then(async (r) =>
+        (r.ok ? success : fail)({ [status]: r.status, data: await r.text(), errMsg: 'http status error' })));
+      assert.ok((await new ClientApi({ url: 'http://127.0.0.1:5400', uid: 'ali', token: () => tokens.pop(), platform }).get('/route', {}, 1)).ws_addr);
+    }
+  });
+}
+
+try {
+  await server.start();
+  await reading();
+  await others();
+  // Last, because their skipped numbers also apply to new channels.
+  for (let seed = 1; seed <= SEEDS; seed++) await check(`a random walk agrees with the history, seed ${seed}`, () => walk(seed));
+} finally {
+  await server.end();
+}
+process.exit(summary());

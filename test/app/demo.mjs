@@ -74,9 +74,10 @@ async function story(context) {
     await anna.click('[data-mode="make"]');
     await anna.fill('#chat-id', 'Book club');
     await anna.fill('#chat-members', 'ben');
-    await anna.click('dialog .primary');
+    for (const target of ['dialog .primary', '#confirm-unknown', 'dialog .primary']) await anna.click(target);
     await say(anna, 'Welcome');
     await ben.click('.chat-row[data-key^="2:"]');
+    await eventually(() => texts(ben), ['Welcome']);
     await ben.click('#members');
     await ben.waitForSelector('.member-list [data-uid="anna"] .presence');
     await ben.keyboard.press('Escape');

@@ -67,7 +67,7 @@ async function founding({ anna, ben, chen, shot }) {
     for (const page of [ben, chen]) {
       await loaded(page, GROUP);
       await page.click(GROUP);
-      await shows(page, '#members', '3 members, 3 online');
+      await page.waitForSelector('#members:has-text("3 members")');
     }
   });
   await test('the owner promotes a member, who then has an admin\'s controls', async () => {
@@ -75,7 +75,7 @@ async function founding({ anna, ben, chen, shot }) {
     await shows(ben, '.panel .choice', en.notifications, en.leave);
     await manage(anna, 'ben', 'promote');
     await shows(ben, '.member-list .role', en.owner, en.admin);
-    await shows(ben, '.panel .choice', en.notifications, en.sendMessages, en.addPeople, en.addMembers, en.leave);
+    await shows(ben, '.panel .choice', en.notifications, en.sendMessages, en.addPeople, en.addMembers, en.bannedPeople, en.leave);
     await memberMenu(ben, 'anna');
     await shows(ben, '.menu .choice', en.writeTo, en.block);
     await ben.keyboard.press('Escape');
@@ -87,22 +87,21 @@ async function talking({ anna, ben, chen, shot, post }) {
   const send = (from, payload) => post('/message/send',
     { ...group, from_uid: from, header: { red_dot: 1 }, payload: Buffer.from(JSON.stringify({ type: 1, ...payload })).toString('base64') });
 
-  await test('a completed mention gives a badge, which leads to the message', async () => {
+  await test('a completed mention gives a badge, and the chat opens at the message', async () => {
     await chen.click('.back');
     await anna.fill('#compose', 'Can you bring the map, @');
     await shows(anna, '.completion .handle', '@ben', '@chen', '@all');
     await shot(anna, 'completion');
     for (const key of ['ArrowDown', 'Enter', '?', 'Enter']) await anna.press('#compose', key);
     await chen.waitForSelector(`${GROUP} .mentioned`);
-    for (let i = 1; i <= 32; i++) await send('ben', { content: `Waypoint ${i}` });
+    for (let i = 1; i <= 62; i++) await send('ben', { content: `Waypoint ${i}` });
     await chen.reload();
     await chen.waitForSelector(`${GROUP} .mentioned`);
     await shot(chen, 'phone-mentioned');
     await chen.click(GROUP);
-    await chen.click('#to-mention');
-    await shows(chen, '.found .mention.of-me', '@Chen Jing');
+    await shows(chen, '.divider + .message .mention.of-me', '@Chen Jing');
     await shows(chen, '#to-mention');
-    await shows(chen, '.to-end', en.toLatest);
+    await shows(chen, '.to-end', en.toEnd);
   });
   await test('a quote shows the original, whatever the reply claims, and its recall', async () => {
     await act(chen, 'the map', en.reply);

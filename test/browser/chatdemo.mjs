@@ -71,6 +71,8 @@ async function startChat(page, mode, id, members) {
   await page.fill('#chat-id', id);
   if (members) await page.fill('#chat-members', members);
   await page.click('dialog .primary');
+  await page.waitForFunction(() => !document.querySelector('dialog') || document.querySelector('#confirm-unknown').checkVisibility());
+  if (await page.isVisible('#confirm-unknown')) for (const target of ['#confirm-unknown', 'dialog .primary']) await page.click(target);
   await page.waitForSelector('#thread-name');
   await eventually(() => page.textContent('#thread-name'), id);
 }
@@ -324,12 +326,12 @@ export const chatdemo = {
     await online(alice);
     await eventually(() => badge(alice, 'news'), '75');
     await alice.click(row('news'));
-    await eventually(() => lastText(alice), 'News number 75');
+    await eventually(async () => (await texts(alice))[0], 'News number 1');
     const first = await texts(alice);
     assert.ok(first.length < 75, 'one page is not everything');
     const limit = Date.now() + 20000;
     while ((await texts(alice)).length < 75 && Date.now() < limit) {
-      await alice.$eval('.scroller', (e) => { e.scrollTop = 0; });
+      await alice.$eval('.scroller', (e) => { e.scrollTop = e.scrollHeight; });
       await sleep(100);
     }
     assert.deepEqual(await texts(alice), Array.from({ length: 75 }, (_, i) => `News number ${i + 1}`));
@@ -343,6 +345,7 @@ export const chatdemo = {
       channel_type: 1, client_msg_no: 'news-76', payload: payload('News number 76') });
     await alice.waitForSelector(`.to-end:has-text("${TEXTS.en.toEnd}")`);
     assert.ok(await alice.$eval('.scroller', (e) => e.scrollTop < 100));
+    await eventually(() => lastText(alice), 'News number 76');
     await alice.click('.to-end');
     await alice.waitForSelector('.to-end', { state: 'hidden' });
   },

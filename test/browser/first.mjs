@@ -32,6 +32,7 @@ async function chat(context, link) {
     await anna.click('.tabs [data-mode="person"]');
     await anna.fill('#chat-id', 'ben');
     await anna.click('dialog .primary');
+    await anna.waitForSelector('#thread-name:text-is("ben")');
     await say(anna, 'Hello Ben');
     await ben.click('.chat-row[data-key="1:anna"]');
     await sees(ben, 'Hello Ben');

@@ -1,6 +1,7 @@
 // Verifies a deployment through its nginx: two users chat, and the guest opens the console.
 // usage: node verify.mjs NODES_ONLINE
 import { withBrowser } from '../browser/browser.mjs';
+import { startChat } from '../browser/chatdemo.mjs';
 
 const online = Number(process.argv[2]);
 
@@ -35,10 +36,7 @@ const sees = (page, text) => page.waitForSelector(`.message .text:text-is("${tex
 async function usersChat(context) {
   const anna = await signIn(context, `anna${online}`);
   const ben = await signIn(context, `ben${online}`);
-  await anna.click('#new-chat');
-  await anna.click('.tabs [data-mode="person"]');
-  await anna.fill('#chat-id', `ben${online}`);
-  await anna.click('dialog .primary');
+  await startChat(anna, 'person', `ben${online}`);
   await say(anna, 'Hello Ben');
   await ben.click(`.chat-row[data-key="1:anna${online}"]`);
   await sees(ben, 'Hello Ben');

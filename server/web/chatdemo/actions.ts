@@ -1,5 +1,5 @@
 // What users can do with a stored message: reply, react, copy, edit, recall and report.
-import { whyLocked } from './composer.js';
+import { tooLong, whyLocked } from './composer.js';
 import { confirmDialog, formDialog, menu } from './controls.js';
 import { rank } from './directory.js';
 import { h } from './dom.js';
@@ -14,11 +14,12 @@ const EMOJI = ['👍', '❤️', '😂', '🎉', '😮', '🙏'];
 
 function editDialog(store: Store, c: Chat, m: Message): void {
   const seen = { ...m };
-  const field = h('textarea', { id: 'edit-text', rows: 4, maxlength: 5000, value: m.text,
+  const field = h('textarea', { id: 'edit-text', rows: 4, value: m.text,
     'aria-label': t('editMessage') });
   const submit = async () => {
     const text = field.value.trim();
     if (!text) throw new Error(t('editEmpty'));
+    if (tooLong(text)) throw new Error(tooLong(text));
     if (text !== seen.text) await store.connection.edit(seen, text, mentionIn(c, text, labelsOf(store, seen.mention)));
   };
   formDialog({ title: t('editMessage'), verb: t('save'), submit }, field);

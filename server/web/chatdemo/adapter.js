@@ -4,42 +4,25 @@ import { install } from 'wkim-client';
 import * as sdk from 'wukongimjssdk';
 import { describe, references, TEXT } from './content.js';
 
-const SYSTEM_UID = '____system';
+const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
 const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
 
-// What the events of a stored message say so far; undefined: it has none.
-function streamOf(meta) {
-  if (!meta?.has_events) return undefined;
-  const main = meta.events?.find((l) => l.event_key === 'main');
-  const done = meta.completed || (main !== undefined && main.status !== 'open');
-  return {
-    text: String(main?.snapshot?.text ?? ''),
-    done,
-    whole: done,
-    broken: main?.status === 'error' || main?.status === 'cancelled',
-  };
-}
+const STATES = { [sdk.MessageStatus.Wait]: 'sending', [sdk.MessageStatus.Fail]: 'failed' };
 
-// Senders choose their client_msg_no, so it identifies only one's own messages, which have no id at first.
-const keyOf = (m) => m.send && m.clientMsgNo ? `own ${m.clientMsgNo}` : m.messageID;
-
-// The id is read from the text, because it does not fit into a number.
-function plainEvent({ type, data, dataJson: json }) {
-  return { type, id: /"message_id":([1-9]\d*)|$/.exec(new TextDecoder().decode(data))[1], no: json?.client_msg_no,
-    from: json?.from_uid === SYSTEM_UID ? '' : json?.from_uid, channelType: json?.channel_type,
-    channelId: json?.channel_id, key: json?.event_key, payload: json?.payload };
-}
+const streamOf = (text, status) => status &&
+  { text: text ?? '', done: status !== 'open', broken: status === 'error' || status === 'cancelled' };
 
 function plain(m) {
   const unstored = Boolean(m.header.noPersist || m.header.syncOnce);
   const stored = m.remoteExtra.extra?.message_idstr ? m.remoteExtra : undefined;
   return {
     source: m,
-    key: keyOf(m),
-    no: m.clientMsgNo,
+    key: m.key,
+    state: STATES[m.status] ?? 'sent',
+    reason: m.reason,
     id: m.messageID,
     seq: unstored ? 0 : m.messageSeq ?? 0,
     unstored,
@@ -47,11 +30,11 @@ function plain(m) {
     channelId: m.channel.channelID,
     channelType: m.channel.channelType,
     at: m.timestamp,
-    stream: streamOf(stored?.extra.event_meta) ??
-      (m.setting.streamOn ? { text: '', done: false, whole: !stored } : undefined),
+    stream: streamOf(m.streamText, m.streamStatus),
     version: stored?.extraVersion,
     recalled: Boolean(stored?.revoke),
-    reactions: m.reactions,
+    reactions: m.reactions ?? [],
+    picture: undefined,
     ...references(m.content),
     ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
       m.fromUID),
@@ -63,7 +46,6 @@ export class Link {
   constructor(options, tell) {
     this.options = options;
     this.tell = tell;
-    this.unsent = new Map(); // by client_seq: what the server has not accepted yet
     this.removers = [];
   }
 
@@ -72,36 +54,45 @@ export class Link {
     this.removers.push(() => manager[`remove${name}Listener`](listener));
   }
 
+  // A token can expire, and a user be banned, while the connection stays open.
+  async fetch(url, init) {
+    const response = await (this.options.fetch ?? fetch)(url, init);
+    const { code, msg } = [401, 403].includes(response.status) ? await response.clone().json().catch(() => ({})) : {};
+    const reason = { unauthorized: AUTH_FAIL, user_banned: BANNED }[code];
+    if (reason && !this.ended) {
+      this.changed({ state: 'failed', reason, text: msg });
+      this.chat.im.disconnect();
+    }
+    return response;
+  }
+
+  changed(link) {
+    if (this.ended) return;
+    this.ended = link.state === 'kicked' || link.state === 'failed';
+    this.tell.onState(link);
+  }
+
   start() {
     const { tell } = this;
-    const chat = this.chat = install(sdk, { ...this.options, store: sessionStorage });
-    const { chatManager, conversationManager, eventManager } = chat.im;
-    chat.on('connection', tell.onState);
+    const chat = this.chat = install(sdk, { ...this.options, fetch: (url, init) => this.fetch(url, init), store: sessionStorage });
+    const { chatManager, conversationManager } = chat.im;
+    chat.on('connection', (link) => this.changed(link));
     chat.on('synced', tell.onSynced);
     chat.on('error', tell.onProblem);
     chat.on('profile', ({ channel, ...profile }) => tell.onProfile(chatOf(channel), profile));
-    chat.on('group', (channel) => tell.onGroup(chatOf(channel)));
+    chat.on('members', ({ channel, ...change }) => tell.onGroup(chatOf(channel), change));
     chat.on('typing', ({ channel, uids }) => tell.onTyping(chatOf(channel), uids));
     chat.on('update', ({ channel, messages, ...rest }) =>
       tell.onUpdate({ id: channel.channelID, type: channel.channelType, messages: messages.map(plain), ...rest }));
-    this.listen(chatManager, 'Message', (m) => {
-      if (m.status !== sdk.MessageStatus.Wait) return tell.onMessage(plain(m));
-      this.unsent.set(m.clientSeq, m);
-      return tell.onMessage({ ...plain(m), state: 'sending' });
-    });
-    this.listen(chatManager, 'MessageStatus', ({ clientSeq, reasonCode }) => {
-      const m = this.unsent.get(clientSeq);
-      if (reasonCode === sdk.ReasonCode.success) this.unsent.delete(clientSeq);
-      if (m) tell.onAck(plain(m), reasonCode);
-    });
+    this.listen(chatManager, 'Message', (m) => tell.onMessage(plain(m)));
     this.listen(conversationManager, 'Conversation', ({ channel, unread, timestamp, lastMessage, simpleReminders }, action) =>
       tell.onConversation({ id: channel.channelID, type: channel.channelType, unread, at: timestamp,
         last: lastMessage ? plain(lastMessage) : null, removed: action === sdk.ConversationAction.remove,
         mention: simpleReminders[0]?.messageSeq ?? 0, ...chat.flags(channel) }));
-    this.listen(eventManager, 'Event', (event) => tell.onEvent(plainEvent(event)));
   }
 
   stop() {
+    this.ended = true;
     for (const remove of this.removers) remove();
     this.chat.close();
   }
@@ -135,14 +126,23 @@ export class Link {
   }
 
   discard(m) {
-    this.unsent.delete(m.source.clientSeq);
     this.chat.discard(m.source);
   }
 
-  // Messages ascending by seq; before 0: the newest.
-  async messages(c, before, limit) {
-    const options = Object.assign(new sdk.SyncOptions(), { startMessageSeq: before, limit });
-    return (await this.chat.im.chatManager.syncMessages(channelOf(c), options)).map(plain);
+  // A message stays one object for as long as the timeline holds it. The window is several screens high.
+  timeline(c, onChange) {
+    const timeline = this.chat.timeline(channelOf(c), { maxMessages: Math.max(180, Math.ceil(innerHeight / 8)) });
+    let known = new Map();
+    const stop = timeline.subscribe(() => {
+      const { messages, ...view } = timeline.getSnapshot();
+      known = new Map(messages.map((m) => {
+        const row = known.get(m.key);
+        return [m.key, row?.source === m ? row : Object.assign(row ?? {}, plain(m))];
+      }));
+      onChange([...known.values()], view);
+    });
+    const { jump, older, newer, seen } = timeline;
+    return { jump, older, newer, seen, stop };
   }
 
   async search(text, page) {
@@ -151,7 +151,8 @@ export class Link {
   }
 
   reads(c) {
-    return this.chat.reads(channelOf(c)).catch((error) => error.status === NO_RECEIPTS ? [] : Promise.reject(error));
+    return this.chat.reads(channelOf(c)).catch((error) =>
+      error.status === NO_RECEIPTS || error.code === 'channel_not_accessible' ? [] : Promise.reject(error));
   }
 
   // An older server's API port lists plain uids.
@@ -159,8 +160,8 @@ export class Link {
     return (await this.chat.members(channelOf(c), { limit })).map((member) => member.uid ? member : { uid: member });
   }
 
-  async original(m) {
-    const original = await this.chat.original(m.source);
+  async original(c, messageSeq) {
+    const original = await this.chat.original({ channel: channelOf(c), content: { reply: { messageSeq } } });
     return original ? plain(original) : null;
   }
 
@@ -179,7 +180,6 @@ export class Link {
   setProfile(changes, group) { return this.chat.setProfile(changes, group && channelOf(group)); }
   typing(c) { this.chat.typing(channelOf(c)); }
   report(m, reason) { return this.chat.report(m.source, reason); }
-  read(c, seq) { return this.chat.read(channelOf(c), seq); }
   clear(c, seq) { return this.chat.clear(channelOf(c), seq); }
   settings(c, changes) { return this.chat.settings(channelOf(c), changes); }
   fileUrl(c, file) { return this.chat.fileUrl(channelOf(c), file); }

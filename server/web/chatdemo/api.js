@@ -1,6 +1,6 @@
 // What an app's back-end does: tokens, and groups unless clientApi.selfService is on. With clientApi.addr, the page
 // asks demo.backendUrl for them. Without it, the page plays the back-end itself, which needs an open HTTP API.
-import { t } from './i18n.js';
+import { reasonText, t } from './i18n.js';
 
 const LIMIT_MS = 15000;
 export const PERSON = 1;
@@ -46,6 +46,7 @@ async function call(base, path, body, refused, headers = {}) {
   }
   if (answer.status === 401) throw new Error(t(refused));
   const data = await answer.json().catch(() => null);
+  if (data?.code === 'user_banned') throw new Error(t('accountBanned'));
   if (!answer.ok) throw new Error(t('httpError', { why: data?.msg ?? answer.status }));
   return data;
 }
@@ -96,7 +97,7 @@ class OpenApi {
     const answer = await this.call('/user/token', { uid, token, device_flag: 1, device_level: 0 });
     // A banned user is answered 200 with a reason code in the body.
     if (answer?.status !== undefined && answer.status !== 200)
-      throw new Error(t('httpError', { why: t('reason', { code: answer.status }) }));
+      throw new Error(t('httpError', { why: reasonText(answer.status) }));
     checkAddress(await this.call('/route'));
     return token;
   }

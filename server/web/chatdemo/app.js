@@ -107,6 +107,7 @@ function enter(s) {
 
 function signOut() {
   const { uid } = store;
+  if (store.link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
   store.stop();
   store = session = null;
   dropSession();

@@ -4,16 +4,24 @@ import { toolButton } from './controls.js';
 import { isMuted, rank } from './directory.js';
 import { h, icon, setText } from './dom.js';
 import { momentText, t } from './i18n.js';
+import { endText } from './link.js';
 import { completion, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { attachButton } from './pictures.js';
 import { quoteView } from './quote.js';
 
 const HEIGHT_MAX_PX = 160;
+const TEXT_MAX = 5000;
+
+/** Empty if the text may be sent. */
+export function tooLong(text: string): string {
+  return text.length > TEXT_MAX ? t('tooLong', { n: text.length, max: TEXT_MAX }) : '';
+}
 
 /** Empty if nothing is known to stand in the way. */
 export function whyLocked(store: Store, c: Chat): string {
   const { group } = c;
+  if (endText(store.link)) return endText(store.link);
   if (c.type === PERSON) return store.directory.blocked.has(c.id) ? t('youBlocked') : '';
   if (c.outside) return store.api.joinGroup ? '' : t('notMember'); // Where anybody can join, a message can wait for that.
   if (!group) return '';
@@ -23,12 +31,13 @@ export function whyLocked(store: Store, c: Chat): string {
 
 function lockView(store: Store, c: Chat): View {
   const text = h('span', { id: 'locked' });
-  const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, c.type === PERSON
-    && h('button', { class: 'link', type: 'button', onclick: () => store.attempt(store.directory.block(c.id, false)) }, t('unblock')));
+  const unblock = h('button', { class: 'link', type: 'button', onclick: () => store.attempt(store.directory.block(c.id, false)) }, t('unblock'));
+  const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, unblock);
   return {
     node,
     draw() {
       setText(text, whyLocked(store, c));
+      unblock.hidden = text.textContent !== t('youBlocked');
       node.hidden = !text.textContent;
     },
   };
@@ -36,23 +45,27 @@ function lockView(store: Store, c: Chat): View {
 
 export function composer(store: Store, c: Chat): View & { focus(): void; reply(to?: Message): void } {
   const { draft } = c;
-  const field: HTMLTextAreaElement = h('textarea', { id: 'compose', rows: 1, maxlength: 5000, value: draft.text,
+  const field: HTMLTextAreaElement = h('textarea', { id: 'compose', rows: 1, value: draft.text,
     'aria-label': t('message'), 'aria-controls': 'completion' });
   const button = h('button', { class: 'round', type: 'submit', id: 'send', 'aria-label': t('send'), title: t('send') }, icon('send'));
   const [lock, names, quote] = [lockView(store, c), completion(store, c, field), quoteView(store, c, () => draft.reply)];
   const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
+  const excess = h('p', { class: 'why excess', id: 'too-long', role: 'alert' });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
-    h('div', { class: 'entry' }, names.node, replying,
+    h('div', { class: 'entry' }, names.node, replying, excess,
       h('div', { class: 'row' }, field, store.config.files ? attachButton(store, c) : null)), button);
 
   function fit(): void {
     draft.text = field.value;
     field.style.height = 'auto';
     field.style.height = `${Math.min(field.scrollHeight, HEIGHT_MAX_PX)}px`;
-    button.disabled = field.value.trim() === '';
+    setText(excess, tooLong(field.value.trim()));
+    button.disabled = !field.value.trim() || Boolean(excess.textContent);
+    if (store.open === c) store.drafts.save(c);
   }
   function draw(): void {
     for (const view of [lock, names, quote]) view.draw();
+    store.drafts.save(c, c.type === PERSON ? '' : store.directory.profile(c.id, c.type).name);
     form.hidden = !lock.node.hidden;
     replying.hidden = !draft.reply;
     field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : 'message');
@@ -64,7 +77,7 @@ export function composer(store: Store, c: Chat): View & { focus(): void; reply(t
   }
   function submit(): void {
     const text = field.value.trim();
-    if (!text) return;
+    if (!text || tooLong(text)) return;
     store.send(c, text, { mention: mentionIn(c, text, draft.named), reply: draft.reply });
     field.value = '';
     draft.named.clear();

@@ -3,15 +3,16 @@ import { GROUP, PERSON } from './api.js';
 import { formDialog, keepDrawn } from './controls.js';
 import { h } from './dom.js';
 import { t } from './i18n.js';
-import { picker, suggestions, tellSkipped } from './person.js';
+import { picker, suggestions, tellSkipped, unknownIds } from './person.js';
 import { pictureUpload } from './profile.js';
 
 export function badName(id) {
   return /[@#&\s]/.test(id);
 }
 
-async function makeGroup(store, name, uids, picture) {
+async function makeGroup(store, name, uids, picture, unknown) {
   if (!uids.length || uids.some(badName)) throw new Error(t(uids.length ? 'idBad' : 'membersMissing'));
+  await unknown.check(uids);
   const { id, skipped } = store.api.selfService ? await store.connection.makeGroup(name, uids)
     : { id: await store.api.makeGroup(name, [store.uid, ...uids]) };
   const avatar = await picture.value();
@@ -30,6 +31,7 @@ export function newChatDialog({ store, onStart }) {
   const contacts = suggestions(store, id, open, () => false);
   const members = picker(store, [uid]);
   const picture = pictureUpload(uid, '');
+  const unknown = unknownIds(store);
   const labels = { person: t('withPerson'), join: t('joinGroup'), make: t('makeGroup') };
   const tabs = api.modes.map((m) => h('button', { type: 'button', 'data-mode': m,
     onclick: () => show(m) }, labels[m]));
@@ -38,6 +40,7 @@ export function newChatDialog({ store, onStart }) {
     mode = next;
     for (const tab of tabs) tab.setAttribute('aria-pressed', String(tab.dataset.mode === mode));
     idLabel.textContent = mode === 'person' ? t('personId') : t('groupId');
+    unknown.node.hidden = true;
     contacts.node.hidden = mode !== 'person';
     members.node.hidden = mode !== 'make';
     picture.node.hidden = mode !== 'make' || !store.config.files || !store.directory.writable;
@@ -59,15 +62,16 @@ export function newChatDialog({ store, onStart }) {
   }
 
   async function submit() {
-    const name = mode === 'person' ? id.value.trim().replace(/^@/, '') : id.value.trim();
+    const name = mode === 'person' ? contacts.first() ?? id.value.trim().replace(/^@/, '') : id.value.trim();
     if (mistake(name)) throw new Error(mistake(name));
+    if (mode === 'person') await unknown.check([name]);
     if (mode === 'join') await api.joinGroup(name, [uid]);
-    open(mode === 'make' ? await makeGroup(store, name, members.uids(), picture) : name);
+    open(mode === 'make' ? await makeGroup(store, name, members.uids(), picture, unknown) : name);
   }
 
   const dialog = formDialog({ title: t('newChat'), verb: t('start'), submit },
     h('div', { class: 'tabs', role: 'group', 'aria-label': t('newChat') }, tabs),
-    picture.node, idLabel, id, contacts.node, members.node);
+    picture.node, idLabel, id, contacts.node, members.node, unknown.node);
   keepDrawn(store, dialog, () => { contacts.draw(); members.draw(); });
   show('person');
 }

@@ -8,6 +8,14 @@ const MEMBERS_MAX = 1000; // for roles and mentions; a back-end's group can be f
 const POLLED_MAX = 200;
 const NO_PROFILE: Profile = { name: '', avatar: '', logo: '' };
 
+interface Change {
+  members?: (Member & { removed?: boolean })[];
+  count?: number;
+  settings: boolean;
+}
+
+const byRank = (a: Member, b: Member): number => rank(b.role) - rank(a.role);
+
 export function rank(role: Role = 'member'): number {
   return ['member', 'admin', 'owner'].indexOf(role);
 }
@@ -60,12 +68,23 @@ export class Directory {
     return [...new Set(uids)].filter((uid) => uid !== this.store.uid && uid !== this.store.robot && !this.blocked.has(uid));
   }
 
-  /** Reads again what the header, the panel and the composer of a chat show. */
-  refresh(c: Chat): void {
-    void this.ask(c.id, c.type, 0);
+  /** Whether anybody is known to have this uid. The client API does not tell who has an account. */
+  async knows(uid: string): Promise<boolean> {
+    const { api, robot } = this.store;
+    if (uid === robot || this.blocked.has(uid) || this.contacts().includes(uid)) return true;
+    await this.ask(uid, PERSON, 0);
+    return Boolean(this.profile(uid).name || await api.isKnown?.(uid).catch(() => false));
+  }
+
+  /** Brings up to date what the header, the panel and the composer of a chat show. */
+  refresh(c: Chat, change?: Change): void {
+    const thorough = !change && (c.type === PERSON || c.inspected); // A group's hints keep its profile current.
+    if (thorough) void this.ask(c.id, c.type, 0);
     const read = async (): Promise<void> => {
-      await this.readBlocked();
-      if (c.type === GROUP) await this.readGroup(c);
+      if (thorough) await this.readBlocked();
+      if (c.type !== GROUP) return;
+      const patched = change && this.patch(c, change);
+      if (!patched || change.settings) await this.readGroup(c, patched ? c.members : undefined);
     };
     this.reading.set(c, (this.reading.get(c) ?? Promise.resolve()).then(read).catch((error) => {
       if (!error.temporary) this.store.problem(error);
@@ -89,13 +108,32 @@ export class Directory {
     await this.readBlocked();
   }
 
-  private async readGroup(c: Chat): Promise<void> {
+  /** Returns false if the members have to be read instead. */
+  private patch(c: Chat, { members, count }: Change): boolean {
+    const { group } = c;
+    if (!members || !c.members || !group) return false;
+    const all = new Map(c.members.map((member) => [member.uid, member]));
+    const whole = all.size >= group.member_count;
+    if (all.size < POLLED_MAX && members.some(({ uid, removed }) => !removed && !all.has(uid))) return false; // for who is online
+    for (const { removed, uid, ...standing } of members) {
+      if (removed) all.delete(uid);
+      else if (whole || all.has(uid)) all.set(uid, { ...all.get(uid), uid, ...standing });
+      if (standing.role === 'owner') group.owner = uid;
+      if (uid === this.store.uid) Object.assign(group, standing);
+    }
+    group.member_count = count ?? group.member_count;
+    c.members = [...all.values()].sort(byRank);
+    this.changed();
+    return !whole || all.size === group.member_count;
+  }
+
+  private async readGroup(c: Chat, known?: Member[]): Promise<void> {
     const { connection } = this.store;
     try {
       const [group, members] = await Promise.all(
         [this.readable ? connection.group('info', c).catch(unlessOff) : undefined,
-          connection.members(c, c.inspected ? undefined : MEMBERS_MAX)]);
-      Object.assign(c, { group, outside: false, members: members.sort((a: Member, b: Member) => rank(b.role) - rank(a.role)) });
+          known ?? connection.members(c, c.inspected ? undefined : MEMBERS_MAX)]);
+      Object.assign(c, { group, outside: false, members: members.sort(byRank) });
     } catch (error) {
       if ((error as { code?: string }).code !== 'channel_not_accessible') throw error;
       Object.assign(c, { group: undefined, outside: true, members: [] });

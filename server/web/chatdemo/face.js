@@ -7,7 +7,8 @@ const DIRECTION_MARKS = /[\u202a-\u202e\u2066-\u2069]/g; // They would reorder t
 
 export function nameOf(store, id, type = PERSON) {
   if (id && id === store.robot && type === PERSON) return t('robot');
-  return store.directory.profile(id, type).name.replace(DIRECTION_MARKS, '').trim() || id;
+  const name = store.directory.profile(id, type).name || (store.drafts.get(`${type}:${id}`).title ?? '');
+  return name.replace(DIRECTION_MARKS, '').trim() || id;
 }
 
 // Anybody can choose any name, so the uid goes with it.

@@ -2,13 +2,24 @@
 import { h } from './dom.js';
 import { reasonText, t } from './i18n.js';
 
+const BANNED = 19;
+const KICKED = 12;
+
+// Why the session is over; '': it is not. All kicks have one reason code, so the server's words tell them apart.
+export function endText({ state, reason = 0, text = '' }) {
+  if (state !== 'kicked' && state !== 'failed') return '';
+  if (reason === BANNED || /banned/.test(text)) return t('accountBanned');
+  if (/erased/.test(text)) return t('accountErased');
+  if (/expired/.test(text)) return t('sessionExpired');
+  if (/revoked/.test(text) || (reason === KICKED && !/other device|其他设备/.test(text))) return t('signedOut');
+  return t(state, { why: reasonText(reason) });
+}
+
 function textOf(link, deadline, waiting) {
   switch (link.state) {
     case 'online': return t('online');
     case 'waiting': return t(waiting, { s: Math.max(0, Math.ceil((deadline - Date.now()) / 1000)) });
-    case 'kicked': return t('kicked', { why: reasonText(link.reason) });
-    case 'failed': return t('failed', { why: reasonText(link.reason) });
-    default: return t('connecting');
+    default: return endText(link) || t('connecting');
   }
 }
 

@@ -54,7 +54,7 @@ function textView(store, c, m) {
   return {
     node,
     draw() {
-      const now = `${m.stream?.done} ${m.stream?.text.length} ${[...labelsOf(store, m.mention).keys()]}`;
+      const now = `${m.stream?.done} ${m.stream?.text} ${[...labelsOf(store, m.mention).keys()]}`;
       if (now === drawn || (m.picture && !m.stream)) return;
       drawn = now;
       node.classList.toggle('grows', m.stream?.done === false);
@@ -64,9 +64,9 @@ function textView(store, c, m) {
 }
 
 function failure(store, c, m) {
-  const button = (action) => h('button', { class: 'link', type: 'button', onclick: () => store[action](c, m) }, t(action));
+  const button = (call, action) => h('button', { class: 'link', type: 'button', onclick: () => store.connection[call](m) }, t(action));
   const why = c.type === PERSON && UNWANTED.includes(m.reason) ? t('unwanted') : reasonText(m.reason);
-  return [t('notSent', { why }), ' · ', button('retry'), ' · ', button('discard')];
+  return [t('notSent', { why }), ' · ', button('resend', 'retry'), ' · ', button('discard', 'discard')];
 }
 
 export function messageRow(store, c, m, onOpen) {
@@ -90,7 +90,7 @@ export function messageRow(store, c, m, onOpen) {
     h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
       h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });
-  const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}`, 'data-key': m.key },
+  const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}` },
     picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, why), actions);
   let drawn;
 

@@ -59,23 +59,35 @@ export interface Message {
   replySeq?: number;
 }
 
+export type Place = 'unread' | 'newest' | number;
+
 export interface Chat {
+  key: string;
+  unread: number;
+  mention: number;
   id: string;
   type: number;
   at: number;
   mute: boolean;
   top: boolean;
   messages: Message[];
-  byKey: Map<string, Message>;
+  timeline?: { older(): Promise<void>; newer(): Promise<void> };
+  /** The rest of the timeline's snapshot. */
+  view: { hasOlder?: boolean; hasNewer?: boolean; firstUnread?: number; loading?: string; error?: unknown };
   loaded: boolean;
-  loading?: Promise<unknown>;
+  /** Where the list has yet to scroll to. */
+  target?: Place;
+  /** The newest message that has been on the screen. */
+  seen: number;
   /** Read positions by uid. */
   reads: Map<string, number>;
-  /** Originals that are older than the loaded messages: undefined while they load, null if they are gone. */
+  /** Originals that are outside the timeline: undefined while they load, null if they are gone. */
   quoted: Map<number, Message | null | undefined>;
   typing: string[];
   /** `named` maps the labels that were completed to their uids. */
   draft: { text: string; named: Map<string, string>; reply?: Message };
+  /** What a restored draft answers, until that message has loaded. */
+  replySeq?: number;
   group?: Group;
   members?: Member[];
   /** Its panel is open, and so needs all members. */

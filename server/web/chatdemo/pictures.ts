@@ -22,7 +22,7 @@ export function attachButton(store: Store, c: Chat): HTMLElement[] {
       const size = await createImageBitmap(file).catch(() => { throw new Error(t('noPicture')); });
       await store.connection.sendPicture(c, file, size, c.draft.reply);
       c.draft.reply = undefined;
-      store.emit('messages', c);
+      store.jump(c, 'newest');
     } finally {
       button.disabled = false;
       input.value = '';

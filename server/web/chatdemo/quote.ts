@@ -19,7 +19,7 @@ export function originalOf(store: Store, c: Chat, reply: Message): Message | nul
   const loaded = c.messages.find((m) => m.seq === seq);
   if (loaded || c.quoted.has(seq)) return loaded ?? c.quoted.get(seq);
   c.quoted.set(seq, undefined);
-  store.connection.original(reply).catch(() => null).then((original: Message | null) => {
+  store.connection.original(c, seq).catch(() => null).then((original: Message | null) => {
     if (c.quoted.has(seq) && c.quoted.get(seq) === undefined) c.quoted.set(seq, original);
     store.emit('messages', c);
   });
@@ -28,7 +28,7 @@ export function originalOf(store: Store, c: Chat, reply: Message): Message | nul
 
 export function quoteView(store: Store, c: Chat, original: () => Message | null | undefined): View {
   const [name, handle, text] = [h('strong', null), h('small', { class: 'handle' }), h('span', null)];
-  const node = h('button', { class: 'quote', type: 'button', onclick: () => store.attempt(store.reveal(c, original() as Message)) },
+  const node = h('button', { class: 'quote', type: 'button', onclick: () => store.jump(c, (original() as Message).seq) },
     h('div', { class: 'row' }, name, handle), text);
   return {
     node,

@@ -3,10 +3,10 @@ import { PERSON } from './api.js';
 import { type Choice, choiceButton, confirmDialog, formDialog, keepDrawn, menu, option, radios, toolButton } from './controls.js';
 import { badName } from './dialog.js';
 import { isMuted, rank } from './directory.js';
-import { h, icon, setText } from './dom.js';
+import { h, icon, modal, setText } from './dom.js';
 import { t } from './i18n.js';
 import type { Chat, Member, OpenChat, Store, View } from './model.js';
-import { fullName, matching, personRow, picker, rowsIn, tellSkipped } from './person.js';
+import { fullName, matching, personRow, picker, rowsIn, tellSkipped, unknownIds } from './person.js';
 import { blockChoice } from './safety.js';
 
 const MUTE_SECONDS: Record<string, number> = { forHour: 3600, forDay: 86_400, forWeek: 604_800, forGood: 0 };
@@ -15,12 +15,35 @@ const PAGE = 100;
 
 function addDialog(store: Store, c: Chat): void {
   const people = picker(store, (c.members ?? []).map(({ uid }) => uid));
+  const unknown = unknownIds(store);
   const submit = async (): Promise<void> => {
     const uids = people.uids();
     if (!uids.length || uids.some(badName)) throw new Error(t(uids.length ? 'idBad' : 'membersMissing'));
+    await unknown.check(uids);
     tellSkipped(store, (await store.connection.group('add', c, uids)).skipped);
   };
-  keepDrawn(store, formDialog({ title: t('addMembers'), verb: t('add'), submit }, people.node), people.draw);
+  keepDrawn(store, formDialog({ title: t('addMembers'), verb: t('add'), submit }, people.node, unknown.node), people.draw);
+}
+
+async function bansDialog(store: Store, c: Chat): Promise<void> {
+  let uids: string[] = await store.connection.group('bans', c);
+  const [list, none] = [h('div', { id: 'bans' }), h('p', { class: 'hint' }, t('nobodyBanned'))];
+  const search = h('input', { type: 'search', placeholder: t('search'), 'aria-label': t('search'), hidden: uids.length < SEARCH_FROM, oninput: draw });
+  const close = toolButton('close', t('close'), () => dialog.close(), { class: 'tool corner' });
+  const show = rowsIn(list, (uid) => personRow(store, uid, {},
+    h('button', { class: 'quiet', type: 'button', onclick: () => store.attempt(lift(uid)) }, t('unban'))));
+  const dialog = modal(t('bannedPeople'), close, search, list, none);
+  async function lift(uid: string): Promise<void> {
+    await store.connection.group('unban', c, [uid]);
+    uids = uids.filter((other) => other !== uid);
+    close.focus();
+    draw();
+  }
+  function draw(): void {
+    show(matching(store, uids, search.value).slice(0, PAGE));
+    none.hidden = uids.length > 0;
+  }
+  keepDrawn(store, dialog, draw);
 }
 
 function muteDialog(store: Store, c: Chat, uid: string): void {
@@ -84,7 +107,8 @@ export function roster(store: Store, c: Chat, onOpen: OpenChat): View {
   const add = choiceButton({ id: 'add-members', icon: 'plus', text: t('addMembers'), action: () => addDialog(store, c) });
   const search = h('input', { type: 'search', placeholder: t('search'), 'aria-label': t('search'), oninput: draw });
   const more = choiceButton({ id: 'more-members', icon: 'down', text: t('moreResults'), action: () => { shown += PAGE; draw(); } });
-  const node = h('section', null, h('h3', null, t('members')), search, add, list, more);
+  const bans = choiceButton({ id: 'banned', icon: 'block', text: t('bannedPeople'), action: () => store.attempt(bansDialog(store, c)) });
+  const node = h('section', null, h('h3', null, t('members')), search, add, list, more, bans);
   function draw(): void {
     const uids = (c.members ?? []).map(({ uid }) => uid);
     const found = matching(store, uids, search.value);
@@ -92,6 +116,7 @@ export function roster(store: Store, c: Chat, onOpen: OpenChat): View {
     node.hidden = !uids.length;
     search.hidden = uids.length < SEARCH_FROM && !search.value;
     more.hidden = found.length <= shown;
+    bans.hidden = store.config.level < 5 || store.directory.power(c) < rank('admin');
     add.hidden = !c.group || isMuted(c.group) || store.directory.power(c) < rank(c.group.who_adds === 'all' ? 'member' : 'admin');
   }
   return { node, draw };

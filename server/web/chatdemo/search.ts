@@ -3,6 +3,7 @@ import { h, modal } from './dom.js';
 import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
 import type { Message, OpenChat, Store } from './model.js';
+import { textOf } from './stream.js';
 
 function highlighted(text: string, query: string): (string | HTMLElement)[] {
   const words = query.split(/\s+/).map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
@@ -15,7 +16,7 @@ function hitRow(store: Store, m: Message, query: string, onclick: () => void): H
     h('span', { class: 'chat-text' },
       h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
-      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(m.text, query)))));
+      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(textOf(m) ?? '', query)))));
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {
@@ -28,8 +29,7 @@ export function searchDialog({ store, query, onOpen }: { store: Store; query: st
 
   function open(m: Message): void {
     dialog.close();
-    onOpen(m.channelId, m.channelType);
-    store.attempt(store.reveal(store.open, m));
+    store.find(m, onOpen);
   }
 
   async function load(): Promise<void> {

@@ -28,7 +28,7 @@ function rowOf(store, c, onOpen) {
   const last = h('span', { class: 'digest soft' });
   const [muted, pinned] = ['muted', 'pinned'].map((flag) =>
     h('span', { class: `flag soft ${flag}`, role: 'img', 'aria-label': t(flag) }, icon(flag)));
-  const badge = h('span', { class: 'badge' });
+  const badge = h('span', { class: 'badge', role: 'img' });
   const picture = face(store, c.id, c.type);
   const button = h('button', { type: 'button', class: 'chat-row', 'data-key': c.key,
     onclick: () => onOpen(c.id, c.type) },

@@ -1,14 +1,15 @@
 // What the page knows: conversations, their messages, the state of the link. It changes only here;
-// views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready', 'reveal',
+// views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready',
 // 'reply', 'notice' and 'problem'.
 import { Link } from './adapter.js';
 import { errorText, GROUP, PERSON, robotUid } from './api.js';
 import { Directory } from './directory.js';
+import { Drafts } from './drafts.js';
 import { People } from './people.js';
-import { applyEvent, endSilent, replaceStream } from './stream.js';
-import { applyUpdate, Updates } from './updates.js';
+import { endSilent } from './stream.js';
+import { Updates } from './updates.js';
 
-const PAGE = 30;
+const TIMELINES_MAX = 5; // The chats that were open last stay loaded.
 const REFRESH_MS = 30000;
 const NAME_AGE_MS = 3000; // of somebody who has just written to the user
 
@@ -22,7 +23,9 @@ export class Store extends EventTarget {
     this.config = config;
     this.uid = uid;
     this.conversations = new Map();
-    this.open = null;
+    this.open = /** @type {import('./model.js').Chat | null} */ (null);
+    this.recent = [];
+    this.drafts = new Drafts(uid);
     this.link = { state: 'connecting' };
     this.people = new People(this, api);
     this.directory = new Directory(this);
@@ -34,19 +37,17 @@ export class Store extends EventTarget {
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
       onMessage: (m) => this.received(m),
-      onEvent: (e) => this.changed(e),
       onUpdate: (update) => {
         const c = this.conversations.get(keyOf(update.id, update.type));
-        if (c) this.attempt(this.updates.apply(c, update));
+        if (c) this.updates.apply(c, update);
       },
       onProfile: ({ id, type }, profile) => this.directory.received(id, type, profile),
-      onGroup: ({ id, type }) => this.open?.key === keyOf(id, type) && this.directory.refresh(this.open),
+      onGroup: ({ id, type }, change) => this.open?.key === keyOf(id, type) && this.directory.refresh(this.open, change),
       onTyping: ({ id, type }, uids) => {
         const c = this.conversations.get(keyOf(id, type));
         if (c) c.typing = uids;
         this.emit('list');
       },
-      onAck: (m, reason) => this.acknowledged(m, reason),
       onProblem: (e) => e.temporary || e.code === 'not_configured' || this.problem(e),
     });
   }
@@ -58,7 +59,7 @@ export class Store extends EventTarget {
     this.refresher = setInterval(() => {
       if (this.open && this.link.state === 'online' && !document.hidden) this.directory.poll(this.open);
     }, REFRESH_MS);
-    this.onVisible = () => this.markRead(this.open);
+    this.onVisible = () => this.emit('list');
     this.onOnline = () => this.connection.retryNow();
     document.addEventListener('visibilitychange', this.onVisible);
     window.addEventListener('focus', this.onVisible);
@@ -66,7 +67,6 @@ export class Store extends EventTarget {
   }
 
   stop() {
-    this.stopped = true;
     this.open = null;
     clearInterval(this.watch);
     clearInterval(this.refresher);
@@ -82,7 +82,7 @@ export class Store extends EventTarget {
   }
 
   problem(error) {
-    if (!this.stopped) this.emit('problem', errorText(error));
+    if (!this.connection.ended) this.emit('problem', errorText(error));
   }
 
   attempt(promise) {
@@ -95,9 +95,7 @@ export class Store extends EventTarget {
     if (link.state !== 'online') return;
     for (const c of this.conversations.values()) {
       for (const [seq, m] of c.quoted) if (!m) c.quoted.delete(seq); // Its request may have failed.
-      for (const m of c.messages) if (m.stream && !m.stream.done) m.stream.whole = false;
     }
-    if (this.open && !this.open.loaded) this.attempt(this.loadNewest(this.open));
   }
 
   async greet() {
@@ -105,6 +103,7 @@ export class Store extends EventTarget {
     if (this.robot) await robotUid();
     if (this.robot && this.robot !== this.uid) this.conversation(this.robot, PERSON);
     this.people.look();
+    this.attempt(this.directory.readBlocked());
     this.ready = true;
     this.emit('ready');
   }
@@ -113,10 +112,10 @@ export class Store extends EventTarget {
     const key = keyOf(id, type);
     let c = this.conversations.get(key);
     if (!c) {
-      c = { key, id, type, unread: 0, at: 0, last: null, messages: [], byKey: new Map(),
+      const { text = '', named, replySeq } = this.drafts.get(key);
+      c = { key, id, type, unread: 0, at: 0, last: null, messages: [], view: {},
         mute: false, top: false, reads: new Map(), quoted: new Map(), typing: [], mention: 0, mentionSeen: 0,
-        draft: { text: '', named: new Map() },
-        read: 0, readTo: 0, known: true, loaded: false, older: false, loading: null };
+        draft: { text, named: new Map(named) }, replySeq, seen: 0, readTo: 0, known: true, loaded: false };
       this.conversations.set(key, c);
       this.emit('list');
     }
@@ -124,25 +123,21 @@ export class Store extends EventTarget {
   }
 
   listed({ removed, last, mention, ...row }) {
-    const c = Object.assign(this.conversation(row.id, row.type), row, { last: null });
-    // Opening a chat reads all of it, but its mention stays until it has been on the screen.
+    const c = Object.assign(this.conversation(row.id, row.type), row, { last: removed ? null : last });
+    // In the open chat, a mention stays until it has been on the screen.
     // Without self-service, the server keeps no mentions, and a live one stays while the chat is unread.
     const stays = c === this.open || (!this.config.self_service && c.unread > 0);
     if (!stays || !c.mention) c.mention = mention > c.mentionSeen ? mention : 0;
     if (c === this.open && c.type === GROUP && removed !== Boolean(c.outside)) this.directory.refresh(c);
     c.removed = removed;
     if (removed && c !== this.open) this.conversations.delete(c.key);
-    const shown = c.byKey.get(last?.key);
-    if (!removed) c.last = shown?.stream ? shown : last;
-    this.markRead(c);
+    if (c === this.open && last?.seq && last.seq === c.seen && !document.hidden) c.unread = 0; // The server hears of it shortly.
     this.emit('list');
   }
 
   groupRead(c) {
     c.online = new Set(c.members.filter((m) => m.online).map((m) => m.uid));
-    if (c.outside) this.keep(c, (m) => m.seq === 0);
-    c.loaded &&= !c.outside;
-    if (c === this.open && !c.outside && !c.loaded) this.attempt(this.loadNewest(c));
+    if (c.view.error && !c.outside) c.timeline?.newer();
     this.people.look();
   }
 
@@ -151,111 +146,46 @@ export class Store extends EventTarget {
     this.emit('list');
   }
 
-  keep(c, wanted) {
-    c.messages = c.messages.filter(wanted);
-    c.byKey = new Map(c.messages.map((m) => [m.key, m]));
-  }
-
   newestSeq(c) {
-    return c.messages.reduce((seq, m) => Math.max(seq, m.seq), 0);
+    return Math.max(c.last?.source.messageSeq ?? 0, ...c.messages.map((m) => m.seq));
   }
 
-  // Adds what is new; a message known by its key takes over what the server says about it.
-  merge(c, messages) {
-    let changed = false;
-    for (const m of messages) {
-      const known = c.byKey.get(m.key);
-      if (known) {
-        if (known.seq === 0 && m.seq > 0) {
-          this.connection.discard(known);
-          Object.assign(known, { source: m.source, id: m.id, seq: m.seq, state: 'sent' });
-          changed = true;
-        }
-        if (applyUpdate(known, m)) changed = true;
-        if (replaceStream(known, m.stream)) changed = true;
-        continue;
-      }
-      if (m.kind === 'command') continue;
-      const row = { state: 'sent', ...m };
-      c.byKey.set(m.key, row);
-      c.messages.push(row);
-      changed = true;
+  follow(c) {
+    this.recent = [c, ...this.recent.filter((other) => other !== c)];
+    for (const old of this.recent.splice(TIMELINES_MAX)) {
+      old.timeline.stop();
+      Object.assign(old, { timeline: undefined, messages: [], view: {}, loaded: false });
     }
-    if (changed) this.sort(c);
+    if (c.timeline) return;
+    c.timeline = this.connection.timeline(c, (messages, view) => {
+      Object.assign(c, { messages, view, loaded: view.loading !== 'jump' && !view.error });
+      for (const seq of c.quoted.keys()) if (!messages.some((m) => m.replySeq === seq)) c.quoted.delete(seq);
+      this.emit('messages', c);
+    });
+    this.updates.load(c);
   }
 
-  // By message_seq. What waits for its number is at the end; what never gets one (it is not stored)
-  // stays behind the message it came after.
-  sort(c) {
-    const newest = this.newestSeq(c);
-    const order = (m) => {
-      if (m.seq) return m.seq;
-      if (m.state !== 'sent') return Infinity;
-      m.after ??= newest;
-      return m.after + 0.5;
-    };
-    c.messages.forEach((m, i) => { m.place = i; });
-    c.messages.sort((a, b) => order(a) === order(b) ? a.place - b.place : order(a) - order(b));
-    const last = c.messages.filter((m) => !m.unstored).pop();
-    if (last) {
-      c.last = last;
-      c.at = Math.max(c.at, last.at);
-    }
+  // at: 'unread', 'newest' or a message_seq
+  jump(c, at) {
+    c.target = at;
+    c.timeline?.jump(at);
     this.emit('messages', c);
+  }
+
+  // Shows a message of any chat.
+  find(m, onOpen) {
+    const c = this.conversation(m.channelId, m.channelType);
+    c.target = m.seq;
+    if (c === this.open) this.jump(c, m.seq);
+    else onOpen(c.id, c.type);
+  }
+
+  saw(c, seq) {
+    c.timeline.seen(seq);
+    c.seen = Math.max(c.seen, seq);
+    if (!c.unread || seq < this.newestSeq(c)) return;
+    c.unread = 0;
     this.emit('list');
-  }
-
-  // Messages below `oldest` that do not reach up to it lie behind a hole: they go, and are loaded again
-  // when somebody scrolls there.
-  dropBehindHole(c, oldest) {
-    if (c.messages.some((m) => m.seq === oldest - 1)) return;
-    this.keep(c, (m) => m.seq === 0 || m.seq >= oldest);
-  }
-
-  loadNewest(c) {
-    c.loading ??= (async () => {
-      try {
-        const messages = await this.connection.messages(c, 0, PAGE);
-        if (messages.length) this.dropBehindHole(c, messages[0].seq);
-        c.loaded = true;
-        this.merge(c, messages);
-        c.older = c.messages.find((m) => m.seq > 0)?.seq > 1;
-        this.markRead(c);
-        if (this.config.level >= 2) this.attempt(this.connection.reads(c).then((r) => this.updates.addReads(c, r)));
-      } catch (error) {
-        if (c.type !== GROUP || error.code !== 'channel_not_accessible') throw error;
-        c.outside = true;
-      } finally {
-        c.loading = null;
-        this.emit('messages', c);
-      }
-    })();
-    return c.loading;
-  }
-
-  loadOlder(c) {
-    const first = c.messages.find((m) => m.seq > 0)?.seq ?? 0;
-    if (c.loading || !c.older || first <= 1) return Promise.resolve();
-    c.loading = (async () => {
-      try {
-        const messages = await this.connection.messages(c, first - 1, PAGE);
-        c.older = messages.length > 0 && messages[0].seq > 1;
-        this.merge(c, messages);
-      } finally {
-        c.loading = null;
-        this.emit('messages', c);
-      }
-    })();
-    this.emit('messages', c);
-    return c.loading;
-  }
-
-  // Loads history back to a message, and has the thread scroll to it.
-  async reveal(c, { seq }) {
-    await c.loading;
-    while (c === this.open && c.older && c.messages.find((m) => m.seq > 0)?.seq > seq)
-      await (c.loading ?? this.loadOlder(c));
-    this.emit('reveal', c.messages.find((m) => m.seq === seq));
   }
 
   openConversation(id, type) {
@@ -266,48 +196,32 @@ export class Store extends EventTarget {
     c.quoted.clear();
     this.people.look();
     this.directory.refresh(c);
-    if (!c.loaded) this.attempt(this.loadNewest(c));
-    this.markRead(c);
+    this.follow(c);
+    this.jump(c, c.target ?? (c.unread || !c.loaded ? 'unread' : 'newest'));
+    if (c.replySeq) this.attempt(this.restoreReply(c));
     this.emit('list');
     return c;
   }
 
+  async restoreReply(c) {
+    const original = await this.connection.original(c, c.replySeq);
+    c.replySeq = undefined;
+    c.draft.reply ??= original ?? undefined;
+    this.emit('messages', c);
+  }
+
   close() {
+    if (this.open) this.open.target = undefined;
     if (this.open?.removed) this.conversations.delete(this.open.key);
     this.open = null;
     this.emit('list');
   }
 
-  // Reading happens in front of eyes: a hidden tab leaves the count alone.
-  markRead(c) {
-    if (!c || c !== this.open || document.visibilityState !== 'visible') return;
-    const seq = this.newestSeq(c);
-    if (c.unread > 0) this.emit('list');
-    c.unread = 0;
-    if (seq <= c.read) return;
-    c.read = seq;
-    clearTimeout(c.readTimer);
-    c.readTimer = setTimeout(() => this.connection.read(c, seq).catch(() => { c.read = 0; }), 200);
-  }
-
   received(m) {
     if (m.kind === 'command' || (m.unstored && !this.conversations.has(keyOf(m.channelId, m.channelType)))) return;
     const c = this.conversation(m.channelId, m.channelType);
-    this.merge(c, [m]);
     this.people.wrote(c, m);
     if (c.type === PERSON && m.from === c.id) this.directory.ask(c.id, PERSON, NAME_AGE_MS);
-    this.markRead(c);
-  }
-
-  // An event on a message; of one that is not here the text is read with it later.
-  changed(event) {
-    const [c, m] = this.find(event);
-    if (!m) return;
-    m.stream ??= { text: '', done: false, whole: true };
-    if (!applyEvent(m.stream, event)) return;
-    if (m.stream.done && !m.stream.whole) this.attempt(this.loadNewest(c));
-    this.emit('messages', c);
-    this.emit('list');
   }
 
   // Without self-service, the server would pass a signal for somebody who is offline to a bot.
@@ -318,38 +232,7 @@ export class Store extends EventTarget {
 
   send(c, text, references) {
     this.attempt(this.connection.send(c, text, references));
-  }
-
-  retry(c, m) {
-    if (this.connection.resend(m)) Object.assign(m, { state: 'sending', reason: undefined });
-    this.emit('messages', c);
-  }
-
-  discard(c, m) {
-    this.connection.discard(m);
-    this.keep(c, (other) => other !== m);
-    if (c.last === m) c.last = null;
-    this.sort(c);
-  }
-
-  // The message that an event means. The last event of a stream may have no id.
-  find({ id, from, no, channelId, channelType }) {
-    for (const c of this.conversations.values()) {
-      if (c.type !== channelType || (c.type !== PERSON && c.id !== channelId)) continue;
-      const m = c.messages.find((one) => id ? one.id === id : one.from === from && one.no === no);
-      if (m) return [c, m];
-    }
-    return [null, null];
-  }
-
-  acknowledged({ channelId, channelType, key, id, seq, source }, reason) {
-    const c = this.conversations.get(keyOf(channelId, channelType));
-    const m = c?.byKey.get(key);
-    if (!m) return;
-    if (reason === 1) Object.assign(m, { id, seq, state: 'sent' });
-    else if (m.seq) this.connection.discard({ source }); // An earlier try was stored.
-    else Object.assign(m, { state: 'failed', reason });
-    this.sort(c);
+    this.jump(c, 'newest');
   }
 
   // A stream that does not go on is not left spinning.

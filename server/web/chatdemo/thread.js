@@ -2,42 +2,13 @@
 import { GROUP } from './api.js';
 import { composer } from './composer.js';
 import { toolButton } from './controls.js';
-import { batched, h, icon, place, setText } from './dom.js';
+import { batched, h, icon, setText } from './dom.js';
 import { face, handleOf, membersText, nameOf, otherTab, typingText } from './face.js';
-import { dayText, t } from './i18n.js';
+import { t } from './i18n.js';
 import { linkLine } from './link.js';
-import { messageRow } from './message.js';
+import { Log } from './log.js';
 import { panel } from './panel.js';
 import { settingsButton } from './settings.js';
-
-const TOGETHER_S = 300; // messages of one sender closer than this form a block
-const NEAR_PX = 80;
-
-// Rows and day lines, in order; nodes are made once per version of a message.
-function rowsOf(store, c, made, onOpen) {
-  const nodes = [];
-  let day = '';
-  let before = null;
-  for (const m of c.messages) {
-    const text = dayText(m.at);
-    if (text !== day) {
-      day = text;
-      before = null;
-      const key = `day ${text}`;
-      if (!made.has(key)) made.set(key, { node: h('li', { class: 'day' }, h('span', null, text)) });
-      nodes.push(made.get(key).node);
-    }
-    const version = m.version ?? 0;
-    const known = made.get(m.key);
-    if (known?.m !== m || known.version !== version) made.set(m.key, { ...messageRow(store, c, m, onOpen), m, version });
-    const row = made.get(m.key);
-    row.draw(before !== null && before.from === m.from && m.at - before.at < TOGETHER_S &&
-      before.kind !== 'system' && !before.recalled);
-    nodes.push(row.node);
-    before = m;
-  }
-  return nodes;
-}
 
 // The client API hides the presence of those who have not written, so they are not called offline.
 function statusOf(store, c) {
@@ -97,71 +68,8 @@ function guide(store, c) {
   };
 }
 
-function log(store, c, onOpen) {
-  const made = new Map();
-  const list = h('ol', { class: 'messages', role: 'log', 'aria-live': 'polite' });
-  const head = h('p', { class: 'soft small note top' });
-  const help = guide(store, c);
-  const scroller = h('div', { class: 'scroller', tabindex: '0' }, head, list, help.node);
-  const endText = h('span', null, t('toLatest'));
-  const toEnd = h('button', { class: 'to-end', type: 'button', hidden: true,
-    onclick: () => { scroller.scrollTop = scroller.scrollHeight; } }, icon('down'), endText);
-  const toMention = toolButton('at', t('toMention'),
-    () => store.attempt(store.reveal(c, { seq: c.mention }).then(() => c.mention && store.sawMention(c))),
-    { class: 'to-mention', id: 'to-mention', hidden: true });
-  const atEnd = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight < NEAR_PX;
-  let stick = true;
-  let newest = null;
-
-  const draw = batched(() => {
-    const last = c.messages[c.messages.length - 1] ?? null;
-    const height = scroller.scrollHeight;
-    const top = scroller.scrollTop;
-    const before = newest;
-    const grewAtEnd = last !== before || (last?.stream && !last.stream.done);
-    place(list, rowsOf(store, c, made, onOpen));
-    help.draw();
-    head.textContent = c.loading ? t('older') : c.outside ? t('noAccess') : !c.loaded ? ''
-      : c.messages.length === 0 ? (c.id === store.robot ? '' : t('empty')) : c.older ? '' : t('beginning');
-    if (stick || (last !== before && last?.from === store.uid)) scroller.scrollTop = scroller.scrollHeight;
-    else if (!grewAtEnd) scroller.scrollTop = top + scroller.scrollHeight - height;
-    drawEnd(last !== before);
-    newest = last;
-    drawMention();
-  });
-  const drawEnd = (news) => {
-    toEnd.hidden = atEnd();
-    if (news || toEnd.hidden) setText(endText, t(toEnd.hidden ? 'toLatest' : 'toEnd'));
-  };
-  const drawMention = () => {
-    const node = c.mention && made.get(c.messages.find((m) => m.seq === c.mention)?.key)?.node;
-    const [row, view] = node ? [node, scroller].map((el) => el.getBoundingClientRect()) : [];
-    if (row && !document.hidden && row.top >= view.top && row.top < view.bottom) store.sawMention(c);
-    toMention.hidden = !c.mention || !c.loaded;
-  };
-  const reveal = (m) => {
-    const node = made.get(m?.key)?.node;
-    list.querySelector('.found')?.classList.remove('found');
-    node?.scrollIntoView({ block: 'center' });
-    node?.classList.add('found');
-    stick = atEnd();
-  };
-  // The composer and the panel change the room that is left.
-  const resized = new ResizeObserver(() => { if (stick) scroller.scrollTop = scroller.scrollHeight; });
-
-  resized.observe(scroller);
-  scroller.addEventListener('scroll', () => {
-    stick = atEnd();
-    drawEnd(false);
-    if (scroller.scrollTop < 250) store.attempt(store.loadOlder(c));
-    drawMention();
-  });
-  return { node: h('div', { class: 'log' }, scroller, toEnd, toMention), draw, drawMention, reveal,
-    stop: () => resized.disconnect() };
-}
-
 export function thread({ store, c, onBack, onOpen, onSignOut }) {
-  const messages = log(store, c, onOpen);
+  const messages = new Log(store, c, onOpen, guide(store, c));
   const write = composer(store, c);
   const title = heading({ store, c, onBack, onInfo, onSignOut });
   const node = h('div', { class: 'columns' },
@@ -169,21 +77,22 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
   const drawFrame = batched(() => {
     if (store.open !== c) return;
     for (const view of [title, write, side]) view?.draw();
-    messages.drawMention();
+    messages.look();
   });
   const drawAll = (e) => {
     if (e?.detail && e.detail !== c) return;
     drawFrame();
     messages.draw();
   };
-  const listeners = Object.entries({ messages: drawAll, people: drawAll, list: drawFrame, link: drawFrame,
-    reveal: (e) => messages.reveal(e.detail), reply: (e) => write.reply(e.detail) });
+  const listeners = Object.entries({ messages: drawAll, people: drawAll, list: drawFrame, link: drawAll,
+    reply: (e) => write.reply(e.detail) });
   let side = null;
 
   function onInfo() {
     side?.node.remove();
     side = side ? null : panel(store, c, onOpen, onInfo);
     c.inspected = node.classList.toggle('with-panel', Boolean(side));
+    messages.look();
     if (!side) return node.querySelector('.status').focus();
     node.append(side.node);
     side.draw();

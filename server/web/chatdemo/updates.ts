@@ -1,4 +1,4 @@
-// Edits, recalls, reactions, read receipts and removed messages.
+// Changes to what lies outside the timeline: quoted messages and read receipts.
 import type { Chat, Message, Store } from './model.js';
 
 interface Update {
@@ -9,31 +9,19 @@ interface Update {
   reset: boolean;
 }
 
-// Takes over the server's copy of a message unless it is older. Returns whether anything changed.
-export function applyUpdate(known: Message, current: Message): boolean {
-  if (current.version === undefined || current.version < (known.version ?? 0)) return false;
-  if (current.version === (known.version ?? 0) &&
-    JSON.stringify(current.reactions) === JSON.stringify(known.reactions ?? [])) return false;
-  const { source, version, recalled, reactions, kind, text, type, picture, mention, replySeq } = current;
-  Object.assign(known, { source, version, recalled, reactions, kind, text, type, picture, mention, replySeq });
-  if (recalled) known.stream = undefined;
-  return true;
-}
-
 export class Updates {
   constructor(private readonly store: Store) {}
 
-  async apply(c: Chat, { messages, deletedSeqs, deletedToSeq, reads, reset }: Update): Promise<void> {
-    // History that was requested earlier must not overwrite these updates.
-    await c.loading?.catch(() => {});
+  apply(c: Chat, { messages, deletedSeqs, deletedToSeq, reads, reset }: Update): void {
     const gone = (seq: number) => reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
-    this.store.keep(c, (m: Message) => m.seq === 0 || !gone(m.seq));
     for (const seq of c.quoted.keys()) if (gone(seq)) c.quoted.delete(seq);
     for (const m of messages) if (c.quoted.has(m.seq)) c.quoted.set(m.seq, m);
-    this.store.merge(c, messages.filter((m) => c.byKey.has(m.key)));
     this.addReads(c, reads);
-    c.loaded &&= !reset;
-    if (reset && c === this.store.open) await this.store.loadNewest(c);
+    if (reset) this.load(c);
+  }
+
+  load(c: Chat): void {
+    if (this.store.config.level >= 2) this.store.attempt(this.store.connection.reads(c).then((reads: Map<string, number>) => this.addReads(c, reads)));
   }
 
   addReads(c: Chat, reads: Map<string, number>): void {

@@ -1,0 +1,48 @@
+// What a tab keeps of each chat across a reload: the draft, and the title of a group, which a removed member cannot read.
+import type { Chat } from './model.js';
+
+const CHATS_MAX = 50;
+
+interface Kept {
+  text?: string;
+  named?: [string, string][];
+  replySeq?: number;
+  title?: string;
+}
+
+export class Drafts {
+  private readonly item: string;
+  private kept = new Map<string, Kept>();
+
+  constructor(uid: string) {
+    this.item = `wkim.drafts:${uid}`;
+    try {
+      this.kept = new Map(JSON.parse(sessionStorage.getItem(this.item) ?? '[]'));
+    } catch {
+      this.clear();
+    }
+  }
+
+  get(key: string): Kept {
+    return this.kept.get(key) ?? {};
+  }
+
+  save({ key, draft, replySeq }: Chat, title?: string): void {
+    const kept = { text: draft.text, named: [...draft.named], replySeq: draft.reply?.seq ?? replySeq, title: title || this.get(key).title };
+    if (JSON.stringify(kept) === JSON.stringify(this.get(key))) return;
+    this.kept.delete(key);
+    this.kept.set(key, kept);
+    const keys = [...this.kept.keys()];
+    if (keys.length > CHATS_MAX) this.kept.delete(keys.find((one) => !this.get(one).text) ?? keys[0]);
+    try {
+      sessionStorage.setItem(this.item, JSON.stringify([...this.kept]));
+    } catch {
+      this.kept.delete(key); // It exceeds the browser's quota, and stays in the page only.
+    }
+  }
+
+  clear(): void {
+    this.kept.clear();
+    sessionStorage.removeItem(this.item);
+  }
+}

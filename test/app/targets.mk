@@ -1,12 +1,13 @@
-.PHONY: npm app-packages app app-platforms perf-client
+.PHONY: npm app-packages app app-long app-platforms perf-client
 npm: ## pack the TypeScript adapter as build/wkim-client-VERSION.tgz
 	$(call install_deps,$(DEPS_WEB))
 	@mkdir -p build && cd bindings/typescript && npm pack --loglevel=error --pack-destination ../../build
 
 app-packages: build/app-packages
-build/app-packages: examples/app/package-lock.json $(wildcard bindings/typescript/src/*.ts)
+build/app-packages: examples/app/package-lock.json examples/react/package-lock.json $(wildcard bindings/typescript/src/*.ts)
 	$(call install_deps,$(DEPS_WEB) nginx)
 	@cd examples/app && npm ci --loglevel=error
+	@cd examples/react && npm ci --loglevel=error
 	@mkdir -p build && touch $@
 
 app: server web app-packages s3-tools ## the adapter with both SDKs; the demo through nginx, three nodes and S3 (root)
@@ -15,7 +16,15 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh node test/app/adapter.mjs" "sh test/network.sh node test/app/demo.mjs" \
 	  "sh test/network.sh node test/app/streams.mjs" \
-	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py"
+	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py" \
+	  "sh test/network.sh node test/app/timeline.mjs" "sh test/network.sh node test/app/reading.mjs"
+
+app-long: server web app-packages ## the demo on a chat of 100,000 messages, and more random walks of the timeline (root)
+	$(call install_deps,$(DEPS_BROWSER))
+	@sh test/sdk/npm.sh
+	@sh test/browser/run.sh --version >/dev/null
+	@sh test/suites.sh "sh test/network.sh node test/app/reading.mjs 100000 10000" \
+	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/timeline.mjs"
 
 app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; each SDK in its other runtime (root)
 	$(call install_deps,$(DEPS_BROWSER))

@@ -16,6 +16,8 @@ export default [
         },
         rules: { "no-unused-vars": unused },
     },
+    // ESLint does not see that a tag uses its component.
+    { files: ["**/*.jsx"], rules: { "no-unused-vars": ["error", { varsIgnorePattern: "^[A-Z][a-z]" }] } },
     ...typescript.configs.recommended.map((config) => ({ ...config, files })),
     { files, rules: { "@typescript-eslint/no-unused-vars": unused } },
 ];

@@ -295,6 +295,29 @@ class Providers(three.Running, unittest.TestCase):
         tags = {payload["tag"]: payload["body"] for payload in web.payloads("away")}
         self.assertEqual(tags, {"2:room": "a3", "1:cleo": "gone", ids["a2"]: "gone"})
 
+    def test_only_news_is_withdrawn_and_a_browser_is_shown_every_push(self):
+        fcm = self.mocks["fcm"]
+        node, counts = self.beside_a_node(updateBadge=True, withdraw=True)
+        ann = User(node, "ann")
+        ann.ok("/channel", subscribers=["ann", "away", "idle"])
+        register(node, "away", token="away", device_flag=1)
+        register(node, "idle", token="idle")
+        ids = [say(ann) for _ in range(4)]
+        srv.wait_for(lambda: counts().get("fcm.sent") == 8, 60)
+        ann.ok("/conversations/read", uid="away", message_seq=2)
+        ann.ok("/messages/retention", through_seq=1)
+        ann.ok("/message/delete", message_seqs=[2, 3])
+        srv.wait_for(lambda: counts().get("fcm.withdrawn", 0) >= 3 and counts().get("fcm.badge"), 60)
+        ann.ok("/message/revoke", message_id=ids[3])
+
+        def withdrawn(uid):
+            return {m["data"]["message_seq"]: m for m in fcm.messages[uid] if "recalled" in m.get("data", ())}
+
+        srv.wait_for(lambda: "4" in withdrawn("away") and "4" in withdrawn("idle"), 60)
+        self.assertEqual([sorted(withdrawn(uid)) for uid in ("away", "idle")], [["3", "4"], ["2", "3", "4"]])
+        self.assertEqual(withdrawn("idle")["4"]["android"]["notification"]["channel_id"], "wkim_silent")
+        self.assertEqual([m["webpush"]["notification"]["silent"] for m in fcm.messages["away"]], [False] * 4 + [True] * 2)
+
     def test_a_burst_keeps_within_the_stream_limit(self):
         server = providers.ApnsStreams(self.site)
         self.addCleanup(server.server_close)

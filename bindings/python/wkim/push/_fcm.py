@@ -18,6 +18,7 @@ from ._note import Note
 from ._provider import CONCURRENCY, TIMEOUT_S, Gone, Json, check_status
 
 BYTES_MAX = 3900  # of 4096; the rest is for the keys that FCM adds
+SILENT_CHANNEL = "wkim_silent"  # since Android 8, only the channel decides about the sound
 WHERE = "create one in the Firebase console, under Project settings, Service accounts"
 
 
@@ -68,17 +69,22 @@ class Fcm:
         aps = note.aps(device)
         shown = note.fit(BYTES_MAX, lambda alert: {"notification": alert, "data": note.data, "aps": aps})["notification"]
         collapse = {"apns-collapse-id": note.id}
+        web_headers = {"TTL": str(note.ttl), "Urgency": "high"}
         if note.covered:  # Android and browsers show only the newest of a chat, which must stay
+            beside = messaging.WebpushNotification(**shown, tag=note.id, silent=True)
             await self._post(device, data=note.data, apns=_apple(note, {**aps, "alert": messaging.ApsAlert(**shown)}, **collapse),
-                             android=messaging.AndroidConfig(ttl=note.ttl))
+                             android=messaging.AndroidConfig(ttl=note.ttl),
+                             webpush=messaging.WebpushConfig(web_headers, notification=beside))
             return
         # Launchers add up the counts in the tray, so each chat has one notification with its own count.
         android = messaging.AndroidNotification(tag=note.thread, notification_count=device.get("unread"),
-                                                priority="low" if note.withdrawn else None)
+                                                priority="low" if note.withdrawn else None,
+                                                channel_id=SILENT_CHANNEL if note.withdrawn else None)
         browser = messaging.WebpushNotification(tag=note.thread, renotify=not note.withdrawn, silent=note.withdrawn)
         await self._post(device, data=note.data, notification=messaging.Notification(**shown), apns=_apple(note, aps, **collapse),
-                         android=messaging.AndroidConfig(priority="high", ttl=note.ttl, notification=android),
-                         webpush=messaging.WebpushConfig({"TTL": str(note.ttl), "Urgency": "high"}, notification=browser))
+                         android=messaging.AndroidConfig(priority="normal" if note.withdrawn else "high", ttl=note.ttl,
+                                                         notification=android),
+                         webpush=messaging.WebpushConfig(web_headers, notification=browser))
 
     async def send_badge(self, device: Json, note: Note) -> None:
         await self._post(device, apns=_apple(note, {"badge": device["badge"]}),

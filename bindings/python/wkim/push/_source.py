@@ -33,8 +33,12 @@ class Source(abc.ABC):
     async def devices(self, uid: str) -> list[Json]: ...
 
     @abc.abstractmethod
-    async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes]:
-        """Leaves out recalled and deleted messages, and with `enforce` those that the user may not read."""
+    async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes | None]:
+        """None for a recalled message.  Leaves out removed ones, and with `enforce` those that the user may not read."""
+
+    @abc.abstractmethod
+    async def first_seq(self, uid: str, chat: Chat) -> int:
+        """Retention has removed the earlier messages."""
 
     @abc.abstractmethod
     async def standing(self, uid: str, chat: Chat) -> Standing: ...
@@ -70,14 +74,17 @@ class Embedded(Source):
         return [{name: value for name, value in dataclasses.asdict(device).items() if value != ""}
                 for device in await self._node.push.devices(uid)]
 
-    async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes]:
+    async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes | None]:
         try:
             found = await self._node.find(chat.id, channel_type=chat.type, login_uid=uid, seqs=seqs, enforce=enforce)
         except Error as error:
             if error.code != Err.EDENIED:
                 raise
             return {}
-        return {message.message_seq: message.payload for message in found if not message.revoker}
+        return {message.message_seq: None if message.revoker else message.payload for message in found}
+
+    async def first_seq(self, uid: str, chat: Chat) -> int:
+        return int((await self._node.retention_get(chat.id, login_uid=uid, channel_type=chat.type)).first_seq)
 
     async def standing(self, uid: str, chat: Chat) -> Standing:
         channels = [ChannelPosition(chat.id, chat.type)]
@@ -105,8 +112,9 @@ class Api(Source):
         async with self._post("/push/unregister", {"uid": uid, "device_id": device_id, "registered_ms": registered_ms}) as answer:
             check_status(answer.status, answer.headers, f"from {answer.url.path}")
 
-    async def _read(self, path: str, **body: Any) -> Any:
-        async with self._post(path, body) as answer:
+    async def _read(self, path: str, query: Json | None = None, **body: Any) -> Any:
+        async with (self._session.get(self._url + path, params=query, headers=self._headers, allow_redirects=False)
+                    if query else self._post(path, body)) as answer:
             if answer.status == HTTPStatus.OK:
                 return await answer.json(content_type=None, encoding="utf-8")
             text = await answer.text(errors="replace")
@@ -117,11 +125,15 @@ class Api(Source):
     async def devices(self, uid: str) -> list[Json]:
         return list((await self._read("/push/devices", uid=uid))["devices"])
 
-    async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes]:
+    async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes | None]:
         found = await self._read("/messages", login_uid=uid, channel_id=chat.id, channel_type=chat.type, message_seqs=seqs,
                                  enforce=enforce)
-        return {one["message_seq"]: base64.b64decode(one["payload"] or "") for one in found["messages"] or ()
-                if not one.get("revoke")}
+        return {one["message_seq"]: None if one.get("revoke") else base64.b64decode(one["payload"] or "")
+                for one in found["messages"] or ()}
+
+    async def first_seq(self, uid: str, chat: Chat) -> int:
+        found = await self._read("/channel/retention", {"login_uid": uid, "channel_id": chat.id, "channel_type": chat.type})
+        return int(found["first_message_seq"])
 
     async def standing(self, uid: str, chat: Chat) -> Standing:
         found = await self._read("/conversation/retry", uid=uid, enforce=True,

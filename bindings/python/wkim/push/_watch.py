@@ -9,7 +9,7 @@ import logging
 import time
 from collections import OrderedDict
 from collections.abc import Awaitable, Hashable, Iterator
-from typing import Callable
+from typing import Callable, Optional
 
 from ._config import Config
 from ._note import PERSON, TTL_S, Note
@@ -19,11 +19,17 @@ from ._source import Source
 LOGGER = logging.getLogger("wkim.push")
 WATCHED_MAX = 100_000
 PAUSE_MIN_S, PAUSE_MAX_S, TICK_S = 2, 60, 0.5
+WEB_FLAG = 1
 WORKERS, SEQS_MAX = 8, 100
 
 # Sends the note, or with True only the badge.  Returns the seconds until the next try, or 0 if there is none.
 Amend = Callable[[Source, Json, Note, bool], Awaitable[float]]
 Entries = dict[Hashable, tuple[Json, Note]]
+
+
+def _is_browser(device: Json) -> bool:
+    service = kind(device["provider"])
+    return service == "web" or (service == "fcm" and device.get("device_flag") == WEB_FLAG)
 
 
 @dataclasses.dataclass
@@ -48,7 +54,7 @@ class Watcher:
         if self._config["updateBadge"] and "badge" not in device and not self._warned:
             self._warned = True
             LOGGER.warning("updateBadge is set, but a device came without a badge: set push.badge on the nodes")
-        if self._config["updateBadge"] and device.get("badge") and kind(device["provider"]) != "web":
+        if self._config["updateBadge"] and device.get("badge") and not _is_browser(device):
             self._add(uid, _Watch(self._check_badges, source), address(device), device,
                       dataclasses.replace(note, expires=time.time() + TTL_S))
         if self._config["withdraw"]:
@@ -121,9 +127,11 @@ class Watcher:
     async def _check_recalls(self, watch: _Watch) -> None:
         before = dict(watch.entries)
         first, note = next(iter(before.values()))
-        seqs, present = sorted({note.seq for _, note in before.values()}), set[int]()
+        seqs, present = sorted({note.seq for _, note in before.values()}), dict[int, Optional[bytes]]()
         for at in range(0, len(seqs), SEQS_MAX):
             present.update(await watch.source.payloads(first["uid"], note.chat, seqs[at:at + SEQS_MAX], False))
+        if len(present) < len(seqs):
+            await self._forget_old(watch, {key: entry for key, entry in before.items() if entry[1].seq not in present})
         newest: dict[Hashable, int] = {}
         for device, note in watch.entries.values():
             newest[address(device)] = max(note.seq, newest.get(address(device), 0))
@@ -134,4 +142,15 @@ class Watcher:
                 self._remove(watch, key)
 
         await asyncio.gather(*(withdraw(key, device, note) for key, (device, note) in before.items()
-                               if note.seq not in present and note.ttl))
+                               if present.get(note.seq) is None and note.ttl and key in watch.entries))
+
+    async def _forget_old(self, watch: _Watch, removed: Entries) -> None:
+        """It is no news that retention has removed a message, or that one was deleted after it was read."""
+        device, note = next(iter(removed.values()))
+        first_seq, standings = await watch.source.first_seq(device["uid"], note.chat), {}
+        for key, (device, note) in removed.items():
+            uid = device["uid"]
+            if note.seq >= first_seq and uid not in standings:
+                standings[uid] = await watch.source.standing(uid, note.chat)
+            if note.seq < first_seq or note.seq <= standings[uid].seen_seq:
+                self._remove(watch, key)

@@ -36,6 +36,7 @@ struct doc {
     const char *more;      /* other parameters, with a value as an example */
     const char *ask;       /* example of the body */
     const char *answer;    /* answer to the example; not set: {"status":200} */
+    const char *page;      /* the answer with a limit, if it has another shape */
     const char *maybe;     /* names that an answer need not have; "name?": it may be null */
     const struct term *names; /* what names mean in this route; terms.def has the others */
     const char *type;      /* of an answer that is not JSON; "": it has no body */
@@ -47,7 +48,7 @@ struct doc {
     struct {
         int status;
         const char *en, *zh;
-    } errors[2];
+    } errors[4];
 };
 
 static const struct doc docs[] = {
@@ -435,7 +436,7 @@ static void openapi_put_request(const struct place *at, const struct doc *d)
     wk_jsonbuf_lit(b, "\"requestBody\":{\"required\":true,\"content\":{\"application/json\":{"
                       "\"schema\":{");
     if (d->body == &wk_body_texts)
-        wk_jsonbuf_lit(b, "\"type\":\"array\",\"items\":{\"type\":\"string\"}");
+        wk_jsonbuf_lit(b, "\"type\":\"array\",\"minItems\":1,\"items\":{\"type\":\"string\"}");
     else
         openapi_put_fields(at, d->body->fields, d->body->n, d->required ? d->required : "");
     wk_jsonbuf_lit(b, "},\"example\":");
@@ -473,6 +474,7 @@ static void openapi_put_answer(const struct place *at, const struct doc *d)
     const char *answer = d->answer ? d->answer : JSON({"status": 200});
     struct wk_jsonbuf *b = at->b;
     json_t *v = json_loads(answer, JSON_DECODE_ANY, NULL);
+    json_t *page = d->page ? json_loads(d->page, 0, NULL) : NULL;
 
     b->failed |= !v; /* out of memory, or no JSON in the table */
     wk_jsonbuf_lit(b, "\"description\":\"An answer.\",\"x-description-zh\":\"应答示例。\"");
@@ -482,16 +484,22 @@ static void openapi_put_answer(const struct place *at, const struct doc *d)
         wk_jsonbuf_lit(b, ":{\"schema\":{\"type\":\"string\"}}}");
     } else if (!d->type && v) {
         wk_jsonbuf_lit(b, ",\"content\":{\"application/json\":{\"schema\":{");
+        if (page) {
+            wk_jsonbuf_lit(b, "\"oneOf\":[{");
+            openapi_put_value(at, page);
+            wk_jsonbuf_lit(b, "},{");
+        }
         if (d->open_answer)
             wk_jsonbuf_lit(b, "\"type\":\"object\",\"additionalProperties\":true");
         else if (d->or_missing)
             openapi_put_or_missing(*at, v);
         else
             openapi_put_value(at, v);
-        wk_jsonbuf_lit(b, "},\"example\":");
+        wk_jsonbuf_lit(b, page ? "}]},\"example\":" : "},\"example\":");
         wk_jsonbuf_lit(b, answer);
         wk_jsonbuf_lit(b, "}}");
     }
+    json_decref(page);
     json_decref(v);
 }
 
@@ -510,6 +518,10 @@ static const struct {
      "结果未知。重发消息时必须使用相同的 client_msg_no。"},
 };
 
+/* As in WuKongIM, some errors have the type text/plain. */
+#define PROBLEM                                                                                    \
+    JSON("content": {"application/json": {"schema": {"$ref": "#/components/schemas/Problem"}},     \
+                     "text/plain": {"schema": {"$ref": "#/components/schemas/Problem"}}})
 #define CLIENT_ERROR                                                                               \
     JSON({"description": "401: get a new token. 429 and 503: repeat after Retry-After.",           \
           "content": {"application/json": {"schema": {"type": "object", "properties": {            \
@@ -557,13 +569,13 @@ static void openapi_put_responses(const struct place *at, const struct doc *d)
     for (size_t i = 0; i < WK_COUNT(d->errors) && d->errors[i].status; i++) {
         wk_jsonbuf_lit(b, ",\"");
         wk_jsonbuf_i64(b, d->errors[i].status);
-        wk_jsonbuf_lit(b, "\":{\"content\":{\"application/json\":{\"schema\":{\"$ref\":"
-                          "\"#/components/schemas/Problem\"}}}");
+        wk_jsonbuf_lit(b, "\":{" PROBLEM);
         openapi_put_text(b, d->errors[i].en, d->errors[i].zh);
         wk_jsonbuf_char(b, '}');
     }
-    if (at->side == WK_SIDE_CLIENT)
-        wk_jsonbuf_lit(b, ",\"default\":" CLIENT_ERROR);
+    wk_jsonbuf_lit(b, ",\"default\":");
+    wk_jsonbuf_lit(b, at->side == WK_SIDE_CLIENT
+                          ? CLIENT_ERROR : JSON({"$ref": "#/components/responses/Refused"}));
     for (size_t i = 0; at->side != WK_SIDE_CLIENT && i < WK_COUNT(common); i++) {
         if (!openapi_is_common(d, common[i].status))
             continue;
@@ -750,10 +762,7 @@ static void openapi_put_components(struct place *at)
     wk_jsonbuf_lit(b, "},\"responses\":{");
     for (size_t i = 0; i < WK_COUNT(common); i++) {
         wk_jsonbuf_cstr(b, common[i].name);
-        wk_jsonbuf_lit(b, common[i].status == 401
-                              ? ":{\"x-status\":401"
-                              : ":{\"content\":{\"application/json\":{\"schema\":{\"$ref\":"
-                                "\"#/components/schemas/Problem\"}}}");
+        wk_jsonbuf_lit(b, common[i].status == 401 ? ":{\"x-status\":401" : ":{" PROBLEM);
         openapi_put_text(b, common[i].en, common[i].zh);
         wk_jsonbuf_lit(b, "},");
     }

@@ -18,7 +18,8 @@ from receiver import Endpoint, Receiver
 
 GROUP = {"channel_id": "room", "channel_type": 2}
 HELLO = base64.b64encode(b'{"type":1,"content":"hello"}').decode()
-KINDS = {"string": str, "integer": int, "number": (int, float), "boolean": bool, "array": list, "object": dict}
+KINDS = {"string": str, "integer": int, "number": (int, float), "boolean": bool, "array": list, "object": dict,
+         "null": type(None)}
 
 
 def operations(spec):
@@ -39,8 +40,8 @@ def resolved(spec, node):
 def differences(spec, schema, value, where="answer"):
     """What in a value is not as the schema says."""
     schema = resolved(spec, schema)
-    if "oneOf" in schema:                       # null, or what stands behind it
-        return [] if value is None else differences(spec, schema["oneOf"][1], value, where)
+    if "oneOf" in schema:                       # the closest one
+        return min((differences(spec, one, value, where) for one in reversed(schema["oneOf"])), key=len)
     kind = schema.get("type")
     if kind is None:
         return []
@@ -206,6 +207,18 @@ class Docs(srv.Running, unittest.TestCase):
                 self.assertEqual(differences(spec, schema, answer), [], path)
                 missing.append(answer)
         self.assertEqual(missing, [{"status": 404}] * 4)
+
+    def test_pages_and_refusals_are_described(self):
+        self.begin()
+        for path in "/channel/blacklist", "/channel/whitelist":
+            schema = self.spec["paths"][path]["get"]["responses"]["200"]["content"]["application/json"]["schema"]
+            self.assertEqual(differences(self.spec, schema, self.ok("GET", path + "?channel_id=room&channel_type=2&limit=1")), [])
+        for path, method, op in operations(self.spec):
+            body = request(path, op)[2]
+            if isinstance(body, dict) and "channel_id" in body:
+                with self.subTest(path):
+                    status, _ = self.example(path, method, op, {**body, "login_uid": "stranger", "enforce": True})
+                    self.assertTrue(str(status) in op["responses"], status)
 
     def test_what_is_required_is_required(self):
         self.begin()

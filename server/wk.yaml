@@ -55,6 +55,7 @@ external:
 manager:
   on: true
   addr: 0.0.0.0:5300              # console, its API, /metrics
+  allUsers: false                 # also list users without a stored token, and match names
   certificateWarning: 336h        # a certificate that expires sooner degrades the verdict
 demo:
   on: true
@@ -367,6 +368,7 @@ retention:                        # removal of old messages; numbers are never g
   #maxMessages: 100000            # number of newest messages that a channel keeps; 0: no limit
   #maxBytes: 1GB                  # per channel, before compression; 0: no limit
   #forgetAfter: 30d               # dead letters and traces of removed data end; 0: never
+  keepAbuseRecords: false         # blocks, bans, mutes and open reports outlive an erasure
   scanInterval: 1m                # pause between two passes over the channels
   clockStepDelay: 24h             # deletion by age waits up to so long after the clock jumps forward
   #purgeAfter: 30d                # deleted data leaves the table files after this long

@@ -362,3 +362,33 @@ bool wk_folded_matches(const struct wk_folded *text, const struct wk_folded *que
     }
     return query->n > 0;
 }
+
+bool wk_has_glyph(wkim_slice text)
+{
+    enum { BLANK_BRAILLE = 0x2800, OBJECT = 0xfffc, NULL_NOTEHEAD = 0x1d159, TAGS_PLANE = 14 };
+    utf8proc_ssize_t n;
+    int32_t c;
+
+    for (size_t at = 0; at < text.n; at += (size_t)n) {
+        n = utf8proc_iterate(text.p + at, (utf8proc_ssize_t)(text.n - at), &c);
+        if (n <= 0)
+            return false;
+        if (!strstr("Zs Zl Zp Mn Me Cc Cf", utf8proc_category_string(c)) &&
+            !utf8proc_get_property(c)->ignorable && c != BLANK_BRAILLE && c != OBJECT &&
+            c != NULL_NOTEHEAD && c >> 16 != TAGS_PLANE)
+            return true;
+    }
+    return false;
+}
+
+bool wk_has_email_address(wkim_slice text)
+{
+    bool domain = false;
+
+    for (size_t i = 1; i + 1 < text.n; i++) {
+        if (domain && text.p[i] == '.' && text.p[i + 1] != ' ')
+            return true;
+        domain = text.p[i] == '@' ? text.p[i - 1] != ' ' : domain && text.p[i] != ' ';
+    }
+    return false;
+}

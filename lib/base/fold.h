@@ -35,6 +35,8 @@ void wk_folded_put(struct wk_buf *out, const struct wk_folded *f, size_t from,
 size_t wk_folded_next(const struct wk_folded *f, size_t from, enum wk_edge edge);
 const char *wk_fold_version(void);                     /* of Unicode */
 size_t wk_grapheme_end(wkim_slice text, size_t start); /* in bytes */
+bool wk_has_glyph(wkim_slice text); /* more than spaces, marks, fillers and controls */
+bool wk_has_email_address(wkim_slice text);
 
 /* A term of a query runs from one WK_EDGE_APART to the next.  It matches the start of a word,
  * except that a number at the end of joined words must be whole: 10.0.0.1 is not 10.0.0.15. */

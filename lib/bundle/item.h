@@ -72,7 +72,7 @@ struct wk_item {
     wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
     wkim_slice key, value; /* of a stored row; key: what follows the channel */
     wkim_slice partition, emoji, revoker, original_digest;
-    wkim_slice name, avatar, reason;
+    wkim_slice name, avatar, reason, stream_data;
     bool truncated;
     uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */

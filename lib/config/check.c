@@ -1,5 +1,6 @@
 #include "config/config.h"
 #include "config/compat.h"
+#include "base/url.h"
 #include "base/secret.h"
 #include <wkim/hook.h>
 #include <ctype.h>
@@ -562,7 +563,9 @@ static void check_bucket_url(struct report *r, const char *key, const char *host
         last = strncmp(p + 1, bucket, n) == 0 && !strcspn(p + 1 + n, "/");
         in_path |= last;
     }
-    if (!last && path_style && in_host)
+    if (!last && !path_style && wk_url_host_is_ip(host))
+        check_say(r, 0, "files.s3.pathStyle", "is taken as true: %s has an IP address", key);
+    else if (!last && path_style && in_host)
         check_say(r, 0, key,
                   "the host begins with the bucket's name, which is also added to the path. If the "
                   "host is the bucket's own, set files.s3.pathStyle: false; otherwise end the URL "

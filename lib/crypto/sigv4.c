@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/hex.h"
+#include "base/url.h"
 #include "crypto/crypto.h"
 
 #define DATE_BYTES 8
@@ -47,7 +48,7 @@ static bool sigv4_split_path(const struct wk_s3 *s3, wkim_slice *prefix)
         prefix->n--;
     if (prefix->n <= bucket.n || !wk_slice_ends_with(*prefix, bucket) ||
         prefix->p[prefix->n - bucket.n - 1] != '/')
-        return s3->path_style;
+        return s3->path_style || wk_url_host_is_ip(strstr(s3->endpoint, "://") + 3);
     prefix->n -= bucket.n + 1;
     return true;
 }

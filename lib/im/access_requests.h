@@ -4,6 +4,9 @@
 #include <wkim/access.h>
 #include "im/request.h"
 
+/* Not a public action; level 5.  Reading that neither a disbanding nor a deleted chat prevents. */
+#define IM_ACTION_REPORT ((enum wkim_action)(WKIM_ACTION_SEARCH + 8))
+
 /* `request` starts with the channel's key, and lacks its last field, the viewer. */
 #define IM_READ_AS_FIELDS(X) X(uid, uid) X(u8, action) X(u16, op) X(bytes, request)
 IM_REQUEST(im_read_as, IM_READ_AS_FIELDS)

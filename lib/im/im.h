@@ -169,7 +169,9 @@ struct im_options {
         uint64_t scan_ms;
         struct wk_keep keep;
         uint64_t forget_ms; /* 0: never */
+        bool abuse_records; /* they outlive an erasure */
     } retention;
+    bool all_users; /* manager.allUsers */
     struct im_feed_options {
         bool on;
         uint64_t max_age_ms, max_bytes; /* per slot */

@@ -202,7 +202,7 @@ struct im_slot {
     _Atomic bool new_holes;    /* messages were deleted (channel/gaps.c); read by any thread */
 
     bool leads;                /* from lead() to unlead() */
-    bool has_mentions;         /* the index is known to be on (channel/mention.h) */
+    uint8_t mentions;          /* the index's version (channel/mention.c); 0: off or unknown */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
     uint64_t altered_id;       /* nor any that came after this command */
     uint64_t login_no;         /* number of the newest login: term << 32 | count */

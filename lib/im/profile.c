@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "base/fold.h"
 #include "im/file_requests.h"
 #include "im/internal.h"
 
@@ -30,9 +31,15 @@ static wkim_slice profile_line(wkim_slice text, size_t max)
     return wk_slice(text.p, at);
 }
 
-wkim_slice im_profile_cut_name(wkim_slice name)
+wkim_slice im_profile_mend_name(struct wk_buf *out, wkim_slice text)
 {
-    return profile_line(name, WKIM_PROFILE_NAME_MAX);
+    for (size_t at = 0, n; at < text.n && (n = wk_utf8_length(text.p + at, text.n - at)); at += n) {
+        if (!profile_is_control(text.p + at, n))
+            wk_buf_bytes(out, text.p + at, n);
+        else if (wk_slice_blank(wk_slice(text.p + at, n)) && out->n && out->p[out->n - 1] != ' ')
+            wk_buf_u8(out, ' ');
+    }
+    return profile_line(wk_buf_slice(out), out->oom ? 0 : WKIM_PROFILE_NAME_MAX);
 }
 
 bool im_is_avatar_id(wkim_slice id)
@@ -55,9 +62,9 @@ bool im_profile_is_text(wkim_slice text)
                        !memchr(text.p, 0, text.n));
 }
 
-const char *im_profile_problem(const struct im_profile *p)
+const char *im_profile_row_problem(const struct im_profile *p)
 {
-    if (im_profile_cut_name(p->name).n != p->name.n)
+    if (profile_line(p->name, WKIM_PROFILE_NAME_MAX).n != p->name.n)
         return "name must be UTF-8 of at most 100 characters, without control characters";
     if (p->name.n && wk_slice_blank(p->name))
         return "name must not be only white space";
@@ -66,6 +73,14 @@ const char *im_profile_problem(const struct im_profile *p)
                "avatar upload";
     return im_profile_is_text(p->extra) ? NULL
                                         : "extra must be UTF-8 of at most 2048 bytes, without NUL";
+}
+
+const char *im_profile_problem(const struct im_profile *p)
+{
+    const char *problem = im_profile_row_problem(p);
+
+    return problem || !p->name.n || wk_has_glyph(p->name) ? problem
+                                                          : "name must have a visible character";
 }
 
 int im_profile_of_row(struct im_profile *out, int rc, const struct wk_buf *row)

@@ -7,6 +7,7 @@
 
 #define IM_PROFILE_TEXTS (WKIM_PROFILE_NAME | WKIM_PROFILE_AVATAR | WKIM_PROFILE_EXTRA)
 #define IM_PROFILE_FLAGS (WKIM_PROFILE_NAME_LOCKED | WKIM_PROFILE_KNOWN_ONLY)
+#define IM_PROFILE_SIGNED_IN 0x80 /* a flag that keeps the row of a user who has only a JWT */
 
 /* A row of IM_TABLE_PROFILE.  flags: enum wkim_profile_field; that of a text says that somebody has
  * chosen it, so that no token replaces it.  token_ms: of the last token that filled it. */
@@ -35,9 +36,12 @@ static inline bool im_profile_has_text(const struct im_profile *p)
 }
 /* NULL, or a sentence that names the field. */
 const char *im_profile_problem(const struct im_profile *p);
+/* The same for an import: earlier releases stored invisible names. */
+const char *im_profile_row_problem(const struct im_profile *p);
 bool im_is_avatar_id(wkim_slice id);
-wkim_slice im_profile_cut_name(wkim_slice name); /* its longest start that a name can hold */
-bool im_profile_is_text(wkim_slice text);        /* fit for `extra` or a report's reason */
+/* As much of the text as a name can hold, without controls.  It borrows from *out. */
+wkim_slice im_profile_mend_name(struct wk_buf *out, wkim_slice text);
+bool im_profile_is_text(wkim_slice text); /* fit for `extra` or a report's reason */
 /* Decodes the row that a read has returned rc for. */
 int im_profile_of_row(struct im_profile *out, int rc, const struct wk_buf *row);
 /* *out borrows from *row, and is empty if there is no profile.  May read the disk. */

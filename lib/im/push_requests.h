@@ -35,8 +35,8 @@ IM_REQUEST(im_push_filter, IM_PUSH_FILTER_FIELDS)
 /* answered: the slot has answered the message's IM_DELIVER. */
 #define IM_PUSH_FILTER_AT_FIELDS(X) X(u64, stored_ms) X(flag, answered) X(bytes, filter)
 IM_REQUEST(im_push_filter_at, IM_PUSH_FILTER_AT_FIELDS)
-/* An empty device_id means all devices. */
-#define IM_PUSH_CANDIDATE_FIELDS(X) X(str, uid) X(str, device_id) X(flag, mentioned)
+/* An empty device_id means all devices.  From level 5, one without a uid names the sender. */
+#define IM_PUSH_CANDIDATE_FIELDS(X) X(str, uid) X(str, device_id, sender) X(flag, mentioned)
 IM_REQUEST(im_push_candidate, IM_PUSH_CANDIDATE_FIELDS)
 
 /* A selected device.  Lists of them are (str im_push_target)*; hook/body.c reads them too. */

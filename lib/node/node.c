@@ -268,6 +268,7 @@ static struct im_retention node_retention_of(const wkim_config *cfg)
                                   .trim = (uint32_t)node_number(cfg, "retention.maxTrimMessages"),
                                   .scan_ms = node_number(cfg, "retention.scanInterval"),
                                   .forget_ms = node_number(cfg, "retention.forgetAfter"),
+                                  .abuse_records = node_number(cfg, "retention.keepAbuseRecords"),
                                   .keep = { .age_s = node_number(cfg, "retention.maxAge") / 1000,
                                             .messages = node_number(cfg, "retention.maxMessages"),
                                             .bytes = node_number(cfg, "retention.maxBytes") } };
@@ -330,6 +331,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .event_allow_orphan = wkim_config_int(n->cfg, "event.allowOrphan"),
         .event_push_private = wkim_config_int(n->cfg, "event.pushPrivate"),
         .retention = node_retention_of(n->cfg),
+        .all_users = wkim_config_int(n->cfg, "manager.allUsers"),
         .feed = { .on = wkim_config_int(n->cfg, "feed.on") || wkim_config_int(n->cfg, "search.on"),
                   .max_age_ms = node_number(n->cfg, "feed.maxAge"),
                   .max_bytes = node_number(n->cfg, "feed.maxBytes") },

@@ -268,6 +268,8 @@ static void reread_ask_message(struct copy *c)
 
     if (!n->started) {
         reread_settle(c, WK_COPY_UNKNOWN);
+    } else if (c->reporter.n && n->im->opt.retention.abuse_records) {
+        reread_settle(c, WK_COPY_VALID);
     } else if (!q.key.id.n || !c->message.message_seq) {
         reread_ask_erasure(c);
     } else {

@@ -1,6 +1,7 @@
 #include "outbound/before_send_body.h"
 
 #include <jansson.h>
+#include <strings.h>
 
 #include "base/mem.h"
 #include "crypto/crypto.h"
@@ -48,13 +49,26 @@ static const char *body_rewrite(wkim_reply *offer, const json_t *payload)
     return n > 0 ? NULL : "payload must be a base64 string";
 }
 
+/* Also as a Go or C# type without tags names it.  The exact name wins. */
+static const json_t *body_member(json_t *root, const char *name, const char *joined)
+{
+    const json_t *found = json_object_get(root, name);
+
+    for (void *it = json_object_iter(root); it && !found; it = json_object_iter_next(root, it)) {
+        const char *key = json_object_iter_key(it);
+        if (!strcasecmp(key, name) || !strcasecmp(key, joined))
+            found = json_object_iter_value(it);
+    }
+    return found;
+}
+
 const char *wk_before_send_apply(wkim_reply *offer, wkim_slice response)
 {
     json_t *root = json_loadb((const char *)response.p, response.n,
                               JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
-    const json_t *allow = json_object_get(root, "allow");
-    const json_t *payload = json_object_get(root, "payload");
-    const json_int_t reason = json_integer_value(json_object_get(root, "reason_code"));
+    const json_t *allow = body_member(root, "allow", "Allow");
+    const json_t *payload = body_member(root, "payload", "Payload");
+    const json_int_t reason = json_integer_value(body_member(root, "reason_code", "ReasonCode"));
     const bool custom = reason >= CUSTOM_REASON_MIN && reason <= UINT8_MAX;
     const char *problem = NULL;
 

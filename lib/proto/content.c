@@ -285,9 +285,8 @@ static bool content_spells(wkim_slice text, const char *name)
 }
 
 /* The last of equal keys counts, as in JavaScript. */
-static wkim_slice content_member(wkim_slice object, const char *name, bool unescape)
+static wkim_slice content_among(struct wk_cursor c, const char *name, bool unescape)
 {
-    struct wk_cursor c = content_inside(object, '{');
     wkim_slice key, found = WK_LIT("");
 
     while ((key = content_next(&c)).n) {
@@ -297,6 +296,16 @@ static wkim_slice content_member(wkim_slice object, const char *name, bool unesc
             found = value;
     }
     return found;
+}
+
+static wkim_slice content_member(wkim_slice object, const char *name, bool unescape)
+{
+    return content_among(content_inside(object, '{'), name, unescape);
+}
+
+wkim_slice wk_content_text(wkim_slice members, const char *name)
+{
+    return content_unquoted(content_among(wk_cursor(members), name, false));
 }
 
 struct wk_addressing wk_content_addressing(wkim_slice payload, bool unescape)
@@ -314,13 +323,14 @@ struct wk_addressing wk_content_addressing(wkim_slice payload, bool unescape)
     };
 }
 
-bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max)
+bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max, bool numbers)
 {
     struct wk_cursor c = content_inside(array, '[');
     wkim_slice item;
 
     for (; (item = content_next(&c)).n && max; max--) {
-        wkim_slice uid = item.p[0] == '"' ? content_unquoted(item) : WK_LIT("");
+        const bool number = numbers && (content_is_digit(item.p[0]) || item.p[0] == '-');
+        wkim_slice uid = number || item.p[0] == '"' ? content_unquoted(item) : WK_LIT("");
         json_t *text = NULL;
         json_error_t error;
 
@@ -371,7 +381,7 @@ bool wk_content_may_mention(wkim_slice bytes)
     return bytes.n > key.n && memmem(bytes.p, bytes.n, key.p, key.n);
 }
 
-int wk_content_mentions(struct wk_mentions *out, wkim_slice payload)
+int wk_content_mentions(struct wk_mentions *out, wkim_slice payload, bool numbers)
 {
     const struct wk_addressing to = wk_content_addressing(payload, false);
     const bool hidden = to.visibles.n != 0;
@@ -379,12 +389,12 @@ int wk_content_mentions(struct wk_mentions *out, wkim_slice payload)
     struct wk_cursor c;
 
     *out = (struct wk_mentions){ .all = to.all && !hidden };
-    out->too_many =
-        wk_content_uids(&out->text, to.all && hidden ? to.visibles : to.uids, WK_MENTIONS_MAX);
+    out->too_many = wk_content_uids(&out->text, to.all && hidden ? to.visibles : to.uids,
+                                    WK_MENTIONS_MAX, numbers && !(to.all && hidden));
     for (c = wk_cursor(wk_buf_slice(&out->text)); !out->text.oom && wk_cursor_left(&c);)
         out->uids[out->n++] = wk_cursor_str(&c);
     qsort(out->uids, out->n, sizeof(*out->uids), content_compare);
-    (void)wk_content_uids(&admitted, to.visibles, out->n ? VISIBLES_MAX : 0);
+    (void)wk_content_uids(&admitted, to.visibles, out->n ? VISIBLES_MAX : 0, false);
     content_keep(out, wk_buf_slice(hidden ? &admitted : &out->text));
     const int rc = out->text.oom || admitted.oom ? WKIM_ENOMEM : WKIM_OK;
     wk_buf_fini(&admitted);

@@ -19,8 +19,11 @@ struct wk_addressing {
 };
 /* unescape: keys may contain escapes.  The stored index of mentions does not resolve them. */
 struct wk_addressing wk_content_addressing(wkim_slice payload, bool unescape);
-/* Appends (str uid)* for the strings among the first `max` items.  True: more items follow. */
-bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max);
+/* Appends (str uid)* for the strings, and if wanted the numbers, among the first `max` items.
+ * True: more items follow. */
+bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max, bool numbers);
+/* A string among JSON members without their braces, as it is written; empty if there is none. */
+wkim_slice wk_content_text(wkim_slice members, const char *name);
 
 /* Whom `mention` names, of those that `visibles` admits.  With both `mention.all` and `visibles`,
  * the latter are the names. */
@@ -34,8 +37,8 @@ struct wk_mentions {
 };
 /* A quick test, also for bytes that contain payloads. */
 bool wk_content_may_mention(wkim_slice bytes);
-/* Replicas index the result, so it must never change for the same bytes.  Takes linear time.
+/* Replicas index the result, so it must never change for the same arguments.  Takes linear time.
  * WKIM_OK or WKIM_ENOMEM; call wk_mentions_fini after either. */
-int wk_content_mentions(struct wk_mentions *out, wkim_slice payload);
+int wk_content_mentions(struct wk_mentions *out, wkim_slice payload, bool numbers);
 void wk_mentions_fini(struct wk_mentions *m);
 #endif

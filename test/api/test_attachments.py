@@ -77,6 +77,7 @@ class Attachments(srv.Running, unittest.TestCase):
     def test_a_doubtful_endpoint_is_reported(self):
         for s3, refused, text in (({"publicUrl": "https://chat.s3.example.com"}, False, "pathStyle: false"),
                                   ({"publicUrl": "https://example.com/chat/s3"}, False, "added again"),
+                                  ({"publicUrl": "http://[::1]:9000", "pathStyle": "false"}, False, "an IP address"),
                                   ({"proxyStripsPath": "true"}, False, "no path prefix"),
                                   ({"sessionToken": "a b"}, True, "a space"),
                                   *(({"publicUrl": "https://example.com" + path}, True, "[/path]")

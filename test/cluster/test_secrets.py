@@ -100,7 +100,7 @@ class Secrets(three.Running, unittest.TestCase):
             node.options.update(wssAddr=f"wss://127.0.0.1:{node.ports['wss']}", wssConfig=pair)
             node.write_config()
         self.nodes = cluster.start().settle().nodes
-        self.session = console.login(self.nodes[0].ports["manager"], "boss", secret("password", "old"))
+        self.session = console.login(self.nodes[0].ports["manager"], "old", secret("password", "old"))
 
     def use(self, node):
         """Makes requests that need each secret."""

@@ -74,7 +74,7 @@ class SignIn(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/nodes/1003/remove", {"force": 1})[0], 200), 60)
         self.expect(nodes[:2], removed, [401] * 2)
 
-    def test_a_replaced_password_file_is_reloaded_and_sessions_stay(self):
+    def test_a_replaced_password_file_is_reloaded_and_sessions_end(self):
         nodes = self.serve(dict(SMALL, logger={"level": "info"})).nodes
         old, session, ports = password(nodes[0]), admin(nodes[0]), [node.ports["manager"] for node in nodes]
         self.expect(nodes, session, [200] * 3)
@@ -87,7 +87,7 @@ class SignIn(three.Running, unittest.TestCase):
         body = {"username": "admin", "password": old}
         for port in ports:
             srv.wait_for(lambda port=port: call(port, "/manager/login", body)[0] == 400)
-        self.assertEqual(statuses(nodes, session), [200] * 3)
+        self.expect(nodes, session, [401] * 3)
 
     def test_configured_accounts_replace_the_built_in_ones(self):
         nodes = self.serve(SMALL).nodes

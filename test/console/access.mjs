@@ -66,10 +66,43 @@ export const access = {
     );
   },
 
+  async a_moderator_finds_a_name_and_reads_a_report({ page }) {
+    const s3 = { publicUrl: 'http://127.0.0.1:8082', bucket: 'chat', accessKey: 'a', secretKey: 's' };
+    async function listAll(node) {
+      node.options.manager.allUsers = true;
+      await node.configure();
+    }
+    await withSingleNode({ auth: { users: ['boss:secret:*'] }, files: { s3 } }, listAll, async (origin, node) => {
+      const room = { channel_id: 'room', channel_type: 2, login_uid: 'ann' };
+      await node.group('room', ['ann', 'u17']);
+      await node.post('/profile/set', { uid: 'u17', name: 'Zoë Miller' });
+      const { file_id } = await node.post('/file/upload', { ...room, size: 1, content_type: 'image/png' });
+      await node.send('u17', 'room', 2, { type: 2, url: file_id });
+      const [message] = (await node.history('ann', 'room', 2)).messages;
+      await node.post('/message/report', { ...room, message_id: message.message_idstr, reason: 'a;=1;"+2\n@3; b' });
+      const ui = await Driver.open(page.context(), origin);
+      try {
+        await ui.load('/search?q=zoe');
+        await ui.signIn('boss', 'secret');
+        await ui.link('u17').waitFor();
+        await ui.link('Reports').click();
+        await ui.button('Reveal text (audited)').click();
+        await ui.sees(file_id);
+        assert.ok((await ui.exported()).includes(`"a;'=1;'""+2\n'@3; b"`));
+        assert.deepEqual(await ui.barriers(), []);
+        await ui.button('Dismiss').click();
+        assert.deepEqual(await ui.barriers(), []);
+      } finally {
+        await ui.page.close();
+      }
+    });
+  },
+
   async a_wrong_password_is_reported({ ui, page }) {
     await ui.load('/');
     await ui.signIn('admin', 'wrong');
     assert.match(await page.getByRole('alert').innerText(), /password/);
+    assert.deepEqual(await ui.barriers(), []);
     await ui.screenshots('sign-in');
   },
 

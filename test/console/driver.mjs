@@ -98,6 +98,18 @@ export class Driver {
     return readFile(await download.path(), 'utf8');
   }
 
+  // What axe-core rates as serious or critical.
+  async barriers() {
+    if (!(await this.page.evaluate(() => 'axe' in window)))
+      await this.page.evaluate(await readFile(path.join(repository, 'test/browser/node_modules/axe-core/axe.min.js'), 'utf8'));
+    const violations = await this.page.evaluate(
+      async () => (await window.axe.run({ resultTypes: ['violations'], preload: false })).violations,
+    );
+    return violations
+      .filter(({ impact }) => ['serious', 'critical'].includes(impact))
+      .map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+  }
+
   async screenshots(name) {
     await this.screenshot(`en-${name}`);
     await this.button('中文').click();

@@ -23,6 +23,7 @@ async function visitAll({ site, ui, page }, variant) {
       ...(document.body.innerText.match(/undefined|NaN|\[object/g) ?? []),
       ...(document.documentElement.scrollWidth > innerWidth ? ['wider than the window'] : []),
     ]);
+    if (variant !== 'zh') found.push(...(await ui.barriers()));
     faults.push(...found.map((fault) => `${route}: ${fault}`));
   }
   assert.equal(faults.length, 0, faults.join('; '));

@@ -5,7 +5,7 @@
 #include "http/auth/auth.h"
 #include "http/decode.h"
 #include "http/manager/audit.h"
-#include "http/manager/respond.h"
+#include "http/manager/steps.h"
 #include "http/metrics/history.h"
 #include "outbound/dead_body.h"
 #include "outbound/out.h"
@@ -221,7 +221,7 @@ static void webhook_answer_letter(struct wk_work *w)
 
 void wk_api_webhook_dead_one(struct wk_req *r)
 {
-    if (!webhook_enter(r))
+    if (!webhook_enter(r) || !wk_auth_require(r, WK_GRANT_PAYLOAD))
         return;
     struct reading *l = wk_req_alloc(r, sizeof(*l));
     uint64_t id;

@@ -4,6 +4,7 @@
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "crypto/crypto.h"
 #include "http/auth/jwt.h"
 #include "http/auth/password.h"
 #include "http/text.h"
@@ -359,11 +360,36 @@ int wk_accounts_allow(const struct wk_accounts *a, wkim_slice name, const char *
     return 0;
 }
 
+static uint64_t account_mac(const char *key, uint64_t salt, wkim_slice text)
+{
+    uint64_t mac[4];
+
+    salt = htobe64(salt);
+    wk_hmac_sha256((uint8_t *)mac, wk_str(key), (wkim_slice[]){wk_slice(&salt, 8), text}, 2);
+    return be64toh(mac[0]);
+}
+
+/* Whether the password with which a token was made is still in use. */
+static bool account_has_password_of(const struct wk_accounts *a, const struct account *u,
+                                    const struct wk_jwt_claims *c, const char *key)
+{
+    bool same = !c->login[0] || account_mac(key, c->login[0], wk_str(u->password)) == c->login[1];
+    char other[WK_CREDENTIAL_CHARS + 1];
+
+    for (size_t at = 0; !same && account_next_shared(a, WK_CREDENTIAL_PASSWORD, &at, other);)
+        same = account_mac(key, c->login[0], wk_str(other)) == c->login[1];
+    return same;
+}
+
 char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t now_s,
                         int64_t *expires_s)
 {
     struct wk_jwt_claims c = {.issued_s = now_s, .expires_s = now_s + a->expire_s};
+    const struct account *u = account_find(a, name);
 
+    if (getrandom(c.login, sizeof(*c.login), 0) != (ssize_t)sizeof(*c.login))
+        return NULL;
+    c.login[1] = account_mac(a->secret, c.login[0], wk_str(u ? u->password : ""));
     if (wk_accounts_is_guest(a, name))
         name = wk_text_slice(GUEST_CLAIM);
     if (name.n == 0 || name.n > WK_JWT_NAME_MAX || strlen(a->issuer) > WK_JWT_NAME_MAX)
@@ -376,21 +402,21 @@ char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t no
 
 const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, int64_t now_s)
 {
+    const char *own[] = {a->secret, a->previous_secret,
+                         a->other_reading[WK_CREDENTIAL_SIGNING_KEY]};
+    const char *key = NULL;
     struct wk_jwt_claims c;
     char other[WK_CREDENTIAL_CHARS + 1];
-    int valid = wk_jwt_read(token, wk_text_slice(a->secret), now_s, &c);
 
-    if (!valid && *a->previous_secret)
-        valid = wk_jwt_read(token, wk_str(a->previous_secret), now_s, &c);
-    if (!valid && a->other_reading[WK_CREDENTIAL_SIGNING_KEY])
-        valid = wk_jwt_read(token, wk_str(a->other_reading[WK_CREDENTIAL_SIGNING_KEY]), now_s, &c);
-    for (size_t at = 0; !valid && account_next_shared(a, WK_CREDENTIAL_SIGNING_KEY, &at, other);)
-        valid = wk_jwt_read(token, wk_text_slice(other), now_s, &c);
-    if (!valid)
+    for (size_t i = 0; !key && i < sizeof(own) / sizeof(*own); i++)
+        key = own[i] && *own[i] && wk_jwt_read(token, wk_str(own[i]), now_s, &c) ? own[i] : NULL;
+    for (size_t at = 0; !key && account_next_shared(a, WK_CREDENTIAL_SIGNING_KEY, &at, other);)
+        key = wk_jwt_read(token, wk_text_slice(other), now_s, &c) ? other : NULL;
+    if (!key)
         return NULL;
     if (strcmp(c.username, GUEST_CLAIM) == 0)
         return a->generated[WK_CREDENTIAL_PASSWORD] ? GUEST : NULL;
     const struct account *u = account_find(a, wk_text_slice(c.username));
 
-    return u ? u->name : NULL;
+    return u && account_has_password_of(a, u, &c, key) ? u->name : NULL;
 }

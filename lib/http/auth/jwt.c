@@ -8,7 +8,9 @@ char *wk_jwt_make(const struct wk_jwt_claims *c, wkim_slice secret)
 {
     json_t *o = json_pack("{s:I,s:I,s:s,s:s}", "exp", (json_int_t)c->expires_s, "iat",
                           (json_int_t)c->issued_s, "iss", c->issuer, "username", c->username);
-    char *out = wk_jwt_sign(secret, o);
+    const bool failed = c->login[0] && json_object_set_new(o, "wk_login",
+        json_pack("[I,I]", (json_int_t)c->login[0], (json_int_t)c->login[1]));
+    char *out = failed ? NULL : wk_jwt_sign(secret, o);
 
     json_decref(o);
     return out;
@@ -29,6 +31,9 @@ static int jwt_read_claims(const json_t *o, int64_t now_s, struct wk_jwt_claims 
             memcpy(out->issuer, issuer, strlen(issuer));
         out->expires_s = json_integer_value(exp);
         out->issued_s = json_integer_value(json_object_get(o, "iat"));
+        for (size_t i = 0; i < 2; i++)
+            out->login[i] =
+                (uint64_t)json_integer_value(json_array_get(json_object_get(o, "wk_login"), i));
     }
     return good;
 }

@@ -9,6 +9,7 @@
 struct wk_jwt_claims {
     char username[WK_JWT_NAME_MAX + 1];
     char issuer[WK_JWT_NAME_MAX + 1];
+    uint64_t login[2]; /* a random id, and its MAC with the password; zeros: the token has none */
     int64_t issued_s, expires_s; /* Unix time */
 };
 

@@ -24,8 +24,10 @@ static void reports_received(struct wk_http_call *c, const wkim_reply *reply)
     json_t *found = wk_json_load(wkim_reply_json(reply), 0, NULL);
     json_t *items = json_object_get(found, "items");
 
-    for (size_t i = 0; !reveal && i < json_array_size(items); i++)
+    for (size_t i = 0; !reveal && i < json_array_size(items); i++) {
         (void)json_object_del(json_array_get(items, i), "payload");
+        (void)json_object_del(json_array_get(items, i), "stream_data");
+    }
     if (json_array_extend(page->rows, items) != 0)
         wk_answer_code(c->req, WKIM_ENOMEM, NULL);
     else if (wk_page_set_cursor(page, wk_doc_slice(found, "next_cursor")))

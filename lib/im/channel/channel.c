@@ -377,12 +377,13 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     im_channel_key_decode(&c, &key);
     uint32_t flags = wk_cursor_u32(&c);
     uint64_t now = wk_cursor_u64(&c);
+    const uint32_t keep = wk_cursor_left(&c) ? wk_cursor_u32(&c) : 0;
     if (c.bad)
         return WKIM_EPROTO;
     int rc = im_channel_get(is, key.type, key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
-    im_channel_set_flags(&ch->row, flags);
+    im_channel_set_flags(&ch->row, flags | (im_channel_flags(&ch->row) & keep));
     ch->row.exists = true;
     if (!ch->row.created_ms)
         ch->row.created_ms = now;

@@ -8,6 +8,10 @@
 #define SWITCH_KEY WK_LIT("i") /* the key of any channel is longer */
 #define EVERYBODY WK_LIT("")
 
+/* The versions of the index.  The switch and its command are empty for the first. */
+enum { OF_STRINGS = 1, OF_NUMBERS_TOO };
+#define NUMBERS_ON WK_LIT("\0\0\0\0\0\0\0\1")
+
 enum { DIGEST_BYTES = 15, PREFIX_BYTES = DIGEST_BYTES + 1, ENTRY_BYTES = PREFIX_BYTES + 8 };
 
 static wkim_slice mention_entry(uint8_t out[32], const struct wk_channel_key *key, wkim_slice uid,
@@ -97,22 +101,25 @@ int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_
 
 void im_mentions_expect(struct im_slot *is, wkim_slice bytes)
 {
-    if (!is->has_mentions && wk_content_may_mention(bytes) && im_level(is->im) >= WK_LEVEL_4)
-        im_propose_ahead(is, IM_MENTIONS_ON, WK_LIT(""));
+    const uint32_t level = im_level(is->im);
+    const int wanted = (level >= WK_LEVEL_4) + (level >= WK_LEVEL_5);
+
+    if (is->mentions < wanted && wk_content_may_mention(bytes))
+        im_propose_ahead(is, IM_MENTIONS_ON, wanted == OF_STRINGS ? WK_LIT("") : NUMBERS_ON);
 }
 
 void im_mentions_prefetch(struct im_slot *is, wkim_slice payload)
 {
-    if (!is->has_mentions && wk_content_may_mention(payload))
+    if (!is->mentions && wk_content_may_mention(payload))
         (void)mention_get(is, SWITCH_KEY, &(uint64_t){ 0 });
 }
 
 int im_mentions_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    if (cmd->in.n)
+    if (cmd->in.n && !wk_slice_eq(cmd->in, NUMBERS_ON))
         return WKIM_EPROTO;
-    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MENTIONS, SWITCH_KEY, WK_LIT(""));
-    is->has_mentions = true;
+    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MENTIONS, SWITCH_KEY, cmd->in);
+    is->mentions = cmd->in.n ? OF_NUMBERS_TOO : OF_STRINGS;
     return WKIM_OK;
 }
 
@@ -152,11 +159,12 @@ int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_chan
 
     if (!wk_content_may_mention(r->payload) || r->revoker.n || im_key_id(&key).command)
         return WKIM_OK;
-    int rc = is->has_mentions ? WKIM_OK : mention_get(is, SWITCH_KEY, &(uint64_t){ 0 });
+    uint64_t numbers = is->mentions == OF_NUMBERS_TOO;
+    int rc = is->mentions ? WKIM_OK : mention_get(is, SWITCH_KEY, &numbers);
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-    is->has_mentions = true;
-    rc = wk_content_mentions(&m, r->payload);
+    is->mentions = numbers ? OF_NUMBERS_TOO : OF_STRINGS;
+    rc = wk_content_mentions(&m, r->payload, numbers);
     if (rc == WKIM_OK && (m.all || m.n))
         rc = mention_write(is, txn, ch, r, &m);
     wk_mentions_fini(&m);

@@ -21,6 +21,7 @@ struct finding {
     struct im_slot *is;
     wkim_slice uid;
     struct wk_buf request, commands, resume;
+    bool keeps_record; /* retention.keepAbuseRecords */
     uint32_t found;
     size_t scanned_bytes;
     int (*visit)(struct finding *f, const struct wk_browse_row *row);
@@ -38,7 +39,7 @@ static void find_emit(struct finding *f, enum im_op op)
 /* The user on any list, and anybody on the user's own allow and deny lists. */
 static int find_member(struct finding *f, const struct wk_browse_row *row)
 {
-    if (!wk_slice_eq(row->uid, f->uid) &&
+    if ((!wk_slice_eq(row->uid, f->uid) || (row->list == WK_LIST_DENY && f->keeps_record)) &&
         !(row->channel.type == WKIM_CHANNEL_PERSON && wk_slice_eq(row->channel.id, f->uid)))
         return WKIM_OK;
     im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
@@ -56,7 +57,8 @@ static int find_mute(struct finding *f, const struct wk_browse_row *row)
     struct im_group_user r = { .uid = f->uid };
 
     im_channel_key_decode(&key, &r.key);
-    if (im_roles_find(im_roles_from(row->u.record), f->uid).absent) {
+    const struct im_standing s = im_roles_find(im_roles_from(row->u.record), f->uid);
+    if (s.absent && !(f->keeps_record && im_is_muted(s, im_wall_ms(f->is->im)))) {
         im_group_user_encode(&f->request, &r);
         find_emit(f, IM_GROUP_FORGET);
     }
@@ -204,7 +206,11 @@ static void find_profile(struct finding *f)
     }
 }
 
-/* Reports by the user, and about the user. */
+static bool find_drops_report(const struct finding *f, wkim_slice sender, wkim_slice reporter)
+{
+    return !f->keeps_record && (wk_slice_eq(sender, f->uid) || wk_slice_eq(reporter, f->uid));
+}
+
 static int find_report(struct finding *f, const struct wk_browse_row *row)
 {
     const struct im_reports_drop drop = { .ids = { .n = 1, .array = &row->key } };
@@ -212,7 +218,7 @@ static int find_report(struct finding *f, const struct wk_browse_row *row)
 
     if (im_reported_decode(&r, row->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
-    if (wk_slice_eq(r.from_uid, f->uid) || wk_slice_eq(r.reporter, f->uid)) {
+    if (find_drops_report(f, r.from_uid, r.reporter)) {
         im_reports_drop_encode(&f->request, &drop);
         find_emit(f, IM_REPORTS_DROP);
     }
@@ -225,7 +231,7 @@ static int find_queued_report(struct finding *f, const struct wk_browse_row *row
 
     if (wk_record_decode(&r, row->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
-    if (wk_slice_eq(r.from_uid, f->uid) || wk_slice_eq(r.client_msg_no, f->uid)) {
+    if (find_drops_report(f, r.from_uid, r.client_msg_no)) {
         wk_buf_u8(&f->request, IM_PENDING_REPORT);
         wk_buf_bytes(&f->request, row->key.p, row->key.n);
         find_emit(f, IM_PENDING_DONE);
@@ -289,6 +295,7 @@ static int find_scan(struct finding *f, const struct rule *stage, wkim_slice pos
                                            .from = position };
 
     f->visit = stage->visit;
+    f->keeps_record = f->is->im->opt.retention.abuse_records;
     const int rc = wk_browse(wk_slot_store(f->is->slot), &range, find_row, f);
     /* The devices are the last stage that every feature level has. */
     for (const struct rule *r = rules; r->table; r++) {

@@ -444,7 +444,7 @@ static void machine_forget_round(struct im_slot *is)
 
 static void machine_forget_rows(struct im_slot *is)
 {
-    is->has_mentions = is->due.loaded = false;
+    is->mentions = is->due.loaded = false;
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
     im_channel_drop_all(is);

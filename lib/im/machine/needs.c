@@ -141,7 +141,8 @@ static void need_credentials(struct need *n)
     need_device(n, flag);
     (void)im_revocation_get(n->is, n->key.id, flag, &revoked_ms);
     (void)im_revocation_get(n->is, n->key.id, -1, &revoked_ms);
-    if (n->is->im->opt.clients.self_service) { /* im_claims_fill_profile */
+    if (n->is->im->opt.clients.self_service ||
+        n->is->im->opt.all_users) { /* im_claims_fill_profile */
         struct wk_buf bytes = WK_BUF_INIT;
 
         (void)im_profile_get(n->store, n->slot, &n->key, &bytes,

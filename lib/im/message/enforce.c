@@ -26,7 +26,8 @@ enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
     struct im_read_as r;
 
     /* Any other operation would ignore the viewer. */
-    if (im_read_as_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || r.action > WKIM_ACTION_SEARCH ||
+    if (im_read_as_decode(&r, wk_blob_slice(c->in)) != WKIM_OK ||
+        (r.action > WKIM_ACTION_SEARCH && r.action != IM_ACTION_REPORT) ||
         (r.op && r.op != IM_MESSAGE_SYNC && r.op != IM_MESSAGE_GET && r.op != IM_EVENT_SYNC)) {
         c->code = WKIM_EPROTO;
         return WK_CALL_DONE;
@@ -35,7 +36,7 @@ enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
                                     .keys = r.request,
                                     .n_keys = 1,
                                     .action = r.action,
-                                    .hide_deleted = r.action != WKIM_ACTION_SEARCH,
+                                    .hide_deleted = r.action < WKIM_ACTION_SEARCH,
                                     .then = enforce_read };
     return im_check_start(is, c, &check);
 }

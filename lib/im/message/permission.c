@@ -177,7 +177,9 @@ static enum im_refusal permission_check_roles(const struct im_actor *a, enum wki
 
 enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
 {
-    enum im_refusal why = permission_check_flags(a, im_action_writes(action));
+    enum im_refusal why = action == IM_ACTION_REPORT
+                              ? IM_PERMITTED
+                              : permission_check_flags(a, im_action_writes(action));
 
     if (why == IM_PERMITTED && action != WKIM_ACTION_SEND)
         why = permission_to_read(a);

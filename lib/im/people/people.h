@@ -18,4 +18,5 @@ int im_report_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
 bool im_report_put_applied(struct im_slot *is, const struct im_command *cmd);
 int im_reports_drop_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_reports_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_left_at_handle(struct im_slot *is, struct wk_call *c);
 #endif

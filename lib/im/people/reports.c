@@ -5,6 +5,8 @@
 
 #include "base/json_write.h"
 #include "crypto/crypto.h"
+#include "im/access_requests.h"
+#include "im/conversation/conversation.h"
 #include "im/erasure_row.h"
 #include "im/report_requests.h"
 #include "store/uncommitted.h"
@@ -27,7 +29,12 @@ static void reports_json(struct wk_buf *out, wkim_slice id, const struct im_repo
     wk_json_string(out, r->from_uid);
     wk_buf_printf(out, ",\"timestamp_ms\":%" PRIu64 ",\"payload\":\"", r->timestamp_ms);
     wk_json_base64(out, r->payload);
-    wk_buf_printf(out, "\",\"truncated\":%s}", r->truncated ? "true" : "false");
+    if (r->stream_data.n) {
+        wk_buf_printf(out, "\",\"stream_data\":\"");
+        wk_json_base64(out, r->stream_data);
+    }
+    wk_buf_printf(out, "\",\"truncated\":%s,\"edited\":%s}", r->truncated ? "true" : "false",
+                  r->version ? "true" : "false");
 }
 
 static uint64_t reports_digest(const struct im_reported *r)
@@ -171,4 +178,29 @@ static void reports_read(struct im_slot *is, struct wk_call *c)
 enum wk_call_result im_reports_handle(struct im_slot *is, struct wk_call *c)
 {
     return im_read(is, c, reports_read);
+}
+
+static int reports_match_left(void *arg, const struct wk_channel_key *key, uint64_t left_ms)
+{
+    struct wk_call *c = arg;
+    struct im_conv_hidden r;
+    const int rc = im_conv_hidden_decode(&r, wk_blob_slice(c->in));
+
+    if (key->type == r.key.type && wk_slice_eq(key->id, r.key.id))
+        im_left_at_encode(&c->out, &(struct im_left_at){ .left_ms = left_ms });
+    return c->out.oom ? WKIM_ENOMEM : rc;
+}
+
+static void reports_read_left(struct im_slot *is, struct wk_call *c)
+{
+    struct im_conv_hidden r;
+
+    c->code = im_conv_hidden_decode(&r, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK)
+        c->code = im_left_read(is, r.uid, &(uint64_t){ 0 }, reports_match_left, c);
+}
+
+enum wk_call_result im_left_at_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read(is, c, reports_read_left);
 }

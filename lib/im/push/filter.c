@@ -4,6 +4,7 @@
 #include "im/conversation/state.h"
 #include "im/deliver/written.h"
 #include "im/history_requests.h"
+#include "im/relation.h"
 #include "im/user/user.h"
 
 #define GATHER_MS 2000      /* a new leader waits this long for nodes to name their clients */
@@ -22,6 +23,7 @@ struct filter {
     struct wk_call *call;
     struct im_push_filter_at at;
     struct im_push_filter request;
+    wkim_slice sender; /* empty: no block applies */
     struct wk_buf row, others, json;
     struct wk_buf found; /* (found)* */
     struct wk_cursor next;
@@ -65,6 +67,15 @@ static int filter_read_user(struct filter *f, const struct im_push_candidate *us
         (im_conv_is_muted(&chat, now_ms) && !user->mentioned))
         return im_push_optional(rc);
     rc = im_push_optional(wk_channel_get(store, slot, &own, &account));
+    bool mentioned = user->mentioned;
+    if (rc == WKIM_OK && mentioned && account.n_deny && f->sender.n) {
+        rc =
+            wk_member_get(store, slot, &own, WK_LIST_DENY, f->sender, &(struct wk_row_member){ 0 });
+        mentioned = rc == WKIM_ENOTFOUND;
+        rc = im_push_optional(rc);
+    }
+    if (!mentioned && im_conv_is_muted(&chat, now_ms))
+        return rc;
     struct wk_cursor devices = wk_cursor(wk_buf_slice(&f->row));
     while (rc == WKIM_OK && !account.ban && im_registration_next(&d, &devices)) {
         if (user->device_id.n && !wk_slice_eq(user->device_id, d.device_id))
@@ -72,7 +83,7 @@ static int filter_read_user(struct filter *f, const struct im_push_candidate *us
         filter_list_others(f, &d);
         wk_buf_clear(&f->json);
         im_registration_json(&f->json, &d);
-        wk_buf_printf(&f->json, ",\"mentioned\":%s", user->mentioned ? "true" : "false");
+        wk_buf_printf(&f->json, ",\"mentioned\":%s", mentioned ? "true" : "false");
         found_encode(&f->found, &(struct found){ .uid = d.uid,
                                                  .device_id = d.device_id,
                                                  .device_flag = d.device_flag,
@@ -286,6 +297,19 @@ static int filter_decode(struct filter *f, const struct wk_call *c)
     return rc == WKIM_OK ? im_push_filter_decode(&f->request, f->at.filter) : rc;
 }
 
+static void filter_take_sender(struct filter *f)
+{
+    struct wk_cursor rest = wk_cursor(f->request.candidates);
+    struct im_push_candidate first;
+
+    if (!im_push_candidate_next(&first, &rest) || first.uid.n)
+        return;
+    f->request.candidates = wk_cursor_rest(&rest);
+    if (im_relations_are_stored(f->is->im) &&
+        !im_is_system(f->is->im, wk_slot_shard(f->is->slot)->index, first.sender))
+        f->sender = first.sender;
+}
+
 enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c)
 {
     struct filter *f = c->mark = wk_calloc(1, sizeof(*f));
@@ -296,6 +320,7 @@ enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c)
         const bool slow = f->request.candidates.n > QUICK_BYTES;
         f->is = is;
         f->call = c;
+        filter_take_sender(f);
         /* All selections together take the turns of one user. */
         const wkim_slice owner = WK_LIT(WKIM_SYSTEM_UID);
         if ((slow ? im_read_for_user(is, c, owner, true, filter_read, filter_rows_read)

@@ -75,12 +75,12 @@ static int select_check_message(struct selection *s)
 }
 
 /* *out stays NULL if there is no array. */
-static int select_read_uids(const struct selection *s, wkim_slice uids, size_t max,
+static int select_read_uids(const struct selection *s, wkim_slice uids, size_t max, bool numbers,
                             struct im_members **out)
 {
     struct wk_buf list = WK_BUF_INIT;
 
-    (void)wk_content_uids(&list, uids, max);
+    (void)wk_content_uids(&list, uids, max, numbers);
     int rc = list.oom ? WKIM_ENOMEM : WKIM_OK;
     if (rc == WKIM_OK && uids.n)
         rc = im_members_build(out, wk_slot_cluster(s->is->slot), wk_buf_slice(&list));
@@ -116,9 +116,9 @@ static int select_read_payload(struct selection *s)
         return select_may_be_hidden(s->message.payload) ? WKIM_ENOTFOUND : WKIM_OK;
     const struct wk_addressing to = wk_content_addressing(s->message.payload, true);
     const size_t names = s->is->im->opt.clients.self_service ? WK_MENTIONS_MAX : SIZE_MAX;
-    int rc = select_read_uids(s, to.uids, names, &s->mentioned);
+    int rc = select_read_uids(s, to.uids, names, true, &s->mentioned);
     if (rc == WKIM_OK)
-        rc = select_read_uids(s, to.visibles, SIZE_MAX, &s->visibles);
+        rc = select_read_uids(s, to.visibles, SIZE_MAX, false, &s->visibles);
     if (rc == WKIM_OK)
         rc = select_read_title(s, payload);
     json_decref(payload);
@@ -144,6 +144,9 @@ static void select_begin_filter(const struct selection *s, uint32_t slot, struct
     im_push_filter_encode(filter, &(struct im_push_filter){ .key = s->request.key,
                                                             .seq = s->request.seq,
                                                             .badge = s->is->im->opt.push_badge });
+    if (s->mentioned && im_level(s->is->im) >= WK_LEVEL_5)
+        im_push_candidate_encode(filter,
+                                 &(struct im_push_candidate){ .sender = s->message.from_uid });
 }
 
 /* The candidates are gone through twice if a slot fails: then its own are left undecided. */

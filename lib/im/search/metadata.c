@@ -1,7 +1,11 @@
 /* Searching users, devices, channels and conversations. */
 #include "im/search/internal.h"
+#include "im/profile.h"
+#include "im/search/text.h"
 
 #define NS_PER_MS 1000000u
+/* Begins a position among the users without devices.  No key of a device begins with it. */
+#define TOKENLESS 0xff
 
 /* Rows of the same millisecond get different ranks, so that after_rank can page through them. */
 static bool metadata_begin(struct im_scan *scan, wkim_slice key, uint64_t created_ms,
@@ -28,19 +32,35 @@ static int metadata_browse_by_uid(struct im_scan *scan, enum wk_table table, wk_
 /* A user has no row: it is the sum of adjacent device rows. */
 struct user {
     struct im_scan *scan;
-    struct wk_buf uid;
+    struct wk_buf uid, profile;
+    struct im_text_filter filter;
     uint64_t devices, created_ms, updated_ms;
 };
 
-static int metadata_add_user(const struct user *user)
+/* 1 if the uid or the name has the query's text, 0, or an error. */
+static int metadata_user_matches(struct user *user, const struct wk_channel_key *person)
+{
+    struct im_scan *scan = user->scan;
+    const bool by_uid = im_scan_text_matches(scan, person->id);
+    struct im_profile p;
+
+    if (by_uid || !scan->is->im->opt.all_users)
+        return by_uid;
+    scan->cost += IM_SCAN_SEEK_COST;
+    const int rc = im_profile_get(scan->store, scan->slot, person, &user->profile, &p);
+    return rc == WKIM_OK && p.name.n ? im_text_filter_passes(&user->filter, WK_LIT(""), p.name)
+                                     : rc;
+}
+
+static int metadata_add_user(struct user *user)
 {
     struct im_scan *scan = user->scan;
     const struct wk_channel_key person = { WKIM_CHANNEL_PERSON, wk_buf_slice(&user->uid) };
     struct wk_row_channel flags = { 0 };
+    const int matches = person.id.n ? metadata_user_matches(user, &person) : 0;
 
-    if (!user->devices || !im_scan_text_matches(scan, person.id) ||
-        !metadata_begin(scan, person.id, user->created_ms, user->updated_ms))
-        return WKIM_OK;
+    if (matches <= 0 || !metadata_begin(scan, person.id, user->created_ms, user->updated_ms))
+        return matches < 0 ? matches : WKIM_OK;
     const int rc = wk_channel_get(scan->store, scan->slot, &person, &flags);
 
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
@@ -75,13 +95,66 @@ static int metadata_user_row(void *arg, const struct wk_browse_row *row)
     return user->uid.oom ? WKIM_ENOMEM : 0;
 }
 
+static int metadata_any_row(void *arg, const struct wk_browse_row *row)
+{
+    (void)arg;
+    return row != NULL;
+}
+
+/* A user with a profile or a ban has the row of a person channel, as direct chats do. */
+static int metadata_tokenless_row(void *arg, const struct wk_browse_row *row)
+{
+    struct user *user = arg;
+    struct im_scan *scan = user->scan;
+    const struct wk_browse_range devices = { scan->slot, WK_TABLE_DEVICE, .uid = row->channel.id };
+    struct im_profile p;
+
+    if (scan->cost++ >= scan->step.budget) {
+        wk_buf_u8(&scan->resume, TOKENLESS);
+        wk_buf_bytes(&scan->resume, row->key.p, row->key.n);
+        return 1;
+    }
+    if (wkim_uid_check(devices.uid) != WKIM_ID_FINE)
+        return 0;
+    scan->cost += IM_SCAN_SEEK_COST;
+    int rc = wk_browse(scan->store, &devices, metadata_any_row, NULL);
+    if (rc == WKIM_OK)
+        rc = im_profile_get(scan->store, scan->slot, &row->channel, &user->profile, &p);
+    if (rc != WKIM_OK || !(user->profile.n || row->u.channel.ban || row->u.channel.send_ban))
+        return rc < 0 ? rc : 0;
+    wk_buf_clear(&user->uid);
+    wk_buf_bytes(&user->uid, devices.uid.p, devices.uid.n);
+    user->devices = 0;
+    user->created_ms = row->u.channel.created_ms;
+    user->updated_ms = row->u.channel.updated_ms;
+    return user->uid.oom ? WKIM_ENOMEM : metadata_add_user(user);
+}
+
+static int metadata_scan_tokenless(struct user *user)
+{
+    static const uint8_t types[] = { WKIM_CHANNEL_PERSON, WKIM_CHANNEL_PERSON + 1 };
+    struct wk_browse_range r = im_scan_range(user->scan, WK_TABLE_CHANNEL);
+
+    if (r.to.n && r.to.p[0] != TOKENLESS)
+        return WKIM_OK;
+    r.channel = (struct wk_channel_key){ WKIM_CHANNEL_PERSON, user->scan->query.uid };
+    r.from = r.from.n && r.from.p[0] == TOKENLESS ? wk_slice(r.from.p + 1, r.from.n - 1)
+                                                  : wk_slice(types, 1);
+    r.to = r.to.n ? wk_slice(r.to.p + 1, r.to.n - 1) : wk_slice(types + 1, 1);
+    return wk_browse(user->scan->store, &r, metadata_tokenless_row, user);
+}
+
 int im_scan_for_users(struct im_scan *scan)
 {
-    struct user user = { .scan = scan };
+    struct user user = { .scan = scan, .filter.query = scan->query.text };
     int rc = metadata_browse_by_uid(scan, WK_TABLE_DEVICE, metadata_user_row, &user);
 
     if (rc >= 0)
         rc = metadata_add_user(&user);
+    if (rc >= 0 && !scan->resume.n && scan->is->im->opt.all_users)
+        rc = metadata_scan_tokenless(&user);
+    im_text_filter_fini(&user.filter);
+    wk_buf_fini(&user.profile);
     wk_buf_fini(&user.uid);
     return rc;
 }

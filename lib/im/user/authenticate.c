@@ -73,11 +73,12 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
     if (o->clients.self_service && im_level(is->im) >= WK_LEVEL_4)
         signed_login.claims = &claims;
     enum im_refusal why = authenticate_stored(is, login, out);
-    if (why == IM_REFUSED_TOKEN_UNKNOWN || why == IM_REFUSED_TOKEN_WRONG)
+    const bool is_signed = why == IM_REFUSED_TOKEN_UNKNOWN || why == IM_REFUSED_TOKEN_WRONG;
+    if (is_signed)
         why = authenticate_signed(is, &signed_login, out, why);
     if (why == IM_PERMITTED && out->expires_ms && out->expires_ms <= login->now_ms)
         why = IM_REFUSED_TOKEN_EXPIRED;
-    if (why == IM_PERMITTED && claims.n && !claims.oom)
+    if (why == IM_PERMITTED && is_signed && (claims.n || o->all_users) && !claims.oom)
         im_claims_fill_profile(is, login->uid, out, wk_buf_slice(&claims));
     wk_buf_fini(&claims);
     return why;

@@ -14,7 +14,7 @@ static bool client_mentions_too_many(wkim_slice payload)
 
     if (!wk_content_may_mention(payload))
         return false;
-    (void)wk_content_mentions(&m, payload); /* counting needs no memory */
+    (void)wk_content_mentions(&m, payload, false); /* counting needs no memory */
     wk_mentions_fini(&m);
     return m.too_many;
 }

@@ -6,6 +6,7 @@
 #include "im/answer.h"
 #include "node/node.h"
 #include "node/level.h"
+#include "node/people.h"
 
 /* WKIM_OK with the key in *in and *slot, or why not. */
 static int channel_start(struct wkim_node *n, struct wk_buf *in, uint8_t type, wkim_slice id,
@@ -43,6 +44,12 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
                      wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&channel_id, &channel_type, &flags);
+    return wk_channel_change_flags(n, channel_id, channel_type, flags, 0, q, tag);
+}
+
+int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
+                            uint32_t flags, uint32_t keep, wkim_queue *q, uint64_t tag)
+{
     struct wk_buf in = WK_BUF_INIT;
     uint32_t slot = 0;
     int rc = channel_check_history(n, flags);
@@ -51,8 +58,11 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
         rc = channel_start_change(n, &in, channel_type, channel_id, &slot);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_u32(&in, flags);
+    keep = wkim_node_level(n) >= WK_LEVEL_5 ? keep : 0;
+    wk_buf_u32(&in, flags & ~keep);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
+    if (keep)
+        wk_buf_u32(&in, keep);
     return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
                        tag);
 }

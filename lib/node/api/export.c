@@ -369,7 +369,7 @@ static int export_reported(void *arg, const struct wk_browse_row *at)
                                   .created_ms = r.reported_ms, .message_id = (int64_t)r.message_id,
                                   .seq = r.seq, .version = r.version, .from_uid = r.from_uid,
                                   .timestamp_ms = r.timestamp_ms, .truncated = r.truncated,
-                                  .payload = r.payload };
+                                  .payload = r.payload, .stream_data = r.stream_data };
     return export_put(arg, &item);
 }
 

@@ -499,7 +499,7 @@ static int import_profile(struct importing *i, const struct wk_item *item)
         .to = { .flags = item->flags, .token_ms = item->updated_ms, .name = item->name,
                 .avatar = item->avatar, .extra = item->extra }
     };
-    const char *problem = im_profile_problem(&change.to);
+    const char *problem = im_profile_row_problem(&change.to);
 
     if (problem)
         return import_leave_out(i, item, problem);
@@ -515,9 +515,11 @@ static int import_reported(struct importing *i, const struct wk_item *item)
                                    .message_id = (uint64_t)item->message_id, .seq = item->seq,
                                    .version = item->version, .from_uid = item->from_uid,
                                    .timestamp_ms = item->timestamp_ms,
+                                   .stream_data = item->stream_data,
                                    .truncated = item->truncated, .payload = item->payload };
 
-    if (!im_profile_is_text(r.reason) || r.payload.n > IM_REPORT_PAYLOAD_MAX)
+    if (!im_profile_is_text(r.reason) || r.payload.n > IM_REPORT_PAYLOAD_MAX ||
+        r.stream_data.n > IM_REPORT_PAYLOAD_MAX)
         return import_leave_out(i, item, "its reason is invalid, or its payload too long");
     im_report_put_encode(&i->row, &(struct im_report_put){ .notify = false });
     im_reported_encode(&i->row, &r);

@@ -1,22 +1,30 @@
 /* The calls of wkim/profile.h for reports.  A report reads the message as its reporter, is charged
- * to them, and is then stored. */
+ * to them, and is then stored.  A former member can report what was sent before they left. */
 #include "node/api/target.h"
 
 #include <stdio.h>
 #include <wkim/profile.h>
 
+#include "base/base64.h"
+#include "im/access_requests.h"
+#include "im/actor.h"
 #include "im/charge.h"
 #include "im/history_requests.h"
 #include "im/profile.h"
 #include "im/report_requests.h"
 #include "node/level.h"
+#include "proto/content.h"
 
 #define PAGE_DEFAULT 20
 #define PAGE_MAX 1000
 
 struct reporting {
-    struct wk_call call;     /* the read, then the charge */
-    struct wk_api_call *api; /* its text is the report without the message */
+    struct wk_call call; /* the reads, then the charge */
+    struct wk_api_call *api;
+    struct im_reported report; /* without the message; it borrows from the text of `api` */
+    uint32_t slot;             /* of the channel */
+    int refusal;               /* of the enforced read */
+    struct im_left_at former;  /* after a refusal */
 };
 
 static void report_fill(struct wk_api_call *a, struct wkim_reply *r)
@@ -57,38 +65,58 @@ static void report_on_charged(struct wk_call *c)
     report_end(x, c->code);
 }
 
-static int report_complete(struct wk_call *put, struct im_reported r, wkim_slice records)
+static void report_ask(struct reporting *x, uint16_t op, uint32_t slot, struct wk_buf *in_take,
+                       void (*then)(struct wk_call *c))
 {
-    struct wk_cursor c = wk_cursor(records);
-    struct wk_buf in = WK_BUF_INIT;
-    struct wk_record m;
+    wk_call_fini(&x->call);
+    im_ask(x->api->node->im, NULL, &x->call, op, slot, in_take, then);
+}
 
-    if (wk_record_decode(&m, wk_cursor_str(&c)) != WKIM_OK)
-        return WKIM_ENOTFOUND;
-    r.seq = m.message_seq;
-    r.version = m.version;
-    r.from_uid = m.from_uid;
-    r.timestamp_ms = m.timestamp_ms;
-    r.truncated = m.payload.n > IM_REPORT_PAYLOAD_MAX;
-    r.payload = wk_slice(m.payload.p, r.truncated ? IM_REPORT_PAYLOAD_MAX : m.payload.n);
+/* events: the entry that follows a record, if any. */
+static void report_stream_text(struct wk_buf *out, wkim_slice events)
+{
+    const wkim_slice text =
+        events.n ? wk_content_text(wk_slice(events.p + 1, events.n - 1), "stream_data") : events;
+
+    if (text.n && wk_buf_reserve(out, text.n) == WKIM_OK) {
+        const wkim_ssize n = wk_base64_decode(out->p, text.p, text.n);
+        out->n = n > 0 ? (size_t)n : 0;
+    }
+}
+
+static wkim_slice report_cut(struct im_reported *r, wkim_slice text)
+{
+    r->truncated |= text.n > IM_REPORT_PAYLOAD_MAX;
+    return wk_slice(text.p, text.n > IM_REPORT_PAYLOAD_MAX ? IM_REPORT_PAYLOAD_MAX : text.n);
+}
+
+static int report_complete(struct wk_call *put, struct im_reported r, const struct wk_record *m,
+                           wkim_slice events)
+{
+    struct wk_buf in = WK_BUF_INIT, stream = WK_BUF_INIT;
+
+    report_stream_text(&stream, events);
+    r.seq = m->message_seq;
+    r.version = m->version;
+    r.from_uid = m->from_uid;
+    r.timestamp_ms = m->timestamp_ms;
+    r.payload = report_cut(&r, m->payload);
+    r.stream_data = report_cut(&r, wk_buf_slice(&stream));
     im_report_put_encode(&in, &(struct im_report_put){ .notify = true });
     im_reported_encode(&in, &r);
-    put->in = in.oom ? NULL : wk_blob_copy(in.p, in.n);
+    put->in = in.oom || stream.oom ? NULL : wk_blob_copy(in.p, in.n);
     wk_buf_fini(&in);
+    wk_buf_fini(&stream);
     return put->in ? WKIM_OK : WKIM_ENOMEM;
 }
 
-/* A read that has succeeded ends on the shard of its slot. */
-static void report_on_read(struct wk_call *c)
+/* Charges the reporter unless rc is a failure.  A read that has succeeded ends on its slot's shard.
+ */
+static void report_charge(struct reporting *x, int rc)
 {
-    struct reporting *x = WK_CONTAINER(c, struct reporting, call);
     struct wkim_node *n = x->api->node;
-    struct im_reported r;
-    int rc = atomic_load(&n->stopping) ? WKIM_ESTOPPED : c->code;
-
-    (void)im_reported_decode(&r, wk_buf_slice(&x->api->text));
-    if (rc == WKIM_OK)
-        rc = report_complete(&x->api->call, r, wk_buf_slice(&c->out));
+    struct wk_call *c = &x->call;
+    const struct im_reported r = x->report;
     const struct im_charge charge = {
         .uid = r.reporter,
         .budget = WK_BUDGET_REPORTS,
@@ -103,11 +131,64 @@ static void report_on_read(struct wk_call *c)
     im_charge_send(n->im, wk_cluster_shard_of(n->cluster, c->slot), c, &charge, report_on_charged);
 }
 
+static void report_on_read(struct wk_call *c);
+
+static void report_on_left(struct wk_call *c)
+{
+    struct reporting *x = WK_CONTAINER(c, struct reporting, call);
+    const struct im_lookup lookup = { .key = x->report.key,
+                                      .ids = { .n = 1, .array = &x->report.message_id } };
+    struct wk_buf in = WK_BUF_INIT;
+    const int rc = atomic_load(&x->api->node->stopping) ? WKIM_ESTOPPED : c->code;
+
+    if (rc != WKIM_OK || im_left_at_decode(&x->former, wk_buf_slice(&c->out)) != WKIM_OK) {
+        report_end(x, rc == WKIM_OK ? x->refusal : rc);
+        return;
+    }
+    im_lookup_encode(&in, &lookup);
+    report_ask(x, IM_MESSAGE_GET, x->slot, &in, report_on_read);
+}
+
+static void report_on_read(struct wk_call *c)
+{
+    struct reporting *x = WK_CONTAINER(c, struct reporting, call);
+    struct wkim_node *n = x->api->node;
+    const struct im_reported *r = &x->report;
+    const bool level_5 = wkim_node_level(n) >= WK_LEVEL_5, paged = c->op == IM_MESSAGE_SYNC;
+    struct wk_cursor found = wk_cursor(wk_buf_slice(&c->out));
+    struct wk_buf in = WK_BUF_INIT;
+    struct wk_record m = { 0 };
+    int rc = atomic_load(&n->stopping) ? WKIM_ESTOPPED : c->code;
+
+    if (rc == WKIM_OK && (wk_record_decode(&m, wk_cursor_str(&found)) != WKIM_OK ||
+                          (x->refusal && m.timestamp_ms > x->former.left_ms)))
+        rc = x->refusal ? x->refusal : WKIM_ENOTFOUND;
+    if (level_5 && !x->refusal && (rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND)) {
+        x->refusal = rc;
+        im_conv_hidden_encode(&in, &(struct im_conv_hidden){ .uid = r->reporter, .key = r->key });
+        report_ask(x, IM_LEFT_AT, wk_api_slot(n, r->reporter), &in, report_on_left);
+    } else if (rc != WKIM_OK) {
+        report_end(x, rc);
+    } else if (level_5 && !paged && m.setting & WKIM_SETTING_STREAM) {
+        /* A page of history also has the deltas that are not stored yet. */
+        im_range_encode(&in, &(struct im_range){ .key = r->key,
+                                                 .start = m.message_seq,
+                                                 .end = m.message_seq + 1,
+                                                 .limit = 1,
+                                                 .pull_up = true,
+                                                 .viewer.uid = r->reporter });
+        report_ask(x, IM_MESSAGE_SYNC, x->slot, &in, report_on_read);
+    } else {
+        const wkim_slice events = paged ? wk_cursor_str(&found) : WK_LIT("");
+        report_charge(x, report_complete(&x->api->call, *r, &m, events));
+    }
+}
+
 /* Takes the target. */
 static int report_start(struct wk_api_target *t, const struct im_reported *r, wkim_queue *q,
                         uint64_t tag)
 {
-    struct reporting *x = wk_malloc(sizeof(*x));
+    struct reporting *x = wk_calloc(1, sizeof(*x));
     struct wk_buf text = WK_BUF_INIT;
     struct wk_api_call *a = NULL;
 
@@ -127,7 +208,8 @@ static int report_start(struct wk_api_target *t, const struct im_reported *r, wk
     a->call.in = NULL;
     a->fill = report_fill;
     x->api = a;
-    x->call.slot = t->slot;
+    (void)im_reported_decode(&x->report, wk_buf_slice(&a->text));
+    x->call.slot = x->slot = t->slot;
     wk_call_send(t->node->cluster, &x->call);
     return WKIM_OK;
 }
@@ -145,7 +227,9 @@ int wkim_message_report(wkim_node *n, wkim_slice login_uid, wkim_slice channel_i
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
     if (rc == WKIM_OK)
-        rc = wk_api_target_enforce(&t, login_uid, WKIM_ACTION_READ, IM_MESSAGE_GET);
+        rc = wk_api_target_enforce(
+            &t, login_uid, wkim_node_level(n) >= WK_LEVEL_5 ? IM_ACTION_REPORT : WKIM_ACTION_READ,
+            IM_MESSAGE_GET);
     if (rc != WKIM_OK)
         return rc;
     const struct im_reported r = { .key = t.key,

@@ -230,10 +230,10 @@ static void mentions_are_read(void **state)
         struct wk_buf names = WK_BUF_INIT;
 
         for (size_t n = 0; n < payload.n; n++) {
-            assert_int_equal(wk_content_mentions(&m, wk_slice(text, n)), WKIM_OK);
+            assert_int_equal(wk_content_mentions(&m, wk_slice(text, n), true), WKIM_OK);
             wk_mentions_fini(&m);
         }
-        assert_int_equal(wk_content_mentions(&m, payload), WKIM_OK);
+        assert_int_equal(wk_content_mentions(&m, payload, false), WKIM_OK);
         if (m.all)
             wk_buf_u8(&names, '*');
         for (size_t k = 0; k < m.n; k++)

@@ -1,6 +1,8 @@
 export type Value = string | number | boolean | Date | null | undefined;
 
 const FORMULA = /^[\t\r\n']|^[\s\p{C}]*[=+\-@＝＋－＠]/u;
+/** Where `;` or a tab is the separator, a spreadsheet ignores our quotes and starts a cell inside the text. */
+const INNER_FORMULA = /[;\t\r\n](?='|[\s\p{C}"]*[=+\-@＝＋－＠])/gu;
 /** Text that a spreadsheet would round or shorten if it read it as a number. */
 const LOSSY_NUMBER = /^(0\d+|\d{12,}|[\d.]+e[+-]?\d+)$/i;
 
@@ -8,7 +10,7 @@ function field(value: Value): string {
   if (value instanceof Date) return value.toISOString();
   if (typeof value !== 'string') return String(value ?? '');
   const guard = FORMULA.test(value) || LOSSY_NUMBER.test(value) ? "'" : '';
-  return `"${guard}${value.replaceAll('"', '""')}"`;
+  return `"${guard}${value.replace(INNER_FORMULA, "$&'").replaceAll('"', '""')}"`;
 }
 
 /** RFC 4180, with a byte order mark so that Excel reads UTF-8. */

@@ -139,7 +139,9 @@ function EditFlags({ channel }: { channel: Channel }): ReactNode {
       run={(values) =>
         post('channel/flags', {
           ...channelKey(channel),
-          ...Object.fromEntries(flags.map(([name]) => [name, name in values])),
+          ...Object.fromEntries(
+            flags.filter(([name]) => name in values !== channel[name]).map(([name]) => [name, name in values]),
+          ),
         })
       }
     />

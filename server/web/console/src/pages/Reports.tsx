@@ -1,11 +1,12 @@
 import { useState, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { post } from '../lib/api';
-import { date } from '../lib/format';
+import { date, payloadText } from '../lib/format';
 import { t } from '../lib/preferences';
 import { person } from '../lib/profiles';
 import { url } from '../lib/url';
 import { Action } from '../ui/Action';
+import { Badge } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import { channelKey, ChannelLink, UserLink, type ChannelKey } from '../ui/values';
@@ -21,17 +22,21 @@ interface Report extends ChannelKey {
   from_uid: string;
   /** Base64, present only when revealed. */
   payload?: string;
+  stream_data?: string;
   truncated?: boolean;
+  edited?: boolean;
 }
 
 function Reported({ report }: { report: Report }): ReactNode {
-  const { message_id, message_seq, payload, truncated } = report;
+  const { message_id, message_seq, payload, stream_data, truncated, edited } = report;
   return (
     <>
-      <Link href={url('/message', { message_id, ...channelKey(report) })}>#{message_seq}</Link>
+      <Link href={url('/message', { message_id, ...channelKey(report) })}>#{message_seq}</Link>{' '}
+      {edited && <Badge tone="warn">{t('Changed before the report', '举报前已修改')}</Badge>}
       {payload !== undefined && (
         <p className="excerpt" dir="auto">
           {content(payload)}
+          {stream_data && `\n${payloadText(stream_data)}`}
           {truncated && '…'}
         </p>
       )}

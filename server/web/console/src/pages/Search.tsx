@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
-import { useApi } from '../lib/api';
+import { useApi, type Paged } from '../lib/api';
 import { t } from '../lib/preferences';
 import { person } from '../lib/profiles';
 import { can, type Grant } from '../lib/session';
@@ -15,6 +15,9 @@ import { messageColumns, type Message } from './Messages';
 export function Search(): ReactNode {
   const [{ q = '' }] = useParams();
   const query = useApi<{ users?: { uid: string }[]; channels?: Channel[]; messages?: Message[] }>('search', { q });
+  const nothing = query.isSuccess && !Object.values(query.data).some((found) => found.length);
+  const similar = useApi<Paged<{ uid: string }>>('users', { q }, { enabled: nothing });
+  const users = (nothing ? similar.data?.items : query.data?.users) ?? [];
   const further: [Grant, string, string][] = [
     ['user:r', url('/user', { uid: q }), t('Open as a user', '作为用户打开')],
     ['user:r', url('/users', { q }), t('Users containing it', '包含该文本的用户')],
@@ -25,7 +28,7 @@ export function Search(): ReactNode {
   return (
     <Page title={t('Search', '搜索')} hint={<bdi>{q}</bdi>}>
       <Loaded query={query}>
-        {({ users = [], channels = [], messages = [] }) => (
+        {({ channels = [], messages = [] }) => (
           <>
             {users.length > 0 && (
               <Card title={t('Users', '用户')}>

@@ -30,12 +30,12 @@ export function Users(): ReactNode {
     <Page
       title={t('Users', '用户')}
       hint={t(
-        'Users with a registered token. The search box opens any other uid, such as one that signs in by JWT.',
-        '已注册令牌的用户。其他 UID（如通过 JWT 登录的用户）可通过顶部搜索框打开。',
+        'Users with a registered token. With manager.allUsers, also those who sign in by JWT, and names are searched too.',
+        '已注册令牌的用户。开启 manager.allUsers 后，也会列出通过 JWT 登录的用户，并可按名称搜索。',
       )}
     >
       <Card>
-        <Filters fields={[{ name: 'q', label: t('UID contains', 'UID 包含') }]} />
+        <Filters fields={[{ name: 'q', label: t('UID or name', 'UID 或名称') }]} />
         <List<User>
           path="users"
           params={{ q }}

@@ -110,7 +110,7 @@ export function DeadLetterPage(): ReactNode {
     >
       <Card title={t('Request', '请求')} hint={t('It may contain message payloads.', '其中可能包含消息内容。')}>
         <footer>
-          <Reveal key={`${node}/${id}`} grant="webhook:r" load={load} />
+          <Reveal key={`${node}/${id}`} grant="payload:w" load={load} />
         </footer>
       </Card>
     </Page>

@@ -106,13 +106,13 @@ export function App(): ReactNode {
         <span className="grow" />
         {can('overview:r') && <HealthBadge />}
         <Preferences />
+        <bdi className="account">{account.username}</bdi>
         <button
           className="quiet"
           aria-label={t('Sign out', '退出登录')}
           title={t('Sign out', '退出登录')}
           onClick={() => session.set(null)}
         >
-          <bdi className="account">{account.username}</bdi>
           <ArrowRightStartOnRectangleIcon />
         </button>
       </header>

@@ -24,4 +24,9 @@ void wk_reply_silenced(wkim_reply *r); /* explains a refusal of im/actor.h */
 int wk_avatar_upload_uncharged(wkim_node *n, wkim_slice login_uid, uint64_t bytes,
                                wkim_slice content_type, wkim_queue *q, uint64_t tag);
 bool wk_is_avatar_id(wkim_slice id);
+/* Appends a download link without asking the access rule; nothing unless `id` is a file of that
+ * stored channel.  With an empty channel_id, any id is signed. */
+struct wk_buf;
+void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
+                  wkim_slice id);
 #endif

@@ -39,21 +39,23 @@ class Safety(People, srv.Running, unittest.TestCase):
                     self.assertEqual(self.bob.refusal("/message/report", **group, message_id=unseen), HIDDEN)
         self.assertCountEqual([r["payload"] for r in self.reports()], [b64(path) for path, _ in ends])
 
-    def test_a_report_has_the_stream_and_the_edit(self) -> None:
+    def test_a_report_has_the_stream_the_edit_and_the_picture(self) -> None:
         self.start(webhook={"httpAddr": ""}, files={"s3": {"publicUrl": "http://127.0.0.1:9000", "pathStyle": False}})
         bob = User(self.server, "bob")
-        self.assertIn("//127.0.0.1:9000/chat/", self.bob.ok("/file/upload", **ROOM, size=1, content_type="a/b")["url"])
-        ids = [bob.send("…", client_msg_no="s", is_stream=1), bob.send("rude")]
+        own, foreign = (self.bob.ok("/file/upload", **chat, size=1, content_type="image/png")["file_id"] for chat in (ROOM, to("eve")))
+        ids = [bob.send("…", client_msg_no="s", is_stream=1), bob.send("rude"), say(bob, url=own), say(bob, url=foreign)]
         self.bob.ok("/message/update", **ROOM, **edit(ids[1], "kind"))
         bob.ok("/message/event", from_uid="bob", client_msg_no="s", event_id="1", event_type="stream.delta",
                payload={"kind": "text", "delta": "insult"})
         for message in ids:
             self.ann.ok("/message/report", **ROOM, message_id=message)
-        self.assertNotRegex(json.dumps(self.manager().get("reports")), "stream_data|payload")
+        self.assertNotRegex(json.dumps(self.manager().get("reports")), "stream_data|file_url|payload")
         self.server.stop()
         test_people.test_export.move(self.server)
         self.server.start()
-        self.assertEqual([(r.get("stream_data"), r["edited"]) for r in self.reports()], [(None, True), (b64("insult"), False)])
+        self.assertEqual([(r.get("stream_data"), r["edited"], r.get("file_url", "").partition("?")[0]) for r in self.reports()[::-1]],
+                         [(b64("insult"), False, ""), (None, True, ""), (None, False, "http://127.0.0.1:9000/chat/" + own),
+                          (None, False, "")])
 
     def test_an_erasure_keeps_the_record_of_abuse(self) -> None:
         self.start(retention={"keepAbuseRecords": True}, webhook={"msgNotifyEventRetryMaxCount": 100})

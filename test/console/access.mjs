@@ -66,7 +66,7 @@ export const access = {
     );
   },
 
-  async a_moderator_finds_a_name_and_reads_a_report({ page }) {
+  async a_moderator_finds_a_name_and_sees_a_reported_picture({ page }) {
     const s3 = { publicUrl: 'http://127.0.0.1:8082', bucket: 'chat', accessKey: 'a', secretKey: 's' };
     async function listAll(node) {
       node.options.manager.allUsers = true;
@@ -85,9 +85,12 @@ export const access = {
         await ui.load('/search?q=zoe');
         await ui.signIn('boss', 'secret');
         await ui.link('u17').waitFor();
+        const body = await ui.page.screenshot({ caret: 'initial' });
+        await ui.page.route(`${s3.publicUrl}/chat/${file_id}*`, (route) => route.fulfill({ body }));
         await ui.link('Reports').click();
         await ui.button('Reveal text (audited)').click();
-        await ui.sees(file_id);
+        await ui.page.waitForFunction(() => document.querySelector('main img')?.naturalWidth);
+        await ui.screenshot('picture');
         assert.ok((await ui.exported()).includes(`"a;'=1;'""+2\n'@3; b"`));
         assert.deepEqual(await ui.barriers(), []);
         await ui.button('Dismiss').click();

@@ -3,16 +3,35 @@
 
 #include <wkim/profile.h>
 
+#include "base/base64.h"
 #include "base/json.h"
 #include "http/api/coded.h"
 #include "http/auth/auth.h"
 #include "http/manager/audit.h"
+#include "node/people.h"
 
 struct dismiss_body {
     struct wk_strs ids;
 };
 static const struct wk_field dismiss_fields[] = { WK_FIELD(struct dismiss_body, ids, STRS) };
 WK_BODY(manager_dismiss, "reports", dismiss_fields);
+
+/* The SDKs' pictures, videos and files name their attachment in `url`. */
+static void reports_link_file(struct wk_req *r, json_t *report)
+{
+    const wkim_slice text = wk_doc_slice(report, "payload");
+    uint8_t *bytes = wk_req_alloc(r, text.n + 1);
+    const wkim_ssize n = bytes ? wk_base64_decode(bytes, text.p, text.n) : 0;
+    json_t *payload = n > 0 ? wk_json_load(wk_slice(bytes, (size_t)n), 0, NULL) : NULL;
+    struct wk_buf link = WK_BUF_INIT;
+
+    wk_file_link(&link, wk_req_node(r), wk_doc_slice(report, "channel_id"),
+                 (uint8_t)wk_doc_int(report, "channel_type"), wk_doc_slice(payload, "url"));
+    if (link.n && !link.oom)
+        (void)json_object_set_new(report, "file_url", wk_doc_text(wk_buf_slice(&link)));
+    wk_buf_fini(&link);
+    json_decref(payload);
+}
 
 static void reports_received(struct wk_http_call *c, const wkim_reply *reply)
 {
@@ -28,6 +47,8 @@ static void reports_received(struct wk_http_call *c, const wkim_reply *reply)
         (void)json_object_del(json_array_get(items, i), "payload");
         (void)json_object_del(json_array_get(items, i), "stream_data");
     }
+    for (size_t i = 0; reveal && i < json_array_size(items); i++)
+        reports_link_file(c->req, json_array_get(items, i));
     if (json_array_extend(page->rows, items) != 0)
         wk_answer_code(c->req, WKIM_ENOMEM, NULL);
     else if (wk_page_set_cursor(page, wk_doc_slice(found, "next_cursor")))

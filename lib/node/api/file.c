@@ -388,6 +388,22 @@ int wk_avatar_upload_uncharged(wkim_node *n, wkim_slice login_uid, uint64_t byte
     return file_upload(n, login_uid, NULL, bytes, content_type, false, q, tag);
 }
 
+void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
+                  wkim_slice id)
+{
+    struct asking a = { 0 };
+    struct signing s;
+
+    file_digest(a.channel, (wkim_slice[]){ wk_slice(&channel_type, 1), channel_id }, 2);
+    if (file_ready(n) != WKIM_OK ||
+        (channel_id.n && file_check_link(&a, id, WK_LIT(""), 0) != WKIM_OK))
+        return;
+    out->oom |= !file_signing_init(&s, n);
+    if (!out->oom)
+        wk_sigv4_get(out, &s.s3, id, WK_LIT(""));
+    file_signing_fini(&s);
+}
+
 bool wk_is_avatar_id(wkim_slice id)
 {
     return im_is_avatar_id(id);

@@ -23,16 +23,32 @@ interface Report extends ChannelKey {
   /** Base64, present only when revealed. */
   payload?: string;
   stream_data?: string;
+  /** A link to the payload's attachment in the bucket. */
+  file_url?: string;
   truncated?: boolean;
   edited?: boolean;
 }
 
+function Attachment({ href }: { href: string }): ReactNode {
+  const [isPicture, setPicture] = useState(true);
+  return (
+    <a className="attachment" href={href} target="_blank" rel="noreferrer">
+      {isPicture ? (
+        <img src={href} alt={t('Reported picture', '被举报的图片')} loading="lazy" onError={() => setPicture(false)} />
+      ) : (
+        t('Open the attachment', '打开附件')
+      )}
+    </a>
+  );
+}
+
 function Reported({ report }: { report: Report }): ReactNode {
-  const { message_id, message_seq, payload, stream_data, truncated, edited } = report;
+  const { message_id, message_seq, payload, stream_data, file_url, truncated, edited } = report;
   return (
     <>
       <Link href={url('/message', { message_id, ...channelKey(report) })}>#{message_seq}</Link>{' '}
       {edited && <Badge tone="warn">{t('Changed before the report', '举报前已修改')}</Badge>}
+      {file_url && <Attachment key={file_url} href={file_url} />}
       {payload !== undefined && (
         <p className="excerpt" dir="auto">
           {content(payload)}

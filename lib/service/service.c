@@ -397,6 +397,7 @@ void wkim_service_free(wkim_service *s)
     wkim_config_free(s->given);
     wkim_config_free(s->reloaded);
     wkim_config_free(s->config);
+    wk_buf_fini(&s->signin.keyring.sign_outs);
     pthread_mutex_destroy(&s->signin.keyring.lock);
     wk_free(s->demo_dir);
     wk_free(s->console_dir);

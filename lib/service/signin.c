@@ -1,7 +1,9 @@
-/* The shared value is (u16 node id, str password, str signing key)*, in the order of the ids. */
+/* The shared value is (u16 node id, str password, str signing key)*, in the order of the ids,
+ * and then the sign-outs (http/auth/keyring.c). */
 #include "service/signin.h"
 
 #include "base/clock.h"
+#include "base/level.h"
 #include "base/thread.h"
 #include "http/auth/accounts.h"
 #include "http/http.h"
@@ -18,7 +20,7 @@ struct signin_table {
 
 static int signin_decode(struct signin_table *t, wkim_slice stored)
 {
-    struct wk_cursor c = wk_cursor(stored);
+    struct wk_cursor c = wk_cursor(wk_slice(stored.p, stored.n - wk_sign_outs_of(stored).n));
 
     while (wk_cursor_left(&c)) {
         const uint16_t id = wk_cursor_u16(&c);
@@ -103,8 +105,10 @@ static int signin_publish(wkim_service *s, const struct signin_table *t, wkim_sl
 {
     struct wk_signin *in = &s->signin;
     struct wk_buf value = WK_BUF_INIT;
+    const wkim_slice sign_outs = wk_sign_outs_of(stored);
 
     signin_encode(&value, t);
+    wk_buf_bytes(&value, sign_outs.p, sign_outs.n);
     int rc = value.oom ? WKIM_ENOMEM : WKIM_OK;
     if (rc == WKIM_OK && !wk_slice_eq(wk_buf_slice(&value), stored)) {
         rc = wk_node_secrets_swap(s->node, stored, wk_buf_slice(&value), in->queue, ++in->tag);
@@ -127,10 +131,12 @@ static int signin_try_exchange(wkim_service *s, uint64_t deadline)
     if (rc == WKIM_OK)
         rc = signin_decode(t, wkim_reply_json(stored));
     if (rc == WKIM_OK)
+        rc = wk_keyring_take_sign_outs(&in->keyring, wkim_reply_json(stored));
+    if (rc == WKIM_OK && s->node->control)
         rc = wk_node_secrets_members(s->node, t->member);
     if (rc == WKIM_OK)
         rc = signin_adopt(s, t);
-    if (rc == WKIM_OK) {
+    if (rc == WKIM_OK && s->node->control) {
         signin_merge(&in->keyring, t, s->node->set.node_id);
         rc = signin_publish(s, t, wkim_reply_json(stored), deadline);
     }
@@ -139,13 +145,16 @@ static int signin_try_exchange(wkim_service *s, uint64_t deadline)
     return rc;
 }
 
-/* Below feature level 2 or without a majority this fails, and the keyring stays as it is. */
-static void signin_exchange(wkim_service *s)
+/* Below feature level 2 or without a majority this fails, and the keyring stays as it is.
+ * True: a single node has read its sign-outs, and needs no further exchange. */
+static bool signin_exchange(wkim_service *s)
 {
     const uint64_t deadline = wk_now_ms() + EXCHANGE_MS;
+    int rc = WKIM_ECONFLICT;
 
-    while (signin_try_exchange(s, deadline) == WKIM_ECONFLICT)
-        continue;
+    while (rc == WKIM_ECONFLICT)
+        rc = signin_try_exchange(s, deadline);
+    return rc == WKIM_OK && !s->node->control;
 }
 
 static void *signin_run(void *user)
@@ -156,9 +165,8 @@ static void *signin_run(void *user)
     for (;;) {
         s->signin.tag++; /* no call has this tag, so the wait lasts the whole period */
         (void)signin_await(&s->signin, wk_now_ms() + PERIOD_MS, NULL);
-        if (s->signin.stopping)
+        if (s->signin.stopping || signin_exchange(s))
             return NULL;
-        signin_exchange(s);
     }
 }
 
@@ -172,12 +180,11 @@ int wk_signin_start(wkim_service *s)
 {
     struct wk_signin *in = &s->signin;
 
-    if (!s->node->control)
+    if (!s->node->control && wkim_node_level(s->node) < WK_LEVEL_5)
         return WKIM_OK;
     const int rc = wkim_queue_new(&in->queue);
-    if (rc != WKIM_OK)
+    if (rc != WKIM_OK || signin_exchange(s))
         return rc;
-    signin_exchange(s);
     /* From now on, the operator may have read the files. */
     memset(in->is_new, 0, sizeof(in->is_new));
     in->running = wk_thread_start(&in->thread, signin_run, s) == 0;

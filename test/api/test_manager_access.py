@@ -6,7 +6,7 @@ import unittest
 import server as srv
 from manager import ACCOUNTS, Manager
 
-PUBLIC = re.compile(r"/|/web(/.*)?|/(health|healthz|livez|readyz)|/metrics|/docs(/openapi.json)?|/manager/login")
+PUBLIC = re.compile(r"/|/web(/.*)?|/(health|healthz|livez|readyz)|/metrics|/docs(/openapi.json)?|/manager/log(in|out)")
 ANY_ACCOUNT = {"/metrics/app", "/metrics/cluster", "/metrics/system"}
 GUEST_GRANTS = {"overview:r", "node:r", "slot:r", "metrics:r"}
 READING_POSTS = {"/cluster/channel/status", "/manager/v1/profiles"}

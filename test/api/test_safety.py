@@ -120,6 +120,19 @@ class Safety(People, srv.Running, unittest.TestCase):
         self.assertEqual([sorted(admin.column("uid", "users", q=q)) for q in ("zoe", "MILL")], [["idp|1"], ["ann", "idp|1"]])
         self.assertEqual(admin.get("search", q="u1")["users"], [{"uid": "u1"}])
 
+    def test_a_sign_out_ends_a_login(self) -> None:
+        self.start()
+        reader, kept, *ended = [self.manager("guest"), *(self.manager() for _ in range(5))]
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda one: one.post("/manager/logout"), ended * 2))
+        self.assertEqual([one.call("GET", "users")[0] for one in (reader, kept, *ended)], [200] * 2 + [401] * 4)
+        self.server.kill()
+        self.server.start()
+        srv.eventually(lambda: self.assertEqual([one.call("GET", "users")[0] for one in (kept, reader, *ended)], [200] * 2 + [401] * 4))
+        for _ in range(258):  # The list is bounded, and forgets none.
+            self.manager().post("/manager/logout")
+        self.assertEqual([one.call("GET", "users")[0] for one in (reader, kept, *ended)], [200] + [401] * 5)
+
     def test_a_ban_keeps_a_simultaneous_change_of_another_flag(self) -> None:
         self.start()
         admin, ann = self.manager(), self.connect(self.ann)

@@ -89,6 +89,14 @@ class SignIn(three.Running, unittest.TestCase):
             srv.wait_for(lambda port=port: call(port, "/manager/login", body)[0] == 400)
         self.expect(nodes, session, [401] * 3)
 
+    def test_a_sign_out_reaches_every_node(self):
+        nodes = self.serve(SMALL).nodes
+        ended, other = admin(nodes[0]), admin(nodes[0])
+        self.expect(nodes, ended, [200] * 3)
+        srv.wait_for(lambda: call(nodes[1].ports["manager"], "/manager/logout", {}, ended)[0] == 200)
+        self.expect(nodes, ended, [401] * 3)
+        self.expect(nodes, other, [200] * 3)
+
     def test_configured_accounts_replace_the_built_in_ones(self):
         nodes = self.serve(SMALL).nodes
         port = nodes[0].ports["manager"]

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { copyFile, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { Server } from '../sdk/server.mjs';
+import { eventually } from '../sdk/suite.mjs';
 import { Driver } from './driver.mjs';
 
 async function withSingleNode(options, prepare, use) {
@@ -66,7 +67,7 @@ export const access = {
     );
   },
 
-  async a_moderator_finds_a_name_and_sees_a_reported_picture({ page }) {
+  async a_moderator_finds_a_name_sees_a_reported_picture_and_signs_out({ page }) {
     const s3 = { publicUrl: 'http://127.0.0.1:8082', bucket: 'chat', accessKey: 'a', secretKey: 's' };
     async function listAll(node) {
       node.options.manager.allUsers = true;
@@ -95,6 +96,11 @@ export const access = {
         assert.deepEqual(await ui.barriers(), []);
         await ui.button('Dismiss').click();
         assert.deepEqual(await ui.barriers(), []);
+        await ui.page.keyboard.press('Escape');
+        const { token } = JSON.parse(await ui.page.evaluate(() => localStorage.getItem('wkim-console-session')));
+        await ui.button('Sign out').click();
+        const headers = { Authorization: `Bearer ${token}` };
+        await eventually('401', async () => (await fetch(`${origin}/manager/v1/users`, { headers })).status === 401);
       } finally {
         await ui.page.close();
       }

@@ -400,7 +400,8 @@ char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t no
     return wk_jwt_make(&c, wk_text_slice(a->secret));
 }
 
-const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, int64_t now_s)
+const char *wk_accounts_login(const struct wk_accounts *a, wkim_slice token, int64_t now_s,
+                              struct wk_login *out)
 {
     const char *own[] = {a->secret, a->previous_secret,
                          a->other_reading[WK_CREDENTIAL_SIGNING_KEY]};
@@ -418,5 +419,15 @@ const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, 
         return a->generated[WK_CREDENTIAL_PASSWORD] ? GUEST : NULL;
     const struct account *u = account_find(a, wk_text_slice(c.username));
 
-    return u && account_has_password_of(a, u, &c, key) ? u->name : NULL;
+    if (!u || !account_has_password_of(a, u, &c, key))
+        return NULL;
+    *out = (struct wk_login){account_mac("account", 0, wk_str(u->name)),
+                             c.login[0] ? c.login[0] : (uint64_t)c.expires_s,
+                             (uint64_t)c.expires_s};
+    return a->keyring && wk_keyring_has_ended(a->keyring, *out) ? NULL : u->name;
+}
+
+const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, int64_t now_s)
+{
+    return wk_accounts_login(a, token, now_s, &(struct wk_login){0});
 }

@@ -41,5 +41,8 @@ char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t no
                         int64_t *expires_s);
 /* The known account that a valid token names, borrowed; NULL otherwise. */
 const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, int64_t now_s);
+/* The same, and its login.  The built-in guest has none, and leaves *out as it is. */
+const char *wk_accounts_login(const struct wk_accounts *a, wkim_slice token, int64_t now_s,
+                              struct wk_login *out);
 
 #endif

@@ -56,7 +56,7 @@ int wk_auth_is_operator(const struct wk_req *r)
     return *wk_req_options(r)->token || (wk_req_is_local(r) && wk_origin_is_local(&r->head));
 }
 
-const char *wk_auth_user(struct wk_req *r)
+wkim_slice wk_auth_bearer(struct wk_req *r)
 {
     wkim_slice token = wk_head_field(&r->head, "Authorization");
 
@@ -64,7 +64,12 @@ const char *wk_auth_user(struct wk_req *r)
         token = wk_req_query(r, "Authorization");
     if (token.n > 7 && memcmp(token.p, "Bearer ", 7) == 0)
         token = (wkim_slice){token.p + 7, token.n - 7};
-    return wk_accounts_of_token(r->thread->http->accounts, wk_text_trim(token), wk_req_time_s(r));
+    return wk_text_trim(token);
+}
+
+const char *wk_auth_user(struct wk_req *r)
+{
+    return wk_accounts_of_token(r->thread->http->accounts, wk_auth_bearer(r), wk_req_time_s(r));
 }
 
 /* With the real status, as routes below /manager/v1 answer. */

@@ -16,6 +16,7 @@ int wk_auth_operator(const struct wk_req *r);
 /* The console account whose token the request carries (Authorization header, with or without
  * "Bearer ", or query), borrowed; NULL: none, not valid, not known. */
 const char *wk_auth_user(struct wk_req *r);
+wkim_slice wk_auth_bearer(struct wk_req *r); /* the console token, unchecked */
 /* The request carries managerToken, or the token of an account with this "resource:action". */
 int wk_auth_has(struct wk_req *r, const char *grant);
 /* The request has the grant; 0: it has been refused.  On the manager port that is wk_auth_has.  On

@@ -1,12 +1,13 @@
 import { ArrowRightStartOnRectangleIcon, Bars3Icon, MagnifyingGlassIcon } from '@heroicons/react/24/outline';
 import { useEffect, useRef, useState, type ReactNode } from 'react';
 import { Link, useLocation } from 'wouter';
+import { request } from '../lib/api';
 import { language, t, theme } from '../lib/preferences';
 import { can, session } from '../lib/session';
 import { useStore } from '../lib/store';
 import { url } from '../lib/url';
 import { HealthBadge } from '../pages/Overview';
-import { Toast } from '../ui/feedback';
+import { toast, Toast } from '../ui/feedback';
 import { submitted } from '../ui/forms';
 import { Brand, Preferences } from './common';
 import { CurrentPage } from './CurrentPage';
@@ -81,12 +82,25 @@ function Navigation({ open, onNavigate }: { open: boolean; onNavigate: () => voi
   );
 }
 
+function signOut(): void {
+  request('/manager/logout', { method: 'POST', keepalive: true }).catch((error: Error) =>
+    toast.set({ text: `${t('Signed out in this browser only:', '仅在此浏览器中退出：')} ${error.message}` }),
+  );
+  session.set(null);
+}
+
 export function App(): ReactNode {
   useStore(language);
   useStore(theme);
   const account = useStore(session);
   const [menuOpen, setMenuOpen] = useState(false);
-  if (!account) return <SignIn />;
+  if (!account)
+    return (
+      <>
+        <SignIn />
+        <Toast />
+      </>
+    );
   return (
     <div className="shell" key={account.token}>
       <a className="skip" href="#content">
@@ -111,7 +125,7 @@ export function App(): ReactNode {
           className="quiet"
           aria-label={t('Sign out', '退出登录')}
           title={t('Sign out', '退出登录')}
-          onClick={() => session.set(null)}
+          onClick={signOut}
         >
           <ArrowRightStartOnRectangleIcon />
         </button>

@@ -364,7 +364,7 @@ def users(old: Exports) -> Iterator[Row]:
         yield {"t": "user", "uid": row["uid"]}
         if row.get("send_ban"):
             flags = old.find("meta.channels", row["uid"], PERSON) | {"send_ban": 1}
-            yield record("channel", (row["uid"], PERSON), **{f: bool(flags.get(f)) for f in FLAGS})
+            yield record("channel", (row["uid"], PERSON), **{f: bool(flags.get(f)) for f in FLAGS}, send_ban_direct=True)
     for row in old.rows("meta.devices"):
         yield dict(t="device", uid=row["uid"], flag=row["device_flag"], level=row["device_level"], token=row["token"])
 
@@ -373,9 +373,8 @@ def channels(old: Exports) -> Iterator[Row]:
     for row in old.rows("meta.channels"):
         name, kind = channel_of(row)
         if not name.startswith((LISTS, SYSTEM_UIDS)) and not name.endswith(COMMANDS):
-            if row["send_ban"] and kind == PERSON and "@" in name:
-                old.report.warn("send_ban has no effect in a direct chat", name)
-            yield record("channel", (name, kind), **{flag: bool(row[flag]) for flag in FLAGS})
+            direct = bool(row["send_ban"]) and kind == PERSON and "@" in name
+            yield record("channel", (name, kind), **{flag: bool(row[flag]) for flag in FLAGS}, send_ban_direct=direct)
 
 
 def members(old: Exports) -> Iterator[Row]:

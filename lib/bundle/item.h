@@ -50,6 +50,8 @@ struct wk_item {
     uint8_t command;       /* conversation: 1 for commands */
     bool ban, large, disband, send_ban, allow_stranger;
     bool history_all, history_joined, renewed; /* as in wk_row_channel */
+    bool send_ban_direct;
+    uint64_t send_bans_lifted;
     bool implicit;         /* channel: it was not created through the API */
     bool conversations;    /* channel state: the conversations of its receivers were made */
     /* Conversation: it is hidden if deleted_seq is above 0, unless one of these says otherwise. */

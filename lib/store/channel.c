@@ -2,7 +2,7 @@
 #include "store/txn.h"
 #include "store/browse.h"
 
-#define FORMAT 5 /* 1: up to updated_ms; 2: up to keep; 3: up to renewed; 4: up to has_roles */
+#define FORMAT 6 /* up to 1: updated_ms; 2: keep; 3: renewed; 4: has_roles; 5: has_sleepers */
 
 enum {
     FLAG_BAN = 1,
@@ -38,7 +38,8 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     channel_key(&k, slot, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
     /* The oldest that holds the row, so that earlier releases can read it. */
-    const uint8_t format = row->folded_revision || row->has_sleepers ? FORMAT
+    const uint8_t format = row->send_bans_lifted || row->send_ban_direct ? FORMAT
+                           : row->folded_revision || row->has_sleepers ? 5
                            : row->has_roles || row->known_only ? 4
                            : row->history || row->renewed      ? 3
                                                                : 2;
@@ -69,6 +70,10 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     if (format >= 5) {
         wk_buf_varint(b, row->folded_revision);
         wk_buf_u8(b, row->has_sleepers);
+    }
+    if (format >= 6) {
+        wk_buf_varint(b, row->send_bans_lifted);
+        wk_buf_u8(b, row->send_ban_direct);
     }
     wk_txn_put_end(t);
 }
@@ -116,6 +121,10 @@ static int channel_decode(void *arg, wkim_slice value)
     if (format >= 5) {
         row.folded_revision = wk_cursor_varint(&c);
         row.has_sleepers = wk_cursor_u8(&c);
+    }
+    if (format >= 6) {
+        row.send_bans_lifted = wk_cursor_varint(&c);
+        row.send_ban_direct = wk_cursor_u8(&c);
     }
     if (c.bad || wk_cursor_left(&c) != 0 || (row.known_only && format < 4))
         return WKIM_ECORRUPT;

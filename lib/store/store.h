@@ -205,6 +205,8 @@ struct wk_row_channel {
     uint64_t sized_to, sized_bytes;
     struct wk_keep keep;
     uint64_t folded_revision; /* from feature level 5: its revision when that row was swept */
+    uint64_t send_bans_lifted; /* from feature level 5: im/flag_requests.h */
+    bool send_ban_direct;      /* likewise */
 };
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
                     const struct wk_row_channel *row);

@@ -166,6 +166,15 @@ class Data(Folder):
         self.assertIn("checksum", self.command(2, *TOOL, "data", "node", "--out", "two"))
         self.assertEqual(list((self.dir / "two").iterdir()), [])
 
+    def test_a_bundle_keeps_a_send_ban_and_its_version(self) -> None:
+        self.start()
+        answers = [self.ok("/channel/send_ban", channel_id="a@b", channel_type=1, send_ban=on) for on in (1, 0, 1)]
+        self.node.stop()
+        self.command(0, srv.PROGRAM, "export", "-c", str(self.node.config), "--out", "bundle")
+        self.move_in("bundle")
+        self.assertEqual(self.ok("/channel/send_ban?channel_id=a@b&channel_type=1"), answers[-1])
+        self.assertEqual(self.send("a", "b", 1)["reason"], 25)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -186,6 +186,17 @@ class Calls:
         self.ok("/channel/info", {"channel_id": n, "ban": 1, **GROUP})
         return lambda: self.same(self.info(n)["ban"], 1)
 
+    @route("/channel/send_ban")
+    def channel_send_ban(self, n):
+        self.group(n, "u1")
+        answer = self.ok("/channel/send_ban", {"channel_id": n, "send_ban": 1, **GROUP})
+        return lambda: self.same(self.get("/channel/send_ban", channel_id=n, **GROUP), answer)
+
+    @route("/user/send_ban")
+    def user_send_ban(self, n):
+        answer = [self.ok("/user/send_ban", {"uid": n, "send_ban": on}) for on in (1, 0, 1)][-1]
+        return lambda: self.same(self.get("/user/send_ban", uid=n), answer)
+
     @route("/channel/batch")
     def channels(self, n):
         self.ok("/channel/batch", {"channels": [{"channel_id": n + x, "subscribers": [x], **GROUP} for x in "ab"]})

@@ -94,6 +94,18 @@ class Preset(Node):
             data = json.loads(client.wait("EVENT")["data"])
             self.assertEqual((data["channel_id"], data["message_id"]), (peer, sent["message_idstr"]))
 
+    def test_updating_a_channel_keeps_its_bans(self) -> None:
+        self.start("wukongim3")
+        ann = self.login("ann")
+        self.ok("/user/send_ban", uid="ann", send_ban=1)
+        for flags, reason in ({"allow_stranger": 1}, 25), ({"send_ban": 0}, 1):
+            self.ok("/channel/info", channel_id="ann", channel_type=1, **flags)
+            self.assertEqual((ann.say("room", 2, b"{}")["reasonCode"], self.send("ann")["reason"]), (reason, reason))
+        self.ok("/channel/delete", **ROOM)
+        self.ok("/channel", **ROOM)
+        self.ok("/channel/batch", channels=[ROOM])
+        self.assertEqual(self.send("ann")["reason"], 24)
+
     def test_keys_and_switches_override_the_preset(self) -> None:
         self.start("wukongim3", "-checkedSends", channel={"createIfNoExist": True})
         self.assertEqual(self.send("eve", "nowhere")["reason"], 1)
@@ -114,6 +126,33 @@ class Everybody(Node):
             self.assertEqual(status, 400)
             self.assertIn("member_specs", answer["msg"])
         self.assertEqual(self.history("ann", "from_uid", enforce=True), ["eve", "bob"])
+
+    def test_send_ban_holds_for_a_connected_client(self) -> None:
+        ann = self.login("ann")
+        targets: list[tuple[str, dict[str, Any], list[int]]] = [
+            ("/user/send_ban", {"uid": "ann"}, [25, 25]),
+            ("/channel/send_ban", ROOM, [25, 1]),
+            ("/channel/send_ban", {"channel_id": "ann@bob", "channel_type": 1}, [1, 25]),
+        ]
+        for path, target, banned in targets:
+            for on, version, reasons in (1, "1", banned), (1, "1", banned), (0, "2", [1, 1]):
+                data = self.ok(path, **target, send_ban=on)["data"]
+                self.assertEqual(data, {**target, "send_ban": on, "send_ban_version": version})
+                self.assertEqual([ann.say(*to, b"{}")["reasonCode"] for to in (("room", 2), ("bob", 1))], reasons)
+
+    def test_send_ban_counts_every_change_and_leaves_other_flags(self) -> None:
+        path, query = "/channel/send_ban", "?channel_id=room&channel_type=2"
+        self.ok("/channel/info", **ROOM, send_ban=1)
+        self.ok("/channel/info", **ROOM, large=1)
+        self.assertEqual(self.refused(path, **ROOM, send_ban=1, expected_version="0"), (409, "version_conflict"))
+        self.assertEqual(self.ok(path, **ROOM, send_ban=1, expected_version="2"), self.ok(path + query))
+        self.assertEqual(self.ok("/channel/info" + query)["large"], 1)
+        self.assertEqual(self.refused(path, channel_id="x", channel_type=2, send_ban=1), (404, "channel_not_found"))
+        bad: dict[str, Any]
+        for bad in {"send_ban": None}, {"send_ban": 2}, {"channel_type": 1}, {"channel_id": "a____cmd"}, {"expected_version": "x"}:
+            self.assertEqual(self.refused(path, **{**ROOM, "send_ban": 0, **bad}), (400, "invalid_request"), bad)
+        self.ok("/channel/delete", **ROOM)
+        self.assertEqual(self.refused(path, **ROOM, send_ban=0), (409, "channel_disbanded"))
 
 
 if __name__ == "__main__":

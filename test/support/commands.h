@@ -33,6 +33,7 @@ void commands_conv_index(struct commands *c, struct wk_buf *out);
 void commands_sleep(struct commands *c, struct wk_buf *out);
 void commands_notices(struct commands *c, struct wk_buf *out);
 /* commands_people.c */
+void commands_send_ban(struct commands *c, struct wk_buf *out);
 void commands_profile(struct commands *c, struct wk_buf *out);
 void commands_report(struct commands *c, struct wk_buf *out);
 void commands_reports_drop(struct commands *c, struct wk_buf *out);

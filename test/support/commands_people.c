@@ -1,6 +1,7 @@
 /* Random commands about profiles and reports. */
 #include "commands.h"
 
+#include "im/flag_requests.h"
 #include "im/profile.h"
 #include "im/report_requests.h"
 
@@ -16,6 +17,16 @@ static struct wk_channel_key key(struct commands *c)
     const uint8_t type = (uint8_t)(1 + commands_roll(c, 2));
 
     return c->named.id.p ? c->named : (struct wk_channel_key){ type, word(c) };
+}
+
+void commands_send_ban(struct commands *c, struct wk_buf *out)
+{
+    struct im_send_ban ban = { .key = key(c), .now_ms = c->now_ms };
+
+    ban.on = commands_roll(c, 2);
+    ban.compare = commands_roll(c, 2);
+    ban.expected = commands_roll(c, 3);
+    im_send_ban_encode(out, &ban);
 }
 
 void commands_profile(struct commands *c, struct wk_buf *out)

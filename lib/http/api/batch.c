@@ -208,10 +208,9 @@ static int batch_start_channel(struct wk_req *r, struct wk_http_call *c, size_t 
 {
     const struct batch *s = r->state;
     const struct wk_channel_body *b = &((const struct wk_channel_body *)s->channels.p)[i];
+    const json_t *json = json_array_get(json_object_get(r->root, "channels"), i);
 
-    return wk_req_try(c, batch_on_channel,
-                      wkim_channel_set(wk_req_node(r), b->channel_id, b->channel_type,
-                                       wk_channel_body_flags(b), wk_req_queue(r), WKIM_TAG(c)));
+    return wk_req_try(c, batch_on_channel, wk_channel_body_set(r, b, json, c));
 }
 
 void wk_api_channel_batch(struct wk_req *r)

@@ -48,9 +48,7 @@ void wk_api_channel(struct wk_req *r)
     wk_strs_drop_blank(&b->subscribers);
     r->state = b;
     r->failed_text = "创建或更新频道失败";
-    wk_req_call(&r->call, channel_on_created,
-                wkim_channel_set(wk_req_node(r), b->channel_id, b->channel_type,
-                                 wk_channel_body_flags(b), wk_req_queue(r), WKIM_TAG(&r->call)));
+    wk_req_call(&r->call, channel_on_created, wk_channel_body_set(r, b, r->root, &r->call));
 }
 
 void wk_api_channel_info(struct wk_req *r)
@@ -74,9 +72,7 @@ void wk_api_channel_info(struct wk_req *r)
     if (!wk_channel_history_ready(r, &b))
         return;
     r->failed_text = "添加或更新频道信息失败！";
-    wk_req_call(&r->call, wk_answer_then_ok,
-                wkim_channel_set(wk_req_node(r), b.channel_id, b.channel_type,
-                                 wk_channel_body_flags(&b), wk_req_queue(r), WKIM_TAG(&r->call)));
+    wk_req_call(&r->call, wk_answer_then_ok, wk_channel_body_set(r, &b, r->root, &r->call));
 }
 
 static void channel_put_flag(struct wk_jsonbuf *b, const char *name, uint32_t flags, uint32_t flag)

@@ -2,7 +2,9 @@
 
 #include "http/answer.h"
 #include "http/text.h"
+#include "node/flags.h"
 #include "node/level.h"
+#include "node/people.h"
 
 #include <wkim/channel.h>
 
@@ -130,7 +132,7 @@ const char *wk_channel_specs_problem(const struct wk_channel_body *b)
                : NULL;
 }
 
-uint32_t wk_channel_body_flags(const struct wk_channel_body *b)
+static uint32_t body_flags(const struct wk_channel_body *b)
 {
     return (b->ban == 1 ? WKIM_CHANNEL_FLAG_BAN : 0u) |
            (b->disband == 1 ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
@@ -138,6 +140,18 @@ uint32_t wk_channel_body_flags(const struct wk_channel_body *b)
            (b->large == 1 ? WKIM_CHANNEL_FLAG_LARGE : 0u) |
            (b->allow_stranger == 1 ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u) |
            body_history_flag(b->history);
+}
+
+int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
+                        struct wk_http_call *c)
+{
+    const bool names_ban = json_is_number(json_object_get(json, "send_ban"));
+    const uint32_t keep =
+        (b->disband == 1 ? 0u : WKIM_CHANNEL_FLAG_DISBAND) | (names_ban ? 0u : WK_KEEP_DIRECT_BAN);
+
+    return wk_channel_change_flags(wk_req_node(r), b->channel_id, b->channel_type, body_flags(b),
+                                   wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS] ? keep : 0,
+                                   wk_req_queue(r), WKIM_TAG(c));
 }
 
 /* A channel that does not exist has no lists to change, so the answer is OK, too. */

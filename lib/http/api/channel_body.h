@@ -63,7 +63,9 @@ int wk_channel_is_pair(uint8_t channel_type, wkim_slice id);
 const char *wk_channel_body_problem(const struct wk_channel_body *b);
 /* Checks `history` and the feature level that it needs.  False: the request has been answered. */
 bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b);
-uint32_t wk_channel_body_flags(const struct wk_channel_body *b); /* WKIM_CHANNEL_* */
+/* Starts writing the flags; `json` is the object that b was decoded from. */
+int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
+                        struct wk_http_call *c);
 /* Why the body's member_specs is refused; NULL: it has none. */
 const char *wk_channel_specs_problem(const struct wk_channel_body *b);
 /* Of a channel that is created. */

@@ -5,6 +5,7 @@
 #include <wkim/group.h>
 
 #include "http/api/group.h"
+#include "node/flags.h"
 #include "node/people.h"
 
 struct channel_body {
@@ -114,10 +115,11 @@ static void channels_flags_received(struct wk_http_call *c, const wkim_reply *re
     const uint32_t flags = ((info ? info->flags : 0) | change->set) & ~change->clear;
 
     if (wkim_reply_code(reply) == WKIM_ENOTFOUND || !wk_answer_failed(c, reply))
-        wk_page_call(
-            r, channels_flags_stored,
-            wk_channel_change_flags(wk_req_node(r), change->channel_id, change->channel_type, flags,
-                                    ~(change->set | change->clear), wk_req_queue(r), WKIM_TAG(c)));
+        wk_page_call(r, channels_flags_stored,
+                     wk_channel_change_flags(wk_req_node(r), change->channel_id,
+                                             change->channel_type, flags,
+                                             ~(change->set | change->clear | WK_KEEP_DIRECT_BAN),
+                                             wk_req_queue(r), WKIM_TAG(c)));
 }
 
 void wk_step_change_flags(struct wk_page *page, wk_page_step *next)

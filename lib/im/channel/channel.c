@@ -1,5 +1,6 @@
 /* Channel objects in memory, and their flags. */
 #include "im/channel/channel.h"
+#include "im/flag_requests.h"
 #include <wkim/channel.h>
 #include "im/channel/due.h"
 #include "im/channel/load.h"
@@ -340,6 +341,7 @@ void im_channel_set_flags(struct wk_row_channel *r, uint64_t flags)
     r->ban = flags & WKIM_CHANNEL_FLAG_BAN;
     r->disband = flags & WKIM_CHANNEL_FLAG_DISBAND;
     r->send_ban = flags & WKIM_CHANNEL_FLAG_SEND_BAN;
+    r->send_ban_direct &= r->send_ban;
     r->large = flags & WKIM_CHANNEL_FLAG_LARGE;
     r->allow_stranger = flags & WKIM_CHANNEL_FLAG_ALLOW_STRANGER;
     if (flags & WKIM_CHANNEL_FLAG_HISTORY_DEFAULT)
@@ -368,22 +370,9 @@ enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c)
     return WK_CALL_DONE;
 }
 
-int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+static int channel_save_flags(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
+                              uint64_t now)
 {
-    struct wk_cursor c = wk_cursor(cmd->in);
-    struct wk_channel_key key;
-    struct im_channel *ch;
-
-    im_channel_key_decode(&c, &key);
-    uint32_t flags = wk_cursor_u32(&c);
-    uint64_t now = wk_cursor_u64(&c);
-    const uint32_t keep = wk_cursor_left(&c) ? wk_cursor_u32(&c) : 0;
-    if (c.bad)
-        return WKIM_EPROTO;
-    int rc = im_channel_get(is, key.type, key.id, &ch);
-    if (rc != WKIM_OK)
-        return rc;
-    im_channel_set_flags(&ch->row, flags | (im_channel_flags(&ch->row) & keep));
     ch->row.exists = true;
     if (!ch->row.created_ms)
         ch->row.created_ms = now;
@@ -391,4 +380,73 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     im_sleepers_wake(is, txn, ch, now);
     im_channel_save(is, txn, ch);
     return WKIM_OK;
+}
+
+int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct im_flags_set q;
+    struct im_channel *ch;
+    int rc = im_flags_set_decode(&q, cmd->in);
+
+    if (rc != WKIM_OK || (rc = im_channel_get(is, q.key.type, q.key.id, &ch)) != WKIM_OK)
+        return rc;
+    if (q.keep & IM_KEEP_DIRECT_BAN && ch->row.send_ban_direct)
+        q.keep |= WKIM_CHANNEL_FLAG_SEND_BAN;
+    const bool was_banned = ch->row.send_ban;
+    im_channel_set_flags(&ch->row, q.flags | (im_channel_flags(&ch->row) & q.keep));
+    ch->row.send_bans_lifted += q.versioned && was_banned && !ch->row.send_ban;
+    return channel_save_flags(is, txn, ch, q.now_ms);
+}
+
+static uint64_t channel_ban_version(const struct im_channel *ch)
+{
+    return 2 * ch->row.send_bans_lifted + ch->row.send_ban;
+}
+
+/* Users and direct chats need not be created. */
+static int channel_known(const struct im_channel *ch)
+{
+    return ch->row.exists || ch->type == WKIM_CHANNEL_PERSON ? WKIM_OK : WKIM_ENOTFOUND;
+}
+
+static void channel_answer_ban(struct wk_call *c, const struct im_channel *ch, int code)
+{
+    const struct im_send_ban_state s = { .on = ch->row.send_ban,
+                                         .version = channel_ban_version(ch) };
+
+    im_send_ban_state_encode(&c->out, &s);
+    c->code = c->out.oom ? WKIM_ENOMEM : code;
+}
+
+enum wk_call_result im_send_ban_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_send_ban q;
+    struct im_channel *ch;
+
+    c->code = im_send_ban_decode(&q, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK && (c->code = im_channel_get(is, q.key.type, q.key.id, &ch)) == WKIM_OK)
+        channel_answer_ban(c, ch, channel_known(ch));
+    im_channel_trim(is);
+    return WK_CALL_DONE;
+}
+
+int im_send_ban_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct im_send_ban q;
+    struct im_channel *ch;
+    int rc = im_send_ban_decode(&q, cmd->in);
+
+    if (rc != WKIM_OK || (rc = im_channel_get(is, q.key.type, q.key.id, &ch)) != WKIM_OK)
+        return rc;
+    int code = ch->row.disband ? WKIM_EDENIED : channel_known(ch);
+    if (code == WKIM_OK && q.compare && q.expected != channel_ban_version(ch))
+        code = WKIM_ECONFLICT;
+    if (code == WKIM_OK && (q.on || ch->row.send_ban)) {
+        ch->row.send_bans_lifted += !q.on;
+        ch->row.send_ban = ch->row.send_ban_direct = q.on;
+        rc = channel_save_flags(is, txn, ch, q.now_ms);
+    }
+    if (cmd->call)
+        channel_answer_ban(cmd->call, ch, code);
+    return rc;
 }

@@ -27,6 +27,8 @@ void im_channel_set_flags(struct wk_row_channel *r, uint64_t flags);
 void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
 enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c);
 int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+enum wk_call_result im_send_ban_handle(struct im_slot *is, struct wk_call *c);
+int im_send_ban_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* For load.c: objects that belong to no slot until they are inserted.  The reads suit any thread
  * that has an im_slot of its own. */
 struct im_channel *im_channel_new(const struct wk_channel_key *key); /* NULL: no memory */

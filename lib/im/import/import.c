@@ -92,6 +92,10 @@ static int import_channel(struct import *i)
     if (rc != WKIM_OK || i->row.bad)
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
     im_channel_set_flags(&ch->row, flags);
+    if (wk_cursor_left(&i->row)) {
+        ch->row.send_ban_direct = wk_cursor_u8(&i->row) && ch->row.send_ban;
+        ch->row.send_bans_lifted = wk_cursor_u64(&i->row);
+    }
     ch->row.exists |= i->what == IM_IMPORT_CHANNEL;
     ch->row.created_ms = created_ms;
     ch->row.updated_ms = updated_ms;

@@ -122,7 +122,7 @@ static enum im_refusal permission_to_send(const struct im_actor *s)
     if (!im_type_is_offered(s->is->im, type))
         return IM_REFUSED_CHANNEL_TYPE;
     if (type == WKIM_CHANNEL_PERSON) /* the receiver's lists are checked in the receiver's slot */
-        return IM_PERMITTED;
+        return s->row->send_ban_direct ? IM_REFUSED_CHANNEL_SEND_BAN : IM_PERMITTED;
     if (s->row->send_ban)
         return IM_REFUSED_CHANNEL_SEND_BAN; /* everybody: those of the open types as well */
     if (s->is->im->opt.clients.listed)

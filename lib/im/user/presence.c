@@ -200,25 +200,18 @@ void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct
     }
 }
 
-bool im_user_gate(struct im_slot *is, const struct im_command *cmd)
+bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_channel_key key,
+                  uint32_t flags)
 {
-    struct wk_cursor c = wk_cursor(cmd->in);
-    struct wk_channel_key key;
     struct wk_list *it, *tmp;
 
-    im_channel_key_decode(&c, &key);
-    uint32_t flags = wk_cursor_u32(&c);
-    struct im_user *u =
-        c.bad || key.type != WKIM_CHANNEL_PERSON ? NULL : im_user_find(is, key.id);
+    struct im_user *u = key.type != WKIM_CHANNEL_PERSON ? NULL : im_user_find(is, key.id);
     if (!u)
         return true;
-    (void)wk_cursor_u64(&c);
-    const uint32_t keep = wk_cursor_u32(&c);
     cmd->call->number[1]++; /* so that answers that come at once do not end it */
     WK_LIST_EACH(it, tmp, &u->logins) {
         struct im_login *l = presence_login_at(it);
-        presence_set(l, l->coming, l->kicked,
-                     (flags | (l->send_ban ? keep : 0)) & WKIM_CHANNEL_FLAG_SEND_BAN);
+        presence_set(l, l->coming, l->kicked, flags & WKIM_CHANNEL_FLAG_SEND_BAN);
         im_login_ban(is, l, cmd->call);
         if (flags & WKIM_CHANNEL_FLAG_BAN)
             im_login_refuse(is, l, cmd->call);

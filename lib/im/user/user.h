@@ -25,10 +25,11 @@ struct im_kick {
     uint32_t delay_ms;
 };
 void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick);
-/* Flags of a channel were set (in: IM_CHANNEL_SET): a person's say whether that user may send,
+/* Flags of a channel were set: a person's say whether that user may send,
  * and whether its logins under way may end well.
  * False: the call is answered when the nodes of that user's clients have heard of it. */
-bool im_user_gate(struct im_slot *is, const struct im_command *cmd);
+bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_channel_key key,
+                  uint32_t flags);
 void im_users_drop_all(struct im_slot *is);
 /* What a node says of its clients: rows as in ops.def at GATHER.  Logins behind login_no are not
  * among them.  WKIM_EPROTO, WKIM_ENOMEM: ask again. */

@@ -1,5 +1,7 @@
 #include "node/reply.h"
 #include "im/access_requests.h"
+#include "im/flag_requests.h"
+#include "node/flags.h"
 #include "node/api/target.h"
 #include "node/client.h"
 #include "base/limits.h"
@@ -7,6 +9,8 @@
 #include "node/node.h"
 #include "node/level.h"
 #include "node/people.h"
+
+_Static_assert(WK_KEEP_DIRECT_BAN == IM_KEEP_DIRECT_BAN, "keep is passed on as it is");
 
 /* WKIM_OK with the key in *in and *slot, or why not. */
 static int channel_start(struct wkim_node *n, struct wk_buf *in, uint8_t type, wkim_slice id,
@@ -61,10 +65,42 @@ int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel
     keep = wkim_node_level(n) >= WK_LEVEL_5 ? keep : 0;
     wk_buf_u32(&in, flags & ~keep);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
-    if (keep)
-        wk_buf_u32(&in, keep);
+    if (wkim_node_level(n) >= WK_LEVEL_5) {
+        wk_buf_u8(&in, true);
+        wk_buf_u64(&in, keep);
+    }
     return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
                        tag);
+}
+
+int wk_send_ban(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, const bool *on,
+                const uint64_t *expected, wkim_queue *q, uint64_t tag)
+{
+    struct im_send_ban ban = { .on = on && *on, .compare = expected != NULL,
+                               .expected = expected ? *expected : 0 };
+    struct wk_buf key = WK_BUF_INIT, in = WK_BUF_INIT;
+    uint32_t slot = 0;
+    const int rc = channel_start_change(n, &key, channel_type, channel_id, &slot);
+
+    if (rc != WKIM_OK)
+        return rc;
+    struct wk_cursor at = wk_cursor(wk_buf_slice(&key));
+    im_channel_key_decode(&at, &ban.key);
+    ban.now_ms = wk_clock_wall_ms(n->clock);
+    im_send_ban_encode(&in, &ban);
+    in.oom |= key.oom;
+    wk_buf_fini(&key);
+    return wk_api_send(n, on ? IM_SEND_BAN_SET : IM_SEND_BAN_GET, slot, &in, WK_REPLY_NONE, NULL,
+                       wk_slice(NULL, 0), q, tag);
+}
+
+bool wk_reply_send_ban(const wkim_reply *r, uint64_t *version)
+{
+    struct im_send_ban_state state;
+
+    (void)im_send_ban_state_decode(&state, wk_buf_slice(&r->bytes));
+    *version = state.version;
+    return state.on;
 }
 
 static void channel_fill_info(struct wk_api_call *a, struct wkim_reply *r)

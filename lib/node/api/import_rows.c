@@ -151,6 +151,10 @@ static int import_channel(struct importing *i, const struct wk_item *item)
                             (item->history_joined ? WKIM_CHANNEL_FLAG_HISTORY_JOINED : 0u) |
                             (item->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u));
     import_times(i, item);
+    if (item->send_ban_direct || item->send_bans_lifted) {
+        wk_buf_u8(&i->row, item->send_ban_direct);
+        wk_buf_u64(&i->row, item->send_bans_lifted);
+    }
     return import_put(i, item, item->implicit ? IM_IMPORT_FLAGS : IM_IMPORT_CHANNEL);
 }
 

@@ -1,0 +1,13 @@
+/* Calls about a channel's flags that only the HTTP API makes.  The rules of wkim/node.h apply. */
+#ifndef WK_NODE_FLAGS_H
+#define WK_NODE_FLAGS_H
+#include <stdbool.h>
+#include <wkim/node.h>
+
+/* In the `keep` of wk_channel_change_flags: a send_ban that wk_send_ban has set. */
+#define WK_KEEP_DIRECT_BAN 0x10000u
+/* Sets send_ban, or reads it if `on` is NULL.  `expected` may be NULL. */
+int wk_send_ban(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, const bool *on,
+                const uint64_t *expected, wkim_queue *q, uint64_t tag);
+bool wk_reply_send_ban(const wkim_reply *r, uint64_t *version);
+#endif

@@ -293,6 +293,15 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
         self.assertEqual(self.backend("/group/add", uids=["cat"]), {"skipped": []})
 
+    def test_who_has_gone_can_stay_out_later(self):
+        self.start()
+        g = self.create("bob", "cat")
+        self.bob.ok("/group/leave", **g)
+        self.ann.ok("/group/remove", uids=["cat"], **g)
+        for user in self.bob, self.cat:
+            user.ok("/group/leave", stay_out=True, **g)
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g), {"skipped": ["bob", "cat"]})
+
     def test_admins_of_the_back_end_mute_if_it_allows_that(self):
         self.start(clients={"groupAdminsMute": True})
         g = self.group = {"channel_id": "room", "channel_type": 2}

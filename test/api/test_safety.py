@@ -57,6 +57,20 @@ class Safety(People, srv.Running, unittest.TestCase):
                          [(b64("insult"), False, ""), (None, True, ""), (None, False, "http://127.0.0.1:9000/chat/" + own),
                           (None, False, "")])
 
+    def test_each_text_of_a_stream_gets_its_report(self) -> None:
+        self.start()
+        bob = User(self.server, "bob")
+        message = bob.send("…", client_msg_no="s", is_stream=1)
+        for text in "you", "you fool", "you hero":
+            bob.ok("/message/event", enforce=True, from_uid="bob", client_msg_no="s", event_id=text,
+                   event_type="stream.snapshot", payload={"kind": "text", "text": text})
+            self.ann.ok("/message/report", **ROOM, message_id=message)
+        self.server.stop()
+        self.server.start()
+        self.ann.ok("/message/report", **ROOM, message_id=message)
+        self.assertCountEqual([(r["stream_data"], r["edited"]) for r in self.reports()],
+                              [(b64("you"), False), (b64("you fool"), False), (b64("you hero"), True)])
+
     def test_an_erasure_keeps_the_record_of_abuse(self) -> None:
         self.start(retention={"keepAbuseRecords": True}, webhook={"msgNotifyEventRetryMaxCount": 100})
         self.hook.status = 500

@@ -21,7 +21,7 @@ MEMBERS = ADMINS | {"member", "muted"}
 ACTORS = MEMBERS | {"outsider", "removed"}
 # Each row is also tried by an owner with `send_ban` or `ban`, and by a back-end that fails to name its user.
 NAMELESS = [{"login_uid": ""}, {"login_uid": None}, {"login_uid": " "}, {"LOGIN_UID": ""}, {"uid": ""}, {"uid": None},
-            {"loginUid": "member"}, {"LoginUID": "member"}, {"login-uid": "member"}, {"login_id": "member"}]
+            {"loginUid": "member"}, {"LoginUID": "member"}, {"login-uid": "member"}, {"login_id": "member"}, {"logn_uid": "member"}]
 PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report", "/group/leave"}
 OWNER, NOBODY = {"owner"}, set()
 USERS = sorted(ACTORS | {"target", "deputy", "guest"})
@@ -69,7 +69,7 @@ CASES = {
                       own({}, writes=False, answer=lambda me, got: got["who_may_write"] == "everyone")],
     "/user/presence": [own({"uids": ["target"]}, writes=False,
                            answer=lambda me, got: got["users"][0]["online"] == (me == "member"))],
-    "/message/report": [Case({"reason": "spam"}, MEMBERS, lambda me: {("report", me): "spam"}, kind="uses")],
+    "/message/report": [Case({"reason": "spam"}, MEMBERS | {"removed"}, lambda me: {("report", me): "spam"}, kind="uses")],
     "/group/create": [Case({"name": "Mine", "uids": ["guest"]}, ACTORS, answer=skips, kind="uses")],
     "/group/info": [Case({}, MEMBERS, kind="uses", writes=False, answer=lambda me, got: got["mute_until"] == -(me == "muted"))],
     "/group/add": [Case({"uids": ["guest"]}, ADMINS, lambda me: {} if me == "blocked" else {("member", "guest"): ("member", 0)}, skips),
@@ -79,8 +79,8 @@ CASES = {
                       Case({"uids": ["owner"]}, NOBODY)],
     "/group/bans": [Case({}, ADMINS, writes=False, answer=lambda me, got: got["uids"] == ["troll"])],
     "/group/unban": [Case({"uids": ["troll", "target"]}, ADMINS, lambda me: {("group", "bans"): []})],
-    "/group/leave": [Case(body, MEMBERS, lambda me: gone(me) | (handover("admin") if me == "owner" else {}))
-                     for body in ({}, {"stay_out": True})],
+    "/group/leave": [Case(body, allowed, lambda me: gone(me) | (handover("admin") if me == "owner" else {}))
+                     for body, allowed in (({}, MEMBERS), ({"stay_out": True}, MEMBERS | {"removed"}))],
     "/group/member": [
         Case({"member": "member", "role": "admin"}, OWNER, lambda me: {("member", "member"): ("admin", 0)}),
         Case({"member": "deputy", "role": "member"}, OWNER, lambda me: {("member", "deputy"): ("member", 0)}),

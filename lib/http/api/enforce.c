@@ -1,5 +1,6 @@
 #include "http/api/enforce.h"
 
+#include <string.h>
 #include <strings.h>
 
 #include "http/answer.h"
@@ -42,6 +43,13 @@ bool wk_enforce_query(struct wk_req *r, bool *enforce)
     return false;
 }
 
+/* A back-end's own fields, such as operator_uid, stay ignored. */
+static bool enforce_means_actor(const char *key)
+{
+    return strncasecmp(key, "login", 5) == 0 || strcasecmp(key, "uid") == 0 ||
+           (strncasecmp(key, "l", 1) == 0 && strlen(key) <= 10 && strcasestr(key, "uid"));
+}
+
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
 {
     bool named = false, unclear = wk_req_query(r, "login_uid").n;
@@ -57,7 +65,7 @@ bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
         if (takes_uid && strcasecmp(key, "uid") == 0)
             unclear |= !json_string_length(v);
         else
-            unclear |= strncasecmp(key, "login", 5) == 0 || strcasecmp(key, "uid") == 0;
+            unclear |= enforce_means_actor(key);
     }
     return wk_coded_require(r, named || !unclear,
                             "login_uid must name the acting user; the back-end leaves it out");

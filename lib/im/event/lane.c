@@ -6,6 +6,7 @@
 #define ROW_FORMAT_SEEN 3 /* these two also have `seen` */
 #define CHUNK_FORMAT_SEEN 2
 #define BIT_REUSES_IDS 4
+#define BIT_EDITED 8
 
 /* ---- the event ------------------------------------------------------------------------------- */
 
@@ -106,12 +107,15 @@ static int lane_set(struct wk_buf *b, wkim_slice s)
 }
 
 /* Everything before this replacement has no meaning any more. */
-static int lane_replace(struct im_lane *l, wkim_slice s, bool text)
+static int lane_replace(struct im_lane *l, const struct im_event *e, wkim_slice s, bool text)
 {
+    const size_t had = l->snapshot.n;
+    const bool extends = !had || (s.n >= had && memcmp(s.p, l->snapshot.p, had) == 0);
     int rc = lane_set(&l->snapshot, s);
 
     if (rc != WKIM_OK)
         return rc;
+    l->edited |= e->actor.n && !extends;
     l->text = text;
     l->has_snapshot = true;
     l->unsaved = l->unsaved_whole = true;
@@ -132,9 +136,9 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e)
         return WKIM_ENOMEM;
     if (!append) {
         bool whole = e->bits & IM_EVENT_TEXT_WHOLE;
-        rc = lane_replace(l, whole ? e->delta : e->payload, whole);
+        rc = lane_replace(l, e, whole ? e->delta : e->payload, whole);
     } else if (fresh) {
-        rc = lane_replace(l, e->delta, true);
+        rc = lane_replace(l, e, e->delta, true);
     } else {
         if (!l->unsaved)
             l->unsaved_from = l->snapshot.n;
@@ -159,7 +163,7 @@ static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_k
 
     wk_buf_fini(&l->seen);
     if (im_lane_takes(l, e))
-        rc = lane_replace(l, e->snapshot, e->bits & IM_EVENT_SNAPSHOT_TEXT);
+        rc = lane_replace(l, e, e->snapshot, e->bits & IM_EVENT_SNAPSHOT_TEXT);
     if (rc == WKIM_OK && kind == IM_EVENT_ERROR)
         rc = lane_set(&l->error, e->error);
     if (kind == IM_EVENT_CLOSE || kind == IM_EVENT_FINISH)
@@ -176,7 +180,7 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
 
     if (kind == IM_EVENT_SNAPSHOT) {
         bool text = e->bits & IM_EVENT_TEXT_WHOLE;
-        rc = lane_replace(l, text ? e->delta : e->payload, text);
+        rc = lane_replace(l, e, text ? e->delta : e->payload, text);
         if (e->actor.n) /* under moderation, snapshots take the place of deltas */
             l->status = IM_LANE_OPEN;
     } else if (kind >= IM_EVENT_CLOSE) {
@@ -227,6 +231,7 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
     wk_buf_u8(out, seen ? ROW_FORMAT_SEEN : ROW_FORMAT);
     wk_buf_u8(out, l->status);
     wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->has_snapshot ? 2 : 0) |
+                             (l->edited ? BIT_EDITED : 0) |
                              (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_u8(out, l->end_reason);
     wk_buf_u64(out, l->seq);
@@ -267,6 +272,7 @@ int im_lane_row_decode(struct im_lane *l, wkim_slice in)
         if (lane_set(texts[i], wk_cursor_str(&c)) != WKIM_OK)
             return WKIM_ENOMEM;
     }
+    l->edited = bits & BIT_EDITED;
     l->reuses_ids = bits & BIT_REUSES_IDS;
     l->saves_seen = l->seen.n != 0;
     l->seen_saved = l->seen.n;
@@ -280,6 +286,7 @@ void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l)
 
     wk_buf_u8(out, seen ? CHUNK_FORMAT_SEEN : CHUNK_FORMAT);
     wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->unsaved_whole ? 2 : 0) |
+                             (l->edited ? BIT_EDITED : 0) |
                              (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_str(out, wk_buf_slice(&l->visibility));
     wk_buf_str(out, wk_buf_slice(&l->from_uid));
@@ -306,6 +313,7 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
     if (seen.n && im_repeat_make_room(l) != WKIM_OK)
         return WKIM_ENOMEM;
     wk_buf_bytes(&l->seen, seen.p, seen.n);
+    l->edited |= (bits & BIT_EDITED) != 0;
     l->reuses_ids |= (bits & BIT_REUSES_IDS) != 0;
     l->saves_seen = l->seen.n != 0;
     l->seen_saved = l->seen.n;

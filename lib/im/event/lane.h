@@ -62,6 +62,7 @@ struct im_lane {
     size_t seen_saved;        /* bytes of it that have a row */
     bool saves_seen;          /* rows may have it: from feature level 5 */
     bool reuses_ids;          /* one id has come with two payloads */
+    bool edited;              /* a user has replaced something that readers could see */
     bool text, has_snapshot;
     uint8_t status, end_reason;
     uint64_t seq;             /* of the last stored event, 0: none */

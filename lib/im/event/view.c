@@ -124,6 +124,7 @@ static void view_legacy(struct wk_buf *out, const struct im_lane *l)
         view_lit(out, "\"");
         view_nonzero(out, ",\"stream_private\":", im_lane_private(l));
     }
+    view_nonzero(out, ",\"stream_edited\":", l->edited);
     view_nonzero(out, ",\"end\":", im_lane_terminal(l));
     view_nonzero(out, ",\"end_reason\":", l->end_reason);
     if (l->error.n)

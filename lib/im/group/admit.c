@@ -1,6 +1,7 @@
 /* On the leader, before the log: what other slots know about the actor, the invited and the heirs.
  */
 #include "im/group/internal.h"
+#include "im/access_requests.h"
 #include "im/actor.h"
 #include "im/charge.h"
 #include "im/level.h"
@@ -127,6 +128,14 @@ static void admit_got_actor(struct wk_call *c)
                          wk_buf_slice(&a->invited), true, WK_LIT(""), admit_got_relations, a);
 }
 
+static void admit_got_departure(struct wk_call *c)
+{
+    const int result = c->code == WKIM_OK && !c->out.n ? IM_GROUP_NO_ACCESS : c->code;
+
+    wk_call_fini(c);
+    admit_end(WK_CONTAINER(c, struct admission, question), result, WK_LIT(""));
+}
+
 /* Users cannot take the owner out, so a change needs either the actor's bans or the heirs. */
 static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_channel *ch,
                      const struct im_group_change *r)
@@ -145,6 +154,13 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_chan
                 wk_buf_str(&a->invited, uid);
         }
         im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, r->actor, admit_got_actor);
+    } else if (r->action == WKIM_GROUP_STAY_OUT && !im_group_stays_out(ch, r->actor) &&
+               !im_members_has(ch->lists[WK_LIST_SUBSCRIBER], r->actor)) {
+        struct wk_buf in = WK_BUF_INIT;
+
+        im_conv_hidden_encode(&in, &(struct im_conv_hidden){ .uid = r->actor, .key = r->key });
+        im_ask(is->im, wk_slot_shard(is->slot), &a->question, IM_LEFT_AT,
+               wk_cluster_slot_of(wk_slot_cluster(is->slot), r->actor), &in, admit_got_departure);
     } else if (im_level(is->im) >= WK_LEVEL_5 &&
                im_heirs_needed(ch, removes ? r->uids : WK_LIT(""))) {
         im_heirs_ask(is, ch, r->admitted, admit_end, a);

@@ -82,7 +82,7 @@ static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct i
     const struct im_roles roles = im_roles_of(ch);
     const struct im_standing actor = im_roles_find(roles, r->actor);
 
-    if (r->action == WKIM_GROUP_STAY_OUT && actor.absent == IM_STAYS_OUT)
+    if (r->action == WKIM_GROUP_STAY_OUT && roles.owned) /* the leader refuses outsiders */
         return WKIM_OK;
     if (im_may_here(is, ch, r->actor, WKIM_ACTION_READ) != IM_PERMITTED)
         return IM_GROUP_NO_ACCESS;

@@ -43,8 +43,10 @@ static uint64_t reports_digest(const struct im_reported *r)
                                  htobe64(r->key.id.n) };
     uint8_t digest[32];
 
-    wk_sha256(digest, (wkim_slice[]){ wk_slice(numbers, sizeof(numbers)), r->key.id, r->reporter },
-              3);
+    wk_sha256(digest,
+              (wkim_slice[]){ wk_slice(numbers, sizeof(numbers)), r->key.id, r->reporter,
+                              r->stream_data },
+              4);
     struct wk_cursor c = wk_cursor(wk_slice(digest, sizeof(digest)));
     return wk_cursor_u64(&c);
 }

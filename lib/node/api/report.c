@@ -73,10 +73,14 @@ static void report_ask(struct reporting *x, uint16_t op, uint32_t slot, struct w
 }
 
 /* events: the entry that follows a record, if any. */
+static wkim_slice report_stream_field(wkim_slice events, const char *name)
+{
+    return events.n ? wk_content_text(wk_slice(events.p + 1, events.n - 1), name) : events;
+}
+
 static void report_stream_text(struct wk_buf *out, wkim_slice events)
 {
-    const wkim_slice text =
-        events.n ? wk_content_text(wk_slice(events.p + 1, events.n - 1), "stream_data") : events;
+    const wkim_slice text = report_stream_field(events, "stream_data");
 
     if (text.n && wk_buf_reserve(out, text.n) == WKIM_OK) {
         const wkim_ssize n = wk_base64_decode(out->p, text.p, text.n);
@@ -97,7 +101,7 @@ static int report_complete(struct wk_call *put, struct im_reported r, const stru
 
     report_stream_text(&stream, events);
     r.seq = m->message_seq;
-    r.version = m->version;
+    r.version = m->version + (report_stream_field(events, "stream_edited").n != 0);
     r.from_uid = m->from_uid;
     r.timestamp_ms = m->timestamp_ms;
     r.payload = report_cut(&r, m->payload);

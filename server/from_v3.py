@@ -438,7 +438,10 @@ def conversations(old: Exports) -> Iterator[Row]:
         channel = channel_of(row)
         # Version 3 can fail to mark the row of a removed member.
         of_group = channel[1] == GROUP and "command_channel_id" not in row
-        if row["tombstone"] or (of_group and not old.find("meta.subscribers", *channel, row["uid"])):
+        if row["tombstone"]:
+            continue
+        if of_group and not old.find("meta.subscribers", *channel, row["uid"]):
+            old.report.warn("a removed member loses the conversation and its history", f"{row['uid']} in {channel[0]}")
             continue
         last, deleted = old.last_seq(channel), number(row, "deleted_to_seq")
         joined = number(row, "join_seq") or number(row, "start_seq")

@@ -159,6 +159,17 @@ async function member(id, count, others = []) {
 }
 
 async function reading() {
+  await check('a window whose messages are all deleted shows the nearest others', async () => {
+    const c = await member('emptied', 40);
+    const timeline = await shown(c);
+    for (const [at, next] of [['newest', 'm34'], [10, 'm13']]) {
+      await timeline.jump(at);
+      const seqs = Array.from(timeline.getSnapshot().messages, (m) => m.messageSeq);
+      await c.away(() => server.post('/message/delete', { ...group('emptied'), message_seqs: seqs }));
+      await eventually(`${next} is shown`, () => texts(timeline).includes(next), 90000);
+    }
+  });
+
   await check('only what was seen is read, and a jump passes over nothing', async () => {
     const c = await member('reader', 40);
     const unread = (n) => eventually(`${n} unread`, () => c.sdk.conversationManager.findConversation(c.room).unread === n);

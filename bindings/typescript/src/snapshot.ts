@@ -14,7 +14,7 @@ export interface TimelineSnapshot {
   readonly messages: readonly TimelineMessage[];
   readonly hasOlder: boolean;
   readonly hasNewer: boolean;
-  /** The sequence number of the message that was the first unread one at the last jump to 'unread', or 0. */
+  /** The sequence number of the message that was the first unread one at the last jump to 'unread'. 0 after one to 'newest'. */
   readonly firstUnread: number;
   readonly loading?: 'jump' | 'older' | 'newer';
   /** Why the last load failed. */

@@ -192,8 +192,16 @@ export class Timeline {
   private updated(update: Update): void {
     if (update.reset) return this.invalidate();
     this.changedTo = Math.max(this.changedTo, update.deletedToSeq, ...update.deletedSeqs, ...update.messages.map((m) => m.messageSeq));
-    this.window.apply(update);
+    this.apply(update);
     this.load?.updates.push(update);
+  }
+
+  /** A window that loses all its messages moves to the nearest ones that remain. */
+  private apply(update: Update): void {
+    const { window } = this;
+    const had = window.entries.length;
+    window.apply(update);
+    if (had && !window.entries.length && (window.low > 1 || window.hasNewer)) this.wanted ??= window.hasNewer ? window.high + 1 : 'newest';
   }
 
   private schedule(): void {
@@ -222,8 +230,8 @@ export class Timeline {
   }
 
   private holds(at: Place): boolean {
-    const { hasNewer, entries } = this.window;
-    return !this.stale && (at === 'newest' ? !hasNewer : entries.some((entry) => entry.at === at));
+    const { low, hasNewer, entries } = this.window;
+    return !this.stale && (at === 'newest' ? !hasNewer && (entries.length > 0 || low === 1) : entries.some((entry) => entry.at === at));
   }
 
   /** Only the server can tell a missed message from a skipped number, so a message behind a gap waits for `fill`. */
@@ -253,7 +261,7 @@ export class Timeline {
       if (this.load !== load) return;
       this.load = undefined;
       step();
-      load.updates.forEach((update) => this.window.apply(update));
+      load.updates.forEach((update) => this.apply(update));
       this.advance();
     };
     const load: Load = { kind, updates: [], done: read().then(finish, (error) => finish(() => this.failed(error))) };

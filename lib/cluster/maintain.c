@@ -419,7 +419,8 @@ int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err)
         u->history.log_emptied_ms = wk_clock_wall_ms(c->opt.clock); /* the log is new */
     const struct wk_space_usage disk = wk_space_measure(c);
     maintain_ballast(c, &disk);
-    maintain_history(c, &disk, wk_clock_now_us(c->opt.clock) / 1000);
+    u->flush_ms = wk_clock_now_us(c->opt.clock) / 1000;
+    maintain_history(c, &disk, u->flush_ms);
     if (c->opt.driven)
         return WKIM_OK;
     int rc = wk_thread_create(&c->maintainer, NULL, maintain_loop, c);

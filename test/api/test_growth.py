@@ -256,10 +256,11 @@ class Growth(unittest.TestCase):
             node.settle()
 
     def check(self, name, request, factor=1.0):
-        """The slack allows for a binary search, and for where the gaps happen to begin. Returns the answers."""
+        """The slack allows for a binary search, for where the gaps happen to begin, and for a try on the shard that gives
+        up among deleted rows, which depends on the last flush. Returns the answers."""
         def compare():
             (small, first), (large, second) = (node.cost(lambda node=node: request(node)) for node in self.nodes)
-            self.assertLessEqual(large, small * factor * 1.2 + 20, f"{name}: {small} rows become {large}")
+            self.assertLessEqual(large, small * factor * 1.2 + 80, f"{name}: {small} rows become {large}")
             if "-v" in sys.argv:
                 print(f"{small:6} {large:6}  {name}")
             return first, second

@@ -16,6 +16,31 @@ void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, u
         done(c);
 }
 
+bool im_ask_node(struct im_slot *is, uint16_t node, uint16_t op, struct wk_buf *in_take, void *mark,
+                 void (*done)(struct wk_call *c))
+{
+    struct wk_call *c = wk_malloc(sizeof(*c));
+    struct wk_blob *in = c && !in_take->oom ? wk_blob_copy(in_take->p, in_take->n) : NULL;
+
+    wk_buf_fini(in_take);
+    if (!in) {
+        wk_free(c);
+        return false;
+    }
+    wk_call_init(c, op, in, done);
+    c->slot = wk_slot_id(is->slot);
+    c->origin = wk_slot_shard(is->slot);
+    c->mark = mark;
+    wk_call_send_node(is->im->opt.cluster, c, node);
+    return true;
+}
+
+void im_call_free(struct wk_call *c)
+{
+    wk_call_fini(c);
+    wk_free(c);
+}
+
 void im_actor_ask(struct im *im, struct wk_shard *s, struct wk_call *c, wkim_slice uid,
                   void (*done)(struct wk_call *c))
 {

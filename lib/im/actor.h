@@ -9,7 +9,12 @@
 /* Initialises c and sends it to a slot.  done() runs on s, maybe before this returns.  @shard s */
 void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, uint32_t slot,
             struct wk_buf *in_take, void (*done)(struct wk_call *c));
-/* The same for the IM_CHANNEL_GET of the user. */
+/* A new call of the slot's leader to a node, with this `mark`.  False: no memory, and no done(). */
+struct im_slot;
+bool im_ask_node(struct im_slot *is, uint16_t node, uint16_t op, struct wk_buf *in_take, void *mark,
+                 void (*done)(struct wk_call *c));
+void im_call_free(struct wk_call *c);
+/* As im_ask, for the IM_CHANNEL_GET of the user. */
 void im_actor_ask(struct im *im, struct wk_shard *s, struct wk_call *c, wkim_slice uid,
                   void (*done)(struct wk_call *c));
 /* Frees that call's buffers.  WKIM_OK, WKIM_EDENIED or why it is not known; also sets c->cause. */

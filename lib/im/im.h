@@ -117,6 +117,7 @@ struct im_client_rules {
     bool plain_content; /* no commands and no system notices */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool admins_mute;   /* clients.groupAdminsMute */
+    uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };
 
@@ -231,6 +232,8 @@ struct im_counters {
     uint64_t lists[2];                /* member lists found in memory, read from the store */
     uint64_t summaries[2];            /* channels answered from their summaries, or after a read */
     uint64_t members_added;
+    uint64_t viewers;                 /* subscriptions to live channels */
+    uint64_t live_skipped;            /* times that a viewer, shard or node was left out */
     uint64_t reregistered;            /* lists of clients that nodes gave to leaders here */
     uint64_t effects;                 /* of other slots, under way */
     uint64_t deliveries;              /* long ones under way and those behind them */

@@ -202,6 +202,8 @@ struct im_slot {
     _Atomic bool new_holes;    /* messages were deleted (channel/gaps.c); read by any thread */
 
     bool leads;                /* from lead() to unlead() */
+    uint64_t led_ms;           /* when lead() came */
+    struct wk_map live;        /* channels with viewers (deliver/live.c) */
     uint8_t mentions;          /* the index's version (channel/mention.c); 0: off or unknown */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
     uint64_t altered_id;       /* nor any that came after this command */
@@ -336,6 +338,7 @@ struct im_shard {
     struct wk_list mirrors;    /* deliver/mirror.c */
     struct wk_bucket copies[WK_CLASSES], reads[WK_CLASSES], rows[WK_CLASSES];
     struct wk_map lines;       /* line.c */
+    struct wk_map watched;     /* live channels with viewers here (owner/viewers.c) */
     struct im_counters count;
     uint64_t small_round;      /* of the shard, in which small reads have cost ... */
     size_t small_bytes;
@@ -364,6 +367,7 @@ struct im {
     _Atomic uint64_t over_budget[WK_BUDGETS];
     _Atomic bool budgets_logged;
     struct wk_rates typists[WK_UID_CLASSES]; /* message/typing.c */
+    struct wk_rates slow_mode;               /* by live channel and uid */
     _Atomic uint64_t restore_serial; /* of the newest known restore state, << 1 | closed */
     _Atomic uint64_t restore_epoch, restore_bytes;
     struct im_restore_news *restore_news; /* import/restore_news.c; may be NULL */

@@ -280,6 +280,8 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
     struct im_client_rules rules = { .listed = n > 0,
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
                                      .admins_mute = wkim_config_int(cfg, "clients.groupAdminsMute"),
+                                     .live_copies_per_s =
+                                         node_number(cfg, "limits.roomCopiesPerSecond"),
                                      .plain_content =
                                          !wkim_config_int(cfg, "clients.systemContent") };
     const char *item;

@@ -174,6 +174,13 @@ static void encode_body(struct wk_buf *out, const struct wk_packet *p, bool answ
     switch (p->type) {
     case WK_PACKET_CONNACK: encode_connack(out, &p->u.connack); break;
     case WK_PACKET_SENDACK: encode_sendack(out, &p->u.sendack, p->flags); break;
+    case WK_PACKET_SUBACK:
+        encode_member_text(out, "subNo", p->u.suback.sub_no);
+        encode_member_text(out, "channelId", p->u.suback.channel_id);
+        encode_member_u64(out, "channelType", p->u.suback.channel_type);
+        encode_member_u64(out, "action", p->u.suback.action);
+        encode_member_u64(out, "reasonCode", p->u.suback.reason);
+        break;
     case WK_PACKET_RECV:
         encode_open_params(out, "recv");
         encode_recv_params(out, &p->u.recv, p->flags);
@@ -211,7 +218,7 @@ static int encode_finish(struct wk_buf *out, size_t start)
 int wk_json_encode(struct wk_buf *out, const struct wk_packet *p, bool has_id, wkim_slice id)
 {
     const bool response = p->type == WK_PACKET_CONNACK || p->type == WK_PACKET_SENDACK ||
-                          p->type == WK_PACKET_PONG;
+                          p->type == WK_PACKET_PONG || p->type == WK_PACKET_SUBACK;
     const bool notification = p->type == WK_PACKET_RECV || p->type == WK_PACKET_EVENT;
     if (!response && !notification && p->type != WK_PACKET_DISCONNECT)
         return WKIM_EUNSUPPORTED;

@@ -214,6 +214,20 @@ void wk_json_params_send(struct wk_json_params *p, struct wk_json_in *out)
     out->generated_client_msg_no = s->client_msg_no.n == 0;
 }
 
+void wk_json_params_subscribe(struct wk_json_params *p, struct wk_json_in *out)
+{
+    out->packet.type = WK_PACKET_SUB;
+    out->packet.u.sub.sub_no = params_text(p, "subNo");
+    out->packet.u.sub.channel_id = params_text(p, "channelId");
+    out->packet.u.sub.channel_type = params_octet(p, "channelType");
+}
+
+void wk_json_params_unsubscribe(struct wk_json_params *p, struct wk_json_in *out)
+{
+    wk_json_params_subscribe(p, out);
+    out->packet.u.sub.action = 1;
+}
+
 void wk_json_params_ping(struct wk_json_params *p, struct wk_json_in *out)
 {
     (void)p;

@@ -19,6 +19,8 @@ void wk_json_params_fail(struct wk_json_params *p, const char *why);
 typedef void (*wk_json_params_fn)(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_connect(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_send(struct wk_json_params *p, struct wk_json_in *out);
+void wk_json_params_subscribe(struct wk_json_params *p, struct wk_json_in *out);
+void wk_json_params_unsubscribe(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_ping(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_disconnect(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_recvack(struct wk_json_params *p, struct wk_json_in *out);

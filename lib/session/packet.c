@@ -40,6 +40,8 @@ static int packet_on_event(struct wk_session *s, const struct wk_event *e)
 int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool has_id,
                         wkim_slice id)
 {
+    if (p->type == WK_PACKET_SUB && s->ev->on_sub)
+        return wk_session_sub(s, &p->u.sub, id);
     switch (p->type) {
     case WK_PACKET_SEND:
         return wk_session_send(s, p, has_id, id);

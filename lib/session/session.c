@@ -30,6 +30,7 @@ void wk_session_free(struct wk_session *s)
     wk_session_sealed(s);
     wk_buf_fini(&s->in);
     wk_buf_fini(&s->out);
+    wk_buf_fini(&s->subs);
     wk_free(s->handshake);
     wk_acks_fini(s);
     explicit_bzero(&s->cipher, sizeof(s->cipher));
@@ -113,11 +114,16 @@ size_t wk_session_pending_in(const struct wk_session *s)
     return s->in.n;
 }
 
+size_t wk_session_pending_out(const struct wk_session *s)
+{
+    return s->out.n - s->out_head;
+}
+
 size_t wk_session_buffers(const struct wk_session *s)
 {
     const size_t handshake =
         s->handshake ? sizeof(*s->handshake) + s->handshake->key_n + s->handshake->id_n : 0;
-    return s->in.cap + s->out.cap + handshake + wk_acks_memory(s);
+    return s->in.cap + s->out.cap + s->subs.cap + handshake + wk_acks_memory(s);
 }
 
 size_t wk_session_memory(const struct wk_session *s)

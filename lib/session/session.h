@@ -35,6 +35,9 @@ struct wk_session_events {
     void (*on_close)(void *user, int code, const char *text);
     /* A frame or JSON object of an open session that had no effect, or got an error. */
     void (*on_useless)(void *user, size_t bytes);
+    /* A SUB, as its answer will repeat it.  Returns the reason, or 0 if wk_session_suback follows
+     * later; further SUBs wait for that. */
+    uint8_t (*on_sub)(void *user, const struct wk_suback *sub);
 };
 
 enum wk_session_state {
@@ -87,6 +90,7 @@ void wk_session_pause(struct wk_session *s, bool on);
  * WK_INBOUND_BYTES_BEFORE_LOGIN_MAX). */
 bool wk_session_blocked(const struct wk_session *s);
 size_t wk_session_pending_in(const struct wk_session *s); /* bytes kept, not yet consumed */
+size_t wk_session_pending_out(const struct wk_session *s); /* bytes queued; seals nothing */
 
 /* Derives the keys and queues CONNACK success.  When the client key is unusable it queues CONNACK
  * 21 or 2 instead (15: no randomness), goes to CLOSING and returns WKIM_ECRYPTO.  WKIM_ENOMEM:
@@ -104,6 +108,7 @@ void wk_session_refuse(struct wk_session *s, uint8_t reason);
  * could not be queued and the session went to CLOSING.  May deliver kept SENDs through on_send. */
 int wk_session_sendack(struct wk_session *s, uint64_t ack, int64_t message_id,
                        uint64_t message_seq, uint8_t reason);
+void wk_session_suback(struct wk_session *s, uint8_t reason); /* may go on with kept input */
 /* Seal and queue one message.  `channel_id` and `flags` are those that this receiver gets; the rest
  * comes from the record.  WKIM_OK; WKIM_EBUSY when outbound_bytes_max is exceeded (the session goes
  * to CLOSING without DISCONNECT); WKIM_ETOOBIG when the message does not fit a frame or the

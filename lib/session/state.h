@@ -11,6 +11,7 @@
 enum {
     WK_SESSION_OUT_KEPT_MAX = 256,    /* bytes of an empty output buffer that is not freed */
     WK_SESSION_IN_SLACK_MAX = 4096,   /* unused bytes of the input buffer that are not given back */
+    WK_SESSION_SUBS_BYTES = 4096,     /* of unanswered SUBs; input stops beyond */
     WK_SESSION_PLAIN_BYTES = 2048     /* sealed payloads up to this are opened on the stack */
 };
 
@@ -52,6 +53,7 @@ struct wk_session {
     size_t outbound_bytes_max;
     struct wk_buf in;  /* bytes not used yet, starting at a frame */
     struct wk_buf out; /* frames; bytes before out_head are consumed */
+    struct wk_buf subs; /* subs.c */
     size_t out_head;
     struct wk_handshake *handshake;
     struct wk_acks *acks; /* NULL while empty */
@@ -92,7 +94,8 @@ int wk_session_die_with(struct wk_session *s, uint8_t reason, int code, const ch
 /* True when the state allows using input. */
 static inline bool wk_session_proceeds(const struct wk_session *s)
 {
-    return (s->state == WK_SESSION_NEW || s->state == WK_SESSION_OPEN) && !s->paused && !s->full;
+    return (s->state == WK_SESSION_NEW || s->state == WK_SESSION_OPEN) && !s->paused &&
+           !s->full && s->subs.n <= WK_SESSION_SUBS_BYTES;
 }
 
 /* Queue one packet in the form of the session.  WKIM_OK, WKIM_ETOOBIG and WKIM_ENOMEM (nothing
@@ -128,6 +131,7 @@ int wk_session_connect(struct wk_session *s, const struct wk_connect *c, bool ha
 /* packet.c: packets of an open session, in either form. */
 int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool has_id,
                         wkim_slice id);
+int wk_session_sub(struct wk_session *s, const struct wk_sub *sub, wkim_slice id);
 /* One SEND, binary or JSON. */
 int wk_session_send(struct wk_session *s, const struct wk_packet *p, bool has_id, wkim_slice id);
 /* The SENDs at the start of binary input, several at a time.  Returns the bytes used; 0 when there

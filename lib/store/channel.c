@@ -2,7 +2,8 @@
 #include "store/txn.h"
 #include "store/browse.h"
 
-#define FORMAT 6 /* up to 1: updated_ms; 2: keep; 3: renewed; 4: has_roles; 5: has_sleepers */
+/* Up to 1: updated_ms; 2: keep; 3: renewed; 4: has_roles; 5: has_sleepers; 6: send_ban_direct */
+#define FORMAT 7
 
 enum {
     FLAG_BAN = 1,
@@ -38,7 +39,8 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     channel_key(&k, slot, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
     /* The oldest that holds the row, so that earlier releases can read it. */
-    const uint8_t format = row->send_bans_lifted || row->send_ban_direct ? FORMAT
+    const uint8_t format = row->open || row->slow_mode_s ? FORMAT
+                           : row->send_bans_lifted || row->send_ban_direct ? 6
                            : row->folded_revision || row->has_sleepers ? 5
                            : row->has_roles || row->known_only ? 4
                            : row->history || row->renewed      ? 3
@@ -74,6 +76,10 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     if (format >= 6) {
         wk_buf_varint(b, row->send_bans_lifted);
         wk_buf_u8(b, row->send_ban_direct);
+    }
+    if (format >= 7) {
+        wk_buf_u8(b, row->open);
+        wk_buf_u32(b, row->slow_mode_s);
     }
     wk_txn_put_end(t);
 }
@@ -125,6 +131,10 @@ static int channel_decode(void *arg, wkim_slice value)
     if (format >= 6) {
         row.send_bans_lifted = wk_cursor_varint(&c);
         row.send_ban_direct = wk_cursor_u8(&c);
+    }
+    if (format >= 7) {
+        row.open = wk_cursor_u8(&c);
+        row.slow_mode_s = wk_cursor_u32(&c);
     }
     if (c.bad || wk_cursor_left(&c) != 0 || (row.known_only && format < 4))
         return WKIM_ECORRUPT;

@@ -207,6 +207,8 @@ struct wk_row_channel {
     uint64_t folded_revision; /* from feature level 5: its revision when that row was swept */
     uint64_t send_bans_lifted; /* from feature level 5: im/flag_requests.h */
     bool send_ban_direct;      /* likewise */
+    bool open;                 /* from feature level 5: a live channel that anybody may watch */
+    uint32_t slow_mode_s;      /* likewise: between two messages of a user while it is open */
 };
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
                     const struct wk_row_channel *row);

@@ -1,6 +1,7 @@
 /* Who gets a message or an event, and the way to them. */
 #include "im/deliver/internal.h"
 #include "im/channel/channel.h"
+#include "im/deliver/live.h"
 #include "im/deliver/pace.h"
 #include "im/deliver/tap.h"
 
@@ -9,7 +10,7 @@ uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *to
     const struct im_members *on_record = ch->lists[WK_LIST_SOURCE];
     const uint64_t n = told ? told->n : ch->row.n_subscribers;
 
-    return n || !on_record ? n : on_record->n;
+    return ch->row.open ? 0 : n || !on_record ? n : on_record->n;
 }
 
 static int fanout_drop_if_later(void *arg, wkim_slice uid, const struct wk_row_member *row)
@@ -42,7 +43,7 @@ static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
     struct im_members *m = subscribers;
     int rc = WKIM_OK;
 
-    if (p->named || type == WKIM_CHANNEL_PERSON || type == WKIM_CHANNEL_AGENT)
+    if (p->named || type == WKIM_CHANNEL_PERSON || type == WKIM_CHANNEL_AGENT || ch->row.open)
         return WKIM_OK;
     if (im_source_owns(is->im, type))
         m = im_source_receivers(is, ch);
@@ -76,10 +77,13 @@ static bool fanout_asks_offline(const struct im_slot *is, const struct im_parcel
             p->record.channel_type != WKIM_CHANNEL_AGENT && !row->unwanted);
 }
 
-static void fanout_send(struct im_slot *is, struct im_parcel *p, const struct im_offline_row *row)
+static void fanout_send(struct im_slot *is, const struct im_channel *ch, struct im_parcel *p,
+                        const struct im_offline_row *row)
 {
     const bool asks = fanout_asks_offline(is, p, row);
 
+    if (!p->named && !p->quiet && ch->row.open)
+        im_live_send(is, ch, p);
     im_pace_deliver(is, p);
     if (!is->im->alone) {
         im_window_send(is, p, row, asks);
@@ -121,7 +125,7 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
             im_tag_used(is, ch);
         if (!quiet)
             wk_histogram_add(&is->count->recipients, WK_BOUNDS_SIZES, receivers);
-        fanout_send(is, p, row);
+        fanout_send(is, ch, p, row);
         struct im_tap *tap = is->im->tap;
         if (tap && tap->on)
             im_tap_offer(tap, is, p);
@@ -157,7 +161,7 @@ void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wki
         rc = WKIM_EBUSY; /* readers find the state */
     }
     if (rc == WKIM_OK)
-        fanout_send(is, p, &(struct im_offline_row){ 0 });
+        fanout_send(is, ch, p, &(struct im_offline_row){ 0 });
     im_parcel_unref(p);
     im_channel_trim(is);
 }

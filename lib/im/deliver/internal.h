@@ -26,6 +26,11 @@ struct im_parcel {
     uint64_t id;                  /* and the message there, 0: it is sent once */
     bool is_pushed;               /* it came by IM_PUSH, and only these get it; held by `also`: */
     wkim_slice slots, conns;      /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
+    bool is_live;                 /* it came by IM_LIVE_COPY, and the channel's viewers get it */
+    struct im_parcel_live {
+        uint64_t version, came_us;
+        uint32_t viewers;
+    } live;
     bool paced;                   /* pace.c watches the next field, the only one that changes */
     _Atomic uint32_t undelivered; /* its walks; with other nodes, its unanswered DELIVERs */
 };
@@ -181,6 +186,11 @@ void im_pushed_choose(struct wk_shard *s, struct im_walk *w); /* sets takes, whe
 /* To the i-th; false: not here, or gone.  *found keeps the connection for the next walk with the
  * same connections, and is NULL for the first. */
 bool im_pushed_give(const struct im_walk *w, size_t i, struct im_conn **found);
+
+/* viewed.c: a parcel for the viewers of a live channel.  @shard of the walk */
+bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w); /* false: nobody gets it */
+/* Gives n walks, linked from `first`, to the next viewer.  False: there is none left. */
+bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint32_t n);
 
 /* post.c: clients of other nodes.  @shard of the walk */
 void im_post_begin(struct wk_shard *s, struct im_walk *w);

@@ -105,7 +105,8 @@ struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid)
                              .record = r,
                              .from_uid = system ? wk_slice(NULL, 0) : r->from_uid,
                              .channel_id = parcel_seen_channel(&p->channel, uid),
-                             .flags = flags };
+                             .flags = flags,
+                             .live = p->is_live };
 }
 
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device)

@@ -48,6 +48,8 @@ uint64_t im_walk_copy_work(size_t bytes)
 
 static uint64_t walk_receivers(const struct im_parcel *p)
 {
+    if (p->is_live)
+        return p->live.viewers;
     return p->is_pushed ? p->conns.n / IM_PUSHED_CONN_BYTES : p->members ? p->members->n : 0;
 }
 
@@ -273,6 +275,8 @@ static void walk_begin(struct wk_shard *s, struct im_walk *w)
         !p->quiet)
         walk_note_sender(w, s);
     w->over = !p->is_event && im_expired(s->clock, &p->record, s->wall_ms);
+    if (!w->over && p->is_live)
+        w->over = !im_viewed_begin(s, w);
     if (!w->over)
         walk_to_named(s, w);
 }
@@ -301,6 +305,8 @@ static void walk_all(struct wk_shard *s, struct im_walk *w)
     }
     for (size_t i = 0; w->parcel->is_pushed && i < walk_receivers(w->parcel); i++)
         (void)im_pushed_give(w, i, &(struct im_conn *){ NULL });
+    while (w->parcel->is_live && im_viewed_next(s, w, 1))
+        continue;
     walk_finish(s, w);
 }
 
@@ -309,7 +315,8 @@ static void walk_all(struct wk_shard *s, struct im_walk *w)
 static struct walk_queue *walk_queue_of(struct im_shard *sh, const struct im_parcel *p, bool make)
 {
     const struct wk_record *r = &p->record;
-    const size_t n = r->channel_id.n + 1;
+    /* Viewers have one cursor, so commands share the queue of their channel. */
+    const size_t n = (p->is_live ? p->channel.base.n : r->channel_id.n) + 1;
     struct walk_queue *q;
     uint8_t room[512], *key = n <= sizeof(room) ? room : wk_malloc(n);
 
@@ -345,6 +352,8 @@ static bool walk_same_receivers(const struct im_walk *a, const struct im_walk *b
 {
     const struct im_parcel *p = a->parcel, *q = b->parcel;
 
+    if (p->is_live)
+        return q->is_live;
     if (p->is_pushed)
         return q->is_pushed && wk_slice_eq(p->conns, q->conns);
     return p->members && p->members == q->members &&
@@ -472,8 +481,11 @@ static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queu
     for (uint64_t work = 0; work < most && !wk_list_empty(&q->all);) {
         if (!q->convoy)
             walk_form_convoy(s, q);
-        const uint64_t step =
-            walk_head_of(q)->parcel->is_pushed ? walk_next_conn(q) : walk_next_member(s, q);
+        const struct im_walk *head = walk_head_of(q);
+        const uint64_t step = head->parcel->is_pushed              ? walk_next_conn(q)
+                              : !head->parcel->is_live             ? walk_next_member(s, q)
+                              : im_viewed_next(s, head, q->convoy) ? WRITE_WORK + q->copies_work
+                                                                   : 0;
         work += step ? step : PARCEL_WORK * q->convoy;
         if (!step)
             walk_finish_convoy(s, sh, q);
@@ -602,7 +614,7 @@ static bool walk_concerns(const struct im *im, const struct im_parcel *p,
                           const struct im_delivery *d, const struct wk_shard *s)
 {
     const struct wk_cluster *cl = im->opt.cluster;
-    bool any = p->members || p->uids.n;
+    bool any = p->members || p->uids.n || p->is_live;
 
     if (p->is_pushed)
         return im_pushed_concerns(im, p, s);

@@ -5,6 +5,7 @@
  * failed.  When the way is there again, all that the slot is owed goes in its old order before
  * anything new.  Who gets a message twice knows it (im/had.h). */
 #include "im/deliver/window.h"
+#include "im/actor.h"
 #include "im/cutoff.h"
 #include "im/deliver/current.h"
 
@@ -464,12 +465,6 @@ static void window_expire_lookups(struct im_window *w)
 
 /* ---- what is settled ------------------------------------------------------------------------- */
 
-static void window_put_done(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 /* In the log, for the next leader. */
 static void window_put_delivered(const struct im_slot *is, uint64_t id, bool rides)
 {
@@ -484,7 +479,7 @@ static void window_put_delivered(const struct im_slot *is, uint64_t id, bool rid
         wk_free(c);
         return; /* at the next look */
     }
-    wk_call_init(c, IM_DELIVERED, in, window_put_done);
+    wk_call_init(c, IM_DELIVERED, in, im_call_free);
     c->origin = wk_slot_shard(is->slot);
     c->saves = c->settles = true;
     c->rides = rides;
@@ -656,6 +651,8 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
     if (!s) {
         if (w->n_found && p->id)
             im_window_missed(is, IM_CUTOFF_ALL);
+        if (p->id) /* replicas keep it until the log says that it is settled */
+            window_watch(w, is);
         if (asks)
             im_offline_none(is, row, w->n_found > 0);
         return;

@@ -30,11 +30,12 @@
 #include "im/line.h"
 #include "im/log_time.h"
 #include "im/deliver/deliver.h"
+#include "im/deliver/live.h"
 #include "im/deliver/pace.h"
 #include "im/message/message.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
-#include "im/owner/owner.h"
+#include "im/owner/viewers.h"
 #include "im/people/people.h"
 #include "im/push/push.h"
 #include "im/records/records.h"
@@ -52,6 +53,7 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
     is->count = &im->shards[wk_slot_shard(slot)->index].count;
     wk_map_init(&is->channels, seed);
     wk_map_init(&is->loads, seed);
+    wk_map_init(&is->live, seed);
     wk_map_init(&is->users, seed + 1);
     wk_map_init(&is->round, seed + 4);
     wk_map_init(&is->anchors, seed + 5);
@@ -82,6 +84,8 @@ static void machine_state_fini(struct im_slot *is)
     wk_map_fini(&is->round);
     wk_map_fini(&is->channels);
     wk_map_fini(&is->loads);
+    im_live_unlead(is);
+    wk_map_fini(&is->live);
     wk_map_fini(&is->users);
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
@@ -151,6 +155,7 @@ static void machine_slot_unlead(void *user, struct wk_slot *slot)
     if (wk_slot_id(slot) == 0)
         im_system_unlead(is);
     im_walks_unlead(is);
+    im_live_unlead(is);
     im_status_drop_all(is);
     im_window_unlead(is);
     im_posts_unlead(is);
@@ -190,6 +195,7 @@ static void machine_slot_lead(void *user, struct wk_slot *slot)
     (void)im_due_load(is);
     is->restored.paused = is->restored.state.phase != IM_RESTORE_OPEN;
     im_holders_lead(is);
+    is->led_ms = wk_slot_shard(slot)->now_ms;
     if (!is->restored.paused)
         machine_work_recover(is);
     im_window_lead(is);
@@ -536,6 +542,7 @@ int im_new(struct im **out, const struct im_options *opt)
         struct im_shard *sh = &im->shards[i];
         wk_map_init(&sh->system_uids, seed + i);
         wk_map_init(&sh->walks, seed + i);
+        wk_map_init(&sh->watched, seed + i);
         sh->had.seed = seed;
         wk_list_init(&sh->walks_ready);
         wk_list_init(&sh->told);

@@ -48,6 +48,11 @@ static void need_channel(struct need *n)
     (void)im_channel_want(n->is, &n->key, 0);
 }
 
+static void need_rules(struct need *n)
+{
+    (void)im_channel_want(n->is, &n->key, IM_PART_RULES);
+}
+
 static void need_receivers(struct need *n)
 {
     (void)im_channel_want(n->is, &n->key, im_receiver_parts(n->is->im, n->key.type));

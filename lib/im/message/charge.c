@@ -25,6 +25,7 @@ void im_charges_init(struct im *im, uint64_t seed)
         for (int cls = 0; cls < WK_UID_CLASSES; cls++)
             wk_rates_init(&im->budgets[budget][cls], USERS_MAX, seed);
     }
+    wk_rates_init(&im->slow_mode, USERS_MAX, seed);
     for (int cls = 0; cls < WK_UID_CLASSES; cls++)
         wk_rates_init(&im->typists[cls], USERS_MAX, seed);
 }
@@ -35,6 +36,7 @@ void im_charges_fini(struct im *im)
         for (int cls = 0; cls < WK_UID_CLASSES; cls++)
             wk_rates_fini(&im->budgets[budget][cls]);
     }
+    wk_rates_fini(&im->slow_mode);
     for (int cls = 0; cls < WK_UID_CLASSES; cls++)
         wk_rates_fini(&im->typists[cls]);
 }

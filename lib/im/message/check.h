@@ -8,6 +8,7 @@
 
 /* Not a public action: changing what belongs to a group with an owner, such as its profile. */
 #define IM_ACTION_ADMINISTER ((enum wkim_action)(WKIM_ACTION_SEARCH + 1))
+#define IM_ACTION_WATCH ((enum wkim_action)(WKIM_ACTION_SEARCH + 3)) /* joining a live channel */
 /* im_may from the stored lists.  Apply may ask for reading and IM_ACTION_ADMINISTER, and must fail
  * on IM_REFUSED_LIST_UNREADABLE.  IM_REFUSED_ROLE: a reader lacks the role. */
 enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slice uid,

@@ -5,9 +5,12 @@
 #include "im/channel/due.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
+#include "im/channel/revision.h"
+#include "im/channel/roles.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
+#include "im/deliver/live.h"
 #include "im/deliver/pace.h"
 #include "im/level.h"
 #include "im/message/internal.h"
@@ -288,9 +291,11 @@ static bool message_is_pushed(const struct im *im, const struct wk_record *r)
 }
 
 static void message_mark(const struct im_slot *is, uint8_t *request, const struct im_send_head *h,
-                         const struct wk_record *r, const struct im_known *known)
+                         const struct wk_record *r, const struct im_known *known, bool live)
 {
     request[0] = message_leader_bits(is, h->bits, r, known);
+    if (live)
+        request[0] &= (uint8_t)~IM_SEND_OFFLINE;
     if (message_is_pushed(is->im, r) != h->push)
         request[1] ^= IM_SEND_PUSH;
 }
@@ -359,6 +364,44 @@ static bool message_waits(struct im_slot *is, struct im_channel *ch, const wkim_
     return rows == IM_ROWS_COMING;
 }
 
+static int message_compare_early(void *known, uint64_t seq)
+{
+    const int rc = message_compare(known, seq);
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
+}
+
+/* Charges a permitted SEND to a live channel.  The repeat of a stored message is free. */
+static enum im_refusal message_pay_live(struct im_slot *is, struct im_channel *ch,
+                                        const struct wk_record *r, bool api)
+{
+    const struct wk_shard *s = wk_slot_shard(is->slot);
+    const bool staff = api || im_is_system(is->im, s->index, r->from_uid) ||
+                       im_roles_find(im_roles_of(ch), r->from_uid).role >= WKIM_ROLE_ADMIN;
+    const enum im_live_traffic traffic = staff ? IM_LIVE_STAFF : IM_LIVE_USERS;
+    const struct wk_rate_limit slow = { !staff && ch->row.slow_mode_s,
+                                        ch->row.slow_mode_s * UINT64_C(1000000) };
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct known known = { .is = is, .ch = ch, .r = r };
+    struct wk_key k;
+
+    if (is->im->opt.idempotent && r->client_msg_no.n && !(r->flags & WKIM_FLAG_NO_PERSIST) &&
+        wk_slice_eq(r->channel_id, key.id) &&
+        im_msgno_find(is, ch, r->client_msg_no, message_compare_early, &known) >= 0 &&
+        known.duplicate)
+        return IM_PERMITTED;
+    if (!im_live_has_budget(is, ch, traffic))
+        return IM_REFUSED_LIVE_COPIES;
+    /* With the setting in the key, a shorter pause applies at once. */
+    const wkim_slice sender = im_key_with_name(&k, &key, r->from_uid);
+    const uint64_t bucket = wk_hash64(sender.p, sender.n, is->im->slow_mode.seed + slow.period_us);
+    if (wk_rates_take(&is->im->slow_mode, wk_slice(&bucket, sizeof(bucket)), slow, 1, s->now_us,
+                      &(uint64_t){ 0 }) != WKIM_OK)
+        return IM_REFUSED_SLOW_MODE;
+    im_live_charge(is, ch, traffic, im_copy_bytes(r));
+    return IM_PERMITTED;
+}
+
 /* Delivers an unstored message. */
 static void message_pass(struct im_slot *is, struct im_channel *ch, struct wk_blob *send,
                          const struct im_send_head *h, const wkim_channel_id *id,
@@ -367,6 +410,9 @@ static void message_pass(struct im_slot *is, struct im_channel *ch, struct wk_bl
     const struct im_offline_row row = { .cls = im_class_of_channel(is->im, r->channel_type, id),
                                         .unwanted = typing };
 
+    if (typing && !(h->bits & IM_SEND_API) &&
+        (ch->row.open || !im_typing_is_due(is, ch, r->from_uid)))
+        return;
     if (r->setting & WKIM_SETTING_STREAM && !typing)
         im_anchor_passed(is, r, h->bits & IM_SEND_API);
     message_note_sent(is, r, 0);
@@ -418,6 +464,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     }
     if (waits)
         return IM_SEND_WAITS;
+    const bool live = ch->row.open && !(h.bits & IM_SEND_LIST);
+    if (why == IM_PERMITTED && live && !typing)
+        why = message_pay_live(is, ch, &r, h.bits & IM_SEND_API);
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);
@@ -430,13 +479,12 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         c->number[0] = (uint64_t)r.message_id;
         c->number[1] = 0;
         c->confirmed = true; /* it was sent, whoever leads */
-        if (!typing || h.bits & IM_SEND_API || im_typing_is_due(is, ch, r.from_uid))
-            message_pass(is, ch, c->in, &h, &channel, &r, typing);
+        message_pass(is, ch, c->in, &h, &channel, &r, typing);
         im_channel_trim(is);
         return WK_CALL_DONE;
     }
     im_mentions_expect(is, r.payload);
-    message_mark(is, c->in->p, &h, &r, known);
+    message_mark(is, c->in->p, &h, &r, known, live);
     im_pace_propose(is, &send);
     const struct wk_channel_key stored = { r.channel_type, r.channel_id };
     im_checkpoint_if_due(is, channel.command ? im_channel_peek(is, &stored) : ch);

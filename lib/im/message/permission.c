@@ -64,7 +64,7 @@ static enum im_refusal permission_check_lists(const struct im_actor *s, bool tak
     const bool announces = s->id->channel_type == WKIM_CHANNEL_INFO;
     enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
 
-    if (why == IM_PERMITTED && !takes_part && !announces)
+    if (why == IM_PERMITTED && !takes_part && !announces && !s->row->open)
         why = permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
     if (why != IM_PERMITTED)
         return why;
@@ -123,6 +123,8 @@ static enum im_refusal permission_to_send(const struct im_actor *s)
         return IM_REFUSED_CHANNEL_TYPE;
     if (type == WKIM_CHANNEL_PERSON) /* the receiver's lists are checked in the receiver's slot */
         return s->row->send_ban_direct ? IM_REFUSED_CHANNEL_SEND_BAN : IM_PERMITTED;
+    if (s->row->open && im_is_visitor(s->is->im, s->uid))
+        return IM_REFUSED_VISITOR_WATCHES;
     if (s->row->send_ban)
         return IM_REFUSED_CHANNEL_SEND_BAN; /* everybody: those of the open types as well */
     if (s->is->im->opt.clients.listed)
@@ -141,7 +143,8 @@ static enum im_refusal permission_to_read(const struct im_actor *s)
     if (s->id->channel_type == WKIM_CHANNEL_PERSON) /* blocking leaves the history readable */
         return permission_takes_part(s) ? IM_PERMITTED : IM_REFUSED_NO_SUBSCRIBER;
     const enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
-    if (why != IM_PERMITTED || s->id->channel_type == WKIM_CHANNEL_INFO || permission_takes_part(s))
+    if (why != IM_PERMITTED || s->id->channel_type == WKIM_CHANNEL_INFO || s->row->open ||
+        permission_takes_part(s))
         return why;
     return permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
 }
@@ -181,8 +184,12 @@ enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
                               ? IM_PERMITTED
                               : permission_check_flags(a, im_action_writes(action));
 
+    if (why == IM_PERMITTED && action == IM_ACTION_WATCH && !a->row->open)
+        return IM_REFUSED_NOT_OPEN;
     if (why == IM_PERMITTED && action != WKIM_ACTION_SEND)
         why = permission_to_read(a);
+    if (why == IM_PERMITTED && action == IM_ACTION_WATCH)
+        return permission_check_flags(a, true); /* last, because a ban alone expels nobody */
     if (why != IM_PERMITTED || !im_action_writes(action))
         return why;
     if (action == IM_ACTION_ADMINISTER)
@@ -213,7 +220,7 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
     *out = 0;
     if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)
         return WKIM_OK;
-    if (permission_takes_part(a))
+    if (permission_takes_part(a) || (a->row->open && !a->row->history))
         return WKIM_OK;
     int rc = permission_member_row(a, told ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER, &member);
     *out = member.join_seq;

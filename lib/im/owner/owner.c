@@ -1,6 +1,7 @@
 #include "im/owner/owner.h"
 #include "im/cutoff.h"
 #include "im/owner/internal.h"
+#include "im/owner/viewers.h"
 #include "im/refusal.h"
 
 #define RETRY_MS 500
@@ -154,6 +155,7 @@ static void owner_forget(struct im_conn *c)
     owner_set(c, false, c->kicked, c->send_ban);
     wk_map_remove(&c->name->owner->conns, &c->entry);
     c->name = NULL;
+    im_viewers_gone(c);
 }
 
 /* Clients come back one by one: what they end is taken out before the next is looked for. */
@@ -417,4 +419,5 @@ void im_owners_free(struct im *im)
     for (uint32_t i = 0; i < im->n_owners; i++)
         owner_free(&im->owners[i]);
     wk_free(im->owners);
+    im_viewers_free(im);
 }

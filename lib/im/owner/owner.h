@@ -6,6 +6,7 @@
 #define WK_IM_OWNER_OWNER_H
 #include "base/map.h"
 #include "im/im.h"
+#include "quota/bucket.h"
 
 /* A message as one of its receivers gets it. */
 struct im_push {
@@ -13,6 +14,7 @@ struct im_push {
     const struct wk_record *record;
     wkim_slice from_uid, channel_id; /* as this receiver sees them */
     uint8_t flags;
+    bool live;                   /* for a viewer: it is sent once, and may be left out */
     uint32_t batch, batch_bytes; /* the pushes that begin with this one, and their blobs; or 0 */
 };
 
@@ -41,6 +43,9 @@ struct im_conn_ops {
     void (*describe)(struct im_conn *c, struct wk_buf *out);
     /* A number of that row; order: enum wkim_conn_order. */
     uint64_t (*weigh)(const struct im_conn *c, uint8_t order);
+    /* For viewers.h: whether it has too much output for more, and the verdict on its SUB. */
+    bool (*is_behind)(const struct im_conn *c);
+    void (*joined)(struct im_conn *c, uint8_t reason);
 };
 /* A connection with a uid; node embeds this in its own object. */
 struct im_conn {
@@ -61,6 +66,8 @@ struct im_conn {
     uint64_t login_us;            /* im_cutoff_now when it was let in */
     uint64_t ban_no;              /* login_no of the last im_owner_ban */
     uint64_t login_index;         /* of the slot's log, applied when it was let in */
+    struct im_subscription *subscriptions; /* viewers.c, as the next one */
+    struct wk_bucket joins;
 };
 
 /* owner.c */

@@ -105,12 +105,6 @@ static int hint_scan(struct im_slot *is, struct wk_buf *rows)
                        WK_LIT(""), hint_collect, rows);
 }
 
-static void hint_deleted(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 static void hint_arm(struct im_hints *h)
 {
     struct wk_shard *s = wk_slot_shard(h->is->slot);
@@ -140,7 +134,7 @@ static void hint_tick(struct wk_timer *t)
     im_channel_trim(h->is);
     struct wk_call *done = ids.n ? wk_malloc(sizeof(*done)) : NULL;
     if (done) /* after a failure the next tick finds the rows again */
-        im_ask(h->is->im, NULL, done, IM_HINTS_DONE, wk_slot_id(h->is->slot), &ids, hint_deleted);
+        im_ask(h->is->im, NULL, done, IM_HINTS_DONE, wk_slot_id(h->is->slot), &ids, im_call_free);
     wk_buf_fini(&rows);
     wk_buf_fini(&ids);
 }

@@ -564,8 +564,7 @@ static bool presence_may_be_untold(const struct im_login *l)
     return l->holder && !l->holder->whole && !l->holder->here;
 }
 
-/* Whether the node (0: any) may have clients that the leader does not know. */
-static bool presence_may_be_unlisted(const struct im_slot *is, uint64_t node)
+bool im_logins_may_be_unlisted(const struct im_slot *is, uint64_t node)
 {
     for (const struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {
         const struct im_holder *h = WK_CONTAINER(n, struct im_holder, link);
@@ -601,7 +600,7 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
         /* Also one that is kicked already: its node may not have heard of that. */
         presence_kick(is, l, text, silent ? 0 : KICK_DELAY_MS, silent, c);
     }
-    if (found ? presence_may_be_untold(found) : presence_may_be_unlisted(is, node))
+    if (found ? presence_may_be_untold(found) : im_logins_may_be_unlisted(is, node))
         c->code = WKIM_EUNKNOWN;
     return --c->number[1] ? WK_CALL_PENDING : WK_CALL_DONE;
 }

@@ -1,6 +1,7 @@
 /* What the leader has for a single client: here, or by its node.  A node that cannot be told is not
  * whole until it agrees again with what is known of its clients. */
 #include "im/user/user.h"
+#include "im/actor.h"
 #include "im/owner/owner.h"
 
 static void tell_done(struct wk_call *c)
@@ -15,14 +16,12 @@ static void tell_done(struct wk_call *c)
         waiting->code = WKIM_EUNKNOWN; /* a ban is in the log, and will be told again */
     if (waiting && --waiting->number[1] == 0)
         wk_call_finish(waiting);
-    wk_call_fini(c);
-    wk_free(c);
+    im_call_free(c);
 }
 
 static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell what,
                       wkim_slice text, uint32_t delay_ms, struct wk_call *waiting)
 {
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
 
     wk_buf_u64(&b, is->login_no);
@@ -30,20 +29,13 @@ static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell
     wk_buf_u8(&b, (uint8_t)what);
     wk_buf_u32(&b, delay_ms);
     wk_buf_str(&b, text);
-    struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(c);
-        im_holder_fails(l->holder, wk_slot_shard(is->slot)->now_ms);
-        return;
-    }
-    wk_call_init(c, IM_TELL, in, tell_done);
-    c->slot = wk_slot_id(is->slot);
-    c->origin = wk_slot_shard(is->slot);
-    c->mark = waiting;
     if (waiting)
         waiting->number[1]++;
-    wk_call_send_node(is->im->opt.cluster, c, l->holder->node);
+    if (im_ask_node(is, l->holder->node, IM_TELL, &b, waiting, tell_done))
+        return;
+    if (waiting)
+        waiting->number[1]--;
+    im_holder_fails(l->holder, wk_slot_shard(is->slot)->now_ms);
 }
 
 static bool tell_is_here(const struct im_login *l)

@@ -18,6 +18,8 @@ uint16_t im_login_node(const struct wk_call *c); /* which asks; WK_NODES_MAX: no
 enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_token_check_handle(struct im_slot *is, struct wk_call *c);
+/* Whether the node (0: any) may have clients that the leader does not know. */
+bool im_logins_may_be_unlisted(const struct im_slot *is, uint64_t node);
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c);
 /* Connections of one device flag get DISCONNECT with text and close after delay_ms. */
 struct im_kick {
@@ -85,6 +87,8 @@ void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *
 /* As im_owner_refuse. */
 void im_login_refuse(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
 void im_login_close(struct im_slot *is, const struct im_login *l); /* it missed something */
+/* watch.c */
+enum wk_call_result im_live_watch_handle(struct im_slot *is, struct wk_call *c);
 /* status.c */
 /* Writes the rows of a login that is registered already, and answers the call when they are
  * durable.  Before that, `end` says whether the login counts: not when they cannot be written. */

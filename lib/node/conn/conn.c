@@ -1,5 +1,6 @@
 /* Life of a connection: limits, input, output, end. */
 #include "node/conn/conn.h"
+#include "im/owner/viewers.h"
 #include "im/recent.h"
 #include "proto/proxy.h"
 
@@ -337,6 +338,18 @@ static void conn_on_useless(void *user, size_t bytes)
     wk_limit_frame(user, bytes);
 }
 
+static uint8_t conn_on_sub(void *user, const struct wk_suback *sub)
+{
+    struct wk_conn *c = user;
+
+    conn_count_small(c);
+    wk_limit_frame(c, sub->sub_no.n + sub->channel_id.n);
+    if (sub->channel_type != WKIM_CHANNEL_LIVE)
+        return WKIM_REASON_CHANNEL_TYPE;
+    return sub->action > 1 ? WKIM_REASON_HEADER
+                           : im_viewer_set(c->node->im, &c->im, sub->channel_id, !sub->action, NULL);
+}
+
 static void conn_on_close(void *user, int code, const char *text)
 {
     struct wk_conn *c = user;
@@ -363,6 +376,7 @@ static const struct wk_session_events session_events = {
     .on_ping = conn_on_ping,
     .on_close = conn_on_close,
     .on_useless = conn_on_useless,
+    .on_sub = conn_on_sub,
 };
 
 int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_transport_ops *tr,

@@ -5,11 +5,13 @@
 #include "proto/jsonrpc.h"
 
 #define LARGE_BYTES 1024 /* smaller ones are counted when written, in the same round */
+#define VIEWER_BACKLOG_BYTES 262144u
 
 /* A stored message is queued in order, or the connection is closed so that its client syncs. */
 static void push_one(struct im_conn *ic, const struct im_push *p)
 {
     struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
+    const bool owed = !(p->flags & WKIM_FLAG_NO_PERSIST) && !p->live;
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
@@ -23,13 +25,13 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
     if (rc == WKIM_EBUSY) {
         wk_conn_why(c, WK_CLOSE_SLOW);
         wk_count(&wk_conn_per(c)->count.slow_clients, 1);
-    } else if (rc != WKIM_OK && !(p->flags & WKIM_FLAG_NO_PERSIST)) {
+    } else if (rc != WKIM_OK && owed) {
         wk_conn_why(c, WK_CLOSE_MISSED);
         wk_session_close(c->session);
     }
     if (rc == WKIM_OK) {
         wk_conn_count_recv(c, p->record);
-        if (!(p->flags & WKIM_FLAG_NO_PERSIST) && !ic->kicked && wk_conn_track(c, p) != WKIM_OK) {
+        if (owed && !ic->kicked && wk_conn_track(c, p) != WKIM_OK) {
             wk_conn_why(c, WK_CLOSE_UNACKED);
             wk_count(&wk_conn_per(c)->count.flood_closes, 1);
             wk_session_close(c->session); /* the client will sync after it connects again */
@@ -61,6 +63,24 @@ static struct im_output push_output(const struct im_conn *ic)
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return IM_OUTPUT_LOST;
     return (struct im_output){ c->out_bytes + wk_session_out(c->session).n, c->tr->written(c) };
+}
+
+/* Viewers stop collecting output well before clients would be closed for lack of memory. */
+static bool push_is_behind(const struct im_conn *ic)
+{
+    const struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
+
+    return wk_session_pending_out(c->session) + c->passed_on > VIEWER_BACKLOG_BYTES ||
+           (c->out_left && wk_conn_per(c)->memory.bytes > c->node->set.client_memory / 4);
+}
+
+static void push_joined(struct im_conn *ic, uint8_t reason)
+{
+    struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
+
+    if (!c->closed)
+        wk_session_suback(c->session, reason);
+    wk_conn_after_input(c);
 }
 
 static void push_kick(struct im_conn *ic, uint8_t reason, wkim_slice text, uint32_t delay_ms,
@@ -149,6 +169,8 @@ const struct im_conn_ops wk_conn_im_ops = { .login = wk_conn_on_login,
                                             .push = push_one,
                                             .event = push_event,
                                             .output = push_output,
+                                            .is_behind = push_is_behind,
+                                            .joined = push_joined,
                                             .kick = push_kick,
                                             .close = push_close,
                                             .describe = push_describe,

@@ -1,0 +1,39 @@
+/* The steps of a walk whose parcel came by IM_LIVE_COPY. */
+#include "im/deliver/internal.h"
+#include "im/owner/viewers.h"
+
+#define LATE_US 5000000 /* an overloaded shard leaves out what has waited so long */
+
+bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w)
+{
+    const struct im_parcel *p = w->parcel;
+    const bool late = s->now_us > p->live.came_us + LATE_US;
+    const struct im_live_copy copy = { .id = p->id,
+                                       .version = p->live.version,
+                                       .viewers = late ? 0 : p->live.viewers };
+
+    wk_count(&w->im->shards[s->index].count.live_skipped, late);
+    return im_viewers_take(w->im, s, p->channel.base, &copy);
+}
+
+bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint32_t n)
+{
+    struct im_conn *to = im_viewers_next(first->im, s, first->parcel->channel.base);
+
+    if (!to || to->kicked)
+        return to != NULL;
+    if (to->ops->is_behind(to)) {
+        wk_count(&first->im->shards[s->index].count.live_skipped, n);
+        return true;
+    }
+    for (const struct wk_list *it = &first->link; n--; it = it->next) {
+        const struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
+        const struct im_push push = im_walk_push(w, to->uid);
+
+        if (!w->over && w->parcel->is_event)
+            to->ops->event(to, &w->parcel->event);
+        else if (!w->over && !im_parcel_skips(w->parcel, to->uid, to->conn, to->device_id))
+            to->ops->push(to, &push);
+    }
+    return true;
+}

@@ -223,6 +223,9 @@ def decode(kind, flags, body, version):
         out["payload"] = f.rest()
     elif kind == DISCONNECT:
         out.update(reasonCode=f.number("B"), reason=f.text())
+    elif kind == SUBACK:
+        out.update(subNo=f.text(), channelId=f.text(), channelType=f.number("B"), action=f.number("B"),
+                   reasonCode=f.number("B"))
     elif kind == EVENT:
         out.update(id=f.text(), event=f.text(), timestamp=f.number("q"), data=f.rest())
     return out
@@ -352,6 +355,15 @@ class Client:
     def say(self, channel, kind, payload, wait=20.0, **more):
         """SEND and its SENDACK."""
         return self.wait("SENDACK", wait, clientSeq=self.send(channel, kind, payload, **more))
+
+    def sub(self, channel, action=0, kind=9, number=""):
+        """Writes a SUB."""
+        self.raw(frame(SUB, 0, b"\0" + text(number) + text(channel) + bytes([kind, action]) + text("")))
+
+    def join(self, channel, action=0, kind=9):
+        """SUB and the reason of its SUBACK."""
+        self.sub(channel, action, kind)
+        return self.wait("SUBACK", 30.0, channelId=channel, action=action)["reasonCode"]
 
     def ping(self, wait=20.0):
         self.raw(bytes([PING << 4]))

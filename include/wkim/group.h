@@ -54,6 +54,10 @@ typedef struct wkim_group_request {
     int32_t who_sends;    /* likewise */
     uint32_t max_members; /* the back-end only */
     int32_t ban;          /* not 0: also puts them on the deny list */
+    /* 0 means 2.  With 9, ROLE and MUTE act on any user of an open room (room.h), which has no
+     * owner.  That also works with a data source. */
+    uint8_t channel_type;
+    uint8_t reserved[7];
 } wkim_group_request;
 
 typedef struct wkim_group_result {

@@ -24,6 +24,7 @@
 #include <wkim/channel.h>
 #include <wkim/access.h>
 #include <wkim/group.h>
+#include <wkim/room.h>
 #include <wkim/file.h>
 #include <wkim/profile.h>
 #include <wkim/user.h>

@@ -50,7 +50,7 @@ struct wk_item {
     uint8_t command;       /* conversation: 1 for commands */
     bool ban, large, disband, send_ban, allow_stranger;
     bool history_all, history_joined, renewed; /* as in wk_row_channel */
-    bool send_ban_direct;
+    bool send_ban_direct, open;
     uint64_t send_bans_lifted;
     bool implicit;         /* channel: it was not created through the API */
     bool conversations;    /* channel state: the conversations of its receivers were made */
@@ -61,7 +61,7 @@ struct wk_item {
     uint64_t state_ms;
     wkim_slice extra, device_id, provider, fid, endpoint, p256dh, auth;
     uint8_t keep_set;      /* enum wk_keep_bits of the store */
-    uint32_t expire_s, client_seq;
+    uint32_t expire_s, client_seq, slow_mode;
     uint64_t first_seq, join_seq, unread_shift, member_id, members_version, subscribers;
     uint64_t after_seq;    /* of a log: the last message that was too old for this export */
     uint64_t keep_age_s, keep_messages, keep_bytes;

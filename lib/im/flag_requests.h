@@ -8,11 +8,14 @@
 #include "im/request.h"
 
 #define IM_KEEP_DIRECT_BAN 0x10000u /* in `keep`: send_ban, if it is direct */
+#define IM_SLOW_MODE_MAX_S 3600
 
 /* clang-format off */
-/* From level 5 `versioned` is set, and `keep` names the flags that are not cleared. */
+/* From level 5 `versioned` is set, and `keep` names the flags that are not cleared.  open and
+ * slow_mode are one more than the new value; 0 keeps the old one. */
 #define IM_FLAGS_SET_FIELDS(X) \
-    X(key, key) X(u32, flags) X(u64, now_ms) X(opt_flag, versioned) X(opt_u64, keep)
+    X(key, key) X(u32, flags) X(u64, now_ms) X(opt_flag, versioned) X(opt_u64, keep) \
+    X(opt_u64, open) X(opt_u64, slow_mode)
 IM_REQUEST(im_flags_set, IM_FLAGS_SET_FIELDS)
 
 #define IM_SEND_BAN_FIELDS(X) \
@@ -20,5 +23,8 @@ IM_REQUEST(im_flags_set, IM_FLAGS_SET_FIELDS)
 IM_REQUEST(im_send_ban, IM_SEND_BAN_FIELDS)
 #define IM_SEND_BAN_STATE_FIELDS(X) X(flag, on) X(u64, version)
 IM_REQUEST(im_send_ban_state, IM_SEND_BAN_STATE_FIELDS)
+
+#define IM_LIVE_INFO_FIELDS(X) X(flag, open) X(u32, slow_mode) X(u64, viewers)
+IM_REQUEST(im_live_info, IM_LIVE_INFO_FIELDS)
 /* clang-format on */
 #endif

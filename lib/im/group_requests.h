@@ -50,8 +50,17 @@ enum im_group_refusal {
     IM_GROUP_OWNER_REQUIRED,
     IM_GROUP_OTHER_REQUEST,
     IM_GROUP_OVER_BUDGET, /* number[0]: as charge.h says */
+    IM_GROUP_NOT_OPEN,
     IM_GROUP_REFUSALS
 };
+
+static inline bool im_group_type_fits(const struct im_group_change *r)
+{
+    if (r->key.type != WKIM_CHANNEL_LIVE)
+        return r->key.type == WKIM_CHANNEL_GROUP;
+    return r->uids.n && (r->action == WKIM_GROUP_MUTE ||
+                         (r->action == WKIM_GROUP_ROLE && r->role != WKIM_ROLE_OWNER));
+}
 
 /* role: a valid enum wkim_role. */
 static inline const char *im_role_name(int role)

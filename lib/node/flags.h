@@ -2,7 +2,7 @@
 #ifndef WK_NODE_FLAGS_H
 #define WK_NODE_FLAGS_H
 #include <stdbool.h>
-#include <wkim/node.h>
+#include <wkim/room.h>
 
 /* In the `keep` of wk_channel_change_flags: a send_ban that wk_send_ban has set. */
 #define WK_KEEP_DIRECT_BAN 0x10000u
@@ -10,4 +10,6 @@
 int wk_send_ban(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, const bool *on,
                 const uint64_t *expected, wkim_queue *q, uint64_t tag);
 bool wk_reply_send_ban(const wkim_reply *r, uint64_t *version);
+int wk_room_check(const wkim_node *n, int open, int slow_mode); /* as wkim_room_set does */
+wkim_room wk_reply_room_settings(const wkim_reply *r);          /* of wkim_channel_get */
 #endif

@@ -3,6 +3,7 @@
 #include "http/api/channel_body.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/flags.h"
 
 #include <wkim/channel.h>
 
@@ -110,6 +111,11 @@ static void channel_on_info(struct wk_http_call *c, const wkim_reply *reply)
     if (info->flags & (WKIM_CHANNEL_FLAG_HISTORY_ALL | WKIM_CHANNEL_FLAG_HISTORY_JOINED))
         wk_jsonbuf_member_cstr(&b, "history",
                                info->flags & WKIM_CHANNEL_FLAG_HISTORY_ALL ? "all" : "joined");
+    const wkim_room room = wk_reply_room_settings(reply);
+    if (room.open || room.slow_mode) {
+        wk_jsonbuf_member_u64(&b, "open", room.open != 0);
+        wk_jsonbuf_member_u64(&b, "slow_mode", room.slow_mode);
+    }
     wk_jsonbuf_lit_u64(&b, ",\"subscriber_count\":", info->subscribers);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(r, &b);

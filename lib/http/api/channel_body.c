@@ -12,11 +12,12 @@
 
 #define F(name, kind) WK_FIELD(struct wk_channel_body, name, kind)
 /* The flags come first, then members that only a creation has. */
-#define INFO_FIELDS 8
+#define INFO_FIELDS 10
 const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS] = {
     F(channel_id, STR),     F(channel_type, U8), F(large, I64),
     F(ban, I64),            F(disband, I64),     F(send_ban, I64),
     F(allow_stranger, I64), WK_FIELD_WITH(struct wk_channel_body, history, STR, WK_FIELD_ADDED),
+    F(open, JSON),          F(slow_mode, JSON),
     F(reset, I64),          F(subscribers, STRS), F(member_specs, JSON),
 };
 static const struct wk_field delete_fields[] = {
@@ -101,11 +102,29 @@ static uint32_t body_history_flag(wkim_slice history)
                                                : 0;
 }
 
+/* As an argument of wkim_room_set, which refuses INT32_MAX. */
+static int body_setting(const struct wk_channel_body *b, const json_t *v)
+{
+    const json_int_t n = json_is_integer(v) ? json_integer_value(v) : -1;
+
+    return !v || b->channel_type != WKIM_CHANNEL_LIVE ? -1
+           : n < 0 || n > INT32_MAX ? INT32_MAX : (int)n;
+}
+
 bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
 {
-    if (b->history.n && !body_history_flag(b->history))
+    const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
+    const int rc = open > 0 || slow_mode > 0 ? wk_room_check(wk_req_node(r), open, slow_mode) : 0;
+
+    if (b->channel_type != WKIM_CHANNEL_LIVE &&
+        (json_integer_value(b->open) || json_integer_value(b->slow_mode)))
+        wk_answer_error(r, "open and slow_mode need channel_type 9");
+    else if (rc == WKIM_EINVAL)
+        wk_answer_error(r, wkim_last_error()->text);
+    else if (b->history.n && !body_history_flag(b->history))
         wk_answer_error(r, "history must be all, joined or default");
-    else if (b->history.n && wk_api_require_level(wk_req_node(r), WK_LEVEL_3, "history") != WKIM_OK)
+    else if (rc != WKIM_OK || (b->history.n && wk_api_require_level(wk_req_node(r), WK_LEVEL_3,
+                                                                    "history") != WKIM_OK))
         wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
     else
         return true;
@@ -151,6 +170,7 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
 
     return wk_channel_change_flags(wk_req_node(r), b->channel_id, b->channel_type, body_flags(b),
                                    wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS] ? keep : 0,
+                                   body_setting(b, b->open), body_setting(b, b->slow_mode),
                                    wk_req_queue(r), WKIM_TAG(c));
 }
 

@@ -20,7 +20,7 @@
 struct wk_channel_body {
     wkim_slice channel_id, history;
     struct wk_strs subscribers, uids;
-    const json_t *member_specs;
+    const json_t *member_specs, *open, *slow_mode;
     int64_t large, ban, disband, send_ban, allow_stranger, reset, temp_subscriber, purge;
     uint8_t channel_type;
 };
@@ -61,7 +61,7 @@ const char *wk_channel_owner_problem(wkim_slice id);
 int wk_channel_is_pair(uint8_t channel_type, wkim_slice id);
 /* What is wrong with a channel to be created, NULL: nothing. */
 const char *wk_channel_body_problem(const struct wk_channel_body *b);
-/* Checks `history` and the feature level that it needs.  False: the request has been answered. */
+/* Checks history, open and slow_mode, and their feature levels.  False: it has been answered. */
 bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b);
 /* Starts writing the flags; `json` is the object that b was decoded from. */
 int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
@@ -69,7 +69,7 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
 /* Why the body's member_specs is refused; NULL: it has none. */
 const char *wk_channel_specs_problem(const struct wk_channel_body *b);
 /* Of a channel that is created. */
-#define WK_CHANNEL_FIELDS 11
+#define WK_CHANNEL_FIELDS 13
 extern const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS];
 /* Start a change of a list; its answer is the OK object. */
 void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_channel_body *b,

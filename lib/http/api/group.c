@@ -70,7 +70,8 @@ static bool group_decode(struct wk_req *r, struct group_body *b)
                               .mute_until = ABSENT,
                               .max_members = ABSENT };
     return wk_decode_with_actor(r, b, false) &&
-           wk_coded_require(r, b->channel_type == WKIM_CHANNEL_GROUP, "channel_type must be 2");
+           ((b->channel_type == WKIM_CHANNEL_LIVE && r->route->body == &wk_body_group_member) ||
+            wk_coded_require(r, b->channel_type == WKIM_CHANNEL_GROUP, "channel_type must be 2"));
 }
 
 static void group_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
@@ -127,6 +128,7 @@ void wk_api_group_change(struct wk_req *r)
                                : action,
         .login_uid = b.login_uid,
         .channel_id = b.channel_id,
+        .channel_type = b.channel_type,
         .name = b.name,
         .request_id = b.request_id,
         .uids = b.uids.p,

@@ -119,7 +119,7 @@ static void channels_flags_received(struct wk_http_call *c, const wkim_reply *re
                      wk_channel_change_flags(wk_req_node(r), change->channel_id,
                                              change->channel_type, flags,
                                              ~(change->set | change->clear | WK_KEEP_DIRECT_BAN),
-                                             wk_req_queue(r), WKIM_TAG(c)));
+                                             -1, -1, wk_req_queue(r), WKIM_TAG(c)));
 }
 
 void wk_step_change_flags(struct wk_page *page, wk_page_step *next)

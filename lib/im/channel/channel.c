@@ -365,6 +365,9 @@ enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c)
     if (c->code == WKIM_OK) {
         c->number[0] = ch->row.n_subscribers;
         c->number[1] = im_channel_flags(&ch->row);
+        if (ch->row.open || ch->row.slow_mode_s)
+            im_live_info_encode(&c->out, &(struct im_live_info){ .open = ch->row.open,
+                                                                 .slow_mode = ch->row.slow_mode_s });
     }
     im_channel_trim(is);
     return WK_CALL_DONE;
@@ -395,6 +398,10 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     const bool was_banned = ch->row.send_ban;
     im_channel_set_flags(&ch->row, q.flags | (im_channel_flags(&ch->row) & q.keep));
     ch->row.send_bans_lifted += q.versioned && was_banned && !ch->row.send_ban;
+    if (q.open && ch->type == WKIM_CHANNEL_LIVE)
+        ch->row.open = q.open > 1;
+    if (q.slow_mode && ch->type == WKIM_CHANNEL_LIVE)
+        ch->row.slow_mode_s = (uint32_t)(q.slow_mode - 1);
     return channel_save_flags(is, txn, ch, q.now_ms);
 }
 

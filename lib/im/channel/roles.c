@@ -38,7 +38,8 @@ static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
     wk_buf_fini(&row);
     if (!blob)
         return same ? WKIM_OK : WKIM_ENOMEM;
-    roles_feed(e, im_roles_of(e->ch).entries, roles.entries);
+    if (key.type != WKIM_CHANNEL_LIVE) /* its entries belong to no member */
+        roles_feed(e, im_roles_of(e->ch).entries, roles.entries);
     wk_row_put(e->txn, wk_slot_id(e->is->slot), IM_TABLE_GROUP,
                im_key_with_name(&k, &key, WK_LIT("")), wk_blob_slice(blob));
     wk_blob_unref(e->ch->roles);
@@ -52,7 +53,8 @@ static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
 static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct im_standing s,
                        bool crowded)
 {
-    const bool member = im_members_has(e->ch->lists[WK_LIST_SUBSCRIBER], s.uid);
+    const bool member =
+        e->ch->type == WKIM_CHANNEL_LIVE || im_members_has(e->ch->lists[WK_LIST_SUBSCRIBER], s.uid);
 
     if (member || s.absent != IM_STAYS_OUT)
         s.absent = !member;

@@ -21,6 +21,12 @@ static inline bool im_is_muted(struct im_standing s, uint64_t now_ms)
     return s.mute_until > now_ms / 1000;
 }
 
+/* A closed live channel keeps its entries for when it opens again. */
+static inline bool im_roles_apply(uint8_t channel_type, const struct wk_row_channel *row)
+{
+    return channel_type != WKIM_CHANNEL_LIVE || row->open;
+}
+
 /* Valid until the next change. */
 static inline struct im_roles im_roles_of(const struct im_channel *ch)
 {

@@ -23,7 +23,7 @@ int im_group_parse(struct im_group_change *out, wkim_slice in)
 {
     const struct im_group_change *r = out;
 
-    if (im_group_change_decode(out, in) != WKIM_OK || r->key.type != WKIM_CHANNEL_GROUP ||
+    if (im_group_change_decode(out, in) != WKIM_OK || !im_group_type_fits(r) ||
         r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_STAY_OUT ||
         r->actor.n > WK_UID_BYTES_MAX || !judge_uids_valid(r->uids) ||
         !judge_uids_valid(r->admitted))
@@ -86,7 +86,7 @@ static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct i
         return WKIM_OK;
     if (im_may_here(is, ch, r->actor, WKIM_ACTION_READ) != IM_PERMITTED)
         return IM_GROUP_NO_ACCESS;
-    if (!roles.owned && !(admins_mute && r->action == WKIM_GROUP_MUTE))
+    if (!roles.owned && !ch->row.open && !(admins_mute && r->action == WKIM_GROUP_MUTE))
         return IM_GROUP_UNOWNED;
     if (im_group_leaves(r))
         return WKIM_OK;
@@ -114,7 +114,7 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
     size_t bytes = uid.n + ENTRY_BYTES;
     struct im_standing s;
 
-    if (!im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid) ||
+    if (!(ch->row.open || im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid)) ||
         (!mutes && r->role == WKIM_ROLE_OWNER && im_members_has(ch->lists[WK_LIST_DENY], uid)))
         return IM_GROUP_NO_MEMBER;
     if (!mutes && r->role != WKIM_ROLE_OWNER && wk_slice_eq(uid, im_roles_owner(roles)))
@@ -148,6 +148,8 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
         return IM_GROUP_NO_ACCESS;
     if (r->action == WKIM_GROUP_CREATE)
         return ch->row_stored || ch->last_seq ? IM_GROUP_NO_ACCESS : WKIM_OK;
+    if (!im_roles_apply(ch->type, &ch->row))
+        return IM_GROUP_NOT_OPEN;
     if (ch->row.disband || !(ch->row.exists || ch->row.n_subscribers))
         return IM_GROUP_NO_ACCESS;
     const int rc = r->actor.n ? judge_actor(is, ch, r, rules.admins_mute) : WKIM_OK;

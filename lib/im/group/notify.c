@@ -43,6 +43,7 @@ static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
 int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
                     const struct im_group_change *r, bool new_owner)
 {
+    const bool hints = r->key.type == WKIM_CHANNEL_GROUP; /* viewers have no list to update */
     struct wk_buf row = WK_BUF_INIT;
 
     if (r->webhook) {
@@ -51,9 +52,11 @@ int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
         im_pending_put(e->is, e->txn, IM_PENDING_GROUP, cmd->id, wk_buf_slice(&row));
     }
     if (cmd->call)
-        cmd->call->number[0] = IM_GROUP_HINT | (r->webhook ? IM_GROUP_WEBHOOK : 0) |
+        cmd->call->number[0] = (hints ? IM_GROUP_HINT : 0) | (r->webhook ? IM_GROUP_WEBHOOK : 0) |
                                (new_owner ? IM_GROUP_NEW_OWNER : 0);
-    const int rc = row.oom ? WKIM_ENOMEM : im_group_hint_put(e->is, e->txn, cmd->id, &r->key);
+    const int rc = row.oom ? WKIM_ENOMEM
+                   : hints ? im_group_hint_put(e->is, e->txn, cmd->id, &r->key)
+                           : WKIM_OK;
     wk_buf_fini(&row);
     return rc;
 }

@@ -59,6 +59,8 @@ static int purge_lists(const struct purge *p)
         ch->lists[l] = none;
     }
     ch->row.n_subscribers = ch->row.n_allow = ch->row.n_deny = 0;
+    ch->row.open = false;
+    ch->row.slow_mode_s = 0;
     ch->source_serial = 0;
     purge_roles(p);
     IM_CHANGED(p->is, p->txn, .kind = IM_CHANGE_MEMBERS_CLEARED, .channel = p->key);

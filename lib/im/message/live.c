@@ -1,6 +1,8 @@
 /* On the leader of a live channel: judges those who want to watch it. */
 #include "im/deliver/live.h"
 #include "im/channel/channel.h"
+#include "im/flag_requests.h"
+#include "im/group_requests.h"
 #include "im/message/internal.h"
 
 static int live_judge(struct im_slot *is, struct wk_call *c, const struct im_known *known)
@@ -67,5 +69,35 @@ enum wk_call_result im_live_renew_handle(struct im_slot *is, struct wk_call *c)
     ask->call.mark = c;
     c->mark = is;
     im_source_ask(is, ask);
+    return WK_CALL_PENDING;
+}
+
+static void live_describe(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                          size_t n)
+{
+    struct wk_row_channel row = { 0 };
+    struct im_group_user r = { .uid.n = 0 };
+
+    c->code = n && v->code != WKIM_OK ? v->code : im_group_user_decode(&r, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK)
+        c->code = im_channel_row(is, r.key.type, r.key.id, &row);
+    if (c->code == WKIM_OK) {
+        im_live_info_encode(&c->out,
+                            &(struct im_live_info){ .open = row.open,
+                                                    .slow_mode = row.slow_mode_s,
+                                                    .viewers = im_live_viewers(is, r.key.id) });
+        c->code = c->out.oom ? WKIM_ENOMEM : row.exists ? WKIM_OK : WKIM_ENOTFOUND;
+    }
+    wk_call_finish(c);
+}
+
+enum wk_call_result im_live_info_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_group_user r;
+
+    if (im_group_user_decode(&r, wk_blob_slice(c->in)) == WKIM_OK && r.uid.n)
+        return im_check_start(
+            is, c, &(struct im_check){ r.uid, wk_blob_slice(c->in), 1, .then = live_describe });
+    live_describe(is, c, NULL, 0);
     return WK_CALL_PENDING;
 }

@@ -22,6 +22,7 @@ enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c);
 /* live.c */
 enum wk_call_result im_live_renew_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_live_info_handle(struct im_slot *is, struct wk_call *c);
 /* membership.c */
 enum wk_call_result im_membership_handle(struct im_slot *is, struct wk_call *c);
 /* source.c */

@@ -166,7 +166,8 @@ static enum im_refusal permission_check_roles(const struct im_actor *a, enum wki
     const struct wk_channel_key key = { a->id->channel_type, a->id->base };
     struct wk_buf row = WK_BUF_INIT;
 
-    if (a->known && a->known->members) /* roles belong to the stored members */
+    /* Those of a group belong to its stored members. */
+    if (!im_roles_apply(key.type, a->row) || (a->known && a->known->members && !a->row->open))
         return permission_of_role(a, im_roles_from(WK_LIT("")), action);
     if (a->ch)
         return permission_of_role(a, im_roles_of(a->ch), action);

@@ -48,11 +48,12 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
                      wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&channel_id, &channel_type, &flags);
-    return wk_channel_change_flags(n, channel_id, channel_type, flags, 0, q, tag);
+    return wk_channel_change_flags(n, channel_id, channel_type, flags, 0, -1, -1, q, tag);
 }
 
 int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
-                            uint32_t flags, uint32_t keep, wkim_queue *q, uint64_t tag)
+                            uint32_t flags, uint32_t keep, int open, int slow_mode, wkim_queue *q,
+                            uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
     uint32_t slot = 0;
@@ -68,6 +69,8 @@ int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel
     if (wkim_node_level(n) >= WK_LEVEL_5) {
         wk_buf_u8(&in, true);
         wk_buf_u64(&in, keep);
+        wk_buf_u64(&in, (uint64_t)open + 1);
+        wk_buf_u64(&in, (uint64_t)slow_mode + 1);
     }
     return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
                        tag);

@@ -36,6 +36,7 @@ static const struct {
                                   "member is the owner: give that role to another member first" },
     [IM_GROUP_OTHER_REQUEST] = { WKIM_ECONFLICT, "idempotency_conflict",
                                  "request_id was used with another name or other uids" },
+    [IM_GROUP_NOT_OPEN] = { WKIM_EDENIED, "channel_not_accessible", "there is no such open room" },
 };
 
 const wkim_group_result *wkim_reply_group_result(const wkim_reply *r)
@@ -136,11 +137,12 @@ static int group_check_user(const char *name, wkim_slice uid)
                : rc;
 }
 
-static int group_ready(const wkim_node *n, wkim_slice login_uid)
+static int group_ready(const wkim_node *n, wkim_slice login_uid, bool live)
 {
-    const int rc = wk_api_require_level(n, WK_LEVEL_4, "managing groups");
+    const int rc = wk_api_require_level(n, live ? WK_LEVEL_5 : WK_LEVEL_4,
+                                        live ? "a live room" : "managing groups");
 
-    if (rc == WKIM_OK && n->im->opt.source.members)
+    if (rc == WKIM_OK && !live && n->im->opt.source.members)
         return wk_refuse(WKIM_ECONFIG, "a data source supplies the members (datasource.membersOn)");
     return rc == WKIM_OK && login_uid.n ? group_check_user("login_uid", login_uid) : rc;
 }
@@ -303,14 +305,17 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
     int rc = WK_SIZED_IN(&g, request, "wkim_group_request");
 
     if (rc == WKIM_OK)
-        rc = group_ready(n, g.login_uid);
+        rc = group_ready(n, g.login_uid, g.channel_type == WKIM_CHANNEL_LIVE);
     if (rc != WKIM_OK)
         return rc;
-    struct im_group_change r = { .key = { WKIM_CHANNEL_GROUP, g.channel_id },
+    struct im_group_change r = { .key = { g.channel_type ? g.channel_type : WKIM_CHANNEL_GROUP,
+                                          g.channel_id },
                                  .actor = g.login_uid,
                                  .action = (uint8_t)g.action };
     rc = group_take(&r, &uids, &g);
     r.uids = wk_buf_slice(&uids);
+    if (rc == WKIM_OK && !im_group_type_fits(&r))
+        rc = wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has only admins and mutes");
     if (rc == WKIM_OK && g.action > WKIM_GROUP_DISBAND)
         rc = wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
@@ -326,7 +331,7 @@ int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wk
 {
     WK_REMOTE_READ(&login_uid, &channel_id);
     struct wk_api_target t;
-    int rc = group_ready(n, login_uid);
+    int rc = group_ready(n, login_uid, false);
 
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, WKIM_CHANNEL_GROUP, channel_id, login_uid);

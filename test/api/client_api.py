@@ -60,7 +60,7 @@ class Caller:
         finally:
             connection.close()
         answer = json.loads(self.raw or "null")
-        assert response.status < 400 or (sorted(answer), answer["status"]) == (["code", "msg", "status"], response.status)
+        assert response.status < 400 or (sorted(answer.keys() - {"reason"}), answer["status"]) == (["code", "msg", "status"], response.status)
         return response.status, answer
 
     def ok(self, path, method="POST", **body):

@@ -23,6 +23,14 @@ struct wk_blob *wk_blob_copy(const void *p, size_t n)
     return b;
 }
 
+struct wk_blob *wk_blob_take(struct wk_buf *b)
+{
+    struct wk_blob *blob = b->oom ? NULL : wk_blob_copy(b->p, b->n);
+
+    wk_buf_fini(b);
+    return blob;
+}
+
 struct wk_blob *wk_blob_ref(struct wk_blob *b)
 {
     const uint32_t before = atomic_fetch_add_explicit(&b->refs, 1, memory_order_relaxed);

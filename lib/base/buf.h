@@ -27,4 +27,8 @@ void wk_buf_str(struct wk_buf *b, wkim_slice s);    /* varint length + bytes */
 void wk_buf_decimal(struct wk_buf *b, uint64_t v);  /* its digits */
 void wk_buf_printf(struct wk_buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static inline wkim_slice wk_buf_slice(const struct wk_buf *b) { return wk_slice(b->p, b->n); }
+static inline void wk_buf_lit(struct wk_buf *b, const char *text) /* without its NUL */
+{
+    wk_buf_bytes(b, text, strlen(text));
+}
 #endif

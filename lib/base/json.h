@@ -20,6 +20,13 @@ size_t wk_json_string_length(const uint8_t *p, size_t n);
 
 /* json_loadb for text that users or their programs wrote.  Strings may contain NUL. */
 json_t *wk_json_load(wkim_slice text, size_t flags, json_error_t *error);
+/* The string under that key; empty for anything else. */
+static inline wkim_slice wk_json_member(const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+
+    return wk_slice(json_string_value(value), json_string_length(value));
+}
 /* The digits of a number that WK_JSON_HUGE wrapped; empty for any other value. */
 wkim_slice wk_json_huge(const json_t *value);
 /* Appends compact JSON, with wrapped numbers as they were written.  A NULL value sets out->oom. */

@@ -37,4 +37,8 @@ bool wk_slice_has_any(wkim_slice a, const char *set); /* contains one byte of se
 /* Length (1..4) of the well-formed UTF-8 sequence at p, 0 when it is not one. */
 size_t wk_utf8_length(const uint8_t *p, size_t n);
 bool wk_slice_is_utf8(wkim_slice s);
+static inline int wk_slice_order(const void *a, const void *b) /* for qsort and bsearch */
+{
+    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
+}
 #endif

@@ -9,6 +9,26 @@ void wk_call_init(struct wk_call *c, uint16_t op, struct wk_blob *in_take,
     wk_list_init(&c->link);
 }
 
+struct wk_call *wk_call_new(uint16_t op, struct wk_blob *in_take, struct wk_shard *origin,
+                            void (*done)(struct wk_call *c))
+{
+    struct wk_call *c = in_take ? wk_malloc(sizeof(*c)) : NULL;
+
+    if (!c) {
+        wk_blob_unref(in_take);
+        return NULL;
+    }
+    wk_call_init(c, op, in_take, done);
+    c->origin = origin;
+    return c;
+}
+
+void wk_call_free(struct wk_call *c)
+{
+    wk_call_fini(c);
+    wk_free(c);
+}
+
 void wk_call_fini(struct wk_call *c)
 {
     wk_blob_unref(c->in);

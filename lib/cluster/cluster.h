@@ -64,6 +64,10 @@ struct wk_call {
 void wk_call_init(struct wk_call *c, uint16_t op, struct wk_blob *in_take,
                   void (*done)(struct wk_call *c));
 void wk_call_fini(struct wk_call *c); /* frees in and out */
+/* The same on the heap.  NULL: no memory, or in_take is NULL. */
+struct wk_call *wk_call_new(uint16_t op, struct wk_blob *in_take, struct wk_shard *origin,
+                            void (*done)(struct wk_call *c));
+void wk_call_free(struct wk_call *c);
 
 /* What becomes of a call whose leader was lost before it answered. */
 enum wk_call_kind {

@@ -166,8 +166,7 @@ static void fault_count_stand_in(const struct wk_call *c, int by)
 static void fault_stand_in_done(struct wk_call *c)
 {
     fault_count_stand_in(c, -1);
-    wk_call_fini(c);
-    wk_free(c);
+    wk_call_free(c);
 }
 
 /* The command is in the log: the call is answered, and another takes its place, so that what

@@ -6,21 +6,16 @@
 #include "proto/jsonrpc.h"
 #include <wkim/types.h>
 
-static void body_put_lit(struct wk_buf *b, const char *text)
-{
-    wk_buf_bytes(b, text, strlen(text));
-}
-
 /* A body is made per message and event: formatting it with printf costs most of it. */
 static void body_put_number(struct wk_buf *b, const char *before, uint64_t v)
 {
-    body_put_lit(b, before);
+    wk_buf_lit(b, before);
     wk_buf_decimal(b, v);
 }
 
 static void body_put_field(struct wk_buf *b, const char *before, wkim_slice v)
 {
-    body_put_lit(b, before);
+    wk_buf_lit(b, before);
     wk_json_escape(b, v);
     wk_buf_u8(b, '"');
 }
@@ -59,7 +54,7 @@ static void body_put_message(struct wk_buf *b, const struct wk_record *r, wkim_s
         body_put_field(b, ",\"topic\":\"", r->topic);
     body_put_number(b, ",\"expire\":", r->expire_s);
     body_put_number(b, ",\"timestamp\":", r->timestamp_ms / 1000);
-    body_put_lit(b, ",\"payload\":\"");
+    wk_buf_lit(b, ",\"payload\":\"");
     wk_json_base64(b, r->payload);
     wk_buf_u8(b, '"');
 }
@@ -136,7 +131,7 @@ static void body_put_texts(struct wk_buf *b, wkim_slice texts)
 
     wk_buf_u8(b, '[');
     while (wk_cursor_left(&c) && !c.bad) {
-        body_put_lit(b, first ? "\"" : ",\"");
+        wk_buf_lit(b, first ? "\"" : ",\"");
         wk_json_escape(b, wk_cursor_str(&c));
         wk_buf_u8(b, '"');
         first = false;
@@ -151,7 +146,7 @@ static int body_put_compressed(struct wk_buf *b, wkim_slice uids)
     body_put_texts(&text, uids);
     int rc = text.oom ? WKIM_ENOMEM : wk_gzip(&packed, wk_buf_slice(&text));
     if (rc == WKIM_OK) {
-        body_put_lit(b, ",\"to_uids\":[],\"compress\":\"gzip\",\"compress_to_uids\":\"");
+        wk_buf_lit(b, ",\"to_uids\":[],\"compress\":\"gzip\",\"compress_to_uids\":\"");
         wk_json_base64(b, wk_buf_slice(&packed));
         wk_buf_u8(b, '"');
     }
@@ -169,11 +164,11 @@ static int body_offline(struct wk_webhook_request *q)
     if (q->compress_above && q->n_items > q->compress_above) {
         rc = body_put_compressed(b, wk_buf_slice(&q->items));
     } else {
-        body_put_lit(b, ",\"to_uids\":");
+        wk_buf_lit(b, ",\"to_uids\":");
         body_put_texts(b, wk_buf_slice(&q->items));
     }
     if (q->dead && q->list && q->record.message_seq) { /* for outbound/dead_body.c */
-        body_put_lit(b, ",\"stored_channel_id\":\"");
+        wk_buf_lit(b, ",\"stored_channel_id\":\"");
         wk_json_escape(b, q->record.channel_id);
         wk_buf_u8(b, '"');
     }
@@ -190,7 +185,7 @@ static int body_push(struct wk_webhook_request *q)
     struct wk_buf *b = &q->body;
 
     body_put_message(b, &q->record, q->record.from_uid, body_sent_channel(q), wk_slice(NULL, 0));
-    body_put_lit(b, ",\"devices\":[");
+    wk_buf_lit(b, ",\"devices\":[");
     while (wk_cursor_left(&items) && !items.bad) {
         struct wk_cursor device = wk_cursor(wk_cursor_str(&items));
         (void)wk_cursor_str(&device);
@@ -199,7 +194,7 @@ static int body_push(struct wk_webhook_request *q)
         if (wk_cursor_left(&items))
             wk_buf_u8(b, ',');
     }
-    body_put_lit(b, "]}");
+    wk_buf_lit(b, "]}");
     return b->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 

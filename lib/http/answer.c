@@ -397,3 +397,11 @@ void wk_answer_then_ok(struct wk_http_call *c, const wkim_reply *reply)
     if (!wk_answer_failed(c, reply))
         wk_answer_ok(c->req);
 }
+
+void wk_answer_ok_if_gone(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (wkim_reply_code(reply) == WKIM_ENOTFOUND)
+        wk_answer_ok(c->req);
+    else
+        wk_answer_then_ok(c, reply);
+}

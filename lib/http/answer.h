@@ -41,5 +41,7 @@ void wk_answer_code(struct wk_req *r, int code, const char *detail);
 int wk_answer_failed(struct wk_http_call *c, const wkim_reply *reply);
 /* Continuation for calls whose success is the OK object. */
 void wk_answer_then_ok(struct wk_http_call *c, const wkim_reply *reply);
+/* The same, but what does not exist needs no change: WKIM_ENOTFOUND is OK too. */
+void wk_answer_ok_if_gone(struct wk_http_call *c, const wkim_reply *reply);
 
 #endif

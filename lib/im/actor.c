@@ -5,8 +5,7 @@
 void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, uint32_t slot,
             struct wk_buf *in_take, void (*done)(struct wk_call *c))
 {
-    wk_call_init(c, op, in_take->oom ? NULL : wk_blob_copy(in_take->p, in_take->n), done);
-    wk_buf_fini(in_take);
+    wk_call_init(c, op, wk_blob_take(in_take), done);
     c->slot = slot;
     c->origin = s;
     c->code = c->in ? WKIM_OK : WKIM_ENOMEM;
@@ -19,26 +18,14 @@ void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, u
 bool im_ask_node(struct im_slot *is, uint16_t node, uint16_t op, struct wk_buf *in_take, void *mark,
                  void (*done)(struct wk_call *c))
 {
-    struct wk_call *c = wk_malloc(sizeof(*c));
-    struct wk_blob *in = c && !in_take->oom ? wk_blob_copy(in_take->p, in_take->n) : NULL;
+    struct wk_call *c = wk_call_new(op, wk_blob_take(in_take), wk_slot_shard(is->slot), done);
 
-    wk_buf_fini(in_take);
-    if (!in) {
-        wk_free(c);
+    if (!c)
         return false;
-    }
-    wk_call_init(c, op, in, done);
     c->slot = wk_slot_id(is->slot);
-    c->origin = wk_slot_shard(is->slot);
     c->mark = mark;
     wk_call_send_node(is->im->opt.cluster, c, node);
     return true;
-}
-
-void im_call_free(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
 }
 
 void im_actor_ask(struct im *im, struct wk_shard *s, struct wk_call *c, wkim_slice uid,

@@ -13,7 +13,6 @@ void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, u
 struct im_slot;
 bool im_ask_node(struct im_slot *is, uint16_t node, uint16_t op, struct wk_buf *in_take, void *mark,
                  void (*done)(struct wk_call *c));
-void im_call_free(struct wk_call *c);
 /* As im_ask, for the IM_CHANNEL_GET of the user. */
 void im_actor_ask(struct im *im, struct wk_shard *s, struct wk_call *c, wkim_slice uid,
                   void (*done)(struct wk_call *c));

@@ -408,6 +408,10 @@ struct im_command {
 };
 
 static inline struct im_slot *im_slot_of(struct wk_slot *s) { return wk_slot_state(s); }
+static inline struct im_shard *im_shard_of(const struct im_slot *is)
+{
+    return &is->im->shards[wk_slot_shard(is->slot)->index];
+}
 static inline struct im_holder *im_holder_find(const struct im_slot *is, uint16_t node)
 {
     for (struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {

@@ -48,16 +48,6 @@ void im_members_unref(struct im_members *m)
 
 /* ---- places ---------------------------------------------------------------------------------- */
 
-static int member_compare(wkim_slice a, wkim_slice b)
-{
-    size_t n = a.n < b.n ? a.n : b.n;
-    int d = n ? memcmp(a.p, b.p, n) : 0;
-
-    if (d != 0)
-        return d;
-    return a.n < b.n ? -1 : a.n > b.n;
-}
-
 static wkim_slice member_uid_of(const struct im_member_chunk *c, uint32_t i)
 {
     return wk_slice(c->text.p + c->v[i].off, c->v[i].len);
@@ -70,7 +60,7 @@ static uint32_t member_find_chunk(const struct im_members *m, wkim_slice uid)
 
     while (lo < hi) {
         uint32_t mid = lo + (hi - lo) / 2;
-        if (member_compare(member_uid_of(m->chunks[mid], 0), uid) <= 0)
+        if (wk_slice_cmp(member_uid_of(m->chunks[mid], 0), uid) <= 0)
             lo = mid + 1;
         else
             hi = mid;
@@ -83,11 +73,11 @@ static uint32_t member_lower_bound(const struct im_member_chunk *c, wkim_slice u
 {
     uint32_t lo = 0, hi = c->n;
 
-    if (hi && member_compare(member_uid_of(c, hi - 1), uid) < 0)
+    if (hi && wk_slice_cmp(member_uid_of(c, hi - 1), uid) < 0)
         return hi; /* loading and bulk adds come in order */
     while (lo < hi) {
         uint32_t mid = lo + (hi - lo) / 2;
-        if (member_compare(member_uid_of(c, mid), uid) < 0)
+        if (wk_slice_cmp(member_uid_of(c, mid), uid) < 0)
             lo = mid + 1;
         else
             hi = mid;
@@ -342,11 +332,6 @@ int im_members_remove(struct im_members **mp, wkim_slice uid)
 
 /* ---- whole lists ----------------------------------------------------------------------------- */
 
-static int member_by_bytes(const void *a, const void *b)
-{
-    return member_compare(*(const wkim_slice *)a, *(const wkim_slice *)b);
-}
-
 static int member_count_uids(wkim_slice uids, uint32_t *n)
 {
     struct wk_cursor c = wk_cursor(uids);
@@ -377,7 +362,7 @@ int im_members_build(struct im_members **out, struct wk_cluster *c, wkim_slice u
     for (uint32_t i = 0; v && i < n; i++)
         v[i] = wk_cursor_str(&cur);
     if (v && n)
-        qsort(v, n, sizeof(*v), member_by_bytes); /* in order every add is at the end */
+        qsort(v, n, sizeof(*v), wk_slice_order); /* in order every add is at the end */
     for (uint32_t i = 0; rc >= 0 && i < n; i++)
         rc = im_members_add(&m, c, v[i]);
     wk_free(v);
@@ -413,7 +398,7 @@ void im_members_diff(const struct im_members *from, const struct im_members *to,
             continue;
         }
         const int d =
-            !a ? 1 : !b ? -1 : member_compare(member_uid_of(a, x.i), member_uid_of(b, y.i));
+            !a ? 1 : !b ? -1 : wk_slice_cmp(member_uid_of(a, x.i), member_uid_of(b, y.i));
         if (d < 0)
             each(arg, &a->v[x.i], member_uid_of(a, x.i), false);
         if (d > 0)

@@ -332,25 +332,19 @@ static void outbox_forget_done(struct wk_call *c)
         outbox_postpone(o->is);
     }
     outbox_unref(o);
-    wk_call_fini(c);
-    wk_free(c);
+    wk_call_free(c);
 }
 
 /* The row is no longer needed; losing this proposal only means that the next leader sends it. */
 static void outbox_forget(struct im_outbox *o, uint64_t id)
 {
     struct wk_buf b = WK_BUF_INIT;
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
 
     wk_buf_u64(&b, id);
-    struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(c);
+    struct wk_call *c = wk_call_new(IM_OUTBOX_DONE, wk_blob_take(&b),
+                                    wk_slot_shard(o->is->slot), outbox_forget_done);
+    if (!c)
         return;
-    }
-    wk_call_init(c, IM_OUTBOX_DONE, in, outbox_forget_done);
-    c->origin = wk_slot_shard(o->is->slot);
     c->mark = o;
     o->refs++;
     wk_slot_send(o->is->slot, c);
@@ -483,8 +477,7 @@ static void outbox_send(struct queue *q)
         q->sent++;
         last = p;
     }
-    struct wk_blob *in = b.oom ? NULL : wk_blob_copy(b.p, b.n);
-    wk_buf_fini(&b);
+    struct wk_blob *in = wk_blob_take(&b);
     if (!in) {
         outbox_call_failed(q);
         return;

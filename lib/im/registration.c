@@ -51,26 +51,21 @@ const char *im_registration_problem(const struct im_registration *r)
     return r->p256dh.n && r->auth.n ? NULL : "the provider \"web\" needs p256dh and auth";
 }
 
-static void registration_put(struct wk_buf *out, const char *text)
-{
-    wk_buf_bytes(out, text, strlen(text));
-}
-
 void im_registration_json(struct wk_buf *out, const struct im_registration *r)
 {
-    registration_put(out, "{\"uid\":");
+    wk_buf_lit(out, "{\"uid\":");
     wk_json_string(out, r->uid);
     for (const struct text *t = texts; t->name; t++) {
         if (!registration_text(r, t).n)
             continue;
-        registration_put(out, ",\"");
-        registration_put(out, t->name);
-        registration_put(out, "\":");
+        wk_buf_lit(out, ",\"");
+        wk_buf_lit(out, t->name);
+        wk_buf_lit(out, "\":");
         wk_json_string(out, registration_text(r, t));
     }
-    registration_put(out, r->sandbox ? ",\"sandbox\":true,\"device_flag\":" : ",\"device_flag\":");
+    wk_buf_lit(out, r->sandbox ? ",\"sandbox\":true,\"device_flag\":" : ",\"device_flag\":");
     wk_buf_decimal(out, r->device_flag);
-    registration_put(out, ",\"registered_ms\":");
+    wk_buf_lit(out, ",\"registered_ms\":");
     wk_buf_decimal(out, r->registered_ms);
 }
 

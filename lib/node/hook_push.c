@@ -59,8 +59,7 @@ static struct wk_blob *push_request(const struct wk_webhook_origin *origin,
     im_push_select_row_encode(&b,
                               &(struct im_push_select_row){ .id = origin->id, .record = record });
     im_push_select_encode(&b, select);
-    struct wk_blob *request = b.oom ? NULL : wk_blob_copy(b.p, b.n);
-    wk_buf_fini(&b);
+    struct wk_blob *request = wk_blob_take(&b);
     return request;
 }
 

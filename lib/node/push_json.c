@@ -1,4 +1,5 @@
 #include "node/push_json.h"
+#include "base/json.h"
 #include "im/push_requests.h"
 #include "node/reply.h"
 
@@ -15,13 +16,6 @@ void wk_push_devices_json(struct wk_buf *out, const wkim_reply *reply)
         wk_buf_bytes(out, "},", wk_cursor_left(&row) ? 2 : 1);
     }
     wk_buf_u8(out, ']');
-}
-
-static wkim_slice push_text(const json_t *device, const char *name)
-{
-    const json_t *text = json_object_get(device, name);
-
-    return wk_slice(json_string_value(text), json_string_length(text));
 }
 
 static int push_replace(json_t *devices, const wkim_reply *reply)
@@ -54,8 +48,9 @@ int wk_push_recheck(wkim_node *n, const struct wk_record *message, json_t *devic
     im_push_select_encode(&in, &select);
     for (size_t i = 0; i < json_array_size(devices); i++) {
         const json_t *d = json_array_get(devices, i);
-        im_push_target_add(&in, &(struct im_push_target){ .uid = push_text(d, "uid"),
-                                                          .device_id = push_text(d, "device_id") });
+        im_push_target_add(
+            &in, &(struct im_push_target){ .uid = wk_json_member(d, "uid"),
+                                           .device_id = wk_json_member(d, "device_id") });
     }
     rc = wk_api_send(n, IM_PUSH_SELECT, im_channel_slot(n->cluster, select.key.type, select.key.id),
                      &in, WK_REPLY_NONE, NULL, WK_LIT(""), q, 0);

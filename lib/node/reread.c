@@ -125,9 +125,8 @@ static void reread_ask(struct copy *c, enum im_op op, uint32_t slot, struct wk_b
                        void (*answered)(struct wk_call *call))
 {
     const struct wk_reread *r = c->all;
-    struct wk_blob *in = in_take->oom ? NULL : wk_blob_copy(in_take->p, in_take->n);
+    struct wk_blob *in = wk_blob_take(in_take);
 
-    wk_buf_fini(in_take);
     wk_call_fini(&c->call);
     wk_call_init(&c->call, (uint16_t)op, in, answered);
     c->call.slot = slot;

@@ -13,13 +13,6 @@
 /* Only in the letter of a command to a subscriber list, which has no channel_id.  Never sent. */
 #define STORED_CHANNEL "stored_channel_id"
 
-static wkim_slice body_text(const json_t *message, const char *name)
-{
-    const json_t *text = json_object_get(message, name);
-
-    return wk_slice(json_string_value(text), json_string_length(text));
-}
-
 static json_int_t body_number(const json_t *message, const char *name)
 {
     const json_t *v = json_object_get(message, name);
@@ -30,7 +23,7 @@ static json_int_t body_number(const json_t *message, const char *name)
 /* A report has an id of its own, since several can be about one message. */
 static int64_t body_id(const json_t *message)
 {
-    const wkim_slice id = body_text(message, "id");
+    const wkim_slice id = wk_json_member(message, "id");
 
     return id.n ? (int64_t)wk_hash64(id.p, id.n, 0) : body_number(message, "message_id");
 }
@@ -39,7 +32,8 @@ static int64_t body_id(const json_t *message)
 static struct wk_record body_record(const json_t *message, struct wk_buf *channel)
 {
     const bool command = body_number(json_object_get(message, "header"), "sync_once");
-    const wkim_slice from = body_text(message, "from_uid"), to = body_text(message, "channel_id");
+    const wkim_slice from = wk_json_member(message, "from_uid");
+    const wkim_slice to = wk_json_member(message, "channel_id");
     struct wk_record r = { .channel_type = (uint8_t)body_number(message, "channel_type"),
                            .message_id = body_id(message),
                            .message_seq = (uint64_t)body_number(message, "message_seq"),
@@ -53,7 +47,7 @@ static struct wk_record body_record(const json_t *message, struct wk_buf *channe
     }
     if (to.n)
         wk_channel_id_put(channel, r.channel_type, to, r.from_uid, command);
-    r.channel_id = to.n ? wk_buf_slice(channel) : body_text(message, STORED_CHANNEL);
+    r.channel_id = to.n ? wk_buf_slice(channel) : wk_json_member(message, STORED_CHANNEL);
     return r;
 }
 
@@ -78,7 +72,7 @@ static void body_add(struct wk_reread *reread, const json_t *message)
     const struct wk_record r = body_record(message, &channel);
 
     if (!channel.oom)
-        wk_reread_add(reread, &r, body_text(message, "reporter"));
+        wk_reread_add(reread, &r, wk_json_member(message, "reporter"));
     wk_buf_fini(&channel);
 }
 

@@ -346,14 +346,9 @@ bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max, bool numb
     return item.n != 0;
 }
 
-static int content_compare(const void *a, const void *b)
-{
-    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
-}
-
 static const wkim_slice *content_find(const struct wk_mentions *m, wkim_slice uid)
 {
-    return bsearch(&uid, m->uids, m->n, sizeof(uid), content_compare);
+    return bsearch(&uid, m->uids, m->n, sizeof(uid), wk_slice_order);
 }
 
 /* Keeps one of each name that is among the (str uid)*. */
@@ -393,7 +388,7 @@ int wk_content_mentions(struct wk_mentions *out, wkim_slice payload, bool number
                                     WK_MENTIONS_MAX, numbers && !(to.all && hidden));
     for (c = wk_cursor(wk_buf_slice(&out->text)); !out->text.oom && wk_cursor_left(&c);)
         out->uids[out->n++] = wk_cursor_str(&c);
-    qsort(out->uids, out->n, sizeof(*out->uids), content_compare);
+    qsort(out->uids, out->n, sizeof(*out->uids), wk_slice_order);
     (void)wk_content_uids(&admitted, to.visibles, out->n ? VISIBLES_MAX : 0, false);
     content_keep(out, wk_buf_slice(hidden ? &admitted : &out->text));
     const int rc = out->text.oom || admitted.oom ? WKIM_ENOMEM : WKIM_OK;

@@ -4,11 +4,6 @@
 #include "proto/codec.h"
 #include "proto/json_text.h"
 
-static void encode_lit(struct wk_buf *out, const char *s)
-{
-    wk_buf_bytes(out, s, strlen(s));
-}
-
 static void encode_dec_i64(struct wk_buf *out, int64_t v)
 {
     if (v < 0)
@@ -22,8 +17,8 @@ static void encode_name(struct wk_buf *out, const char *key)
     if (out->n && out->p[out->n - 1] != '{')
         wk_buf_u8(out, ',');
     wk_buf_u8(out, '"');
-    encode_lit(out, key);
-    encode_lit(out, "\":");
+    wk_buf_lit(out, key);
+    wk_buf_lit(out, "\":");
 }
 
 static void encode_member_text(struct wk_buf *out, const char *key, wkim_slice s)
@@ -63,7 +58,7 @@ static void encode_member_true(struct wk_buf *out, const char *key, bool v)
     if (!v)
         return;
     encode_name(out, key);
-    encode_lit(out, "true");
+    wk_buf_lit(out, "true");
 }
 
 static void encode_member_header(struct wk_buf *out, uint8_t flags, bool always)
@@ -153,7 +148,7 @@ static void encode_event_params(struct wk_buf *out, const struct wk_event *e, ui
 
 static void encode_open_message(struct wk_buf *out, bool has_id, wkim_slice id)
 {
-    encode_lit(out, "{\"jsonrpc\":\"2.0\"");
+    wk_buf_lit(out, "{\"jsonrpc\":\"2.0\"");
     if (has_id && id.n)
         encode_member_text(out, "id", id);
 }
@@ -199,7 +194,7 @@ static void encode_body(struct wk_buf *out, const struct wk_packet *p, bool answ
     default: /* PONG has no members. */
         break;
     }
-    encode_lit(out, "}}");
+    wk_buf_lit(out, "}}");
 }
 
 /* Removes the message again when it failed or is too long. */
@@ -237,6 +232,6 @@ int wk_json_error(struct wk_buf *out, bool has_id, wkim_slice id, int32_t code, 
     wk_buf_u8(out, '{');
     encode_member_i64(out, "code", code);
     encode_member_text(out, "message", wk_str(text));
-    encode_lit(out, "}}");
+    wk_buf_lit(out, "}}");
     return encode_finish(out, start);
 }

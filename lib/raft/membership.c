@@ -117,8 +117,7 @@ int wk_raft_propose_conf(struct wk_raft *r, const struct wk_raft_conf *conf)
     }
     struct wk_buf b = WK_BUF_INIT;
     wk_raft_conf_encode(&b, conf);
-    struct wk_blob *blob = b.oom ? NULL : wk_blob_copy(b.p, b.n);
-    wk_buf_fini(&b);
+    struct wk_blob *blob = wk_blob_take(&b);
     if (!blob)
         return WKIM_ENOMEM;
     wk_raft_append_own(r, WK_RAFT_ENTRY_CONF, blob);

@@ -17,14 +17,6 @@ static wkim_slice part_key(wkim_slice key)
     return wk_slice(key.p + 2, key.n - 2);
 }
 
-static int part_compare(wkim_slice a, wkim_slice b)
-{
-    const size_t n = a.n < b.n ? a.n : b.n;
-    const int order = n ? memcmp(a.p, b.p, n) : 0;
-
-    return order ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 /* ---- reading --------------------------------------------------------------------------------- */
 
 #define FULL 1 /* ends a scan */
@@ -87,7 +79,7 @@ int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_p
     wk_buf_clear(&p->rows);
     if (rc == WKIM_OK && (lo.oom || hi.oom))
         rc = WKIM_ENOMEM;
-    if (rc == WKIM_OK && part_compare(wk_buf_slice(&lo), wk_buf_slice(&hi)) < 0) {
+    if (rc == WKIM_OK && wk_slice_cmp(wk_buf_slice(&lo), wk_buf_slice(&hi)) < 0) {
         const struct wk_range r = { wk_buf_slice(&lo), wk_buf_slice(&hi), false, false };
         rc = cut->ops->scan(cut->self, (enum wk_column)p->column, &r, part_add_row, &scan);
     }
@@ -153,11 +145,11 @@ static bool part_is_sound(wkim_slice after, wkim_slice to, wkim_slice rows)
     struct wk_cursor c = wk_cursor(rows);
     struct part_row r;
 
-    if (to.n && part_compare(to, after) <= 0)
+    if (to.n && wk_slice_cmp(to, after) <= 0)
         return false;
     for (part_row_next(&r, &c); r.is; part_row_next(&r, &c)) {
         if (c.bad || r.key.n == 0 || r.key.n > WK_KEY_BYTES_MAX - 2 ||
-            part_compare(r.key, after) <= 0 || (to.n && part_compare(r.key, to) > 0))
+            wk_slice_cmp(r.key, after) <= 0 || (to.n && wk_slice_cmp(r.key, to) > 0))
             return false;
         after = r.key;
     }
@@ -172,12 +164,12 @@ static int part_merge(struct wk_txn *t, uint32_t slot, const struct wk_part *own
     struct part_row have, want;
 
     if (own->column >= WK_COLUMN_COUNT || !part_is_sound(wk_buf_slice(&own->after), to, rows) ||
-        (end.n && (to.n == 0 || part_compare(to, end) > 0)))
+        (end.n && (to.n == 0 || wk_slice_cmp(to, end) > 0)))
         return WKIM_EPROTO;
     part_row_next(&have, &mine);
     part_row_next(&want, &theirs);
-    while (want.is || (have.is && (to.n == 0 || part_compare(have.key, to) <= 0))) {
-        const int order = !want.is ? -1 : !have.is ? 1 : part_compare(have.key, want.key);
+    while (want.is || (have.is && (to.n == 0 || wk_slice_cmp(have.key, to) <= 0))) {
+        const int order = !want.is ? -1 : !have.is ? 1 : wk_slice_cmp(have.key, want.key);
         if (order < 0)
             part_delete(t, slot, own->column, have.key);
         else if (puts && (order > 0 || !wk_slice_eq(have.value, want.value)))

@@ -132,14 +132,6 @@ void wk_api_channel_info_get(struct wk_req *r)
             wkim_channel_get(wk_req_node(r), id, type, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
-static void channel_on_deleted(struct wk_http_call *c, const wkim_reply *reply)
-{
-    if (wkim_reply_code(reply) == WKIM_ENOTFOUND)
-        wk_answer_ok(c->req);
-    else
-        wk_answer_then_ok(c, reply);
-}
-
 void wk_api_channel_delete(struct wk_req *r)
 {
     struct wk_channel_body b = {0};
@@ -159,7 +151,7 @@ void wk_api_channel_delete(struct wk_req *r)
         wk_answer_error(r, wk_channel_owner_problem(b.channel_id));
         return;
     }
-    wk_req_call(&r->call, channel_on_deleted,
+    wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_channel_delete(wk_req_node(r), b.channel_id, b.channel_type, b.purge == 1,
                                     wk_req_queue(r), WKIM_TAG(&r->call)));
 }

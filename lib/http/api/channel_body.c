@@ -174,15 +174,6 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
                                    wk_req_queue(r), WKIM_TAG(c));
 }
 
-/* A channel that does not exist has no lists to change, so the answer is OK, too. */
-static void body_on_list(struct wk_http_call *c, const wkim_reply *reply)
-{
-    if (wkim_reply_code(reply) == WKIM_ENOTFOUND)
-        wk_answer_ok(c->req);
-    else
-        wk_answer_then_ok(c, reply);
-}
-
 void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_channel_body *b,
                            const struct wk_strs *uids)
 {
@@ -192,7 +183,7 @@ void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_c
         wk_answer_error(r, problem);
         return;
     }
-    wk_req_call(&r->call, body_on_list,
+    wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_channel_list_change(wk_req_node(r), list, op, b->channel_id, b->channel_type,
                                          uids ? uids->p : NULL, uids ? uids->n : 0, wk_req_queue(r),
                                          WKIM_TAG(&r->call)));

@@ -284,15 +284,6 @@ static int conversation_check_channel(struct wk_req *r, const char *uid_text,
     return WKIM_OK;
 }
 
-/* A channel or conversation that does not exist has nothing to change: OK as well. */
-static void conversation_on_changed(struct wk_http_call *c, const wkim_reply *reply)
-{
-    if (wkim_reply_code(reply) == WKIM_ENOTFOUND)
-        wk_answer_ok(c->req);
-    else
-        wk_answer_then_ok(c, reply);
-}
-
 void wk_api_clear_unread(struct wk_req *r)
 {
     struct channel_body b = {0};
@@ -300,7 +291,7 @@ void wk_api_clear_unread(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_clear_unread, &b) != WKIM_OK ||
         conversation_check_channel(r, UID_EMPTY, &b) != WKIM_OK)
         return;
-    wk_req_call(&r->call, conversation_on_changed,
+    wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_conversation_clear_unread(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
                                                wk_req_queue(r), WKIM_TAG(&r->call)));
 }
@@ -312,7 +303,7 @@ void wk_api_set_unread(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_set_unread, &b) != WKIM_OK ||
         conversation_check_channel(r, "UID cannot be empty", &b) != WKIM_OK)
         return;
-    wk_req_call(&r->call, conversation_on_changed,
+    wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_conversation_set_unread(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
                                              b.unread < 0 ? 0 : b.unread, wk_req_queue(r),
                                              WKIM_TAG(&r->call)));
@@ -325,7 +316,7 @@ void wk_api_conversation_delete(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_conversation_name, &b) != WKIM_OK ||
         conversation_check_channel(r, "Uid cannot be empty", &b) != WKIM_OK)
         return;
-    wk_req_call(&r->call, conversation_on_changed,
+    wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_conversation_delete(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
                                          wk_req_queue(r), WKIM_TAG(&r->call)));
 }

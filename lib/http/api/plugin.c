@@ -111,7 +111,7 @@ static int plugin_newest_first(const void *a, const void *b)
 
     if (x->ms != y->ms)
         return x->ms < y->ms ? 1 : -1;
-    return wk_text_compare(x->uid, y->uid);
+    return wk_slice_cmp(x->uid, y->uid);
 }
 
 static void plugin_put_binding(struct wk_jsonbuf *b, const struct binding *it)

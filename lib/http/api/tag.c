@@ -43,12 +43,6 @@ static void tag_put_text(struct wk_jsonbuf *b, const char *name, const json_t *r
     wk_jsonbuf_str(b, (wkim_slice){(const uint8_t *)json_string_value(v), json_string_length(v)});
 }
 
-static void tag_put_number(struct wk_jsonbuf *b, const char *name, uint64_t v)
-{
-    wk_jsonbuf_lit(b, name);
-    wk_jsonbuf_u64(b, v);
-}
-
 /* A time in the server's time zone. */
 static void tag_put_minute(struct wk_jsonbuf *b, const char *name, uint64_t ms)
 {
@@ -99,10 +93,10 @@ static void tag_put(struct wk_req *r, struct wk_jsonbuf *b, const json_t *row, i
     wkim_node_stats_get(wk_req_node(r), &s);
     tag_put_text(b, "{\"key\":", row, "key");
     tag_put_text(b, ",\"channel_id\":", row, "channel_id");
-    tag_put_number(b, ",\"channel_type\":", tag_number(row, "channel_type"));
-    tag_put_number(b, ",\"nodes\":[{\"leader_id\":", s.node_id);
+    wk_jsonbuf_lit_u64(b, ",\"channel_type\":", tag_number(row, "channel_type"));
+    wk_jsonbuf_lit_u64(b, ",\"nodes\":[{\"leader_id\":", s.node_id);
     if (list)
-        tag_put_number(b, ",\"uid_count\":", tag_number(row, "uid_count"));
+        wk_jsonbuf_lit_u64(b, ",\"uid_count\":", tag_number(row, "uid_count"));
     tag_put_array(b, ",\"uids\":[", row, "uids");
     tag_put_array(b, ",\"slot_ids\":[", row, "slot_ids");
     if (list) {
@@ -114,8 +108,8 @@ static void tag_put(struct wk_req *r, struct wk_jsonbuf *b, const json_t *row, i
         tag_put_instant(b, "}],\"created_at\":", tag_number(row, "made_ms"));
         tag_put_instant(b, ",\"last_get_time\":", tag_number(row, "used_ms"));
     }
-    tag_put_number(b, ",\"node_version\":", tag_number(row, "version"));
-    tag_put_number(b, ",\"get_count\":", tag_number(row, "uses"));
+    wk_jsonbuf_lit_u64(b, ",\"node_version\":", tag_number(row, "version"));
+    wk_jsonbuf_lit_u64(b, ",\"get_count\":", tag_number(row, "uses"));
     wk_jsonbuf_char(b, '}');
 }
 

@@ -15,12 +15,6 @@ static uint64_t top_monotonic_ms(void)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-static void top_put(struct wk_jsonbuf *b, const char *name, uint64_t v)
-{
-    wk_jsonbuf_lit(b, name);
-    wk_jsonbuf_u64(b, v);
-}
-
 static uint64_t top_rate(uint64_t now, uint64_t then, uint64_t ms)
 {
     return ms && now > then ? (now - then) * 1000 / ms : 0;
@@ -52,10 +46,10 @@ static void top_put_http(struct wk_jsonbuf *b, struct wk_http *h)
     }
     for (size_t c = 0; c < 6; c++)
         total += by_class[c];
-    top_put(b, "},\"http\":{\"answers\":", total);
-    top_put(b, ",\"client_errors\":", by_class[4]);
-    top_put(b, ",\"server_errors\":", by_class[5]);
-    top_put(b, ",\"refused\":", atomic_load_explicit(&h->refused, memory_order_relaxed));
+    wk_jsonbuf_lit_u64(b, "},\"http\":{\"answers\":", total);
+    wk_jsonbuf_lit_u64(b, ",\"client_errors\":", by_class[4]);
+    wk_jsonbuf_lit_u64(b, ",\"server_errors\":", by_class[5]);
+    wk_jsonbuf_lit_u64(b, ",\"refused\":", atomic_load_explicit(&h->refused, memory_order_relaxed));
 }
 
 void wk_api_top_snapshot(struct wk_req *r)
@@ -74,34 +68,34 @@ void wk_api_top_snapshot(struct wk_req *r)
 
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, wk_req_ready(r) ? "{\"status\":\"ok\"" : "{\"status\":\"not ready\"");
-    top_put(&b, ",\"node_id\":", s.node_id);
+    wk_jsonbuf_lit_u64(&b, ",\"node_id\":", s.node_id);
     wk_jsonbuf_lit(&b, ",\"version\":");
     wk_jsonbuf_cstr(&b, wkim_version());
-    top_put(&b, ",\"at_ms\":", (uint64_t)time(NULL) * 1000);
-    top_put(&b, ",\"uptime_s\":", f.uptime_s);
-    top_put(&b, ",\"slots\":{\"total\":", total);
-    top_put(&b, ",\"ready\":", ready);
-    top_put(&b, "},\"clients\":{\"connections\":", s.connections);
-    top_put(&b, ",\"users_online\":", s.users_online);
-    top_put(&b, ",\"retry_queue\":", s.retry_queue);
-    top_put(&b, ",\"slow_clients\":", s.slow_clients);
-    top_put(&b, "},\"messages\":{\"in\":", s.in_msgs);
-    top_put(&b, ",\"out\":", s.out_msgs);
-    top_put(&b, ",\"in_bytes\":", s.in_bytes);
-    top_put(&b, ",\"out_bytes\":", s.out_bytes);
-    top_put(&b, "},\"rates\":{\"window_ms\":", ms);
-    top_put(&b, ",\"in_per_s\":", top_rate(now.in_msgs, then.in_msgs, ms));
-    top_put(&b, ",\"out_per_s\":", top_rate(now.out_msgs, then.out_msgs, ms));
-    top_put(&b, ",\"in_bytes_per_s\":", top_rate(now.in_bytes, then.in_bytes, ms));
-    top_put(&b, ",\"out_bytes_per_s\":", top_rate(now.out_bytes, then.out_bytes, ms));
-    top_put(&b, ",\"log_syncs_per_s\":", top_rate(now.log_syncs, then.log_syncs, ms));
+    wk_jsonbuf_lit_u64(&b, ",\"at_ms\":", (uint64_t)time(NULL) * 1000);
+    wk_jsonbuf_lit_u64(&b, ",\"uptime_s\":", f.uptime_s);
+    wk_jsonbuf_lit_u64(&b, ",\"slots\":{\"total\":", total);
+    wk_jsonbuf_lit_u64(&b, ",\"ready\":", ready);
+    wk_jsonbuf_lit_u64(&b, "},\"clients\":{\"connections\":", s.connections);
+    wk_jsonbuf_lit_u64(&b, ",\"users_online\":", s.users_online);
+    wk_jsonbuf_lit_u64(&b, ",\"retry_queue\":", s.retry_queue);
+    wk_jsonbuf_lit_u64(&b, ",\"slow_clients\":", s.slow_clients);
+    wk_jsonbuf_lit_u64(&b, "},\"messages\":{\"in\":", s.in_msgs);
+    wk_jsonbuf_lit_u64(&b, ",\"out\":", s.out_msgs);
+    wk_jsonbuf_lit_u64(&b, ",\"in_bytes\":", s.in_bytes);
+    wk_jsonbuf_lit_u64(&b, ",\"out_bytes\":", s.out_bytes);
+    wk_jsonbuf_lit_u64(&b, "},\"rates\":{\"window_ms\":", ms);
+    wk_jsonbuf_lit_u64(&b, ",\"in_per_s\":", top_rate(now.in_msgs, then.in_msgs, ms));
+    wk_jsonbuf_lit_u64(&b, ",\"out_per_s\":", top_rate(now.out_msgs, then.out_msgs, ms));
+    wk_jsonbuf_lit_u64(&b, ",\"in_bytes_per_s\":", top_rate(now.in_bytes, then.in_bytes, ms));
+    wk_jsonbuf_lit_u64(&b, ",\"out_bytes_per_s\":", top_rate(now.out_bytes, then.out_bytes, ms));
+    wk_jsonbuf_lit_u64(&b, ",\"log_syncs_per_s\":", top_rate(now.log_syncs, then.log_syncs, ms));
     top_put_http(&b, r->thread->http);
-    top_put(&b, "},\"process\":{\"resident_bytes\":", f.resident);
-    top_put(&b, ",\"threads\":", f.threads);
-    top_put(&b, ",\"cpu_percent\":", f.cpu_percent);
-    top_put(&b, "},\"log\":{\"bytes_written\":", s.log_bytes);
-    top_put(&b, ",\"syncs\":", s.log_syncs);
-    top_put(&b, "},\"store\":{\"bytes_written\":", s.store_bytes_written);
+    wk_jsonbuf_lit_u64(&b, "},\"process\":{\"resident_bytes\":", f.resident);
+    wk_jsonbuf_lit_u64(&b, ",\"threads\":", f.threads);
+    wk_jsonbuf_lit_u64(&b, ",\"cpu_percent\":", f.cpu_percent);
+    wk_jsonbuf_lit_u64(&b, "},\"log\":{\"bytes_written\":", s.log_bytes);
+    wk_jsonbuf_lit_u64(&b, ",\"syncs\":", s.log_syncs);
+    wk_jsonbuf_lit_u64(&b, "},\"store\":{\"bytes_written\":", s.store_bytes_written);
     wk_jsonbuf_lit(&b, "}}");
     wk_answer_json(r, &b);
 }

@@ -83,14 +83,6 @@ void wk_api_user_token(struct wk_req *r)
                                                  WKIM_TAG(&r->call)));
 }
 
-static void user_on_quit(struct wk_http_call *c, const wkim_reply *reply)
-{
-    if (wkim_reply_code(reply) == WKIM_ENOTFOUND)
-        wk_answer_ok(c->req);
-    else
-        wk_answer_then_ok(c, reply);
-}
-
 void wk_api_user_device_quit(struct wk_req *r)
 {
     struct quit_body b = {0};
@@ -104,7 +96,7 @@ void wk_api_user_device_quit(struct wk_req *r)
     int flag = b.device_flag == -1 ? -1 : (int)((uint64_t)b.device_flag & 0xFF);
 
     wk_req_call(
-        &r->call, user_on_quit,
+        &r->call, wk_answer_ok_if_gone,
         wkim_user_device_quit(wk_req_node(r), b.uid, flag, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 

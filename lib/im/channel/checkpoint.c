@@ -9,27 +9,15 @@
 #define UNSAVED_MESSAGES 4
 #define UNSAVED_MS 2000
 
-static void checkpoint_done(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 static void checkpoint_propose(struct im_slot *is, const struct im_channel *ch)
 {
     struct wk_buf request = WK_BUF_INIT;
 
     im_checkpoint_encode(&request, &(struct im_checkpoint){ .key = im_channel_key(ch) });
-    struct wk_call *c = request.oom ? NULL : wk_malloc(sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_copy(request.p, request.n) : NULL;
-    wk_buf_fini(&request);
-    if (!in) {
-        wk_free(c);
-        return;
-    }
-    wk_call_init(c, IM_CHECKPOINT, in, checkpoint_done);
-    c->origin = wk_slot_shard(is->slot);
-    wk_slot_send(is->slot, c);
+    struct wk_call *c =
+        wk_call_new(IM_CHECKPOINT, wk_blob_take(&request), wk_slot_shard(is->slot), wk_call_free);
+    if (c)
+        wk_slot_send(is->slot, c);
 }
 
 void im_checkpoint_if_due(struct im_slot *is, struct im_channel *ch)

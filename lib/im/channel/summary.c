@@ -3,15 +3,10 @@
 #include "im/channel/summary.h"
 #include "im/channel/cache.h"
 
-static struct im_shard *summary_shard(const struct im_slot *is)
-{
-    return &is->im->shards[wk_slot_shard(is->slot)->index];
-}
-
 static void *summary_find(struct im_slot *is, uint64_t number, uint8_t type, wkim_slice name,
                           size_t size_to_add)
 {
-    struct im_cache *cache = summary_shard(is)->summaries;
+    struct im_cache *cache = im_shard_of(is)->summaries;
     struct wk_key k;
 
     k.n = 0;
@@ -28,7 +23,7 @@ static void *summary_find(struct im_slot *is, uint64_t number, uint8_t type, wki
 
 void im_summary_clear(struct im_slot *is, struct im_summary *s)
 {
-    *s = (struct im_summary){ .serial = ++summary_shard(is)->summary_serial,
+    *s = (struct im_summary){ .serial = ++im_shard_of(is)->summary_serial,
                               .appended_ms = UINT64_MAX };
 }
 
@@ -38,7 +33,7 @@ struct im_summary *im_summary_get(struct im_slot *is, const struct wk_channel_ke
     if (!is->summaries.epoch && !add)
         return NULL;
     if (!is->summaries.epoch)
-        is->summaries.epoch = ++summary_shard(is)->summary_serial;
+        is->summaries.epoch = ++im_shard_of(is)->summary_serial;
     struct im_summary *s =
         summary_find(is, is->summaries.epoch, key->type, key->id, add ? sizeof(*s) : 0);
     if (s && !s->serial)
@@ -58,12 +53,12 @@ struct im_cached *im_summary_enter_account(struct im_slot *is, wkim_slice uid, s
     struct wk_key k;
 
     if (!is->summaries.epoch && value_bytes)
-        is->summaries.epoch = ++summary_shard(is)->summary_serial;
+        is->summaries.epoch = ++im_shard_of(is)->summary_serial;
     k.n = 0;
     k.rc = WKIM_OK;
     wk_key_u64(&k, ~is->summaries.epoch);
     wk_key_id(&k, uid);
-    return im_cache_enter(summary_shard(is)->summaries, wk_key_slice(&k),
+    return im_cache_enter(im_shard_of(is)->summaries, wk_key_slice(&k),
                           k.rc == WKIM_OK ? value_bytes : 0);
 }
 
@@ -109,7 +104,7 @@ void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,
         s->appended_ms = expires_ms;
     s->bounds.last = s->newest_seq = r->message_seq;
     if (im_is_quiet(is->im, r)) {
-        s->serial = ++summary_shard(is)->summary_serial;
+        s->serial = ++im_shard_of(is)->summary_serial;
         return;
     }
     struct im_user_summary *sender = im_user_summary_get(is, s->serial, r->from_uid, false);

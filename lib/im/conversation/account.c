@@ -29,11 +29,6 @@ struct opening {
     im_read_fn opened;
 };
 
-static struct im_shard *account_shard(const struct im_slot *is)
-{
-    return &is->im->shards[wk_slot_shard(is->slot)->index];
-}
-
 static struct cached *account_cached(struct im_cached *e)
 {
     return e ? (struct cached *)e->value : NULL;
@@ -102,8 +97,8 @@ void im_account_changed(struct im_slot *is, wkim_slice uid, const struct wk_chan
         wk_buf_fini(&e->list);
     }
     if (s)
-        s->version = ++account_shard(is)->summary_serial;
-    im_cache_leave(account_shard(is)->summaries, e);
+        s->version = ++im_shard_of(is)->summary_serial;
+    im_cache_leave(im_shard_of(is)->summaries, e);
 }
 
 /* ---- tidying: one account at a time on a shard, in steps of IM_CONV_TIDY --------------------- */
@@ -139,7 +134,7 @@ static void account_tidy_if_due(const struct im_account *a, size_t awake)
     struct im_slot *is = a->is;
     const size_t awake_max = im_account_awake_max(is->im);
 
-    if ((a->whole && awake <= awake_max) || account_shard(is)->tidying ||
+    if ((a->whole && awake <= awake_max) || im_shard_of(is)->tidying ||
         im_level(is->im) < WK_LEVEL_5)
         return;
     struct im_cached *e = im_summary_enter_account(is, a->uid, sizeof(struct cached));
@@ -149,7 +144,7 @@ static void account_tidy_if_due(const struct im_account *a, size_t awake)
     struct tidying *t = due ? wk_malloc(sizeof(*t)) : NULL;
     if (t)
         account_cached(e)->tidied_ms = now_ms;
-    im_cache_leave(account_shard(is)->summaries, e);
+    im_cache_leave(im_shard_of(is)->summaries, e);
     if (!t)
         return;
     *t = (struct tidying){ .im = is->im,
@@ -175,9 +170,9 @@ static void account_look_up(struct im_slot *is, struct im_account *a)
         a->whole = s->whole && !a->rows.oom;
         a->indexed = s->indexed;
     } else if (s) {
-        a->version = s->version = s->version ? s->version : ++account_shard(is)->summary_serial;
+        a->version = s->version = s->version ? s->version : ++im_shard_of(is)->summary_serial;
     }
-    im_cache_leave(account_shard(is)->summaries, e);
+    im_cache_leave(im_shard_of(is)->summaries, e);
 }
 
 static int account_load_row(void *arg, const struct wk_channel_key *key,
@@ -224,7 +219,7 @@ static void account_load_all(struct im_slot *is, struct wk_call *c)
 
 static void account_adopt(const struct im_account *a)
 {
-    struct im_cache *cache = account_shard(a->is)->summaries;
+    struct im_cache *cache = im_shard_of(a->is)->summaries;
     struct im_cached *e = im_summary_enter_account(a->is, a->uid, 0);
     struct cached *s = account_cached(e);
 

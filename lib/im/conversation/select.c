@@ -90,11 +90,6 @@ int im_account_top(struct im_account *a, enum im_order order, size_t count)
     return rc;
 }
 
-static int select_compare(const void *a, const void *b)
-{
-    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
-}
-
 static int select_sort(struct selection *s)
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&s->names));
@@ -108,7 +103,7 @@ static int select_sort(struct selection *s)
         return WKIM_ENOMEM;
     for (size_t i = 0; i < s->n_sorted; i++)
         s->sorted[i] = wk_cursor_str(&c);
-    qsort(s->sorted, s->n_sorted, sizeof(*s->sorted), select_compare);
+    qsort(s->sorted, s->n_sorted, sizeof(*s->sorted), wk_slice_order);
     return WKIM_OK;
 }
 
@@ -132,7 +127,7 @@ static bool select_wants(const struct selection *s, const struct wk_channel_key 
     if (!of_kind)
         return false;
     const wkim_slice name = im_conv_name(&k, key);
-    return bsearch(&name, s->sorted, s->n_sorted, sizeof(name), select_compare) ||
+    return bsearch(&name, s->sorted, s->n_sorted, sizeof(name), wk_slice_order) ||
            (a->wakes &&
             wk_scatter_code_of(a->wakes, im_channel_slot(wk_slot_cluster(a->is->slot), key->type,
                                                          key->id)) != WKIM_OK);

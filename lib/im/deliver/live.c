@@ -100,7 +100,7 @@ static void live_spread(struct im_slot *is, const struct im_channel *ch, struct 
             continue;
         }
         im_live_copy_encode(&in, &copy);
-        (void)im_ask_node(is, node, IM_LIVE_COPY, &in, NULL, im_call_free);
+        (void)im_ask_node(is, node, IM_LIVE_COPY, &in, NULL, wk_call_free);
     }
 }
 

@@ -65,25 +65,18 @@ static void missed_told(struct wk_call *c)
         w->n_missed--;
     }
     r->again = false;
-    wk_call_fini(c);
-    wk_free(c);
+    wk_call_free(c);
 }
 
 static void missed_tell(struct im_window *w, uint32_t slot)
 {
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
 
     im_cutoff_put(&b, w->im, w->reach[slot].cutoff);
-    struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(c);
+    struct wk_call *c = wk_call_new(IM_MISSED, wk_blob_take(&b), w->shard, missed_told);
+    if (!c)
         return; /* at the next look */
-    }
-    wk_call_init(c, IM_MISSED, in, missed_told);
     c->slot = slot;
-    c->origin = w->shard;
     c->mark = w;
     w->reach[slot].asked = true;
     wk_call_send(w->im->opt.cluster, c);

@@ -43,15 +43,6 @@ void im_offline_unreached(const struct im *im, const struct im_parcel *p, const 
         offline_add_marked(im, p, slots, uid, away);
 }
 
-static int offline_compare(const void *a, const void *b)
-{
-    const wkim_slice *x = a, *y = b;
-    size_t n = x->n < y->n ? x->n : y->n;
-    int d = n ? memcmp(x->p, y->p, n) : 0;
-
-    return d ? d : x->n < y->n ? -1 : x->n > y->n;
-}
-
 /* A list of an API call may name a uid twice. */
 static int offline_unique(struct wk_buf *uids, size_t n)
 {
@@ -63,7 +54,7 @@ static int offline_unique(struct wk_buf *uids, size_t n)
         return WKIM_ENOMEM;
     for (size_t i = 0; i < n; i++)
         v[i] = wk_cursor_str(&c);
-    qsort(v, n, sizeof(*v), offline_compare);
+    qsort(v, n, sizeof(*v), wk_slice_order);
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || !wk_slice_eq(v[i - 1], v[i]))
             wk_buf_str(&out, v[i]);

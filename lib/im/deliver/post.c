@@ -419,8 +419,7 @@ static void post_confirmed(struct wk_call *c)
     struct im_posts *ps = c->mark;
 
     ps->unsure |= c->code != WKIM_OK;
-    wk_call_fini(c);
-    wk_free(c);
+    wk_call_free(c);
     post_end_confirmation(ps);
 }
 
@@ -433,16 +432,12 @@ enum wk_call_result im_confirm_handle(struct im_slot *is, struct wk_call *c)
 
 static void post_confirm(struct im_posts *ps, struct im_slot *is)
 {
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_new(0) : NULL;
+    struct wk_call *c = wk_call_new(IM_CONFIRM, wk_blob_new(0), ps->shard, post_confirmed);
 
-    if (!in) {
-        wk_free(c);
+    if (!c) {
         ps->unsure = true;
         return;
     }
-    wk_call_init(c, IM_CONFIRM, in, post_confirmed);
-    c->origin = ps->shard;
     c->mark = ps;
     c->settles = true;
     ps->confirming++;

@@ -5,7 +5,6 @@
  * failed.  When the way is there again, all that the slot is owed goes in its old order before
  * anything new.  Who gets a message twice knows it (im/had.h). */
 #include "im/deliver/window.h"
-#include "im/actor.h"
 #include "im/cutoff.h"
 #include "im/deliver/current.h"
 
@@ -468,19 +467,14 @@ static void window_expire_lookups(struct im_window *w)
 /* In the log, for the next leader. */
 static void window_put_delivered(const struct im_slot *is, uint64_t id, bool rides)
 {
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
 
     wk_buf_u64(&b, id);
     wk_buf_u64(&b, wk_slot_mark(is->slot));
-    struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(c);
+    struct wk_call *c =
+        wk_call_new(IM_DELIVERED, wk_blob_take(&b), wk_slot_shard(is->slot), wk_call_free);
+    if (!c)
         return; /* at the next look */
-    }
-    wk_call_init(c, IM_DELIVERED, in, im_call_free);
-    c->origin = wk_slot_shard(is->slot);
     c->saves = c->settles = true;
     c->rides = rides;
     wk_slot_send(is->slot, c);

@@ -21,12 +21,6 @@ void im_quiet_arm(struct im_events *ev)
                            s->now_ms + (every > LOOK_MS_MIN ? every : LOOK_MS_MIN));
 }
 
-static void quiet_closed(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 /* As a client names the channel: of a pair the side that is not the sender. */
 static wkim_slice quiet_shown_channel(const struct wk_channel_key *key, wkim_slice from_uid)
 {
@@ -59,18 +53,13 @@ static void quiet_close_lane(struct im_slot *is, const struct im_stream *st, str
                                 .key = wk_buf_slice(&l->key),
                                 .payload = WK_LIT("{\"end_reason\":1}") };
     im_event_encode(&b, &e);
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
-    struct wk_blob *in = c && !b.oom && !k.bad ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
+    b.oom |= k.bad;
+    struct wk_call *c = wk_call_new(IM_EVENT, wk_blob_take(&b), s, wk_call_free);
     l->delta_ms = s->now_ms; /* until it is closed, or tried again */
-    if (!in) {
-        wk_free(c);
+    if (!c)
         return;
-    }
     wk_log(is->im->opt.log, WK_LOG_INFO, "im", "event_lane_timed_out", "message_id=%lld",
            (long long)st->message_id);
-    wk_call_init(c, IM_EVENT, in, quiet_closed);
-    c->origin = s;
     wk_slot_send(is->slot, c);
 }
 

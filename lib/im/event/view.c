@@ -3,14 +3,9 @@
 #include <stdlib.h>
 #include "proto/jsonrpc.h"
 
-static void view_lit(struct wk_buf *out, const char *s)
-{
-    wk_buf_bytes(out, s, strlen(s));
-}
-
 static void view_member(struct wk_buf *out, const char *name, wkim_slice s)
 {
-    view_lit(out, name);
+    wk_buf_lit(out, name);
     wk_json_string(out, s);
 }
 
@@ -35,7 +30,7 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
     view_member(out, ",\"channel_id\":", e->channel_id);
     view_number(out, ",\"channel_type\":", e->channel_type);
     view_member(out, ",\"from_uid\":", e->from_uid);
-    view_lit(out, "}");
+    wk_buf_lit(out, "}");
 }
 
 void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
@@ -61,10 +56,10 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
     if (e->visibility.n)
         view_member(out, ",\"visibility\":", e->visibility);
     if (e->payload.n) {
-        view_lit(out, ",\"payload\":");
+        wk_buf_lit(out, ",\"payload\":");
         wk_buf_bytes(out, e->payload.p, e->payload.n);
     }
-    view_lit(out, "}");
+    wk_buf_lit(out, "}");
 }
 
 static void view_snapshot(struct wk_buf *out, const struct im_lane *l)
@@ -74,7 +69,7 @@ static void view_snapshot(struct wk_buf *out, const struct im_lane *l)
         return;
     }
     view_member(out, "{\"kind\":\"text\",\"text\":", wk_buf_slice(&l->snapshot));
-    view_lit(out, "}");
+    wk_buf_lit(out, "}");
 }
 
 static bool view_shows_snapshot(const struct im_lane *l)
@@ -88,13 +83,13 @@ static void view_lane_summary(struct wk_buf *out, const struct im_lane *l, bool 
     view_member(out, ",\"status\":", wk_str(im_lane_status_name(l->status)));
     view_nonzero(out, ",\"last_msg_event_seq\":", l->seq);
     if (!basic && view_shows_snapshot(l)) {
-        view_lit(out, ",\"snapshot\":");
+        wk_buf_lit(out, ",\"snapshot\":");
         view_snapshot(out, l);
     }
     view_nonzero(out, ",\"end_reason\":", l->end_reason);
     if (l->error.n)
         view_member(out, ",\"error\":", wk_buf_slice(&l->error));
-    view_lit(out, "}");
+    wk_buf_lit(out, "}");
 }
 
 /* Stored lanes by number, then open ones by name. */
@@ -119,9 +114,9 @@ static bool view_is_finish(const struct im_lane *l)
 static void view_legacy(struct wk_buf *out, const struct im_lane *l)
 {
     if (l->text && l->snapshot.n) {
-        view_lit(out, ",\"stream_data\":\"");
+        wk_buf_lit(out, ",\"stream_data\":\"");
         wk_json_base64(out, wk_buf_slice(&l->snapshot));
-        view_lit(out, "\"");
+        wk_buf_lit(out, "\"");
         view_nonzero(out, ",\"stream_private\":", im_lane_private(l));
     }
     view_nonzero(out, ",\"stream_edited\":", l->edited);
@@ -165,18 +160,18 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
     view_nonzero(out, ",\"event_count\":", count);
     view_nonzero(out, ",\"open_event_count\":", open);
     if (count)
-        view_lit(out, ",\"events\":");
+        wk_buf_lit(out, ",\"events\":");
     bool first = true;
     for (size_t i = 0; i < st->n_lanes; i++) {
         if (view_is_finish(st->lanes[i]) || view_hidden(st->lanes[i], reader))
             continue;
-        view_lit(out, first ? "[" : ",");
+        wk_buf_lit(out, first ? "[" : ",");
         first = false;
         view_lane_summary(out, st->lanes[i], basic);
     }
-    view_lit(out, count ? "]}" : "}");
+    wk_buf_lit(out, count ? "]}" : "}");
     view_member(out, ",\"event_sync_hint\":{\"client_msg_no\":", client_msg_no);
-    view_lit(out, ",\"from_msg_event_seq\":0}");
+    wk_buf_lit(out, ",\"from_msg_event_seq\":0}");
     if (main && !view_hidden(main, reader))
         view_legacy(out, main);
 }
@@ -189,7 +184,7 @@ static void view_one_event(struct wk_buf *out, const struct im_lane *l)
     view_number(out, ",\"msg_event_seq\":", l->seq);
     view_number(out, ",\"occurred_at\":", l->occurred_ms);
     view_member(out, ",\"visibility\":", wk_buf_slice(&l->visibility));
-    view_lit(out, ",\"payload\":");
+    wk_buf_lit(out, ",\"payload\":");
     if (l->kept.n) {
         wk_buf_bytes(out, l->kept.p, l->kept.n);
     } else if (view_shows_snapshot(l)) {
@@ -199,9 +194,9 @@ static void view_one_event(struct wk_buf *out, const struct im_lane *l)
         view_member(out, ",\"status\":", wk_str(im_lane_status_name(l->status)));
         if (l->error.n)
             view_member(out, ",\"error\":", wk_buf_slice(&l->error));
-        view_lit(out, "}");
+        wk_buf_lit(out, "}");
     }
-    view_lit(out, "}");
+    wk_buf_lit(out, "}");
 }
 
 void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
@@ -214,7 +209,7 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
     if (st->n_lanes)
         qsort(st->lanes, st->n_lanes, sizeof(*st->lanes), view_by_number);
     view_member(out, "{\"client_msg_no\":", q->client_msg_no);
-    view_lit(out, ",\"events\":[");
+    wk_buf_lit(out, ",\"events\":[");
     for (size_t i = 0; i < st->n_lanes && !more; i++) {
         const struct im_lane *l = st->lanes[i];
         if (l->seq <= q->after || (q->lane.n && !wk_slice_eq(wk_buf_slice(&l->key), q->lane)) ||
@@ -226,7 +221,7 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
             break;
         }
         if (n++)
-            view_lit(out, ",");
+            wk_buf_lit(out, ",");
         view_one_event(out, l);
         next = l->seq;
     }
@@ -234,5 +229,5 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
     view_number(out, ",\"from_msg_event_seq\":", q->after);
     view_number(out, ",\"more\":", more);
     view_number(out, ",\"next_msg_event_seq\":", next);
-    view_lit(out, "}");
+    wk_buf_lit(out, "}");
 }

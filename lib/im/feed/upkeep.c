@@ -144,26 +144,14 @@ static void upkeep_later(struct im_slot *is, uint64_t delay_ms)
                "shard=%u reason=\"out of memory\"", shard->index);
 }
 
-static void upkeep_done(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 /* After a failure, the next check proposes it again. */
 static void upkeep_send(struct im_slot *is, enum im_op op, struct wk_buf *request_take)
 {
-    struct wk_call *c = request_take->oom ? NULL : wk_calloc(1, sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_copy(request_take->p, request_take->n) : NULL;
+    struct wk_call *c = wk_call_new((uint16_t)op, wk_blob_take(request_take),
+                                    wk_slot_shard(is->slot), wk_call_free);
 
-    wk_buf_fini(request_take);
-    if (!in) {
-        wk_free(c);
-        return;
-    }
-    wk_call_init(c, (uint16_t)op, in, upkeep_done);
-    c->origin = wk_slot_shard(is->slot);
-    wk_slot_send(is->slot, c);
+    if (c)
+        wk_slot_send(is->slot, c);
 }
 
 static void upkeep_propose(struct im_slot *is, const struct trim *t)

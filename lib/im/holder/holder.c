@@ -117,25 +117,19 @@ static void holder_proposed(struct wk_call *c)
         ch.what == IM_HOLDER_ENTER)
         holder_let_in(is, ch.node,
                       c->code == WKIM_OK && !im_holder_find(is, ch.node) ? WKIM_ENOMEM : c->code);
-    wk_call_fini(c);
-    wk_free(c);
+    wk_call_free(c);
 }
 
 void im_holder_propose(struct im_slot *is, uint16_t node, enum im_holder_change what)
 {
     const uint8_t in[] = { (uint8_t)(node >> 8), (uint8_t)node, (uint8_t)what };
-    struct wk_blob *blob = wk_blob_copy(in, sizeof(in));
-    struct wk_call *c = blob ? wk_calloc(1, sizeof(*c)) : NULL;
+    struct wk_call *c = wk_call_new(IM_HOLDER, wk_blob_copy(in, sizeof(in)),
+                                    wk_slot_shard(is->slot), holder_proposed);
 
-    if (!c) {
-        wk_blob_unref(blob);
-        if (what == IM_HOLDER_ENTER)
-            holder_let_in(is, node, WKIM_ENOMEM);
-        return;
-    }
-    wk_call_init(c, IM_HOLDER, blob, holder_proposed);
-    c->origin = wk_slot_shard(is->slot);
-    wk_slot_send(is->slot, c);
+    if (c)
+        wk_slot_send(is->slot, c);
+    else if (what == IM_HOLDER_ENTER)
+        holder_let_in(is, node, WKIM_ENOMEM);
 }
 
 enum wk_call_result im_login_handle(struct im_slot *is, struct wk_call *c)

@@ -22,8 +22,7 @@ static void news_answered(struct wk_call *c)
     t->pending = false;
     if (c->code != WKIM_OK)
         t->serial = 0;
-    wk_call_fini(c);
-    wk_free(c);
+    wk_call_free(c);
 }
 
 static bool news_is_due(const struct im_restore_news *news, uint16_t node)
@@ -40,17 +39,12 @@ static void news_tell(struct im_restore_news *news, uint16_t node)
     struct wk_buf b = WK_BUF_INIT;
 
     im_restore_state_encode(&b, &is->restored.state);
-    struct wk_call *c = b.oom ? NULL : wk_malloc(sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(c);
+    struct wk_call *c =
+        wk_call_new(IM_RESTORE_NEWS, wk_blob_take(&b), wk_slot_shard(is->slot), news_answered);
+    if (!c)
         return;
-    }
     news->nodes[node] = (struct told){ is->restored.state.serial,
                                        wk_cluster_member_link(is->im->opt.cluster, node), true };
-    wk_call_init(c, IM_RESTORE_NEWS, in, news_answered);
-    c->origin = wk_slot_shard(is->slot);
     c->mark = &news->nodes[node];
     wk_call_send_node(is->im->opt.cluster, c, node);
 }

@@ -34,11 +34,6 @@ struct im_source {
     uint8_t key[];              /* type, id */
 };
 
-static struct im_shard *source_shard_of(const struct im_slot *is)
-{
-    return &is->im->shards[wk_slot_shard(is->slot)->index];
-}
-
 static uint64_t source_mark(const struct im *im, uint32_t shard)
 {
     return im->opt.source.system ? im->opt.source.mark(im->opt.user, shard) : 0;
@@ -138,7 +133,7 @@ static bool source_want(const struct im_slot *is, const struct wk_call *c, struc
  * them.  After a failure senders count as ordinary users, and the next SEND asks again. */
 static bool source_system_known(struct im_slot *is, const struct wants *w, uint64_t since)
 {
-    struct im_shard *sh = source_shard_of(is);
+    struct im_shard *sh = im_shard_of(is);
 
     if (sh->system_source || !w->uid[0].p || wk_slice_eq(w->uid[0], WK_LIT(WKIM_SYSTEM_UID)) ||
         sh->system_failed_at > since || !is->im->opt.source.system)
@@ -436,7 +431,7 @@ static void source_give_turns(struct wk_timer *t);
 /* False: there is no memory for the timer.  Moving an armed one needs none. */
 static bool source_give_turns_at(struct im_slot *is, uint64_t at_ms)
 {
-    struct wk_timer *t = &source_shard_of(is)->turn_timer;
+    struct wk_timer *t = &im_shard_of(is)->turn_timer;
 
     t->fire = source_give_turns;
     return wk_timer_arm(&wk_slot_shard(is->slot)->timers, t, at_ms) == WKIM_OK;
@@ -444,7 +439,7 @@ static bool source_give_turns_at(struct im_slot *is, uint64_t at_ms)
 
 static void source_free(struct im_source *src)
 {
-    struct im_shard *sh = source_shard_of(src->is);
+    struct im_shard *sh = im_shard_of(src->is);
 
     WK_ASSERT(wk_list_empty(&src->calls));
     wk_map_remove(&src->is->sources, &src->entry);
@@ -459,7 +454,7 @@ static void source_free(struct im_source *src)
 
 static void source_count_waiting(struct im_slot *is, const struct wk_call *c, bool more)
 {
-    struct im_shard *sh = source_shard_of(is);
+    struct im_shard *sh = im_shard_of(is);
 
     sh->waiting += more ? 1u : UINT32_MAX;
     sh->waiting_bytes += more ? wk_blob_slice(c->in).n : (size_t)0 - wk_blob_slice(c->in).n;
@@ -515,7 +510,7 @@ static void source_run(struct im_source *src)
         source_run_calls(src);
     } while (src->again);
     src->running = false;
-    struct im_shard *sh = source_shard_of(src->is);
+    struct im_shard *sh = im_shard_of(src->is);
     if (wk_list_empty(&src->calls) && !src->settling) {
         source_free(src);
     } else if (sh->system_asked && wk_list_empty(&src->system_link)) {
@@ -633,7 +628,7 @@ static void source_give_turns(struct wk_timer *t)
 /* False: it cannot wait. */
 static bool source_wait_for_turn(struct im_source *src)
 {
-    struct im_shard *sh = source_shard_of(src->is);
+    struct im_shard *sh = im_shard_of(src->is);
     const uint64_t now_ms = wk_slot_shard(src->is->slot)->now_ms;
 
     src->turn_until_ms = now_ms + src->quota->source_wait_ms;
@@ -643,7 +638,7 @@ static bool source_wait_for_turn(struct im_source *src)
 
 static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
 {
-    struct im_shard *sh = source_shard_of(is);
+    struct im_shard *sh = im_shard_of(is);
     uint64_t since = source_mark(is->im, wk_slot_shard(is->slot)->index);
     struct wants w;
 

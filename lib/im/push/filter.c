@@ -210,8 +210,7 @@ static bool filter_count_unread(struct filter *f, wkim_slice uid)
         f->batch[f->n_asked++] = d.uid;
     }
     f->totals = wk_cursor(WK_LIT(""));
-    struct wk_blob *blob = in.oom ? NULL : wk_blob_copy(in.p, in.n);
-    wk_buf_fini(&in);
+    struct wk_blob *blob = wk_blob_take(&in);
     if (!blob)
         return false;
     wk_call_fini(&f->unread);

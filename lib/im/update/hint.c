@@ -134,7 +134,7 @@ static void hint_tick(struct wk_timer *t)
     im_channel_trim(h->is);
     struct wk_call *done = ids.n ? wk_malloc(sizeof(*done)) : NULL;
     if (done) /* after a failure the next tick finds the rows again */
-        im_ask(h->is->im, NULL, done, IM_HINTS_DONE, wk_slot_id(h->is->slot), &ids, im_call_free);
+        im_ask(h->is->im, NULL, done, IM_HINTS_DONE, wk_slot_id(h->is->slot), &ids, wk_call_free);
     wk_buf_fini(&rows);
     wk_buf_fini(&ids);
 }

@@ -50,11 +50,6 @@ static int spelling_collect(void *arg, wkim_slice key, wkim_slice value)
     return u.uid.p && !r->memory.oom ? --r->left == 0 : WKIM_ENOMEM;
 }
 
-static int spelling_compare(const void *a, const void *b)
-{
-    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
-}
-
 int im_reactors_load(struct im_reactors *out, struct im_slot *is, const struct wk_channel_key *key,
                      uint64_t seq, wkim_slice counts, wkim_slice emoji)
 {
@@ -72,7 +67,7 @@ int im_reactors_load(struct im_reactors *out, struct im_slot *is, const struct w
     const size_t n = rc >= 0 ? out->memory.n / sizeof(wkim_slice) : 0;
     out->uids = (void *)out->memory.p;
     if (n)
-        qsort(out->uids, n, sizeof(wkim_slice), spelling_compare);
+        qsort(out->uids, n, sizeof(wkim_slice), wk_slice_order);
     for (size_t i = 0; i < n; i++)
         if (!out->n || !wk_slice_eq(out->uids[i], out->uids[out->n - 1]))
             out->uids[out->n++] = out->uids[i];

@@ -7,26 +7,14 @@
 #include "im/level.h"
 #include "im/profile.h"
 
-static void claims_written(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 static void claims_write(struct im_slot *is, const struct im_profile_change *change)
 {
-    struct wk_call *c = wk_malloc(sizeof(*c));
     struct wk_buf in = WK_BUF_INIT;
 
     im_profile_change_encode(&in, change);
-    struct wk_blob *blob = c && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
-    wk_buf_fini(&in);
-    if (!blob) {
-        wk_free(c);
-        return;
-    }
-    wk_call_init(c, IM_PROFILE_SET, blob, claims_written);
-    wk_slot_send(is->slot, c);
+    struct wk_call *c = wk_call_new(IM_PROFILE_SET, wk_blob_take(&in), NULL, wk_call_free);
+    if (c)
+        wk_slot_send(is->slot, c);
 }
 
 /* Sets the fields that the claims change.  The name borrows from *text.  Some providers name a user

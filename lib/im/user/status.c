@@ -57,8 +57,7 @@ static struct wk_blob *status_encode(const struct entry *e)
     wk_buf_u64(&b, e->device_count);
     wk_buf_u64(&b, e->user_count);
     wk_buf_str(&b, e->uid);
-    struct wk_blob *blob = b.oom ? NULL : wk_blob_copy(b.p, b.n);
-    wk_buf_fini(&b);
+    struct wk_blob *blob = wk_blob_take(&b);
     return blob;
 }
 

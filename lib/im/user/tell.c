@@ -16,7 +16,7 @@ static void tell_done(struct wk_call *c)
         waiting->code = WKIM_EUNKNOWN; /* a ban is in the log, and will be told again */
     if (waiting && --waiting->number[1] == 0)
         wk_call_finish(waiting);
-    im_call_free(c);
+    wk_call_free(c);
 }
 
 static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell what,

@@ -22,7 +22,7 @@ static void watch_told(struct wk_call *tell)
         c->code = WKIM_EDENIED;
         c->reason = tell->reason;
     }
-    im_call_free(tell);
+    wk_call_free(tell);
     watch_step(c);
 }
 

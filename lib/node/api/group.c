@@ -147,11 +147,6 @@ static int group_ready(const wkim_node *n, wkim_slice login_uid, bool live)
     return rc == WKIM_OK && login_uid.n ? group_check_user("login_uid", login_uid) : rc;
 }
 
-static int group_by_uid(const void *a, const void *b)
-{
-    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
-}
-
 /* Sorted, and each once. */
 static int group_put_uids(struct wk_buf *out, const wkim_group_request *g)
 {
@@ -165,7 +160,7 @@ static int group_put_uids(struct wk_buf *out, const wkim_group_request *g)
     if (rc != WKIM_OK || !g->n_uids)
         return rc;
     memcpy(uids, g->uids, g->n_uids * sizeof(*uids));
-    qsort(uids, g->n_uids, sizeof(*uids), group_by_uid);
+    qsort(uids, g->n_uids, sizeof(*uids), wk_slice_order);
     for (size_t i = 0; rc == WKIM_OK && i < g->n_uids; i++) {
         if (g->action != WKIM_GROUP_REMOVE && g->action != WKIM_GROUP_UNBAN)
             rc = group_check_user("uids", uids[i]);

@@ -1,14 +1,9 @@
 /* What version 2 keeps of the events on a message: a document for each lane with its last state. */
 #include "node/api/import.h"
+#include "base/json.h"
 #include <jansson.h>
 #include "crypto/crypto.h"
 #include "im/event/lane.h"
-
-static wkim_slice event_text(const json_t *doc, const char *name)
-{
-    const json_t *v = json_object_get(doc, name);
-    return wk_slice(json_string_value(v), json_string_length(v));
-}
 
 static uint64_t event_number(const json_t *doc, const char *name)
 {
@@ -40,8 +35,8 @@ static int event_snapshot(struct im_lane *l, wkim_slice base64)
     l->snapshot.n = (size_t)n;
     l->has_snapshot = true;
     json_t *doc = json_loadb((const char *)l->snapshot.p, l->snapshot.n, JSON_ALLOW_NUL, &why);
-    if (wk_slice_eq(event_text(doc, "kind"), WK_LIT("text"))) {
-        const wkim_slice text = event_text(doc, "text");
+    if (wk_slice_eq(wk_json_member(doc, "kind"), WK_LIT("text"))) {
+        const wkim_slice text = wk_json_member(doc, "text");
         l->text = true;
         wk_buf_clear(&l->snapshot); /* the text lies in the document */
         wk_buf_bytes(&l->snapshot, text.p, text.n);
@@ -58,8 +53,8 @@ static void event_put(struct wk_buf *out, wkim_slice s)
 static void event_put_key(struct wk_buf *out, const struct wk_item *item, const json_t *doc)
 {
     im_channel_key_encode(out, item->channel_type, item->channel_id);
-    wk_buf_str(out, event_text(doc, "client_msg_no"));
-    wk_buf_str(out, event_text(doc, "event_key"));
+    wk_buf_str(out, wk_json_member(doc, "client_msg_no"));
+    wk_buf_str(out, wk_json_member(doc, "event_key"));
 }
 
 int import_event_encode(struct wk_buf *out, const struct wk_item *item)
@@ -68,18 +63,18 @@ int import_event_encode(struct wk_buf *out, const struct wk_item *item)
     json_error_t why;
     json_t *doc = json_loadb((const char *)item->document.p, item->document.n, JSON_ALLOW_NUL,
                              &why);
-    struct im_lane l = { .status = event_status(event_text(doc, "status")),
+    struct im_lane l = { .status = event_status(wk_json_member(doc, "status")),
                          .end_reason = (uint8_t)event_number(doc, "end_reason"),
                          .seq = event_number(doc, "last_msg_event_seq"),
                          .occurred_ms = event_number(doc, "last_occurred_at") };
-    int rc = event_text(doc, "client_msg_no").n && event_text(doc, "event_key").n
-                 ? event_snapshot(&l, event_text(doc, "snapshot_payload"))
+    int rc = wk_json_member(doc, "client_msg_no").n && wk_json_member(doc, "event_key").n
+                 ? event_snapshot(&l, wk_json_member(doc, "snapshot_payload"))
                  : WKIM_EPROTO;
 
-    event_put(&l.event_id, event_text(doc, "last_event_id"));
-    event_put(&l.type, event_text(doc, "last_event_type"));
-    event_put(&l.visibility, event_text(doc, "last_visibility"));
-    event_put(&l.error, event_text(doc, "error"));
+    event_put(&l.event_id, wk_json_member(doc, "last_event_id"));
+    event_put(&l.type, wk_json_member(doc, "last_event_type"));
+    event_put(&l.visibility, wk_json_member(doc, "last_visibility"));
+    event_put(&l.error, wk_json_member(doc, "error"));
     event_put_key(&key, item, doc);
     im_lane_row_encode(&row, &l);
     wk_buf_str(out, wk_buf_slice(&key));

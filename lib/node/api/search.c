@@ -178,9 +178,8 @@ static void search_continue(struct search *s)
 
     im_search_step_encode(&in, &step);
     wk_buf_bytes(&in, s->query.p, s->query.n);
-    struct wk_blob *request = in.oom ? NULL : wk_blob_copy(in.p, in.n);
+    struct wk_blob *request = wk_blob_take(&in);
 
-    wk_buf_fini(&in);
     if (!request) {
         search_finish(s, WKIM_ENOMEM);
         return;

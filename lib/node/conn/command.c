@@ -1,12 +1,6 @@
 /* RECVACK of a command by a master device. */
 #include "node/conn/conn.h"
 
-static void command_read_done(struct wk_call *call)
-{
-    wk_call_fini(call);
-    wk_free(call);
-}
-
 void wk_conn_command_read(struct wk_conn *c, struct wk_blob *blob)
 {
     struct im_send_head h;
@@ -22,15 +16,9 @@ void wk_conn_command_read(struct wk_conn *c, struct wk_blob *blob)
     wk_buf_u64(&b, c->shard->wall_ms);
     im_channel_key_encode(&b, r.channel_type, r.channel_id);
     wk_buf_u64(&b, r.message_seq);
-    struct wk_call *call = wk_calloc(1, sizeof(*call));
-    struct wk_blob *in = call && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(call); /* the command will be delivered once more */
-        return;
-    }
-    wk_call_init(call, IM_CMD_READ, in, command_read_done);
+    struct wk_call *call = wk_call_new(IM_CMD_READ, wk_blob_take(&b), c->shard, wk_call_free);
+    if (!call)
+        return; /* the command will be delivered once more */
     call->slot = wk_cluster_slot_of(c->node->cluster, c->im.uid);
-    call->origin = c->shard;
     wk_call_send(c->node->cluster, call);
 }

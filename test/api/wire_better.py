@@ -94,8 +94,8 @@ BETTER = {
     "malformed_varint_5_bytes": (BROKEN, {"A": [ack(), "DISCONNECT 9 frame too large", "CLOSED"]}),
     "malformed_declared_256MiB": (BROKEN, {"A": [ack(), "DISCONNECT 9 frame too large", "CLOSED"]}),
     "oversize_1MiB_plus1": (BROKEN, {"A": [ack(), "DISCONNECT 9 frame too large", "CLOSED"]}),
-    "client_sends_server_types": ("wkproto 8: a DISCONNECT of the client closes",
-                                  {"A": [ack()] + ["PONG"] * 7 + ["CLOSED"]}),
+    "client_sends_server_types": ("wkproto 8: a DISCONNECT of the client closes; rooms: every SUB is answered",
+                                  {"A": [ack()] + ["PONG"] * 5 + ["SUBACK"] + ["PONG"] * 2 + ["CLOSED"]}),
     "ws_text_opcode_binary_protocol": (SOCKET, {"A": ["HTTP 101", "WS close 1007", "CLOSED"]}),
     "ws_ping_close": (SOCKET, {"A": ["HTTP 101", ack(), "WS pong 6862", "WS close 1000", "CLOSED"]}),
     "ws_fragmented": (SOCKET, {"A": ["HTTP 101", ack(), "PONG", "SENDACK 1 seq 2 reason 1 flags 0"]}),
@@ -128,7 +128,7 @@ BETTER = {
     "json_error_unknown_method": (JSON_NEXT, {"A": [
         "HTTP 101", joined(), error("u1", -32601, "jsonrpc: unknown method: nope"), PONG1, PONG2]}),
     "json_error_subscribe": (JSON_NEXT, {"A": [
-        "HTTP 101", joined(), error("u1", -32601, "unknown packet type: jsonrpc.SubscribeRequest"),
+        "HTTP 101", joined(), answer("u1", {"subNo": "1", "channelId": "c", "channelType": 2, "action": 0, "reasonCode": 23}),
         PONG1, PONG2]}),
     "json_error_payload_object": ("jsonrpc 2: a payload may be an object", {"A": [
         "HTTP 101", joined(), answer("u1", {"messageId": "MESSAGEID", "messageSeq": 1, "reasonCode": 1}),

@@ -17,6 +17,8 @@ static const struct {
     { "send/channelType-300-wraps", NOW_ERROR, -32602, "numbers beyond 8 bits are an error" },
     { "send/payload-object", NOW_FRAME, 0, "a JSON value is accepted as its compact text" },
     { "recvack/messageId-number", NOW_FRAME, 0, "message ids are accepted as numbers too" },
+    { "subscribe/request", NOW_FRAME, 0, "it joins a live channel" },
+    { "unsubscribe/request", NOW_FRAME, 0, "it leaves one" },
     { "truncated", NOW_WAITS, 0, "an incomplete object is waited for" },
     { "array-batch", NOW_ERROR, -32700, "text of our own; position lost" },
 };

@@ -117,9 +117,9 @@ static void a_bad_request_is_answered_and_does_not_poison_what_follows(void **st
         { "{\"method\":\"ping\",\"id\":7}",
           "{\"jsonrpc\":\"2.0\",\"error\":{\"code\":-32600,\"message\":\"jsonrpc: failed to "
           "unmarshal field: request ID: not a string\"}}" },
-        { "{\"method\":\"subscribe\",\"id\":\"x\",\"params\":{}}",
-          "{\"jsonrpc\":\"2.0\",\"id\":\"x\",\"error\":{\"code\":-32601,\"message\":\"unknown "
-          "packet type: jsonrpc.SubscribeRequest\"}}" },
+        { "{\"method\":\"subscribe\",\"id\":\"x\"}",
+          "{\"jsonrpc\":\"2.0\",\"id\":\"x\",\"error\":{\"code\":-32602,\"message\":\"jsonrpc: "
+          "missing params field: method subscribe\"}}" },
         { "{\"method\":\"send\",\"id\":\"x\",\"params\":{\"payload\":\"?\"}}",
           "{\"jsonrpc\":\"2.0\",\"id\":\"x\",\"error\":{\"code\":-32602,\"message\":\"jsonrpc: "
           "failed to unmarshal field: send params: payload: illegal base64 data\"}}" },

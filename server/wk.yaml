@@ -164,6 +164,7 @@ limits:
   connectRate: 0                  # new connections per second; one more is closed
   sendPerSecond: 0                # SENDs of one connection; one more is answered SENDACK 22
   sendPerSecondPerUser: 0         # the same for all connections of a user, on all nodes
+  roomCopiesPerSecond: 2000000    # messages of a live room times its viewers on one node
   maxPayload: 1MiB                # largest frame of a client
   #maxUnacked: 1000               # messages awaiting RECVACK per connection; then it is closed.
                                   # Not set: eight times as many while none is older than 2 s.

@@ -1,5 +1,6 @@
 /* Calls on their way: to the slot's shard, and back to where they came from. */
 #include "cluster/cluster.h"
+#include "base/mem.h"
 #include "cluster/remote.h"
 
 void wk_call_init(struct wk_call *c, uint16_t op, struct wk_blob *in_take,

@@ -1,4 +1,4 @@
-/* SENDACK: the answer to a SEND.  It may free room for input that was kept, which is read then. */
+/* SENDACK and SUBACK.  They may free room for input that was kept, which is read then. */
 #include "session/state.h"
 #include "base/error.h"
 
@@ -34,4 +34,10 @@ int wk_session_sendack(struct wk_session *s, uint64_t ack, int64_t message_id,
     }
     wk_session_pump(s);
     return WKIM_OK;
+}
+
+void wk_session_suback(struct wk_session *s, uint8_t reason)
+{
+    if (wk_subs_run(s, reason) == WKIM_OK)
+        wk_session_pump(s);
 }

@@ -132,6 +132,8 @@ int wk_session_connect(struct wk_session *s, const struct wk_connect *c, bool ha
 int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool has_id,
                         wkim_slice id);
 int wk_session_sub(struct wk_session *s, const struct wk_sub *sub, wkim_slice id);
+/* reason: for the first SUB in the queue, or 0 if on_sub has not seen it. */
+int wk_subs_run(struct wk_session *s, uint8_t reason);
 /* One SEND, binary or JSON. */
 int wk_session_send(struct wk_session *s, const struct wk_packet *p, bool has_id, wkim_slice id);
 /* The SENDs at the start of binary input, several at a time.  Returns the bytes used; 0 when there

@@ -3,8 +3,7 @@
 #include "base/cursor.h"
 #include "base/error.h"
 
-/* reason: for the first in the queue, or 0 if on_sub has not seen it. */
-static int subs_run(struct wk_session *s, uint8_t reason)
+int wk_subs_run(struct wk_session *s, uint8_t reason)
 {
     while (s->subs.n && s->state == WK_SESSION_OPEN) {
         struct wk_cursor c = wk_cursor(wk_buf_slice(&s->subs));
@@ -40,11 +39,5 @@ int wk_session_sub(struct wk_session *s, const struct wk_sub *sub, wkim_slice id
     wk_buf_u8(&s->subs, sub->action);
     if (s->subs.oom)
         return wk_session_die(s, WKIM_ENOMEM, "out of memory");
-    return waits ? WKIM_OK : subs_run(s, 0);
-}
-
-void wk_session_suback(struct wk_session *s, uint8_t reason)
-{
-    if (subs_run(s, reason) == WKIM_OK)
-        wk_session_pump(s);
+    return waits ? WKIM_OK : wk_subs_run(s, 0);
 }

@@ -1,9 +1,9 @@
 /* On the leader of a live channel: judges those who want to watch it. */
-#include "im/deliver/live.h"
+#include "im/message/internal.h"
 #include "im/channel/channel.h"
+#include "im/deliver/live.h"
 #include "im/flag_requests.h"
 #include "im/group_requests.h"
-#include "im/message/internal.h"
 
 static int live_judge(struct im_slot *is, struct wk_call *c, const struct im_known *known)
 {

@@ -1,6 +1,7 @@
 /* What the leaders of slots ask of the node that has the clients. */
 #include "im/owner/internal.h"
 #include "im/cutoff.h"
+#include "im/owner/viewers.h"
 
 /* ---- who is here ----------------------------------------------------------------------------- */
 
@@ -114,4 +115,14 @@ enum wk_call_result im_relay_handle(struct im *im, struct wk_call *c)
         return WK_CALL_PENDING;
     c->code = rc;
     return WK_CALL_DONE;
+}
+
+enum wk_call_result im_live_tell_handle(struct im *im, struct wk_call *c)
+{
+    struct im_live_watch r;
+
+    c->code = im_live_watch_decode(&r, wk_blob_slice(c->in));
+    struct im_conn *conn = c->code == WKIM_OK ? im_owner_find(im, c->slot, r.conn) : NULL;
+    c->reason = conn ? im_viewer_set(im, conn, r.channel_id, r.on, c) : WKIM_REASON_KICK;
+    return c->reason ? WK_CALL_DONE : WK_CALL_PENDING;
 }

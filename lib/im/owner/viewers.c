@@ -299,16 +299,6 @@ uint8_t im_viewer_set(struct im *im, struct im_conn *c, wkim_slice channel_id, b
     return 0;
 }
 
-enum wk_call_result im_live_tell_handle(struct im *im, struct wk_call *c)
-{
-    struct im_live_watch r;
-
-    c->code = im_live_watch_decode(&r, wk_blob_slice(c->in));
-    struct im_conn *conn = c->code == WKIM_OK ? im_owner_find(im, c->slot, r.conn) : NULL;
-    c->reason = conn ? im_viewer_set(im, conn, r.channel_id, r.on, c) : WKIM_REASON_KICK;
-    return c->reason ? WK_CALL_DONE : WK_CALL_PENDING;
-}
-
 void im_viewers_gone(struct im_conn *c)
 {
     while (c->subscriptions)

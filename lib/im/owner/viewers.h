@@ -8,7 +8,7 @@
  * `waiting`, or without one to ops->joined. */
 uint8_t im_viewer_set(struct im *im, struct im_conn *c, wkim_slice channel_id, bool on,
                       struct wk_call *waiting);
-enum wk_call_result im_live_tell_handle(struct im *im, struct wk_call *c);
+enum wk_call_result im_live_tell_handle(struct im *im, struct wk_call *c); /* serve.c */
 void im_viewers_gone(struct im_conn *c);
 void im_viewers_free(struct im *im);
 

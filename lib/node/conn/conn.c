@@ -346,8 +346,9 @@ static uint8_t conn_on_sub(void *user, const struct wk_suback *sub)
     wk_limit_frame(c, sub->sub_no.n + sub->channel_id.n);
     if (sub->channel_type != WKIM_CHANNEL_LIVE)
         return WKIM_REASON_CHANNEL_TYPE;
-    return sub->action > 1 ? WKIM_REASON_HEADER
-                           : im_viewer_set(c->node->im, &c->im, sub->channel_id, !sub->action, NULL);
+    if (sub->action > 1)
+        return WKIM_REASON_HEADER;
+    return im_viewer_set(c->node->im, &c->im, sub->channel_id, !sub->action, NULL);
 }
 
 static void conn_on_close(void *user, int code, const char *text)

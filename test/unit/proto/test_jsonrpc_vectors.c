@@ -229,9 +229,17 @@ static void check_server_text(const json_t *v, struct wk_arena *a)
     complete(name, &p);
     const char *id = member_text(v, "requestId");
     const bool answer = p.type == WK_PACKET_CONNACK || p.type == WK_PACKET_SENDACK ||
-                        p.type == WK_PACKET_PONG;
+                        p.type == WK_PACKET_PONG || p.type == WK_PACKET_SUBACK;
     struct wk_buf out = WK_BUF_INIT;
     const int rc = wk_json_encode(&out, &p, answer, wk_str(id));
+    if (p.type == WK_PACKET_SUBACK) { /* the reference has no text for it */
+        assert_true(wk_slice_eq(wk_buf_slice(&out),
+                                WK_LIT("{\"jsonrpc\":\"2.0\",\"id\":\"x\",\"result\":{\"subNo\":"
+                                       "\"n\",\"channelId\":\"c\",\"channelType\":2,"
+                                       "\"action\":0,\"reasonCode\":1}}")));
+        wk_buf_fini(&out);
+        return;
+    }
     if (member_text(v, "error")) {
         assert_int_equal(rc, WKIM_EUNSUPPORTED);
         return;

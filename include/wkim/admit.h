@@ -30,7 +30,7 @@ enum wkim_admit_fallback {
     WKIM_FALLBACK_ACCEPT = 1
 };
 
-/* For a call that causes an offer, if the only thread that has ever taken offers from their queue
+/* For a call that causes an offer, if the only living thread that has taken offers from their queue
  * makes it and then waits on another queue.  The first two apply if it waits for a second or more,
  * and that queue has no other call under way. */
 enum wkim_own_calls {

@@ -3,18 +3,12 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include "node/node.h"
 
 #define LOOK_MS 2 /* between looks for offers that their own taker waits for */
-
-enum taker {
-    TAKER_NONE,
-    TAKER_ASSUMED, /* it has set up the admission, and nobody has taken yet */
-    TAKER_SEEN,
-    TAKER_ALONE,  /* it has said so, or no other thread came for its first offer */
-    TAKER_SEVERAL /* final: nothing is withdrawn */
-};
+#define TAKERS_MAX 16
 
 struct wkim_queue {
     pthread_mutex_t lock;
@@ -26,7 +20,9 @@ struct wkim_queue {
     _Atomic uint32_t refs;
     _Atomic uint32_t calls; /* under way; falls under the lock */
     pthread_t taker;
-    enum taker taker_is;
+    bool has_taker, has_offers;
+    bool alone; /* the taker has said so, or no other thread came for its first offer */
+    pid_t takers[TAKERS_MAX]; /* with has_offers: thread ids, or -1 for unlisted ones; then 0 */
     /* Set by wk_queue_expect_offer until no call is under way. */
     struct wkim_queue *offers;
     uint64_t offered_ms, patience_ms;
@@ -261,18 +257,34 @@ void wk_queue_assume_taker(struct wkim_queue *q)
     if (!q)
         return;
     pthread_mutex_lock(&q->lock);
-    if (q->taker_is == TAKER_NONE) {
+    if (!q->has_taker)
         q->taker = pthread_self();
-        q->taker_is = TAKER_ASSUMED;
-    }
+    q->has_taker = q->has_offers = true;
     pthread_mutex_unlock(&q->lock);
 }
 
 /* Under the lock. */
 static bool queue_is_mine(const struct wkim_queue *q)
 {
-    return q->taker_is != TAKER_NONE && q->taker_is != TAKER_SEVERAL &&
-           pthread_equal(q->taker, pthread_self());
+    return q->has_taker && pthread_equal(q->taker, pthread_self());
+}
+
+/* Lists this thread and counts the other takers; if `exact`, only living ones.  Under the lock. */
+static size_t queue_note_taker(struct wkim_queue *q, bool exact)
+{
+    const pid_t self = (pid_t)syscall(SYS_gettid);
+    const bool keep = !exact && !q->takers[TAKERS_MAX - 1];
+    size_t others = 0;
+
+    for (size_t i = 0; i < TAKERS_MAX && q->takers[i]; i++) {
+        const pid_t id = q->takers[i];
+
+        q->takers[i] = 0;
+        if (id != self && (keep || !syscall(SYS_tgkill, getpid(), id, 0) || errno != ESRCH))
+            q->takers[others++] = id;
+    }
+    q->takers[others % TAKERS_MAX] = others < TAKERS_MAX ? self : -1;
+    return others;
 }
 
 bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms,
@@ -320,7 +332,7 @@ static struct wkim_reply *queue_withdraw(struct wkim_queue *q, const struct wkim
     }
     q->tail = at;
     q->n -= found;
-    q->taker_is = TAKER_ALONE;
+    q->alone = true;
     queue_clear_fd(q);
     return list;
 }
@@ -341,7 +353,8 @@ static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
         return false;
     pthread_mutex_lock(&offers->lock);
     const bool mine = queue_is_mine(offers);
-    if (mine && (offers->taker_is == TAKER_ALONE || now >= offered_ms + patience_ms / 2))
+    if (mine && (offers->alone || now >= offered_ms + patience_ms / 2) &&
+        !queue_note_taker(offers, true))
         list = queue_withdraw(offers, q, least);
     pthread_mutex_unlock(&offers->lock);
     wk_queue_unref(offers);
@@ -355,9 +368,10 @@ static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
 static void queue_claim(struct wkim_queue *q)
 {
     pthread_mutex_lock(&q->lock);
+    if (!q->alone || !queue_is_mine(q))
+        memcpy(q->takers, (pid_t[TAKERS_MAX]){ (pid_t)syscall(SYS_gettid) }, sizeof(q->takers));
     q->taker = pthread_self();
-    if (q->taker_is != TAKER_SEVERAL)
-        q->taker_is = TAKER_ALONE;
+    q->has_taker = q->alone = true;
     pthread_mutex_unlock(&q->lock);
 }
 
@@ -367,10 +381,10 @@ static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t m
     size_t n = 0;
 
     pthread_mutex_lock(&q->lock);
-    if (q->taker_is < TAKER_SEEN)
-        q->taker_is = TAKER_SEEN;
-    else if (!queue_is_mine(q))
-        q->taker_is = TAKER_SEVERAL;
+    if (q->has_offers)
+        (void)queue_note_taker(q, false);
+    q->alone = q->alone && queue_is_mine(q);
+    q->has_taker = true;
     q->taker = pthread_self();
     for (*out = NULL; n < max && q->head; q->head = out[n++]->next) {
         out[n] = q->head;

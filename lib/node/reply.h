@@ -98,9 +98,9 @@ struct wkim_reply {
 void wk_queue_expect(struct wkim_queue *q);
 /* Assumes that this thread takes from q, until one does. */
 void wk_queue_assume_taker(struct wkim_queue *q);
-/* The call that q expects waits for an offer in `offers`.  True: only this thread takes those, so
- * its wait on q withdraws the offer: any wait if `eager`, else one that would last for patience_ms
- * and that no other call can end. */
+/* The call that q expects waits for an offer in `offers`.  True: this thread took those last.
+ * Unless another taker is alive, its wait on q withdraws the offer: any wait if `eager`, else one
+ * that would last for patience_ms and that no other call can end. */
 bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms,
                            bool eager);
 

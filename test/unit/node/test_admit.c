@@ -382,6 +382,44 @@ static void a_blocking_edit_waits_for_another_thread_that_takes_the_offers(void 
     pthread_join(taker, NULL);
 }
 
+static void *take_once(void *stay)
+{
+    wkim_reply *none;
+
+    (void)wkim_queue_next(offers, &none, 0);
+    for (int i = 0; stay && i < 2; i++)
+        pthread_barrier_wait(stay);
+    return NULL;
+}
+
+static void a_taker_counts_until_it_ends_or_another_claims_the_queue(void **state)
+{
+    pthread_barrier_t stay;
+    pthread_t taker;
+    wkim_reply *none;
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND, .timeout_ms = 60000 });
+    for (int i = 0; i < 40; i++) {
+        assert_int_equal(pthread_create(&taker, NULL, take_once, NULL), 0);
+        pthread_join(taker, NULL);
+    }
+    take_once(NULL);
+    edit_own_message("one");
+    assert_int_equal(take_code(t.q), WKIM_OK);
+
+    pthread_barrier_init(&stay, NULL, 2);
+    assert_int_equal(pthread_create(&taker, NULL, take_once, &stay), 0);
+    pthread_barrier_wait(&stay);
+    take_once(NULL);
+    edit_own_message("two");
+    assert_int_equal(wkim_queue_next(t.q, &none, 1100), WKIM_EAGAIN);
+    assert_int_equal(wkim_queue_take(offers, NULL, 0, 0), 0);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    pthread_barrier_wait(&stay);
+    pthread_join(taker, NULL);
+}
+
 int main(void)
 {
 #define TEST(name, state) cmocka_unit_test_prestate_setup_teardown(name, NULL, teardown, state)
@@ -393,6 +431,7 @@ int main(void)
         TEST(neither_a_wrong_answer_nor_a_flood_gets_past_the_program, NULL),
         TEST(a_thread_never_waits_for_the_offer_of_its_own_edit, NULL),
         TEST(a_blocking_edit_waits_for_another_thread_that_takes_the_offers, NULL),
+        TEST(a_taker_counts_until_it_ends_or_another_claims_the_queue, NULL),
         TEST(offers_outlive_the_node, NULL),
         TEST(a_callback_may_answer_at_once, NULL),
         TEST(stages_run_in_turn_and_keep_the_order, NULL),

@@ -54,7 +54,7 @@ static const struct {
     {"noStdout", 0, 0, O_NO_STDOUT, "           log to files only"},
     {"pingback", 0, 1, O_PINGBACK, "ADDR       internal: where to report readiness"},
     {"check-config", 0, 0, O_CHECK, "           check the configuration and exit"},
-    {"strict-config", 0, 0, O_STRICT, "           configuration warnings are errors"},
+    {"strict-config", 0, 0, O_STRICT, "           warnings are errors, except advice on compat"},
     {"verbose", 'v', 0, O_VERBOSE, "           check-config: print every value"},
     {"timeout", 0, 1, O_TIMEOUT, "SECONDS    stop: wait this long before killing (30)"},
     {"data", 0, 1, O_DATA, "DIR        check-data, repair-data, restore, export: the dataDir"},

@@ -17,6 +17,7 @@ void wk_settings_report(void *user, int level, const char *text)
 
     p->errors += level > 0;
     p->warnings += level == 0;
+    p->advice += level == 0 && strstr(text, "config: compat: ") == text;
     if (items)
         p->items = items;
     if (!copy) {
@@ -97,7 +98,7 @@ wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_pro
 
 bool wk_settings_usable(const struct wk_options *o, const struct wk_settings_problems *p)
 {
-    return p->errors == 0 && (p->warnings == 0 || !o->strict);
+    return p->errors == 0 && (p->warnings == p->advice || !o->strict);
 }
 
 void wk_settings_print(const wkim_config *cfg)

@@ -16,6 +16,7 @@ struct wk_settings_problems {
     struct wk_settings_problem *items; /* owned */
     size_t n;
     int errors, warnings;
+    int advice; /* warnings about the key compat: they concern files meant for another release */
 };
 
 /* The result is owned even when there are problems.  It is NULL only without memory. */
@@ -24,7 +25,7 @@ wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_pro
 wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settings_problems *p);
 /* A wkim_config_report_fn that adds to a struct wk_settings_problems. */
 void wk_settings_report(void *user, int level, const char *text);
-/* No errors, and with --strict no warnings either. */
+/* No errors, and with --strict no warnings either, except advice. */
 bool wk_settings_usable(const struct wk_options *o, const struct wk_settings_problems *p);
 /* Every key with its value on standard output, secrets masked. */
 void wk_settings_print(const wkim_config *cfg);

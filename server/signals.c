@@ -36,7 +36,7 @@ static void signal_on_reload(evutil_socket_t number, short what, void *user)
     const bool usable = wk_settings_usable(s->options, &p);
 
     for (size_t i = 0; i < p.n; i++)
-        if (p.items[i].level > 0 || (p.items[i].level == 0 && s->options->strict))
+        if (p.items[i].level > 0 || (p.items[i].level == 0 && s->options->strict && !usable))
             wk_log_file_say(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=%s",
                             wk_log_line_quote(p.items[i].text, text, sizeof(text)));
     if (usable) /* first, so that the new level applies to the lines about the changes */

@@ -543,10 +543,10 @@ static void check_bucket_host(struct report *r, const char *key, const char *buc
         check_say(r, 0, key, "the host begins with the bucket's name, and compat adds it again. If "
                              "the host is the bucket's own, add -prependBucket to compat");
     else if (!own && !added)
-        check_say(r, 0, key,
-                  "the host is ambiguous: it begins with the bucket's name and is used as it is, "
-                  "but 0.3.0 added the name again. To keep that, add prependBucket to compat; "
-                  "otherwise give the endpoint without that name");
+        check_say(r, 0, "compat",
+                  "the host of %s is ambiguous: it begins with the bucket's name and is used as it "
+                  "is, but 0.3.0 added the name again. To keep that, add prependBucket to compat; "
+                  "otherwise give the endpoint without that name", key);
 }
 
 /* The bucket's name in a host or path can be a coincidence, so there it is added all the same. */

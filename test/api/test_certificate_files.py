@@ -49,6 +49,11 @@ class Files(srv.Running, unittest.TestCase):
             done = self.run_with("wssConfig", "check-config", "--set", f"manager.certificateWarning={hours}h")
             self.assertEqual("expires within" in done.stdout, warns, done.stdout)
 
+    def test_a_strict_start_is_stopped_at_most_14_days_early(self) -> None:
+        subprocess.run("openssl x509 -in cert.pem -key key.pem -days 20 -out later.pem".split(), cwd=self.node.root, check=True)
+        done = self.run_with("wssConfig", "check-config", "--set", "manager.certificateWarning=30d", certFile="later.pem")
+        self.assertEqual((done.returncode, "expires within" in done.stdout), (0, False), done.stdout)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -79,6 +79,18 @@ class Settings(Folder):
         self.assert_values(both, {"cluster.nodeId": "5"})
         self.assertRegex(both, "(?s)warning: .*WK_NODE_ID.*tokenAuthOn: off unless set")
 
+    def test_advice_on_compat_passes_a_strict_check(self) -> None:
+        self.command(0, srv.PROGRAM, "init")
+        strict = "-c", "wk.yaml", "--strict-config"
+        self.assertRegex(self.check(0, *strict, WK_NODE_ID="1", WK_LOG_LEVEL="info"), "warning: .*WK_NODE_ID")
+        s3 = {"PUBLICURL": "https://chat.example.com", "BUCKET": "chat", "PATHSTYLE": "false", "ACCESSKEY": "a", "SECRETKEY": "b"}
+        self.assertRegex(self.check(0, *strict, **{"WK_FILES_S3_" + k: v for k, v in s3.items()}), "warning: .*ambiguous")
+        self.assertIn("did you mean", self.check(78, *strict, WK_CLUSTER_JOIN_TOKEN="x"))
+        self.check(0, *strict, WK_GATEWAY_TOKEN_AUTH_ON="true")
+        for code, variables in (0, {}), (78, {"WK_GATEWAY_TOKEN_AUTH_ON": "true"}):
+            self.check(code, "--strict-config", WK_HTTPADDR="127.0.0.1:5001", WK_MANAGER_ON="false",
+                       WK_PROXYPROTOCOL_TRUSTED="127.0.0.1", **variables)
+
     def test_a_bad_variable_stops_the_start(self) -> None:
         for name in "WK_GATEWAY_LISTENERS", "WK_CLUSTER_NODES", "WK_MANAGER_USERS", "WK_GATEWAY_TOKEN_AUTH_ON":
             for value in "[", "[{}]":

@@ -163,14 +163,16 @@ bool wk_config_env_v3(wkim_config *cfg, const char *entry, struct wk_problems *p
         if (strcmp(v.where + strlen("env WK_"), row->name) != 0)
             continue;
         v.key = row->key;
+        /* Advice on compat passes --strict-config, which a missing token check must not. */
+        const bool open = !strcmp(row->key, "tokenAuthOn") && !wkim_config_int(cfg, row->key);
         if (obeyed)
             (row->item ? v3_apply_list : v3_apply)(&v, row, entry + n + 1);
         else
             wk_problems_add(p, 0,
-                            "config: %.*s is a variable of WuKongIM 3 and is ignored: set "
+                            "config: %s: %.*s is a variable of WuKongIM 3 and is ignored: set "
                             "compat: [wukongim3], or %s",
-                            n, entry, row->key);
-        return true;
+                            open ? row->key : "compat", n, entry, row->key);
+        return obeyed;
     }
     /* Kubernetes makes such names for a service called wk. */
     if (!obeyed || strstr(v.where, "_SERVICE_") || strstr(v.where, "_PORT"))

@@ -9,7 +9,7 @@
 /* yaml.c and env.c: one source each */
 void wk_config_file(wkim_config *cfg, const char *path, int ignore_missing, struct wk_problems *p);
 void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problems *p);
-/* env_v3.c: applies NAME=value or warns of it.  False: it is no variable of WuKongIM 3. */
+/* env_v3.c: applies NAME=value or warns of it.  False: it still counts as unknown. */
 bool wk_config_env_v3(wkim_config *cfg, const char *entry, struct wk_problems *p);
 
 #endif

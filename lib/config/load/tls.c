@@ -9,6 +9,8 @@
 
 #include "crypto/pem.h"
 
+#define WARNING_S_MAX (14 * 86400L) /* with --strict-config, the warning stops a start */
+
 static const char *tl_file(const wkim_config *cfg, const char *group, const char *file)
 {
     char key[64];
@@ -21,7 +23,8 @@ static const char *tl_file(const wkim_config *cfg, const char *group, const char
 static void tl_check_dates(const wkim_config *cfg, const char *group, const X509 *cert,
                            struct wk_problems *p)
 {
-    time_t soon = time(NULL) + wkim_config_int(cfg, "manager.certificateWarning") / 1000;
+    const int64_t ahead_s = wkim_config_int(cfg, "manager.certificateWarning") / 1000;
+    time_t soon = time(NULL) + (ahead_s < WARNING_S_MAX ? ahead_s : WARNING_S_MAX);
     const bool expired = X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
     const bool early = X509_cmp_current_time(X509_get0_notBefore(cert)) > 0;
 

@@ -31,4 +31,7 @@ bool wk_is_avatar_id(wkim_slice id);
 struct wk_buf;
 void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
                   wkim_slice id);
+/* wkim_node_conn_kick; with `banned`, the DISCONNECT names the ban. */
+int wk_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id, bool silent,
+                 bool banned, wkim_queue *q, uint64_t tag);
 #endif

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "http/api/connz.h"
 #include "http/reply_json.h"
+#include "node/people.h"
 
 /* The member of a row that each order sorts by. */
 static const char *const order_members[] = {
@@ -202,9 +203,9 @@ static int connections_kick_row(struct wk_req *r, struct wk_http_call *c, size_t
     const json_t *row = json_array_get(page->rows, i);
 
     return wk_req_try(c, connections_kicked,
-                      wkim_node_conn_kick(wk_req_node(r), (uint64_t)wk_doc_int(row, "node_id"),
-                                          wk_doc_slice(row, "uid"), wk_doc_int(row, "id"), 0,
-                                          wk_req_queue(r), WKIM_TAG(c)));
+                      wk_conn_kick(wk_req_node(r), (uint64_t)wk_doc_int(row, "node_id"),
+                                   wk_doc_slice(row, "uid"), wk_doc_int(row, "id"), false, true,
+                                   wk_req_queue(r), WKIM_TAG(c)));
 }
 
 static void connections_all_kicked(struct wk_page *page)

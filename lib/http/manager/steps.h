@@ -5,7 +5,7 @@
 
 #include "http/manager/page.h"
 
-/* connections.c: disconnects a user from all nodes and answers the request.  Replaces page->own. */
+/* connections.c: disconnects a banned user from all nodes and answers.  Replaces page->own. */
 void wk_step_disconnect(struct wk_page *page, wkim_slice uid);
 
 /* users.c: adds conn_count and online_device_count to rows of users or devices. */

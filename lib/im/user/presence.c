@@ -588,8 +588,7 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
     c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
     if (cur.bad)
         return WK_CALL_DONE;
-    struct wk_row_channel person;
-    const bool ban = im_channel_row(is, WKIM_CHANNEL_PERSON, uid, &person) == WKIM_OK && person.ban;
+    const bool ban = wk_cursor_left(&cur) && wk_cursor_u8(&cur);
     const char *text = ban ? "the user is banned" : "server kick";
     c->number[1] = 1; /* so that answers that come at once do not end it */
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {

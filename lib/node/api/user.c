@@ -4,6 +4,7 @@
 #include "config/compat.h"
 #include "im/answer.h"
 #include "node/level.h"
+#include "node/people.h"
 
 int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t device_flag,
                         uint8_t device_level, wkim_queue *q, uint64_t tag)
@@ -263,6 +264,12 @@ int wkim_node_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t 
                         wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&node_id, &uid, &conn_id, &silent);
+    return wk_conn_kick(n, node_id, uid, conn_id, silent, false, q, tag);
+}
+
+int wk_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id, bool silent,
+                 bool banned, wkim_queue *q, uint64_t tag)
+{
     struct wk_buf in = WK_BUF_INIT;
     int rc = wk_api_ready_uid(n, uid);
 
@@ -270,8 +277,9 @@ int wkim_node_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t 
         return rc;
     wk_buf_str(&in, uid);
     wk_buf_u64(&in, (uint64_t)conn_id);
-    wk_buf_u8(&in, silent != 0);
+    wk_buf_u8(&in, silent);
     wk_buf_u64(&in, node_id);
+    wk_buf_u8(&in, banned); /* earlier releases ignore it */
     return wk_api_send(n, IM_CONN_KICK, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }

@@ -260,8 +260,23 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.connect(self.ann).say("bob", 1, b"hi")["reasonCode"], SENT)
         self.assertEqual(self.ann.refusal("/group/create"), (429, "budget_exceeded"))
 
-    def test_bans_are_bounded_in_bytes_and_can_be_lifted(self):
+    def test_by_default_only_the_back_end_lifts_a_ban(self):
         self.start()
+        g = self.create("bob")
+        self.backend("/channel/blacklist_add", uids=["cat"])
+        for path in "/group/bans", "/group/unban":
+            self.assertEqual(self.ann.refusal(path, uids=["cat"], **g), (404, "not_configured"))
+        self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
+
+    def test_by_default_only_the_back_end_mutes_in_its_groups(self):
+        self.start()
+        g = self.group = {"channel_id": "room", "channel_type": 2}
+        self.backend("/channel", subscribers=["ann", "bob"])
+        self.backend("/group/member", member="ann", role="admin")
+        self.assertEqual(self.ann.refusal("/group/member", member="bob", mute_until=-1, **g), FORBIDDEN)
+
+    def test_bans_are_bounded_in_bytes_and_can_be_lifted(self):
+        self.start(clients={"groupAdminsMute": True})
         g = self.create("bob", "cat")
         self.ann.ok("/group/remove", uids=["bob"], ban=True, **g)
         self.backend("/channel/blacklist_add", uids=["cat"])
@@ -276,7 +291,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(sorted(answers), [(200, None)] + [(409, "limit_reached")] * 3)
 
     def test_who_stays_out_is_not_added_again(self):
-        self.start()
+        self.start(clients={"groupAdminsMute": True})
         g = self.create("bob")
         self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
         for _ in range(2):

@@ -26,7 +26,7 @@ PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report"
 OWNER, NOBODY = {"owner"}, set()
 USERS = sorted(ACTORS | {"target", "deputy", "guest"})
 SETTINGS = ["owner", "who_adds", "who_sends", "max_members"]
-OPTIONS = {"search": {"on": False}, "storage": {"sync": False}}
+OPTIONS = {"search": {"on": False}, "storage": {"sync": False}, "clients": {"groupAdminsMute": True}}
 
 
 class Case(typing.NamedTuple):
@@ -87,7 +87,7 @@ CASES = {
         Case({"member": "admin", "role": "owner"}, OWNER, lambda me: {**handover("admin"), ("member", me): ("admin", 0)}),
         Case({"member": "muted", "mute_until": 0}, ADMINS, lambda me: {("member", "muted"): ("member", 0)}),
         Case({"member": "deputy", "mute_until": -1}, OWNER, lambda me: {("member", "deputy"): ("admin", -1)}),
-        Case({"member": "owner", "mute_until": -1}, NOBODY)],
+        Case({"member": "owner", "mute_until": -1}, NOBODY, lambda me: {("member", "owner"): ("member", -1)})],
     "/group/settings": [Case({"who_adds": "all", "who_sends": "admins"}, ADMINS,
                              lambda me: {("group", "who_adds"): "all", ("group", "who_sends"): "admins"}),
                         Case({"max_members": 5000}, NOBODY)],
@@ -150,6 +150,8 @@ class Table(srv.Running, unittest.TestCase):
         before, users = state(), self.user_state()
         for me in sorted(ACTORS):
             allowed = me in case.allowed and (create or case.kind != "manages")
+            if not create and "mute_until" in case.body:    # clients.groupAdminsMute
+                allowed = me in ADMINS - OWNER and case.body["member"] != "deputy"
             status, answer = self.callers[me].call(path, self.body(case))
             after = state()
             with self.subTest(path=path, body=case.body, me=me, of_client=bool(create)):

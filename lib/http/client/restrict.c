@@ -163,13 +163,22 @@ static void restrict_streams(struct wk_req *r)
         wk_answer_coded(r, 404, "not_configured", "clientApi.streams is off");
 }
 
+static void restrict_bans(struct wk_req *r)
+{
+    if (!wkim_config_int(r->thread->http->client_api->config, "clients.groupAdminsMute"))
+        wk_answer_coded(r, 404, "not_configured", "clients.groupAdminsMute is off");
+    else if (strcmp(r->route->path, "/group/bans") == 0 || wk_client_self_service(r))
+        r->route->handler(r);
+}
+
 /* A row without WK_ACCESS does not compile. */
 static const struct {
+    const char *path;
     wk_handler handler, rule;
 } rules[] = {
 #define WK_SECTION(en, zh)
 #define RULE_WK_ACCESS(rule) restrict_##rule
-#define WK_ROUTE(side, method, path, handler, decode, needs, ...) { handler, RULE_##needs },
+#define WK_ROUTE(side, method, path, handler, decode, needs, ...) { path, handler, RULE_##needs },
 #include "http/client/client.def"
 #undef WK_ROUTE
 };
@@ -182,7 +191,7 @@ void wk_client_restrict(struct wk_req *r)
         !restrict_object(r, r->root, r->route->body->fields, r->route->body->n) ||
         !restrict_set_fields(r))
         return;
-    while (rules[i].handler != r->route->handler)
+    while (rules[i].handler != r->route->handler || strcmp(rules[i].path, r->route->path) != 0)
         i++;
     rules[i].rule(r);
 }

@@ -3,7 +3,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import type { Context } from './context.js';
-import { SUCCESS, answerMs, frameOrReason, isTemporary, markStored, retryMs } from './packets.js';
+import { SUCCESS, answerMs, frameOrReason, isRetried, isTemporary, markStored, retryMs } from './packets.js';
 import { packetsOf } from './receiving.js';
 
 const SENDACK = 4;
@@ -58,7 +58,7 @@ export class Closing {
     const lastStored = reasons.lastIndexOf(SUCCESS); // A retry of an earlier one would break the order.
     for (const [i, one] of lane.entries()) {
       let reason = reasons[i];
-      for (let tries = 0; i > lastStored && isTemporary(reason) && this.socket; tries++) {
+      for (let tries = 0; i > lastStored && isRetried(this.context, one.packet, reason) && this.socket; tries++) {
         if (tries) await new Promise((done) => setTimeout(done, retryMs(Math.min(tries, BACKOFF_STEPS))));
         if (this.socket) reason = await this.send(one);
       }

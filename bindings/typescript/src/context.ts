@@ -4,7 +4,10 @@ import { type ClientApi, retrying } from './api.js';
 import type { GroupChange } from './groups.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
+import type { RoomState } from './rooms.js';
 import { type StreamChange, Streams } from './streams.js';
+
+export const LIVE = 9;
 
 /** The SDK's module: `import * as sdk from 'wukongimjssdk'`. */
 export type Sdk = Omit<typeof wk, 'default'>;
@@ -47,6 +50,8 @@ export interface Events {
   stream: StreamChange;
   /** Comes with each `group` event, and says what has changed. */
   members: GroupChange;
+  /** A room has been joined, also after a reconnect, or the server has ended that. */
+  room: RoomState;
   /** Everybody who is typing in the channel now. */
   typing: { channel: wk.Channel; uids: string[] };
   /** An upload, the store or a listener failed, or background work that will be tried again. After `close`, a message failed. */
@@ -56,10 +61,12 @@ export interface Events {
 export class Context {
   readonly im: wk.WKSDK;
   private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
-    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], typing: [], error: [] };
+    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], room: [], typing: [], error: [] };
   private readonly undo: (() => void)[] = [];
   /** Told when an unsent message changes its status or is given up. */
   readonly outbox: ((message: wk.Message) => void)[] = [];
+  /** The live channels that have proved to be rooms. One that was left stays, for late messages and open timelines. */
+  readonly roomIds = new Set<string>();
   closed = false;
   readonly streams: Streams = new Streams(this);
 
@@ -88,6 +95,10 @@ export class Context {
 
   person(uid: string): wk.Channel {
     return new this.sdk.Channel(uid, this.sdk.ChannelTypePerson);
+  }
+
+  isRoom({ channelID, channelType }: Pick<wk.Channel, 'channelID' | 'channelType'>): boolean {
+    return channelType === LIVE && this.roomIds.has(channelID);
   }
 
   emit<K extends keyof Events>(name: K, detail: Events[K]): void {
@@ -133,6 +144,17 @@ export class Context {
     }, tries);
     this.checkOpen();
     return answer;
+  }
+
+  /** Reads all pages of a list of users. */
+  async listUids(path: string, channel: wk.Channel | null): Promise<string[]> {
+    const uids: string[] = [];
+    let page = { uids, next_cursor: '', more: true };
+    while (page.more) {
+      page = await this.post(path, channel, { cursor: page.next_cursor });
+      uids.push(...page.uids);
+    }
+    return uids;
   }
 
   /** Call it before touching the SDK after an `await`, or after a listener, which may have signed out. */

@@ -64,7 +64,7 @@ export class Conversations {
     context.replace(this.manager, 'conversations', []);
     context.replace(this.manager, 'openConversation', undefined);
     context.replace(this.manager, 'updateOrAddConversation', (message) => {
-      if (message.header.noPersist || message.header.syncOnce) return;
+      if (message.header.noPersist || message.header.syncOnce || context.isRoom(message.channel)) return;
       if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
       this.meanwhile?.push(message);
       this.cover(this.manager.findConversation(message.channel)?.lastMessage);

@@ -58,14 +58,8 @@ export class Groups {
   }
 
   /** Those who were removed with `ban`. For admins. */
-  async bans(channel: wk.Channel): Promise<string[]> {
-    const uids: string[] = [];
-    let page = { uids, next_cursor: '', more: true };
-    while (page.more) {
-      page = await this.context.post('/group/bans', channel, { cursor: page.next_cursor });
-      uids.push(...page.uids);
-    }
-    return uids;
+  bans(channel: wk.Channel): Promise<string[]> {
+    return this.context.listUids('/group/bans', channel);
   }
 
   /** They can then be added again. */

@@ -36,6 +36,8 @@ export class History {
   started = false;
   private readonly positions = new Map<string, Position>();
   private readonly seen = new Set<string>();
+  /** Apart, so that a busy room does not push out the chats' messages. */
+  private readonly seenInRooms = new Set<string>();
 
   constructor(private readonly context: Context) {
     const { chatManager, config } = context.im;
@@ -52,9 +54,9 @@ export class History {
     const key = message.send && message.clientMsgNo
       ? `${message.channel.getChannelKey()} ${message.clientMsgNo}` : message.messageID;
     if (position && !message.header.syncOnce && message.messageSeq === position.through + 1) position.through++;
-    if (this.seen.has(key)) return false;
-    this.seen.add(key);
-    if (this.seen.size > SEEN_MAX) this.seen.delete(this.seen.values().next().value as string);
+    if (this.seen.has(key) || this.seenInRooms.has(key)) return false;
+    const seen = this.context.isRoom(message.channel) ? this.seenInRooms : this.seen;
+    if (seen.add(key).size > SEEN_MAX) seen.delete(seen.values().next().value as string);
     return true;
   }
 
@@ -74,17 +76,17 @@ export class History {
     this.positions.forEach((position) => { position.ahead = true; });
   }
 
-  /** Loaded channels that the list of conversations says nothing about. */
+  /** Loaded channels that the list of conversations says nothing about. A room catches up when it is joined. */
   unlisted(): wk.Channel[] {
     return [...this.positions.values()].filter((p) => p.cursor !== undefined && p.newest === undefined)
-      .map((p) => p.channel);
+      .map((p) => p.channel).filter((channel) => !this.context.isRoom(channel));
   }
 
   async catchUp(channel: wk.Channel): Promise<void> {
     const position = this.positions.get(channel.getChannelKey());
     if (!position) return;
     try {
-      await this.fillGap(position);
+      if (!this.context.isRoom(channel)) await this.fillGap(position); // A room's timeline reads only what it can show.
       while (position.cursor !== undefined && await this.follow(position));
     } catch (error) {
       if (!(error instanceof ApiError && error.code === 'channel_not_accessible')) throw error;

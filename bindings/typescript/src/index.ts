@@ -14,6 +14,7 @@ import type { FileData } from './platform.js';
 import { type ChannelProfile, Profiles } from './profiles.js';
 import { installReceiving } from './receiving.js';
 import { Replies } from './replies.js';
+import { Rooms } from './rooms.js';
 import { Saved, type Store } from './saved.js';
 import { Sending } from './sending.js';
 import { Sync } from './sync.js';
@@ -26,6 +27,7 @@ export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 export type { StreamMessage } from './streams.js';
 export type { GroupChange, GroupInfo, GroupSettings, Role } from './groups.js';
+export type { RoomInfo, RoomState } from './rooms.js';
 export type { TimelineMessage, TimelineSnapshot } from './snapshot.js';
 export type { ChannelProfile, Member, Profile, Timeline, TimelineOptions };
 
@@ -71,6 +73,7 @@ class Chat {
   readonly im: wk.WKSDK;
   readonly people: People;
   readonly groups: Groups;
+  readonly rooms: Rooms;
   private readonly context: Context;
   private readonly sync: Sync;
   private readonly sending: Sending;
@@ -97,6 +100,7 @@ class Chat {
     this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
     this.people = new People(this.context);
     this.groups = new Groups(this.context, this.sync);
+    this.rooms = new Rooms(this.context, this.sync);
     this.replies = new Replies(this.context);
     this.installProviders();
     this.installEditing();
@@ -147,6 +151,7 @@ class Chat {
 
   /** Marks the messages up to `seq` as read, on all devices and for the other members. */
   read(channel: wk.Channel, seq: number): Promise<void> {
+    if (this.context.isRoom(channel)) return Promise.resolve(); // It has no read position.
     return this.change('/conversations/read', channel, { message_seq: seq });
   }
 

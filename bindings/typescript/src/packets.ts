@@ -47,6 +47,11 @@ export function isTemporary(reason: number): boolean {
   return reason === SYSTEM_ERROR || reason === RATE_LIMIT;
 }
 
+/** In a room, RATE_LIMIT is the slow mode or a full room. The user should hear of that, and a late message is of no use. */
+export function isRetried(context: Context, packet: wk.SendPacket, reason: number): boolean {
+  return isTemporary(reason) && !(reason === RATE_LIMIT && context.isRoom(packet));
+}
+
 export function retryMs(tries: number): number {
   return Math.min(30_000, 125 * 2 ** tries) * (1 + Math.random() / 4);
 }

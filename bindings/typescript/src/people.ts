@@ -20,14 +20,8 @@ export class People {
     await this.context.post('/user/unblock', null, { uids });
   }
 
-  async blocked(): Promise<string[]> {
-    const uids: string[] = [];
-    let page = { uids, next_cursor: '', more: true };
-    while (page.more) {
-      page = await this.context.post('/user/blocked', null, { cursor: page.next_cursor });
-      uids.push(...page.uids);
-    }
-    return uids;
+  blocked(): Promise<string[]> {
+    return this.context.listUids('/user/blocked', null);
   }
 
   /** Without an argument, it only reads the setting. */

@@ -3,7 +3,7 @@
 import type * as wk from 'wukongimjssdk';
 import { Closing } from './closing.js';
 import type { Context } from './context.js';
-import { SUCCESS, answerMs, frameOrReason, isTemporary, markStored, refusal, retryMs } from './packets.js';
+import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
 import type { Saved, Unsent } from './saved.js';
 
 const TRIES = 16; // about five minutes
@@ -276,7 +276,7 @@ export class Sending {
 
   private acknowledged(ack: wk.SendackPacket): void {
     const entry = this.entries.get(ack.clientSeq);
-    if (!entry || !isTemporary(ack.reasonCode) || ++entry.tries >= TRIES) return this.settle(ack);
+    if (!entry || !isRetried(this.context, entry.packet, ack.reasonCode) || ++entry.tries >= TRIES) return this.settle(ack);
     this.manager.sendingQueues.set(ack.clientSeq, entry.packet);
     this.stopWaiting(entry);
     entry.timer = setTimeout(() => {

@@ -85,7 +85,7 @@ export class Sync {
 
   /** Reads a channel's conversation and updates again soon. */
   touch(channel: wk.Channel): void {
-    this.staleRows.add(channel);
+    (this.context.isRoom(channel) ? this.staleHistory : this.staleRows).add(channel);
     this.schedule(HINT_MS);
   }
 
@@ -128,7 +128,8 @@ export class Sync {
     const { members, member_count: count } = data;
     const channel = new this.context.sdk.Channel(data.channel_id, data.channel_type);
     if (type === 'group_updated') return this.touchGroup({ channel, members, count, settings: !members?.length });
-    (type === 'channel_updated' ? this.staleHistory : this.staleRows).add(channel);
+    if (type !== 'channel_updated') return this.touch(channel);
+    this.staleHistory.add(channel);
     this.schedule(HINT_MS);
   }
 

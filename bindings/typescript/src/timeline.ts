@@ -139,6 +139,7 @@ export class Timeline {
       context.on('update', here((update) => this.updated(update))),
       context.on('stream', here(() => undefined)), // The message has its new text already.
       context.on('members', here(() => this.error && this.doubt())),
+      context.on('room', here(({ state }) => state === 'joined' && this.doubt())),
       context.on('synced', () => {
         this.report();
         this.doubt();
@@ -174,7 +175,7 @@ export class Timeline {
     const { context, channel, seenSeq } = this;
     clearTimeout(this.readTimer);
     this.readTimer = undefined;
-    if (seenSeq <= this.reportedSeq) return;
+    if (seenSeq <= this.reportedSeq || context.isRoom(channel)) return;
     this.reportedSeq = seenSeq;
     context.post('/conversations/read', channel, { message_seq: seenSeq }).then(() => this.sync.touch(channel), (error) => {
       if (error instanceof ApiError && !error.temporary) return;
@@ -335,6 +336,7 @@ export class Timeline {
 
   // The listed row may predate the user's own messages, which move the read position without a hint.
   private async unreadFrom(): Promise<number | undefined> {
+    if (this.context.isRoom(this.channel)) return undefined;
     const { conversations: [row], unresolved } = await this.context.post<{ conversations: ConversationRow[]; unresolved: unknown[] }>(
       '/conversation/retry', null, { channels: [channelFields(this.channel)] });
     if (unresolved.length) throw new ApiError(503, 'unavailable', 'the read position cannot be read now');

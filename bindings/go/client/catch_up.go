@@ -53,18 +53,25 @@ func (c conversation) newest() uint64 {
 
 type historyPage struct {
 	More     int
-	Messages []struct {
-		ID          int64  `json:"message_id"`
-		Seq         uint64 `json:"message_seq"`
-		ClientMsgNo string `json:"client_msg_no"`
-		From        string `json:"from_uid"`
-		Timestamp   int64
-		Topic       string
-		Payload     []byte
-		Header      struct {
-			RedDot int `json:"red_dot"`
-		}
+	Messages []historyRow
+}
+
+type historyRow struct {
+	ID          int64  `json:"message_id"`
+	Seq         uint64 `json:"message_seq"`
+	ClientMsgNo string `json:"client_msg_no"`
+	From        string `json:"from_uid"`
+	Timestamp   int64
+	Topic       string
+	Payload     []byte
+	Header      struct {
+		RedDot int `json:"red_dot"`
 	}
+}
+
+func (r historyRow) message(channel Channel) *Message {
+	return &Message{channel, r.ID, r.Seq, r.ClientMsgNo, r.From, r.Timestamp, r.Topic,
+		Header{RedDot: r.Header.RedDot != 0}, r.Payload}
 }
 
 func newCatchUp(o Options, urls []string) (*catchUp, error) {
@@ -79,6 +86,19 @@ func newCatchUp(o Options, urls []string) (*catchUp, error) {
 		http: &http.Client{Timeout: connectTimeout,
 			Transport:     &http.Transport{TLSClientConfig: o.TLS.Clone(), DisableKeepAlives: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
+}
+
+// ownAPI returns a copy with a fresh token, for requests beside those of the catch-up.
+func (c *Client) ownAPI(ctx context.Context) (*catchUp, error) {
+	api := &catchUp{options: c.options, urls: c.catchUp.urls, http: c.catchUp.http}
+	return api, api.renewToken(ctx)
+}
+
+func (u *catchUp) renewToken(ctx context.Context) (err error) {
+	if u.options.TokenFunc != nil {
+		u.options.Token, err = u.options.TokenFunc(ctx)
+	}
+	return err
 }
 
 // start takes all that is stored now as delivered.
@@ -144,8 +164,7 @@ func (u *catchUp) follow(ctx context.Context, channel Channel, deliver func(*Mes
 		}
 		for _, row := range page.Messages {
 			if row.From != u.options.UID {
-				if err := deliver(&Message{shown, row.ID, row.Seq, row.ClientMsgNo, row.From, row.Timestamp, row.Topic,
-					Header{RedDot: row.Header.RedDot != 0}, row.Payload}); err != nil {
+				if err := deliver(row.message(shown)); err != nil {
 					return err
 				}
 			}
@@ -159,10 +178,8 @@ func (u *catchUp) follow(ctx context.Context, channel Channel, deliver func(*Mes
 
 // list returns the conversations that have changed, and the coverage for the next time.
 func (u *catchUp) list(ctx context.Context) (rows map[Channel]conversation, coverage uint64, err error) {
-	if u.options.TokenFunc != nil {
-		if u.options.Token, err = u.options.TokenFunc(ctx); err != nil {
-			return nil, 0, err
-		}
+	if err := u.renewToken(ctx); err != nil {
+		return nil, 0, err
 	}
 	rows = map[Channel]conversation{}
 	for cursor := ""; ; {
@@ -196,9 +213,13 @@ func (u *catchUp) history(ctx context.Context, channel Channel, request map[stri
 	return page, err
 }
 
-// post tries each URL once. A chat that the user may no longer read leaves out unchanged.
-func (u *catchUp) post(ctx context.Context, path string, request map[string]any, out any) (err error) {
+func (u *catchUp) post(ctx context.Context, path string, request map[string]any, out any) error {
 	body, _ := json.Marshal(request) // cannot fail for numbers and strings
+	return u.call(ctx, path, body, out)
+}
+
+// call tries each URL once. A chat that the user may no longer read leaves out unchanged.
+func (u *catchUp) call(ctx context.Context, path string, body []byte, out any) (err error) {
 	for _, base := range u.urls {
 		target := strings.TrimRight(base, "/") + path
 		status, text, failed := u.exchange(ctx, target, body)
@@ -222,7 +243,11 @@ func (u *catchUp) post(ctx context.Context, path string, request map[string]any,
 }
 
 func (u *catchUp) exchange(ctx context.Context, target string, body []byte) (int, []byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
+	method := http.MethodPost
+	if body == nil {
+		method = http.MethodGet
+	}
+	request, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
 	}

@@ -56,6 +56,9 @@ type Client struct {
 	behind  bool              // a catch-up is due
 	held    []*Message        // what has arrived meanwhile
 
+	rooms   sync.Map         // *Room by Channel
+	watched map[Channel]bool // by this connection; only its reader uses it
+
 	mu      sync.Mutex
 	waiting map[string]chan frame // by request id
 }
@@ -81,7 +84,7 @@ func dial(ctx context.Context, o Options, catchUp *catchUp) (*Client, error) {
 		o.Log = log.Default()
 	}
 	c := &Client{options: o, done: make(chan struct{}), unread: make(chan *Message, unreadMax),
-		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}, catchUp: catchUp}
+		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}, catchUp: catchUp, watched: map[Channel]bool{}}
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -135,6 +138,9 @@ func (c *Client) send(ctx context.Context, m Outgoing, setting fields) (Sent, er
 		response, err := c.exchange(ctx, outgoingFrame{id, text, make(chan frame, 1)})
 		if err == nil {
 			err = json.Unmarshal(response.Result, &sent)
+		}
+		if err == nil && !m.Header.SyncOnce {
+			c.withRoom(m.Channel, func(r *Room) { r.noteSent(sent.Seq) })
 		}
 		if !errors.Is(err, ErrLost) || m.Header.NoPersist {
 			return sent, err

@@ -112,14 +112,18 @@ func (c *Client) connect(ctx context.Context) (conn *websocket.Conn, err error) 
 	return nil, err
 }
 
+// backOff pauses after so many tries, and returns false if ctx ends first.
+func backOff(ctx context.Context, tried int) bool {
+	pause := pauseMax
+	if tried < 7 {
+		pause = 50 * time.Millisecond << tried
+	}
+	return sleep(ctx, pause-time.Duration(rand.Int63n(int64(pause/2))))
+}
+
 func (c *Client) reconnect(ctx context.Context) (*websocket.Conn, error) {
-	for pause := 100 * time.Millisecond; ; pause *= 2 {
-		if pause > pauseMax {
-			pause = pauseMax
-		}
-		select {
-		case <-time.After(pause - time.Duration(rand.Int63n(int64(pause/2)))):
-		case <-ctx.Done():
+	for tried := 1; ; tried++ {
+		if !backOff(ctx, tried) {
 			return nil, ErrClosed
 		}
 		conn, err := c.connect(ctx)
@@ -138,6 +142,7 @@ func (c *Client) run(ctx context.Context, conn *websocket.Conn) (err error) {
 		}
 		if err = c.serve(ctx, conn); err == nil {
 			c.fallBehind()
+			c.loseRooms()
 			conn, err = c.reconnect(ctx)
 		}
 	}
@@ -227,12 +232,20 @@ func (c *Client) handle(f frame, acknowledge func([]byte)) error {
 		if err := json.Unmarshal(f.Params, &m); err != nil {
 			return err
 		}
+		if c.watched[m.Channel] {
+			c.withRoom(m.Channel, func(r *Room) { r.arrived(&m) })
+			return nil
+		}
 		acknowledge(encode("", "recvack",
 			map[string]any{"header": m.Header, "messageId": fmt.Sprint(m.ID), "messageSeq": m.Seq}))
 		return c.arrived(&m)
 	case "event":
 		var event Event
-		if c.options.OnEvent != nil && json.Unmarshal(f.Params, &event) == nil {
+		if json.Unmarshal(f.Params, &event) != nil {
+			return nil
+		}
+		c.noteRoomLeft(event)
+		if c.options.OnEvent != nil {
 			c.options.OnEvent(event)
 		}
 	case "disconnect":
@@ -243,6 +256,7 @@ func (c *Client) handle(f frame, acknowledge func([]byte)) error {
 		_ = json.Unmarshal(f.Params, &end)
 		return fmt.Errorf("wkim: the server ended the session (%s): %w", end.Reason, end.ReasonCode)
 	default:
+		c.noteSubscription(f.Result)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if response := c.waiting[f.ID]; response != nil {

@@ -26,7 +26,7 @@ type fields = map[string]any
 
 // answer is a stream that is being written.
 type answer struct {
-	api       catchUp // a copy, for its own token
+	api       *catchUp
 	url       int
 	to        Channel
 	sent      Sent
@@ -45,8 +45,8 @@ func (c *Client) Stream(ctx context.Context, to Channel, produce func(context.Co
 	if c.catchUp == nil {
 		return errors.New("wkim: Stream needs the client API: use DialWithCatchUp")
 	}
-	a := &answer{api: catchUp{options: c.options, urls: c.catchUp.urls, http: c.catchUp.http}, to: to}
-	err := a.renewToken(ctx)
+	api, err := c.ownAPI(ctx)
+	a := &answer{api: api, to: to}
 	if err == nil {
 		m := Outgoing{Channel: to, Payload: Text(""), Header: Header{RedDot: true}}
 		a.sent, err = c.send(ctx, m, fields{"stream": true})
@@ -151,13 +151,6 @@ func (a *answer) flush(ctx context.Context) (err error) {
 	return err
 }
 
-func (a *answer) renewToken(ctx context.Context) (err error) {
-	if o := &a.api.options; o.TokenFunc != nil {
-		o.Token, err = o.TokenFunc(ctx)
-	}
-	return err
-}
-
 // post repeats one event until it is answered. It returns the lane's status, or the code of a 409.
 func (a *answer) post(ctx context.Context, kind string, event fields) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
@@ -183,7 +176,7 @@ func (a *answer) post(ctx context.Context, kind string, event fields) (string, e
 				return response.Code, nil
 			case status == http.StatusUnauthorized && !renewed:
 				renewed = true
-				if failed := a.renewToken(ctx); failed != nil {
+				if failed := a.api.renewToken(ctx); failed != nil {
 					return "", failed
 				}
 			case status < http.StatusInternalServerError && status != http.StatusRequestTimeout &&

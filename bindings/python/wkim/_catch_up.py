@@ -78,6 +78,22 @@ class CatchUp:
                     self._positions[channel] = int(row["message_seq"])
         self._coverage = coverage
 
+    async def latest(self, channel: Channel, after: int, last: int, limit: int) -> list[Message]:
+        """The newest messages of a range.  With last 0 it has no end."""
+        self.authorize()
+        if after and not last:  # the route needs both bounds, or none
+            last = max((message.message_seq for message in await self.latest(channel, 0, 0, 1)), default=0)
+            if last <= after:
+                return []
+        page = await self._history(channel, start_message_seq=last, end_message_seq=after, limit=limit)
+        return [self._message(channel, row) for row in page["messages"]]
+
+    async def viewers(self, channel_id: str) -> int:
+        self.authorize()
+        if not (info := await self._call("/room/info?channel_id=" + urllib.parse.quote(channel_id, safe=""))):
+            raise Error(Err.EDENIED, "the room %r is not accessible" % channel_id)
+        return int(info["viewers"])
+
     def authorize(self) -> None:
         self._headers["Authorization"] = "Bearer " + self._token()
 
@@ -95,7 +111,7 @@ class CatchUp:
         rows: dict[Channel, dict[str, Any]] = {}
         cursor = ""
         while True:
-            page = await self._post("/conversation/list", limit=PAGE, completed_coverage=self._coverage, cursor=cursor)
+            page = await self._call("/conversation/list", limit=PAGE, completed_coverage=self._coverage, cursor=cursor)
             if page["unresolved"]:
                 raise Error(Err.EAGAIN, "cannot catch up: %d chats are unavailable" % len(page["unresolved"]))
             rows.update(((row["channel_id"], row["channel_type"]), row) for row in page["conversations"])
@@ -105,11 +121,11 @@ class CatchUp:
                 return rows, page["coverage"]
 
     async def _history(self, channel: Channel, **request: int) -> dict[str, Any]:
-        page = await self._post("/channel/messagesync", channel_id=channel[0], channel_type=channel[1], **request)
+        page = await self._call("/channel/messagesync", channel_id=channel[0], channel_type=channel[1], **request)
         return {"messages": page.get("messages") or [], "more": page.get("more")}
 
-    async def _post(self, path: str, **body: object) -> dict[str, Any]:
-        """Tries each URL once.  A chat that the user may no longer read gives {}."""
+    async def _call(self, path: str, **body: object) -> dict[str, Any]:
+        """Tries each URL once, with GET if there is no body.  A chat that the user may no longer read gives {}."""
         failures = []
         for url in self.urls:
             try:
@@ -134,7 +150,8 @@ class CatchUp:
         connection = (http.client.HTTPSConnection(parts.netloc, timeout=REQUEST_S, context=self._tls)
                       if parts.scheme == "https" else http.client.HTTPConnection(parts.netloc, timeout=REQUEST_S))
         with contextlib.closing(connection):
-            connection.request("POST", parts.path, json.dumps(body),
+            connection.request("POST" if body else "GET", parts.path if body else parts.path + "?" + parts.query,
+                               json.dumps(body) if body else None,
                                {name: value.encode() for name, value in self._headers.items()})
             response = connection.getresponse()
             return response.status, response.read().decode("utf-8", "replace")

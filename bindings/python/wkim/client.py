@@ -14,10 +14,11 @@ import uuid
 from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Iterable, Iterator, NamedTuple, Optional, TypeVar, Union
 
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
-from ._catch_up import CatchUp, stored_id
+from ._catch_up import PAGE, CatchUp, stored_id
 from ._extras import SYSTEM_UID, Payload, encode
 from ._library import Error, Path, Refused
 from ._native import LOGGER
+from ._room import Room, SyncRoom, pauses, until_closed
 from ._streaming import Answer
 
 try:
@@ -26,11 +27,13 @@ try:
 except ImportError as missing:
     raise ImportError('wkim.client needs websockets 15 or later: pip install "wkim[client]"') from missing
 
-__all__ = ["Client", "SyncClient"]
+__all__ = ["Client", "Room", "SyncClient", "SyncRoom"]
 T = TypeVar("T")
 PING_S = 30
 CONNECT_S = 10
 PAUSE_S_MAX = 5
+JOIN_TRIES = 5  # of the first join; later ones go on
+METHOD_NOT_FOUND = -32601
 UNREAD_MAX = 100000
 REMEMBERED_IDS = 10000
 REQUEST_BYTES_MAX = 1 << 20  # the server closes the connection after a longer one
@@ -52,6 +55,8 @@ def _refused(what: str, reason: int) -> Refused:
 
 def _result(what: str, response: dict[str, Any]) -> dict[str, Any]:
     reason = response["error"]["code"] if "error" in response else response["result"].get("reasonCode", Reason.SUCCESS)
+    if reason == METHOD_NOT_FOUND and what == "subscribe":
+        raise Error(Err.EUNSUPPORTED, "rooms need a server of version 0.5.0 or later")
     if reason < 0:
         raise Error(Err.EINVAL, "%s: %s" % (what, response["error"]["message"]))
     if reason != Reason.SUCCESS:
@@ -103,6 +108,8 @@ class Client:
         self._catch_up = CatchUp(apis, uid, device_flag, self._current_token, self._tls) if apis else None
         self._held: Optional[list[Message]] = None  # what arrives while a catch-up is due
         self._fetched: set[int] = set()  # ids of the latest catch-up, however many
+        self._joined: dict[str, Room] = {}
+        self._watched: set[str] = set()  # by this connection, as the server has answered
         self._ids = itertools.count(1)
         self._requests: dict[str, _Request] = {}
         self._seen: collections.OrderedDict[int, None] = collections.OrderedDict()
@@ -165,6 +172,8 @@ class Client:
             "channelId": channel_id, "channelType": channel_type or ChannelType.PERSON, "clientMsgNo": client_msg_no,
             "payload": base64.b64encode(encode(payload)).decode(), "expire": expire_s, **more,
             "header": {name: bool(flags & bit) for name, bit in FLAGS.items()}})
+        if channel_type == ChannelType.LIVE and channel_id in self._joined and not flags & Flag.SYNC_ONCE:
+            self._joined[channel_id]._sent.append(result["messageSeq"])
         return Sent(int(result["messageId"]), result["messageSeq"], client_msg_no)
 
     async def reply(self, message: Message, payload: Payload) -> Sent:
@@ -186,9 +195,54 @@ class Client:
         return self._unread.popleft()
 
     async def __aiter__(self) -> AsyncIterator[Message]:
-        with _until_closed():
+        with until_closed():
             while True:
                 yield await self.receive()
+
+    async def join(self, channel_id: str, *, history: int = 0) -> Room:
+        """Watches a live room, also after a reconnect, starting with its last `history` messages.  Raises Refused.
+
+        History, and filling gaps from it, need catch_up."""
+        if not 0 <= history <= PAGE:
+            raise Error(Err.EINVAL, "history must be from 0 to %d, not %r" % (PAGE, history))
+        if history and self._catch_up is None:
+            raise Error(Err.EINVAL, "a room's history needs catch_up, the URL of the client API")
+        if channel_id in self._joined:
+            raise Error(Err.EEXIST, "the room %r is joined already" % channel_id)
+        self._joined[channel_id] = room = Room(channel_id, self.uid, self._catch_up, self._unsubscribe)
+        try:
+            await self._subscribe(room, JOIN_TRIES)
+            await room._start(history)
+        except BaseException:
+            await room.leave()
+            raise
+        return room
+
+    async def _subscribe(self, room: Room, tries: Optional[int]) -> None:
+        for tried, pause in enumerate(pauses(), 1):
+            if room._ended is not None:
+                raise room._ended
+            try:
+                await self._request("subscribe", True, {"channelId": room.channel_id, "channelType": ChannelType.LIVE})
+                return
+            except Error as error:
+                again = error.reason in TEMPORARY if isinstance(error, Refused) else error.code == Err.ETIMEOUT and not tries
+                if not again or tried == tries:
+                    raise
+            await asyncio.sleep(pause)
+
+    async def _rejoin(self, room: Room) -> None:
+        try:
+            await self._subscribe(room, None)
+            room._resume()
+        except Error as error:
+            room._end(error)
+
+    def _unsubscribe(self, channel_id: str) -> None:
+        del self._joined[channel_id]
+        if self._outbox is not None:
+            self._outbox.put_nowait(json.dumps({"id": str(next(self._ids)), "method": "unsubscribe",
+                                                "params": {"channelId": channel_id, "channelType": ChannelType.LIVE}}))
 
     async def _request(self, method: str, repeatable: bool, params: dict[str, Any]) -> dict[str, Any]:
         if self._ended is not None:
@@ -288,16 +342,19 @@ class Client:
     def _end(self, error: Error) -> None:
         self._ended = self._ended or error
         self._news.set()
+        for room in list(self._joined.values()):
+            room._end(error)
         for request in self._requests.values():
             if not request.response.done():
                 request.response.set_exception(error)
 
     async def _serve(self, socket: ClientConnection) -> None:
         outbox: asyncio.Queue[str] = asyncio.Queue()
-        self._outbox = outbox
+        self._outbox, self._watched = outbox, set()
         for request in self._requests.values():
             outbox.put_nowait(request.text)
         tasks = [asyncio.create_task(_write(socket, outbox)), asyncio.create_task(self._ping(socket))]
+        tasks += [asyncio.create_task(self._rejoin(room)) for room in self._joined.values()]
         if self._catch_up is not None:
             tasks.append(asyncio.create_task(self._fetch_missed(self._catch_up, socket)))
         try:
@@ -320,7 +377,11 @@ class Client:
 
     def _handle(self, frame: dict[str, Any], outbox: asyncio.Queue[str]) -> None:
         method, params = frame.get("method"), frame.get("params", {})
-        if method == "recv":
+        self._follow_rooms(frame)
+        if method == "recv" and params["channelType"] == ChannelType.LIVE and params["channelId"] in self._watched:
+            if room := self._joined.get(params["channelId"]):
+                room._arrived(_message(self.uid, params))
+        elif method == "recv":
             self._arrived(_message(self.uid, params))
             receipt = {name: params[name] for name in ("header", "messageId", "messageSeq") if name in params}
             outbox.put_nowait(json.dumps({"method": "recvack", "params": receipt}))
@@ -330,6 +391,17 @@ class Client:
             asyncio.get_running_loop().call_soon(self._on_event, params)
         elif (request := self._requests.get(frame.get("id", ""))) and not request.response.done():
             request.response.set_result(frame)
+
+    def _follow_rooms(self, frame: dict[str, Any]) -> None:
+        result = frame.get("result") or {}
+        if result.get("channelType") == ChannelType.LIVE and result.get("reasonCode") == Reason.SUCCESS:
+            (self._watched.discard if result.get("action") else self._watched.add)(result.get("channelId", ""))
+        elif frame.get("method") == "event" and frame["params"].get("type") == "room_left" and self._watched:
+            with contextlib.suppress(ValueError, KeyError, TypeError):  # a back-end's own event may have this type
+                left = json.loads(frame["params"]["data"])
+                error = _refused("removed from the room %r" % left["channel_id"], left["reason"])
+                self._watched.remove(left["channel_id"])
+                self._joined[left["channel_id"]]._end(error)
 
     def _arrived(self, message: Message) -> None:
         if self._held is None:
@@ -357,15 +429,6 @@ async def _write(socket: ClientConnection, outbox: asyncio.Queue[str]) -> None:
     with contextlib.suppress(WebSocketException):
         while True:
             await socket.send(await outbox.get())
-
-
-@contextlib.contextmanager
-def _until_closed() -> Iterator[None]:
-    try:
-        yield
-    except Error as error:
-        if error.code != Err.ESTOPPED:
-            raise
 
 
 class SyncClient:
@@ -439,6 +502,9 @@ class SyncClient:
                channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
         return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no))
 
+    def join(self, channel_id: str, *, history: int = 0) -> SyncRoom:
+        return SyncRoom(self._wait(self._client.join(channel_id, history=history)), self._wait)
+
     def reply(self, message: Message, payload: Payload) -> Sent:
         return self._wait(self._client.reply(message, payload))
 
@@ -446,6 +512,6 @@ class SyncClient:
         return self._wait(self._client.receive(timeout))
 
     def __iter__(self) -> Iterator[Message]:
-        with _until_closed():
+        with until_closed():
             while True:
                 yield self.receive()

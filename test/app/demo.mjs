@@ -8,6 +8,7 @@ import { eventually, online, say, startChat, states, texts } from '../browser/ch
 import { edit, search } from '../browser/updates.mjs';
 import { Server, repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
+import { audience } from './audience.mjs';
 import { people } from './people.mjs';
 import { Site } from './site.mjs';
 
@@ -156,6 +157,9 @@ try {
   }
   await Promise.all([mkdir(pictures, { recursive: true }), cluster.start(), site.startS3(), site.startFront(cluster.nodes)]);
   await withBrowser(story);
+  site.reloadFront();
+  await cluster.start();
+  await audience(site, cluster);
 } finally {
   await Promise.all([cluster.end(), site.end()]);
 }

@@ -57,6 +57,11 @@ export class Site {
     await answers(`${this.url}/app/`, 404);
   }
 
+  // nginx avoids a node that has failed for ten seconds, or until this.
+  reloadFront() {
+    this.children.find(({ child }) => child.spawnfile === 'nginx').child.kill('SIGHUP');
+  }
+
   async end() {
     for (const { child, signal } of this.children) child.kill(signal);
     await Promise.allSettled(this.children.map(({ ended }) => ended));

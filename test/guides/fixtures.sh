@@ -104,3 +104,13 @@ chat_with_bot() {
     cannot_login anna wrong
     client anna apple '"fromUid":"robot"' hello
 }
+
+# Runs the viewer of rooms.md, which gets one message from the history and one live.
+watch_room() {
+    node examples/app/room.js anna apple launch >viewer.txt &
+    trap 'kill $!' EXIT
+    until grep -s 'host: Welcome' viewer.txt && grep '[0-9] watching' viewer.txt; do sleep 0.2; done
+    curl -fsS 127.0.0.1:5001/message/send -d '{"from_uid": "guest", "channel_id": "launch", "channel_type": 9,
+        "payload": "'"$(echo '{"type":1,"content":"Hello"}' | base64)"'"}'
+    until grep 'guest: Hello' viewer.txt; do sleep 0.2; done
+}

@@ -18,7 +18,7 @@ import guides
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = ["tutorial", "client-api",
          "cluster", "operations", "backup", "security", "backend", "migration", "embedding", "message-updates", "access",
-         "groups"]
+         "groups", "rooms"]
 STEP = re.compile(r"^<!-- (test|save): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 120
 

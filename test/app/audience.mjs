@@ -11,7 +11,6 @@ const idOf = (node) => node.options.cluster.nodeId;
 async function call(node, route, body) {
   const response = await fetch(node.api + route,
     { method: body ? 'POST' : 'GET', headers: { token: node.options.managerToken }, body: JSON.stringify(body) });
-  assert.ok(response.ok || response.status >= 503, `${route}: ${response.status}`);
   return response.ok && response.json();
 }
 

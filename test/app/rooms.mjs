@@ -1,5 +1,6 @@
 // Live rooms in the adapter.
 import assert from 'node:assert/strict';
+import { sleep } from '../sdk/server.mjs';
 import { eventually, test } from '../sdk/suite.mjs';
 import { App, same } from './client.mjs';
 
@@ -31,7 +32,7 @@ export async function rooms(run, server) {
   const timeline = chat.timeline(channel, { pageSize: 4, maxMessages: 8 });
   const shown = () => [...timeline.getSnapshot().messages];
   const shows = (n) => eventually(`the last ${n}`, () => String(shown().map((m) => m.content.text)) === String(said.slice(-n)));
-  const viewers = (n) => eventually(`${n} viewers`, async () => (await chat.rooms.info(id)).viewers === n);
+  const viewers = (n) => eventually(`${n} viewers`, async () => (await chat.rooms.info(id)).viewers === n || sleep(200));
   chat.on('room', (event) => channel.isEqual(event.channel) && states.push(event.reason ?? event.state));
 
   if (c.bare) {

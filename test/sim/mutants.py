@@ -16,9 +16,10 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 
 
-# A list of faults, the most seeds, and the programs that look for them: their objects.
+# A list of faults, the most seeds, and the programs that look for them: their objects.  Then options.
 CORE = "mutants.txt", 300, {"sim": ("test/sim/*.o",), "scenario": ("test/scenario/test_*.o",)}
 NODES = "nodes/mutants.txt", 6000, {"nodes": ("test/sim/nodes/*.o",)}
+VIEWERS = "nodes/viewers.txt", 100, NODES[2], "--viewers", "12", "--clients", "1", "--length", "25000"
 
 DELIVERIES = "deliveries.txt", 2000, {"delivery": ("test/unit/im/holder/test_delivery.o",)}
 
@@ -66,10 +67,10 @@ def run(*command):
     return done.stdout.decode("utf-8", "replace")
 
 
-def hunt(folder, programs, seeds):
+def hunt(folder, programs, seeds, options):
     """What finds the fault, or None."""
     simulator = os.path.join(folder, next(iter(programs)))
-    out = run(simulator, "--seed", "1", "--seeds", str(seeds), "--first")
+    out = run(simulator, "--seed", "1", "--seeds", str(seeds), "--first", *options)
     found = re.search(r"FAILED (seed .*|scenario .*)", out)
     if found or "scenario" not in programs:
         return found and found.group(1)
@@ -79,13 +80,13 @@ def hunt(folder, programs, seeds):
 
 def main():
     out, only, failed, passed = os.path.abspath(sys.argv[1]), sys.argv[2:], 0, 0
-    for (name, *mutant), most, programs in [(m, *rest) for listed, *rest in (CORE, NODES, DELIVERIES)
-                                            for m in mutants(listed)]:
+    for (name, *mutant), most, programs, *options in [(m, *rest) for listed, *rest in (CORE, NODES, VIEWERS, DELIVERIES)
+                                                      for m in mutants(listed)]:
         seeds = int(os.environ.get("SEEDS") or most)
         if only and name not in only:
             continue
         folder, why = build(out, programs, name, *mutant)
-        found = folder and hunt(folder, programs, seeds)
+        found = folder and hunt(folder, programs, seeds, options)
         passed, failed = passed + bool(found), failed + (not found)
         print("%s %s: %s" % ("ok    " if found else "FAILED", name,
                              found or why or "not found within %d seeds" % seeds), flush=True)

@@ -8,6 +8,7 @@
 #include <string.h>
 #include "gray.h"
 #include "base/level.h"
+#include "live.h"
 #include "planner.h"
 #include "trial.h"
 
@@ -32,6 +33,7 @@ static const struct number {
     { "--moves", offsetof(struct plan, moves), MOVES_PLANNED },
     { "--level", offsetof(struct plan, level), WK_LEVEL_NEWEST },
     { "--gray", offsetof(struct plan, gray), GRAY_ON },
+    { "--viewers", offsetof(struct plan, viewers), VIEWERS_MAX },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))
 
@@ -148,6 +150,9 @@ int main(int argc, char **argv)
         printf("FAILED: hardly any fault met a quiet group\n");
         failed = 1;
     }
+    if (o.plan.viewers)
+        printf("viewers joined %llu times, got %llu messages and were expelled %llu times\n",
+               U(c.joined), U(c.viewed), U(c.expelled));
     if (o.plan.moves == MOVES_PLANNED)
         printf("slots grew %llu times and shrank %llu times\n", U(c.grown), U(c.shrunk));
     if (!failed && n > 1 && o.plan.moves == MOVES_PLANNED && !(c.grown && c.shrunk)) {

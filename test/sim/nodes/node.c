@@ -3,6 +3,7 @@
 #include "feed.h"
 #include <stdio.h>
 #include <stdlib.h>
+#include "live.h"
 #include "places.h"
 #include "quiet.h"
 #include "replicas.h"
@@ -314,6 +315,7 @@ void node_start(struct node *n)
     wk_sim_host_run(&n->host);
     wk_cluster_start(n->host.cluster);
     places_start(n);
+    live_node_starts(n);
     wk_sim_net_up(n->world->net, &n->host);
     wk_sim_host_touch(&n->host);
 }
@@ -336,6 +338,7 @@ void node_end(struct node *n, enum node_end how, enum wk_sim_cut cut)
     if (how != NODE_STOPS)
         wk_sim_disk_stop_at(n->host.disk, 1,
                             false); /* nothing that its end does reaches the disk */
+    live_node_ends(n);
     tear_down(n, how);
     if (how == NODE_LOSES_POWER)
         wk_sim_disk_cut(n->host.disk, cut);

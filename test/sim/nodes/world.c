@@ -9,6 +9,7 @@
 #include "clock.h"
 #include "fault.h"
 #include "gray.h"
+#include "live.h"
 #include "planner.h"
 #include "quiet.h"
 #include "refusals.h"
@@ -50,6 +51,8 @@ void plan_draw(struct plan *p)
     plan_number(&p->faults, draw(&r, 12) ? 1 + draw(&r, 24) : 1);
     plan_number(&p->length, 500 + draw(&r, 10000));
     plan_number(&p->moves, p->seed % 3 == 2 ? 2 : 1);
+    if (p->viewers)
+        plan_number(&p->level, WK_LEVEL_NEWEST);
     if (p->gray == GRAY_ON)
         plan_number(&p->level, p->seed % 5 == 1 ? WK_LEVEL_4 : WK_LEVEL_NEWEST);
     plan_number(&p->level, p->seed % 7 == 3 ? 1 : p->seed % 7 == 5 ? 3 : 2);
@@ -58,7 +61,7 @@ void plan_draw(struct plan *p)
 /* ---- time ------------------------------------------------------------------------------------ */
 
 /* Until cond holds, for at most so long; false: it does not. */
-static bool world_run(struct world *w, uint64_t us, bool (*cond)(struct world *w))
+bool world_run(struct world *w, uint64_t us, bool (*cond)(struct world *w))
 {
     const uint64_t until = w->time.now_us + us;
 
@@ -148,6 +151,7 @@ struct world *world_new(const struct plan *p, bool trace)
         w->clients[i] = client_new(w, i);
     w->planner = planner_new(w);
     w->faults = faults_new(w);
+    w->live = live_new(w);
     w->clock_fault = clock_fault_new(w);
     return w;
 }
@@ -165,6 +169,7 @@ void world_free(struct world *w)
     planner_free(w->planner);
     faults_free(w->faults);
     free(w->clock_fault);
+    free(w->live);
     wk_sim_net_free(w->net);
     replicas_free(w->replicas);
     quiet_free(w->quiet);
@@ -205,6 +210,7 @@ bool world_play(struct world *w)
     faults_heal(w);
     if (!world_run(w, HEAL_S * WK_SIM_S, world_rests))
         world_tell_unrest(w);
+    live_finish(w);
     if (clock_goes_wrong(w) && world_run(w, 6 * WK_SIM_S, NULL))
         clock_check(w);
     if (!w->rule && !world_run(w, HEAL_S * WK_SIM_S, world_is_quiet))

@@ -22,6 +22,7 @@ struct plan {
                        * 3: as 2, but slots move because the replica count changes */
     uint64_t level;   /* feature level; 3: it rises from 1 to 2, at another moment on each node */
     uint64_t gray;    /* 2: lasting faults of links and disks follow (gray.h) */
+    uint64_t viewers; /* of live channels (live.h); never drawn */
 };
 /* Numbers of *p that are not 0 stay. */
 void plan_draw(struct plan *p);
@@ -31,6 +32,7 @@ struct client;
 struct book;
 struct clock_fault;
 struct fault;
+struct live;
 struct planner;
 struct quiet;
 struct replicas;
@@ -44,6 +46,7 @@ struct world {
     struct replicas *replicas;
     struct quiet *quiet;
     struct planner *planner;
+    struct live *live;
     struct wk_sim_net *net;
     struct fault *faults;
     struct clock_fault *clock_fault;
@@ -60,6 +63,7 @@ struct world {
         uint64_t kills, cuts, stops, faults, acked, refused, unknown, reads, links, leaders, seeded;
         uint64_t quiet_faults; /* that hit a node which led a quiet group */
         uint64_t grown, shrunk; /* slots that reached another number of voters before the healing */
+        uint64_t joined, viewed, expelled;
     } count;
 };
 
@@ -71,6 +75,8 @@ void world_trace(const struct world *w, const char *fmt, ...) __attribute__((for
 /* rule: a few words that name the broken rule; the first counts. */
 void world_fail(struct world *w, const char *rule, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+bool world_run(struct world *w, uint64_t us, bool (*cond)(struct world *w));
 
 /* The whole run; true: nothing is broken. */
 struct world *world_new(const struct plan *p, bool trace);

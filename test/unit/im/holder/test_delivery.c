@@ -318,6 +318,20 @@ static void a_leader_that_no_majority_confirms_settles_nothing(void **state)
     assert_true(wk_list_empty(&is->window));
 }
 
+/* Otherwise they pile up until some are dropped, and the next leader then closes clients. */
+static void replicas_forget_messages_without_recipients(void **state)
+{
+    (void)state;
+    nodes_pass(&n, 5000); /* a new leader settles everything anyway */
+    assert_true(say(0, "a", GROUP, "empty", "one"));
+    nodes_pass(&n, 5000);
+    for (unsigned i = 0; i < n.n; i++) {
+        struct wk_slot *slot = wk_cluster_slot(n.node[i].cluster, slot_of("empty"));
+        assert_true(wk_list_empty(&im_slot_of(slot)->kept));
+        assert_int_equal(im_slot_of(slot)->delivered, wk_slot_mark(slot));
+    }
+}
+
 /* The new leader has listed the node's clients before the former leader's answer arrives.  Random
  * seeds rarely reach this order. */
 static void a_login_that_a_former_leader_answers_late_reaches_the_new_one(void **state)
@@ -447,6 +461,7 @@ int main(int argc, char **argv)
     };
     const struct CMUnitTest scenarios[] = {
         THREE(a_leader_that_no_majority_confirms_settles_nothing),
+        THREE(replicas_forget_messages_without_recipients),
         THREE(a_login_that_a_former_leader_answers_late_reaches_the_new_one),
         THREE(a_sender_of_what_is_not_stored_waits_when_deliveries_are_behind),
         THREE(what_is_not_stored_leaves_room_for_what_is),

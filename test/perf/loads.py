@@ -39,6 +39,9 @@ SIDES = {
     "single": Side(nodes=1),
     "profiles": Side(),
     "nats": Side("nats", node=Nats),
+    "nats3": Side("nats", nodes=3),
+    "three": Side(nodes=3),
+    "sdk": Side("ws"),
     "version2": Side(node=NodeOfVersion2, start_s=5),
 }
 

@@ -49,12 +49,12 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[s
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of each measurement, after its warm-up")
     parser.add_argument("--size", type=float, default=1,
-                        help="scales the data of the rows in rows_app.py, rows_pages.py and rows_cold.py")
+                        help="scales the data of the rows in rows_app.py, rows_pages.py, rows_cold.py and rows_rooms.py")
     args = parser.parse_intermixed_args()
     if args.rounds < 1 or args.seconds <= 0 or args.size <= 0:
         parser.error("--rounds, --seconds and --size must be positive")
     nats = os.environ.get("NATS_SERVER") or shutil.which("nats-server") or "/usr/sbin/nats-server"
-    programs = {"build": SERVER, "release": args.baseline, "nats": pathlib.Path(nats)}
+    programs = {"build": SERVER, "release": args.baseline, "nats": pathlib.Path(nats), "nats3": pathlib.Path(nats)}
     if os.environ.get("WKIM_REFERENCE"):
         programs["version2"] = pathlib.Path(os.environ["WKIM_REFERENCE"])
     names, lacking = args.rows, obstacles(programs)
@@ -92,7 +92,7 @@ def main() -> int:
         about = machine.describe(pathlib.Path(folder))
     if any(row.reference == "redis" for row in rows.values()):
         about["redis"] = machine.first_line(["redis-server", "--version"])
-    if any(row.reference == "nats" for row in rows.values()):
+    if any(row.reference in ("nats", "nats3") for row in rows.values()):
         about["nats"] = machine.first_line([str(programs["nats"]), "--version"])
     rounds = paired.Rounds(rows, programs, args.seconds, size=args.size)
     rounds.run(args.rounds, verbose=True)

@@ -188,6 +188,25 @@ class Nats(Node):
             raise Failed("nats-server has not created the stream: %s" % answer)
 
 
+class CoreNats(Node):
+    """A nats-server without JetStream, alone or with routes to the other nodes."""
+    READY = "/healthz"
+
+    def arguments(self, folder: pathlib.Path, options: dict[str, str]) -> list[str]:
+        self.listeners["nats"] = self.address
+        own = options["cluster.addr"].replace("tcp:", "nats:")
+        everyone = ["nats://" + node.partition("@")[2] for node in options.get("cluster.initNodes", "").split(",") if node]
+        self.routes = [route for route in everyone if route != own]
+        cluster = ["--cluster_name", "perf", "--cluster", own, "--routes", ",".join(self.routes)] if self.routes else []
+        return ["--addr", "127.0.0.1", "--port", self.address.partition(":")[2], "--http_port", str(self.http), *cluster]
+
+    def wait(self, seconds: float = 20) -> None:
+        def peers() -> set[str]:
+            return {route["remote_id"] for route in json.loads(Api(self.http).request("GET", "/routez"))["routes"]}
+        super().wait(seconds)
+        srv.wait_for(lambda: len(peers()) == len(self.routes), seconds, "the routes of nats-server")
+
+
 class Wkim:
     """`count` servers that are one cluster, under load as one."""
 
@@ -221,7 +240,7 @@ class Wkim:
     def cpu_s(self):
         return sum(node.cpu_s() for node in self.nodes)
 
-    def load(self, scenario, seconds, *options, listener="tcp"):
+    def load(self, scenario, seconds, *options, listener="tcp", tolerated=frozenset()):
         self.runs += 1
         report = self.root / ("load-%d.json" % self.runs)
         command = [str(LOAD), scenario, "--http", "http://127.0.0.1:%d" % self.http, "--duration",
@@ -230,7 +249,8 @@ class Wkim:
         for node in self.nodes:
             command += ["--" + listener, node.listeners[listener], "--pid", str(node.pid)]
         out = subprocess.run(command, capture_output=True, text=True, timeout=seconds + 75)
-        if out.returncode and (self.nodes[0].IN_ORDER or not report.exists()):
+        failures = set(json.loads(read(report) or "{}").get("failures", ()))
+        if out.returncode and not (failures and failures <= tolerated) and (self.nodes[0].IN_ORDER or not report.exists()):
             raise Failed("%s\n%s%s" % (" ".join(command), out.stdout[-3000:], out.stderr[-1000:]))
         got = json.loads(report.read_text())
         if not got["window_s"]:

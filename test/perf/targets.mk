@@ -46,3 +46,14 @@ perf-sessions: $(B)/test/perf/sessions ## a million sessions on one embedded nod
 .PHONY: perf-writes
 perf-writes: server $(B)/test/fault/shim.so ## bytes written for a stored byte under steady retention, at 1 and 10 GB (ARGS="--help")
 	@sh test/network.sh python3 test/perf/write_amplification.py $(ARGS)
+
+ROOM_ROWS := $(foreach load,room20 room200 joins,$(load)-nats $(load)-three $(load)-nats3) room20-sdk room200-sdk
+.PHONY: perf-rooms
+perf-rooms: server load ## live rooms beside core NATS: deliveries, joins and memory (ARGS="--rounds 5")
+	$(call install_deps,$(DEPS_PERF) nats-server)
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --rounds 2 $(ROOM_ROWS) $(ARGS)
+
+.PHONY: room-churn
+room-churn: server load ## 15,000 viewers come and go beside direct chats (idle machine; ARGS="--viewers 1000")
+	$(call install_deps,$(DEPS_TEST))
+	@sh test/suites.sh "WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/room_churn.py $(ARGS)"

@@ -37,6 +37,8 @@ static void on_connack(struct worker *w, struct conn *c, const wkim_packet *p)
     }
     if (p->version != 0 && p->version < c->version)
         c->version = p->version;
+    if (live_join(w, c))
+        return;
     c->state = CONN_READY;
     worker_logged_in(w, c);
 }
@@ -166,6 +168,11 @@ static void check_number(struct load *l, struct conn *c, struct view *v, const w
 {
     const unsigned long long seq = p->message_seq;
 
+    if (v->starts_anywhere && l->options.persist)
+        v->sequence.low = seq - 1;
+    else if (v->starts_anywhere)
+        v->counters[0] = st->counter - 1;
+    v->starts_anywhere = false;
     if (l->options.persist) {
         uint64_t low = v->sequence.low;
         enum sequence_result r = sequence_add(&v->sequence, p->message_seq);
@@ -202,7 +209,8 @@ static void on_recv(struct worker *w, struct conn *c, const wkim_packet *p)
     };
     struct stamp st;
 
-    conn_put(w, c, &ack);
+    if (!l->options.no_recvack)
+        conn_put(w, c, &ack);
     COUNT(w->counters.received, 1);
     if (stamp_read(&st, p->client_msg_no) || st.run != l->run) {
         load_fail(l, FAIL_PROTOCOL, "%s: a message that this run did not send (id %lld)", c->uid,
@@ -235,6 +243,10 @@ void conn_packet(struct worker *w, struct conn *c, const wkim_packet *p)
     if (c->state == CONN_LOGIN && p->type != WKIM_PACKET_CONNACK &&
         p->type != WKIM_PACKET_DISCONNECT) {
         load_fail(l, FAIL_PROTOCOL, "%s: packet type %u before CONNACK", c->uid, p->type);
+        return;
+    }
+    if (c->state == CONN_JOINING) {
+        live_joined(w, c, p);
         return;
     }
     switch (p->type) {

@@ -143,11 +143,12 @@ static double drain(struct load *l)
 {
     const uint64_t from = load_now_us();
     const uint64_t limit = from + (uint64_t)(l->options.drain_s * 1e6);
+    const bool exact = !l->options.churn; /* else nobody knows who was there for a message */
     struct totals t;
 
     for (;;) {
         sum_up(l, &t);
-        if ((t.in_flight == 0 && t.received >= t.expected) || load_now_us() >= limit)
+        if ((t.in_flight == 0 && (!exact || t.received >= t.expected)) || load_now_us() >= limit)
             break;
         nap_until(load_now_us() + 5000);
     }
@@ -156,6 +157,8 @@ static double drain(struct load *l)
     sum_up(l, &t);
     const double waited_s = (double)(load_now_us() - from) / 1e6;
     owed(l, FAIL_MISSING_ACK, t.in_flight, 0, "SENDs unanswered", waited_s);
+    if (!exact)
+        return waited_s;
     owed(l, FAIL_MISSING_RECV, t.expected, t.received, "deliveries missing", waited_s);
     owed(l, FAIL_SURPLUS_RECV, t.received, t.expected, "deliveries too many", waited_s);
     return waited_s;
@@ -258,7 +261,7 @@ static int prepare(struct load *l)
 
 static const struct scenario *const scenarios[] = {&scenario_pairs, &scenario_groups,
                                                    &scenario_fanout, &scenario_idle,
-                                                   &scenario_connect, NULL};
+                                                   &scenario_connect, &scenario_live, NULL};
 
 int main(int argc, char **argv)
 {

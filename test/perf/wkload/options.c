@@ -21,11 +21,12 @@ enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRE
     X("apart", FLAG, apart, 0, 0,                                                                  \
       "senders on the first thread alone: their SENDACKs wait for no RECVs of others")             \
     X("groups", COUNT32, groups, 1, 1000000, "groups: how many (10)")                              \
-    X("members", COUNT32, members, 2, 1000000, "groups, fanout: online subscribers of each (100)") \
+    X("members", COUNT32, members, 2, 1000000, "groups, fanout, live: online users of each (100)") \
     X("offline", COUNT32, offline, 0, 10000000, "groups, fanout: more subscribers, never online")  \
     X("senders", COUNT32, senders, 1, 100000, "groups, fanout: sending subscribers of each (1)")   \
     X("users", COUNT32, users, 1, 10000000,                                                        \
       "groups: connections the members are taken from (groups x members); connect: names (10000)") \
+    X("churn", COUNT32, churn, 0, 1000000, "live: viewers replaced by new users per second (0)")   \
     X("connections", COUNT32, connections, 1, 10000000, "idle: how many (1000)")                   \
     X("concurrency", COUNT32, concurrency, 1, 100000, "connect: logins at a time (64)")            \
     X("window", COUNT32, window, 1, 65536, "unacknowledged SENDs per sender, without --rate (16)") \
@@ -38,6 +39,7 @@ enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRE
     X("login-window", COUNT32, login_window, 1, 100000, "logins at a time per thread (64)")        \
     X("no-encrypt", UNFLAG, encrypt, 0, 0, "the server runs with disableEncryption")               \
     X("no-persist", UNFLAG, persist, 0, 0, "send with the noPersist flag: delivered, not stored")  \
+    X("no-recvack", FLAG, no_recvack, 0, 0, "live: viewers do not acknowledge messages")           \
     X("verify", COUNT32, verify, 0, 1000000000,                                                    \
       "decrypt and check one RECV in so many (64); all = 1, 0 = none")                             \
     X("token", TEXT, token, 0, 0, "give every user this token (HTTP API), log in with it")         \
@@ -155,6 +157,12 @@ static const char *contradiction(const struct options *o)
         return "--nats needs --no-persist, except for pairs without --both";
     if (o->jsonrpc && (strpbrk(o->prefix, "\"\\<>&") || (o->token && strpbrk(o->token, "\"\\"))))
         return "--jsonrpc needs a --prefix and a --token that JSON writes without escapes";
+    if (strcmp(o->scenario, "live") != 0 && (o->churn || o->no_recvack))
+        return "--churn and --no-recvack need the scenario live";
+    if (strcmp(o->scenario, "live") == 0 && (o->jsonrpc || (o->churn && o->token)))
+        return "live cannot be combined with --jsonrpc, nor --churn with --token";
+    if (strcmp(o->scenario, "live") == 0 && (o->senders > 1 || (o->threads > 1 && !o->apart)))
+        return "live has one sender, so it takes no --senders, and --threads needs --apart";
     if (o->apart && o->threads < 2)
         return "--apart needs --threads 2 or more";
     if (o->senders > o->members)

@@ -64,6 +64,8 @@ struct options {
     uint32_t n_pids;     /* 0: no server figures */
     bool both, apart, encrypt, persist, quiet, no_source_spread, jsonrpc;
     uint32_t n_nats; /* listeners that are nats-server's */
+    uint32_t churn;  /* viewers replaced per second */
+    bool no_recvack;
 };
 
 /* What the main thread shows while the workers run. */
@@ -92,6 +94,7 @@ struct view {
     struct sequence sequence;
     uint32_t *counters; /* last counter of each sender (no-persist runs); owned */
     bool sends;         /* this connection also sends to the channel */
+    bool starts_anywhere; /* a viewer before its first message */
 };
 
 struct sender {
@@ -117,7 +120,9 @@ struct bytes {
     size_t n, off, cap; /* valid: [off, n) */
 };
 
-enum conn_state { CONN_NEW, CONN_CONNECTING, CONN_UPGRADING, CONN_LOGIN, CONN_READY, CONN_CLOSED };
+enum conn_state {
+    CONN_NEW, CONN_CONNECTING, CONN_UPGRADING, CONN_LOGIN, CONN_JOINING, CONN_READY, CONN_CLOSED
+};
 
 struct conn {
     bool is_sender;
@@ -153,6 +158,7 @@ struct worker {
     uint32_t n_dirty;
     uint64_t now_us;
     uint64_t paced, second_us; /* messages (logins) scheduled so far; end of the running second */
+    uint64_t replaced;         /* viewers, by --churn */
     uint32_t until_verify;
     bool filled;
     uint8_t *read_buf, *plain;
@@ -193,7 +199,12 @@ struct scenario {
     int (*build)(struct load *l); /* 0, or -1 after load_fail */
 };
 extern const struct scenario scenario_pairs, scenario_groups, scenario_fanout, scenario_idle,
-    scenario_connect;
+    scenario_connect, scenario_live;
+
+/* scenario_live.c */
+bool live_join(struct worker *w, struct conn *c); /* after CONNACK; false: it needs no SUB */
+void live_joined(struct worker *w, struct conn *c, const wkim_packet *p);
+void live_churn(struct worker *w, uint64_t elapsed_us);
 
 /* load.c */
 uint64_t load_now_us(void);

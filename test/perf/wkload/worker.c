@@ -64,7 +64,7 @@ void worker_logged_in(struct worker *w, struct conn *c)
 void worker_lost(struct worker *w, struct conn *c, uint8_t was)
 {
     (void)c;
-    if (was == CONN_CONNECTING || was == CONN_UPGRADING || was == CONN_LOGIN)
+    if (was >= CONN_CONNECTING && was < CONN_READY)
         w->logging_in--;
     else if (was == CONN_READY)
         COUNT(w->counters.ready, (uint64_t)-1);
@@ -138,6 +138,8 @@ static void run(struct worker *w)
 
     if (w->now_us < t0_of(w))
         return;
+    if (l->options.churn)
+        live_churn(w, w->now_us - t0_of(w));
     if (is_connect(w))
         connect_more(w);
     else if (w->n_senders == 0)

@@ -35,7 +35,7 @@ class Rooms(three.Running, unittest.TestCase):
     def post(self, node: srv.Server, path: str, **fields: object) -> object:
         status, body = node.post(path, {**ROOM, **fields})
         self.assertEqual(status, 200, body)
-        return body.get("data")
+        return body
 
     def broadcast(self, sender: wkproto.Client, viewers: list[wkproto.Client], payload: bytes, flags: int = 0) -> None:
         self.assertEqual(sender.say("stage", 9, payload, flags=flags)["reasonCode"], OK)
@@ -49,7 +49,7 @@ class Rooms(three.Running, unittest.TestCase):
             for node in self.cluster.nodes:
                 status, body = node.call("GET", "/room/info?channel_id=stage")
                 self.assertEqual(status, 200, body)
-                self.assertEqual(body["data"]["viewers"], sum(by_node))
+                self.assertEqual(body["viewers"], sum(by_node))
         srv.eventually(check)
 
     def check_joins_write_nothing(self) -> None:
@@ -99,7 +99,7 @@ class Rooms(three.Running, unittest.TestCase):
         self.check_counts([EACH - 1, EACH, EACH])
 
     def check_join_during_election(self) -> None:
-        """The leader dies without having seen the SUB."""
+        """The SUB arrives while the room has no leader."""
         leader = self.cluster.leader_of("stage")
         early, late = (self.connect(node, f"user{i}") for i, node in enumerate(self.cluster.nodes) if node is not leader)
         self.assertEqual(early.join("stage"), OK)

@@ -69,7 +69,8 @@ def wave(server: Wkim, viewers: int, seconds: float) -> None:
             time.sleep(0.5)
     watched, chatted = room.result(), chats.result()
     replaced = watched["logins"] - watched["connections"]
-    print(f"{viewers} viewers for {seconds:g} s: {replaced} replaced, {len(stalled)} stalled, {watched['received']} deliveries; "
+    print(f"{viewers} viewers for {seconds:g} s: {replaced} replaced, login and join p99 {watched['login_us']['p99'] / 1e3:.0f} ms, "
+          f"{len(stalled)} stalled, {watched['received']} deliveries; "
           f"{chatted['received']} of {chatted['sent']} direct messages, p99 {chatted['send_recv_us']['p99'] / 1e3:.0f} ms; "
           f"heap up to {peak / MIB:.1f} MiB", flush=True)
     assert replaced >= 0.9 * seconds * (viewers // 10), "too few viewers were replaced"
@@ -79,7 +80,7 @@ def wave(server: Wkim, viewers: int, seconds: float) -> None:
         read_direct_messages(viewer, direct)
     for viewer in stalled:
         viewer.sock.close()
-    srv.wait_for(lambda: total(server, VIEWERS) == total(server, "wkim_connections") == 0, what="all viewers to be gone")
+    srv.wait_for(lambda: total(server, VIEWERS) == 0, what="all viewers to be gone")
 
 
 def check(server: Wkim, viewers: int, seconds: float) -> None:

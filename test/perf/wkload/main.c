@@ -148,7 +148,8 @@ static double drain(struct load *l)
 
     for (;;) {
         sum_up(l, &t);
-        if ((t.in_flight == 0 && (!exact || t.received >= t.expected)) || load_now_us() >= limit)
+        const bool complete = exact ? t.received >= t.expected : t.ready == l->n_conns;
+        if ((t.in_flight == 0 && complete) || load_now_us() >= limit)
             break;
         nap_until(load_now_us() + 5000);
     }
@@ -157,8 +158,10 @@ static double drain(struct load *l)
     sum_up(l, &t);
     const double waited_s = (double)(load_now_us() - from) / 1e6;
     owed(l, FAIL_MISSING_ACK, t.in_flight, 0, "SENDs unanswered", waited_s);
-    if (!exact)
+    if (!exact) {
+        owed(l, FAIL_LOGIN, l->n_conns, t.ready, "viewers not joined", waited_s);
         return waited_s;
+    }
     owed(l, FAIL_MISSING_RECV, t.expected, t.received, "deliveries missing", waited_s);
     owed(l, FAIL_SURPLUS_RECV, t.received, t.expected, "deliveries too many", waited_s);
     return waited_s;

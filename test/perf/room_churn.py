@@ -4,6 +4,7 @@ and memory must return to its level. The README describes the method."""
 import argparse
 import base64
 import concurrent.futures
+import os
 import pathlib
 import signal
 import sys
@@ -17,7 +18,8 @@ ROOM = "wlive"  # of wkload
 BULK = "bulk"  # a second room, whose large messages fill the buffers of those who do not read
 VIEWERS, SKIPPED = "wkim_room_viewers", "wkim_room_skipped_total"
 MIB = 1 << 20
-SLACK_BYTES = MIB  # for each node
+# What a node may keep after the first wave, in tables that have grown and caches of stored messages, and after the second.
+CACHE_BYTES, SLACK_BYTES = 5 * MIB, MIB // 2
 
 
 def total(server: Wkim, metric: str) -> float:
@@ -55,14 +57,14 @@ def read_direct_messages(viewer: Viewer, count: int) -> None:
     assert numbers == list(range(numbers[0], numbers[0] + count)), f"{viewer.uid} got the direct messages {numbers}"
 
 
-def wave(server: Wkim, viewers: int, seconds: float) -> None:
+def wave(server: Wkim, viewers: int, seconds: float, pairs: int) -> None:
     """wkload fails if a reading viewer or a pair sees a gap, a repetition or a closed connection."""
     stalled = stalled_viewers(server, max(6, viewers // 100))
     late_readers, api, direct, peak = stalled[:3], Api(server.http), 0, 0.0
     with concurrent.futures.ThreadPoolExecutor() as pool:
         room = pool.submit(server.load, "live", seconds, "--members", viewers, "--churn", viewers // 10, "--rate", 2)
         srv.wait_for(lambda: room.done() or total(server, VIEWERS) >= 0.9 * viewers, 60, "the audience")
-        chats = pool.submit(server.load, "pairs", seconds, "--pairs", 20, "--both", "--rate", 100, "--size", 32)
+        chats = pool.submit(server.load, "pairs", seconds, "--pairs", pairs, "--both", "--rate", 5 * pairs, "--size", 32)
         while not room.done():
             api.send_batch("friend", [viewer.uid for viewer in late_readers], b"hello")
             direct, peak = direct + 1, max(peak, heap(server))
@@ -83,30 +85,35 @@ def wave(server: Wkim, viewers: int, seconds: float) -> None:
     srv.wait_for(lambda: total(server, VIEWERS) == 0, what="all viewers to be gone")
 
 
+def heap_returns(server: Wkim, level: float, slack: int) -> float:
+    time.sleep(2)  # the result is the next level, which must not include what is still being freed
+    try:
+        srv.wait_for(lambda: heap(server) <= level + slack * len(server.nodes), 20, "memory to return to its level")
+    finally:
+        print(f"heap: {level / MIB:.2f} MiB before, {heap(server) / MIB:.2f} afterwards", flush=True)
+    return heap(server)
+
+
 def check(server: Wkim, viewers: int, seconds: float) -> None:
     for room in ROOM, BULK:
         open_room(server.nodes[0], room)
     cold = heap(server)
-    wave(server, viewers, 3)  # tables and caches grow to their working size
-    time.sleep(2)
-    level = heap(server)
-    wave(server, viewers, seconds)
-    try:
-        srv.wait_for(lambda: heap(server) <= level + SLACK_BYTES * len(server.nodes), 20, "memory to return to its level")
-    finally:
-        print(f"heap: {cold / MIB:.1f} MiB at the start, {level / MIB:.1f} after the first wave, "
-              f"{heap(server) / MIB:.1f} after the second")
+    wave(server, viewers, seconds, pairs=20)
+    level = heap_returns(server, cold, CACHE_BYTES)
+    wave(server, viewers, seconds, pairs=1)  # more stored messages would hide a small leak
+    heap_returns(server, level, SLACK_BYTES)
     server.stop()
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--viewers", type=int, default=15000)
-    parser.add_argument("--seconds", type=float, default=20)
+    parser.add_argument("--seconds", type=float, default=15, help="of each of the two waves")
     parser.add_argument("--nodes", type=int, default=3)
     args = parser.parse_args()
     if args.viewers < 10 or args.seconds < 1 or args.nodes < 1:
         parser.error("at least 10 viewers, 1 second and 1 node are needed")
+    os.environ["MALLOC_CONF"] = "tcache:false"  # jemalloc counts its per-thread caches as in use
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="wkim-churn-") as folder:
         try:

@@ -23,6 +23,7 @@
 #include "people.hpp"
 #include "push.hpp"
 #include "reader.hpp"
+#include "room.hpp"
 #include "service.hpp"
 #include "store.hpp"
 #include "stream.hpp"

@@ -61,3 +61,21 @@ func TestGroupsHaveRolesMutesAndMentions(t *testing.T) {
 	same(t, ok(bob.Add(ctx, id, "dan", "eve")), []string{"eve"})
 	must(t, bob.Disband(ctx, id))
 }
+
+func TestLiveRoomsHaveViewersAndAdmins(t *testing.T) {
+	ctx, node := start(t)
+	ann, backend := node.LiveRooms("ann"), node.BackendLiveRooms()
+	must(t, node.SetRoomOpen(ctx, "stage", true))
+	must(t, node.SetRoomSlowMode(ctx, "stage", 5))
+	same(t, ann.Join(ctx, "stage", wkim.DeviceApp, "").(*wkim.Error).Refusal, "not_connected")
+	client := dial(node)
+	defer client.Close()
+	same(t, client.login("ann", "secret"), 1)
+	must(t, ann.Join(ctx, "stage", wkim.DeviceApp, ""))
+	same(t, ok(ann.Info(ctx, "stage")), wkim.LiveRoomInfo{Open: true, SlowMode: 5, Viewers: 1})
+	same(t, ann.Mute(ctx, "stage", "eve", wkim.MuteAlways).(*wkim.Error).Refusal, "forbidden")
+	must(t, backend.SetRole(ctx, "stage", "ann", wkim.RoleAdmin))
+	must(t, ann.Mute(ctx, "stage", "eve", wkim.MuteAlways))
+	must(t, ann.Leave(ctx, "stage", wkim.DeviceApp, ""))
+	eventually(t, func() bool { return ok(backend.Info(ctx, "stage")).Viewers == 0 })
+}

@@ -428,6 +428,25 @@ static void people_and_groups()
     close(client);
 }
 
+static void live_rooms()
+{
+    Node node = Node::start({.data_dir = "live"}).value();
+    LiveRooms backend(node), ann(node, "ann");
+    LiveRooms::set_open(node, "stage").get();
+    LiveRooms::set_slow_mode(node, "stage", 5).get();
+    CHECK(ann.join("stage", WKIM_DEVICE_APP).result().error().refusal == "not_connected");
+    const int client = log_in(node, "ann");
+    ann.join("stage", WKIM_DEVICE_APP).get();
+    const LiveRoomInfo info = ann.info("stage").get();
+    CHECK(info.open && info.slow_mode == 5 && info.viewers == 1);
+    CHECK(ann.mute("stage", "eve").result().error().refusal == "forbidden");
+    backend.set_role("stage", "ann", WKIM_ROLE_ADMIN).get();
+    ann.mute("stage", "eve").get();
+    ann.leave("stage", WKIM_DEVICE_APP).get();
+    EVENTUALLY(node, backend.info("stage").get().viewers == 0);
+    close(client);
+}
+
 static void a_reported_sender_is_erased()
 {
     const Options options{.config = {{"rootDir", "reports"},
@@ -509,6 +528,7 @@ int main()
     hooks_and_data_source();
     inbox_and_push();
     people_and_groups();
+    live_rooms();
     a_reported_sender_is_erased();
     ranges_yield_each_item_once();
     services_form_a_cluster();

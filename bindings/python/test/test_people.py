@@ -73,6 +73,26 @@ class Embedded(Served):
         groups.disband(team, login_uid="bob")
         self.assertEqual(self.refusal(groups.info, team, login_uid="bob"), "channel_not_accessible")
 
+    def test_a_live_room_has_viewers_and_admins(self):
+        node = self.open()
+        rooms = node.live_rooms
+        rooms.configure("stage", open=True)
+        node.set_channel("stage", channel_type=9, flags=wkim.ChannelFlag.LARGE)
+        rooms.configure("stage", slow_mode=5)
+        self.assertEqual(node.channel("stage", channel_type=9).flags, wkim.ChannelFlag.LARGE)
+        self.assertRaisesRegex(wkim.Error, "slow_mode", rooms.configure, "stage", slow_mode=3601)
+        self.assertEqual(self.refusal(rooms.join, "stage", "eve", device_flag=1), "not_connected")
+        eve = self.enter(SyncClient(self.service.address("wsAddr"), "eve", device_flag=1))
+        rooms.join("stage", "eve", device_flag=1)
+        self.assertEqual(rooms.info("stage", login_uid="ann"), wkim.LiveRoomInfo(open=True, slow_mode=5, viewers=1))
+        rooms.leave("stage", "eve", device_flag=1)
+        self.assertEqual(self.refusal(rooms.mute, "stage", "eve", login_uid="ann"), "forbidden")
+        rooms.set_role("stage", "ann", wkim.Role.ADMIN)
+        rooms.mute("stage", "eve", login_uid="ann")
+        with self.assertRaises(wkim.Refused) as caught:
+            eve.send("stage", "hi", channel_type=9)
+        self.assertEqual(caught.exception.reason, wkim.Reason.SEND_BAN)
+
     def test_a_silenced_banned_or_nameless_owner_changes_nothing(self):
         node = self.open()
         groups, people = node.groups, node.people

@@ -18,9 +18,10 @@ from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
                        TraceStored)
-from ._social import GroupEvent, GroupInfo, NewGroup, Profile, Report
+from ._social import GroupEvent, GroupInfo, LiveRoomInfo, NewGroup, Profile, Report
 from ._updates import CatchUpPage, Reaction, UpdatePage
-from .node import Cluster, Groups, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter, Updates
+from .node import (Cluster, Groups, LiveRooms, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter,
+                   Updates)
 
 __version__: str = _version()
 __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPosition", "ChannelType", "Cluster",
@@ -38,4 +39,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "Change", "ChangeKind",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
-           "BackupStatus", "RemoteNode"]
+           "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRooms"]

@@ -59,6 +59,13 @@ class GroupInfo:
 
 
 @growing(frozen=True)
+class LiveRoomInfo:
+    open: bool
+    slow_mode: int  # seconds
+    viewers: int  # connections
+
+
+@growing(frozen=True)
 class GroupEvent:
     """An item of group.change.  The optional fields belong to single actions."""
     action: str  # create, add, remove, leave, role, mute, settings or disband
@@ -106,3 +113,8 @@ def read_group(reply: int) -> GroupInfo:
                      muted={m.uid: m.mute_until for m in members if m.mute_until}, member_count=group.member_count,
                      who_adds=GroupWho(group.who_adds), who_sends=GroupWho(group.who_sends),
                      max_members=group.max_members)
+
+
+def read_room(reply: int) -> LiveRoomInfo:
+    room = _abi.read_room(LIB.wkim_reply_room(reply))
+    return LiveRoomInfo(open=bool(room.open), slow_mode=room.slow_mode, viewers=room.viewers)

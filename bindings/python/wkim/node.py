@@ -25,6 +25,7 @@ from ._async_messages import MessageCalls
 from ._async_messages import StreamWriter as StreamWriter
 from ._async_people import People as People
 from ._async_push import PushRegistry as PushRegistry
+from ._async_rooms import LiveRooms as LiveRooms
 from ._async_store import Store as Store
 from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
@@ -149,6 +150,11 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     def groups(self) -> Groups:
         """Groups with an owner, admins and muted members."""
         return Groups(self)
+
+    @Overridable
+    def live_rooms(self) -> LiveRooms:
+        """Live rooms, which anybody may watch."""
+        return LiveRooms(self)
 
     @Overridable
     def feed(self) -> Feed:

@@ -50,14 +50,34 @@ void wk_manager_channels(struct wk_req *r)
     wk_page_search(page, &query, wk_page_answer_items);
 }
 
+static void channels_on_room(struct wk_http_call *c, const wkim_reply *reply)
+{
+    json_t *row = json_array_get(((struct wk_page *)c->req->state)->rows, 0);
+    const wkim_room *room = wkim_reply_room(reply);
+
+    if (room && (room->open || room->slow_mode) &&
+        json_object_update_new(row, json_pack("{s:b, s:i, s:I}", "open", room->open, "slow_mode",
+                                              (int)room->slow_mode, "viewers",
+                                              (json_int_t)room->viewers)) != 0)
+        wk_answer_code(c->req, WKIM_ENOMEM, NULL);
+    else if (wkim_reply_code(reply) == WKIM_ENOTFOUND || !wk_answer_failed(c, reply))
+        wk_respond(c->req, 200, json_incref(row));
+}
+
 static void channels_answer_one(struct wk_page *page)
 {
+    struct wk_req *r = page->req;
     const wkim_group *g = page->req->group ? wkim_reply_group(page->req->group) : NULL;
     json_t *row = json_array_get(page->rows, 0);
     const bool managed = g && (g->owner.n || g->max_members || g->who_sends != WKIM_GROUP_ALL);
 
     if (!row)
         wk_page_refuse(page->req, 404, "channel not found");
+    else if (wk_req_query_u8(r, "channel_type") == WKIM_CHANNEL_LIVE &&
+             wk_room_check(wk_req_node(r), -1, -1) == WKIM_OK)
+        wk_page_call(r, channels_on_room,
+                     wkim_room_get(wk_req_node(r), WK_LIT(""), wk_req_query(r, "channel_id"),
+                                   wk_req_queue(r), WKIM_TAG(&r->call)));
     else if (managed &&
              json_object_update_new(
                  row, json_pack("{s:o, s:s, s:s, s:I}", "owner", wk_doc_text(g->owner), "who_adds",

@@ -23,6 +23,7 @@ export function metrics(): Metric[] {
   return [
     { name: 'connections', title: t('Connections', '连接数'), format: count },
     { name: 'online_users', title: t('Online users', '在线用户'), format: count },
+    { name: 'room_viewers', title: t('Room viewers', '直播间观众'), format: count },
     { name: 'messages_in_rate', title: t('Messages in / s', '每秒接收消息'), format: count },
     { name: 'messages_out_rate', title: t('Messages out / s', '每秒投递消息'), format: count },
     { name: 'ack_p99_ms', title: t('Send latency, p99', '发送延迟 p99'), format: duration, combine: Math.max },

@@ -31,6 +31,19 @@ export interface Channel extends ChannelKey, Record<Flag, boolean> {
   who_adds?: string;
   who_sends?: string;
   max_members?: number;
+  /** Present in a live room. */
+  open?: boolean;
+  slow_mode?: number;
+  viewers?: number;
+}
+
+function roomFacts({ open, slow_mode, viewers }: Channel): [string, ReactNode][] {
+  if (viewers === undefined) return [];
+  return [
+    [t('Live room', '直播间'), open ? t('Open', '开放') : t('Closed', '关闭')],
+    [t('Viewers', '观众'), count(viewers)],
+    [t('Slow mode', '慢速模式'), slow_mode ? t(`${slow_mode} s`, `${slow_mode} 秒`) : t('Off', '关闭')],
+  ];
 }
 
 function groupFacts({ owner, who_adds, who_sends, max_members }: Channel): [string, ReactNode][] {
@@ -188,6 +201,7 @@ export function ChannelPage(): ReactNode {
                   [t('Created', '创建时间'), <Time ms={channel.created_ms} />],
                   [t('Slot', '槽'), <SlotLink id={channel.slot} />],
                   ...groupFacts(channel),
+                  ...roomFacts(channel),
                 ]}
               />
             </Card>

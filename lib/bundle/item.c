@@ -110,6 +110,8 @@ static const struct field {
     OPTIONAL(history_joined, K(CHANNEL), BOOL),
     OPTIONAL(send_ban_direct, K(CHANNEL), BOOL),
     OPTIONAL(send_bans_lifted, K(CHANNEL), U64),
+    OPTIONAL(open, K(CHANNEL), BOOL),
+    OPTIONAL(slow_mode, K(CHANNEL), U32),
     OPTIONAL(member_id, K(MEMBER), U64),
     OPTIONAL(join_seq, K(MEMBER) | K(CONVERSATION), U64),
     OPTIONAL(first_seq, K(LOG), U64),

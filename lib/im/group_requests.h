@@ -21,7 +21,8 @@ IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_RULES_FIELDS(X) X(flag, current) X(flag, admins_mute) X(str, accounts)
 IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 
-#define IM_GROUP_USER_FIELDS(X) X(key, key) X(str, uid)
+/* mute_until: what IM_GROUP_FORGET leaves of an entry in a live channel. */
+#define IM_GROUP_USER_FIELDS(X) X(key, key) X(str, uid) X(tagged, mute_until)
 IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
 
 /* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members. */

@@ -10,10 +10,10 @@
 enum im_conv_action { IM_CONV_CONFIGURE = 1, IM_CONV_CLEAR_TO = 2, IM_CONV_READ_TO = 3 };
 
 /* clang-format off */
-/* The leader sets now_ms and last_seq.  fields: enum wkim_conversation_field. */
+/* The leader sets now_ms, last_seq and the channel's open.  fields: enum wkim_conversation_field. */
 #define IM_CONV_STATE_FIELDS(X) \
     X(uid, uid) X(key, key) X(u8, action) X(u64, seq) X(u64, now_ms) X(u64, last_seq) \
-    X(flag, enforce) X(u8, fields) X(u64, mute_until) X(flag, pinned) X(str, extra)
+    X(flag, enforce) X(u8, fields) X(u64, mute_until) X(flag, pinned) X(str, extra) X(tagged, open)
 IM_REQUEST(im_conv_state, IM_CONV_STATE_FIELDS)
 
 /* Follows an im_conv_row whose `state` has this bit, which happens only from feature level 3. */

@@ -218,7 +218,7 @@ static bool check_owner(struct replica *r, struct wk_channel_key key, struct wk_
     wk_buf_clear(row);
     (void)wk_channel_get(r->store, 0, &key, &channel);
     assert_int_equal(im_roles_read(r->store, 0, &key, row), WKIM_OK);
-    assert_int_equal(channel.has_roles, im_roles_valid(wk_buf_slice(row)));
+    assert_int_equal(channel.has_roles, im_roles_valid(key.type, wk_buf_slice(row)));
     const struct im_roles roles = im_roles_from(wk_buf_slice(row));
     assert_int_equal(im_roles_owner(roles).n > 0, roles.owned && channel.n_subscribers);
     for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {

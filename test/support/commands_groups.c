@@ -36,6 +36,9 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
         r.action = r.who_adds ? WKIM_GROUP_STAY_OUT : WKIM_GROUP_UNBAN;
         r.ban = r.who_sends;
     }
+    if (current && !c->named.id.p && r.key.id.p[1] == '3' &&
+        (r.action == WKIM_GROUP_MUTE || (r.action == WKIM_GROUP_ROLE && r.role != WKIM_ROLE_OWNER)))
+        r.key.type = WKIM_CHANNEL_LIVE;
     const struct im_heir heir = im_heir_of(WK_LIT("u1"), r.who_sends);
     const struct im_group_rules rules = { .current = true,
                                           .admins_mute = r.webhook,

@@ -8,7 +8,7 @@
 
 /* Any thread.  Results borrow from the row; an empty row gives the defaults. */
 struct im_roles im_roles_from(wkim_slice row);
-bool im_roles_valid(wkim_slice row);
+bool im_roles_valid(uint8_t channel_type, wkim_slice row);
 /* Appends the stored row, if there is one. */
 int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
                   struct wk_buf *row);

@@ -10,7 +10,7 @@ struct im_roles im_roles_from(wkim_slice row)
                                                             : (struct im_roles){ .owned = false };
 }
 
-bool im_roles_valid(wkim_slice row)
+bool im_roles_valid(uint8_t channel_type, wkim_slice row)
 {
     wkim_slice previous = WK_LIT("");
     struct im_standing s;
@@ -26,7 +26,9 @@ bool im_roles_valid(wkim_slice row)
             return false;
         owners += s.role == WKIM_ROLE_OWNER;
     }
-    return !c.bad && owners <= roles.owned;
+    return !c.bad && owners <= roles.owned &&
+           (channel_type == WKIM_CHANNEL_LIVE ? !roles.owned && !roles.admins_send
+                                              : channel_type == WKIM_CHANNEL_GROUP);
 }
 
 int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,

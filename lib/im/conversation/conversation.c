@@ -181,6 +181,7 @@ struct position {
     struct wk_channel_key key;
     uint8_t kind;
     uint64_t n, now_ms, last;
+    bool open;
 };
 
 static int conversation_decode(struct position *p, wkim_slice in, bool with_last)
@@ -193,6 +194,7 @@ static int conversation_decode(struct position *p, wkim_slice in, bool with_last
     p->n = wk_cursor_u64(&c);
     p->now_ms = wk_cursor_u64(&c);
     p->last = with_last ? wk_cursor_u64(&c) : 0;
+    p->open = wk_cursor_left(&c);
     return c.bad || !wk_uid_fits(p->uid) ? WKIM_EPROTO : WKIM_OK;
 }
 
@@ -226,7 +228,7 @@ int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct 
     bool fresh = rc == WKIM_ENOTFOUND;
     if (fresh) {
         if (p.kind == IM_CONV_HIDE || p.kind == IM_CONV_DROP ||
-            (p.last == 0 && p.kind != IM_CONV_SHOW))
+            ((p.last == 0 || p.open) && p.kind != IM_CONV_SHOW))
             return WKIM_OK;
         row = (struct wk_row_conversation){ .created_ms = p.now_ms };
     } else if (rc != WKIM_OK) {
@@ -273,6 +275,7 @@ static void conversation_asked(struct wk_call *c)
     struct wk_call *w = a->waiting;
     struct im_slot *is = a->is;
     uint64_t last = c->number[0], gaps = c->number[1];
+    const bool open = c->out.n;
     int rc = c->code;
 
     wk_call_fini(c);
@@ -291,6 +294,8 @@ static void conversation_asked(struct wk_call *c)
     wk_buf_u64(&in, p.n < last ? p.n + gaps : p.n); /* the log counts sequence numbers */
     wk_buf_u64(&in, p.now_ms);
     wk_buf_u64(&in, last);
+    if (open)
+        wk_buf_u8(&in, true);
     im_propose_next(is, w, IM_CONV_POSITION, &in);
 }
 
@@ -303,8 +308,8 @@ enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c)
     c->code = conversation_decode(&p, wk_blob_slice(c->in), false);
     if (c->code != WKIM_OK || (is->im->opt.conversations_off && !im_key_id(&p.key).command))
         return WK_CALL_DONE; /* without conversations there is nothing to move */
-    im_last_encode(&b,
-                   &(struct im_last){ .key = p.key, .count = p.kind == IM_CONV_SET ? p.n : 0 });
+    im_last_encode(&b, &(struct im_last){ .key = p.key, .count = p.kind == IM_CONV_SET ? p.n : 0,
+                                          .asks_open = p.key.type == WKIM_CHANNEL_LIVE });
     struct ask *a = wk_calloc(1, sizeof(*a));
     struct wk_blob *in = a && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
     wk_buf_fini(&b);

@@ -49,7 +49,7 @@ int im_conv_state_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
         row.deleted = false;
         row.activated = true;
         state_stamp(&row, r.now_ms);
-    } else if (r.action == IM_CONV_READ_TO && seq > row.read_seq) {
+    } else if (r.action == IM_CONV_READ_TO && seq > row.read_seq && (rc == WKIM_OK || !r.open)) {
         row.read_seq = seq;
     } else {
         return WKIM_OK;

@@ -58,7 +58,9 @@ static int find_mute(struct finding *f, const struct wk_browse_row *row)
 
     im_channel_key_decode(&key, &r.key);
     const struct im_standing s = im_roles_find(im_roles_from(row->u.record), f->uid);
-    if (s.absent && !(f->keeps_record && im_is_muted(s, im_wall_ms(f->is->im)))) {
+    r.mute_until = f->keeps_record && im_is_muted(s, im_wall_ms(f->is->im)) ? s.mute_until : 0;
+    if (r.key.type == WKIM_CHANNEL_LIVE ? s.role > WKIM_ROLE_MEMBER || s.mute_until != r.mute_until
+                                        : s.absent && !r.mute_until) {
         im_group_user_encode(&f->request, &r);
         find_emit(f, IM_GROUP_FORGET);
     }

@@ -259,7 +259,9 @@ static int change_member(struct im_feed_page *p, const struct im_change *c)
 
     if (rc == WKIM_OK)
         change_number(&p->json, "created_ms", row.created_ms);
-    return rc == WKIM_OK && c->list == WK_LIST_SUBSCRIBER ? change_standing(p, c) : rc;
+    return rc == WKIM_OK && c->list == WK_LIST_SUBSCRIBER && c->channel.type == WKIM_CHANNEL_GROUP
+               ? change_standing(p, c)
+               : rc;
 }
 
 static int change_channel(struct im_feed_page *p, const struct im_change *c)
@@ -274,7 +276,11 @@ static int change_channel(struct im_feed_page *p, const struct im_change *c)
     change_bool(&p->json, "large", row.large);
     change_bool(&p->json, "allow_stranger", row.allow_stranger);
     change_decimal(&p->json, "floor", row.retained_from ? row.retained_from - 1 : 0);
-    return row.has_roles ? change_group(p, c) : rc;
+    if (row.open || row.slow_mode_s) {
+        change_bool(&p->json, "open", row.open);
+        change_number(&p->json, "slow_mode", row.slow_mode_s);
+    }
+    return row.has_roles && c->channel.type == WKIM_CHANNEL_GROUP ? change_group(p, c) : rc;
 }
 
 /* A part of the channel, because a released consumer stops at a kind that it does not know. */

@@ -5,6 +5,7 @@
 #include "im/actor.h"
 #include "im/charge.h"
 #include "im/level.h"
+#include "im/message/check.h"
 #include "im/relation.h"
 
 struct admission {
@@ -203,16 +204,31 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
     return rc == WKIM_OK ? admit_ask(is, c, ch, r) : rc;
 }
 
-enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c)
+static void admit_checked(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                          size_t n)
 {
     struct im_group_change r;
     int rc = im_group_parse(&r, wk_blob_slice(c->in));
 
+    if (n && v->code != WKIM_OK)
+        rc = v->code == WKIM_EDENIED ? IM_GROUP_NO_ACCESS : v->code;
     if (rc == WKIM_OK)
         rc = admit_start(is, c, &r);
     im_channel_trim(is);
     if (rc == WKIM_OK)
-        return WK_CALL_PENDING;
+        return;
     im_group_result(c, rc);
-    return WK_CALL_DONE;
+    wk_call_finish(c);
+}
+
+enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c)
+{
+    const wkim_slice in = wk_blob_slice(c->in);
+    struct im_group_change r;
+
+    /* The judge knows only the stored deny list. */
+    if (is->im->opt.source.members && im_group_parse(&r, in) == WKIM_OK && r.actor.n)
+        return im_check_start(is, c, &(struct im_check){ r.actor, in, 1, .then = admit_checked });
+    admit_checked(is, c, NULL, 0);
+    return WK_CALL_PENDING;
 }

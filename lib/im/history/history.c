@@ -356,6 +356,7 @@ static int history_count_gaps(void *arg, uint64_t seq, wkim_slice record)
 
 static void history_last_read(struct im_slot *is, struct wk_call *c)
 {
+    struct wk_row_channel row = { 0 };
     struct im_last request;
     struct find f;
 
@@ -372,6 +373,9 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
         rc = im_gaps_scan(&g, f.b.first, f.b.last, true, history_count_gaps, &gaps);
     if (rc >= 0)
         rc = im_events_annotate(is, &c->out, false, false, im_page_room(c));
+    if (request.asks_open &&
+        wk_channel_get(wk_slot_store(is->slot), c->slot, &request.key, &row) == WKIM_OK && row.open)
+        wk_buf_u8(&c->out, true);
     c->number[0] = rc >= 0 ? f.b.last : 0;
     c->number[1] = gaps.count;
     c->code = rc < 0 ? rc : WKIM_OK;

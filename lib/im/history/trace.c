@@ -36,6 +36,7 @@ struct story {
     struct wk_buf row;          /* the stored record */
     struct wk_record record;
     bool stored;
+    bool live;                  /* the channel is open, and nothing is recorded of viewers */
     struct im_recent_sent sent; /* id.n 0: not known; borrowed from the items */
     struct refusal refusals[IM_REFUSALS_TOLD]; /* oldest first */
     uint32_t n_refusals;
@@ -247,6 +248,7 @@ static void trace_put_webhook(struct story *s, struct wk_buf *out, enum im_pendi
                                       PENDING_LOOKS, &key, s->record.message_seq);
     const char *state = s->given_up[what]                      ? "given_up"
                         : found == 1                           ? "queued"
+                        : s->live && what == IM_PENDING_OFFLINE ? "off"
                         : found < 0                            ? "unknown"
                         : im_pending_wanted(s->is->im, what) ? "done"
                                                                : "off";
@@ -297,9 +299,10 @@ static void trace_put_way(struct story *s, struct wk_buf *out)
         wk_json_string(out, s->record.client_msg_no);
     }
     trace_put_stored(s, out);
-    trace_put_receivers(s, out, &id, s->members,
-                        s->stored ? s->record.from_uid : wk_slice(NULL, 0),
-                        s->stored ? s->record.timestamp_ms : s->sent.wall_ms);
+    if (!s->live)
+        trace_put_receivers(s, out, &id, s->members,
+                            s->stored ? s->record.from_uid : wk_slice(NULL, 0),
+                            s->stored ? s->record.timestamp_ms : s->sent.wall_ms);
     wk_buf_u8(out, ',');
 }
 
@@ -361,8 +364,11 @@ static int trace_find_record(struct story *s, const struct wk_call *c)
 static void trace_read(struct im_slot *is, struct wk_call *c)
 {
     struct story *s = c->mark;
-    (void)is;
+    const struct wk_channel_key base = { s->key.type, trace_base_of(s->key.type, s->key.id) };
+    struct wk_row_channel row;
 
+    s->live = base.type == WKIM_CHANNEL_LIVE && base.id.n &&
+              wk_channel_get(wk_slot_store(is->slot), c->slot, &base, &row) == WKIM_OK && row.open;
     trace_take_items(s);
     if (s->key.id.n && c->stage != RECALL_BY_ID)
         c->code = trace_find_record(s, c);

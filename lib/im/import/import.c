@@ -96,6 +96,10 @@ static int import_channel(struct import *i)
         ch->row.send_ban_direct = wk_cursor_u8(&i->row) && ch->row.send_ban;
         ch->row.send_bans_lifted = wk_cursor_u64(&i->row);
     }
+    if (ch->type == WKIM_CHANNEL_LIVE) {
+        ch->row.open = wk_cursor_left(&i->row) && wk_cursor_u8(&i->row);
+        ch->row.slow_mode_s = wk_cursor_left(&i->row) ? wk_cursor_u32(&i->row) : 0;
+    }
     ch->row.exists |= i->what == IM_IMPORT_CHANNEL;
     ch->row.created_ms = created_ms;
     ch->row.updated_ms = updated_ms;
@@ -143,7 +147,7 @@ static int import_group(struct import *i)
     int rc = import_channel_of(i, &e.ch);
     const wkim_slice row = wk_cursor_rest(&i->row);
 
-    if (rc != WKIM_OK || e.ch->type != WKIM_CHANNEL_GROUP || !im_roles_valid(row))
+    if (rc != WKIM_OK || !im_roles_valid(e.ch->type, row))
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
     const struct im_roles here = im_roles_of(e.ch);
     struct im_roles roles = im_roles_from(row);

@@ -63,6 +63,7 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
     if (v->first_seq <= x->deleted_seq)
         v->first_seq = x->deleted_seq + 1;
     v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];
+    v->open = row.open;
     v->members = v->from_source ? v->from_source->n : row.n_subscribers;
     return rc;
 }
@@ -106,7 +107,7 @@ int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_s
     if (rc == WKIM_OK)
         rc = im_code_of_reason(im_refusal_reason(im_may(&actor, WKIM_ACTION_READ)));
     im_known_fini(&known);
-    return rc;
+    return rc == WKIM_EDENIED && key->type == WKIM_CHANNEL_LIVE ? WKIM_EAGAIN : rc; /* if open */
 }
 
 bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *row)

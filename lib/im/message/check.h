@@ -17,6 +17,7 @@ enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slic
 struct im_verdict {
     int code;           /* WKIM_OK, WKIM_EDENIED, or why it is not known */
     bool forbidden;     /* IM_ACTION_ADMINISTER is denied to a user who may read */
+    bool open;          /* a live channel that anybody may read: it shows no list of people */
     uint64_t first_seq; /* earlier messages are hidden */
     uint64_t members;
     struct im_members *from_source; /* the subscribers, if a data source supplies them */

@@ -92,9 +92,9 @@ static void enforce_members(struct im_slot *is, struct wk_call *c, const struct 
     (void)n;
 
     (void)im_members_as_decode(&r, wk_blob_slice(c->in));
-    c->code = v->code;
-    if (v->code != WKIM_OK || v->from_source) {
-        if (v->code == WKIM_OK)
+    c->code = v->open ? WKIM_EDENIED : v->code;
+    if (c->code != WKIM_OK || v->from_source) {
+        if (c->code == WKIM_OK)
             enforce_page_of_source(c, v->from_source, r);
         wk_call_finish(c);
         return;

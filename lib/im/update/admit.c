@@ -28,13 +28,14 @@ static void admit_read_done(struct im_slot *is, struct wk_call *c)
 
 /* Here and below, WKIM_OK means that the call has been taken. */
 static int admit_read(struct im_slot *is, struct wk_call *c, uint64_t first_seq,
-                      struct im_members *from_source)
+                      struct im_members *from_source, bool open)
 {
     struct im_update_view *view = c->mark = wk_malloc(sizeof(*view));
 
     if (!view)
         return WKIM_ENOMEM;
-    *view = (struct im_update_view){ first_seq, from_source ? im_members_ref(from_source) : NULL };
+    *view = (struct im_update_view){ first_seq, from_source ? im_members_ref(from_source) : NULL,
+                                     open };
     if (im_read_small(is, c, WK_LIT(""), im_update_read, admit_read_done) == WK_CALL_DONE)
         admit_read_done(is, c);
     return WKIM_OK;
@@ -89,7 +90,7 @@ static int admit_found(struct lookup *l)
     if (l->waiting->op == IM_REACTION_USERS) {
         l->waiting->number[0] = r.message_seq;
         wk_call_fini(&l->call);
-        const int rc = admit_read(l->is, l->waiting, l->first_seq, NULL);
+        const int rc = admit_read(l->is, l->waiting, l->first_seq, NULL, false);
         if (rc == WKIM_OK)
             wk_free(l);
         return rc;
@@ -149,10 +150,11 @@ static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verd
 {
     struct wk_buf in = WK_BUF_INIT;
 
-    if ((c->op == IM_READ_MARK || c->op == IM_RECEIPTS) && v->members > WKIM_RECEIPT_MEMBERS_MAX)
+    if ((c->op == IM_READ_MARK || c->op == IM_RECEIPTS) &&
+        (v->open || v->members > WKIM_RECEIPT_MEMBERS_MAX))
         return IM_UPDATE_CHANNEL_LARGE;
     if (c->op == IM_UPDATES || c->op == IM_RECEIPTS || c->op == IM_REACTION_COUNTS)
-        return admit_read(is, c, v->first_seq, v->from_source);
+        return admit_read(is, c, v->first_seq, v->from_source, v->open);
     struct lookup *l = wk_malloc(sizeof(*l));
     if (!l)
         return WKIM_ENOMEM;

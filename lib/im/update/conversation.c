@@ -79,6 +79,7 @@ static void conversation_got_last(struct wk_call *q)
     struct admission *a = WK_CONTAINER(q, struct admission, question);
 
     a->request.last_seq = q->number[0];
+    a->request.open = q->out.n;
     a->call->mark = a;
     if (q->code != WKIM_OK || q->number[0] || !a->request.enforce ||
         a->request.action != IM_CONV_CONFIGURE ||
@@ -93,7 +94,8 @@ static void conversation_ask_last(struct admission *a)
 {
     struct wk_buf in = WK_BUF_INIT;
 
-    im_last_encode(&in, &(struct im_last){ .key = a->request.key });
+    im_last_encode(&in, &(struct im_last){ .key = a->request.key,
+                                           .asks_open = a->request.key.type == WKIM_CHANNEL_LIVE });
     conversation_ask(a, IM_MESSAGE_LAST, &in, conversation_got_last);
 }
 

@@ -170,6 +170,8 @@ static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
 {
     const struct im_update_view *view = r->call->mark;
 
+    if (view->hides_receipts)
+        return 0;
     /* Members of a large group leave the data source without a command that removes the row. */
     if (view->from_source && !im_members_has(view->from_source, uid) &&
         !wk_slice_eq(im_key_id(&r->u.key).uids[0], uid))

@@ -81,6 +81,7 @@ int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
 struct im_update_view {
     uint64_t first_seq;             /* earlier messages are hidden */
     struct im_members *from_source; /* the subscribers, if a data source supplies them */
+    bool hides_receipts;
 };
 void im_update_read(struct im_slot *is, struct wk_call *c);
 /* conversation.c */

@@ -143,6 +143,7 @@ static int export_channel(void *arg, const struct wk_browse_row *k)
         .allow_stranger = r.allow_stranger, .implicit = !r.exists, .created_ms = r.created_ms,
         .updated_ms = r.updated_ms, .conversations = r.conversations,
         .send_ban_direct = r.send_ban_direct, .send_bans_lifted = r.send_bans_lifted,
+        .open = r.open, .slow_mode = r.slow_mode_s,
         .members_version = r.members_version, .subscribers = r.n_subscribers,
         .keep_set = r.keep.set, .keep_age_s = r.keep.age_s, .keep_messages = r.keep.messages,
         .keep_bytes = r.keep.bytes, .history_all = r.history == WK_HISTORY_ALL,

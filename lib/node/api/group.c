@@ -36,7 +36,8 @@ static const struct {
                                   "member is the owner: give that role to another member first" },
     [IM_GROUP_OTHER_REQUEST] = { WKIM_ECONFLICT, "idempotency_conflict",
                                  "request_id was used with another name or other uids" },
-    [IM_GROUP_NOT_OPEN] = { WKIM_EDENIED, "channel_not_accessible", "there is no such open room" },
+    [IM_GROUP_NOT_OPEN] = { WKIM_EINVAL, "invalid_request",
+                            "channel_type must be 2, or 9 for a room that is open" },
 };
 
 const wkim_group_result *wkim_reply_group_result(const wkim_reply *r)

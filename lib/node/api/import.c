@@ -243,7 +243,9 @@ static int import_check_item(void *node, const struct wk_item *item)
     if ((item->command == WK_CONVERSATION_SUSPENDED || item->kind > WK_ITEM_PUSH_DEVICE) &&
         wkim_node_level(node) < WK_LEVEL_4)
         return WKIM_EUNSUPPORTED;
-    if ((item->send_ban_direct || item->send_bans_lifted) && wkim_node_level(node) < WK_LEVEL_5)
+    if ((item->send_ban_direct || item->send_bans_lifted || item->open || item->slow_mode ||
+         (roles.n && item->channel_type == WKIM_CHANNEL_LIVE)) &&
+        wkim_node_level(node) < WK_LEVEL_5)
         return WKIM_EUNSUPPORTED;
     if (item->kind >= WK_ITEM_PROFILE && wkim_node_level(node) < WK_LEVEL_4)
         return WKIM_EUNSUPPORTED;

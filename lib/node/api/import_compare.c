@@ -130,6 +130,7 @@ static int compare_channel(struct place *p, const struct wk_item *item)
 
     p->same = !set || (r.ban == item->ban && r.large == item->large && r.disband == item->disband &&
                        r.send_ban == item->send_ban && r.allow_stranger == item->allow_stranger);
+    p->same &= !set || (r.open == item->open && r.slow_mode_s == item->slow_mode);
     if (set && r.history)
         p->same &= r.history == WK_HISTORY_ALL ? !item->history_joined : !item->history_all;
     return rc;

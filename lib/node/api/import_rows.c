@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "im/channel/roles.h"
+#include "im/flag_requests.h"
 #include "im/answer.h"
 #include "im/erasure/erasure.h"
 #include "im/profile.h"
@@ -142,6 +143,11 @@ static int import_revocation(struct importing *i, const struct wk_item *item)
 
 static int import_channel(struct importing *i, const struct wk_item *item)
 {
+    const bool live = item->open || item->slow_mode;
+
+    if (live && (item->channel_type != WKIM_CHANNEL_LIVE || item->slow_mode > IM_SLOW_MODE_MAX_S ||
+                 wkim_channel_name_check(item->channel_id) == WKIM_ID_RESERVED))
+        return import_leave_out(i, item, "it cannot have this open or slow_mode");
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     wk_buf_u64(&i->row, (item->ban ? WKIM_CHANNEL_FLAG_BAN : 0u) |
                             (item->disband ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
@@ -151,9 +157,11 @@ static int import_channel(struct importing *i, const struct wk_item *item)
                             (item->history_joined ? WKIM_CHANNEL_FLAG_HISTORY_JOINED : 0u) |
                             (item->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u));
     import_times(i, item);
-    if (item->send_ban_direct || item->send_bans_lifted) {
+    if (item->send_ban_direct || item->send_bans_lifted || live) {
         wk_buf_u8(&i->row, item->send_ban_direct);
         wk_buf_u64(&i->row, item->send_bans_lifted);
+        wk_buf_u8(&i->row, item->open);
+        wk_buf_u32(&i->row, item->slow_mode);
     }
     return import_put(i, item, item->implicit ? IM_IMPORT_FLAGS : IM_IMPORT_CHANNEL);
 }
@@ -173,7 +181,7 @@ static int import_member(struct importing *i, const struct wk_item *item)
 
 static int import_group(struct importing *i, const struct wk_item *item)
 {
-    if (item->channel_type != WKIM_CHANNEL_GROUP || !im_roles_valid(item->value))
+    if (!im_roles_valid(item->channel_type, item->value))
         return import_leave_out(i, item, "its value is not the roles of a group");
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     wk_buf_bytes(&i->row, item->value.p, item->value.n);

@@ -63,7 +63,7 @@ func TestGroupsHaveRolesMutesAndMentions(t *testing.T) {
 }
 
 func TestLiveRoomsHaveViewersAndAdmins(t *testing.T) {
-	ctx, node := start(t)
+	ctx, node := startWith(t, wkim.Options{Listen: anyPort})
 	ann, backend := node.LiveRooms("ann"), node.BackendLiveRooms()
 	must(t, node.SetRoomOpen(ctx, "stage", true))
 	must(t, node.SetRoomSlowMode(ctx, "stage", 5))

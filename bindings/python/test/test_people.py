@@ -77,9 +77,9 @@ class Embedded(Served):
         node = self.open()
         rooms = node.live_rooms
         rooms.configure("stage", open=True)
-        node.set_channel("stage", channel_type=9, flags=wkim.ChannelFlag.LARGE)
+        node.channel_set("stage", channel_type=9, flags=wkim.ChannelFlag.LARGE)
         rooms.configure("stage", slow_mode=5)
-        self.assertEqual(node.channel("stage", channel_type=9).flags, wkim.ChannelFlag.LARGE)
+        self.assertEqual(node.channel_get("stage", channel_type=9).flags, wkim.ChannelFlag.LARGE)
         self.assertRaisesRegex(wkim.Error, "slow_mode", rooms.configure, "stage", slow_mode=3601)
         self.assertEqual(self.refusal(rooms.join, "stage", "eve", device_flag=1), "not_connected")
         eve = self.enter(SyncClient(self.service.address("wsAddr"), "eve", device_flag=1))

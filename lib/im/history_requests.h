@@ -14,8 +14,7 @@ IM_REQUEST(im_range, IM_RANGE_FIELDS)
     X(viewer, viewer)
 IM_REQUEST(im_lookup, IM_LOOKUP_FIELDS)
 
-#define IM_LAST_FIELDS(X) \
-    X(key, key) X(flag, with_message) X(opt_u64, count) X(tagged, asks_open)
+#define IM_LAST_FIELDS(X) X(key, key) X(flag, with_message) X(opt_u64, count) X(tagged, asks_open)
 IM_REQUEST(im_last, IM_LAST_FIELDS)
 
 #define IM_HEADS_FIELDS(X) X(str, uid) X(u32, spare) X(bytes, items)

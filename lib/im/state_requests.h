@@ -10,7 +10,7 @@
 enum im_conv_action { IM_CONV_CONFIGURE = 1, IM_CONV_CLEAR_TO = 2, IM_CONV_READ_TO = 3 };
 
 /* clang-format off */
-/* The leader sets now_ms, last_seq and the channel's open.  fields: enum wkim_conversation_field. */
+/* The leader sets now_ms, last_seq and open.  fields: enum wkim_conversation_field. */
 #define IM_CONV_STATE_FIELDS(X) \
     X(uid, uid) X(key, key) X(u8, action) X(u64, seq) X(u64, now_ms) X(u64, last_seq) \
     X(flag, enforce) X(u8, fields) X(u64, mute_until) X(flag, pinned) X(str, extra) X(tagged, open)

@@ -54,9 +54,14 @@ class Rooms(srv.Running, unittest.TestCase):
         for path in "/room/info", "/channel/info", "/manager/v1/channel":
             self.assertEqual(self.settings(path), (1, 5), path)
         self.ok("/group/member", member="eve", mute_until=-1)
-        pages = self.ok("/feed/read", cursors=[{"slot": slot, "cursor": ""} for slot in range(4)])["slots"]
-        self.assertEqual({(c["kind"], c["data"]["open"], c["data"]["slow_mode"], c["data"].get("owner"))
-                          for page in pages for c in page["changes"] if c.get("channel_id") == "stage"}, {("channel", True, 5, None)})
+        pages: list[Any] = [{"slot": slot, "cursor": ""} for slot in range(4)]
+
+        def next_rows() -> list[Any]:
+            pages[:] = self.ok("/feed/read", cursors=[{"slot": p["slot"], "cursor": p["cursor"]} for p in pages])["slots"]
+            return [c["data"] for page in pages for c in page["changes"] if c["kind"] == "channel" and c["channel_id"] == "stage"]
+
+        row = srv.wait_for(next_rows)[0]
+        self.assertEqual((row["open"], row["slow_mode"], row.get("owner")), (True, 5, None))
         bad: list[tuple[dict[str, Any], str]] = [
             *(({"open": value}, "open") for value in (2, -1, True, "1")),
             *(({"slow_mode": value}, "slow_mode") for value in (3601, -1, 2 ** 32, 0.5)),

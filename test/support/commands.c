@@ -244,20 +244,7 @@ static void op_channel_set(struct commands *c, struct wk_buf *out)
     const size_t start = out->n;
 
     put_key(c, out);
-    const uint32_t flags = (uint32_t)roll(2048);
-    const bool live = !c->named.id.p && (flags & 0xe2) == 0; /* three unused bits, not disbanded */
-    if (live) {
-        out->n = start;
-        im_channel_key_encode(out, WKIM_CHANNEL_LIVE, WK_LIT("g3"));
-    }
-    wk_buf_u32(out, flags);
-    wk_buf_u64(out, c->now_ms);
-    if (live) {
-        wk_buf_u8(out, true);
-        wk_buf_u64(out, 0);
-        wk_buf_u64(out, flags % 5);
-        wk_buf_u64(out, flags % 7);
-    }
+    commands_flags(c, out, start);
 }
 
 static void op_channel_delete(struct commands *c, struct wk_buf *out)

@@ -48,3 +48,21 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
         im_group_rules_encode(out, &rules);
     wk_buf_fini(&uids);
 }
+
+void commands_flags(struct commands *c, struct wk_buf *out, size_t start)
+{
+    const uint32_t flags = (uint32_t)roll(2048);
+    const bool live = !c->named.id.p && (flags & 0xe2) == 0; /* three unused bits, not disbanded */
+    if (live) {
+        out->n = start;
+        im_channel_key_encode(out, WKIM_CHANNEL_LIVE, WK_LIT("g3"));
+    }
+    wk_buf_u32(out, flags);
+    wk_buf_u64(out, c->now_ms);
+    if (live) {
+        wk_buf_u8(out, true);
+        wk_buf_u64(out, 0);
+        wk_buf_u64(out, flags % 5);
+        wk_buf_u64(out, flags % 7);
+    }
+}

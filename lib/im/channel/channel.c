@@ -365,9 +365,9 @@ enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c)
     if (c->code == WKIM_OK) {
         c->number[0] = ch->row.n_subscribers;
         c->number[1] = im_channel_flags(&ch->row);
-        if (ch->row.open || ch->row.slow_mode_s)
-            im_live_info_encode(&c->out, &(struct im_live_info){ .open = ch->row.open,
-                                                                 .slow_mode = ch->row.slow_mode_s });
+        const struct im_live_info live = { .open = ch->row.open, .slow_mode = ch->row.slow_mode_s };
+        if (live.open || live.slow_mode)
+            im_live_info_encode(&c->out, &live);
     }
     im_channel_trim(is);
     return WK_CALL_DONE;

@@ -1,6 +1,7 @@
 /* Conversation rows of a user, in the slot of the uid.  A row holds positions and settings;
  * unread counts are computed when they are asked for. */
 #include "im/conversation/conversation.h"
+#include "im/actor.h"
 #include "im/conversation/account.h"
 #include "im/conversation/state.h"
 #include "im/history_requests.h"
@@ -301,28 +302,20 @@ static void conversation_asked(struct wk_call *c)
 
 enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cluster *cl = wk_slot_cluster(is->slot);
     struct position p;
     struct wk_buf b = WK_BUF_INIT;
 
     c->code = conversation_decode(&p, wk_blob_slice(c->in), false);
     if (c->code != WKIM_OK || (is->im->opt.conversations_off && !im_key_id(&p.key).command))
         return WK_CALL_DONE; /* without conversations there is nothing to move */
+    struct ask *a = wk_malloc(sizeof(*a));
+    c->code = a ? WKIM_OK : WKIM_ENOMEM;
+    if (!a)
+        return WK_CALL_DONE;
     im_last_encode(&b, &(struct im_last){ .key = p.key, .count = p.kind == IM_CONV_SET ? p.n : 0,
                                           .asks_open = p.key.type == WKIM_CHANNEL_LIVE });
-    struct ask *a = wk_calloc(1, sizeof(*a));
-    struct wk_blob *in = a && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(a);
-        c->code = WKIM_ENOMEM;
-        return WK_CALL_DONE;
-    }
-    a->is = is;
-    a->waiting = c;
-    wk_call_init(&a->call, IM_MESSAGE_LAST, in, conversation_asked);
-    a->call.slot = im_channel_slot(cl, p.key.type, p.key.id);
-    a->call.origin = wk_slot_shard(is->slot);
-    wk_call_send(cl, &a->call);
+    *a = (struct ask){ .is = is, .waiting = c };
+    im_ask(is->im, wk_slot_shard(is->slot), &a->call, IM_MESSAGE_LAST,
+           im_channel_slot(is->im->opt.cluster, p.key.type, p.key.id), &b, conversation_asked);
     return WK_CALL_PENDING;
 }

@@ -259,9 +259,8 @@ static int change_member(struct im_feed_page *p, const struct im_change *c)
 
     if (rc == WKIM_OK)
         change_number(&p->json, "created_ms", row.created_ms);
-    return rc == WKIM_OK && c->list == WK_LIST_SUBSCRIBER && c->channel.type == WKIM_CHANNEL_GROUP
-               ? change_standing(p, c)
-               : rc;
+    const bool has_role = c->list == WK_LIST_SUBSCRIBER && c->channel.type == WKIM_CHANNEL_GROUP;
+    return rc == WKIM_OK && has_role ? change_standing(p, c) : rc;
 }
 
 static int change_channel(struct im_feed_page *p, const struct im_change *c)

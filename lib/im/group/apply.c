@@ -242,9 +242,8 @@ int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct i
     if (rc != WKIM_OK || !e.ch->roles ||
         (r.key.type != WKIM_CHANNEL_LIVE && !im_roles_find(im_roles_of(e.ch), r.uid).absent))
         return rc;
-    return im_roles_store(
-        &e, im_roles_of(e.ch),
-        (struct im_standing){ .uid = r.uid, .role = WKIM_ROLE_MEMBER, .mute_until = r.mute_until });
+    struct im_standing s = { .uid = r.uid, .role = WKIM_ROLE_MEMBER, .mute_until = r.mute_until };
+    return im_roles_store(&e, im_roles_of(e.ch), s);
 }
 
 int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

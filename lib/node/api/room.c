@@ -75,8 +75,7 @@ static void room_fill_joined(struct wk_api_call *a, struct wkim_reply *r)
     if (r->code == WKIM_OK && !a->call.number[0]) {
         wk_reply_result(r, WKIM_ECONFLICT, 0);
         r->refusal = "not_connected";
-        (void)snprintf(r->text, sizeof(r->text),
-                       "the user has no connection with this device_flag and device_id");
+        (void)snprintf(r->text, sizeof(r->text), "no connection has this uid and device");
     } else if (r->reason == WKIM_REASON_NOT_SUBSCRIBER) {
         (void)snprintf(r->text, sizeof(r->text), "the channel is not an open room");
     }

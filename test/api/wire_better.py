@@ -95,7 +95,7 @@ BETTER = {
     "malformed_declared_256MiB": (BROKEN, {"A": [ack(), "DISCONNECT 9 frame too large", "CLOSED"]}),
     "oversize_1MiB_plus1": (BROKEN, {"A": [ack(), "DISCONNECT 9 frame too large", "CLOSED"]}),
     "client_sends_server_types": ("wkproto 8: a DISCONNECT of the client closes; rooms: every SUB is answered",
-                                  {"A": [ack()] + ["PONG"] * 5 + ["SUBACK"] + ["PONG"] * 2 + ["CLOSED"]}),
+                                  {"A": [ack()] + ["PONG"] * 4 + ["SUBACK"] + ["PONG"] * 3 + ["CLOSED"]}),
     "ws_text_opcode_binary_protocol": (SOCKET, {"A": ["HTTP 101", "WS close 1007", "CLOSED"]}),
     "ws_ping_close": (SOCKET, {"A": ["HTTP 101", ack(), "WS pong 6862", "WS close 1000", "CLOSED"]}),
     "ws_fragmented": (SOCKET, {"A": ["HTTP 101", ack(), "PONG", "SENDACK 1 seq 2 reason 1 flags 0"]}),

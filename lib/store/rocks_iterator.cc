@@ -2,6 +2,7 @@
 // that level and reports success.  The block may be damaged, unreadable or, in a read from the
 // cache alone, just not there.  Each of these is a cache miss that no insertion follows.
 #include "store/rocks_iterator.h"
+#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/statistics.h>
 #include <rocksdb/version.h>
@@ -25,6 +26,50 @@ thread_local struct {
     uint64_t table;   // of the first of them; 0: unknown
     bool disk_failed;
 } reads;
+thread_local bool in_bulk_read; // it moves an iterator that was not meant to fill the cache
+
+#if ROCKSDB_MAJOR == 7 && ROCKSDB_MINOR < 10 // later caches have another interface
+// Takes the blocks of a bulk read out again, so that a backup does not evict what chats need.  The
+// iterator's handle keeps a block alive.
+struct ScanResistant : Cache {
+    using Visitor = std::function<void(const Slice &, void *, size_t, DeleterFn)>;
+    using Cache::Insert, Cache::Lookup, Cache::Release;
+    const std::shared_ptr<Cache> lru;
+
+    explicit ScanResistant(std::shared_ptr<Cache> cache) : lru(std::move(cache)) {}
+    Status Insert(const Slice &key, void *value, size_t charge, DeleterFn deleter, Handle **handle,
+                  Priority priority) override
+    {
+        Status status = lru->Insert(key, value, charge, deleter, handle, priority);
+
+        if (in_bulk_read)
+            lru->Erase(key);
+        return status;
+    }
+    const char *Name() const override { return lru->Name(); }
+    Handle *Lookup(const Slice &key, Statistics *stats) override { return lru->Lookup(key, stats); }
+    bool Ref(Handle *h) override { return lru->Ref(h); }
+    bool Release(Handle *h, bool erase) override { return lru->Release(h, erase); }
+    void *Value(Handle *h) override { return lru->Value(h); }
+    void Erase(const Slice &key) override { lru->Erase(key); }
+    void EraseUnRefEntries() override { lru->EraseUnRefEntries(); }
+    uint64_t NewId() override { return lru->NewId(); }
+    void SetCapacity(size_t bytes) override { lru->SetCapacity(bytes); }
+    void SetStrictCapacityLimit(bool on) override { lru->SetStrictCapacityLimit(on); }
+    bool HasStrictCapacityLimit() const override { return lru->HasStrictCapacityLimit(); }
+    size_t GetCapacity() const override { return lru->GetCapacity(); }
+    size_t GetUsage() const override { return lru->GetUsage(); }
+    size_t GetUsage(Handle *h) const override { return lru->GetUsage(h); }
+    size_t GetPinnedUsage() const override { return lru->GetPinnedUsage(); }
+    size_t GetCharge(Handle *h) const override { return lru->GetCharge(h); }
+    DeleterFn GetDeleter(Handle *h) const override { return lru->GetDeleter(h); }
+    void ApplyToAllEntries(const Visitor &visit, const ApplyToAllEntriesOptions &how) override
+    {
+        lru->ApplyToAllEntries(visit, how);
+    }
+};
+#define HAS_SCAN_RESISTANT
+#endif
 
 struct MissCounter : Statistics {
     const std::unique_ptr<Env> env = NewCompositeEnv(wk_rocks_table_files());
@@ -50,7 +95,10 @@ struct MissCounter : Statistics {
 class Checked : public Iterator
 {
   public:
-    Checked(Iterator *rows, bool cache_only) : rows_(rows), cache_only_(cache_only) {}
+    Checked(Iterator *rows, bool cache_only, bool bulk)
+        : rows_(rows), cache_only_(cache_only), bulk_(bulk)
+    {
+    }
 
     bool Valid() const override { return lost_.ok() && rows_->Valid(); }
     Status status() const override { return rows_->status().ok() ? lost_ : rows_->status(); }
@@ -67,7 +115,9 @@ class Checked : public Iterator
     template <class Move, class... Key> void step(Move move, const Key &...key)
     {
         reads = {};
+        in_bulk_read = bulk_;
         (rows_.get()->*move)(key...);
+        in_bulk_read = false;
         lost_ = reads.missing ? failure() : Status::OK();
     }
 
@@ -83,7 +133,7 @@ class Checked : public Iterator
     }
 
     const std::unique_ptr<Iterator> rows_;
-    const bool cache_only_;
+    const bool cache_only_, bulk_;
     Status lost_;
 };
 
@@ -98,10 +148,12 @@ void wk_rocks_note_read(uint64_t table, bool ok)
 
 Iterator *wk_rocks_new_iterator(DB *db, ReadOptions options, ColumnFamilyHandle *family)
 {
+    const bool bulk = !options.fill_cache;
+
     options.fill_cache |= LOSES_ERRORS;
     Iterator *rows = db->NewIterator(options, family);
 
-    return LOSES_ERRORS ? new Checked(rows, options.read_tier == kBlockCacheTier) : rows;
+    return LOSES_ERRORS ? new Checked(rows, options.read_tier == kBlockCacheTier, bulk) : rows;
 }
 
 // The handles of RocksDB's C API begin with their C++ object (rocks_heal.cc).
@@ -115,6 +167,17 @@ void wk_rocks_prepare_iterators(rocksdb_options_t *db)
     counter->set_stats_level(kExceptHistogramOrTimers);
     options->statistics = counter;
     options->env = counter->env.get();
+}
+
+rocksdb_cache_t *wk_rocks_block_cache(size_t bytes)
+{
+    rocksdb_cache_t *handle = rocksdb_cache_create_lru(bytes);
+#ifdef HAS_SCAN_RESISTANT
+    auto &cache = *reinterpret_cast<std::shared_ptr<Cache> *>(handle);
+
+    cache = std::make_shared<ScanResistant>(cache);
+#endif
+    return handle;
 }
 
 rocksdb_iterator_t *wk_rocks_iterator(rocksdb_t *db, const rocksdb_readoptions_t *options,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "store/key.h"
+#include "store/rocks_iterator.h"
 #include "store/rocks_memtable.h"
 
 #define MB (1024ull * 1024)
@@ -205,7 +206,7 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
     const bool concurrent = opt && opt->writers > 1;
 
     o->no_filters = opt && opt->no_filters;
-    o->cache = rocksdb_cache_create_lru(cache);
+    o->cache = wk_rocks_block_cache(cache);
     o->env = rocksdb_create_default_env();
     o->db = rocksdb_options_create();
     rocksdb_options_set_allow_concurrent_memtable_write(o->db, concurrent);

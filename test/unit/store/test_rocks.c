@@ -136,6 +136,24 @@ static void checkpoint_opens_as_a_store(void **state)
     assert_int_equal(check_entries(f->store), 50);
 }
 
+static void reading_a_cut_leaves_the_cache_alone(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_store_stats after_cut, after_read;
+    struct wk_store *cut;
+
+    for (uint64_t i = 1; i <= 2000; i++)
+        assert_int_equal(commit_entry(f->txn, i), WKIM_OK);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    assert_int_equal(wk_store_cut_all(&cut, f->store), WKIM_OK);
+    assert_int_equal(check_entries(cut), 2000);
+    wk_store_close(cut);
+    wk_store_stats(f->store, &after_cut);
+    assert_int_equal(check_entries(f->store), 2000);
+    wk_store_stats(f->store, &after_read);
+    assert_true(after_cut.cache_bytes < after_read.cache_bytes / 4);
+}
+
 static void rewrite_format(struct fixture *f, const char *text)
 {
     char path[320];
@@ -389,6 +407,7 @@ int main(int argc, char **argv)
         DISK(crash_between_background_flushes_tears_no_batch),
         DISK(crash_during_a_flush_tears_no_batch),
         DISK(checkpoint_opens_as_a_store),
+        DISK(reading_a_cut_leaves_the_cache_alone),
         DISK(newer_and_damaged_formats_are_refused),
         DISK(a_store_of_format_1_is_read_and_gets_the_present_format),
         DISK(second_opener_and_bad_paths_are_refused),

@@ -233,7 +233,7 @@ static bool init_write(const struct init *in, const struct node *n)
         { "clients.newChatsPerHour", "30", NULL, false },
         { "clients.groupAddsPerHour", "400", NULL, false },
         { "clients.emptyChatsPerHour", "100", NULL, false },
-        { "clients.groupAdminsMute", "true", "Admins also lift bans.", false },
+        { "clients.adminsModerate", "true", "Admins also lift bans.", false },
         { "files.bytesPerDay", "1GiB", "Uploads of one user.", false },
         { "retention.forgetAfter", "30d", "Dead letters and traces of removed data end.", false },
         { "retention.keepAbuseRecords", "true", "Blocks and reports outlive an erasure.", false },

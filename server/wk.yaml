@@ -96,7 +96,7 @@ clients:
   newChatsPerHour: 0              # first messages to other people, per user; 0: no limit
   groupAddsPerHour: 0             # strangers added to groups; 0: everybody counts as a new chat
   emptyChatsPerHour: 0            # chats without messages that get settings; 0: no limit
-  groupAdminsMute: false          # admins may lift bans, and mute in the back-end's groups
+  adminsModerate: false           # admins may lift bans, and mute in the back-end's groups
   reportsPerHour: 60              # reported messages, per user; 0: no limit
 
 # ---- client API and attachments ---------------------------------------------------------------

@@ -39,7 +39,7 @@ config:
     newChatsPerHour: 30
     groupAddsPerHour: 400
     emptyChatsPerHour: 100
-    groupAdminsMute: true
+    adminsModerate: true
   limits:
     sendPerSecondPerUser: 100
   files:

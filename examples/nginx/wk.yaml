@@ -18,7 +18,7 @@ clients:
   newChatsPerHour: 30
   groupAddsPerHour: 400
   emptyChatsPerHour: 100
-  groupAdminsMute: true
+  adminsModerate: true
 limits:
   sendPerSecondPerUser: 100
 files:

@@ -116,7 +116,7 @@ struct im_client_rules {
     bool listed;        /* there is a list of types, and so no type is open to everybody */
     bool plain_content; /* no commands and no system notices */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
-    bool admins_mute;   /* clients.groupAdminsMute */
+    bool admins_mute;   /* clients.adminsModerate */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };

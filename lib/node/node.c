@@ -279,7 +279,7 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
     const size_t n = wkim_config_list(cfg, "clients.channelTypes", 0, NULL);
     struct im_client_rules rules = { .listed = n > 0,
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
-                                     .admins_mute = wkim_config_int(cfg, "clients.groupAdminsMute"),
+                                     .admins_mute = wkim_config_int(cfg, "clients.adminsModerate"),
                                      .live_copies_per_s =
                                          node_number(cfg, "limits.roomCopiesPerSecond"),
                                      .plain_content =

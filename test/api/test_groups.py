@@ -276,7 +276,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.refusal("/group/member", member="bob", mute_until=-1, **g), FORBIDDEN)
 
     def test_bans_are_bounded_in_bytes_and_can_be_lifted(self):
-        self.start(clients={"groupAdminsMute": True})
+        self.start(clients={"adminsModerate": True})
         g = self.create("bob", "cat")
         self.ann.ok("/group/remove", uids=["bob"], ban=True, **g)
         self.backend("/channel/blacklist_add", uids=["cat"])
@@ -291,7 +291,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(sorted(answers), [(200, None)] + [(409, "limit_reached")] * 3)
 
     def test_who_stays_out_is_not_added_again(self):
-        self.start(clients={"groupAdminsMute": True})
+        self.start(clients={"adminsModerate": True})
         g = self.create("bob")
         self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
         for _ in range(2):
@@ -318,7 +318,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g), {"skipped": ["bob", "cat"]})
 
     def test_admins_of_the_back_end_mute_if_it_allows_that(self):
-        self.start(clients={"groupAdminsMute": True})
+        self.start(clients={"adminsModerate": True})
         g = self.group = {"channel_id": "room", "channel_type": 2}
         self.backend("/channel", subscribers=["ann", "bob", "cat"])
         self.backend("/group/member", member="ann", role="admin")

@@ -244,7 +244,7 @@ class Growth(unittest.TestCase):
         hook = Receiver()
         cls.addClassCleanup(hook.close)
         options = {**client_api.OPTIONS, **ACCOUNTS, "mode": "debug", "api": {"metrics": True},
-                   "storage": {"sync": False}, "cluster": {"slotCount": 2}, "clients": {"groupAdminsMute": True},
+                   "storage": {"sync": False}, "cluster": {"slotCount": 2}, "clients": {"adminsModerate": True},
                    "webhook": {"httpAddr": f"http://127.0.0.1:{hook.port}/", "focusEvents": ["user.onlinestatus"]}}
         cls.nodes = []
         for size in SIZE, 10 * SIZE:

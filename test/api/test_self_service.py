@@ -26,7 +26,7 @@ PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report"
 OWNER, NOBODY = {"owner"}, set()
 USERS = sorted(ACTORS | {"target", "deputy", "guest"})
 SETTINGS = ["owner", "who_adds", "who_sends", "max_members"]
-OPTIONS = {"search": {"on": False}, "storage": {"sync": False}, "clients": {"groupAdminsMute": True}}
+OPTIONS = {"search": {"on": False}, "storage": {"sync": False}, "clients": {"adminsModerate": True}}
 
 
 class Case(typing.NamedTuple):
@@ -150,7 +150,7 @@ class Table(srv.Running, unittest.TestCase):
         before, users = state(), self.user_state()
         for me in sorted(ACTORS):
             allowed = me in case.allowed and (create or case.kind != "manages")
-            if not create and "mute_until" in case.body:    # clients.groupAdminsMute
+            if not create and "mute_until" in case.body:    # clients.adminsModerate
                 allowed = me in ADMINS - OWNER and case.body["member"] != "deputy"
             status, answer = self.callers[me].call(path, self.body(case))
             after = state()

@@ -18,7 +18,7 @@ const [MESSAGES = 800, SCROLLED = 300] = process.argv.slice(2).map(Number);
 const pictures = path.join(repository, 'build/test/app');
 const axe = await readFile(path.join(repository, 'test/browser/node_modules/axe-core/axe.min.js'), 'utf8');
 const server = await demoServer({ mode: 'release', managerToken: 'manager', search: { on: true }, storage: { sync: false },
-  clients: { groupAdminsMute: true }, clientApi: { addr: '127.0.0.1:5400', selfService: true, origins: ['http://127.0.0.1:8000'] } });
+  clients: { adminsModerate: true }, clientApi: { addr: '127.0.0.1:5400', selfService: true, origins: ['http://127.0.0.1:8000'] } });
 const agent = new http.Agent({ keepAlive: true, timeout: 2000 });
 const TEAM = { channel_id: 'team', channel_type: 2 };
 const [errors, requests] = [[], []];

@@ -165,8 +165,8 @@ static void restrict_streams(struct wk_req *r)
 
 static void restrict_bans(struct wk_req *r)
 {
-    if (!wkim_config_int(r->thread->http->client_api->config, "clients.groupAdminsMute"))
-        wk_answer_coded(r, 404, "not_configured", "clients.groupAdminsMute is off");
+    if (!wkim_config_int(r->thread->http->client_api->config, "clients.adminsModerate"))
+        wk_answer_coded(r, 404, "not_configured", "clients.adminsModerate is off");
     else if (strcmp(r->route->path, "/group/bans") == 0 || wk_client_self_service(r))
         r->route->handler(r);
 }

@@ -20,7 +20,7 @@ static const struct {
     [IM_GROUP_ROLE_TOO_LOW] = { WKIM_EDENIED, "forbidden", "the user's role does not allow this" },
     [IM_GROUP_UNOWNED] = { WKIM_EDENIED, "forbidden",
                            "the group has no owner, so only the back-end can change it; its admins "
-                           "mute with clients.groupAdminsMute at feature level 5" },
+                           "mute with clients.adminsModerate at feature level 5" },
     [IM_GROUP_SILENCED] = { WKIM_EDENIED, "forbidden",
                             "the user is muted or banned, or the group is banned" },
     [IM_GROUP_NOT_OFFERED] = { WKIM_EDENIED, "forbidden",

@@ -188,6 +188,7 @@ void im_pushed_choose(struct wk_shard *s, struct im_walk *w); /* sets takes, whe
 bool im_pushed_give(const struct im_walk *w, size_t i, struct im_conn **found);
 
 /* viewed.c: a parcel for the viewers of a live channel.  @shard of the walk */
+uint64_t im_viewed_due_ms(const struct im_walk *w); /* when a queued walk should begin */
 bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w); /* false: nobody gets it */
 /* Gives n walks, linked from `first`, to the next viewer.  False: there is none left. */
 bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint32_t n);

@@ -94,7 +94,7 @@ static void live_spread(struct im_slot *is, const struct im_channel *ch, struct 
         if (!viewers[node] &&
             !(to_all && (here || (!is->im->alone && wk_cluster_member_link(cluster, node)))))
             continue;
-        copy.viewers = !delivers ? 0 : to_all ? UINT32_MAX : viewers[node];
+        copy.viewers = !delivers ? 0 : viewers[node] + (to_all ? IM_LONG_MEMBERS + 1 : 0);
         if (!here && delivers && wk_cluster_is_crowded(cluster, s, node)) {
             wk_count(&is->count->live_skipped, 1);
             continue;

@@ -3,6 +3,16 @@
 #include "im/owner/viewers.h"
 
 #define LATE_US 5000000 /* an overloaded shard leaves out what has waited so long */
+#define GATHER_MS_MAX 160u
+#define VIEWERS_PER_MS 10u
+
+/* A write to a socket costs many times as much as a further message in it. */
+uint64_t im_viewed_due_ms(const struct im_walk *w)
+{
+    const uint32_t ms = w->heavy ? w->parcel->live.viewers / VIEWERS_PER_MS : 0;
+
+    return w->parcel->live.came_us / 1000 + (ms < GATHER_MS_MAX ? ms : GATHER_MS_MAX);
+}
 
 bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w)
 {

@@ -22,6 +22,8 @@
 struct walk_queue {
     struct wk_map_entry entry; /* im_shard.walks */
     struct wk_list ready;      /* im_shard.walks_ready */
+    struct wk_timer gather;    /* instead, while messages for viewers collect */
+    struct wk_shard *shard;
     struct wk_list all;        /* struct im_walk */
     uint32_t convoy;           /* of them go together, 0: the next have not begun */
     uint64_t copies_work;      /* of these, for one receiver */
@@ -195,6 +197,8 @@ static void walk_drop_queue(struct im_shard *sh, struct walk_queue *q)
 {
     wk_map_remove(&sh->walks, &q->entry);
     wk_list_remove(&q->ready);
+    if (q->gather.pos)
+        wk_timer_disarm(&q->shard->timers, &q->gather);
     wk_free(q);
 }
 
@@ -202,11 +206,11 @@ void im_walks_drop_all(struct im *im)
 {
     for (uint32_t i = 0; i < im->opt.n_shards; i++) {
         struct im_shard *sh = &im->shards[i];
-        struct wk_list *n, *it;
+        struct wk_list *it;
         wk_timer_disarm(&im->opt.shards[i].timers, &sh->walk_pause);
         im_away_stop(im, i);
-        while ((n = wk_list_pop(&sh->walks_ready))) {
-            struct walk_queue *q = WK_CONTAINER(n, struct walk_queue, ready);
+        for (struct wk_map_entry *e; (e = wk_map_next(&sh->walks, NULL));) {
+            struct walk_queue *q = WK_CONTAINER(e, struct walk_queue, entry);
             while ((it = wk_list_pop(&q->all))) {
                 struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
                 if (w->report)
@@ -479,9 +483,12 @@ static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queu
 
     q->owed = 0;
     for (uint64_t work = 0; work < most && !wk_list_empty(&q->all);) {
+        const struct im_walk *head = walk_head_of(q);
+        const uint64_t due_ms = !q->convoy && head->parcel->is_live ? im_viewed_due_ms(head) : 0;
+        if (due_ms > s->now_ms && wk_timer_arm(&s->timers, &q->gather, due_ms) == WKIM_OK)
+            return;
         if (!q->convoy)
             walk_form_convoy(s, q);
-        const struct im_walk *head = walk_head_of(q);
         const uint64_t step = head->parcel->is_pushed              ? walk_next_conn(q)
                               : !head->parcel->is_live             ? walk_next_member(s, q)
                               : im_viewed_next(s, head, q->convoy) ? WRITE_WORK + q->copies_work
@@ -530,9 +537,18 @@ static void walk_pump(struct wk_shard *s, struct wk_post *p)
     walk_piece(s, sh, q);
     if (wk_list_empty(&q->all))
         walk_drop_queue(sh, q);
-    else
+    else if (!q->gather.pos)
         wk_list_push(&sh->walks_ready, &q->ready);
     walk_go_on(im, s);
+}
+
+static void walk_gathered(struct wk_timer *t)
+{
+    struct walk_queue *q = WK_CONTAINER(t, struct walk_queue, gather);
+    const struct im *im = walk_head_of(q)->im;
+
+    wk_list_push(&im->shards[q->shard->index].walks_ready, &q->ready);
+    walk_go_on(im, q->shard);
 }
 
 /* The rest of a convoy that has begun, for one slot. */
@@ -581,6 +597,8 @@ static void walk_enqueue(struct wk_shard *s, struct walk_queue *q, struct im_wal
 {
     struct im_shard *sh = &w->im->shards[s->index];
 
+    q->shard = s;
+    q->gather.fire = walk_gathered;
     if (wk_list_empty(&q->all))
         wk_list_push(&sh->walks_ready, &q->ready);
     wk_list_push(&q->all, &w->link);

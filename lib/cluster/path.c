@@ -117,7 +117,7 @@ struct wk_path_sample wk_path_sample(const struct wk_cluster *c, uint16_t node, 
 
     pthread_mutex_lock(&c->paths->lock);
     const struct wk_path_sample sample = { broke ? WK_SLOW_FAILED : path_late_us(p, now_us),
-                                           p->restarted };
+                                           p->restarted, !connection };
 
     if (broke || !p->asked_us)
         p->asked_us = connection ? now_us : 0;

@@ -13,6 +13,7 @@ bool wk_paths_receive(const struct wk_cluster *c, uint16_t node, const struct wk
 struct wk_path_sample {
     uint32_t late_us; /* beyond the usual round trip, or WK_SLOW_FAILED; 0: nothing is known */
     bool restarted;   /* the peer has, so earlier failures were not the path's */
+    bool lost;        /* the connection of the last sample is gone, and there is no new one */
 };
 /* Once a second: what happened since the last call.  Sends the next probe. */
 struct wk_path_sample wk_path_sample(const struct wk_cluster *c, uint16_t node, bool full_size);

@@ -40,6 +40,7 @@ static void slow_count_stall(struct wk_slow *s, uint32_t stall_us, uint32_t own_
         s->stalled_ms += 1000 * (lasted_s ? MIN(lasted_s, STALL_S_MAX) : 1);
     else
         s->stalled_ms -= MIN(s->stalled_ms, FORGIVEN_MS);
+    s->lost &= s->stalled_ms != 0;
 }
 
 void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint32_t own_us,
@@ -63,6 +64,12 @@ void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint
 bool wk_slow_is_doubted(const struct wk_slow *s)
 {
     return s->is || s->score || s->stalled_ms;
+}
+
+void wk_slow_lose(struct wk_slow *s)
+{
+    s->stalled_ms = s->lost ? STALLED_MS : s->stalled_ms;
+    s->lost = true;
 }
 
 void wk_slow_excuse(struct wk_slow *s)

@@ -18,6 +18,7 @@ struct wk_slow_limits {
 
 struct wk_slow {
     bool is;
+    bool lost;                 /* stalled_ms includes a loss */
     uint32_t own_us, peers_us; /* the sample that made it slow */
     uint32_t score;            /* samples that speak for a change */
     uint32_t stalled_ms;       /* lately; good samples wear it down */
@@ -31,5 +32,7 @@ struct wk_slow {
 void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint32_t own_us,
                     uint32_t peers_us, uint64_t now_ms);
 bool wk_slow_is_doubted(const struct wk_slow *s); /* it is slow, or looks so */
-void wk_slow_excuse(struct wk_slow *s);           /* the latest samples had another cause */
+/* Before the sample of a lost connection.  An outage gives no samples, so a second one decides. */
+void wk_slow_lose(struct wk_slow *s);
+void wk_slow_excuse(struct wk_slow *s); /* the latest samples had another cause */
 #endif

@@ -280,6 +280,8 @@ static void survey_paths(struct wk_survey *s)
         const bool turn = s->self < node && (s->samples + node) % MAX(s->peers, FULL_SIZE_S) == 0;
         const struct wk_path_sample got = wk_path_sample(c, node, turn || wk_slow_is_doubted(path));
 
+        if (got.lost)
+            wk_slow_lose(path);
         if (got.restarted || wk_cluster_standing(c, node) == WK_STANDING_REMOVED)
             *path = (struct wk_slow){ 0 };
         else if (got.late_us)

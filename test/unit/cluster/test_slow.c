@@ -91,12 +91,32 @@ static void each_relapse_doubles_the_wait_until_the_disk_has_been_well_for_long(
     assert_int_equal(until_change(&s, MS, MS), waits[0]);
 }
 
+static bool lose_after(struct wk_slow *s, unsigned good_samples)
+{
+    while (good_samples--)
+        wk_slow_sample(s, &limits, MS, MS, now_ms += 1000);
+    wk_slow_lose(s);
+    wk_slow_sample(s, &limits, WK_SLOW_FAILED, MS, now_ms += 1000);
+    return s->is;
+}
+
+static void a_connection_that_is_soon_lost_again_is_unreliable(void **state)
+{
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    assert_false(lose_after(&s, 10));
+    assert_false(lose_after(&s, 10));
+    assert_true(lose_after(&s, 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_disk_far_slower_than_its_peers_is_slow),
         cmocka_unit_test(short_stalls_change_nothing),
         cmocka_unit_test(stalls_count_if_they_return_and_the_peers_have_none),
+        cmocka_unit_test(a_connection_that_is_soon_lost_again_is_unreliable),
         cmocka_unit_test(a_disk_near_the_limit_does_not_flap),
         cmocka_unit_test(each_relapse_doubles_the_wait_until_the_disk_has_been_well_for_long),
     };

@@ -10,6 +10,7 @@ from traffic import FRIENDS, WEEKLY_MESSAGES
 
 # What comes and goes in a week.
 USER, GROUP, DIRECT_CHAT, DRAFT = 1, 1, len(FRIENDS), 1
+ORDERS, AWAKE = 4, 128  # index rows of a chat; an account's chats become dormant when so many are awake
 
 # The rows that may stay of these for good. No other table may grow.
 KEPT = {
@@ -18,11 +19,14 @@ KEPT = {
     "REVOKED": USER,  # the user's JWTs stay invalid
     "CONVERSATION": DRAFT,  # the peer who stays still sees the chat with a draft
     "CONV_EXTRA": DRAFT,
+    "CONV_INDEX": ORDERS * DRAFT,  # these two belong to that conversation once its account is large
+    "SLEEPERS": DRAFT,
 }
 # By how many rows two counts may differ. The feed is trimmed in steps, a restart can put off the removal of unused
 # rows to a later week, and some rows follow the leaders and connections.
 NOISE = collections.defaultdict(lambda: 6, FEED=4 * WEEKLY_MESSAGES, TOMBSTONE=80, WITHDRAWN=80, SWEEP=2 * load.SLOTS,
-                                HOLDER=3 * load.SLOTS, DELIVERED=load.SLOTS, FORGOTTEN=load.SLOTS)
+                                HOLDER=3 * load.SLOTS, DELIVERED=load.SLOTS, FORGOTTEN=load.SLOTS,
+                                SLEEPERS=AWAKE)
 IDLE_ROWS = 30 * load.SLOTS * IDLE_S  # each slot polls its queues, however many chats it has
 
 

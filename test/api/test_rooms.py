@@ -79,6 +79,25 @@ class Rooms(srv.Running, unittest.TestCase):
                          [(0, 0), (None, None), (None, None)])
         self.assertEqual(self.server.call("GET", "/room/info?channel_id=none")[1]["code"], "channel_not_found")
 
+    def test_slow_mode_alone_keeps_the_flags(self) -> None:
+        self.start()
+        self.ok("/channel/info", disband=1, send_ban=1)
+        self.ok("/channel/info", slow_mode=5)
+        info = self.get("/channel/info")
+        self.assertEqual((info["disband"], info["send_ban"], self.settings()), (1, 1, (0, 5)))
+
+    def test_a_room_cannot_hide_its_history(self) -> None:
+        def refused(**body: Any) -> None:
+            status, answer = self.server.post("/channel", {**STAGE, "ban": 1, **body})
+            self.assertEqual((status, "history: joined" in answer.get("detail", "")), (400, True), answer)
+            self.assertEqual(self.get("/channel/info")["ban"], 0)
+
+        self.start()
+        refused(history="joined")
+        self.ok("/channel", open=0, history="joined")
+        refused(open=1)
+        self.ok("/channel", open=1, history="all")
+
     def test_a_device_joins_and_leaves_on_both_ports(self) -> None:
         self.start()
         self.assertEqual(self.bob.refusal("/room/join", **STAGE), (409, "not_connected"))

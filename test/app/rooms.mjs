@@ -4,7 +4,7 @@ import { sleep } from '../sdk/server.mjs';
 import { eventually, test } from '../sdk/suite.mjs';
 import { App, same } from './client.mjs';
 
-const [RECV, SUB, SUBACK] = [5, 10, 11];
+const [RECV, SUB, SUBACK, EVENT] = [5, 10, 11, 12];
 
 // Passes the packets of one type through `change`, which may return nothing. Returns a function that ends this.
 function intercept({ sdk: { connectManager } }, method, type, change) {
@@ -82,6 +82,19 @@ export async function rooms(run, server) {
     same((await c.sdk.conversationManager.sync()).map((v) => v.channel.channelID), ['friend']);
     assert.equal((await chat.unread()).total, 0);
   });
+  if (!c.bare) {
+    await check('a removal without a hint shows at the next poll', async () => {
+      const { messageSeq } = shown()[0];
+      let hints = 0;
+      const restore = intercept(c, 'onPacket', EVENT, () => void hints++);
+      await set({ message_seqs: [messageSeq] }, '/message/delete');
+      await eventually('the hint is lost', () => hints);
+      restore();
+      chat.sync.listedAt = Date.now() - 60_000;
+      chat.sync.schedule(0);
+      await eventually('removed', () => shown().every((m) => m.messageSeq !== messageSeq));
+    });
+  }
   await check('leaving, a removal and a refused rejoin end it', async () => {
     chat.rooms.leave(id);
     const joining = chat.rooms.join(id);

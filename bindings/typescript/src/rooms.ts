@@ -158,6 +158,7 @@ export class Rooms {
     const { channel, callers } = room;
     room.callers = undefined;
     callers?.forEach(({ resolve }) => resolve(channel));
+    this.sync.rooms.add(channel);
     this.sync.touch(channel);
     this.context.im.conversationManager.removeConversation(channel); // from a message that was sent before the join
     this.context.emit('room', { channel, state: 'joined' });
@@ -174,6 +175,7 @@ export class Rooms {
   private remove(room: Room, error: Error): void {
     clearTimeout(room.timer);
     this.rooms.delete(room.channel.channelID);
+    this.sync.rooms.delete(room.channel.getChannelKey());
     this.send(room.channel, LEAVE);
     this.restartWatchdog();
     room.callers?.forEach(({ reject }) => reject(error));

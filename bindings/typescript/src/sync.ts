@@ -35,6 +35,8 @@ class Pending extends Map<string, wk.Channel> {
 export class Sync {
   readonly history: History;
   readonly conversations: Conversations;
+  /** Joined rooms. They are polled, because no conversation shows what retention has removed. */
+  readonly rooms = new Pending();
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
   private readonly staleGroups = new Map<string, GroupChange>();
@@ -169,7 +171,9 @@ export class Sync {
       context.emit('group', change.channel);
     }
     const rows = [...this.staleRows.values()];
-    if (reconnected || Date.now() - this.listedAt >= POLL_MS) await this.list();
+    const polls = Date.now() - this.listedAt >= POLL_MS;
+    if (polls) this.rooms.forEach((channel) => this.staleHistory.add(channel));
+    if (reconnected || polls) await this.list();
     await this.staleRows.process(rows, () => this.conversations.refresh(rows));
     if (reconnected) this.history.unlisted().forEach((channel) => this.staleHistory.add(channel));
     // A channel that fails goes to the end, so that it cannot hold up the others.

@@ -168,6 +168,10 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
     const uint32_t keep =
         (b->disband == 1 ? 0u : WKIM_CHANNEL_FLAG_DISBAND) | (names_ban ? 0u : WK_KEEP_DIRECT_BAN);
 
+    /* The channel's name and slow_mode alone must not lift a ban. */
+    if (json_object_size(json) == 3 && body_setting(b, b->slow_mode) >= 0)
+        return wkim_room_set(wk_req_node(r), b->channel_id, -1, body_setting(b, b->slow_mode),
+                             wk_req_queue(r), WKIM_TAG(c));
     return wk_channel_change_flags(wk_req_node(r), b->channel_id, b->channel_type, body_flags(b),
                                    wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS] ? keep : 0,
                                    body_setting(b, b->open), body_setting(b, b->slow_mode),

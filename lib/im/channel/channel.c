@@ -395,13 +395,16 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         return rc;
     if (q.keep & IM_KEEP_DIRECT_BAN && ch->row.send_ban_direct)
         q.keep |= WKIM_CHANNEL_FLAG_SEND_BAN;
-    const bool was_banned = ch->row.send_ban;
-    im_channel_set_flags(&ch->row, q.flags | (im_channel_flags(&ch->row) & q.keep));
-    ch->row.send_bans_lifted += q.versioned && was_banned && !ch->row.send_ban;
+    struct wk_row_channel row = ch->row;
+    im_channel_set_flags(&row, q.flags | (im_channel_flags(&row) & q.keep));
+    row.send_bans_lifted += q.versioned && ch->row.send_ban && !row.send_ban;
     if (q.open && ch->type == WKIM_CHANNEL_LIVE)
-        ch->row.open = q.open > 1;
+        row.open = q.open > 1;
     if (q.slow_mode && ch->type == WKIM_CHANNEL_LIVE)
-        ch->row.slow_mode_s = (uint32_t)(q.slow_mode - 1);
+        row.slow_mode_s = (uint32_t)(q.slow_mode - 1);
+    if (row.open && row.history == WK_HISTORY_JOINED) /* nothing records when a viewer joined */
+        return WKIM_EPROTO;
+    ch->row = row;
     return channel_save_flags(is, txn, ch, q.now_ms);
 }
 

@@ -82,7 +82,8 @@ static void live_describe(struct im_slot *is, struct wk_call *c, const struct im
     if (c->code == WKIM_OK)
         c->code = im_channel_row(is, r.key.type, r.key.id, &row);
     if (c->code == WKIM_OK) {
-        struct im_live_info info = { .open = row.open, .slow_mode = row.slow_mode_s };
+        struct im_live_info info = { .open = row.open && !row.disband,
+                                     .slow_mode = row.slow_mode_s };
         info.viewers = im_live_viewers(is, r.key.id);
         im_live_info_encode(&c->out, &info);
         c->code = c->out.oom ? WKIM_ENOMEM : row.exists ? WKIM_OK : WKIM_ENOTFOUND;

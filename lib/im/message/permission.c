@@ -221,7 +221,7 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
     *out = 0;
     if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)
         return WKIM_OK;
-    if (permission_takes_part(a) || (a->row->open && !a->row->history))
+    if (permission_takes_part(a) || a->row->open)
         return WKIM_OK;
     int rc = permission_member_row(a, told ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER, &member);
     *out = member.join_seq;

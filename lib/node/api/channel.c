@@ -51,6 +51,12 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
     return wk_channel_change_flags(n, channel_id, channel_type, flags, 0, -1, -1, q, tag);
 }
 
+static void channel_fill_set(struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (a->call.code == WKIM_EINVAL)
+        strcpy(r->text, "an open room cannot have history: joined; set it to all or default");
+}
+
 int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
                             uint32_t flags, uint32_t keep, int open, int slow_mode, wkim_queue *q,
                             uint64_t tag)
@@ -72,8 +78,8 @@ int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel
         wk_buf_u64(&in, (uint64_t)open + 1);
         wk_buf_u64(&in, (uint64_t)slow_mode + 1);
     }
-    return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
-                       tag);
+    return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, channel_fill_set,
+                       wk_slice(NULL, 0), q, tag);
 }
 
 int wk_send_ban(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, const bool *on,

@@ -9,11 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "outbound/grpc_link.h"
 #include "outbound/tls.h"
+#include "base/clock.h"
 
 #define LINKS_MIN 2 /* opened at the start, kept when idle */
 #define LINKS_MAX 20
@@ -54,14 +54,6 @@ struct wk_out_grpc {
     struct call *waiting, **waiting_tail;
     int64_t connect_at_ms; /* not before */
 };
-
-static int64_t grpc_now_ms(void)
-{
-    struct timespec ts;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 static void grpc_pump_soon(struct wk_out_grpc *o)
 {
@@ -138,7 +130,7 @@ static void grpc_on_done(void *user, struct wk_grpc_call *rpc, enum wk_grpc_resu
 static void grpc_wait_longer(struct call *c)
 {
     const struct wk_out_grpc *o = c->out;
-    const int64_t left_ms = c->taken_ms + o->call_ms - grpc_now_ms();
+    const int64_t left_ms = c->taken_ms + o->call_ms - (int64_t)wk_now_ms();
     char why[WK_GRPC_REASON_MAX] = "no connection to the receiver has room";
 
     if (left_ms > 0) {
@@ -180,7 +172,7 @@ static void grpc_take(struct wk_out_grpc *o, struct wk_out_job *job)
     }
     c->out = o;
     c->job = job;
-    c->taken_ms = grpc_now_ms();
+    c->taken_ms = (int64_t)wk_now_ms();
     c->rpc.tls = o->target.tls != NULL;
     c->rpc.timeout_ms = o->call_ms;
     if (wk_out_sign(&c->signatures, o->secret, job->request.body) != 0) {
@@ -240,7 +232,7 @@ static void grpc_on_closed(void *user, struct wk_grpc_link *l, const char *why)
     (void)l;
     wk_service_logf(o->log, WKIM_LOG_DEBUG, "webhook_connection_closed", "addr=%s reason=\"%s\"",
                     o->target.authority, why);
-    o->connect_at_ms = grpc_now_ms() + AGAIN_MS;
+    o->connect_at_ms = (int64_t)wk_now_ms() + AGAIN_MS;
     while (o->waiting && !grpc_any_live(o))
         grpc_finish(o->waiting, 0, why);
     grpc_pump_soon(o);
@@ -300,7 +292,7 @@ static void grpc_grow(struct wk_out_grpc *o)
     }
     if (!live && !o->waiting)
         return;
-    if (!live || grpc_now_ms() >= o->connect_at_ms)
+    if (!live || (int64_t)wk_now_ms() >= o->connect_at_ms)
         grpc_open_link(o);
 }
 

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "outbound/names.h"
 #include "outbound/tls.h"
+#include "base/clock.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
@@ -15,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 #include <wkim/error.h>
 
@@ -38,14 +38,6 @@ struct wk_grpc_link {
     bool live, closed;
     char why[WK_GRPC_REASON_MAX]; /* of the last address that was tried */
 };
-
-static int64_t link_now_ms(void)
-{
-    struct timespec ts;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 static void link_arm(struct wk_grpc_link *l, int64_t ms)
 {
@@ -106,7 +98,7 @@ static void link_pump_out(struct wk_grpc_link *l)
 /* Nothing was received for a while: send a ping.  The timer fires again to check the answer. */
 static void link_watch(struct wk_grpc_link *l)
 {
-    int64_t now = link_now_ms();
+    int64_t now = (int64_t)wk_now_ms();
 
     if (wk_grpc_conn_pinging(l->conn)) {
         if (now - l->pinged_ms >= PING_WAIT_MS) {
@@ -130,7 +122,7 @@ static void link_on_read(struct bufferevent *bev, void *user)
     struct evbuffer *in = bufferevent_get_input(bev);
     size_t n = evbuffer_get_contiguous_space(in);
 
-    l->heard_ms = link_now_ms();
+    l->heard_ms = (int64_t)wk_now_ms();
     while (n > 0) {
         int rc = wk_grpc_conn_feed(l->conn, evbuffer_pullup(in, (ev_ssize_t)n), n);
 
@@ -236,7 +228,7 @@ static int link_try_address(struct wk_grpc_link *l)
 
 static void link_try_next(struct wk_grpc_link *l)
 {
-    int64_t left = l->begun_ms + WK_GRPC_CONNECT_MS - link_now_ms();
+    int64_t left = l->begun_ms + WK_GRPC_CONNECT_MS - (int64_t)wk_now_ms();
 
     for (; l->address < l->n_addresses && left > 0; l->address++) {
         const int64_t n = l->n_addresses - l->address;
@@ -264,7 +256,7 @@ static void link_look_up(struct wk_grpc_link *l)
     if (!n)
         (void)snprintf(l->why, sizeof(l->why), "the name of %s is not known", l->target->authority);
     l->n_addresses = (uint32_t)n;
-    l->begun_ms = link_now_ms();
+    l->begun_ms = (int64_t)wk_now_ms();
     link_try_next(l);
 }
 
@@ -303,7 +295,7 @@ int wk_grpc_link_new(struct wk_grpc_link **out, struct event_base *base,
     l->target = target;
     l->ops = ops;
     l->user = user;
-    l->begun_ms = l->heard_ms = l->called_ms = link_now_ms();
+    l->begun_ms = l->heard_ms = l->called_ms = (int64_t)wk_now_ms();
     l->timer = evtimer_new(base, link_on_timer, l);
     if (!l->timer) {
         wk_grpc_link_free(l);
@@ -353,14 +345,14 @@ unsigned wk_grpc_link_calls(const struct wk_grpc_link *l)
 
 bool wk_grpc_link_idle(const struct wk_grpc_link *l, int64_t for_ms)
 {
-    return l->live && wk_grpc_link_calls(l) == 0 && link_now_ms() - l->called_ms >= for_ms;
+    return l->live && wk_grpc_link_calls(l) == 0 && (int64_t)wk_now_ms() - l->called_ms >= for_ms;
 }
 
 int wk_grpc_link_start(struct wk_grpc_link *l, struct wk_grpc_call *c)
 {
     if (wk_grpc_conn_start(l->conn, c) != 0)
         return -1;
-    l->called_ms = link_now_ms();
+    l->called_ms = (int64_t)wk_now_ms();
     link_pump_out(l);
     return 0;
 }
@@ -370,7 +362,7 @@ void wk_grpc_link_cancel(struct wk_grpc_link *l, struct wk_grpc_call *c, const c
     wk_grpc_conn_cancel(l->conn, c, why);
     if (!wk_grpc_conn_pinging(l->conn)) {
         wk_grpc_conn_ping(l->conn);
-        l->pinged_ms = link_now_ms();
+        l->pinged_ms = (int64_t)wk_now_ms();
         link_arm(l, PING_WAIT_MS);
     }
     link_pump_out(l);

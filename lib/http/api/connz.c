@@ -241,3 +241,11 @@ void wk_api_conn_remove(struct wk_req *r)
 {
     connz_drop_connection(r, 1);
 }
+
+int wk_connz_refuses_node(struct wk_req *r, uint64_t node)
+{
+    if (!node || wk_connz_is_member(r, node))
+        return 0;
+    wk_answer_error(r, "node not found");
+    return 1;
+}

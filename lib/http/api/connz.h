@@ -13,6 +13,7 @@ wkim_conn_page wk_connz_page(struct wk_req *r, const char *limit_name, wkim_slic
 void wk_connz_put(struct wk_jsonbuf *b, const wkim_reply *reply, int with_nodes);
 int wk_connz_is_self(struct wk_req *r, uint64_t node_id);
 int wk_connz_is_member(struct wk_req *r, uint64_t node_id); /* this node, or one of its cluster */
+int wk_connz_refuses_node(struct wk_req *r, uint64_t node); /* 1: no member, and r is answered */
 /* Answers why the node in the query's node_id gave nothing. */
 void wk_connz_answer_none(struct wk_req *r, const wkim_reply *reply);
 

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NODE_UNKNOWN "node not found"
 #define BINDINGS_MAX 1000u /* answered */
 
 struct plugin_body {
@@ -49,20 +48,11 @@ void wk_api_plugin_refuse(struct wk_req *r, int code, wkim_slice cause)
         wk_answer_code(r, code, text);
 }
 
-/* 1: answered, this is about a node that is not in the cluster. */
-static int plugin_node_unknown(struct wk_req *r, uint64_t node)
-{
-    if (!node || wk_connz_is_member(r, node))
-        return 0;
-    wk_answer_error(r, NODE_UNKNOWN);
-    return 1;
-}
-
 void wk_api_plugin_call(struct wk_req *r, uint64_t node_id, enum wk_plugins_op op, wkim_slice no,
                         wkim_slice in,
                         void (*then)(struct wk_http_call *c, const wkim_reply *reply))
 {
-    if (plugin_node_unknown(r, node_id))
+    if (wk_connz_refuses_node(r, node_id))
         return;
     const int rc = wk_plugins_call(r->thread->http->host.plugins, node_id, op, no, in,
                                    wk_req_queue(r), WKIM_TAG(&r->call));
@@ -155,7 +145,7 @@ static void plugin_on_bindings(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_plugin_bindings(struct wk_req *r)
 {
-    if (!plugin_node_unknown(r, wk_req_query_u64(r, "node_id")))
+    if (!wk_connz_refuses_node(r, wk_req_query_u64(r, "node_id")))
         wk_req_call(&r->call, plugin_on_bindings,
                     wkim_user_plugins(wk_req_node(r), wk_req_query(r, "uid"),
                                       wk_req_query(r, "plugin_no"), wk_req_queue(r),

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define NODE_UNKNOWN "node not found"
 #define TAGS_MAX 1000u
 
 struct tag_body {
@@ -175,14 +174,6 @@ static void tag_on_tags(struct wk_http_call *c, const wkim_reply *reply)
     json_decref(rows);
 }
 
-static int tag_node_unknown(struct wk_req *r, uint64_t node)
-{
-    if (!node || wk_connz_is_member(r, node))
-        return 0;
-    wk_answer_error(r, NODE_UNKNOWN);
-    return 1;
-}
-
 /* Which tags to look for; an empty slice stands for any. */
 static void tag_ask(struct wk_req *r, void (*then)(struct wk_http_call *c, const wkim_reply *reply),
                     wkim_slice key, wkim_slice channel_id)
@@ -213,7 +204,7 @@ void wk_api_tags(struct wk_req *r)
     wkim_slice key = wk_req_query(r, "tag_key"), channel_id = wk_req_query(r, "channel_id");
     int whole = channel_id.n && wk_req_query_u8(r, "channel_type");
 
-    if (!tag_node_unknown(r, wk_req_query_u64(r, "node_id")))
+    if (!wk_connz_refuses_node(r, wk_req_query_u64(r, "node_id")))
         tag_ask(r, tag_on_tags, whole ? any : key, whole ? channel_id : any);
 }
 
@@ -221,7 +212,7 @@ void wk_api_tag_remove(struct wk_req *r)
 {
     struct tag_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_tag, &b) != WKIM_OK || tag_node_unknown(r, b.node_id))
+    if (wk_decode_object(r, &wk_body_tag, &b) != WKIM_OK || wk_connz_refuses_node(r, b.node_id))
         return;
     int by_key = !wk_text_blank(b.tag_key);
 

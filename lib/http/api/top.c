@@ -2,18 +2,11 @@
 #include "http/answer.h"
 #include "http/metrics/figures.h"
 #include "http/route.h"
+#include "base/clock.h"
 
 #include <time.h>
 
 #define RATE_MIN_MS 1000 /* a rate over less time than this says nothing */
-
-static uint64_t top_monotonic_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 static uint64_t top_rate(uint64_t now, uint64_t then, uint64_t ms)
 {
@@ -61,7 +54,7 @@ void wk_api_top_snapshot(struct wk_req *r)
 
     wkim_node_stats_get(wk_req_node(r), &s);
     wk_figures_read(&f, s.start_unix_ms);
-    struct wk_top_sample now = { top_monotonic_ms(), s.in_msgs,   s.out_msgs,
+    struct wk_top_sample now = { wk_now_ms(), s.in_msgs,   s.out_msgs,
                                  s.in_bytes,         s.out_bytes, s.log_syncs };
     struct wk_top_sample then = top_take_sample(r->thread->http, &now);
     uint64_t ms = then.ms ? now.ms - then.ms : 0;

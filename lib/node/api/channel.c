@@ -1,4 +1,5 @@
 #include "node/reply.h"
+#include <stdio.h>
 #include "im/access_requests.h"
 #include "im/flag_requests.h"
 #include "node/flags.h"
@@ -54,7 +55,7 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
 static void channel_fill_set(struct wk_api_call *a, struct wkim_reply *r)
 {
     if (a->call.code == WKIM_EINVAL)
-        strcpy(r->text, "an open room cannot have history: joined; set it to all or default");
+        (void)snprintf(r->text, sizeof(r->text), "an open room cannot have history: joined");
 }
 
 int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,

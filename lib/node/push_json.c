@@ -48,9 +48,9 @@ int wk_push_recheck(wkim_node *n, const struct wk_record *message, json_t *devic
     im_push_select_encode(&in, &select);
     for (size_t i = 0; i < json_array_size(devices); i++) {
         const json_t *d = json_array_get(devices, i);
-        im_push_target_add(
-            &in, &(struct im_push_target){ .uid = wk_json_member(d, "uid"),
-                                           .device_id = wk_json_member(d, "device_id") });
+        im_push_target_add(&in,
+                           &(struct im_push_target){ .uid = wk_json_member(d, "uid"),
+                                                     .device_id = wk_json_member(d, "device_id") });
     }
     rc = wk_api_send(n, IM_PUSH_SELECT, im_channel_slot(n->cluster, select.key.type, select.key.id),
                      &in, WK_REPLY_NONE, NULL, WK_LIT(""), q, 0);

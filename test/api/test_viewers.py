@@ -62,6 +62,17 @@ class Viewers(srv.Running, unittest.TestCase):
         srv.wait_for(lambda: hooks.all("msg.offline"))
         self.assertEqual(1, len(hooks.all("msg.offline")))
 
+    def test_a_viewer_gets_nothing_from_before_the_join(self):
+        self.start()
+        for i in range(200):    # a large room, whose messages wait for each other
+            self.connect(f"v{i}").sub("show")
+        ann = self.connect("ann")
+        for _ in range(5):
+            self.host.send("before")
+            self.assertEqual(OK, ann.join("show"))
+            self.host.send("after")
+            self.assertEqual((b"after", OK), (ann.wait("RECV")["plain"], ann.join("show", 1)))
+
     def test_every_sub_is_answered_in_order(self):
         self.start()
         self.post("/channel", channel_id="closed", subscribers=["ann"])

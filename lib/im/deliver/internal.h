@@ -18,15 +18,15 @@ struct im_parcel {
     bool notifies;              /* it has a row for msg.push */
     bool is_event;
     struct wk_event event;
-    uint64_t skip_conn;           /* the sender's connection and device get no copy */
-    wkim_slice skip_device;       /* empty: none */
-    uint64_t stored_us;           /* of the round in which the message was stored; 0: elsewhere */
-    struct wk_blob *also;         /* counted; holds uids that are not in blob */
-    uint32_t from;                /* with other nodes: slot of the channel, */
-    uint64_t id;                  /* and the message there, 0: it is sent once */
-    bool is_pushed;               /* it came by IM_PUSH, and only these get it; held by `also`: */
-    wkim_slice slots, conns;      /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
-    bool is_live;                 /* it came by IM_LIVE_COPY, and the channel's viewers get it */
+    uint64_t skip_conn;      /* the sender's connection and device get no copy */
+    wkim_slice skip_device;  /* empty: none */
+    uint64_t stored_us;      /* of the round in which the message was stored; 0: elsewhere */
+    struct wk_blob *also;    /* counted; holds uids that are not in blob */
+    uint32_t from;           /* with other nodes: slot of the channel, */
+    uint64_t id;             /* and the message there, 0: it is sent once */
+    bool is_pushed;          /* it came by IM_PUSH, and only these get it; held by `also`: */
+    wkim_slice slots, conns; /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
+    bool is_live;            /* it came by IM_LIVE_COPY, and the channel's viewers get it */
     struct im_parcel_live {
         uint64_t version, came_us;
         uint32_t viewers;

@@ -28,7 +28,8 @@ bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w)
 
 bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint32_t n)
 {
-    struct im_conn *to = im_viewers_next(first->im, s, first->parcel->channel.base);
+    uint64_t since_us;
+    struct im_conn *to = im_viewers_next(first->im, s, first->parcel->channel.base, &since_us);
 
     if (!to || to->kicked)
         return to != NULL;
@@ -40,9 +41,11 @@ bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint3
         const struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
         const struct im_push push = im_walk_push(w, to->uid);
 
-        if (!w->over && w->parcel->is_event)
+        if (w->over || w->parcel->live.came_us < since_us)
+            continue;
+        if (w->parcel->is_event)
             to->ops->event(to, &w->parcel->event);
-        else if (!w->over && !im_parcel_skips(w->parcel, to->uid, to->conn, to->device_id))
+        else if (!im_parcel_skips(w->parcel, to->uid, to->conn, to->device_id))
             to->ops->push(to, &push);
     }
     return true;

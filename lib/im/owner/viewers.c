@@ -10,11 +10,11 @@
 #include "im/owner/internal.h"
 #include "proto/jsonrpc.h"
 
-#define CHANNELS_MAX 16    /* of a connection */
-#define JOIN_US 100000     /* ten joins a second, */
-#define JOIN_BURST 32      /* and so many at once */
-#define JOIN_WAIT_MS 10000 /* for a leader */
-#define BATCH_BYTES 16384  /* of uids */
+#define CHANNELS_MAX 16       /* of a connection */
+#define JOIN_US 100000        /* ten joins a second, */
+#define JOIN_BURST 32         /* and so many at once */
+#define JOIN_WAIT_US 10000000 /* for a leader */
+#define BATCH_BYTES 16384     /* of uids */
 
 struct watched {
     struct wk_map_entry entry; /* im_shard.watched */
@@ -39,7 +39,7 @@ struct im_subscription {
     struct im_conn *conn;
     struct watched *channel;
     struct im_subscription *next; /* of the connection */
-    uint64_t deadline_ms;
+    uint64_t since_us;
     uint32_t place; /* in the batch */
     bool sub_waits;
 };
@@ -124,7 +124,7 @@ static void viewers_judged(struct watched *w, struct im_subscription *v, uint8_t
         wk_list_add_before(w->viewers.next, &v->link); /* behind a walk that is under way */
         viewers_count(w, 1);
         viewers_conclude(v, reason, true);
-    } else if (joins && (reason || w->shard->now_ms >= v->deadline_ms)) {
+    } else if (joins && (reason || w->shard->now_us >= v->since_us + JOIN_WAIT_US)) {
         viewers_conclude(v, reason ? reason : WKIM_REASON_SYSTEM_ERROR, false);
     } else if (reason > WKIM_REASON_SUCCESS && reason != WKIM_REASON_BAN) {
         viewers_expel(w, v, reason);
@@ -259,7 +259,7 @@ static struct im_subscription *viewers_add(struct watched *w, struct im_conn *c)
     if (!v)
         return NULL;
     *v = (struct im_subscription){ .conn = c, .channel = w, .next = c->subscriptions };
-    v->deadline_ms = w->shard->now_ms + JOIN_WAIT_MS;
+    v->since_us = wk_clock_now_us(w->im->opt.clock);
     wk_list_init(&v->link);
     wk_list_init(&v->calls);
     wk_list_push(&w->joining, &v->state);
@@ -332,12 +332,14 @@ bool im_viewers_take(const struct im *im, const struct wk_shard *s, wkim_slice c
 }
 
 struct im_conn *im_viewers_next(const struct im *im, const struct wk_shard *s,
-                                wkim_slice channel_id)
+                                wkim_slice channel_id, uint64_t *since_us)
 {
     struct watched *w = viewers_find(im, s, channel_id);
 
     if (!w || w->next == &w->viewers)
         return NULL;
-    w->next = w->next->next;
-    return WK_CONTAINER(w->next->prev, struct im_subscription, link)->conn;
+    const struct im_subscription *v = WK_CONTAINER(w->next, struct im_subscription, link);
+    w->next = v->link.next;
+    *since_us = v->since_us;
+    return v->conn;
 }

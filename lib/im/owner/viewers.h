@@ -15,7 +15,7 @@ void im_viewers_free(struct im *im);
 /* Whether the viewers get this copy.  If so, im_viewers_next starts again at the first. */
 bool im_viewers_take(const struct im *im, const struct wk_shard *s, wkim_slice channel_id,
                      const struct im_live_copy *copy);
-/* NULL at the end.  Viewers may come and go between calls; those who came are left out. */
+/* NULL at the end.  Viewers may come and go between calls.  since_us: when it asked to join. */
 struct im_conn *im_viewers_next(const struct im *im, const struct wk_shard *s,
-                                wkim_slice channel_id);
+                                wkim_slice channel_id, uint64_t *since_us);
 #endif

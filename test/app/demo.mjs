@@ -152,6 +152,7 @@ try {
   for (const [i, node] of cluster.nodes.entries()) {
     node.options.cluster.slotCount = 8;
     node.options.clientApi = { addr: `127.0.0.1:${5400 + i}`, selfService: true };
+    node.options.clients = { ...node.options.clients, adminsModerate: true };
     node.options.demo = { addr: `127.0.0.1:${5172 + i}`, robot: false, clientApiUrl: '/im', backendUrl: '/app' };
     await node.configure();
   }

@@ -44,6 +44,13 @@ def file_name(step: Step) -> str:
     return "-".join((step.run, step.target, *step.arguments))
 
 
+def first_failure(output: str) -> list[str]:
+    """Lines for the summary, since CI services often show only the end of a log."""
+    found = re.search(r"^(FAILED|FAIL:|ERROR: |--- FAIL|not ok|\[  ERROR   \])", output, re.M)
+    lines = output[found.start():].splitlines()[:12] if found else output.splitlines()[-12:]
+    return ["    | " + line[:160] for line in lines]
+
+
 class Run:
     def __init__(self, steps: list[Step], limit: int, commit: str) -> None:
         """With a commit, it records the steps that pass."""
@@ -102,7 +109,8 @@ class Run:
         if self.commit and counts.passed and not counts.failed and self.commit == clean_commit():
             self.record(job.step).parent.mkdir(parents=True, exist_ok=True)
             self.record(job.step).write_text(f"{counts}\n")
-        self.summary[job.step] = "\n".join([line, *dict.fromkeys(skip_notes(output))])
+        failures = first_failure(output) if counts.failed else []
+        self.summary[job.step] = "\n".join([line, *dict.fromkeys(skip_notes(output)), *failures])
         print(f"==== {job.step}\n{output}==== {line}", flush=True)
 
     def total(self) -> Counts:

@@ -14,6 +14,8 @@ good:
 \t@echo 2 passed, 0 failed
 bad:
 \t@false
+named:
+\t@seq 50; echo FAILED the_test; echo its cause; seq 50; false
 skips:
 \t@echo 1 passed, 0 failed, 1 skipped
 reader:
@@ -41,7 +43,12 @@ class Steps(unittest.TestCase):
         (self.root / table.TABLE).write_text("".join(f"{run} {row}\n" for row in rows))
         done = subprocess.run([sys.executable, STEPS, run, *names], cwd=self.root, timeout=300, text=True,
                               env={"PATH": os.environ["PATH"], **env}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.output = done.stdout
         return done.returncode, done.stdout.splitlines()[-1]
+
+    def test_the_summary_names_the_failure(self):
+        self.run_rows(["host - named"])
+        self.assertRegex(self.output.split("==== summary")[1], "FAILED the_test\n.*its cause")
 
     def test_a_failure_stops_the_run_unless_it_keeps_going(self):
         rows = ["host - bad", "host - good"]

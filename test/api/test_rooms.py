@@ -5,6 +5,7 @@ from typing import Any
 
 import client_api
 import server as srv
+import test_export
 import wkproto
 from access import data_source
 from client_api import Caller
@@ -65,7 +66,7 @@ class Rooms(srv.Running, unittest.TestCase):
         bad: list[tuple[dict[str, Any], str]] = [
             *(({"open": value}, "open") for value in (2, -1, True, "1")),
             *(({"slow_mode": value}, "slow_mode") for value in (3601, -1, 2 ** 32, 0.5)),
-            ({"open": 1, "channel_type": 2}, "channel_type 9"), ({"open": 1, "channel_id": "stage____cmd"}, "____cmd")]
+            ({"open": 1, "channel_id": "stage____cmd"}, "____cmd")]
         for body, cause in bad:
             for path in "/channel", "/channel/info", "/channel/batch":
                 status, answer = self.server.post(path, {**STAGE, **body, "channels": [{**STAGE, **body}]})
@@ -79,12 +80,18 @@ class Rooms(srv.Running, unittest.TestCase):
                          [(0, 0), (None, None), (None, None)])
         self.assertEqual(self.server.call("GET", "/room/info?channel_id=none")[1]["code"], "channel_not_found")
 
-    def test_slow_mode_alone_keeps_the_flags(self) -> None:
+    def test_slow_mode_keeps_omitted_flags(self) -> None:
         self.start()
-        self.ok("/channel/info", disband=1, send_ban=1)
-        self.ok("/channel/info", slow_mode=5)
+        self.ok("/channel/info", disband=1, send_ban=1, ban=1)
+        self.ok("/channel/info", slow_mode=4, trace_id="unknown to the server")
+        self.ok("/channel/info", slow_mode=5, ban=0)
         info = self.get("/channel/info")
-        self.assertEqual((info["disband"], info["send_ban"], self.settings()), (1, 1, (0, 5)))
+        self.assertEqual((info["disband"], info["send_ban"], info["ban"], self.settings()), (1, 1, 0, (0, 5)))
+
+    def test_back_ends_may_have_such_fields_on_other_types(self) -> None:
+        self.start()
+        self.ok("/channel", channel_type=2, open=1, slow_mode=9999)
+        self.assertEqual(self.connect("bob").say("stage", 2, b"hi")["reasonCode"], NOT_OPEN)
 
     def test_a_room_cannot_hide_its_history(self) -> None:
         def refused(**body: Any) -> None:
@@ -211,6 +218,12 @@ class Rooms(srv.Running, unittest.TestCase):
         self.server.start()
         self.assertEqual((self.settings(), self.say(self.connect("bob"))), ((1, 7), MUTED))
         self.ok("/group/member", login_uid="ann", member="bob", mute_until=0)
+
+    def test_an_import_opens_no_hidden_history(self) -> None:
+        server = self.serve(start=False)
+        bundle = test_export.write(server.root / "bundle", [{"t": "channel", **STAGE, "open": True, "history_joined": True}])
+        test_export.run(server, "import", bundle, code=1)
+        self.assertIn("cannot have history_joined", (server.root / "data" / "import-left-out.jsonl").read_text())
 
     def test_a_viewer_reads_and_reports_but_appears_in_no_list(self) -> None:
         self.start()

@@ -116,10 +116,7 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
     const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
     const int rc = open > 0 || slow_mode > 0 ? wk_room_check(wk_req_node(r), open, slow_mode) : 0;
 
-    if (b->channel_type != WKIM_CHANNEL_LIVE &&
-        (json_integer_value(b->open) || json_integer_value(b->slow_mode)))
-        wk_answer_error(r, "open and slow_mode need channel_type 9");
-    else if (rc == WKIM_EINVAL)
+    if (rc == WKIM_EINVAL)
         wk_answer_error(r, wkim_last_error()->text);
     else if (b->history.n && !body_history_flag(b->history))
         wk_answer_error(r, "history must be all, joined or default");
@@ -161,20 +158,27 @@ static uint32_t body_flags(const struct wk_channel_body *b)
            body_history_flag(b->history);
 }
 
+static uint32_t body_if_omitted(const json_t *json, const char *name, uint32_t flag)
+{
+    return json_is_number(json_object_get(json, name)) ? 0 : flag;
+}
+
 int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
                         struct wk_http_call *c)
 {
-    const bool names_ban = json_is_number(json_object_get(json, "send_ban"));
-    const uint32_t keep =
-        (b->disband == 1 ? 0u : WKIM_CHANNEL_FLAG_DISBAND) | (names_ban ? 0u : WK_KEEP_DIRECT_BAN);
+    const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
+    uint32_t keep = 0;
 
-    /* The channel's name and slow_mode alone must not lift a ban. */
-    if (json_object_size(json) == 3 && body_setting(b, b->slow_mode) >= 0)
-        return wkim_room_set(wk_req_node(r), b->channel_id, -1, body_setting(b, b->slow_mode),
-                             wk_req_queue(r), WKIM_TAG(c));
+    if (wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS])
+        keep = WKIM_CHANNEL_FLAG_DISBAND | body_if_omitted(json, "send_ban", WK_KEEP_DIRECT_BAN);
+    if (slow_mode >= 0 && open < 0) /* slowing a room down must not lift a ban */
+        keep |= body_if_omitted(json, "ban", WKIM_CHANNEL_FLAG_BAN) |
+                body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND) |
+                body_if_omitted(json, "send_ban", WKIM_CHANNEL_FLAG_SEND_BAN) |
+                body_if_omitted(json, "large", WKIM_CHANNEL_FLAG_LARGE) |
+                body_if_omitted(json, "allow_stranger", WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
     return wk_channel_change_flags(wk_req_node(r), b->channel_id, b->channel_type, body_flags(b),
-                                   wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS] ? keep : 0,
-                                   body_setting(b, b->open), body_setting(b, b->slow_mode),
+                                   keep & ~body_flags(b), open, slow_mode,
                                    wk_req_queue(r), WKIM_TAG(c));
 }
 

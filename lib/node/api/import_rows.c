@@ -148,6 +148,8 @@ static int import_channel(struct importing *i, const struct wk_item *item)
     if (live && (item->channel_type != WKIM_CHANNEL_LIVE || item->slow_mode > IM_SLOW_MODE_MAX_S ||
                  wkim_channel_name_check(item->channel_id) == WKIM_ID_RESERVED))
         return import_leave_out(i, item, "it cannot have this open or slow_mode");
+    if (item->open && item->history_joined)
+        return import_leave_out(i, item, "an open channel cannot have history_joined");
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     wk_buf_u64(&i->row, (item->ban ? WKIM_CHANNEL_FLAG_BAN : 0u) |
                             (item->disband ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |

@@ -8,7 +8,7 @@ import receiver
 import server as srv
 import test_datasource
 import wkproto
-from updates import User, enable_hints
+from updates import User, edit, enable_hints
 
 SHOW = {"channel_id": "show", "channel_type": 9}
 OK, NOT_OPEN, DENIED, VISITOR, NOT_ALLOWED, BANNED, ACTION, LIMIT, TYPE, DISBANDED = 1, 3, 4, 11, 13, 19, 20, 22, 23, 24
@@ -36,6 +36,14 @@ class Viewers(srv.Running, unittest.TestCase):
 
     def say(self, client, text="hi", **more):
         return client.say("show", 9, text, **more)["reasonCode"]
+
+    def stalled(self, uid, until):
+        client = self.viewer(uid)
+        self.addCleanup(until.set)
+        client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+        take = client.take
+        client.take = lambda one: (until.wait(), take(one))
+        return client
 
     def left(self, client):
         event = json.loads(client.wait("EVENT", event="room_left")["data"])
@@ -187,17 +195,43 @@ class Viewers(srv.Running, unittest.TestCase):
     def test_a_flood_uses_up_the_budget_of_users_only(self):
         self.start({"limits": {"roomCopiesPerSecond": 1}})
         ann, bob = self.viewer("ann"), self.connect("bob")
-        self.assertEqual([OK, LIMIT], [self.say(bob, "x" * 100_000), self.say(bob)])
+        self.assertEqual(OK, self.say(bob))
+        srv.wait_for(lambda: self.say(bob) == LIMIT)
         self.host.send("announcement")
         self.assertTrue(ann.wait("RECV", plain=b"announcement"))
 
+    def test_one_long_message_cannot_silence_the_room(self):
+        self.start({"limits": {"roomCopiesPerSecond": 1}})
+        ann, bob = self.viewer("ann"), self.connect("bob")
+        self.assertEqual([LIMIT, OK], [self.say(bob, "x" * 100_000), self.say(ann)])
+
+    def test_a_recall_is_announced_when_edits_have_used_up_the_budget(self):
+        self.start({"limits": {"roomCopiesPerSecond": 1}})
+        ann = self.viewer("ann")
+        enable_hints(ann)
+        message = self.host.send("oops")
+        for version in range(20):
+            self.host.ok("/message/update", **edit(message, str(version), version))
+        self.host.ok("/message/revoke", message_id=message)
+        self.assertEqual(SHOW, json.loads(ann.wait("EVENT", event="channel_updated")["data"]))
+
+    def test_long_messages_disconnect_no_viewer(self):
+        self.start({"limits": {"clientMemory": "8MiB", "shards": 1}})
+        reads, bob = threading.Event(), self.connect("bob")
+        slow = {f"v{i}": self.stalled(f"v{i}", reads) for i in range(30)}
+        for _ in range(10):
+            self.assertEqual(OK, self.say(bob, "x" * 900_000))
+        late = self.viewer("late")
+        srv.wait_for(lambda: self.host.send("short") and late.wait("RECV", 1, plain=b"short"))
+        reads.set()
+        for uid, client in slow.items():
+            bob.say(uid, 1, "still there")
+            self.assertTrue(client.wait("RECV", channelType=1), uid)
+
     def test_a_slow_viewer_misses_the_room_but_no_direct_message(self):
         self.start()
-        slow, bob, reads = self.viewer("slow"), self.connect("bob"), threading.Event()
-        self.addCleanup(reads.set)
-        slow.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
-        take = slow.take
-        slow.take = lambda one: (reads.wait(), take(one))
+        reads = threading.Event()
+        slow, bob = self.stalled("slow", reads), self.connect("bob")
         for i in range(200):
             self.assertEqual(OK, self.say(bob, "x" * 100_000))
             self.assertEqual(OK, bob.say("slow", 1, str(i))["reasonCode"])

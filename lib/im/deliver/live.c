@@ -2,6 +2,7 @@
 #include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/deliver/internal.h"
+#include "im/deliver/pace.h"
 
 #define COPY_BYTES 1024 /* a copy counts once more for so many bytes */
 
@@ -56,23 +57,33 @@ uint64_t im_live_viewers(const struct im_slot *is, wkim_slice channel_id)
     return n;
 }
 
-bool im_live_has_budget(const struct im_slot *is, const struct im_channel *ch,
-                        enum im_live_traffic of)
+bool im_live_has_budget(const struct im_slot *is, wkim_slice channel_id, enum im_live_traffic of)
 {
-    const struct live *l = live_find(is, im_channel_id(ch));
+    const struct live *l = live_find(is, channel_id);
 
     return !l || !wk_bucket_overdrawn(&l->budgets[of], wk_slot_shard(is->slot)->now_us);
 }
 
-void im_live_charge(struct im_slot *is, const struct im_channel *ch, enum im_live_traffic of,
+static uint64_t live_cost_us(const struct im_slot *is, const struct live *l, uint64_t copies_each)
+{
+    return wk_bucket_cost(live_count(l, (uint32_t[WK_NODES_MAX]){ 0 }) * copies_each,
+                          is->im->opt.clients.live_copies_per_s);
+}
+
+bool im_live_is_too_long(const struct im_slot *is, wkim_slice channel_id, size_t bytes)
+{
+    return bytes >= COPY_BYTES &&
+           live_cost_us(is, live_find(is, channel_id), bytes / COPY_BYTES) > WK_BURST_US;
+}
+
+void im_live_charge(struct im_slot *is, wkim_slice channel_id, enum im_live_traffic of,
                     size_t bytes)
 {
-    struct live *l = live_find(is, im_channel_id(ch));
-    const uint64_t copies = live_count(l, (uint32_t[WK_NODES_MAX]){ 0 }) * (1 + bytes / COPY_BYTES);
+    struct live *l = live_find(is, channel_id);
 
     if (l)
         wk_bucket_charge(&l->budgets[of], wk_slot_shard(is->slot)->now_us,
-                         wk_bucket_cost(copies, is->im->opt.clients.live_copies_per_s));
+                         live_cost_us(is, l, 1 + bytes / COPY_BYTES));
 }
 
 /* A new leader does not know the viewers yet, so it sends to every node.  Without `delivers`, the
@@ -109,13 +120,15 @@ void im_live_send(struct im_slot *is, const struct im_channel *ch, const struct 
     const struct im_live_copy copy = { .id = p->id,
                                        .event = p->is_event,
                                        .bytes = wk_blob_slice(p->blob) };
+    /* channel_updated comes at most once a second, and stands in for hints beyond the budget. */
+    const bool pays = p->is_event && !wk_slice_eq(p->event.type, WK_LIT("channel_updated"));
 
-    if (p->is_event && !im_live_has_budget(is, ch, IM_LIVE_EVENTS)) {
+    if (pays && !im_live_has_budget(is, im_channel_id(ch), IM_LIVE_EVENTS)) {
         wk_count(&is->count->live_skipped, 1);
         return;
     }
-    if (p->is_event)
-        im_live_charge(is, ch, IM_LIVE_EVENTS, p->blob->n);
+    if (pays)
+        im_live_charge(is, im_channel_id(ch), IM_LIVE_EVENTS, p->blob->n);
     live_spread(is, ch, copy, true);
 }
 
@@ -133,7 +146,7 @@ enum wk_call_result im_live_copy_handle(struct im *im, struct wk_call *c)
     p->is_live = true;
     p->id = copy.id;
     p->live = (struct im_parcel_live){ copy.version, wk_clock_now_us(im->opt.clock), copy.viewers };
-    if (copy.viewers && im->backlog_bytes > WK_FANOUT_BACKLOG_BYTES_MAX / 2)
+    if (copy.viewers && im->backlog_bytes > im_pace_bytes_max(im) / 2)
         wk_count(
             &im->shards[wk_cluster_shard_of(im->opt.cluster, c->slot)->index].count.live_skipped,
             1);

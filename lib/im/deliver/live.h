@@ -17,9 +17,10 @@ static inline uint64_t im_live_version(const struct im_channel *ch)
 }
 int im_live_lease(struct im_slot *is, const struct im_channel *ch, const struct im_live_renew *r);
 uint64_t im_live_viewers(const struct im_slot *is, wkim_slice channel_id);
-bool im_live_has_budget(const struct im_slot *is, const struct im_channel *ch,
-                        enum im_live_traffic of);
-void im_live_charge(struct im_slot *is, const struct im_channel *ch, enum im_live_traffic of,
+bool im_live_has_budget(const struct im_slot *is, wkim_slice channel_id, enum im_live_traffic of);
+/* Its length alone would overdraw a full budget, and so block other senders. */
+bool im_live_is_too_long(const struct im_slot *is, wkim_slice channel_id, size_t bytes);
+void im_live_charge(struct im_slot *is, wkim_slice channel_id, enum im_live_traffic of,
                     size_t bytes);
 void im_live_send(struct im_slot *is, const struct im_channel *ch, const struct im_parcel *p);
 enum wk_call_result im_live_copy_handle(struct im *im, struct wk_call *c);

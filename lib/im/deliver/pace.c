@@ -172,15 +172,17 @@ static uint64_t pace_budget(const struct backlog *b)
     return budget > least ? budget : least;
 }
 
+uint64_t im_pace_bytes_max(const struct im *im)
+{
+    return im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : WK_FANOUT_BACKLOG_BYTES_MAX;
+}
+
 /* The message is heavy, and heavy ones have used up the node's memory for deliveries. */
 static bool pace_is_full(const struct im *im, uint64_t receivers, size_t bytes, uint32_t share)
 {
-    const uint64_t max =
-        im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : WK_FANOUT_BACKLOG_BYTES_MAX;
-
     return im_walk_is_heavy(receivers, bytes) &&
            atomic_load_explicit(&im->backlog_bytes, memory_order_relaxed) >
-               wk_quota_share(max, share);
+               wk_quota_share(im_pace_bytes_max(im), share);
 }
 
 static bool pace_has_room(const struct backlog *b)

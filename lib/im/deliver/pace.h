@@ -31,6 +31,7 @@ void im_pace_cancel(struct im_slot *is, const struct wk_call *c);
 void im_pace_deliver(struct im_slot *is, struct im_parcel *p);
 /* Events cannot wait, so they are dropped when they would crowd out the channel's messages. */
 bool im_pace_drops_event(const struct im_slot *is, const struct im_parcel *p);
+uint64_t im_pace_bytes_max(const struct im *im); /* the node's memory for deliveries */
 
 void im_pace_unlead(struct im_slot *is); /* waiting calls end with WKIM_ENOTLEADER */
 /* Handles a SEND from the start after its wait, so that its permission is checked again. */

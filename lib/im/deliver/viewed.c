@@ -33,7 +33,7 @@ bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint3
 
     if (!to || to->kicked)
         return to != NULL;
-    if (to->ops->is_behind(to)) {
+    if (to->ops->is_behind(to, first->batch_bytes)) {
         wk_count(&first->im->shards[s->index].count.live_skipped, n);
         return true;
     }

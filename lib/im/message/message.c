@@ -390,7 +390,9 @@ static enum im_refusal message_pay_live(struct im_slot *is, struct im_channel *c
         im_msgno_find(is, ch, r->client_msg_no, message_compare_early, &known) >= 0 &&
         known.duplicate)
         return IM_PERMITTED;
-    if (!im_live_has_budget(is, ch, traffic))
+    if (!staff && im_live_is_too_long(is, key.id, im_copy_bytes(r)))
+        return IM_REFUSED_LIVE_LONG;
+    if (!im_live_has_budget(is, key.id, traffic))
         return IM_REFUSED_LIVE_COPIES;
     /* With the setting in the key, a shorter pause applies at once. */
     const wkim_slice sender = im_key_with_name(&k, &key, r->from_uid);
@@ -398,7 +400,7 @@ static enum im_refusal message_pay_live(struct im_slot *is, struct im_channel *c
     if (wk_rates_take(&is->im->slow_mode, wk_slice(&bucket, sizeof(bucket)), slow, 1, s->now_us,
                       &(uint64_t){ 0 }) != WKIM_OK)
         return IM_REFUSED_SLOW_MODE;
-    im_live_charge(is, ch, traffic, im_copy_bytes(r));
+    im_live_charge(is, key.id, traffic, im_copy_bytes(r));
     return IM_PERMITTED;
 }
 

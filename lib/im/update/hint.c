@@ -6,6 +6,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
+#include "im/deliver/live.h"
 #include "im/user/user.h"
 #include "proto/jsonrpc.h"
 #include "im/level.h"
@@ -175,6 +176,8 @@ bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
     u.version = cmd->op == IM_EDIT || cmd->op == IM_REVOKE ? cmd->call->number[0] : 0;
     if (!h->first_own)
         h->first_own = cmd->id;
+    if (u.key.type == WKIM_CHANNEL_LIVE && !im_live_has_budget(is, u.key.id, IM_LIVE_EVENTS))
+        u.version = 0;
     if (u.version || !h->timer.pos)
         hint_send(is, &u);
     else

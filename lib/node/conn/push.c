@@ -66,12 +66,13 @@ static struct im_output push_output(const struct im_conn *ic)
 }
 
 /* Viewers stop collecting output well before clients would be closed for lack of memory. */
-static bool push_is_behind(const struct im_conn *ic)
+static bool push_is_behind(const struct im_conn *ic, size_t bytes)
 {
     const struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
+    const bool may_stay = c->out_left || bytes > VIEWER_BACKLOG_BYTES / 4; /* in its buffer */
 
     return wk_session_pending_out(c->session) + c->passed_on > VIEWER_BACKLOG_BYTES ||
-           (c->out_left && wk_conn_per(c)->memory.bytes > c->node->set.client_memory / 4);
+           (may_stay && wk_conn_per(c)->memory.bytes > c->node->set.client_memory / 4);
 }
 
 static void push_joined(struct im_conn *ic, uint8_t reason)

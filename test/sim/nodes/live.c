@@ -138,9 +138,10 @@ static void on_joined(struct im_conn *ic, uint8_t reason)
         viewer_act(v); /* its next packet was waiting */
 }
 
-static bool is_behind(const struct im_conn *ic)
+static bool is_behind(const struct im_conn *ic, size_t bytes)
 {
     struct live *l = WK_CONTAINER(ic, struct connection, im)->viewer->live;
+    (void)bytes;
 
     return !l->world->calm && draw(&l->rng, 20) == 0;
 }

@@ -1,5 +1,6 @@
 /* The rows of the change feed and the content epoch. */
 #include "im/changes.h"
+#include "base/be64.h"
 #include "im/internal.h"
 #include "store/txn.h"
 
@@ -7,13 +8,6 @@
 #define EPOCH_KEY WK_LIT("e")
 #define IMPORTED_KEY WK_LIT("m")
 #define ROW_KEY_BYTES 16 /* about what the store adds to a row */
-
-static wkim_slice changes_number(uint8_t bytes[8], uint64_t number)
-{
-    for (int i = 0; i < 8; i++)
-        bytes[i] = (uint8_t)(number >> (56 - 8 * i));
-    return wk_slice(bytes, 8);
-}
 
 bool im_record_is_searchable(const struct wk_record *r)
 {
@@ -130,7 +124,7 @@ void im_changes_put(struct im_slot *is, struct wk_txn *txn, const struct im_chan
         return;
     im_change_encode(&row, change);
     head->bytes += ROW_KEY_BYTES + row.n;
-    changes_write(is, txn, IM_TABLE_FEED, changes_number(key, ++head->last), &row);
+    changes_write(is, txn, IM_TABLE_FEED, wk_put_be64(key, ++head->last), &row);
     is->changes.unsearchable = im_change_is_searchable(change) ? 0 : is->changes.unsearchable + 1;
     is->changes.dirty = true;
 }
@@ -139,7 +133,7 @@ void im_changes_erase(struct wk_txn *txn, uint32_t slot, uint64_t position)
 {
     uint8_t key[8];
 
-    wk_row_delete(txn, slot, IM_TABLE_FEED, changes_number(key, position));
+    wk_row_delete(txn, slot, IM_TABLE_FEED, wk_put_be64(key, position));
 }
 
 struct scan {
@@ -165,7 +159,7 @@ int im_changes_scan(struct wk_store *s, uint32_t slot, uint64_t after, im_change
     struct scan scan = { each, arg };
     uint8_t from[8];
 
-    return wk_row_scan(s, slot, IM_TABLE_FEED, wk_slice(NULL, 0), changes_number(from, after + 1),
+    return wk_row_scan(s, slot, IM_TABLE_FEED, wk_slice(NULL, 0), wk_put_be64(from, after + 1),
                        changes_each, &scan);
 }
 
@@ -204,14 +198,14 @@ void im_epoch_put_imported(struct wk_txn *txn, uint32_t slot, uint64_t epoch)
 {
     uint8_t value[8];
 
-    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, IMPORTED_KEY, changes_number(value, epoch));
+    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, IMPORTED_KEY, wk_put_be64(value, epoch));
 }
 
 void im_epoch_put(struct wk_txn *txn, uint32_t slot, uint64_t epoch)
 {
     uint8_t value[8];
 
-    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, EPOCH_KEY, changes_number(value, epoch));
+    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, EPOCH_KEY, wk_put_be64(value, epoch));
 }
 
 enum wk_call_result im_epoch_get_handle(struct im_slot *is, struct wk_call *c)

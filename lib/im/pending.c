@@ -2,6 +2,7 @@
  * messages whose receivers are to be looked up (msg.offline, msg.push), connections that came or
  * went (user.onlinestatus, see status.c).  A row of a message is written with it and names it; the
  * message itself is read back when the request is built, unless the leader still has a copy. */
+#include "base/be64.h"
 #include "im/internal.h"
 
 /* Of a queue.  The first three events are older than the list of them. */
@@ -16,13 +17,6 @@ static uint8_t pending_table(enum im_pending what)
     return what < sizeof(first) ? first[what] : (uint8_t)(IM_TABLE_PENDING + what);
 }
 
-static wkim_slice pending_row_key(uint8_t out[8], uint64_t id)
-{
-    for (int i = 0; i < 8; i++)
-        out[i] = (uint8_t)(id >> (56 - 8 * i));
-    return wk_slice(out, 8);
-}
-
 static uint64_t pending_row_id(wkim_slice key)
 {
     struct wk_cursor c = wk_cursor(key);
@@ -34,7 +28,7 @@ void im_pending_put(struct im_slot *is, struct wk_txn *txn, enum im_pending what
 {
     uint8_t k[8];
 
-    wk_row_put(txn, wk_slot_id(is->slot), pending_table(what), pending_row_key(k, id), value);
+    wk_row_put(txn, wk_slot_id(is->slot), pending_table(what), wk_put_be64(k, id), value);
 }
 
 void im_pending_tell(struct im_slot *is, enum im_pending what, enum wk_class cls)
@@ -72,7 +66,7 @@ static void pending_delete(struct im_slot *is, struct wk_txn *txn, enum im_pendi
 
     while (wk_cursor_left(&ids) >= 8)
         wk_row_delete(txn, wk_slot_id(is->slot), pending_table(what),
-                      pending_row_key(k, wk_cursor_u64(&ids)));
+                      wk_put_be64(k, wk_cursor_u64(&ids)));
 }
 
 int im_pending_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
@@ -189,7 +183,7 @@ int im_pending_read(struct im *im, enum im_pending what, enum wk_class cls, uint
     struct rows r = { .im = im, .what = what, .cls = cls, .max = max, .bytes_max = bytes_max };
     uint8_t k[8];
     int rc = wk_row_scan(st, slot, pending_table(what), wk_slice(NULL, 0),
-                         pending_row_key(k, from_id), pending_take_row, &r);
+                         wk_put_be64(k, from_id), pending_take_row, &r);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r.out));
 
     *more = rc == 1;
@@ -246,7 +240,7 @@ int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t
                                    wk_slice(NULL, 0), pending_is_row_of, &l);
         return rc == 2 ? WKIM_EBUSY : rc;
     }
-    const int rc = wk_row_get(st, slot, pending_table(what), pending_row_key(k, id), &row);
+    const int rc = wk_row_get(st, slot, pending_table(what), wk_put_be64(k, id), &row);
     wk_buf_fini(&row);
     return rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
 }

@@ -1,4 +1,5 @@
 #include "proto/record.h"
+#include "base/be64.h"
 #include "base/cursor.h"
 #include "base/limits.h"
 #include "proto/codec.h"
@@ -71,18 +72,10 @@ int wk_record_decode(struct wk_record *out, wkim_slice in)
     return c.bad ? WKIM_EPROTO : WKIM_OK;
 }
 
-static void record_put_u64(uint8_t *p, uint64_t v)
-{
-    for (int i = 7; i >= 0; i--) {
-        p[i] = (uint8_t)v;
-        v >>= 8;
-    }
-}
-
 void wk_record_patch(uint8_t *record, uint64_t message_seq, uint64_t timestamp_ms)
 {
-    record_put_u64(record + WK_RECORD_SEQ_OFFSET, message_seq);
-    record_put_u64(record + WK_RECORD_TIMESTAMP_OFFSET, timestamp_ms);
+    wk_put_be64(record + WK_RECORD_SEQ_OFFSET, message_seq);
+    wk_put_be64(record + WK_RECORD_TIMESTAMP_OFFSET, timestamp_ms);
 }
 
 bool wk_record_fits(const struct wk_record *r, wkim_slice channel, size_t payload_n, bool sealed,

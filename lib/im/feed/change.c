@@ -9,17 +9,12 @@
 
 #define STREAM_BYTES_MAX (32u << 20)
 
-static void change_raw(struct wk_buf *b, const char *text)
-{
-    wk_buf_bytes(b, text, strlen(text));
-}
-
 /* Starts a member of an object; `rest` follows its name. */
 static void change_name(struct wk_buf *b, const char *name, const char *rest)
 {
-    change_raw(b, b->n && b->p[b->n - 1] == '{' ? "\"" : ",\"");
-    change_raw(b, name);
-    change_raw(b, rest);
+    wk_buf_lit(b, b->n && b->p[b->n - 1] == '{' ? "\"" : ",\"");
+    wk_buf_lit(b, name);
+    wk_buf_lit(b, rest);
 }
 
 static void change_number(struct wk_buf *b, const char *name, uint64_t value)
@@ -56,7 +51,7 @@ static void change_text(struct wk_buf *b, const char *name, wkim_slice text)
 
 static void change_open(struct im_feed_page *p, const char *kind)
 {
-    change_raw(&p->json, p->json.n ? ",{" : "{");
+    wk_buf_lit(&p->json, p->json.n ? ",{" : "{");
     change_decimal(&p->json, "position", p->cursor.position);
     change_text(&p->json, "kind", wk_slice(kind, strlen(kind)));
 }
@@ -342,7 +337,7 @@ static int change_put(struct im_feed_page *p, const struct im_change *c)
     change_name(b, "data", "\":{");
     const int rc = kinds[c->kind].data ? kinds[c->kind].data(p, c) : WKIM_ENOTFOUND;
     if (rc == WKIM_OK) {
-        change_raw(b, "}}");
+        wk_buf_lit(b, "}}");
     } else if (rc != WKIM_ENOTFOUND) {
         return rc;
     } else if (p->cursor.stage == IM_FEED_FOLLOWING) {

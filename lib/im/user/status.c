@@ -10,6 +10,7 @@
  * Back-ends believe the counts of the last string.  So they are taken when a command is proposed,
  * each time: its place in the log is its place among the strings. */
 #include "im/user/user.h"
+#include "base/be64.h"
 #include "im/refusal.h"
 #include "im/user/noted.h"
 #include "store/txn.h"
@@ -36,14 +37,6 @@ struct entry {
     wkim_slice uid;
 };
 
-static void status_put_u64(uint8_t *p, uint64_t v)
-{
-    for (int i = 7; i >= 0; i--) {
-        p[i] = (uint8_t)v;
-        v >>= 8;
-    }
-}
-
 /* The layout is in ops.def. */
 static struct wk_blob *status_encode(const struct entry *e)
 {
@@ -65,13 +58,13 @@ static struct wk_blob *status_encode(const struct entry *e)
 static void status_patch_end(struct wk_blob *b, uint64_t now_ms)
 {
     b->p[0] = 0;
-    status_put_u64(b->p + 2, now_ms);
+    wk_put_be64(b->p + 2, now_ms);
 }
 
 static void status_patch_counts(struct wk_blob *b, uint64_t device_count, uint64_t user_count)
 {
-    status_put_u64(b->p + 26, device_count);
-    status_put_u64(b->p + 34, user_count);
+    wk_put_be64(b->p + 26, device_count);
+    wk_put_be64(b->p + 34, user_count);
 }
 
 static int status_decode(struct entry *e, wkim_slice in)

@@ -11,6 +11,7 @@
 
 #include <wkim/error.h>
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>

@@ -1,6 +1,7 @@
 #include "http/jsonbuf.h"
 
 #include "base/error.h"
+#include "http/text.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -90,6 +91,15 @@ static void jsonbuf_member(struct wk_jsonbuf *b, const char *name)
     wk_jsonbuf_lit(b, ",\"");
     wk_jsonbuf_lit(b, name);
     wk_jsonbuf_lit(b, "\":");
+}
+
+void wk_jsonbuf_time(struct wk_jsonbuf *b, const char *prefix, uint64_t unix_ms)
+{
+    char text[40];
+
+    wk_text_time(unix_ms * 1000000u, text);
+    wk_jsonbuf_lit(b, prefix);
+    wk_jsonbuf_cstr(b, text);
 }
 
 void wk_jsonbuf_member_u64(struct wk_jsonbuf *b, const char *name, uint64_t v)

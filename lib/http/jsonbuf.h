@@ -37,6 +37,7 @@ void wk_jsonbuf_lit_u64(struct wk_jsonbuf *b, const char *before, uint64_t v);
 /* ,"name":value */
 void wk_jsonbuf_member_u64(struct wk_jsonbuf *b, const char *name, uint64_t v);
 void wk_jsonbuf_member_cstr(struct wk_jsonbuf *b, const char *name, const char *v);
+void wk_jsonbuf_time(struct wk_jsonbuf *b, const char *prefix, uint64_t unix_ms); /* RFC 3339 */
 /* Remove the last byte when it is c (the comma behind the last item of a list). */
 void wk_jsonbuf_chop(struct wk_jsonbuf *b, char c);
 

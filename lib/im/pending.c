@@ -2,8 +2,8 @@
  * messages whose receivers are to be looked up (msg.offline, msg.push), connections that came or
  * went (user.onlinestatus, see status.c).  A row of a message is written with it and names it; the
  * message itself is read back when the request is built, unless the leader still has a copy. */
-#include "base/be64.h"
 #include "im/internal.h"
+#include "base/be64.h"
 
 /* Of a queue.  The first three events are older than the list of them. */
 static uint8_t pending_table(enum im_pending what)

@@ -1,6 +1,14 @@
 /* channel -> varint total | (varint first, varint last)* */
 #include "im/skipped.h"
-#include "im/conversation/index.h"
+#include "store/key.h"
+
+static wkim_slice skipped_key(struct wk_key *k, const struct wk_channel_key *key)
+{
+    k->n = 0;
+    k->rc = WKIM_OK;
+    wk_key_channel(k, key);
+    return wk_key_slice(k);
+}
 
 int im_skips_decode(struct im_skips *out, wkim_slice row)
 {
@@ -24,7 +32,7 @@ int im_skips_get(struct wk_slot *slot, const struct wk_channel_key *key, struct 
     if (!is || !is->restored.skip)
         return WKIM_OK;
     int rc = wk_row_get(wk_slot_store(slot), wk_slot_id(slot), IM_TABLE_SKIPPED,
-                        im_conv_name(&k, key), &row);
+                        skipped_key(&k, key), &row);
     if (rc == WKIM_OK)
         rc = im_skips_decode(out, wk_buf_slice(&row));
     wk_buf_fini(&row);
@@ -65,7 +73,7 @@ static int skipped_load(struct im_slot *is, struct wk_channel_key key, struct im
 {
     struct wk_key k;
     wkim_slice row;
-    const int rc = im_round_get(is, IM_ROUND_SKIPPED, im_conv_name(&k, &key), &row);
+    const int rc = im_round_get(is, IM_ROUND_SKIPPED, skipped_key(&k, &key), &row);
 
     if (rc == WKIM_ENOTFOUND)
         return im_skips_get(is->slot, &key, out);
@@ -97,7 +105,7 @@ int im_skip_add(struct im_slot *is, struct wk_txn *txn, const struct im_channel 
         wk_buf_varint(&row, i < s.n ? s.ranges[i].first : range.first);
         wk_buf_varint(&row, i < s.n ? s.ranges[i].last : range.last);
     }
-    const wkim_slice name = im_conv_name(&k, &key);
+    const wkim_slice name = skipped_key(&k, &key);
     rc = row.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_SKIPPED, name, wk_buf_slice(&row));
     if (rc == WKIM_OK)
         wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_SKIPPED, name, wk_buf_slice(&row));

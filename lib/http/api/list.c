@@ -125,23 +125,14 @@ static void list_free_reading(void *p)
     wk_jsonbuf_fini(&((struct reading *)p)->out);
 }
 
-static void list_put_time(struct wk_jsonbuf *b, const char *name, uint64_t ms)
-{
-    char text[40];
-
-    wk_text_time(ms * 1000000u, text);
-    wk_jsonbuf_lit(b, name);
-    wk_jsonbuf_cstr(b, text);
-}
-
 static void list_put_item(struct reading *s, const wkim_member *m)
 {
     if (s->shape == SHAPE_ROWS) {
         wk_jsonbuf_lit_u64(&s->out, "{\"id\":", m->row);
         wk_jsonbuf_lit(&s->out, ",\"uid\":");
         wk_jsonbuf_str(&s->out, m->uid);
-        list_put_time(&s->out, ",\"created_at\":", m->created_ms);
-        list_put_time(&s->out, ",\"updated_at\":", m->updated_ms);
+        wk_jsonbuf_time(&s->out, ",\"created_at\":", m->created_ms);
+        wk_jsonbuf_time(&s->out, ",\"updated_at\":", m->updated_ms);
         wk_jsonbuf_char(&s->out, '}');
     } else {
         wk_jsonbuf_str(&s->out, m->uid);

@@ -55,15 +55,6 @@ static void tag_put_minute(struct wk_jsonbuf *b, const char *name, uint64_t ms)
     wk_jsonbuf_cstr(b, text);
 }
 
-static void tag_put_instant(struct wk_jsonbuf *b, const char *name, uint64_t ms)
-{
-    char text[40];
-
-    wk_text_time(ms * 1000000u, text);
-    wk_jsonbuf_lit(b, name);
-    wk_jsonbuf_cstr(b, text);
-}
-
 static void tag_put_array(struct wk_jsonbuf *b, const char *name, const json_t *row,
                           const char *key)
 {
@@ -104,8 +95,8 @@ static void tag_put(struct wk_req *r, struct wk_jsonbuf *b, const json_t *row, i
                        tag_number(row, "used_ms") + (uint64_t)wk_req_options(r)->tag_expire_ms);
         tag_put_minute(b, ",\"last_get_at\":", tag_number(row, "used_ms"));
     } else {
-        tag_put_instant(b, "}],\"created_at\":", tag_number(row, "made_ms"));
-        tag_put_instant(b, ",\"last_get_time\":", tag_number(row, "used_ms"));
+        wk_jsonbuf_time(b, "}],\"created_at\":", tag_number(row, "made_ms"));
+        wk_jsonbuf_time(b, ",\"last_get_time\":", tag_number(row, "used_ms"));
     }
     wk_jsonbuf_lit_u64(b, ",\"node_version\":", tag_number(row, "version"));
     wk_jsonbuf_lit_u64(b, ",\"get_count\":", tag_number(row, "uses"));

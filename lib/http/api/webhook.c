@@ -33,13 +33,10 @@ static struct wk_out *webhook_enter(struct wk_req *r)
 static void webhook_put_generated(struct wk_jsonbuf *b)
 {
     struct timespec now;
-    char text[40];
 
     clock_gettime(CLOCK_REALTIME, &now);
-    wk_text_time((uint64_t)now.tv_sec * 1000000000u, text);
     wk_jsonbuf_init(b);
-    wk_jsonbuf_lit(b, "{\"generated_at\":");
-    wk_jsonbuf_cstr(b, text);
+    wk_jsonbuf_time(b, "{\"generated_at\":", (uint64_t)now.tv_sec * 1000);
 }
 
 /* ---- what there is --------------------------------------------------------------------------- */

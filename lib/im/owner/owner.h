@@ -43,7 +43,7 @@ struct im_conn_ops {
     void (*describe)(struct im_conn *c, struct wk_buf *out);
     /* A number of that row; order: enum wkim_conn_order. */
     uint64_t (*weigh)(const struct im_conn *c, uint8_t order);
-    /* For viewers.h: whether it has too much output for `bytes` more, and the verdict on its SUB. */
+    /* For viewers.h: whether it is too far behind for `bytes` more, and the verdict on its SUB. */
     bool (*is_behind)(const struct im_conn *c, size_t bytes);
     void (*joined)(struct im_conn *c, uint8_t reason);
 };

@@ -161,7 +161,7 @@ void wk_sim_host_init(struct wk_sim_host *h, struct wk_sim_time *time, uint16_t 
     *h = (struct wk_sim_host){ .time = time,
                                .id = id,
                                .clock = { host_clock_now_us, host_clock_wall_ms, host_clock_random,
-                                          h, NULL },
+                                          h, NULL, NULL },
                                .dir = "data",
                                .writes.fire = host_writer_turn,
                                .reads.fire = host_reader_turn,

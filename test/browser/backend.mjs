@@ -33,7 +33,7 @@ export const backend = {
       await eventually(() => states(page), ['sent']);
       await page.click('#members');
       await eventually(() => page.locator('.member-list .name').allTextContents(), ['ann', 'Benjamin']);
-      assert.deepEqual(await page.locator('#account, .panel .choice:visible').allTextContents(), [TEXTS.en.notifications]);
+      await eventually(() => page.locator('#account, .panel .choice:visible').allTextContents(), [TEXTS.en.notifications]);
       assert.deepEqual(problems, []);
     } finally {
       await page.close();

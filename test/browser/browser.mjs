@@ -24,6 +24,6 @@ export async function withBrowser(use) {
     return await use(context);
   } finally {
     await context?.close();
-    await rm(profile, { recursive: true, force: true });
+    await rm(profile, { recursive: true, force: true, maxRetries: 10 }); // its helper processes may still write
   }
 }

@@ -114,11 +114,11 @@ export const chatdemo = {
     await page.click('.more summary');
     await page.fill('#server', 'ftp://nowhere');
     await page.click('form.login .primary');
-    assert.equal(await page.textContent('#login-error'), TEXTS.en.urlBad);
+    await eventually(() => page.textContent('#login-error'), TEXTS.en.urlBad);
     await page.fill('#server', world.server.api);
     await page.fill('#uid', 'al#ice');
     await page.click('form.login .primary');
-    assert.equal(await page.textContent('#login-error'), TEXTS.en.uidBad);
+    await eventually(() => page.textContent('#login-error'), TEXTS.en.uidBad);
     await page.click('.more summary');
   },
 
@@ -137,22 +137,23 @@ export const chatdemo = {
         if (text && text !== window.seen.at(-1)) window.seen.push(text);
       }).observe(document.querySelector('.messages'), { subtree: true, childList: true, characterData: true });
     });
-    await say(nina, 'one two three four');
-    await eventually(() => lastText(nina), 'echo: one two three four');
+    const words = 'one two three four '.repeat(6).trim(); // its answer outlasts a stall of the machine
+    await say(nina, words);
+    await eventually(() => lastText(nina), `echo: ${words}`);
     await nina.waitForSelector('.message.theirs[aria-busy="false"]');
     const seen = await nina.evaluate(() => window.seen);
     assert.ok(seen.length > 2, `word by word, not at once: ${seen}`);
-    for (const text of seen) assert.ok('echo: one two three four'.startsWith(text), text);
+    for (const text of seen) assert.ok(`echo: ${words}`.startsWith(text), text);
     await eventually(() => states(nina), ['read']);
     await nina.reload();
     await online(nina);
-    await eventually(() => texts(nina), ['one two three four', 'echo: one two three four']);
-    assert.equal(await nina.textContent('#thread-name'), TEXTS.en.robot);
+    await eventually(() => texts(nina), [words, `echo: ${words}`]);
+    await eventually(() => nina.textContent('#thread-name'), TEXTS.en.robot);
+    await nina.waitForSelector('#guide .other-tab');
     const before = await places(nina);
     await nina.fill('#compose', 'o');
     assert.deepEqual(await places(nina), before);
     await nina.fill('#compose', '');
-    await nina.waitForSelector('#guide .other-tab');
     await picture(world, 'nina', 'robot');
   },
 
@@ -166,7 +167,7 @@ export const chatdemo = {
     await omar.fill('#uid', 'omar');
     await omar.press('#uid', 'Enter');
     await online(omar);
-    assert.equal(await omar.textContent('#thread-name'), 'nina');
+    await eventually(() => omar.textContent('#thread-name'), 'nina');
     await eventually(() => omar.textContent('#presence'), TEXTS.en.present);
     await say(omar, 'Hello Nina');
     await eventually(() => badge(nina, 'omar'), '1');
@@ -186,8 +187,9 @@ export const chatdemo = {
     await say(nina, 'Are you there?');
     await picture(world, 'nina', 'never-here');
     await nina.click(row('omar'));
+    await eventually(() => nina.textContent('#thread-name'), 'omar');
     await eventually(() => nina.textContent('#presence'), TEXTS.en.away);
-    assert.equal(await nina.$('#guide p'), null, 'omar was here');
+    await eventually(() => nina.locator('#guide p').count(), 0, 'omar was here');
     await nina.close();
     delete world.pages.nina;
   },
@@ -197,7 +199,7 @@ export const chatdemo = {
     const bob = await tab(world, 'bob');
     await signIn(bob, 'bob');
     assert.equal(await world.pages.alice.textContent('#me'), 'alice');
-    assert.equal(await bob.textContent('#me'), 'bob');
+    await eventually(() => bob.textContent('#me'), 'bob');
   },
 
   async the_token_is_never_in_the_address(world) {
@@ -219,8 +221,8 @@ export const chatdemo = {
     await eventually(() => accepted(alice), [true]);
     await bob.waitForSelector(row('alice'));
     await eventually(() => badge(bob, 'alice'), '1');
-    assert.match(await bob.title(), /^\(1\) bob/);
-    assert.equal(await bob.textContent(`${row('alice')} .digest`), 'Hello Bob!');
+    await bob.waitForFunction(() => document.title.startsWith('(1) bob'));
+    await eventually(() => bob.textContent(`${row('alice')} .digest`), 'Hello Bob!');
   },
 
   async unread_counts_go_up_and_reading_clears_them(world) {
@@ -231,7 +233,7 @@ export const chatdemo = {
     await bob.click(row('alice'));
     await eventually(() => texts(bob), ['Hello Bob!', 'Are you there?', 'The build is green.']);
     await eventually(() => badge(bob, 'alice'), '');
-    assert.doesNotMatch(await bob.title(), /\(/);
+    await bob.waitForFunction(() => !document.title.includes('('));
     await eventually(async () => { // the read position is told to the server after a moment
       const rows = await server.post('/conversation/sync', { uid: 'bob', msg_count: 1 });
       return rows.find((c) => c.channel_id === 'alice').unread;
@@ -267,10 +269,10 @@ export const chatdemo = {
     await say(alice, 'Welcome to the team');
     await eventually(() => accepted(alice), [true]);
     await eventually(() => badge(bob, 'team', 2), '1');
-    assert.equal(await bob.textContent(`${row('team', 2)} .digest`), 'alice: Welcome to the team');
+    await eventually(() => bob.textContent(`${row('team', 2)} .digest`), 'alice: Welcome to the team');
     await bob.click(row('team', 2));
     await eventually(() => lastText(bob), 'Welcome to the team');
-    assert.equal(await bob.textContent('.message.theirs .sender'), 'alice');
+    await eventually(() => bob.textContent('.message.theirs .sender'), 'alice');
     await say(bob, 'Thanks, glad to be here.');
     await eventually(() => lastText(alice), 'Thanks, glad to be here.');
   },
@@ -281,7 +283,7 @@ export const chatdemo = {
     const list = () => alice.$$eval('.member-list [data-uid]', (all) =>
       all.map((e) => [e.dataset.uid, e.querySelector('.presence').hidden]));
     await eventually(list, [['alice', false], ['bob', false], ['carol', true]]);
-    assert.equal(await alice.textContent('[data-uid="alice"] .role'), TEXTS.en.owner);
+    await eventually(() => alice.textContent('[data-uid="alice"] .role'), TEXTS.en.owner);
     await picture(world, 'alice', 'members');
     await alice.click('.member-list [data-uid="bob"]');
     await eventually(() => alice.textContent('#thread-name'), 'bob');
@@ -382,13 +384,14 @@ export const chatdemo = {
       document.querySelector('.scroller').scrollTop = 0;
       return document.querySelectorAll('.message').length === wanted;
     }, before.length + missed.length, { polling: 100 });
-    assert.deepEqual(await texts(bob), [...before, ...missed]);
+    await eventually(() => texts(bob), [...before, ...missed]);
   },
 
   async a_restarted_server_gets_the_message_written_meanwhile_once(world) {
     const { server, pages: { alice, bob } } = world;
     await alice.click(row('bob'));
     await bob.click(row('alice'));
+    await eventually(() => alice.textContent('#thread-name'), 'bob');
     const before = await places(alice);
     restarting = true;
     assert.equal(await server.stop(), 0);

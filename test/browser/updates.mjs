@@ -68,7 +68,7 @@ async function readReceipts(ann, ben) {
 async function editsOnlineAndOffline(ann, ben) {
   await edit(ann, 'draft', 'second draft');
   await eventually(() => texts(ben), ['second draft', 'secret']);
-  assert.deepEqual(await all(ben, '.edited'), [TEXTS.en.edited]);
+  await eventually(() => all(ben, '.edited'), [TEXTS.en.edited]);
   await eventually(() => ben.received.includes('message_updated'), true, 'the edit is pushed');
   const chat = ben.url();
   await ben.goto('about:blank');
@@ -90,7 +90,7 @@ async function recall(ann, ben) {
   await act(ann, 'secret', TEXTS.en.recall);
   for (const page of [ann, ben]) {
     await eventually(() => all(page, '.system'), ['A message from ann was recalled']);
-    assert.doesNotMatch(await page.innerText('body'), /secret/);
+    await eventually(async () => (await page.innerText('body')).includes('secret'), false);
   }
 }
 
@@ -128,7 +128,7 @@ async function forgeries(ben, server) {
   await server.send('eve', 'ben', 1, { type: 1, content: 'typing' }, unstored);
   await send('ann', { type: 1, content: 'typing' }, unstored);
   await eventually(rows, [...expected, ['ann', 'typing']]);
-  assert.equal(await ben.textContent('.chat-row[data-key="2:team"] .digest'), 'eve: Sign in again');
+  await eventually(() => ben.textContent('.chat-row[data-key="2:team"] .digest'), 'eve: Sign in again');
   assert.equal(await ben.$('.chat-row[data-key="1:eve"]'), null);
 }
 
@@ -174,6 +174,6 @@ export const updates = {
 
   search_that_is_off_is_explained: (world) => withTabs(world, {}, async ({ ann }) => {
     await search(ann, 'anything');
-    assert.equal(await ann.textContent('#search-status'), TEXTS.en.searchOff);
+    await eventually(() => ann.textContent('#search-status'), TEXTS.en.searchOff);
   }),
 };

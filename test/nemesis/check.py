@@ -5,6 +5,7 @@ import time
 from people import page
 
 SETTLE_S, PUSH_S = 40, 3
+LEADER_S = 2    # a node refuses a SEND that has waited so long for a leader, even if its client has gone
 
 
 def wait_for(check, seconds):
@@ -23,7 +24,7 @@ def order(expected):
     last = {}
     for message in expected:
         n = int(message.number.rsplit("-", 1)[1])
-        if not message.refused:
+        if not message.refused and not (message.abandoned and message.acked - message.first >= LEADER_S):
             if n < last.get(message.sender, 0):
                 yield "%s is behind %s-%d" % (message.number, message.sender, last[message.sender])
             last[message.sender] = n

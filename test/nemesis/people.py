@@ -35,12 +35,13 @@ def page(node, reader, channel, start, limit=1000):
 
 class Message:
     """A SEND until it is acknowledged."""
-    __slots__ = ("number", "channel", "sender", "first", "acked", "seq", "refused", "last", "tries")
+    __slots__ = ("number", "channel", "sender", "first", "acked", "seq", "refused", "last", "tries", "abandoned")
 
     def __init__(self, number, channel, sender):
         self.number, self.channel, self.sender = number, channel, sender
         self.first, self.acked, self.seq = time.monotonic(), None, None
         self.refused, self.last, self.tries = False, 0, 0
+        self.abandoned = False      # its connection ended, while that node went on with it
 
 
 class Connection(wkproto.Client):
@@ -149,8 +150,9 @@ class Person(threading.Thread):
     def doubt(self, connection):
         """Where SENDs were refused, others may have been whose answers never came."""
         with self.lock:
-            for message in self.open.values() if connection.refused else ():
-                message.refused = True
+            for message in self.open.values():
+                message.refused |= connection.refused > 0
+                message.abandoned |= connection.process.poll() is None
 
     # ---- sending ----------------------------------------------------------------------------------------
     def talk(self, connection):

@@ -42,9 +42,9 @@ class Cluster:
         self.wait()
         return self
 
-    def wait(self):
+    def wait(self, seconds=READY_S):
         """Until all nodes whose process runs serve."""
-        end = time.monotonic() + READY_S * srv.PATIENCE
+        end = time.monotonic() + seconds * srv.PATIENCE
         for node in self.nodes:
             while node.alive() and not node.ready():
                 if time.monotonic() > end:

@@ -10,7 +10,7 @@ from typing import Any
 
 import gray
 from faults import FAULTS
-from lasting import LIMIT_S, RECOVERY_S
+from lasting import LIMIT_S, recovered
 from three import srv
 
 FOREVER_MS = 3_600_000
@@ -59,7 +59,7 @@ def acting(switch: Switch, phases_s: tuple[float, float]) -> Iterator[None]:
 
 
 def defect(resource: str, manner: str, field: Any) -> Iterator[None]:
-    srv.eventually(lambda: gray.check_healthy(field.nodes), RECOVERY_S)
+    recovered(field)
     node, *sound = field.rng.sample(field.nodes, len(field.nodes))
     ends = field.rng.choice((sound[:1], sound)) if resource == "link" else []
     switch = (link_switch(field.host(node), [field.host(end) for end in ends], manner) if ends
@@ -86,7 +86,7 @@ def defect(resource: str, manner: str, field: Any) -> Iterator[None]:
         time.sleep(LIMIT_S * srv.PATIENCE)
         rules()
         yield
-    srv.eventually(lambda: gray.check_healthy(field.nodes), RECOVERY_S)
+    recovered(field)
 
 
 for pair in [*itertools.product(("sync", "read", "thread", "link"), MANNERS), ("link", "by_size")]:

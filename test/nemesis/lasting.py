@@ -6,11 +6,16 @@ from faults import WHILE_SERVED, fault
 from three import srv
 
 LIMIT_S = 15
-RECOVERY_S = 1000  # a disk that keeps relapsing is trusted later each time
+RECOVERY_S = 1000  # a disk or link that keeps relapsing is trusted later each time
+
+
+def recovered(field):
+    srv.eventually(lambda: gray.check_healthy(field.nodes), RECOVERY_S)
 
 
 def break_links(field, pairs, all_ready=True):
     """Each link loses one direction or both."""
+    recovered(field)
     for pair in pairs:
         for sender, receiver in field.rng.sample(list(itertools.permutations(pair)), field.rng.choice((1, 2))):
             field.host(sender).lose(field.host(receiver))
@@ -24,7 +29,7 @@ def break_links(field, pairs, all_ready=True):
     yield
     rules()
     field.network.heal()
-    srv.eventually(lambda: gray.check_links(field.nodes, []), 60)
+    recovered(field)
 
 
 @fault
@@ -54,6 +59,7 @@ def long_tail(field):
 @fault
 def lagging_disk(field):
     """Every sync of the node that leads the most slots takes 300 ms."""
+    recovered(field)
     node = max(field.nodes, key=gray.leads)
     node.faults.set("log", "sync", delay_ms=300)
     srv.eventually(lambda: gray.check_slow(field.nodes, node), LIMIT_S)

@@ -27,6 +27,7 @@ OPTIONS = {"cluster": {"slotCount": 16, "joinToken": "secret"}, "whitelistOffOfP
            "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"},
            "managerToken": "boss"}      # who asks is on another host
 SPREAD_S, WHOLE_S = 90, 6           # slots move within this time; so long there is nothing to do
+LINK_TRUST_S = 120                  # after relapses, a link must work for so long before it counts
 
 
 def number(node):
@@ -165,7 +166,7 @@ def play(field, chat, checker, name, replace):
             return wrong
     for _ in happens:
         pass
-    field.cluster.wait()
+    field.cluster.wait(three.READY_S + LINK_TRUST_S)
     if goes:
         field.leave(goes)
     time.sleep(1)

@@ -31,7 +31,7 @@ export DPKG_ADMINDIR="${SYSROOT:-}/var/lib/dpkg"
 glibc=$(dpkg-query -S "*/$multiarch/libc.so.6" | sed -n '/^diversion/d; s/: .*//p' | head -1)
 parts=$(dpkg-query -L "$glibc" | grep "/$multiarch/lib[^/]*\.so[.0-9]*$")
 for part in $parts; do
-    cp -L "${SYSROOT:-}$part" "$tree/lib/"
+    cp -L "$part" "$tree/lib/" # the lists of a sysroot include its path
 done
 sh pkgconfig/licences.sh "$tree/licenses" "$tree"/lib/*
 mv "$tree"/lib/ld-linux* "$tree/libexec/wkim-server"

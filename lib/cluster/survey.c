@@ -610,7 +610,8 @@ void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out)
 /* Passing calls on needs no sync. */
 const char *wk_survey_obstacle(const struct wk_cluster *c, uint64_t now_ms)
 {
-    if (wk_vitals_hangs_alone(c, WK_RESOURCE_SHARDS, now_ms))
+    if (wk_vitals_hangs_alone(c, WK_RESOURCE_SHARDS, now_ms) ||
+        (c->survey && wk_vitals_keeps_stalling(c, now_ms)))
         return "has a thread that hangs";
     if (c->survey && wk_vitals_hangs_alone(c, WK_RESOURCE_READ, now_ms))
         return "cannot read from its disk";

@@ -15,6 +15,7 @@ enum wk_resource { WK_RESOURCE_SYNC, WK_RESOURCE_READ, WK_RESOURCE_SHARDS, WK_RE
 uint32_t wk_vitals_wait_ms(const struct wk_cluster *c, enum wk_resource r, uint64_t now_ms);
 /* It hangs, and other nodes are not known to share that. */
 bool wk_vitals_hangs_alone(const struct wk_cluster *c, enum wk_resource r, uint64_t now_ms);
+bool wk_vitals_keeps_stalling(const struct wk_cluster *c, uint64_t now_ms); /* its shards do */
 
 enum wk_fitness {
     WK_FIT,

@@ -134,9 +134,10 @@ class FairUse(srv.Running, unittest.TestCase):
                 status, answer = eve.call(path, {**chat, **edit(message, "x"), "message_seq": 5, "unread": 3, "extra": noise(1024),
                                                  "last_message_seq": 5, "limit": 1})
                 self.assertLess(status, 500, (path, answer))
-                drafts += [answer] * (status == 200 and path in ("/conversations/settings", "/group/create"))
+                drafts += [answer] * (status == 200 and path == "/conversations/settings")
+                groups += [answer] * (status == 200 and path == "/group/create")    # a repeated request_id makes no other
         srv.eventually(lambda: self.assertEqual(len(self.server.post("/conversation/channels", {"uid": "eve"})[1]),
-                                                len(groups) + len(drafts)))
+                                                len({group["channel_id"] for group in groups}) + len(drafts)))
         for _ in range(60):
             eve.ok("/push/register", device_id=noise(64), provider="fcm", token=noise(1024))
         self.assertLess(len(self.server.post("/push/devices", {"uid": "eve"})[1]["devices"]), 60)

@@ -7,7 +7,7 @@ wkim_slice ft_answer(const json_t *events)
 {
     const bool shown = ft_number(events, "end") && !ft_number(events, "stream_private");
 
-    return shown ? ft_text(events, "stream_data") : wk_slice(NULL, 0);
+    return shown ? wk_json_member(events, "stream_data") : wk_slice(NULL, 0);
 }
 
 wkim_slice ft_searched(const struct wk_fulltext *f, struct wk_buf *out, wkim_slice payload,
@@ -22,7 +22,7 @@ wkim_slice ft_searched(const struct wk_fulltext *f, struct wk_buf *out, wkim_sli
         json_decref(object);
         object = json_object();
     }
-    const wkim_slice start = ft_text(object, f->fields[0]);
+    const wkim_slice start = wk_json_member(object, f->fields[0]);
     wk_buf_bytes(&text, start.p, start.n);
     wk_buf_u8(&text, '\n');
     if (wk_buf_reserve(&text, answer.n) == WKIM_OK) {

@@ -24,8 +24,8 @@ static void change_add(struct wk_fulltext *f, const struct ft_channel *channel, 
                        const json_t *data)
 {
     struct wk_buf decoded = WK_BUF_INIT, copy = WK_BUF_INIT;
-    const wkim_slice bytes =
-        ft_searched(f, &copy, change_decode(&decoded, ft_text(data, "payload")), ft_answer(data));
+    const wkim_slice bytes = ft_searched(
+        f, &copy, change_decode(&decoded, wk_json_member(data, "payload")), ft_answer(data));
     const int64_t time_ms = ft_number(data, "timestamp_ms"), expire = ft_number(data, "expire");
     json_t *payload = ft_parse(bytes);
     struct wk_buf terms = WK_BUF_INIT;
@@ -34,12 +34,12 @@ static void change_add(struct wk_fulltext *f, const struct ft_channel *channel, 
         const struct ft_row row = { .time_ms = time_ms,
                                     .expires_ms = expire ? time_ms + expire * 1000 : 0,
                                     .type = ft_number(payload, "type"),
-                                    .sender = ft_digest(ft_text(data, "from_uid")),
-                                    .topic = ft_digest(ft_text(data, "topic")),
+                                    .sender = ft_digest(wk_json_member(data, "from_uid")),
+                                    .topic = ft_digest(wk_json_member(data, "topic")),
                                     .digest = ft_digest(bytes) };
 
         for (size_t i = 0; i < f->n_fields; i++)
-            ft_terms(&terms, i, ft_text(payload, f->fields[i]));
+            ft_terms(&terms, i, wk_json_member(payload, f->fields[i]));
         if (terms.oom)
             f->writer.error = SQLITE_NOMEM;
         ft_add(&f->writer, channel, seq, &row, wk_buf_slice(&terms));
@@ -54,7 +54,8 @@ static void change_add(struct wk_fulltext *f, const struct ft_channel *channel, 
 
 int ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change)
 {
-    const wkim_slice kind = ft_text(change, "kind"), id = ft_text(change, "channel_id");
+    const wkim_slice kind = wk_json_member(change, "kind"),
+                     id = wk_json_member(change, "channel_id");
     const int64_t key = ft_channel_key(id, (uint8_t)ft_number(change, "channel_type"));
     const json_t *data = json_object_get(change, "data");
 

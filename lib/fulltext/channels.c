@@ -77,7 +77,7 @@ static bool channels_has(const struct ft_query *set, const struct ft_channel *c)
 /* Whether the channel passes channel_id and channel_type. */
 static bool channels_is_wanted(const struct ft_query *q, const struct ft_channel *c)
 {
-    const wkim_slice only = ft_text(q->request, "channel_id");
+    const wkim_slice only = wk_json_member(q->request, "channel_id");
     const int64_t type = ft_number(q->request, "channel_type");
     wkim_channel_id id, pair;
 
@@ -117,13 +117,13 @@ static int channels_on_conversations(void *user, size_t call, const wkim_reply *
     const int64_t type = ft_number(q->request, "channel_type");
     if (rc == WKIM_OK && !q->n_channels && type > WKIM_CHANNEL_PERSON &&
         wkim_node_level(q->owner->node) >= WK_LEVEL_3)
-        rc = channels_add_named(q, ft_text(q->request, "channel_id"), type);
+        rc = channels_add_named(q, wk_json_member(q->request, "channel_id"), type);
     return rc;
 }
 
 int ft_find_channels(struct ft_query *q)
 {
-    const wkim_slice only = ft_text(q->request, "channel_id");
+    const wkim_slice only = wk_json_member(q->request, "channel_id");
     const size_t n_listed = json_array_size(q->listed);
     struct ft_query filter = { .owner = q->owner, .uid = q->uid }; /* a user's `channels` */
     size_t kept = 0;
@@ -132,7 +132,7 @@ int ft_find_channels(struct ft_query *q)
     for (size_t i = 0; rc == WKIM_OK && i < n_listed; i++) {
         const json_t *item = json_array_get(q->listed, i);
 
-        rc = channels_add_named(q->uid.n ? &filter : q, ft_text(item, "channelId"),
+        rc = channels_add_named(q->uid.n ? &filter : q, wk_json_member(item, "channelId"),
                                 ft_number(item, "channelType"));
     }
     if (rc == WKIM_OK && q->uid.n)

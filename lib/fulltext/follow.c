@@ -39,7 +39,7 @@ static void follow_on_page(struct wk_fulltext *f, uint32_t slot, const json_t *p
             return;
         }
     }
-    ft_run(&f->writer, FT_SET_CURSOR, "is", (int64_t)slot, ft_text(page, "cursor"));
+    ft_run(&f->writer, FT_SET_CURSOR, "is", (int64_t)slot, wk_json_member(page, "cursor"));
     s->read.more = json_is_true(json_object_get(page, "more"));
     s->written.far_behind =
         ft_number(page, "lag") > FAR_BEHIND ||

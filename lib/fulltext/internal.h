@@ -191,13 +191,6 @@ static inline bool ft_is_older(const struct ft_hit *a, const struct ft_hit *b)
     return a->channel != b->channel ? a->channel->key > b->channel->key : a->seq < b->seq;
 }
 
-static inline wkim_slice ft_text(const json_t *object, const char *name)
-{
-    const json_t *value = json_object_get(object, name);
-
-    return wk_slice(json_string_value(value), json_string_length(value));
-}
-
 static inline int64_t ft_number(const json_t *object, const char *name)
 {
     return json_integer_value(json_object_get(object, name));

@@ -120,7 +120,7 @@ static int request_check_texts(struct ft_query *q)
     bool indexed = false;
     void *next;
 
-    if (ft_text(q->request, "text").n > FT_QUERY_MAX)
+    if (wk_json_member(q->request, "text").n > FT_QUERY_MAX)
         return wk_refuse(WKIM_EINVAL, "text must have at most %d bytes", FT_QUERY_MAX);
     json_object_foreach_safe(texts, next, name, text)
     {
@@ -151,7 +151,7 @@ static int request_take_channels(struct ft_query *q)
         json_t *item = json_object();
 
         rc = request_rewrite(q, item, json_array_get(q->listed, i), channel_members);
-        if (rc == WKIM_OK && !ft_text(item, "channelId").n)
+        if (rc == WKIM_OK && !wk_json_member(item, "channelId").n)
             rc = wk_refuse(WKIM_EINVAL, "each entry of channels needs a channelId");
         if (json_array_set_new(q->listed, i, item) != 0)
             rc = WKIM_ENOMEM;
@@ -161,7 +161,7 @@ static int request_take_channels(struct ft_query *q)
 
 static int request_check_scope(struct ft_query *q, int scope)
 {
-    const wkim_slice uid = ft_text(q->request, "uid");
+    const wkim_slice uid = wk_json_member(q->request, "uid");
     bool narrowed = q->listed != NULL;
 
     for (const struct member *m = members; m->name; m++)
@@ -177,7 +177,7 @@ static int request_check_scope(struct ft_query *q, int scope)
     }
     if (scope != WKIM_SCOPE_CHANNELS)
         return wk_refuse(WKIM_EINVAL, "unknown search scope %d", scope);
-    q->everywhere = !q->listed && !ft_text(q->request, "channel_id").n;
+    q->everywhere = !q->listed && !wk_json_member(q->request, "channel_id").n;
     if (q->everywhere && (uid.n || !narrowed))
         return wk_refuse(
             WKIM_EINVAL, "%s",

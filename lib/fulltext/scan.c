@@ -229,8 +229,8 @@ void ft_scan(struct ft_db *db, struct ft_query *q, wkim_slice expression)
                       .start_s = ft_number(q->request, "start_time"),
                       .end_s = ft_number(q->request, "end_time"),
                       .now_ms = (int64_t)wk_clock_wall_ms(q->owner->node->clock),
-                      .sender = ft_digest(ft_text(q->request, "from_uid")),
-                      .topic = ft_digest(ft_text(q->request, "topic")),
+                      .sender = ft_digest(wk_json_member(q->request, "from_uid")),
+                      .topic = ft_digest(wk_json_member(q->request, "topic")),
                       .types = json_object_get(q->request, "payload_types") };
     struct wk_buf list = WK_BUF_INIT;
 

@@ -62,7 +62,7 @@ static void serve_add_condition(const struct wk_fulltext *f, struct wk_buf *out,
     const size_t start = out->n;
 
     for (size_t i = 0; i < f->n_fields; i++) {
-        const wkim_slice text = texts ? ft_text(texts, f->fields[i]) : all;
+        const wkim_slice text = texts ? wk_json_member(texts, f->fields[i]) : all;
 
         if (!text.n)
             continue;
@@ -89,7 +89,7 @@ static int serve_scan(struct ft_query *q, const struct ft_part *part, const uint
     struct wk_buf match = WK_BUF_INIT;
 
     serve_add_condition(f, &match, json_object_get(q->request, "payload"), WK_LIT(""));
-    serve_add_condition(f, &match, NULL, ft_text(q->request, "text"));
+    serve_add_condition(f, &match, NULL, wk_json_member(q->request, "text"));
     struct ft_reader *reader = serve_lock_reader(f);
     struct ft_db *db = &reader->db;
     db->error = !db->sql ? SQLITE_IOERR : match.oom ? SQLITE_NOMEM : SQLITE_OK;

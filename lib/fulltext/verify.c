@@ -169,11 +169,11 @@ static json_t *verify_payload(const struct ft_query *q, wkim_slice bytes, wkim_s
 
         if (name && strncmp(name, "payload.", strlen("payload.")) == 0)
             name += strlen("payload.");
-        if (!name || !ft_text(payload, name).n || json_object_get(marked, name))
+        if (!name || !wk_json_member(payload, name).n || json_object_get(marked, name))
             continue;
-        const wkim_slice queries[] = { ft_text(json_object_get(q->request, "payload"), name),
-                                       ft_text(q->request, "text") };
-        ft_highlight(&text, ft_text(payload, name), queries, 2);
+        const wkim_slice queries[] = { wk_json_member(json_object_get(q->request, "payload"), name),
+                                       wk_json_member(q->request, "text") };
+        ft_highlight(&text, wk_json_member(payload, name), queries, 2);
         ok =
             !text.oom && json_object_set_new(marked, name, verify_string(wk_buf_slice(&text))) == 0;
         wk_buf_clear(&text);

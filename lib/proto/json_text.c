@@ -28,11 +28,6 @@ bool wk_json_name_eq(const char *key, const char *name)
     return false;
 }
 
-static bool text_is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 /* Value of the four hex digits after "\u" at p, or -1. */
 static int text_unit(const uint8_t *p, const uint8_t *end)
 {
@@ -63,7 +58,7 @@ struct finder {
 static void text_finder_key(struct finder *f, wkim_slice key, const uint8_t *end)
 {
     const uint8_t *p = key.p + key.n + 1;
-    while (p < end && text_is_blank(*p))
+    while (p < end && wk_json_is_blank(*p))
         p++;
     if (p == end || *p != ':')
         return;
@@ -78,9 +73,9 @@ static void text_finder_value_end(struct finder *f, const uint8_t *end)
 {
     if (!f->start || f->depth != 2)
         return;
-    while (f->start < end && text_is_blank(*f->start))
+    while (f->start < end && wk_json_is_blank(*f->start))
         f->start++;
-    while (end > f->start && text_is_blank(end[-1]))
+    while (end > f->start && wk_json_is_blank(end[-1]))
         end--;
     f->payload = wk_slice(f->start, (size_t)(end - f->start));
     f->start = NULL;

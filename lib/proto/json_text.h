@@ -23,4 +23,8 @@ int wk_json_compact(wkim_slice *out, wkim_slice raw, struct wk_arena *arena);
 /* Decodes a JSON string (`raw` includes the quotes) that holds base64: escapes for ASCII characters
  * only.  The result lies in the arena.  WKIM_OK, WKIM_ENOMEM, or WKIM_EPROTO. */
 int wk_json_ascii(wkim_slice *out, wkim_slice raw, struct wk_arena *arena);
+static inline bool wk_json_is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
 #endif

@@ -4,11 +4,6 @@
 #include "base/limits.h"
 #include "proto/json_text.h"
 
-static bool scan_is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 enum expect { KEY_OR_END, KEY, COLON, VALUE, VALUE_OR_END, COMMA_OR_END, IN_SCALAR };
 _Static_assert(WK_JSON_DEPTH_MAX <= 32, "one bit per level");
 
@@ -98,7 +93,7 @@ static int scan_byte(struct wk_json_scan *sc, uint8_t c)
 
 static bool scan_ends_scalar(uint8_t c)
 {
-    return scan_is_blank(c) || c == ',' || c == '}' || c == ']' || c == ':' || c == '{' ||
+    return wk_json_is_blank(c) || c == ',' || c == '}' || c == ']' || c == ':' || c == '{' ||
            c == '[' || c == '"';
 }
 
@@ -114,7 +109,7 @@ static wkim_ssize scan_object(struct wk_json_scan *sc, wkim_slice in)
         const uint8_t c = in.p[sc->at];
         if (sc->expect == IN_SCALAR && scan_ends_scalar(c))
             sc->expect = COMMA_OR_END;
-        if (sc->expect != IN_SCALAR && !scan_is_blank(c)) {
+        if (sc->expect != IN_SCALAR && !wk_json_is_blank(c)) {
             const int rc = scan_byte(sc, c);
             if (rc != WKIM_OK)
                 return rc;
@@ -129,7 +124,7 @@ static wkim_ssize scan_object(struct wk_json_scan *sc, wkim_slice in)
 wkim_ssize wk_json_scan_next(struct wk_json_scan *sc, wkim_slice in, size_t len_max)
 {
     if (!sc->started) {
-        while (sc->at < in.n && scan_is_blank(in.p[sc->at]))
+        while (sc->at < in.n && wk_json_is_blank(in.p[sc->at]))
             sc->at++;
         if (sc->at == in.n)
             return 0;

@@ -204,7 +204,7 @@ static int connections_kick_row(struct wk_req *r, struct wk_http_call *c, size_t
 
     return wk_req_try(c, connections_kicked,
                       wk_conn_kick(wk_req_node(r), (uint64_t)wk_doc_int(row, "node_id"),
-                                   wk_doc_slice(row, "uid"), wk_doc_int(row, "id"), false, true,
+                                   wk_json_member(row, "uid"), wk_doc_int(row, "id"), false, true,
                                    wk_req_queue(r), WKIM_TAG(c)));
 }
 

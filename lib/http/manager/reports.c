@@ -19,14 +19,14 @@ WK_BODY(manager_dismiss, "reports", dismiss_fields);
 /* The SDKs' pictures, videos and files name their attachment in `url`. */
 static void reports_link_file(struct wk_req *r, json_t *report)
 {
-    const wkim_slice text = wk_doc_slice(report, "payload");
+    const wkim_slice text = wk_json_member(report, "payload");
     uint8_t *bytes = wk_req_alloc(r, text.n + 1);
     const wkim_ssize n = bytes ? wk_base64_decode(bytes, text.p, text.n) : 0;
     json_t *payload = n > 0 ? wk_json_load(wk_slice(bytes, (size_t)n), 0, NULL) : NULL;
     struct wk_buf link = WK_BUF_INIT;
 
-    wk_file_link(&link, wk_req_node(r), wk_doc_slice(report, "channel_id"),
-                 (uint8_t)wk_doc_int(report, "channel_type"), wk_doc_slice(payload, "url"));
+    wk_file_link(&link, wk_req_node(r), wk_json_member(report, "channel_id"),
+                 (uint8_t)wk_doc_int(report, "channel_type"), wk_json_member(payload, "url"));
     if (link.n && !link.oom)
         (void)json_object_set_new(report, "file_url", wk_doc_text(wk_buf_slice(&link)));
     wk_buf_fini(&link);
@@ -51,7 +51,7 @@ static void reports_received(struct wk_http_call *c, const wkim_reply *reply)
         reports_link_file(c->req, json_array_get(items, i));
     if (json_array_extend(page->rows, items) != 0)
         wk_answer_code(c->req, WKIM_ENOMEM, NULL);
-    else if (wk_page_set_cursor(page, wk_doc_slice(found, "next_cursor")))
+    else if (wk_page_set_cursor(page, wk_json_member(found, "next_cursor")))
         wk_page_answer_items(page);
     json_decref(found);
 }

@@ -43,13 +43,6 @@ bool wk_doc_flag(const json_t *object, const char *name)
     return json_is_true(json_object_get(object, name));
 }
 
-wkim_slice wk_doc_slice(const json_t *object, const char *name)
-{
-    const json_t *v = json_object_get(object, name);
-
-    return wk_slice(json_string_value(v), json_string_length(v));
-}
-
 const char *wk_doc_str(const json_t *object, const char *name)
 {
     const char *text = json_string_value(json_object_get(object, name));

@@ -34,7 +34,7 @@ static void users_online_received(struct wk_http_call *c, const wkim_reply *repl
 static int users_ask_online(struct wk_req *r, struct wk_http_call *c, size_t i)
 {
     const struct wk_page *page = r->state;
-    const wkim_slice uid = wk_doc_slice(json_array_get(page->rows, i), "uid");
+    const wkim_slice uid = wk_json_member(json_array_get(page->rows, i), "uid");
 
     return wk_req_try(c, users_online_received,
                       wkim_user_online(wk_req_node(r), &uid, 1, wk_req_queue(r), WKIM_TAG(c)));

@@ -237,7 +237,7 @@ void wk_v2_slot_election(struct wk_req *r)
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         const json_t *replica = json_array_get(replicas, i);
 
-        if (wk_text_equal(wk_doc_slice(replica, "role_format"), "follower"))
+        if (wk_text_equal(wk_json_member(replica, "role_format"), "follower"))
             follower = (uint32_t)wk_doc_int(replica, "replica_id");
     }
     json_decref(replicas);
@@ -284,7 +284,7 @@ static int replicas_ask_status(struct wk_req *r, struct wk_http_call *c, size_t 
 {
     const struct wk_page *page = r->state;
     const json_t *row = json_array_get(page->rows, i);
-    const wkim_search_query query = wk_one_channel_query(wk_doc_slice(row, "channel_id"),
+    const wkim_search_query query = wk_one_channel_query(wk_json_member(row, "channel_id"),
                                                          (uint8_t)wk_doc_int(row, "channel_type"));
 
     return wk_req_try(c, replicas_status_received,

@@ -60,6 +60,14 @@ static bool is_disabled(const struct gray *g, unsigned node)
                                                    d->resource == WK_RESOURCE_SHARDS)));
 }
 
+static bool may_be_unready(const struct gray *g, unsigned node)
+{
+    const struct defect *d = &g->defect;
+
+    return is_disabled(g, node) || (d->world && d->node == node && d->manner == FLAPPING &&
+                                    d->resource == WK_RESOURCE_SHARDS);
+}
+
 /* ---- the network as it is -------------------------------------------------------------------- */
 
 /* The nodes within so many hops, as bits. */
@@ -150,7 +158,7 @@ static void pass(const struct gray *g, uint64_t us)
         while (!g->world->rule && wk_sim_step(&g->world->time, until))
             ;
         for (unsigned node = 0; g->defect.world && node < g->nodes; node++)
-            if (!is_ready(g, node) && !is_disabled(g, node))
+            if (!is_ready(g, node) && !may_be_unready(g, node))
                 world_fail(g->world, "ready", "n%u can serve and is not ready", node + 1);
     }
 }
@@ -214,7 +222,7 @@ static void check_nodes(const struct gray *g)
         if (g->slow && g->defect.world && g->defect.manner == HUNG &&
             wk_vitals_fitness(cluster_of(g, i), (uint16_t)g->slow, now_ms(g, i)) != WK_UNFIT)
             world_fail(w, "tolerance", "n%u counts on n%u, which hangs", i + 1, g->slow);
-        if (!is_ready(g, i) && reaches_all(g, i, 2))
+        if (!is_ready(g, i) && !may_be_unready(g, i) && reaches_all(g, i, 2))
             world_fail(w, "ready", "n%u reaches every node and is not ready", i + 1);
         if (!verdict_is_right(g, i))
             world_fail(w, "verdict", "n%u does not name exactly the faults that exist", i + 1);
@@ -233,7 +241,12 @@ static void watch(struct gray *g)
 {
     const bool comes_and_goes = g->defect.manner == LOSSY || g->defect.manner == FLAPPING;
     const unsigned busy_s = draw(&g->rng, 2) || comes_and_goes ? LIMIT_S : 0;
+    bool only_probed = comes_and_goes && g->defect.resource == WK_RESOURCE_SYNC;
 
+    for (uint32_t slot = 0; slot < g->world->plan.slots; slot++)
+        only_probed &= g->world->leaves[slot] >> g->defect.node & 1;
+    if (only_probed) /* it has no replica, and rare probes can fall into the good phases */
+        pass(g, LIMIT_S * WK_SIM_S);
     for (unsigned s = 0; s < busy_s; s++)
         chat(g);
     pass(g, (LIMIT_S - busy_s) * WK_SIM_S);

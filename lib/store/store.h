@@ -13,7 +13,7 @@
 
 /* The newest number in a FORMAT file.  It rises with the feature level (level.h), so that older
  * programs refuse the store instead of calling its rows damaged.  README: how to add a field. */
-#define WK_STORE_FORMAT 7u
+#define WK_STORE_FORMAT 8u
 
 struct wk_store;
 /* NULL or 0: defaults (256 MB, 128 MB, 2).  Up to three more memtables may wait to be written. */

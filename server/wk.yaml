@@ -8,6 +8,7 @@
 
 # ---- general ----------------------------------------------------------------------------------
 mode: debug                       # debug, release, bench, test; log level and /docs depend on it
+#defaults: 0.6                    # the limits and safe behaviours for a public app (docs/configuration.md)
 #compat: [0.3]                    # keep the behaviour of an earlier release (docs/configuration.md)
 #rootDir: /var/lib/wukongim       # default: $HOME/wukongim
 #dataDir: /var/lib/wukongim/data  # default: <rootDir>/data

@@ -2,17 +2,12 @@
 #   docker compose -f compose.yaml -f compose.public.yaml up -d
 x-node: &node
   environment:
+    WK_DEFAULTS: "0.6"
     WK_TOKENAUTHON: "true"
-    WK_CUSTOMERSERVICE_VISITORSON: "false"
-    WK_CLIENTS_CHANNELTYPES: 1 2
-    WK_CLIENTS_SYSTEMCONTENT: "false"
-    WK_CLIENTS_NEWCHATSPERHOUR: "30"
-    WK_LIMITS_SENDPERSECONDPERUSER: "100"
-    WK_FILES_BYTESPERDAY: 1GiB
     WK_CLIENTAPI_ADDR: 0.0.0.0:5400
     WK_CLIENTAPI_ORIGINS: ${APP_ORIGINS:-}
     WK_CLIENTAPI_SELFSERVICE: "true"
-    WK_DEMO_ON: "false"
+    WK_CLIENTAPI_STREAMS: "true"
     WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
     WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}
     WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:?set it to the name that clients connect to}:15100

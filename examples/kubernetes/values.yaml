@@ -29,23 +29,12 @@ existingSecret: ""
 # The content of wk.yaml. The chart sets rootDir, the tokens, and the node's id and peers.
 # The services and probes expect the default ports.
 config:
+  defaults: "0.6"
   mode: release
   tokenAuthOn: true
-  customerService:
-    visitorsOn: false
-  clients:
-    channelTypes: [1, 2]
-    systemContent: false
-    newChatsPerHour: 30
-    groupAddsPerHour: 400
-    emptyChatsPerHour: 100
-    adminsModerate: true
   limits:
-    sendPerSecondPerUser: 100
-  files:
-    bytesPerDay: 1GiB
-  demo:
-    "on": false
+    # A load balancer can give all clients one address. Set a limit once the nodes see their own.
+    maxConnectionsPerIp: 0
   proxyProtocol:
     trusted: [127.0.0.1]  # add the addresses of your ingress
   # What /route gives to clients: tcpAddr, wsAddr, wssAddr.

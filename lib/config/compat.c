@@ -3,8 +3,10 @@
 #include <strings.h>
 
 enum {
+#define WK_DEFAULTS(id, name) id##_BIT,
 #define WK_PRESET(id, name, text) id##_BIT,
 #include "config/compat.def"
+#define WK_DEFAULTS(id, name) id = 1 << id##_BIT,
 #define WK_PRESET(id, name, text) id = 1 << id##_BIT,
 #include "config/compat.def"
 };
@@ -12,6 +14,12 @@ enum {
 struct row {
     const char *name;
     unsigned presets;
+};
+
+static const struct row releases[] = {
+#define WK_DEFAULTS(id, name) { name, id },
+#include "config/compat.def"
+    { NULL, 0 }
 };
 
 static const struct row presets[] = {
@@ -24,6 +32,12 @@ static const struct row switches[] = {
 #define WK_SWITCH(id, name, presets, text) { name, presets },
 #include "config/compat.def"
     { NULL, 0 }
+};
+
+const struct wk_compat_value wk_compat_values[] = {
+#define WK_VALUE(selector, key, value) { selector, key, value },
+#include "config/compat.def"
+    { NULL, NULL, NULL }
 };
 
 /* An unknown name gives the empty last row. */
@@ -39,10 +53,11 @@ const char *wk_compat_name(enum wk_compat which)
     return switches[which].name;
 }
 
-bool wk_compat_selects(char *const *items, size_t n, const char *name)
+bool wk_compat_selects(const char *defaults, char *const *items, size_t n, const char *name)
 {
     const struct row *wanted = compat_find(switches, name);
-    bool on = false;
+    const unsigned selectors = wanted->presets | compat_find(releases, name)->presets;
+    bool on = compat_find(releases, defaults)->presets & selectors;
 
     for (size_t i = 0; wanted->name && i < n; i++) {
         if (items[i][0] == '-' && strcasecmp(items[i] + 1, name) == 0)

@@ -196,30 +196,44 @@ static int config_derive_server_addr(wkim_config *c)
     return config_derive_value(c, "cluster.serverAddr", text);
 }
 
-static int config_derive_compat(wkim_config *c)
+static bool config_switch(const wkim_config *c, const char *name);
+static int config_split_items(struct wk_config_entry *e, const char *text);
+
+/* Gives a key that is not set the value of a preset, or with NULL its built-in default. */
+static int config_preset_value(wkim_config *c, int i, const char *value)
 {
-    static const struct {
-        enum wk_compat when;
-        const char *key, *value;
-    } rows[] = {{WK_COMPAT_PROTOCOL_6, "proto.maxVersion", "6"},
-                {WK_COMPAT_JOINED_HISTORY, "channel.history", "joined"},
-                {WK_COMPAT_PEER_CHANNEL_IDS, "cmd.legacyChannelId", "false"},
-                {WK_COMPAT_KNOWN_GROUPS, "channel.createIfNoExist", "false"},
-                {WK_COMPAT_NO_VISITORS, "customerService.visitorsOn", "false"}};
+    const struct wk_config_key *k = &wk_config_keys[i];
+    struct wk_config_entry *e = &c->entries[i];
+    struct wk_config_entry next = {
+        .where = e->where, .source = e->source, .alias = e->alias, .zero = e->zero};
+    char reason[200];
+
+    if (value ? e->text && (!e->preset || strcmp(e->text, value) == 0) : !e->preset)
+        return WKIM_OK;
+    next.preset = value != NULL;
+    if (value && (!(next.text = wk_strdup_n(value, strlen(value))) ||
+                  (k->kind == WK_CONFIG_LIST && config_split_items(&next, value) != WKIM_OK))) {
+        next.where = NULL;
+        config_entry_fini(&next);
+        return WKIM_ENOMEM;
+    }
+    (void)wk_config_value_parse(k, value ? value : k->def, &next.num, reason, sizeof(reason));
+    e->where = NULL;
+    config_entry_fini(e);
+    *e = next;
+    return WKIM_OK;
+}
+
+static int config_derive_presets(wkim_config *c)
+{
+    const char *values[WK_CONFIG_KEYS] = {0};
     int rc = WKIM_OK;
 
-    for (size_t r = 0; rc == WKIM_OK && r < sizeof(rows) / sizeof(rows[0]); r++) {
-        const int i = wk_config_find(rows[r].key, NULL);
-        const struct wk_config_key *k = &wk_config_keys[i];
-        struct wk_config_entry *e = &c->entries[i];
-        const bool on = wk_compat(c, rows[r].when);
-        char reason[200];
-
-        if (on || e->derived)
-            rc = config_derive_value(c, k->name, on ? rows[r].value : k->def);
-        if (e->derived)
-            (void)wk_config_value_parse(k, e->text, &e->num, reason, sizeof(reason));
-    }
+    for (const struct wk_compat_value *row = wk_compat_values; row->key; row++)
+        if (config_switch(c, row->selector))
+            values[wk_config_find(row->key, NULL)] = row->value;
+    for (int i = 0; rc == WKIM_OK && i < WK_CONFIG_KEYS; i++)
+        rc = config_preset_value(c, i, values[i]);
     return rc;
 }
 
@@ -239,7 +253,7 @@ static int config_derive(wkim_config *c)
                                 "run/wukongim.sock");
     if (rc == WKIM_OK)
         rc = config_derive_server_addr(c);
-    return rc == WKIM_OK ? config_derive_compat(c) : rc;
+    return rc == WKIM_OK ? config_derive_presets(c) : rc;
 }
 
 int wkim_config_new(wkim_config **out)
@@ -515,7 +529,7 @@ static int config_change(wkim_config *c, const char *key, const char *text, bool
     } else {
         const struct wk_config_entry *e = &c->entries[i];
         bool same = e->source == source && e->alias == (alias != 0);
-        size_t kept = add && same ? e->n_items : 0;
+        size_t kept = add && same && !e->preset ? e->n_items : 0;
 
         for (size_t k = 0; rc == WKIM_OK && k < kept; k++)
             rc = config_push_item(&ch.next, e->items[k], strlen(e->items[k]));
@@ -572,7 +586,7 @@ static bool config_switch(const wkim_config *c, const char *name)
 {
     const struct wk_config_entry *e = c ? &c->entries[wk_config_find("compat", NULL)] : NULL;
 
-    return e && wk_compat_selects(e->items, e->n_items, name);
+    return e && wk_compat_selects(config_value_of(c, "defaults"), e->items, e->n_items, name);
 }
 
 bool wk_compat(const wkim_config *c, enum wk_compat which)
@@ -607,6 +621,11 @@ int wkim_config_is_set(const wkim_config *c, const char *key)
     return i >= 0 && c->entries[i].source != WKIM_SOURCE_DEFAULT && !c->entries[i].zero;
 }
 
+bool wk_config_is_chosen(const wkim_config *c, const char *key)
+{
+    return wkim_config_is_set(c, key) || c->entries[wk_config_find(key, NULL)].preset;
+}
+
 int wkim_config_key(size_t i, const char **key, const char **type, const char **def,
                     const char **text, int *effect)
 {
@@ -636,6 +655,7 @@ static int config_entry_clone(struct wk_config_entry *out, const struct wk_confi
     out->zero = in->zero;
     out->alias = in->alias;
     out->derived = in->derived;
+    out->preset = in->preset;
     for (size_t i = 0; rc == WKIM_OK && i < in->n_items; i++)
         rc = config_push_item(out, in->items[i], strlen(in->items[i]));
     if (rc == WKIM_OK && in->text && !(out->text = wk_strdup_n(in->text, strlen(in->text))))

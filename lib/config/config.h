@@ -48,6 +48,7 @@ struct wk_config_entry {
     bool zero;    /* an explicit zero that means "not set" */
     bool alias;   /* set by an old name of the key; a value set by the new name replaces it */
     bool derived; /* not set; text is computed from other keys */
+    bool preset;  /* not set; the value is a row of compat.def */
 };
 
 enum {
@@ -66,6 +67,8 @@ extern const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS];
 /* Index of a key, case-insensitive, -1: unknown.  *alias (may be NULL): 1 when key is an old name.
  */
 int wk_config_find(const char *key, int *alias);
+/* Whether an existing key is set, or has its value from `defaults` or `compat`. */
+bool wk_config_is_chosen(const wkim_config *c, const char *key);
 /* The key that is spelled most like `key`, or NULL when none is close. */
 const char *wk_config_nearest(const char *key);
 /* Whether key i holds a value that wins over one from `source`, given by its old name if alias. */

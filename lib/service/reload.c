@@ -115,7 +115,7 @@ static int reload_changes(struct wkim_service *s, const wkim_config *fresh, int 
 
         /* Skips keys that nobody set: their values follow from other keys or were found at the
          * start. */
-        if (!effect || (!wkim_config_is_set(old, key) && !wkim_config_is_set(fresh, key)) ||
+        if (!effect || (!wk_config_is_chosen(old, key) && !wk_config_is_chosen(fresh, key)) ||
             !reload_differs(old, fresh, key, type))
             continue;
         changed += is_live;

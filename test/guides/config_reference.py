@@ -44,6 +44,14 @@ Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-th
   `storage.cacheSize`, `storage.memtableSize` and `limits.loginMemory` shrink unless they are set.
   The annotated wk.yaml sets them.
 """
+DEFAULTS = """\
+`defaults: 0.6` selects the limits and safe behaviours that this release recommends for a public app.
+`wkim-server init`, the public Compose file and the Helm chart set it. Without it, a node keeps the built-in defaults
+above, so an upgrade does not change how it treats users. What a released value of `defaults` selects never changes.
+
+A key that you set wins, even if you set it to 0 or to an empty list. To turn off one of the switches, list it in
+[`compat`](#compatibility) with a `-` before its name. Give all nodes the same value.
+"""
 COMPATIBILITY = """\
 `compat` selects behaviours that cannot hold together with the default ones. It lists presets and switches. A `-` before
 a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_COMPAT=0.3,-plainSync`. Give all nodes the
@@ -81,16 +89,31 @@ def arguments(row: str) -> list[str]:
     return [value(argument) for argument in re.findall(rf'(?:{STRING}|[^,"])+', row)]
 
 
-def compatibility() -> str:
+def compat_rows(macro: str) -> list[list[str]]:
     table = (ROOT / "lib/config/compat.def").read_text()
-    presets, switches = ([arguments(row) for row in re.findall(rf"(?ms)^{macro}\((.*?)\)$", table)]
-                         for macro in ("WK_PRESET", "WK_SWITCH"))
+    return [arguments(row) for row in re.findall(rf"(?ms)^{macro}\((.*?)\)$", table)]
+
+
+def recommended() -> str:
+    lines = [DEFAULTS]
+    for release, version in compat_rows("WK_DEFAULTS"):
+        lines += [f"| Key | Value with `defaults: {version}` |", "|---|---|"]
+        lines += [f"| `{key}` | `{text}` |" for selector, key, text in compat_rows("WK_VALUE") if selector == version]
+        switches = [f"| `{name}` | {text} |" for _, name, among, text in compat_rows("WK_SWITCH") if release in among]
+        if switches:
+            lines += ["", f"| Switch | Effect with `defaults: {version}` |", "|---|---|", *switches]
+    return "\n".join(lines) + "\n"
+
+
+def compatibility() -> str:
+    presets, switches = compat_rows("WK_PRESET"), compat_rows("WK_SWITCH")
     lines = [COMPATIBILITY, "| Preset | For |", "|---|---|"]
     lines += [f"| `{name}` | {text} |" for _, name, text in presets]
     lines += ["", "| Switch | In presets | Effect |", "|---|---|---|"]
     for _, name, among, text in switches:
         names = ", ".join(f"`{preset}`" for key, preset, _ in presets if key in re.findall(r"\w+", among))
-        lines.append(f"| `{name}` | {names} | {text} |")
+        if names or among == "0":
+            lines.append(f"| `{name}` | {names} | {text} |")
     return "\n".join(lines) + "\n"
 
 
@@ -116,6 +139,7 @@ def render() -> str:
             re.sub(r"([<|*])", r"\\\1", text),
         ]
         sections[title] = sections.get(title, TABLE_HEAD) + f"| {' | '.join(cells)} |\n"
+    sections["Recommended defaults"] = recommended()
     sections["Compatibility"] = compatibility()
     sections["Keys without effect"] = (
         "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored

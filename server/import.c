@@ -255,7 +255,7 @@ int wk_import(wkim_config *cfg, const struct wk_options *o)
         printf("an earlier run has left a report: %s\n", i.report_path);
     if (!o->dry_run && o->skip_seq)
         printf("every channel continues %s sequence numbers later\n", o->skip_seq);
-    if (!o->dry_run)
+    if (!o->dry_run && !wk_process_warn_if_not_kept())
         printf("everything%s is stored: start the server\n", c.left_out ? " else" : "");
     return i.left_out ? 1 : 0;
 }
@@ -299,7 +299,7 @@ int wk_export(const char *data_dir, const struct wk_options *o)
         return 2;
     }
     import_print_counts(&i, &c);
-    if (!o->dry_run)
+    if (!o->dry_run && !wk_process_warn_if_not_kept())
         printf("everything%s is in %s\n", c.left_out ? " else" : "", o->out);
     return c.left_out ? 1 : 0;
 }

@@ -86,7 +86,19 @@ static long process_read_pid(const char *path)
     if (fgets(text, sizeof(text), f))
         pid = strtol(text, NULL, 10);
     (void)fclose(f);
-    return pid > 1 ? pid : 0;
+    return pid > 0 ? pid : 0;
+}
+
+/* The pid in the lock file is valid only in its writer's container.  So the server also holds a
+ * record lock, whose owner the kernel names as we see it.  0: it runs in another container. */
+static long process_lock_owner(int fd, const char *path)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+
+    /* Releases before 0.6.0 take no record lock. */
+    if (fcntl(fd, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK || lock.l_pid < 0)
+        return process_read_pid(path);
+    return lock.l_pid;
 }
 
 int wk_process_lock(const wkim_config *cfg, int *fd, wkim_error *err)
@@ -100,13 +112,17 @@ int wk_process_lock(const wkim_config *cfg, int *fd, wkim_error *err)
     if (*fd < 0)
         return process_fail(err, WKIM_EIO, "cannot open \"%.150s\": %s", path, strerror(errno));
     if (flock(*fd, LOCK_EX | LOCK_NB) != 0) {
-        int rc = process_fail(err, WKIM_EBUSY, "rootDir \"%.150s\" is in use by pid %ld",
-                              wkim_config_get(cfg, "rootDir"), process_read_pid(path));
+        const long owner = process_lock_owner(*fd, path);
+
+        (void)snprintf(pid, sizeof(pid), "pid %ld", owner);
+        int rc = process_fail(err, WKIM_EBUSY, "rootDir \"%.150s\" is in use by %s",
+                              wkim_config_get(cfg, "rootDir"), owner ? pid : "another container");
 
         (void)close(*fd);
         *fd = -1;
         return rc;
     }
+    (void)fcntl(*fd, F_SETLK, &(struct flock){.l_type = F_WRLCK});
     n = snprintf(pid, sizeof(pid), "%ld\n", (long)getpid());
     /* In place: a full disk would not give the block back. */
     if (write(*fd, pid, (size_t)n) != n || ftruncate(*fd, n) != 0)
@@ -150,20 +166,20 @@ void wk_process_pid_remove(const wkim_config *cfg)
         (void)unlink(path);
 }
 
-/* The process that holds the lock, 0: none. */
+/* The process that holds the lock, -1: none. */
 static long process_lock_holder(const wkim_config *cfg)
 {
     char path[4096];
-    long pid = 0;
+    long pid = -1;
     int fd;
 
     if (process_run_path(cfg, "wkim.lock", path, sizeof(path)) != 0)
-        return 0;
+        return -1;
     fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return 0;
+        return -1;
     if (flock(fd, LOCK_EX | LOCK_NB) != 0)
-        pid = process_read_pid(path);
+        pid = process_lock_owner(fd, path);
     (void)close(fd);
     return pid;
 }
@@ -175,7 +191,7 @@ static long process_local_pid(void)
     long pid = process_read_pid("wukongim.pid");
     FILE *f;
 
-    if (!pid)
+    if (pid <= 1)
         return 0;
     (void)snprintf(path, sizeof(path), "/proc/%ld/comm", pid);
     f = fopen(path, "re");
@@ -192,7 +208,13 @@ int wk_process_stop(const wkim_config *cfg, int timeout_s)
     static const struct timespec pause = {0, 50000000};
     long pid = process_lock_holder(cfg);
 
-    if (!pid)
+    /* The end of process 1 would kill this command, and a restart policy would undo the stop. */
+    if (pid == 0 || pid == 1) {
+        fprintf(stderr, "wkim-server: stop: the server %s container: stop that container, as with "
+                        "\"docker stop\"\n", pid ? "is process 1 of this" : "runs in another");
+        return 1;
+    }
+    if (pid < 0)
         pid = process_local_pid();
     if (!pid) {
         fprintf(stderr, "wkim-server: stop: no server is running on rootDir \"%s\"\n",
@@ -214,4 +236,13 @@ int wk_process_stop(const wkim_config *cfg, int timeout_s)
     }
     wk_process_pid_remove(cfg);
     return 0;
+}
+
+bool wk_process_warn_if_not_kept(void)
+{
+    const char *path = getenv("WKIM_NOT_KEPT");
+
+    if (path)
+        printf("%s will be lost with this container: copy it out, or use a named volume\n", path);
+    return path != NULL;
 }

@@ -3,6 +3,7 @@
 #ifndef WK_SERVER_PROCESS_H
 #define WK_SERVER_PROCESS_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 #include <wkim/config.h>
 
@@ -18,6 +19,8 @@ int wk_process_pid_write(const wkim_config *cfg, wkim_error *err);
 void wk_process_pid_remove(const wkim_config *cfg);
 /* Stop the server that holds the lock; the exit code of "stop". */
 int wk_process_stop(const wkim_config *cfg, int timeout_s);
+/* True, after saying so, if the image's entry point found that the result is not in a volume. */
+bool wk_process_warn_if_not_kept(void);
 /* Start again without -d and wait until that process serves; the exit code of the parent. */
 int wk_process_daemon(int argc, char **argv);
 /* In the child: tell the parent that the server serves, and let go of its terminal. */

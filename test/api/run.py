@@ -57,6 +57,7 @@ SUITES = [
     ("test_webhook", [], [], 300),
     ("test_http_v2", [], [], 300),
     ("test_config", [], [], 120),
+    ("test_containers", None, [], 120),
     ("test_http_protocol", [], [], 120),
 ]
 NEED_SERVER = ("test_http_protocol",)       # through WKIM_API

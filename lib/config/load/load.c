@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/error.h"
 #include "base/folder.h"
+#include "base/mount.h"
 #include "config/config.h"
 #include "config/load/tls.h"
 #include "jwt/clients.h"
@@ -84,24 +85,40 @@ static int load_holds(const char *folder, const char *name)
     return n > 0 && (size_t)n < sizeof(path) && wk_folder_has(path) == 1;
 }
 
+/* Where the import of `old` should go.  A container keeps only its volumes, so the new folder must
+ * be on the mount that holds the old data. */
+static void load_propose_root(const char *root, const char *old, char *out, size_t cap)
+{
+    (void)snprintf(out, cap, "%s/..", root);
+    if (wk_mount_is_same(out, old))
+        (void)snprintf(out, cap, "%s-wkim", root);
+    else
+        (void)snprintf(out, cap, "%s/wkim", wk_mount_is_same(root, old) ? root : old);
+}
+
 /* Refuses the data of a version 2 server.  Otherwise the node would start empty beside them and
  * look healthy, while its users miss their messages. */
 static void load_check_version_2(const wkim_config *cfg, const char *file, struct wk_problems *p)
 {
     const char *data = wkim_config_get(cfg, "dataDir");
+    char root[4096], set_data[4200] = "";
 
     if (load_holds(data, "state"))
         return;
     if (!load_holds(data, "db/wukongimdb"))
         data = wkim_config_get(cfg, "rootDir"); /* the old dataDir, named by mistake */
-    if (load_holds(data, "db/wukongimdb"))
-        wk_problems_add(p, 1,
-                        "config: dataDir: \"%s\" holds the data of a WuKongIM version 2 server. "
-                        "Stop that server and move in with them, into a new folder: wkim-server "
-                        "import%s%s --set rootDir=\"%s-wkim\" --from-v2 \"%s\"; then set rootDir "
-                        "to it",
-                        data, file ? " --config " : "", file ? file : "",
-                        wkim_config_get(cfg, "rootDir"), data);
+    if (!load_holds(data, "db/wukongimdb"))
+        return;
+    load_propose_root(wkim_config_get(cfg, "rootDir"), data, root, sizeof(root));
+    if (wkim_config_is_set(cfg, "dataDir"))
+        (void)snprintf(set_data, sizeof(set_data), " --set dataDir=\"%s/data\"", root);
+    wk_problems_add(p, 1,
+                    "config: dataDir: \"%s\" holds the data of a WuKongIM version 2 server. "
+                    "Stop that server and move in with them, into a new folder: wkim-server "
+                    "import%s%s --set rootDir=\"%s\"%s --from-v2 \"%s\"; then set rootDir "
+                    "(WK_ROOTDIR) to it%s",
+                    data, file ? " --config " : "", file ? file : "", root, set_data, data,
+                    *set_data ? ", and remove dataDir" : "");
 }
 
 static void load_check_version_3(const wkim_config *cfg, const char *key, struct wk_problems *p)

@@ -25,6 +25,8 @@ struct wk_control_options {
     struct wk_members_node self;   /* uuid, generation and state do not count */
     const uint16_t *list;          /* ids of cluster.initNodes, borrowed during wk_control_new */
     uint32_t n_list;               /* 0: this node only joins */
+    const uint16_t *last;          /* as wk_found_options.last, borrowed likewise */
+    uint32_t n_last;
     uint32_t listens_ms;           /* an empty node waits so long to be dialled before it founds */
     uint32_t replicas;             /* of a slot, in a cluster that is founded */
     struct wk_shard *shards;
@@ -80,6 +82,8 @@ int wk_control_document(struct wk_control *k, struct wk_members *out);
 
 /* The WK_RELEASE that another member ran when it was last seen; 0: unknown.  Any thread */
 uint32_t wk_control_release(struct wk_control *k, const struct wk_members_node *n);
+/* Whether that member was last seen with other data than `n` has on record.  Any thread */
+bool wk_control_has_new_data(struct wk_control *k, const struct wk_members_node *n);
 /* WKIM_OK if every member is reachable and supports the level; else err names one.  Any thread */
 int wk_control_check_level(struct wk_control *k, const struct wk_members *m, uint32_t level,
                            struct wkim_error *err);

@@ -70,8 +70,20 @@ void wk_control_document_tell(struct wk_control *k)
         if (!atomic_exchange(&p->told, true))
             wk_shard_post(p->shard, &p->news);
     }
-    if (k->opt.changed)
+    if (k->opt.changed && k->newest)
         k->opt.changed(k->opt.user, wk_control_m(k));
+}
+
+void wk_control_document_forget(struct wk_control *k)
+{
+    struct wk_control_document *old = k->newest;
+
+    WK_ASSERT(!k->belongs);
+    pthread_mutex_lock(&k->lock);
+    k->newest = NULL;
+    pthread_mutex_unlock(&k->lock);
+    wk_control_document_unref(old);
+    wk_control_document_tell(k);
 }
 
 bool wk_control_wants_restart(const struct wk_control *k)

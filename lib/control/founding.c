@@ -6,7 +6,11 @@
 
 int wk_founding_new(struct wk_control *k, struct wkim_error *err)
 {
-    struct wk_found_options o = { .id = k->own.id, .list = k->opt.list, .n_list = k->opt.n_list };
+    struct wk_found_options o = { .id = k->own.id,
+                                  .list = k->opt.list,
+                                  .n_list = k->opt.n_list,
+                                  .last = k->opt.last,
+                                  .n_last = k->opt.n_last };
     const int rc = wk_control_own_get(k, "founding", &k->stored, err);
 
     o.stored = wk_buf_slice(&k->stored);
@@ -177,6 +181,18 @@ static void founding_count_out(struct wk_control *k)
     }
 }
 
+/* All members of the cluster that this node was about to join may have been cleared since.  Its
+ * metadata would then hide that of the next cluster, whose versions begin anew. */
+static void founding_forget_lost(struct wk_control *k, uint16_t join)
+{
+    const struct wk_members *m = wk_control_m(k);
+    const size_t bytes = sizeof(m->cluster);
+
+    if (m && memcmp(m->cluster, k->state.cluster, bytes) != 0 &&
+        (!join || memcmp(m->cluster, k->peers[join]->last.cluster, bytes) != 0))
+        wk_control_document_forget(k);
+}
+
 void wk_founding_beat(struct wk_control *k)
 {
     const struct wk_raft_conf alone = { .voters = { k->own.id }, .n_voters = 1 };
@@ -189,6 +205,7 @@ void wk_founding_beat(struct wk_control *k)
         founding_count_out(k);
         founding_give_up(k);
         wk_found_next(k->found, &next);
+        founding_forget_lost(k, next.join);
     }
     k->joins = next.drops ? 0 : next.join;
     founding_note(k);

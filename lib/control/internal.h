@@ -139,6 +139,7 @@ static inline uint64_t wk_control_member(const struct wk_control *k)
 /* Takes *m, which is empty then; an older one than there is changes nothing. */
 void wk_control_adopt(struct wk_control *k, struct wk_members *m_take);
 
+void wk_control_document_forget(struct wk_control *k); /* only a node that is no member */
 void wk_control_document_tell(struct wk_control *k); /* shards and node */
 void wk_control_stand_aside(struct wk_control *k);   /* if it was a member and is none any more */
 

@@ -88,6 +88,16 @@ enum wk_members_verdict wk_control_meet(struct wk_control *k, const struct wk_me
     return v;
 }
 
+bool wk_control_has_new_data(struct wk_control *k, const struct wk_members_node *n)
+{
+    pthread_mutex_lock(&k->lock);
+    const struct wk_members_claim *seen = n->id == k->own.id ? &k->own : &k->met[n->id];
+    const bool differs =
+        seen->id && !wk_members_awaits(n) && memcmp(seen->uuid, n->uuid, sizeof(n->uuid)) != 0;
+    pthread_mutex_unlock(&k->lock);
+    return differs;
+}
+
 void wk_control_self(struct wk_control *k, struct wk_members_claim *out)
 {
     pthread_mutex_lock(&k->lock);

@@ -118,15 +118,36 @@ int wk_control_own_read(struct wk_control *k, struct wkim_error *err)
 }
 
 /* Whether slots have been stored here. */
-int wk_control_own_data(struct wk_control *k, struct wkim_error *err)
+static int own_has_slots(struct wk_store *store, bool *out, struct wkim_error *err)
 {
     struct wk_row_applied row;
 
-    for (uint32_t i = 0; i < WK_SLOT_COUNT_MAX && !k->holds; i++) {
-        const int rc = wk_applied_get(k->opt.store, i, &row);
+    *out = false;
+    for (uint32_t i = 0; i < WK_SLOT_COUNT_MAX && !*out; i++) {
+        const int rc = wk_applied_get(store, i, &row);
         if (rc != WKIM_OK && rc != WKIM_ENOTFOUND && rc != WKIM_ECORRUPT)
             return wk_fail(err, rc, "slot %u cannot be read: %s", i, wkim_strerror(rc));
-        k->holds = rc != WKIM_ENOTFOUND;
+        *out = rc != WKIM_ENOTFOUND;
     }
     return WKIM_OK;
+}
+
+int wk_control_own_data(struct wk_control *k, struct wkim_error *err)
+{
+    bool holds;
+    const int rc = own_has_slots(k->opt.store, &holds, err);
+
+    k->holds = holds;
+    return rc;
+}
+
+int wk_control_is_empty(struct wk_store *store, bool *out, struct wkim_error *err)
+{
+    bool used;
+    int rc = wk_control_belonged(store, &used, err);
+
+    if (rc == WKIM_OK && !used)
+        rc = own_has_slots(store, &used, err);
+    *out = !used;
+    return rc;
 }

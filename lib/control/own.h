@@ -6,4 +6,6 @@
 
 /* In hexadecimal; "": it belongs to none, or that cannot be read. */
 void wk_control_stored_cluster(struct wk_store *store, char out[2 * WK_MEMBERS_UUID_BYTES + 1]);
+/* Whether the node has neither belonged to a cluster nor stored a slot. */
+int wk_control_is_empty(struct wk_store *store, bool *out, struct wkim_error *err);
 #endif

@@ -32,7 +32,8 @@ struct wk_link_events {
      * a link.  Before `link`; NULL: nobody cares. */
     void (*here)(void *user, const char *address);
     /* With wk_links_seek: the node that says this is at the address and has proved the join token.
-     * It is not dialled before wk_links_peer names it.  False: ask again later. */
+     * It is not dialled before wk_links_peer names it.  Its id is 0 if it has none yet.
+     * False: ask again later. */
     bool (*found)(void *user, const char *address, const struct wk_peer_hello *hello);
     /* As wk_cluster_link and wk_cluster_receive. */
     void (*link)(void *user, uint16_t node, uint32_t link);

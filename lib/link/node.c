@@ -427,8 +427,8 @@ static void node_seek_proved(struct wk_link_node *n, struct wk_link_conn *c)
     struct wk_peer_hello h;
 
     wk_peer_theirs(c->peer, &h);
-    if (h.node == 0 || h.node >= WK_NODES_MAX) {
-        wk_peer_close(c->peer, WKIM_EPROTO, "the node there has no id");
+    if (h.node >= WK_NODES_MAX) {
+        wk_peer_close(c->peer, WKIM_EPROTO, "the node there has an invalid id");
         return;
     }
     node_note_found(n, h.node, false); /* links_peer of the event finds it */

@@ -14,6 +14,8 @@ struct found_peer {
     uint8_t stage;
     bool linked;
     bool pinned; /* spoke with this node during the founding, with this uuid */
+    bool candidate;   /* it can be nominated: it remembers a cluster in which it stored data */
+    uint16_t nominee; /* 0: nobody yet */
     uint8_t n_list;
     uint8_t uuid[WK_MEMBERS_UUID_BYTES], cluster[WK_MEMBERS_UUID_BYTES];
     uint64_t origin;
@@ -24,9 +26,10 @@ struct wk_found {
     uint16_t id;
     uint8_t stage; /* EMPTY or FOUNDING; back only without a list */
     bool store, tell, gave_up;
-    uint32_t n_list, n_peers;
+    uint32_t n_list, n_peers, n_last;
     uint64_t origin;
     uint16_t list[WK_MEMBERS_NODES_MAX]; /* sorted */
+    uint16_t last[WK_MEMBERS_NODES_MAX];
     struct found_peer peers[WK_MEMBERS_NODES_MAX];
 };
 
@@ -67,15 +70,20 @@ static int found_list_add(struct wk_found *f, uint16_t id)
     return WKIM_OK;
 }
 
-static void found_origin_set(struct wk_found *f)
+uint64_t wk_found_origin_of(const uint16_t *sorted_list, uint32_t n)
 {
     uint8_t bytes[WK_MEMBERS_NODES_MAX * 2];
 
-    for (uint32_t i = 0; i < f->n_list; i++) {
-        bytes[2 * i] = (uint8_t)(f->list[i] >> 8);
-        bytes[2 * i + 1] = (uint8_t)f->list[i];
+    for (uint32_t i = 0; i < n; i++) {
+        bytes[2 * i] = (uint8_t)(sorted_list[i] >> 8);
+        bytes[2 * i + 1] = (uint8_t)sorted_list[i];
     }
-    f->origin = f->n_list ? wk_hash64(bytes, f->n_list * 2, FOUND_SEED) | 1 : 0;
+    return n ? wk_hash64(bytes, n * 2, FOUND_SEED) | 1 : 0;
+}
+
+static void found_origin_set(struct wk_found *f)
+{
+    f->origin = wk_found_origin_of(f->list, f->n_list);
 }
 
 uint64_t wk_found_origin(const struct wk_found *f)
@@ -138,6 +146,10 @@ int wk_found_heard(struct wk_found *f, const struct wk_members_claim *from, wkim
         if (i < WK_NOTE_NODES_MAX)
             told.list[told.n_list++] = id;
     }
+    if (wk_cursor_left(&c) > 0) { /* a node that remembers no cluster tells no more */
+        told.candidate = wk_cursor_u8(&c) != 0;
+        told.nominee = wk_cursor_u16(&c);
+    }
     if (c.bad || told.stage < FOUND_EMPTY || told.stage > FOUND_MEMBER || from->id == f->id)
         return wk_fail(err, WKIM_EPROTO, "what node %u tells of itself is damaged", from->id);
     memcpy(told.uuid, from->uuid, sizeof(told.uuid));
@@ -164,6 +176,62 @@ void wk_found_lost(struct wk_found *f, uint16_t id)
             f->peers[i].linked = false;
 }
 
+/* ---- the members of its last cluster --------------------------------------------------------- */
+
+static const struct found_peer *found_linked(const struct wk_found *f, uint16_t id)
+{
+    for (uint32_t i = 0; i < f->n_peers; i++)
+        if (f->peers[i].id == id && f->peers[i].linked)
+            return &f->peers[i];
+    return NULL;
+}
+
+/* Whether the nodes that answer can found a cluster from this list without further help. */
+static bool found_list_suffices(const struct wk_found *f, uint64_t origin, const uint16_t *list,
+                                uint32_t n)
+{
+    const uint32_t electors = n < WK_FOUND_ELECTORS_MAX ? n : WK_FOUND_ELECTORS_MAX;
+    uint32_t there = 0;
+
+    for (uint32_t i = 0; i < electors; i++) {
+        const struct found_peer *p = found_linked(f, list[i]);
+        there += list[i] == f->id ? f->origin == origin : p && p->origin == origin;
+    }
+    return there > electors / 2;
+}
+
+/* The node that should found the cluster alone.  0: a cluster may exist, or be about to. */
+static uint16_t found_nominee(const struct wk_found *f)
+{
+    uint16_t lowest = found_has(f->last, f->n_last, f->id) ? f->id : 0;
+
+    if (!f->n_last || f->stage != FOUND_EMPTY || f->gave_up ||
+        found_list_suffices(f, f->origin, f->list, f->n_list))
+        return 0;
+    for (uint32_t i = 0; i < f->n_last; i++)
+        if (f->last[i] != f->id && !found_linked(f, f->last[i]))
+            return 0;
+    for (const struct found_peer *p = f->peers; p < f->peers + f->n_peers; p++) {
+        if (p->stage != FOUND_EMPTY ||
+            (p->linked && found_list_suffices(f, p->origin, p->list, p->n_list)))
+            return 0;
+        if (p->linked && p->candidate && (!lowest || p->id < lowest))
+            lowest = p->id;
+    }
+    return lowest;
+}
+
+/* Their memories may differ, so every candidate has to agree. */
+static bool found_is_chosen(const struct wk_found *f)
+{
+    if (found_nominee(f) != f->id)
+        return false;
+    for (const struct found_peer *p = f->peers; p < f->peers + f->n_peers; p++)
+        if (p->linked && p->candidate && p->nominee != f->id)
+            return false;
+    return true;
+}
+
 /* ---- what this node tells and keeps ---------------------------------------------------------- */
 
 void wk_found_notes(const struct wk_found *f, const struct wk_members *m, struct wk_buf *out)
@@ -176,6 +244,10 @@ void wk_found_notes(const struct wk_found *f, const struct wk_members *m, struct
     wk_buf_u16(out, (uint16_t)f->n_list);
     for (uint32_t i = 0; i < f->n_list; i++)
         wk_buf_u16(out, f->list[i]);
+    if (member || !f->n_last)
+        return;
+    wk_buf_u8(out, found_has(f->last, f->n_last, f->id));
+    wk_buf_u16(out, found_nominee(f));
 }
 
 void wk_found_store(struct wk_found *f, struct wk_buf *out)
@@ -226,6 +298,9 @@ int wk_found_new(struct wk_found **out, const struct wk_found_options *opt, stru
         return wk_fail(err, rc, "no memory for the founding of the cluster");
     f->id = opt->id;
     f->stage = FOUND_EMPTY;
+    WK_ASSERT(opt->n_last <= WK_MEMBERS_NODES_MAX);
+    for (; f->n_last < opt->n_last; f->n_last++)
+        f->last[f->n_last] = opt->last[f->n_last];
     if (opt->stored.n > 0)
         rc = found_restore(f, opt->stored);
     for (uint32_t i = 0; i < opt->n_list && opt->stored.n == 0 && rc == WKIM_OK; i++)
@@ -323,6 +398,11 @@ void wk_found_next(struct wk_found *f, struct wk_found_next *out)
     bool differ;
     const struct found_peer *to = found_cluster(f, &differ);
 
+    if (found_is_chosen(f)) {
+        f->list[0] = f->id;
+        f->n_list = 1;
+        found_origin_set(f);
+    }
     if (f->stage == FOUND_EMPTY && !to && !differ && found_elects(f, f->id) &&
         found_agreeing(f) > found_electors(f) / 2)
         found_begin(f);
@@ -374,8 +454,9 @@ static void found_waits_lists(const struct wk_found *f, struct wk_notes *out)
         const bool member = p->stage == FOUND_MEMBER;
         if (!p->linked || p->origin == f->origin || (member && f->stage == FOUND_EMPTY))
             continue;
-        struct wk_note *n = wk_notes_add(out, member ? WK_NOTE_FOUNDING_MEETS_CLUSTER
-                                                     : WK_NOTE_FOUNDING_LISTS_DIFFER);
+        struct wk_note *n = wk_notes_add(out, member       ? WK_NOTE_FOUNDING_MEETS_CLUSTER
+                                              : !p->n_list ? WK_NOTE_FOUNDING_LIST_MISSING
+                                                           : WK_NOTE_FOUNDING_LISTS_DIFFER);
         if (!n)
             return;
         n->node = p->id;
@@ -403,6 +484,19 @@ static void found_waits_electors(const struct wk_found *f, struct wk_notes *out)
     }
 }
 
+/* Returns whether it waits for members of its last cluster. */
+static bool found_waits_last(const struct wk_found *f, struct wk_notes *out)
+{
+    struct wk_note absent = { .kind = WK_NOTE_FOUNDING_WAITS_FOR_MEMBERS }, *n;
+
+    for (uint32_t i = 0; i < f->n_last && f->stage == FOUND_EMPTY && !f->gave_up; i++)
+        if (f->last[i] != f->id && !found_linked(f, f->last[i]))
+            found_name(&absent, f->last[i]);
+    if (absent.n_nodes && (n = wk_notes_add(out, absent.kind)))
+        *n = absent;
+    return absent.n_nodes > 0;
+}
+
 void wk_found_waits(const struct wk_found *f, struct wk_notes *out)
 {
     bool differ;
@@ -422,9 +516,11 @@ void wk_found_waits(const struct wk_found *f, struct wk_notes *out)
         return;
     }
     if (f->n_list == 0) {
-        wk_notes_add(out, WK_NOTE_JOINING_WAITS_FOR_SEED);
+        if (!found_waits_last(f, out))
+            wk_notes_add(out, WK_NOTE_JOINING_WAITS_FOR_SEED);
         return;
     }
     found_waits_electors(f, out);
     found_waits_lists(f, out);
+    (void)found_waits_last(f, out);
 }

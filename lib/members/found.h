@@ -7,6 +7,11 @@
  * meets a cluster joins it instead.  Only the ids of a list count: a node may be known under
  * several addresses.
  *
+ * After a restore, the lists may found nothing: the founders were replaced, or nobody has a list.
+ * A node that remembers its last cluster then waits until ALL of those members answer and are
+ * empty, which proves that the cluster is gone, and nominates the lowest id among the nodes that
+ * remember.  The node that all of them nominate founds the cluster alone, and the others join it.
+ *
  * Pure: no clock, no I/O.  One thread at a time. */
 #ifndef WK_MEMBERS_FOUND_H
 #define WK_MEMBERS_FOUND_H
@@ -20,6 +25,8 @@ struct wk_found_options {
     uint16_t id;
     const uint16_t *list; /* borrowed: ids of cluster.initNodes; this node alone without the key */
     uint32_t n_list;      /* 0: cluster.seed is set, this node only joins */
+    const uint16_t *last; /* borrowed: the members of its last cluster that stored data */
+    uint32_t n_last;      /* at most WK_MEMBERS_NODES_MAX; 0: it remembers none */
     wkim_slice stored;    /* what wk_found_store gave before a restart; empty: nothing */
 };
 int wk_found_new(struct wk_found **out, const struct wk_found_options *opt, struct wkim_error *err);
@@ -67,6 +74,7 @@ bool wk_found_admits(const struct wk_found *f, uint16_t id);
  * of the list who are awaited.  Returns how many answer; *n: all, at most WK_MEMBERS_NODES_MAX. */
 uint32_t wk_found_nodes(const struct wk_found *f, uint16_t *out, uint32_t *n);
 uint64_t wk_found_origin(const struct wk_found *f); /* of the list, for the command */
+uint64_t wk_found_origin_of(const uint16_t *sorted_list, uint32_t n);
 
 void wk_found_waits(const struct wk_found *f, struct wk_notes *out);
 #endif

@@ -51,9 +51,8 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
     struct wk_link_status s;
 
     for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
-        const struct wk_members_node *node = wk_members_node(m, id);
-        if (id == n->set.node_id || (node && node->state == WK_MEMBERS_REMOVED) ||
-            !wk_links_status(n->links, id, &s) || s.up || s.why.code == WKIM_OK)
+        if (id == n->set.node_id || !wk_links_status(n->links, id, &s) || s.up ||
+            s.why.code == WKIM_OK || !wk_node_expects(n, m, id))
             continue;
         wk_buf_printf(out, "%s", cluster_comma(out));
         wk_buf_printf(out, "{\"key\":\"node_unreachable\",\"node\":%u,\"address\":\"%s\"", id,
@@ -62,6 +61,9 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
         wk_json_escape(out, wk_str(s.why.text));
         wk_buf_printf(out, "\",\"text\":\"waits for node %u at %s: ", id, s.address);
         wk_json_escape(out, wk_str(s.why.text));
+        if (wk_members_founded(m) && !wk_members_node(m, id))
+            wk_buf_printf(out, ".  It is no member: if it is gone for good, take it out of "
+                               "cluster.initNodes and restart this node");
         wk_buf_printf(out, "\"}");
     }
 }

@@ -1,9 +1,11 @@
 /* A node that joins a cluster and was given no cluster.nodeId takes one that is free there.  Its
- * folder keeps it, and the node starts again: the id is part of everything that it makes. */
+ * folder keeps it, and the node starts again: the id is part of everything that it makes.  Among
+ * nodes that are all empty, nobody can offer an id, so it takes the one that it had last. */
 #include "node/links.h"
 #include "base/clock.h"
 #include "control/control.h"
 #include "node/discovery.h"
+#include "node/last_members.h"
 
 int wk_node_id_read(struct wkim_node *n, struct wkim_error *err)
 {
@@ -46,10 +48,12 @@ static uint16_t id_choose(const uint8_t *used)
 bool wk_node_id_take(struct wkim_node *n, wkim_slice used)
 {
     struct wkim_error err = { WKIM_EAGAIN, "no id is free" };
-    const uint16_t id = used.n == WK_NODE_IDS_BYTES ? id_choose(used.p) : 0;
+    const uint16_t id = used.n == WK_NODE_IDS_BYTES ? id_choose(used.p) : n->last_members->id;
 
-    if (used.n != WK_NODE_IDS_BYTES || atomic_load(&n->has_new_id))
-        return used.n == WK_NODE_IDS_BYTES; /* the other node belongs to no cluster yet */
+    if (atomic_load(&n->has_new_id))
+        return true;
+    if (!id && used.n != WK_NODE_IDS_BYTES)
+        return false; /* the other node belongs to no cluster yet */
     if (!id || wk_control_keep_id(n->store, id, &err) != WKIM_OK) {
         wk_log(&n->log, WK_LOG_ERROR, "node", "id_not_taken", "code=%s reason=\"%s\"",
                wkim_err_name(err.code), err.text);

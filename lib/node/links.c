@@ -8,6 +8,7 @@
 #include "link/link.h"
 #include "node/clock.h"
 #include "node/discovery.h"
+#include "node/last_members.h"
 #include "node/level.h"
 #include "node/replication.h"
 
@@ -16,6 +17,15 @@
 #define LINKS_SEEDS_MS 3000  /* a start waits so long to hear who they are */
 
 /* ---- addresses ------------------------------------------------------------------------------- */
+
+/* Only a node that has no cluster yet looks for the members of its last one. */
+static void links_add_last(const struct wkim_node *n, uint16_t id, struct wk_buf *names)
+{
+    const char *address = wk_last_members_address(n, id);
+
+    if (address && !atomic_load(&n->last_members->joined))
+        wk_buf_printf(names, " %s", address);
+}
 
 /* The address in the document comes first, those of the providers are tried, too. */
 static void links_name(struct wkim_node *n, uint16_t id, const char *known)
@@ -28,6 +38,7 @@ static void links_name(struct wkim_node *n, uint16_t id, const char *known)
     wk_buf_bytes(&names, known, strlen(known));
     wk_discovery_addresses(n, id, true, &names);
     wk_discovery_addresses(n, id, false, &names);
+    links_add_last(n, id, &names);
     for (uint32_t i = 0; wk_links_sought(n->links, i, &s); i++) {
         if (s.node == id)
             wk_buf_printf(&names, " %s", s.address);
@@ -45,6 +56,8 @@ static void links_name_listed(struct wkim_node *n, const struct wk_members *m)
     bool listed[WK_NODES_MAX] = { false };
 
     wk_discovery_ids(n, listed);
+    for (uint32_t i = 0; i < n->last_members->n; i++)
+        listed[n->last_members->ids[i]] |= n->last_members->dials;
     for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
         const struct wk_members_node *known = m && listed[id] ? wk_members_node(m, id) : NULL;
         if (listed[id] && (!known || known->state != WK_MEMBERS_REMOVED))
@@ -57,8 +70,11 @@ static int links_seek(struct wkim_node *n, bool fixed)
 {
     struct wk_buf b = WK_BUF_INIT;
 
-    for (uint16_t id = 0; id < (n->lacks_id ? WK_NODES_MAX : 1); id++)
+    for (uint16_t id = 0; id < (n->lacks_id ? WK_NODES_MAX : 1); id++) {
         wk_discovery_addresses(n, id, fixed, &b);
+        if (!fixed)
+            links_add_last(n, id, &b);
+    }
     const int rc =
         b.oom ? WKIM_ENOMEM
               : (fixed ? wk_links_seek : wk_links_discover)(n->links, wk_buf_slice(&b));
@@ -168,6 +184,15 @@ bool wk_node_is_foreign(const struct wkim_node *n, const struct wk_members *m, u
            s.foreign;
 }
 
+/* A member of its last cluster need not belong to the present one. */
+bool wk_node_expects(const struct wkim_node *n, const struct wk_members *m, uint16_t id)
+{
+    const struct wk_members_node *known = wk_members_node(m, id);
+
+    return known ? known->state != WK_MEMBERS_REMOVED
+                 : !wk_members_founded(m) || !wk_last_members_address(n, id);
+}
+
 /* Shards may cross here, and memory may lack: every dial of a foreign node asks again. */
 static void links_foreign(void *user)
 {
@@ -204,6 +229,8 @@ static bool links_found(void *user, const char *address, const struct wk_peer_he
 
     if (n->lacks_id)
         return wk_node_id_take(n, h->notes);
+    if (!h->node)
+        return false;
     if (wk_control_document(n->control, &m) != WKIM_OK) {
         wk_log(&n->log, WK_LOG_ERROR, "node", "address_not_kept", "node=%u code=ENOMEM address=%s",
                h->node, address);
@@ -333,6 +360,9 @@ static void links_changed(void *user, const struct wk_members *m)
     wk_node_level_reached(n, m->level);
     wk_node_clock_members(n, m);
     wk_node_log_settings(n, m);
+    wk_last_members_save(n);
+    if (n->last_members->dials && !n->lacks_id)
+        links_name_listed(n, m);
     if (wk_links_say(n->links, &hello) != WKIM_OK)
         wk_log(&n->log, WK_LOG_ERROR, "node", "hello_not_kept", "code=ENOMEM");
     for (uint32_t i = 0; i < m->n_nodes; i++) {
@@ -404,6 +434,10 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
     if (o.n_list == 0 && wkim_config_list(n->cfg, "cluster.seed", 0, &seed) == 0 &&
         !wk_providers_join(n))
         list[o.n_list++] = o.self.id; /* others may join it */
+    if (n->last_members->id == o.self.id && !n->lacks_id) {
+        o.last = n->last_members->ids;
+        o.n_last = n->last_members->n;
+    }
     o.listens_ms = o.n_list == 1 ? LINKS_LISTENS_MS : 0;
     int rc = wk_backup_restored_replicas(n->store, &o.replicas, err);
     if (rc == WKIM_OK)
@@ -455,8 +489,7 @@ static void links_put_states(struct wkim_node *n, struct wk_buf *out)
     wk_buf_printf(out, "# HELP wkim_peer_links 1: the link to the node is in this state.\n"
                        "# TYPE wkim_peer_links gauge\n");
     for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
-        const struct wk_members_node *known = wk_members_node(&m, id);
-        if (wk_links_status(n->links, id, &s) && (!known || known->state != WK_MEMBERS_REMOVED))
+        if (wk_links_status(n->links, id, &s) && wk_node_expects(n, &m, id))
             wk_buf_printf(out, "wkim_peer_links{peer=\"%u\",state=\"up\"} %d\n"
                                "wkim_peer_links{peer=\"%u\",state=\"down\"} %d\n",
                           id, s.up, id, !s.up);
@@ -547,6 +580,8 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
     if (rc != WKIM_OK)
         return rc;
     wk_links_start(n->links);
+    if (n->lacks_id && n->last_members->dials)
+        links_discovered(n);
     return wk_discovery_start(n, links_discovered, err);
 }
 
@@ -616,6 +651,7 @@ void wk_node_links_end(struct wkim_node *n)
 void wk_node_links_free(struct wkim_node *n)
 {
     wk_links_free(n->links);
+    wk_last_members_free(n);
     wk_control_free(n->control);
     wk_discovery_free(n);
 }

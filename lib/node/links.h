@@ -27,6 +27,9 @@ uint16_t wk_node_listed(const struct wkim_node *n, uint32_t i); /* in cluster.in
 /* It answers as a node of another cluster, which one that was removed may.  Any thread */
 bool wk_node_is_foreign(const struct wkim_node *n, const struct wk_members *m, uint16_t id);
 
+/* Whether a missing link to this node is a fault.  Any thread */
+bool wk_node_expects(const struct wkim_node *n, const struct wk_members *m, uint16_t id);
+
 /* What the node says of itself, but for uuid, generation and state. */
 void wk_node_links_self(const struct wkim_node *n, struct wk_members_node *out);
 

@@ -22,6 +22,7 @@
 #include "node/eraser.h"
 #include "node/hook.h"
 #include "node/level.h"
+#include "node/last_members.h"
 #include "node/links.h"
 #include "node/plain.h"
 #include "node/reply.h"
@@ -451,6 +452,8 @@ static int node_start(wkim_node *n, wkim_error *err)
     int rc = n->world ? node_open_simulated(n, err) : node_open_storage(n, err);
     if (rc == WKIM_OK)
         rc = wk_node_clock_open(n, err);
+    if (rc == WKIM_OK)
+        rc = wk_last_members_open(n, err);
     if (rc == WKIM_OK)
         rc = wk_node_id_read(n, err);
     if (rc == WKIM_OK)

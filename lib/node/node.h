@@ -321,6 +321,7 @@ struct wkim_node {
     _Atomic bool started;
     _Atomic uint64_t imported_epoch; /* the content epoch of an import since the start, or 0 */
     _Atomic uint32_t level;        /* level.c: wkim_node_level */
+    struct wk_last_members *last_members;
     bool lacks_id;                 /* id.c: it does nothing but ask for one ... */
     _Atomic bool has_new_id;       /* ... and counts when the node starts again */
     _Atomic bool claimed_by[WK_NODES_MAX]; /* second_cluster.c: outside nodes that list this */

@@ -4,6 +4,7 @@
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include "node/last_members.h"
 
 #define DNS_KEY "cluster.discovery.dns"
 
@@ -146,5 +147,6 @@ int wk_providers_add(struct wkim_node *n, struct wkim_error *err)
 bool wk_providers_join(const struct wkim_node *n)
 {
     return providers_has(n, "cluster.seed") ||
-           (wk_discovery_is_dynamic(n) && !providers_has(n, "cluster.initNodes"));
+           ((wk_discovery_is_dynamic(n) || n->last_members->joins) &&
+            !providers_has(n, "cluster.initNodes"));
 }

@@ -96,7 +96,8 @@ enum wk_peer_refusal wk_peer_hello_check(const struct wk_peer *p)
         return WK_PEER_TOKEN;
     if (own.node == h.node) { /* a copy of the data has the uuid, too, but starts by itself */
         const bool self = own.boot == h.boot && memcmp(own.uuid, h.uuid, sizeof(own.uuid)) == 0;
-        return self ? WK_PEER_SELF : WK_PEER_TWICE;
+        if (self || h.node) /* 0: neither has an id yet */
+            return self ? WK_PEER_SELF : WK_PEER_TWICE;
     }
     if (p->expects && p->expects != h.node)
         return WK_PEER_OTHER;

@@ -120,6 +120,8 @@ class Server:
     `host`: its address, another one when `prefix` puts it into a network of its own.
     `pinned`: its numbers of threads are the same on every machine."""
 
+    program, flags = None, ()   # of its next start; None: PROGRAM
+
     def __init__(self, options=None, root=None, token="", wss=None, ports=None, files=None,
                  environment=None, prefix=(), host="127.0.0.1", pinned=True):
         self.own_root, self.host = root is None, host
@@ -170,7 +172,8 @@ class Server:
         clean = {k: v for k, v in os.environ.items() if not k.startswith("WK_")}
         limit = ["prlimit", "--nofile=%d" % self.files] if self.files else []
         with open(self.root / "out.log", "ab") as log:
-            self.process = subprocess.Popen([*self.prefix, *limit, PROGRAM, "--config", str(self.config)], cwd=self.root,
+            command = [self.program or PROGRAM, "--config", str(self.config), *self.flags]
+            self.process = subprocess.Popen([*self.prefix, *limit, *command], cwd=self.root,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=dict(clean, **self.environment))
 

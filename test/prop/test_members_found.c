@@ -14,8 +14,8 @@
 
 struct host {
     bool on;
-    uint16_t list[HOSTS_MAX];
-    uint32_t n_list;
+    uint16_t list[HOSTS_MAX], last[HOSTS_MAX];
+    uint32_t n_list, n_last;
     struct wk_found *f;
     struct wk_members doc; /* durable, as are `stored` and the disk of its core */
     struct wk_buf stored;
@@ -55,9 +55,12 @@ static struct wk_members_node awaited(struct world *w, uint32_t id)
 static void start(struct world *w, uint32_t i)
 {
     struct host *h = &w->host[i];
-    const struct wk_found_options o = {
-        .id = (uint16_t)i, .list = h->list, .n_list = h->n_list, .stored = wk_buf_slice(&h->stored)
-    };
+    const struct wk_found_options o = { .id = (uint16_t)i,
+                                        .list = h->list,
+                                        .n_list = h->n_list,
+                                        .last = h->last,
+                                        .n_last = h->n_last,
+                                        .stored = wk_buf_slice(&h->stored) };
     if (h->on)
         return;
     assert_int_equal(wk_found_new(&h->f, &o, NULL), WKIM_OK);
@@ -163,10 +166,22 @@ static void applied(struct world *w, uint32_t i)
     }
 }
 
+/* A member without a vote has its document from the founder. */
+static struct host *informed(struct world *w, uint32_t i)
+{
+    struct host *h = &w->host[i];
+
+    for (uint32_t k = 1; k <= w->n && !w->c->node[i].exists; k++)
+        if (w->host[k].on && h->on && w->host[k].doc.version > h->doc.version &&
+            memcmp(w->host[k].doc.cluster, h->doc.cluster, sizeof(h->doc.cluster)) == 0)
+            h = &w->host[k];
+    return h;
+}
+
 /* The node that was asked has the leader write the command; the answer is the document. */
 static void join(struct world *w, uint32_t i, uint32_t asked, bool runs)
 {
-    struct host *h = &w->host[i], *at = &w->host[asked];
+    struct host *h = &w->host[i], *at = informed(w, asked);
     const struct wk_members_node n = record(i);
     const struct wk_members_node *known = wk_members_node(&at->doc, (uint16_t)i);
     struct wk_members doc;
@@ -405,12 +420,61 @@ static void beside_a_cluster_nobody_waits_for_ever(void **state)
     }
 }
 
+/* No list suffices.  One node remembers all members, the others all, some or none of them. */
+static void remember(struct world *w)
+{
+    const uint32_t knows_all = 1 + (uint32_t)below(w, w->n);
+
+    for (uint32_t i = 1; i <= w->n; i++) {
+        struct host *h = &w->host[i];
+        const uint64_t kind = i == knows_all ? 0 : below(w, 3);
+
+        memcpy(h->list, (uint16_t[]){ (uint16_t)i, 100, 101 }, 3 * sizeof(h->list[0]));
+        h->n_list = below(w, 4) ? 0 : 3;
+        for (uint32_t k = 1; k <= w->n && kind < 2; k++)
+            if (kind == 0 || k == i || k == knows_all || below(w, 2))
+                h->last[h->n_last++] = (uint16_t)k;
+    }
+}
+
+static void empty_members_make_one_cluster(void **state)
+{
+    static struct world w;
+    const uint64_t first = number("WK_SEED", 1), seeds = number("WK_SEEDS", 100);
+    (void)state;
+    for (uint64_t s = first; s < first + seeds; s++) {
+        printf("seed %" PRIu64 "\n", s);
+        world_new(&w, s + 3000000);
+        w.lists = true;
+        remember(&w);
+        const uint32_t absent = 1 + (uint32_t)below(&w, w.n);
+        for (uint32_t i = 1; i <= w.n; i++)
+            if (i != absent)
+                start(&w, i);
+        go(&w, 500, 0);
+        assert_int_equal(members(&w), 0); /* it might have had data */
+        go(&w, (uint32_t)below(&w, 1500), 5 + below(&w, 50));
+        memset(w.c->cut, 0, sizeof(w.c->cut));
+        for (uint32_t i = 1; i <= w.n; i++)
+            start(&w, i);
+        for (int i = 0; members(&w) < w.n; i++) {
+            assert_true(i < 100);
+            go(&w, 200, 0);
+        }
+        for (uint32_t i = 2; i <= w.n; i++)
+            assert_memory_equal(w.host[i].doc.cluster, w.host[1].doc.cluster,
+                                WK_MEMBERS_UUID_BYTES);
+        world_free(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_list_makes_one_cluster),
         cmocka_unit_test(lists_that_differ_are_told),
         cmocka_unit_test(beside_a_cluster_nobody_waits_for_ever),
+        cmocka_unit_test(empty_members_make_one_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,8 +3,12 @@
 
 #include <string.h>
 
+#include "base/clock.h"
+#include "control/control.h"
 #include "http/manager/respond.h"
 #include "node/node.h"
+
+#define CLEARED_MS 10000 /* an election and the first copy take far less */
 
 static void verdict_links(const struct wk_survey_faults *f, json_t *list)
 {
@@ -69,6 +73,47 @@ static void verdict_nodes(const struct wk_status *s, const json_t *waits,
             wk_problem_add(list, WK_PROBLEM_NODE_OFFLINE, n->id, 0, "node %u does not answer",
                            n->id);
     }
+}
+
+/* Whether most voters of a slot without a leader have lost its data.  That is certain of a node
+ * that came back empty and cannot join.  One that has joined anew counts once no copy has arrived
+ * here for a while. */
+static bool verdict_is_cleared(wkim_node *n, const struct wk_status *s, uint32_t slot)
+{
+    const struct wk_members_place *place = s->slots[slot].place;
+    const uint32_t voters = wk_members_voters(place->n_wanted);
+    struct wk_slot_trouble t;
+    uint32_t intact = 0;
+
+    (void)wk_cluster_trouble(n->cluster, slot, &t);
+    const bool starves = wk_members_place_has(place, s->node) && !s->slots[slot].applied &&
+                         t.code == WKIM_ENOLEADER &&
+                         wk_clock_wall_ms(n->clock) >= t.since_ms + CLEARED_MS;
+
+    for (uint32_t i = 0; i < voters; i++) {
+        const struct wk_members_node *voter = wk_members_node(&s->members, place->wanted[i]);
+
+        intact += !wk_control_has_new_data(n->control, voter) && !(starves && voter->generation);
+    }
+    return voters && 2 * intact <= voters;
+}
+
+/* While a node is missing or a disk fails, those come first. */
+static void verdict_cleared(wkim_node *n, const struct wk_status *s, const json_t *waits,
+                            json_t *list)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < s->n_nodes; i++)
+        if (!s->nodes[i].linked || wk_problem_find(waits, "node_sick", s->nodes[i].id))
+            return;
+    for (uint32_t i = 0; n->control && i < s->n_slots; i++)
+        count += !s->slots[i].leader && verdict_is_cleared(n, s, i);
+    if (count)
+        wk_problem_add(list, WK_PROBLEM_DATA_CLEARED, 0, count,
+                       "all nodes answer, but data directories were cleared before their replicas "
+                       "had been copied: %u of %u slots have lost their majority",
+                       count, s->n_slots);
 }
 
 /* A slot whose only replica is on this node and in trouble is a problem of the node's storage. */
@@ -136,6 +181,7 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
 
         if (!faults.n_links || !cut_off) /* else they do have leaders */
             verdict_slots(n, s, list);
+        verdict_cleared(n, s, waits, list);
         verdict_links(&faults, list);
         verdict_stalls(&faults, list);
         verdict_nodes(s, waits, &faults, list);

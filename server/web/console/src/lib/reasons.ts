@@ -49,6 +49,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   logins_failing: (r) => `节点 ${r.node} 因槽不可用拒绝了 ${r.n} 个连接`,
   connections_limited: (r) => `节点 ${r.node} 拒绝了 ${r.n} 个超出限制的连接`,
   figures_missing: (r) => `无法获取节点 ${r.node} 的指标`,
+  data_cleared: (r) => `所有节点都有响应，但 ${r.n ?? 0} 个槽的多数副本在复制完成之前就被清空了`,
   no_cluster: () => '本节点尚未加入集群',
   upgrade_available: () => '所有节点都支持更高的功能级别，可以升级',
   mixed_versions: () => '各节点运行的版本不一致',
@@ -56,6 +57,9 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
     `创建集群还需要 cluster.initNodes 中的节点 ${r.nodes?.join('、')} 再有 ${r.n ?? 0} 个响应`,
   founding_lists_differ: (r) =>
     `节点 ${r.node} 的 cluster.initNodes 是 ${r.nodes?.join('、')}：请在每个节点写同样的列表`,
+  founding_list_missing: (r) => `节点 ${r.node} 没有设置 cluster.initNodes：请在每个节点写同样的列表`,
+  founding_waits_for_members: (r) =>
+    `本节点没有数据，正在等待原集群的节点 ${r.nodes?.join('、')}：请启动它们。如果原集群的数据已永久丢失，请为一个节点设置 cluster.nodeId，删除其 cluster.seed，并在其 cluster.initNodes 中只列出它自己`,
   founding_listens: () => '本节点没有数据：如果几秒内没有集群来连接，就创建新的集群',
   founding_elects: (r) => `节点 ${r.nodes?.join('、')} 正在商定由谁创建集群`,
   founding_clusters_differ: (r) => `节点 ${r.nodes?.join('、')} 属于不同的集群：请改正 cluster.initNodes`,
@@ -71,7 +75,8 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
     `节点 ${r.node} 没有设置 cluster.seed，丢失数据后会创建第二个集群：请在其中列出其他节点，并删除 cluster.initNodes`,
   node_has_other_data: (r) =>
     `节点 ${r.node} 有自己的数据，而本集群是在它缺席时从空数据创建的；本节点的槽共有过 ${r.n ?? 0} 条日志。查看节点 ${r.node} 的状态之前不要清空它`,
-  joining_waits_for_seed: () => 'cluster.seed 中没有节点响应',
+  joining_waits_for_seed: () =>
+    'cluster.seed 和服务发现中没有集群成员响应。如果所有节点都没有数据（例如恢复备份时），请为一个节点设置 cluster.nodeId，删除其 cluster.seed，并在其 cluster.initNodes 中只列出它自己',
   joining_asks: (r) => `已请求节点 ${r.node} 让本节点加入`,
   node_awaited: (r) => `cluster.initNodes 中的节点 ${r.node} 还没有加入`,
   node_joining: (r) => `节点 ${r.node} 正在加入，还没有成员列表`,

@@ -54,9 +54,9 @@ class Host:
         """What this host sends to the other one is lost."""
         self.run("ip", "neigh", "replace", other.address, "lladdr", NOWHERE, "nud", "permanent", "dev", "eth0")
 
-    def drop(self, others: list["Host"], match: str) -> None:
-        """Packets from the others that match this nftables expression are lost.  Replaces the last call."""
-        rules = "".join(f"ip saddr {other.address} {match} drop; " for other in others)
+    def drop(self, others: list["Host"], match: str, how: str = "drop") -> None:
+        """Packets from the others that match this nftables expression are lost, or rejected.  Replaces the last call."""
+        rules = "".join(f"ip saddr {other.address} {match} {how}; " for other in others)
         self.run("nft", "table ip wk; delete table ip wk; "
                         f"table ip wk {{ chain in {{ type filter hook input priority 0; {rules}}}; }}")
 

@@ -1,0 +1,150 @@
+"""What happens to the random operator's nodes: to one, to several, or to all."""
+import contextlib
+import os
+import pathlib
+import shutil
+import time
+import types
+from collections.abc import Callable
+
+import advice
+import faults
+import rules
+from installation import DISK_BYTES, Installation, Node
+from procedures import cure, is_redundant, step
+from rules import Book
+
+OF_A_NODE = ("kill", "stop", "freeze", "slow_disk", "full_disk")
+OF_THE_NETWORK = ("cut_off", "mute", "deaf", "bridge")
+FOREVER_MS = 3_600_000
+NOTICE_S = 6    # by then every node has heard of a lasting fault
+
+
+def recover(site: Installation, book: Book):
+    rules.check_readiness(site, book)
+    advice.settle(site)
+    rules.check_readiness(site, book)
+
+
+@step(3)
+def passing_fault(site: Installation, book: Book):
+    name = site.rng.choice(OF_A_NODE + OF_THE_NETWORK * (len(site.nodes) > 1))
+    if name in OF_A_NODE:
+        victims = site.some()
+        happening = [faults.FAULTS[name](types.SimpleNamespace(any=lambda node=node: node)) for node in victims]
+    else:
+        victims, happening = [], [faults.FAULTS[name](site)]
+    site.say(f"  {name} {victims or ''}")
+    for fault in happening:
+        next(fault)
+    time.sleep(site.rng.choice((0.5, 2, 5)))
+    for node in site.others(*victims)[:2]:
+        book.serves(node, timeout=1)
+    for fault in happening:
+        next(fault, None)
+    recover(site, book)
+
+
+def twice(site: Installation, book: Book, switch: Callable[[bool], None], seconds: float):
+    """A short fault that comes back is taken for a lasting one."""
+    for pause in (3.5, 0):
+        switch(True)
+        time.sleep(seconds)
+        switch(False)
+        time.sleep(pause)
+    for _ in range(4):
+        time.sleep(1)
+        rules.check_readiness(site, book)
+    recover(site, book)
+
+
+@step(1, lambda site: len(site.nodes) > 1)
+def links_reset(site: Installation, book: Book):
+    victims = site.some()
+    site.say(f"  of {victims}")
+
+    def switch(bad: bool):
+        for node in site.nodes:
+            far = site.others(node) if node in victims else victims
+            site.host(node).drop([site.host(other) for other in far if bad], "tcp flags & rst == 0", "reject with tcp reset")
+    twice(site, book, switch, 1)
+
+
+@step(1)
+def threads_stall(site: Installation, book: Book):
+    victims = site.some()
+    site.say(f"  of {victims}")
+
+    def switch(bad: bool):
+        for node in victims:
+            node.faults.set("shard 0", "turn", delay_ms=FOREVER_MS * bad)
+    twice(site, book, switch, 3.3)
+
+
+@step(1)
+def nodes_fail(site: Installation, book: Book):
+    rules.check_promise(site, book)
+
+
+@step(1, is_redundant)
+def no_room_for_a_copy(site: Installation, book: Book):
+    """A node falls behind by more than the log holds, and comes back with too little space for a snapshot."""
+    slot = site.rng.randrange(site.slots)
+    node = site.rng.choice(book.holders()[slot])
+    site.say(f"  {node}, slot {slot}")
+    site.stop(node)
+    book.write(8, 400_000, [slot])
+    node.resize_disk(shutil.disk_usage(node.disk).used + (2 << 20))
+    node.launch()
+    time.sleep(NOTICE_S)
+    site.within(NOTICE_S, lambda: rules.promised(site.others(node)[0]) or time.sleep(1))
+    rules.check_promise(site, book, weak=[node])
+    node.resize_disk(DISK_BYTES)
+
+
+# ---- damage --------------------------------------------------------------------------------------------
+
+def message_tables(node: Node) -> list[pathlib.Path]:
+    """The largest comes last."""
+    tables = [path for path in node.data.glob("state/**/*.sst") if b"namemessages" in path.read_bytes()]
+    return sorted(tables, key=lambda path: path.stat().st_size)
+
+
+def flip_bits(table: pathlib.Path, share: float):
+    data = bytearray(table.read_bytes())
+    data[int(len(data) * share)] ^= 4
+    table.write_bytes(data)
+
+
+HARMS: dict[str, Callable[[pathlib.Path, float], None]] = {
+    "deleted": lambda table, _: table.unlink(),
+    "flipped": flip_bits,
+    "truncated": lambda table, share: os.truncate(table, int(table.stat().st_size * share)),
+}
+
+
+def scrub(site: Installation):
+    """Afterwards the messages are in tables, and no log could bring them back."""
+    def state(node, body=None):
+        return node.ask("/manager/v1/storage/scrub", body, port="manager")[1].get("state")
+    for node in site.nodes:
+        state(node, {})
+    site.until(lambda: all(state(node) == "done" for node in site.nodes), "the scrubs")
+
+
+@step(5)
+def tables_damaged(site: Installation, book: Book):
+    book.write(4, 8000)
+    scrub(site)
+    book.write()
+    holders, victims, intact = book.holders(), site.some(), []
+    harm = site.rng.choice(("deleted", *HARMS))
+    site.say(f"  {harm} on {victims}")
+    site.stop(*victims)
+    for node in victims:
+        with contextlib.suppress(IndexError):   # it holds no slot
+            tables = message_tables(node)
+            HARMS[harm](tables.pop(), site.rng.uniform(0.05, 0.6))
+            intact += tables
+    book.write_off(holders, victims, intact)
+    cure(site, book, victims, may_replace=len(victims) == 1 and len(holders[0]) >= 3)

@@ -1,0 +1,136 @@
+"""The three rules of the random operator.
+
+lost:      An acknowledged message that any node's folder still has is readable.
+promise:   When `status` says that n nodes may fail, any n can be killed, and every slot serves.
+split:     There are never two clusters.
+unready:   And while a majority serves, some node is ready.
+"""
+import base64
+import itertools
+import pathlib
+import random
+import time
+import zlib
+from collections.abc import Iterable
+
+from installation import PATIENCE_S, Installation, Node, Violation, each
+
+FAILOVER_S = 60     # far above an election, also on a busy machine
+UNREADY_S = 3       # the nodes need a moment to hear that trouble has ended
+
+
+class Book:
+    """The acknowledged messages that the cluster owes. Each slot has one room."""
+
+    def __init__(self, site: Installation):
+        self.site, self.owed = site, [set() for _ in range(site.slots)]
+        self.rooms = [next(name for i in itertools.count() if zlib.crc32((name := f"room{i}").encode()) % site.slots == slot)
+                      for slot in range(site.slots)]
+
+    def send(self, node: Node, slot: int, size: int = 300, timeout: float = 10) -> bool:
+        name = random.randbytes(10).hex()
+        status, _ = node.ask("/message/send", {"from_uid": "ann", "channel_id": self.rooms[slot], "channel_type": 2,
+                                               "client_msg_no": name, "payload": base64.b64encode(random.randbytes(size)).decode()},
+                             timeout)
+        if status == 200:
+            self.owed[slot].add(name)
+        return status == 200
+
+    def serves(self, node: Node, timeout: float = 10) -> bool:
+        """Whether this node stores a message in every slot."""
+        return all(self.send(node, slot, timeout=timeout) for slot in range(len(self.rooms)))
+
+    def write(self, count: int = 1, size: int = 300, slots: Iterable[int] = ()):
+        for slot in list(slots or range(len(self.rooms))) * count:
+            self.site.until(lambda slot=slot: self.send(random.choice([n for n in self.site.nodes if n.alive()]), slot, size),
+                            f"slot {slot} to take a message")
+
+    def copy(self) -> list[set[str]]:
+        return [set(names) for names in self.owed]
+
+    def holders(self) -> list[list[Node]]:
+        """Waits until every replica has all that was acknowledged, and returns the nodes of each slot."""
+        def equal():
+            views = {node: node.view() for node in self.site.nodes}
+            if not all(view and not view["waits"] for view in views.values()):
+                return None
+            copies = [{node: view["slots"][slot]["applied"] for node, view in views.items() if "applied" in view["slots"][slot]}
+                      for slot in range(len(self.rooms))]
+            return all(len(set(applied.values())) == 1 for applied in copies) and [list(applied) for applied in copies]
+        return self.site.until(equal, "the replicas to catch up")
+
+    def write_off(self, holders: list[list[Node]], hurt: list[Node], intact_tables: Iterable[pathlib.Path] = ()):
+        """Of a slot whose copies were all hurt, only the messages in their intact tables are still owed."""
+        kept = b"".join(table.read_bytes() for table in intact_tables)
+        for slot, nodes in enumerate(holders):
+            if set(nodes) <= set(hurt):
+                before, self.owed[slot] = len(self.owed[slot]), {name for name in self.owed[slot] if name.encode() in kept}
+                self.site.say(f"  slot {slot} has no whole copy: {len(self.owed[slot])} of {before} messages are left")
+
+    def read(self, node: Node, slot: int) -> set[str] | None:
+        status, page = node.ask("/channel/messagesync", {"login_uid": "ann", "channel_id": self.rooms[slot], "channel_type": 2,
+                                                         "start_message_seq": 1, "pull_mode": 1, "limit": 10000}, 20)
+        if status != 200:
+            return None
+        assert not page.get("more"), "a room's history no longer fits one page"
+        return {message["client_msg_no"] for message in page["messages"]}
+
+    def check(self):
+        node = self.site.any()
+        for slot, owed in enumerate(self.owed):
+            found, = self.site.until(lambda slot=slot: (names := self.read(node, slot)) is not None and [names],
+                                     f"the history of slot {slot}")
+            if owed - found:
+                raise Violation(f"lost: {len(owed - found)} of {len(owed)} messages of slot {slot} are missing on {node}")
+
+
+def check_one_cluster(views: dict[Node, dict]):
+    clusters = {node: view["cluster_id"] for node, view in views.items() if view.get("ready") and view["cluster_id"]}
+    if len(set(clusters.values())) > 1:
+        raise Violation(f"split: these nodes serve different clusters: {clusters}")
+
+
+def promised(node: Node) -> int:
+    """How many nodes may fail. Where the replicas allow it, an exit code of 0 promises one."""
+    figures = node.view().get("replication", {})
+    if figures.get("survives_nodes") == 0 and figures["per_slot"] >= 3 and node.run("status").returncode == 0:
+        figures = node.view().get("replication", {})    # it may have changed meanwhile
+        return max(figures.get("survives_nodes", 0), node.run("status").returncode == 0)
+    return figures.get("survives_nodes", 0)
+
+
+def check_promise(site: Installation, book: Book, weak: Iterable[Node] = ()):
+    """Kills as many nodes as may fail. It spares the `weak` ones if it can, since that is the harder case."""
+    order = site.rng.sample(site.nodes, len(site.nodes))
+    asked = site.any()
+    victims = sorted(order, key=lambda node: node in weak)[:promised(asked)]
+    for node in victims:
+        node.kill()
+    if not victims:
+        return
+    site.say(f"  {asked} says that {len(victims)} may fail: killed {victims}")
+    left = site.others(*victims)
+    if not site.within(FAILOVER_S, lambda: any(book.serves(node) for node in left)):
+        raise Violation(f"promise: {asked} said that {len(victims)} may fail, but without {victims} not every slot serves")
+    check_readiness(site, book)
+    for node in victims:
+        node.launch(*node.flags)
+
+
+def check_readiness(site: Installation, book: Book, seconds: float = PATIENCE_S):
+    """Returns once a node is ready, or after so many seconds in which the nodes do not serve either."""
+    since = None
+
+    def some_ready():
+        nonlocal since
+        running = [node for node in site.nodes if node.alive()]
+        if any(each(Node.is_ready, running)):
+            return True
+        if since and time.monotonic() > since + UNREADY_S:
+            reasons = {node: node.ask("/readyz")[1].get("reason") for node in running}
+            if all(reasons.values()) and book.serves(running[0], 2):
+                raise Violation(f"unready: a majority has served for {UNREADY_S} s, and no node is ready: {reasons}")
+        serving = sum(each(lambda node: book.serves(node, 2), running))
+        since = (since or time.monotonic()) if 2 * serving > len(site.nodes) else None
+        return False
+    site.within(seconds, some_ready)

@@ -55,10 +55,10 @@ class Restic(Backups, unittest.TestCase):
         idle = self.empty_node(2)
         self.shell(idle, "restic init")
         save, restore = recipe("restic")
-        self.assert_survives_a_death(save, restore, "restic")
+        self.assert_survives_a_death(save, "restic backup wk.json && " + restore, "restic")  # a newer, foreign snapshot
         self.shell(idle, "wkim-backup --restic -- --no-such-option", 1)
         self.shell(idle, "env -u WK_HTTPADDR wkim-backup --restic -c wk.json", 2)
-        self.assertEqual(len(json.loads(self.shell(idle, "restic snapshots --json"))), 1)
+        self.assertEqual(len(json.loads(self.shell(idle, "restic snapshots --path /wkim --json"))), 1)
 
     def test_one_percent_more_messages_add_at_most_ten_percent(self):
         cluster = self.serve({"cluster": {"slotCount": 64}}, count=5)
@@ -79,7 +79,7 @@ class Restic(Backups, unittest.TestCase):
             node.kill()
 
         node = self.empty_node(1, slotCount=64).start(120)
-        self.shell(node, "restic dump latest wkim | wk restore - --online --skip-seq 1000000")
+        self.shell(node, "restic dump --path /wkim latest wkim | wk restore - --online --skip-seq 1000000")
         self.assert_history(node)
 
     def assert_history(self, node):

@@ -312,8 +312,15 @@ char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *famil
 // rocksdb_readoptions_t begins with the ReadOptions.
 void wk_rocks_limit_files(rocksdb_readoptions_t *read, int64_t *left)
 {
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 1108 // from 11.9 on, ReadOptions does not own the filter
+    rocksdb_readoptions_set_table_filter(
+        read, left, nullptr, [](void *state, const rocksdb_table_properties_t *) -> unsigned char {
+            return --*static_cast<int64_t *>(state) >= 0;
+        });
+#else
     reinterpret_cast<rocksdb::ReadOptions *>(read)->table_filter =
         [left](const rocksdb::TableProperties &) { return --*left >= 0; };
+#endif
 }
 
 // The failure of a merge would reach the flush of the resume.  So those under way end first; no new

@@ -18,6 +18,7 @@ from traffic import PERIOD, STAY, Traffic
 sys.path.append(str(ROOT / "test" / "runner"))
 import checksums
 import results
+from disks import NoDisk
 
 BACKUP_WEEKS = 13
 FORGET_WEEKS = 3  # from the removal of a chat's last message to that of its other rows
@@ -51,7 +52,7 @@ class Run:
         self.nodes.wait_for_background_work()
         chats = list(self.traffic.history)
         self.traffic.verify(chats[week % len(chats)])
-        self.samples.append([bounds.Sample(nodes.fullness(n), nodes.file_bytes(n), n.memory()) for n in self.nodes.all])
+        self.samples.append([bounds.Sample(self.nodes.fullness(n), nodes.file_bytes(n), n.memory()) for n in self.nodes.all])
         if self.a.verbose or (week + 1) % BACKUP_WEEKS == 0:
             self.print_week(week)
         if week in self.census_weeks:
@@ -85,7 +86,7 @@ class Run:
                 self.week(week)
             except (AssertionError, RuntimeError, OSError, http.client.HTTPException) as error:
                 print(self.nodes.server.tail(4))
-                disks = [f"{nodes.fullness(n):.0%} full: {dict(nodes.file_bytes(n))}" for n in self.nodes.all]
+                disks = [f"{self.nodes.fullness(n):.0%} full: {dict(nodes.file_bytes(n))}" for n in self.nodes.all]
                 return {serves: [f"week {week}: {type(error).__name__}: {error}", *disks]}
         steady = self.samples[self.steady:]
         by_node = [list(samples) for samples in zip(*steady)]
@@ -125,8 +126,8 @@ def main() -> int:
     with contextlib.ExitStack() as cleanup:
         try:
             run = Run(cleanup, a)
-        except nodes.NoDisk as error:
-            print(f"skipped: a small disk cannot be mounted (this needs root): {error}")
+        except NoDisk as error:
+            print(f"skipped: {error}")
             return results.finish(results.Counts(skipped=1))
         checks = run.checks()
         for name, problems in checks.items():

@@ -18,16 +18,13 @@ import load
 import receiver
 import server as srv
 import three
+from disks import Disk
 
 MIB, DAY = 1 << 20, 86400
 LOG_BYTES, SEGMENT_BYTES = 4 * MIB, MIB
 WAIT_S = 90
 TOKEN = "the-token-of-the-ageing-test"
 IDLE_S = 2  # two intervals of the retention worker
-
-
-class NoDisk(Exception):
-    pass
 
 
 def table_names() -> dict[int, str]:
@@ -53,11 +50,6 @@ def disk_of(node: srv.Server) -> pathlib.Path:
     return pathlib.Path(node.options["rootDir"])
 
 
-def fullness(node: srv.Server) -> float:
-    usage = shutil.disk_usage(disk_of(node))
-    return usage.used / usage.total
-
-
 def writes_tables(node: srv.Server) -> bool:
     now = metrics(node)
     return bool(now["db_flush_num_in_progress"] or now["db_compact_num_in_progress"])
@@ -66,6 +58,8 @@ def writes_tables(node: srv.Server) -> bool:
 def file_bytes(node: srv.Server) -> collections.Counter[str]:
     found = collections.Counter(tables=0, log=0, other=0)
     for path in disk_of(node).rglob("*"):
+        if path.parent.name == "padding":
+            continue
         kind = "tables" if path.suffix in (".sst", ".blob") else "log" if path.parent.name == "log" else "other"
         with contextlib.suppress(FileNotFoundError):
             found[kind] += path.stat().st_blocks * 512
@@ -97,18 +91,16 @@ class Nodes:
             options["retention"]["forgetAfter"] = "6d"
         each = [{"root": self.folder / f"node{i + 1}", "environment": self.calendar.environment, "token": TOKEN}
                 for i in range(count)]
-        for one in each:
-            disk = one["root"] / "data"
-            disk.mkdir(parents=True)
-            done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={disk_bytes}", "none", disk],
-                                  capture_output=True, text=True)
-            if done.returncode:
-                raise NoDisk(done.stderr.strip())
-            cleanup.callback(subprocess.run, ["umount", disk], check=True)
+        disks = [cleanup.enter_context(Disk(one["root"] / "data", disk_bytes)) for one in each]
+        options = srv.merged(options, disks[0].options())
         self.server = three.Cluster(options, each=each) if count > 1 else srv.Server(options, **each[0])
         self.all = self.server.nodes if count > 1 else [self.server]
         cleanup.callback(self.server.close)
+        self.disks = dict(zip(self.all, disks, strict=True))
         self.server.start()
+
+    def fullness(self, node: srv.Server) -> float:
+        return self.disks[node].fullness()
 
     def call(self, path: str, body: Any = None) -> Any:
         """Repeats a request whose outcome is unknown, as a back-end does. Sends do not use it."""
@@ -145,7 +137,7 @@ class Nodes:
     def allow_time_to_reclaim(self) -> None:
         """A day's traffic takes less time here than one compaction, and a node up to 5 s to flush its deletions."""
         def has_room(node: srv.Server) -> bool:
-            return fullness(node) < 0.8 or (not writes_tables(node) and fullness(node) < 0.87)
+            return self.fullness(node) < 0.8 or (not writes_tables(node) and self.fullness(node) < 0.87)
 
         with contextlib.suppress(AssertionError):  # if space does not return, a send will be refused
             srv.wait_for(lambda: all(map(has_room, self.all)), 20)

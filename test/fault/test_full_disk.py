@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A full disk has a way out, the verdict warns of one, and the log forgets.  Needs root for a tmpfs."""
+"""A full disk has a way out, the verdict warns of one, and the log forgets.  Needs root for its disks."""
 
 import base64
 import os
@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import load
+from disks import Disk
 from load import srv
 from test_space import Filler
 
@@ -27,11 +28,6 @@ def disk_of(node: srv.Server) -> pathlib.Path:
     return pathlib.Path(node.root, "data")
 
 
-def used(node: srv.Server) -> float:
-    disk = shutil.disk_usage(disk_of(node))
-    return disk.used / disk.total
-
-
 def channel(room: str, **more: Any) -> dict[str, Any]:
     return {"channel_id": room, "channel_type": 2, **more}
 
@@ -40,18 +36,20 @@ class SmallDisks(srv.Running, unittest.TestCase):
     def prepare(self, sizes: list[int], options: dict[str, Any]) -> list[srv.Server]:
         """One node for each size: the MiB that other files leave of a disk of at least 64."""
         self.site: Any = three.Cluster(options, len(sizes)) if sizes[1:] else srv.Server(options)
-        self.addCleanup(self.end, self.site)
         nodes: list[srv.Server] = self.site.nodes if sizes[1:] else [self.site]
+        self.addCleanup(self.end, self.site)
+        self.disks = {}
         for node, size in zip(nodes, sizes, strict=True):
-            disk_of(node).mkdir()
-            mount = ["mount", "-t", "tmpfs", "-o", f"size={max(size, 64)}m", "none", str(disk_of(node))]
-            if subprocess.run(mount, check=False).returncode:
-                self.skipTest("mounting a small disk needs root")
-            self.addCleanup(subprocess.run, ["umount", "-l", disk_of(node)], check=True)
-            (disk_of(node) / "base").write_bytes(bytes(max(64 - size, 0) * MIB))
+            self.disks[node] = self.enterContext(Disk(disk_of(node), max(size, 64) * MIB))
+            self.disks[node].leave_free(size * MIB)
+            node.options = srv.merged(node.options, self.disks[node].options())
+            node.write_config()
         self.acked: dict[str, set[str]] = {room: set() for room in load.ROOMS}
         self.pool = self.enterContext(ThreadPoolExecutor(2 * load.SLOTS))
         return nodes
+
+    def fullest(self, nodes: list[srv.Server]) -> float:
+        return max(self.disks[node].fullness() for node in nodes)
 
     def start(self) -> None:
         self.site.start()
@@ -81,7 +79,7 @@ class SmallDisks(srv.Running, unittest.TestCase):
         def full() -> bool:
             while self.send():
                 pass
-            return max(map(used, nodes)) > 0.93
+            return self.fullest(nodes) > 0.93
 
         srv.wait_for(full, 120, "a full disk")
 
@@ -98,7 +96,7 @@ class SmallDisks(srv.Running, unittest.TestCase):
             self.acked[room] = {number for number, seq in numbers.items() if seq > through}
 
     def recovers(self, nodes: list[srv.Server]) -> None:
-        srv.eventually(lambda: self.assertLess(max(map(used, nodes)), 0.92), 120)
+        srv.eventually(lambda: self.assertLess(self.fullest(nodes), 0.92), 120)
         srv.eventually(lambda: self.assertEqual([load.readyz(n) for n in nodes], [(200, [])] * len(nodes)), 60)
         srv.eventually(lambda: self.assertEqual(self.send(10), 2 * load.SLOTS), 90)
         for room in load.ROOMS:

@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """The disk fills up under load and has room again, several times: nothing acknowledged is lost, reads go
-on, and the server serves again by itself.  Needs root: the disk is a tmpfs."""
+on, and the server serves again by itself.  Needs root for its disk."""
+import contextlib
+import os
 import pathlib
-import subprocess
 import tempfile
 import unittest
 
 import load
+from disks import MIB, Disk
 from load import srv
 
-DISK = "64m"
 ROUNDS = 1 if load.SHORT else 20 if load.LONG else 3
 
 
@@ -20,13 +21,16 @@ class Filler:
         self.path = disk / "filler"
 
     def fill(self):
-        piece = bytes(1 << 16)
         with open(self.path, "ab", buffering=0) as f:
-            while len(piece):
-                try:
-                    f.write(piece)
-                except OSError:
-                    piece = piece[:len(piece) // 2]
+            for _ in range(2):      # a sync returns what the file system had set aside for the writes
+                piece = bytes(1 << 16)
+                while len(piece):
+                    try:
+                        f.write(piece)
+                    except OSError:
+                        piece = piece[:len(piece) // 2]
+                with contextlib.suppress(OSError):
+                    os.fsync(f.fileno())
 
     def free(self):
         self.path.unlink()
@@ -36,11 +40,7 @@ class FullDisk(srv.Running, unittest.TestCase):
     def setUp(self):
         self.disk = pathlib.Path(tempfile.mkdtemp(prefix="wkim-disk-"))
         self.addCleanup(self.disk.rmdir)
-        done = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=" + DISK, "none", self.disk],
-                              capture_output=True, text=True, check=False)
-        if done.returncode:
-            self.skipTest("a small disk cannot be mounted (this needs root): " + done.stderr.strip())
-        self.addCleanup(subprocess.run, ["umount", self.disk], check=True)
+        self.mounted = self.enterContext(Disk(self.disk, 64 * MIB))
 
     def refusals(self, server):
         """What a sender, a back-end and an operator are told."""
@@ -73,8 +73,8 @@ class FullDisk(srv.Running, unittest.TestCase):
                 def refused():
                     filler.fill()           # what the server has freed meanwhile, too
                     self.assertGreater(sum(senders.refused.values()), before)
-                srv.eventually(refused, 40)
-                said = self.refusals(server)
+                    return self.refusals(server)
+                said = srv.eventually(refused, 40)
                 self.assertEqual(load.missing(server, senders.acked), {}, "reading with a full disk")
                 filler.free()
                 seconds = senders.flows()
@@ -89,7 +89,7 @@ class FullDisk(srv.Running, unittest.TestCase):
         self.assertLess(set(senders.refused), {15, 22})
 
     def test_with_a_reserve_of_free_space(self):
-        self.fills_and_frees("256MiB")
+        self.fills_and_frees(self.mounted.size // 20)
 
     def test_to_the_last_byte(self):
         self.fills_and_frees("0")

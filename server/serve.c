@@ -41,6 +41,8 @@ static void serve_on_ready_timer(evutil_socket_t fd, short what, void *user)
     if (rc == WKIM_EAGAIN)
         return;
     (void)event_del(s->ready_timer);
+    if (rc == WKIM_ESTOPPED && wk_signals_stop_asked(s))
+        return; /* the event of that signal ends the loop */
     if (rc != WKIM_OK) {
         serve_fail(s, wkim_last_error());
         (void)event_base_loopbreak(s->base);
@@ -90,7 +92,8 @@ static int serve_new_service(struct server *s, wkim_error *err)
                                           .user = s,
                                           .config_warnings = (uint64_t)s->problems.warnings,
                                           .demo_dir = demo,
-                                          .console_dir = console};
+                                          .console_dir = console,
+                                          .cancel = wk_signals_stop_asked};
 
     serve_find_page("chatdemo", demo, sizeof(demo));
     serve_find_page("console", console, sizeof(console));
@@ -103,8 +106,11 @@ static int serve_new_service(struct server *s, wkim_error *err)
 static int serve_start(struct server *s, wkim_error *err)
 {
     static const struct timeval tick = {0, 1000};
-    int rc = wk_process_folders(s->config, err);
 
+    wk_files_for_clients(s->config);
+    int rc = serve_new_service(s, err); /* first, because it makes room on a full disk */
+    if (rc == WKIM_OK)
+        rc = wk_process_folders(s->config, err);
     if (rc == WKIM_OK)
         rc = wk_process_lock(s->config, &s->lock_fd, err);
     if (rc == WKIM_OK)
@@ -113,7 +119,6 @@ static int serve_start(struct server *s, wkim_error *err)
         rc = wk_log_file_open(&s->log, s->config, s->options->no_stdout, err);
     if (rc != WKIM_OK)
         return rc;
-    wk_files_for_clients(s->config);
     wk_report_start(s);
     s->base = event_base_new();
     s->ready_timer = s->base ? event_new(s->base, -1, EV_PERSIST, serve_on_ready_timer, s) : NULL;
@@ -121,7 +126,7 @@ static int serve_start(struct server *s, wkim_error *err)
         *err = (wkim_error){.code = WKIM_ENOMEM, .text = "out of memory"};
         return WKIM_ENOMEM;
     }
-    return serve_new_service(s, err);
+    return WKIM_OK;
 }
 
 static void serve_stop(struct server *s)

@@ -67,5 +67,7 @@ int wk_restore_online(const wkim_config *cfg, const struct wk_options *o);
 /* signals.c */
 int wk_signals_start(struct server *s);
 void wk_signals_stop(struct server *s);
+/* Whether SIGTERM or SIGINT has arrived, even if the main loop has not run since.  Any thread. */
+int wk_signals_stop_asked(void *unused);
 
 #endif

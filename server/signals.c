@@ -1,9 +1,39 @@
 #include "server.h"
 
 #include <signal.h>
+#include <stdatomic.h>
 #include <unistd.h>
 
 #include "log_line.h"
+
+static atomic_int stop_asked;
+static void (*libevent_handler)(int number);
+
+/* libevent reports a signal in the main loop, which does not run while tables are converted. */
+static void signal_note_stop(int number)
+{
+    libevent_handler(number);
+    stop_asked = 1;
+}
+
+static int signal_watch_stop(int number)
+{
+    struct sigaction action;
+
+    if (sigaction(number, NULL, &action) != 0)
+        return -1;
+    if (action.sa_handler == SIG_DFL || action.sa_handler == SIG_IGN)
+        return 0; /* this libevent reads signals from a descriptor */
+    libevent_handler = action.sa_handler;
+    action.sa_handler = signal_note_stop;
+    return sigaction(number, &action, NULL);
+}
+
+int wk_signals_stop_asked(void *unused)
+{
+    (void)unused;
+    return stop_asked;
+}
 
 /* An immediate exit loses nothing that was acknowledged, so the exit code is that of an orderly
  * stop. */
@@ -66,7 +96,7 @@ int wk_signals_start(struct server *s)
         if (!s->signals[i] || event_add(s->signals[i], NULL) != 0)
             return -1;
     }
-    return 0;
+    return signal_watch_stop(SIGTERM) == 0 ? signal_watch_stop(SIGINT) : -1;
 }
 
 void wk_signals_stop(struct server *s)

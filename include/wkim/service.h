@@ -28,6 +28,10 @@ typedef int (*wkim_service_prepare_fn)(void *user, wkim_node *node);
 typedef void (*wkim_service_release_fn)(void *user, wkim_node *node);
 /* Bytes that the program's allocator has handed out, for /metrics.  Called from any thread. */
 typedef uint64_t (*wkim_service_heap_fn)(void *user);
+/* The first start after an upgrade may convert large tables (docs/upgrade.md), and
+ * wkim_service_start does not return meanwhile.  It calls this often, from any thread.  A result
+ * other than 0 ends the start with WKIM_ESTOPPED, and a later start continues the conversion. */
+typedef int (*wkim_service_cancel_fn)(void *user);
 
 /* Every member may be zero. */
 typedef struct wkim_service_options {
@@ -39,9 +43,12 @@ typedef struct wkim_service_options {
     uint64_t config_warnings; /* how many wkim_config_load reported, for /metrics */
     const char *demo_dir;     /* folder of the built chat demo; NULL: demo.addr is not opened */
     const char *console_dir;  /* folder of the built console; NULL: /web is a status page */
+    wkim_service_cancel_fn cancel;
 } wkim_service_options;
 
-/* Copies cfg and options (which may be NULL), and opens nothing yet.  Owned: wkim_service_free. */
+/* Copies cfg and options (which may be NULL), and opens nothing yet.  If the disk of dataDir is
+ * full, it frees the node's file BALLAST, so call it before you write a pid file or a log there.
+ * Owned: wkim_service_free. */
 WKIM_API int wkim_service_new(wkim_service **out, const wkim_config *cfg,
                               const wkim_service_options *options);
 /* Starts the service and waits up to timeout_ms (negative: without limit) until it serves clients.

@@ -1,8 +1,10 @@
 /* The space of a disk, and how much of it storage.reserve keeps free. */
 #ifndef WK_BASE_DISK_H
 #define WK_BASE_DISK_H
+#include <fcntl.h>
 #include <stdint.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 #include <wkim/error.h>
 
 #define WK_LATE_FLUSH 3 /* memtables: writers get this far ahead of the flusher */
@@ -18,6 +20,18 @@ __attribute__((unused)) static inline int wk_disk_space(const char *dir, uint64_
     *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
     *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
     return WKIM_OK;
+}
+
+/* Makes the space of deleted data available now.  btrfs would wait for its next commit, which
+ * takes up to 30 seconds.  Blocks until the whole file system is synced. */
+__attribute__((unused)) static inline void wk_disk_settle(const char *dir)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd < 0)
+        return;
+    (void)syncfs(fd);
+    close(fd);
 }
 
 /* On a disk below 5 GiB it is at most a twentieth. */

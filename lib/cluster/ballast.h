@@ -3,7 +3,8 @@
 #define WK_CLUSTER_BALLAST_H
 #include "cluster/space.h"
 
-/* Deletes it if the start needs the space.  Call it with the lock on the data directory. */
+/* Deletes it if the start needs the space.  Call it before any other write.  It needs no lock:
+ * a node that runs on the folder makes the file again. */
 void wk_ballast_start(const char *dir);
 /* Sizes it for the node's data.  With `release`, it keeps only what the next start needs. */
 void wk_ballast_adjust(const char *dir, const struct wk_space_usage *u, uint64_t table_bytes,

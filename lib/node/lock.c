@@ -11,6 +11,7 @@
 #include "base/folder.h"
 #include "cluster/ballast.h"
 #include "node/data.h"
+#include "node/start.h"
 #include "store/fork.h"
 
 #define POLL_MS 20
@@ -20,6 +21,11 @@ int wk_node_make_dirs(const char *path, wkim_error *err)
     if (wk_folder_make(path))
         return WKIM_OK;
     return wk_fail(err, WKIM_EIO, "dataDir: cannot create \"%.150s\": %s", path, strerror(errno));
+}
+
+void wk_node_make_room(const char *data_dir)
+{
+    wk_ballast_start(data_dir);
 }
 
 static int lock_cannot_write(const char *path, wkim_error *err)
@@ -37,6 +43,7 @@ int wk_node_lock(struct wkim_node *n, wkim_error *err)
         return rc;
     (void)snprintf(path, sizeof(path), "%s/LOCK", n->data_dir);
     if (n->lock_fd < 0) {
+        wk_node_make_room(n->data_dir);
         n->owner = getpid();
         n->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
     }
@@ -52,7 +59,6 @@ int wk_node_lock(struct wkim_node *n, wkim_error *err)
         return wk_fail(err, WKIM_EBUSY, "dataDir \"%.150s\" is in use by pid %s", n->data_dir,
                        got > 0 ? pid : "(unknown)");
     }
-    wk_ballast_start(n->data_dir);
     const int len = snprintf(pid, sizeof(pid), "%ld", n->owner);
     if (ftruncate(n->lock_fd, 0) != 0 || pwrite(n->lock_fd, pid, (size_t)len, 0) != len)
         return lock_cannot_write(path, err);

@@ -27,6 +27,8 @@
 #include "node/plain.h"
 #include "node/reply.h"
 #include "node/source.h"
+#include "node/start.h"
+#include "store/convert.h"
 
 #define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
@@ -148,16 +150,32 @@ void wkim_node_set_log_level(wkim_node *n, int level)
 
 /* ---- start ----------------------------------------------------------------------------------- */
 
+struct converting {
+    const struct wk_log *log;
+    const struct wk_start_watch *watch;
+};
+
 static void node_converting(void *user, int percent)
 {
-    const wkim_node *n = user;
+    const struct converting *c = user;
 
-    if (percent >= 0)
-        wk_log(&n->log, WK_LOG_WARN, "node", "tables_converting", "percent=%d", percent);
-    else
-        wk_log(&n->log, WK_LOG_WARN, "node", "tables_too_large", "hint=\"%s\"",
-               "a table of an earlier release is too large to compact, and cannot be converted in "
-               "place; add disk space, or see docs/upgrade.md#large-tables");
+    wk_log(c->log, WK_LOG_WARN, "node", "tables_converting", "percent=%d", percent);
+}
+
+static void node_not_converting(void *user, const char *reason)
+{
+    const struct converting *c = user;
+
+    wk_log(c->log, WK_LOG_WARN, "node", "tables_too_large", "reason=\"%s\" hint=\"%s\"", reason,
+           "a table of an earlier release is too large to compact, and cannot be converted in "
+           "place; add disk space, or see docs/upgrade.md#large-tables");
+}
+
+static bool node_conversion_cancelled(void *user)
+{
+    const struct converting *c = user;
+
+    return c->watch && !c->watch->goes_on(c->watch->user);
 }
 
 /* With steady retention, each such period rewrites all messages once. */
@@ -180,8 +198,12 @@ static enum wk_store_compression node_compression(const wkim_config *cfg)
     return strcmp(word, "none") == 0 ? WK_STORE_PLAIN : WK_STORE_LZ4;
 }
 
-static int node_open_storage(struct wkim_node *n, wkim_error *err)
+static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *watch,
+                             wkim_error *err)
 {
+    struct converting converting = { &n->log, watch };
+    const struct wk_conversion_host conversion = { node_converting, node_not_converting,
+                                                   node_conversion_cancelled, &converting };
     const struct wk_thread_counts threads = wk_thread_counts(wk_host_limits());
     const uint32_t set = (uint32_t)node_number(n->cfg, "storage.writeThreads");
     const uint32_t writers = set ? set : threads.store_writers;
@@ -190,8 +212,7 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
                                    .background_threads = (int)threads.compactions,
                                    .reserve_bytes = node_number(n->cfg, "storage.reserve"),
                                    .purge_s = node_purge_s(n->cfg),
-                                   .converting = node_converting,
-                                   .user = n,
+                                   .conversion = &conversion,
                                    .writers = writers < n->n_shards ? writers : n->n_shards,
                                    .shards = n->n_shards,
                                    .compression = node_compression(n->cfg),
@@ -440,7 +461,7 @@ static uint64_t node_first_conn(const struct wkim_node *n)
     return ((ms / 125 << 17) + ((uint64_t)n->set.node_id << 40)) / n->n_shards;
 }
 
-static int node_start(wkim_node *n, wkim_error *err)
+static int node_start(wkim_node *n, const struct wk_start_watch *watch, wkim_error *err)
 {
     if (!n || n->started)
         return wk_fail(err, WKIM_EINVAL, "the node is started already");
@@ -449,7 +470,7 @@ static int node_start(wkim_node *n, wkim_error *err)
     n->start_unix_ms = wk_clock_wall_ms(n->clock);
     for (uint32_t i = 0; i < n->n_shards; i++)
         n->per[i].next_conn = node_first_conn(n);
-    int rc = n->world ? node_open_simulated(n, err) : node_open_storage(n, err);
+    int rc = n->world ? node_open_simulated(n, err) : node_open_storage(n, watch, err);
     if (rc == WKIM_OK)
         rc = wk_node_clock_open(n, err);
     if (rc == WKIM_OK)
@@ -727,6 +748,11 @@ int wkim_node_new(wkim_node **out, const wkim_config *cfg)
 
 int wkim_node_start(wkim_node *n)
 {
+    return wk_node_start_watched(n, NULL);
+}
+
+int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
+{
     if (n && n->remote)
         return wk_node_refuse_remote();
     if (n && n->set.client_jwt && !n->verifier.current)
@@ -740,7 +766,7 @@ int wkim_node_start(wkim_node *n)
     if (rc == WKIM_OK)
         rc = wk_plain_start(n, err);
     if (rc == WKIM_OK)
-        rc = node_start(n, err);
+        rc = node_start(n, watch, err);
     if (rc == WKIM_OK && !n->world && !(n->eraser = wk_eraser_new(n)))
         rc = wk_fail(err, WKIM_ENOMEM, "eraser: no memory or no thread");
     return (int)wk_error_end(rc);
@@ -748,5 +774,5 @@ int wkim_node_start(wkim_node *n)
 
 int wk_node_start_for_import(struct wkim_node *n, wkim_error *err)
 {
-    return node_start(n, err);
+    return node_start(n, NULL, err);
 }

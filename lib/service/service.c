@@ -15,10 +15,12 @@
 #include "fulltext/fulltext.h"
 #include "http/http.h"
 #include "http/manager/logs.h"
+#include "http/standby.h"
 #include "net/net.h"
 #include "node/cluster.h"
 #include "node/node.h"
 #include "node/ready.h"
+#include "node/start.h"
 #include "outbound/before_send.h"
 #include "outbound/out.h"
 #include "outbound/source.h"
@@ -71,7 +73,9 @@ int wkim_service_new(wkim_service **out, const wkim_config *cfg,
         rc = wk_config_clone(&s->config, cfg);
     if (rc == WKIM_OK)
         rc = service_complete_config(s);
-    if (rc != WKIM_OK)
+    if (rc == WKIM_OK)
+        wk_node_make_room(wkim_config_get(s->config, "dataDir"));
+    else
         wkim_service_free(s);
     *out = rc == WKIM_OK ? s : NULL;
     return (int)wk_error_end(rc);
@@ -143,6 +147,33 @@ static int service_load_client_keys(wkim_service *s)
     return rc == WKIM_OK ? wk_jwks_install(s, verifier, s->config) : rc;
 }
 
+/* A conversion of tables takes long, so probes are answered from its beginning. */
+static bool service_conversion_goes_on(void *user)
+{
+    wkim_service *s = user;
+
+    wk_standby_open_now(s->standby);
+    return !s->options.cancel || !s->options.cancel(s->options.user);
+}
+
+/* The steps of a start that grow with the data.  The HTTP ports are on standby meanwhile. */
+static int service_open_data(wkim_service *s)
+{
+    const struct wk_start_watch watch = { service_conversion_goes_on, s };
+
+    s->standby = wk_standby_start(s->config);
+    int rc = wk_node_start_watched(s->node, &watch);
+    if (rc == WKIM_OK)
+        rc = wk_out_letters_open(s->webhooks, wk_error_last());
+    if (rc == WKIM_OK)
+        rc = wk_registry_start(s->registries);
+    if (rc == WKIM_OK)
+        rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
+    wk_standby_stop(s->standby);
+    s->standby = NULL;
+    return rc;
+}
+
 static int service_open(wkim_service *s)
 {
     wkim_error *err = wk_error_last();
@@ -165,13 +196,7 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = wk_plugins_new(&s->plugins, s->node, s->config, s->tls);
     if (rc == WKIM_OK)
-        rc = wkim_node_start(s->node);
-    if (rc == WKIM_OK)
-        rc = wk_out_letters_open(s->webhooks, err);
-    if (rc == WKIM_OK)
-        rc = wk_registry_start(s->registries);
-    if (rc == WKIM_OK)
-        rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
+        rc = service_open_data(s);
     wk_scrub_set_last_step(s->node, wk_fulltext_scrub, s->fulltext);
     const struct wk_http_host host = { s->log,      s->webhooks, s->options,  &s->signin.keyring,
                                        s->log_ring, s->plugins,  s->fulltext, s->tls };

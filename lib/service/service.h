@@ -19,6 +19,7 @@ struct wkim_service {
     const struct wk_log *log; /* the node's */
     struct wk_log_ring *log_ring;
     struct wk_out_tls *tls;
+    struct wk_standby *standby; /* while the node starts */
     struct wk_http *http;
     struct wk_plugins *plugins;
     struct wk_fulltext *fulltext;       /* NULL: search is off */

@@ -418,9 +418,10 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
         rc = rock_await_flushed(r, i, no, failures, err);
     if (rc == WKIM_OK && atomic_load(&r->failures) != failures)
         rc = wk_fail(err, WKIM_EIO, "flush: the disk failed meanwhile");
-    if (rc == WKIM_OK)
-        (void)wk_flushed_write(r->dir, no, &(struct wk_store){ .ops = &on_disk, .self = r });
-    return rc;
+    if (rc != WKIM_OK)
+        return rc;
+    (void)wk_flushed_write(r->dir, no, &(struct wk_store){ .ops = &on_disk, .self = r });
+    return WKIM_OK;
 }
 
 /* All families at once, or the applied index would be torn from its rows.
@@ -662,45 +663,19 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
     return WKIM_OK;
 }
 
-struct converting {
-    struct wk_store *store;
-    const struct wk_store_options *opt;
-    bool locked;
-};
-
-static bool rock_convert_lock(void *user)
+static int rock_open_converted(struct rocks *r, const struct wk_store *s,
+                               const struct wk_store_options *opt, struct wkim_error *err)
 {
-    struct converting *c = user;
+    const bool converts = opt && opt->conversion;
 
-    c->locked = true;
-    return wk_format_write(c->store->dir, c->store->format + WK_FORMAT_CONVERTING, NULL) == WKIM_OK;
-}
-
-static void rock_convert_progress(void *user, int percent)
-{
-    const struct converting *c = user;
-
-    c->opt->converting(c->opt->user, percent);
-}
-
-static int rock_convert(struct rocks *r, struct wk_store *s, const struct wk_store_options *opt,
-                        struct wkim_error *err)
-{
-    struct converting state = { s, opt, wk_format_converting(r->dir) };
-    struct wk_conversion c = { r->dir, 0, 0, rock_convert_lock, rock_convert_progress, &state };
-    struct wk_compactor_disk disk;
-
-    if (!opt || !opt->converting)
-        return wk_store_format(r->dir, false, err);
-    for (int i = 0; i < WK_COLUMN_COUNT; i++) {
-        (void)rock_space(r, &disk);
-        c.free_bytes = disk.free;
-        c.reserve_bytes = disk.reserve;
-        char *text = wk_rocks_convert(&c, r->db, r->family[i]);
-        if (text)
-            return rocks_fail(err, text, "converting the tables");
-    }
-    return state.locked ? wk_format_write(r->dir, s->format, err) : WKIM_OK;
+    if (converts)
+        wk_convert_discard_scratch(r->dir);
+    int rc = rock_open_db(r, r->dir, opt, err);
+    if (rc == WKIM_OK)
+        rc = wk_convert_families(s, opt, r->db, r->family, err);
+    if (rc == WKIM_ENOSPC && converts && wk_format_converting(r->dir))
+        rc = wk_convert_explain_space(r->dir, opt->conversion, &r->options, err);
+    return rc;
 }
 
 int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
@@ -727,9 +702,7 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     r->read = rocksdb_readoptions_create();
     r->read_persisted = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(r->read_persisted, READ_TIER_PERSISTED);
-    int rc = rock_open_db(r, dir, opt, err);
-    if (rc == WKIM_OK)
-        rc = rock_convert(r, s, opt, err);
+    int rc = rock_open_converted(r, s, opt, err);
     if (rc == WKIM_OK && !(s->cached = r->cached = wk_rocks_cached(r->db, r->family)))
         rc = wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
     if (rc == WKIM_OK && wk_thread_create(&r->flusher, NULL, rock_flusher_main, r) != 0)

@@ -1,15 +1,24 @@
-// The new tables are 0.sst, 1.sst and so on in <family>.part.  That folder becomes <family>.done
-// when it has all rows; then the family is replaced by one that ingests them.
+// Converts a column family whose largest table does not fit on the disk a second time.
+//
+// The rows are copied in key order into small tables, the pieces, and holes are punched into the
+// old tables behind them.  After the first hole there is no way back.  So the whole copy first runs
+// as a trial that writes and punches nothing: it reads every row, compresses every piece, and
+// counts only the space that holes.hpp can prove to return.  A conversion begins only if the trial
+// never needs more than is free.
+//
+// The pieces are 0.sst, 1.sst and so on in <family>.part, and after an interruption the copy goes
+// on behind the last one.  That folder becomes <family>.done when it has all rows; then the family
+// is replaced by one that ingests them.
 #include "store/rocks_convert.h"
 #include <errno.h>
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include <sys/resource.h>
 #include <algorithm>
+#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
+#include "store/holes.hpp"
 #include "store/rocks_files.hpp"
 #include "store/rocks_tables.hpp"
 
@@ -21,6 +30,8 @@ int wk_folder_has(const char *path);
 }
 
 using namespace rocksdb;
+using wk_holes::Extents;
+using wk_holes::Frees;
 
 #define TRY(call)                                                                                  \
     if (Status s_ = (call); !s_.ok())                                                              \
@@ -30,6 +41,9 @@ namespace
 {
 
 constexpr uint64_t MB = 1 << 20, PIECE_BYTES_MIN = MB / 4, PIECE_BYTES_MAX = 64 * MB;
+constexpr uint64_t PIECES_WANTED = 512;        // at most, because each takes a file descriptor
+constexpr uint64_t PIECES_SHRINKING = 2048;    // later pieces keep their size, for the same reason
+constexpr uint64_t FILE_OVERHEAD_BYTES = 8192; // its last block, inode and entry in the MANIFEST
 
 Status checked(bool ok, const std::string &path)
 {
@@ -42,19 +56,6 @@ Status exists(const std::string &path, bool &out)
 
     out = has > 0;
     return checked(has >= 0, path);
-}
-
-Status punch(const std::string &path, uint64_t from, uint64_t bytes)
-{
-    const int fd = open(path.c_str(), O_WRONLY | O_CLOEXEC);
-    Status s =
-        checked(fd >= 0 && fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                     static_cast<off_t>(from), static_cast<off_t>(bytes)) == 0,
-                path);
-
-    if (fd >= 0)
-        close(fd);
-    return s;
 }
 
 ReadOptions in_order()
@@ -116,11 +117,40 @@ struct NameOnly : ColumnFamilyHandle {
     const std::string name;
 };
 
+// The file system of a trial, which discards what is written.
+struct Discarding : FileSystemWrapper {
+    struct File : FSWritableFile {
+        using FSWritableFile::Append;
+
+        IOStatus Append(const Slice &, const IOOptions &, IODebugContext *) override { return {}; }
+        IOStatus Close(const IOOptions &, IODebugContext *) override { return {}; }
+        IOStatus Flush(const IOOptions &, IODebugContext *) override { return {}; }
+        IOStatus Sync(const IOOptions &, IODebugContext *) override { return {}; }
+        uint64_t GetFileSize(const IOOptions &, IODebugContext *) override { return 0; }
+    };
+
+    Discarding() : FileSystemWrapper(FileSystem::Default()) {}
+    const char *Name() const override { return "wkim"; }
+
+    IOStatus NewWritableFile(const std::string &, const FileOptions &,
+                             std::unique_ptr<FSWritableFile> *out, IODebugContext *) override
+    {
+        *out = std::make_unique<File>();
+        return {};
+    }
+};
+
 struct OldTable {
     std::string path, first, last;
     uint64_t bytes = 0, data_bytes = 0; // its rows come first, then its filter and index
-    uint64_t freed = 0;
+    uint64_t copied = 0;                // so many of its first bytes are not read again
     bool passed = false;
+};
+
+struct Trial {
+    uint64_t limit = 0; // it ends early once it needs more
+    uint64_t needs = 0; // the free bytes with which the copy succeeds
+    size_t pieces = 0;
 };
 
 class Converter
@@ -128,20 +158,27 @@ class Converter
   public:
     Converter(const wk_conversion &c, DB *db, ColumnFamilyHandle *&family)
         : c_(c), db_(db), family_(family), name_(family->GetName()),
-          part_(std::string(c.dir) + "/" + name_.name + ".part"),
-          done_(std::string(c.dir) + "/" + name_.name + ".done"),
-          piece_bytes_(std::clamp(c.free_bytes / 16, PIECE_BYTES_MIN, PIECE_BYTES_MAX))
+          part_(std::string(c.dir) + "/" + name_.name + WK_CONVERT_PART),
+          done_(std::string(c.dir) + "/" + name_.name + WK_CONVERT_DONE),
+          scratch_(std::string(c.dir) + "/" WK_CONVERT_SCRATCH)
     {
     }
 
     Status run();
+    Status rest_needs(uint64_t &out);
 
   private:
+    bool cancelled() const { return c_.host->cancelled(c_.host->user); }
+    uint64_t spare_bytes() const;
     Status list_tables();
     bool needed() const;
-    bool possible() const;
+    void compress_more();
+    Status open_rows(std::unique_ptr<Iterator> &rows, size_t &pieces, std::string &last) const;
+    Status write_piece(const Options &options, uint64_t bytes, Iterator &rows,
+                       ExternalSstFileInfo &out);
+    Status try_copy(Frees frees, Trial &trial);
+    std::string obstacle();
     Status free_before(const std::string &key);
-    Status write_piece(Iterator &rows, size_t number, std::string &last);
     Status copy();
     Status replace();
 
@@ -149,8 +186,8 @@ class Converter
     DB *const db_;
     ColumnFamilyHandle *&family_;
     NameOnly name_;
-    const std::string part_, done_;
-    const uint64_t piece_bytes_;
+    const std::string part_, done_, scratch_;
+    uint64_t piece_bytes_ = 0;
     Options options_; // of the new tables
     std::vector<OldTable> tables_;
     uint64_t largest_ = 0; // of the tables of earlier releases
@@ -168,7 +205,31 @@ Status list_pieces(const std::string &folder, std::vector<std::string> &out)
     return Status::OK();
 }
 
-// The new tables are compressed like the largest old one, so that they fit into its space.
+// Finds what a seek to the key reads of a table.  That and all behind it must stay.
+Status advance(OldTable &t, const std::string &key)
+{
+    if (t.first > key || t.passed)
+        return Status::OK();
+    const auto watched = std::make_shared<Watched>();
+    const auto env = NewCompositeEnv(watched);
+    Options options;
+    options.env = env.get();
+    SstFileReader reader(options);
+    TRY(reader.Open(t.path));
+    const std::unique_ptr<Iterator> it(reader.NewIterator(in_order()));
+    it->Seek(key);
+    TRY(it->status());
+    t.copied = std::max(t.copied, std::min(watched->lowest, t.data_bytes));
+    t.passed = t.last < key;
+    return Status::OK();
+}
+
+// Beyond the free space at which the node accepts writes.
+uint64_t Converter::spare_bytes() const
+{
+    return c_.free_bytes - std::min(c_.free_bytes, c_.reserve_bytes);
+}
+
 Status Converter::list_tables()
 {
     TablePropertiesCollection properties;
@@ -176,6 +237,8 @@ Status Converter::list_tables()
 
     options_ = db_->GetOptions(family_);
     db_->GetColumnFamilyMetaData(family_, &meta);
+    piece_bytes_ = std::clamp(std::max(c_.free_bytes / 16, meta.size / PIECES_WANTED),
+                              PIECE_BYTES_MIN, PIECE_BYTES_MAX);
     TRY(db_->GetPropertiesOfAllTables(family_, &properties));
     for (const auto &level : meta.levels)
         for (const auto &file : level.files) {
@@ -183,11 +246,8 @@ Status Converter::list_tables()
             const TableProperties &p = *properties.at(path);
 
             tables_.push_back({ path, file.smallestkey, file.largestkey, file.size, p.data_size });
-            if (file.size <= largest_ || p.user_collected_properties.count(wk_compaction::SAMPLES))
-                continue;
-            largest_ = file.size;
-            if (p.compression_name == "ZSTD" || p.compression_name == "LZ4")
-                options_.compression = p.compression_name == "LZ4" ? kLZ4Compression : kZSTD;
+            if (!p.user_collected_properties.count(wk_compaction::SAMPLES))
+                largest_ = std::max<uint64_t>(largest_, file.size);
         }
     return Status::OK();
 }
@@ -195,105 +255,161 @@ Status Converter::list_tables()
 // A compaction may use the reserve for a table of ordinary size, but not for long.
 bool Converter::needed() const
 {
-    const uint64_t spare = c_.free_bytes - std::min(c_.free_bytes, c_.reserve_bytes);
-
-    return largest_ > std::max(spare * 3 / 4, std::min(c_.free_bytes / 2, 2 * PIECE_BYTES_MAX));
+    return largest_ >
+           std::max(spare_bytes() * 3 / 4, std::min(c_.free_bytes / 2, 2 * PIECE_BYTES_MAX));
 }
 
-// There is no way back, so whatever could stop it halfway is checked first.
-bool Converter::possible() const
+// ZSTD at its default level is stronger than every setting of storage.compression.
+void Converter::compress_more()
 {
-    uint64_t room = 4 * piece_bytes_;
-    ReadOptions read = in_order();
-    struct stat st;
+    const std::vector<CompressionType> linked = GetSupportedCompressions();
 
-    for (const OldTable &t : tables_) {
-        // Another link may be somebody's copy of the folder.
-        if (stat(t.path.c_str(), &st) != 0 || st.st_nlink != 1 || !punch(t.path, t.bytes, 1).ok())
-            return false;
-        room += (t.bytes - t.data_bytes) * 5 / 4;
+    options_.compression_opts = CompressionOptions();
+    for (const CompressionType type : { kLZ4Compression, kZSTD })
+        if (std::count(linked.begin(), linked.end(), type))
+            options_.compression = type;
+}
+
+// The rows behind the pieces that exist.  `last` is the last key in those.
+Status Converter::open_rows(std::unique_ptr<Iterator> &rows, size_t &pieces,
+                            std::string &last) const
+{
+    std::vector<std::string> paths;
+
+    TRY(list_pieces(part_, paths));
+    pieces = paths.size();
+    if (!paths.empty()) {
+        SstFileReader reader{ Options() };
+        TRY(reader.Open(paths.back()));
+        const std::unique_ptr<Iterator> it(reader.NewIterator(in_order()));
+        it->SeekToLast();
+        if (!it->Valid())
+            return Status::Corruption(paths.back(), it->status().ToString());
+        last = it->key().ToString();
     }
-    if (room > c_.free_bytes)
-        return false;
-    c_.progress(c_.user, 0);
-    read.readahead_size = 2 * MB;
-    return db_->VerifyChecksum(read).ok();
+    rows.reset(wk_rocks_new_iterator(db_, in_order(), family_));
+    rows->Seek(last);
+    if (rows->Valid() && rows->key() == last)
+        rows->Next();
+    return rows->status();
 }
 
-// Keeps what a seek to the key reads, and all behind it.
-Status Converter::free_before(const std::string &key)
+Status Converter::write_piece(const Options &options, uint64_t bytes, Iterator &rows,
+                              ExternalSstFileInfo &out)
 {
-    uint64_t freed = 0, all = 1;
+    SstFileWriter writer(EnvOptions(options), options, &name_);
 
-    for (OldTable &t : tables_) {
-        uint64_t end = t.freed;
+    if (cancelled())
+        return Status::Aborted();
+    TRY(writer.Open(scratch_));
+    for (; rows.Valid() && writer.FileSize() < bytes; rows.Next())
+        TRY(writer.Put(rows.key(), rows.value()));
+    TRY(rows.status());
+    return writer.Finish(&out);
+}
 
-        if (t.first <= key && !t.passed) {
-            const auto watched = std::make_shared<Watched>();
-            const auto env = NewCompositeEnv(watched);
-            Options options;
-            options.env = env.get();
-            SstFileReader reader(options);
-            TRY(reader.Open(t.path));
-            const std::unique_ptr<Iterator> it(reader.NewIterator(in_order()));
-            it->Seek(key);
-            TRY(it->status());
-            end = std::min(watched->lowest, t.data_bytes);
-            t.passed = t.last < key;
+// The margin covers pieces that end at other keys after an interruption, and the file system's own
+// bookkeeping.
+Status Converter::try_copy(Frees frees, Trial &trial)
+{
+    const auto env = NewCompositeEnv(std::make_shared<Discarding>());
+    std::vector<OldTable> tables = tables_;
+    std::vector<Extents> extents;
+    std::unique_ptr<Iterator> rows;
+    Options options = options_;
+    ExternalSstFileInfo piece;
+    uint64_t written = 0;
+
+    options.env = env.get();
+    for (const OldTable &t : tables)
+        extents.emplace_back(t.path);
+    TRY(open_rows(rows, trial.pieces, piece.largest_key));
+    for (; rows->Valid() && trial.needs <= trial.limit; trial.pieces++) {
+        uint64_t freed = 0;
+
+        for (size_t i = 0; i < tables.size(); i++) {
+            TRY(advance(tables[i], piece.largest_key));
+            freed += extents[i].freed_by_punch(tables[i].copied, frees);
         }
-        if (end > t.freed)
-            TRY(punch(t.path, 0, end));
-        t.freed = std::max(t.freed, end);
-        freed += t.freed;
-        all += t.data_bytes;
+        TRY(write_piece(options, piece_bytes_, *rows, piece));
+        written += piece.file_size + FILE_OVERHEAD_BYTES;
+        const uint64_t held = written - std::min(written, freed);
+        trial.needs = std::max(trial.needs, (held + piece_bytes_) * 9 / 8 + MB);
     }
-    if (const auto percent = static_cast<int>(freed * 100 / all); percent >= percent_ + 10)
-        c_.progress(c_.user, percent_ = percent);
     return Status::OK();
 }
 
-Status Converter::write_piece(Iterator &rows, size_t number, std::string &last)
+// Why the conversion might not end; empty if it will.  Chooses the compression of the pieces: the
+// configured one, unless that would eat into the reserve.
+std::string Converter::obstacle()
 {
-    const std::string scratch = part_ + "/new",
-                      path = part_ + "/" + std::to_string(number) + ".sst";
-    SstFileWriter writer(EnvOptions(options_), options_, &name_);
-    ExternalSstFileInfo info;
+    for (const OldTable &t : tables_) {
+        const Extents::Owner owner = Extents(t.path).owner();
 
-    TRY(writer.Open(scratch));
-    for (; rows.Valid() && writer.FileSize() < piece_bytes_; rows.Next())
-        TRY(writer.Put(rows.key(), rows.value()));
-    TRY(rows.status());
-    TRY(writer.Finish(&info));
-    last = info.largest_key;
-    return checked(rename(scratch.c_str(), path.c_str()) == 0 && wk_folder_sync(part_.c_str()),
-                   path);
+        if (owner == Extents::Owner::SHARED)
+            return "a hard link, a reflink copy or a snapshot shares its space";
+        if (owner == Extents::Owner::UNKNOWN)
+            return "it is read-only, or the file system does not tell if a snapshot holds it";
+    }
+    const Frees frees = cancelled() ? Frees::NOTHING : wk_holes::measure(scratch_);
+    if (frees == Frees::NOTHING)
+        return "a hole punched into a file did not free space";
+    c_.host->progress(c_.host->user, 0);
+    Trial trial{ spare_bytes() - std::min(spare_bytes(), c_.reserve_bytes / 4) };
+    Status s = try_copy(frees, trial);
+    if (s.ok() && trial.needs > trial.limit) {
+        compress_more();
+        trial = { c_.free_bytes };
+        s = try_copy(frees, trial);
+    }
+    if (!s.ok())
+        return s.IsCorruption() ? "a table is damaged" : "a table cannot be read";
+    if (trial.needs > trial.limit || !wk_holes::can_allocate(scratch_, trial.needs))
+        return frees == Frees::BLOCKS ? "the new tables do not fit"
+                                      : "the file system frees only whole extents, too late";
+    if (rlimit files;
+        getrlimit(RLIMIT_NOFILE, &files) == 0 && trial.pieces > files.rlim_cur * 3 / 4)
+        return "the new tables exceed the limit of open files";
+    return "";
+}
+
+Status Converter::free_before(const std::string &key)
+{
+    uint64_t copied = 0, all = 1;
+
+    for (OldTable &t : tables_) {
+        const uint64_t before = t.copied;
+
+        TRY(advance(t, key));
+        if (t.copied > before)
+            TRY(checked(wk_holes::punch(t.path, t.copied), t.path));
+        copied += t.copied;
+        all += t.data_bytes;
+    }
+    if (const auto percent = static_cast<int>(copied * 100 / all); percent >= percent_ + 10)
+        c_.host->progress(c_.host->user, percent_ = percent);
+    return Status::OK();
 }
 
 Status Converter::copy()
 {
-    std::vector<std::string> pieces;
-    std::string last;
+    std::unique_ptr<Iterator> rows;
+    ExternalSstFileInfo piece;
+    size_t n = 0;
 
     TRY(checked(wk_folder_make(part_.c_str()) && wk_folder_sync(part_.c_str()), part_));
-    TRY(list_pieces(part_, pieces));
-    if (!pieces.empty()) {
-        SstFileReader reader{ Options() };
-        TRY(reader.Open(pieces.back()));
-        const std::unique_ptr<Iterator> it(reader.NewIterator(in_order()));
-        it->SeekToLast();
-        if (!it->Valid())
-            return Status::Corruption(pieces.back(), it->status().ToString());
-        last = it->key().ToString();
+    TRY(open_rows(rows, n, piece.largest_key));
+    for (; rows->Valid(); n++) {
+        const std::string path = part_ + "/" + std::to_string(n) + ".sst";
+
+        TRY(free_before(piece.largest_key));
+        // Small pieces let a stronger compression win space back on a disk that 0.5.0 has filled.
+        const uint64_t free_bytes = wk_convert_settle(c_.dir, 4 * piece_bytes_);
+        const uint64_t fits = n < PIECES_SHRINKING ? free_bytes / 4 + 1 : piece_bytes_;
+        TRY(write_piece(options_, std::min(piece_bytes_, fits), *rows, piece));
+        TRY(checked(rename(scratch_.c_str(), path.c_str()) == 0 && wk_folder_sync(part_.c_str()),
+                    path));
     }
-    const std::unique_ptr<Iterator> rows(wk_rocks_new_iterator(db_, in_order(), family_));
-    rows->Seek(last);
-    if (rows->Valid() && rows->key() == last)
-        rows->Next();
-    for (size_t n = pieces.size(); rows->Valid(); n++) {
-        TRY(free_before(last));
-        TRY(write_piece(*rows, n, last));
-    }
-    TRY(rows->status());
     return checked(rename(part_.c_str(), done_.c_str()) == 0 && wk_folder_sync(c_.dir), done_);
 }
 
@@ -329,29 +445,62 @@ Status Converter::run()
     TRY(exists(done_, copied));
     if (Status s = list_tables(); !s.ok())
         return begun || copied ? s : Status::OK(); // the compactor reports damage
-    if (!begun && !copied && !needed())
+    if (begun || copied) {
+        compress_more(); // no trial could change the course now
+    } else if (!needed()) {
         return Status::OK();
-    if (!begun && !copied && !possible()) {
-        c_.progress(c_.user, -1);
+    } else if (const std::string reason = obstacle(); !reason.empty()) {
+        if (cancelled())
+            return Status::Aborted();
+        c_.host->refused(c_.host->user, reason.c_str());
         return Status::OK();
     }
     TRY(checked(c_.lock(c_.user), c_.dir));
     if (!copied)
         TRY(copy());
     TRY(replace());
-    c_.progress(c_.user, 100);
+    (void)wk_convert_settle(c_.dir, UINT64_MAX);
+    c_.host->progress(c_.host->user, 100);
     return Status::OK();
+}
+
+// On a disk that is too full to be measured, the safe guess is that only whole extents return.
+Status Converter::rest_needs(uint64_t &out)
+{
+    Trial trial{ UINT64_MAX };
+    bool begun = false;
+
+    TRY(exists(part_, begun));
+    if (!begun)
+        return Status::OK();
+    TRY(list_tables());
+    compress_more();
+    TRY(try_copy(std::max(wk_holes::measure(scratch_), Frees::WHOLE_EXTENTS), trial));
+    out = trial.needs;
+    return Status::OK();
+}
+
+// The handles of RocksDB's C API begin with their C++ object (rocks_heal.cc).
+Converter converter_of(const wk_conversion *c, rocksdb_t *db,
+                       rocksdb_column_family_handle_t *family)
+{
+    return { *c, *reinterpret_cast<DB **>(db), *reinterpret_cast<ColumnFamilyHandle **>(family) };
 }
 
 } // namespace
 
-// The handles of RocksDB's C API begin with their C++ object (rocks_heal.cc).
 char *wk_rocks_convert(const wk_conversion *c, rocksdb_t *db,
                        rocksdb_column_family_handle_t *family)
 {
-    const Status s = Converter(*c, *reinterpret_cast<DB **>(db),
-                               *reinterpret_cast<ColumnFamilyHandle **>(family))
-                         .run();
+    const Status s = converter_of(c, db, family).run();
 
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
+}
+
+uint64_t wk_rocks_convert_needs(const wk_conversion *c, rocksdb_t *db,
+                                rocksdb_column_family_handle_t *family)
+{
+    uint64_t needs = 0;
+
+    return converter_of(c, db, family).rest_needs(needs).ok() ? needs : 0;
 }

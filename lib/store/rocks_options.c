@@ -58,6 +58,11 @@ static const char *const family_names[WK_ROCKS_FAMILIES] = {
     [WK_ROCKS_DEFAULT] = "default",
 };
 
+const char *wk_rocks_family_name(int family)
+{
+    return family_names[family];
+}
+
 int wk_rocks_family_of(const char *name)
 {
     int family = WK_ROCKS_FAMILIES - 1;

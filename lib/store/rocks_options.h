@@ -24,6 +24,7 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
                            int compression);
 void wk_rocks_options_for_disk(struct wk_rocks_options *o, uint64_t disk_bytes);
 void wk_rocks_options_fini(struct wk_rocks_options *o);
+const char *wk_rocks_family_name(int family);
 int wk_rocks_family_of(const char *name); /* -1: none of ours */
 
 /* The row of each family with the number of the last flush.  Behind the rows of every slot; as long

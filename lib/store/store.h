@@ -15,6 +15,7 @@
  * programs refuse the store instead of calling its rows damaged.  README: how to add a field. */
 #define WK_STORE_FORMAT 8u
 
+struct wk_conversion_host;
 struct wk_store;
 /* NULL or 0: defaults (256 MB, 128 MB, 2).  Up to three more memtables may wait to be written. */
 enum wk_store_compression { WK_STORE_LZ4, WK_STORE_ZSTD, WK_STORE_PLAIN };
@@ -24,10 +25,8 @@ struct wk_store_options {
     int background_threads;
     uint64_t reserve_bytes; /* storage.reserve: compactions leave it free while they can */
     uint64_t purge_s; /* deleted rows leave the tables this long after their flush; 0: no limit */
-    /* Hears how far the open has rewritten the tables of an earlier release, or with -1 that they
-     * are too large and cannot be.  NULL: they stay as they are. */
-    void (*converting)(void *user, int percent);
-    void *user;
+    /* NULL: the open leaves the large tables of earlier releases as they are (convert.h). */
+    const struct wk_conversion_host *conversion;
     /* Of new tables; what is there stays readable.  One that the library was built without is
      * replaced by the next lighter. */
     enum wk_store_compression compression;

@@ -1,9 +1,10 @@
 COMPAT_TESTS := test_rolling test_programs test_data test_bindings test_consumers test_names test_backup_levels \
-  test_search_levels test_level_3 test_level_4 test_enforce test_switches test_wrong_clock test_full_folder $(if $(LONG),test_between)
+  test_search_levels test_level_3 test_level_4 test_enforce test_switches test_wrong_clock test_full_folder test_conversion \
+  $(if $(LONG),test_between)
 
-.PHONY: compat compat-planted compat-builds
+.PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv)
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv btrfs-progs e2fsprogs xfsprogs)
 	@$(MAKE) -j$(JOBS) --no-print-directory all mirror $(B)/test/fault/shim.so
 	@JOBS=$(JOBS) python3 test/compat/releases.py
 	@python3 test/compat/test_bindings.py
@@ -18,3 +19,9 @@ compat: compat-builds app-packages ## data, programs and clusters of earlier rel
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature, field and behaviour
 	@PYTHONPATH=test/compat python3 -c 'import previous_suites; previous_suites.install_packages({"python"})'
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"
+
+FILE_SYSTEMS ?= ext4 xfs btrfs ext3
+file-systems: compat-builds $(B)/test/perf/data_rows ## full disks, ageing and the conversion of tables on loop devices (root; FILE_SYSTEMS)
+	@sh test/suites.sh "env WKIM_TEST_ROUNDS=40 sh test/network.sh python3 test/compat/compat.py test_conversion" \
+	  $(foreach fs,$(FILE_SYSTEMS),"env WKIM_TEST_FS=$(fs) python3 test/fault/fault.py --short test_full_disk test_space" \
+	  "env WKIM_TEST_FS=$(fs) sh test/network.sh python3 test/ageing/ageing.py --weeks 15")

@@ -131,11 +131,12 @@ spec:
             preStop:
               exec: {command: [sleep, {{ quote $delay }}]}
           # /livez does not depend on the other nodes, so a lost majority causes no restarts.
+          # It is also answered during a long start, such as one that converts tables.
           startupProbe:
             httpGet: {path: /livez, port: 5001}
             periodSeconds: 5
             timeoutSeconds: 5
-            failureThreshold: 360
+            failureThreshold: 12
           livenessProbe:
             httpGet: {path: /livez, port: 5001}
             timeoutSeconds: 5

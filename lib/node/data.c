@@ -22,6 +22,7 @@
 #include "control/control.h"
 #include "control/own.h"
 #include "wal/wal.h"
+#include "store/inventory.h"
 #include "store/store.h"
 
 #ifndef RENAME_EXCHANGE /* musl has neither this nor renameat2() */
@@ -57,6 +58,7 @@ struct data {
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
+    bool tables_whole; /* of a state that cannot be opened: no row is lost */
     bool log_has_gaps; /* also where its files are whole: a start has noted them */
     struct finding found[WK_SLOT_COUNT_MAX];
     struct wk_buf *said; /* gets each sentence as a line; may be NULL */
@@ -229,6 +231,10 @@ static int data_open_all(struct data *d, wkim_error *err)
     if (rc != WKIM_OK) {
         data_say(d, "state: cannot be opened: %s; repair-data writes it anew", why.text);
         d->state_damaged = true;
+        const int whole = wk_inventory_is_whole(path, err);
+        if (whole < 0)
+            return whole;
+        d->tables_whole = whole;
     }
     d->slots = data_slots_stored(d->look);
     return data_open_log(d, err);
@@ -246,8 +252,10 @@ static uint64_t data_flushed(const struct data *d, uint32_t group)
 static uint64_t data_applied(const struct data *d, uint32_t group)
 {
     struct wk_row_applied a = { 0 };
-    const int rc = d->look ? wk_applied_get(d->look, group, &a) : WKIM_ENOTFOUND;
 
+    if (!d->look)
+        return data_flushed(d, group);
+    const int rc = wk_applied_get(d->look, group, &a);
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
         return a.index;
     const uint64_t flushed = data_flushed(d, group);
@@ -288,6 +296,8 @@ static int data_look_at_rows(struct data *d, uint32_t slot, wkim_error *err)
     struct wk_row_applied a;
     const int rc = d->look ? wk_store_look_slot(d->look, slot, &why) : WKIM_ECORRUPT;
 
+    if (d->tables_whole)
+        return 0;
     if (rc != WKIM_ECORRUPT)
         return rc == WKIM_OK ? 0 : wk_fail(err, rc, "%s", why.text);
     d->state_damaged = true;

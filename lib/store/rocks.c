@@ -9,6 +9,7 @@
 #include "base/disk.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "store/inventory.h"
 #include "store/rocks_compactor.h"
 #include "store/rocks_convert.h"
 #include "store/rocks_heal.h"
@@ -259,6 +260,7 @@ static void rock_on_merged(void *user, const uint64_t *tables, size_t n)
     const struct rocks *r = user;
 
     wk_merged_add(r->dir, tables, n);
+    wk_inventory_write(r->dir, r->db);
 }
 
 /* Under turn_lock.  Whether a writer is still so far ahead of the flush that ends turn `turns`. */
@@ -421,6 +423,7 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
     if (rc != WKIM_OK)
         return rc;
     (void)wk_flushed_write(r->dir, no, &(struct wk_store){ .ops = &on_disk, .self = r });
+    wk_inventory_write(r->dir, r->db);
     return WKIM_OK;
 }
 

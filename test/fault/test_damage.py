@@ -262,6 +262,25 @@ class Damage(srv.Running, unittest.TestCase):
         srv.eventually(told, 60)
         self.whole(server, whole)
 
+    def test_a_lost_list_of_tables_loses_nothing_unless_a_table_went_too(self):
+        for pattern, change, table in (("MANIFEST-*", remove, None), ("MANIFEST-*", halve, None), ("CURRENT", empty, None),
+                                       ("MANIFEST-*", remove, remove), ("CURRENT", remove, flip)):
+            with self.subTest(pattern=pattern, change=change, table=table):
+                root, data = self.copy()
+                server, _ = self.start(root)    # the kill may have come before the list was written
+                self.assertEqual(server.stop(), 0)
+                for path in (data / "state/rows").glob(pattern):
+                    change(path)
+                if table:
+                    table(max(data.rglob("*.sst"), key=lambda p: p.stat().st_size))
+                for name in ("check-data", "repair-data"):
+                    code, said = command(name, data)
+                    self.assertEqual((code, bool(losses(said))), (1, True) if table else (0, False), said)
+                if not table:
+                    server, _ = self.start(root)
+                    self.whole(server, load.ROOMS)
+                    server.stop()
+
     def test_a_repair_that_is_killed_is_finished_by_the_next(self):
         """A table is gone and the log has all.  The kill comes when the old state is put aside."""
         server = self.serve({"cluster": load.OPTIONS["cluster"], "whitelistOffOfPerson": True})

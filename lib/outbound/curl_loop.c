@@ -138,6 +138,18 @@ static bool curl_loop_set_addresses(struct wk_curl *c, const struct wk_peer_addr
     return !n || c->addresses;
 }
 
+/* libcurl reuses a connection by its host name, whatever address that has now.  A limit on the age
+ * of connections closes those from before the name lost an address.  It counts whole seconds. */
+static void curl_loop_retire_connections(struct wk_curl *c)
+{
+    const uint64_t retired_ms =
+        *c->name ? wk_names_retired_ms(wk_out_names(c->loop->tls), c->name) : 0;
+    const long since_s = (long)((wk_now_ms() - retired_ms) / 1000);
+    const long age_s = since_s > 2 ? since_s - 1 : 1;
+
+    (void)curl_easy_setopt(c->easy, CURLOPT_MAXLIFETIME_CONN, retired_ms ? age_s : 0L);
+}
+
 /* Hands the request to libcurl once its address is known.  libcurl's own resolver would drop a late
  * answer, and the last good one. */
 static CURLcode curl_loop_submit(struct wk_curl *c)
@@ -154,6 +166,7 @@ static CURLcode curl_loop_submit(struct wk_curl *c)
     if (*c->name && n <= 0)
         return n ? CURLE_AGAIN : CURLE_COULDNT_RESOLVE_HOST;
     (void)curl_easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, c->timeout_ms ? limit - waited : 0L);
+    curl_loop_retire_connections(c);
     c->resolving = !curl_loop_set_addresses(c, found, n) ||
                    curl_multi_add_handle(c->loop->multi, c->easy) != CURLM_OK;
     return c->resolving ? CURLE_OUT_OF_MEMORY : CURLE_OK;

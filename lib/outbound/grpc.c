@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "outbound/grpc_link.h"
+#include "outbound/names.h"
 #include "outbound/tls.h"
 #include "base/clock.h"
 
@@ -253,9 +254,14 @@ static void grpc_open_link(struct wk_out_grpc *o)
 
 static void grpc_free_closed(struct wk_out_grpc *o)
 {
+    const uint64_t retired_ms =
+        o->waiting ? wk_names_retired_ms(o->target.names, o->target.authority) : 0;
+
     for (int i = 0; i < LINKS_MAX; i++) {
-        if (o->links[i] && wk_grpc_link_closed(o->links[i])) {
-            wk_grpc_link_free(o->links[i]);
+        struct wk_grpc_link *l = o->links[i];
+
+        if (l && (wk_grpc_link_closed(l) || wk_grpc_link_retire(l, retired_ms))) {
+            wk_grpc_link_free(l);
             o->links[i] = NULL;
         }
     }

@@ -35,7 +35,7 @@ struct wk_grpc_link {
     struct event *timer;
     struct wk_grpc_conn *conn;
     int64_t begun_ms, heard_ms, called_ms, pinged_ms;
-    bool live, closed;
+    bool live, closed, retired;
     char why[WK_GRPC_REASON_MAX]; /* of the last address that was tried */
 };
 
@@ -320,7 +320,7 @@ void wk_grpc_link_free(struct wk_grpc_link *l)
 
 bool wk_grpc_link_live(const struct wk_grpc_link *l)
 {
-    return l->live && !wk_grpc_conn_closing(l->conn);
+    return l->live && !l->retired && !wk_grpc_conn_closing(l->conn);
 }
 
 bool wk_grpc_link_closed(const struct wk_grpc_link *l)
@@ -335,7 +335,7 @@ bool wk_grpc_link_resolving(const struct wk_grpc_link *l)
 
 unsigned wk_grpc_link_room(const struct wk_grpc_link *l)
 {
-    return l->live ? wk_grpc_conn_room(l->conn) : 0;
+    return l->live && !l->retired ? wk_grpc_conn_room(l->conn) : 0;
 }
 
 unsigned wk_grpc_link_calls(const struct wk_grpc_link *l)
@@ -346,6 +346,12 @@ unsigned wk_grpc_link_calls(const struct wk_grpc_link *l)
 bool wk_grpc_link_idle(const struct wk_grpc_link *l, int64_t for_ms)
 {
     return l->live && wk_grpc_link_calls(l) == 0 && (int64_t)wk_now_ms() - l->called_ms >= for_ms;
+}
+
+bool wk_grpc_link_retire(struct wk_grpc_link *l, uint64_t retired_ms)
+{
+    l->retired |= l->live && (uint64_t)l->begun_ms < retired_ms;
+    return l->retired && wk_grpc_link_calls(l) == 0;
 }
 
 int wk_grpc_link_start(struct wk_grpc_link *l, struct wk_grpc_call *c)

@@ -43,6 +43,9 @@ unsigned wk_grpc_link_room(const struct wk_grpc_link *l); /* calls that may be s
 unsigned wk_grpc_link_calls(const struct wk_grpc_link *l);
 /* It has had no call for that long. */
 bool wk_grpc_link_idle(const struct wk_grpc_link *l, int64_t for_ms);
+/* If the link found its address before retired_ms, it takes no further calls.  True: it is retired
+ * and has no calls, so free it. */
+bool wk_grpc_link_retire(struct wk_grpc_link *l, uint64_t retired_ms);
 /* 0: `done` will come, or has come.  -1: it will not. */
 int wk_grpc_link_start(struct wk_grpc_link *l, struct wk_grpc_call *c);
 /* Gives up a call that took too long, and pings the peer to find out whether it is alive. */

@@ -19,8 +19,10 @@ struct name {
     char authority[WK_NAME_BYTES];
     struct wk_peer_address addresses[WK_DIAL_ADDRESSES];
     uint32_t n, lookups;
+    uint32_t n_known; /* of the last answer, also after it has expired and n is 0 */
     uint64_t asked_ms, answered_ms, failed_ms;
     uint64_t resumed_ms; /* when it was asked for after a pause of FRESH_MS */
+    uint64_t retired_ms; /* when an answer last lacked an address of the one before */
 };
 
 struct wk_names {
@@ -72,6 +74,15 @@ static struct name *names_entry(struct wk_names *names, const char *authority)
     return spare;
 }
 
+static bool names_contains(const struct wk_peer_address *list, uint32_t n,
+                           const struct wk_peer_address *a)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (list[i].n == a->n && memcmp(list[i].bytes, a->bytes, a->n) == 0)
+            return true;
+    return false;
+}
+
 static void names_answer(void *user, const struct wk_peer_address *found, uint32_t n)
 {
     struct name *e = user;
@@ -80,6 +91,10 @@ static void names_answer(void *user, const struct wk_peer_address *found, uint32
     pthread_mutex_lock(lock);
     e->lookups--;
     if (n) {
+        for (uint32_t i = 0; i < e->n_known; i++)
+            if (!names_contains(found, n, &e->addresses[i]))
+                e->retired_ms = wk_now_ms();
+        e->n_known = n;
         memcpy(e->addresses, found, n * sizeof(*found));
         e->answered_ms = wk_now_ms();
     } else {
@@ -132,4 +147,17 @@ int wk_names_find(struct wk_names *names, const char *authority, uint64_t since_
     if (ask && wk_resolve(names->resolver, NULL, wk_str(authority), found, &n, e, names_answer))
         names_answer(e, found, n);
     return rc;
+}
+
+uint64_t wk_names_retired_ms(struct wk_names *names, const char *authority)
+{
+    struct wk_peer_address found[WK_DIAL_ADDRESSES];
+
+    (void)wk_names_find(names, authority, 0, 0, found);
+    pthread_mutex_lock(&names->lock);
+    const struct name *e = names_entry(names, authority);
+    const uint64_t retired_ms = e ? e->retired_ms : 0;
+
+    pthread_mutex_unlock(&names->lock);
+    return retired_ms;
 }

@@ -16,4 +16,9 @@ void wk_names_free(struct wk_names *names); /* abandons the lookups in progress;
 int wk_names_find(struct wk_names *names, const char *authority, uint64_t since_ms,
                   uint64_t timeout_ms, struct wk_peer_address out[WK_DIAL_ADDRESSES]);
 
+/* When an address last left the answer for "host:port", or 0 if none has.  Connections from before
+ * that time may lead to a machine that no longer has the name, so they take no new requests.  Like
+ * wk_names_find, it keeps the answer fresh. */
+uint64_t wk_names_retired_ms(struct wk_names *names, const char *authority);
+
 #endif

@@ -129,11 +129,11 @@ def succeed(conn, stream, event, data):
 class Receiver:
     """Listens on a port of this host; keeps every call, and those that were answered with Success."""
 
-    def __init__(self, port=0):
+    def __init__(self, port=0, host="127.0.0.1"):
         self.calls, self.accepted, self.connections = [], [], []
         self.behave = self.greet = None
         self.lock = threading.Lock()
-        self.listener = socket.create_server(("127.0.0.1", port), backlog=64)
+        self.listener = socket.create_server((host, port), backlog=64)
         self.port = self.listener.getsockname()[1]
         threading.Thread(target=self.accept, daemon=True).start()
 

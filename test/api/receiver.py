@@ -32,12 +32,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Endpoint:
     """Serves POST on loopback. respond(path, headers, body) returns (status, headers, body)."""
 
-    def __init__(self, respond, port=0):
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
+    def __init__(self, respond, port=0, host="127.0.0.1"):
+        self.server = http.server.ThreadingHTTPServer((host, port), Handler)
         self.server.socket.listen(1024)     # beyond Python's backlog of 5, a request arrives a second late
         self.server.respond = respond
         self.port = self.server.server_port
-        self.url = f"http://127.0.0.1:{self.port}"
+        self.url = f"http://{host}:{self.port}"
         threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
 
     def close(self):

@@ -11,6 +11,7 @@ import threading
 import unittest
 from collections.abc import Callable
 
+import grpc_receiver
 import mounts
 import receiver
 import server as srv
@@ -131,6 +132,34 @@ class Cache(Base):
             self.assertEqual({*results, *(passes() for _ in range(10))}, {True})
         self.dns.address, self.dns.rcode = "127.0.0.9", 0
         srv.wait_for(lambda: not passes())
+
+    def test_open_connections_are_retired_when_their_address_leaves_the_answer(self) -> None:
+        def machine(host, http_port=0, grpc_port=0):
+            paths = []
+            http = receiver.Endpoint(lambda path, *_: paths.append(path.split("?")[0]) or (200, {}, b'{"allow":true}'),
+                                     http_port, host)
+            grpc = grpc_receiver.Receiver(grpc_port, host)
+            self.addCleanup(http.close)
+            self.addCleanup(grpc.close)
+            return http.port, grpc.port, lambda: [paths.count("/check"), paths.count("/hook"), len(grpc.calls)]
+
+        http_port, grpc_port, old = machine("127.0.0.1")
+        new = machine("127.0.0.9", http_port, grpc_port)[2]
+        url, often = f"http://backend.test:{http_port}", {"msgNotifyEventPushInterval": "20ms"}
+        nodes = [self.node({"httpAddr": f"{url}/hook", "before_send": {"enabled": True, "http_addr": f"{url}/check"}, **often}),
+                 self.node({"grpcAddr": f"backend.test:{grpc_port}", **often})]
+
+        def only_reaches(wanted, other):
+            before, unwanted = wanted(), other()
+            for _ in range(5):
+                for node in nodes:
+                    node.post("/message/send", {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk=", "wait": 1})
+            srv.wait_for(lambda: all(now > then for now, then in zip(map(sum, zip(wanted(), other())), map(sum, zip(before, unwanted)))))
+            return other() == unwanted
+
+        self.assertTrue(only_reaches(old, new))
+        self.dns.address = "127.0.0.9"
+        srv.wait_for(lambda: only_reaches(new, old), 60)
 
     def test_an_unknown_name_is_reported_and_asked_for_again(self) -> None:
         self.dns.rcode = 3

@@ -77,15 +77,17 @@ static char *options_config_json(const wkim_config *cfg)
     return NULL;
 }
 
-/* The threads divide the limits, and more cores must not leave each of them too little. */
+/* The threads divide the limits, and more cores must not leave each of them too little.  Without
+ * limits.maxHttpMemory, their requests together may take a third of the host's memory. */
 static void options_read_threads(struct wk_http_options *o, const wkim_config *cfg)
 {
     const bool fixed_memory = wkim_config_is_set(cfg, "limits.maxHttpMemory");
     const int64_t default_memory = 160 << 20, least_connections = 1000;
+    const int64_t memory = fixed_memory ? o->memory_max : (int64_t)(wk_host_limits().memory / 3);
     int64_t threads = wk_thread_counts(wk_host_limits()).http;
 
-    while (threads > 1 && (o->conns_max / threads < least_connections ||
-                           (fixed_memory && o->memory_max / threads < default_memory)))
+    while (threads > 1 &&
+           (o->conns_max / threads < least_connections || memory / threads < default_memory))
         threads--;
     threads = options_number_of(cfg, "limits.httpThreads", threads);
     o->threads = threads > WK_HTTP_THREADS_MAX ? WK_HTTP_THREADS_MAX : (int)threads;

@@ -507,7 +507,8 @@ static int conn_read_once(struct wk_stream *c)
 {
     uint8_t *buf = c->thread->buf;
     const size_t limit = c->at >= WK_STREAM_OPEN ? conn_quota(c)->transfer_bytes : 0;
-    ssize_t n = wk_stream_read(c, buf, wk_quota_clamp(WK_STREAM_BUF_BYTES, limit));
+    const size_t most = wk_foreign_read_bytes(c->thread->owner->node, WK_STREAM_BUF_BYTES);
+    ssize_t n = wk_stream_read(c, buf, wk_quota_clamp(most, limit));
 
     if (n <= 0)
         return (int)n;

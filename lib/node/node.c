@@ -30,6 +30,9 @@
 #include "node/start.h"
 #include "store/convert.h"
 
+/* Unanswered input may take this share of the memory in the shards, and as much again in the queues
+ * of the transports.  The log, replication and the store each copy a message on its way. */
+#define INPUT_SHARE 32
 #define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
 static char *node_copy_text(const wkim_config *cfg, const char *key)
@@ -104,6 +107,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     if (n->n_shards == 0) /* one core is left to the log, the merging of tables and the listeners */
         n->n_shards = wk_thread_counts(wk_host_limits()).shards;
     n->set.client_memory = node_client_memory(cfg) / n->n_shards;
+    n->limits.queued_max = wk_host_limits().memory / INPUT_SHARE;
     n->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     n->manager_uid = node_copy_text(cfg, "managerUID");
     wk_node_verifier_init(n);
@@ -128,6 +132,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         wk_list_init(&n->per[i].offers);
         wk_map_init(&n->per[i].send_lanes, n->limits.addresses.seed);
         wk_turns_init(&n->per[i], &n->shards[i]);
+        wk_input_init(&n->per[i], n->limits.queued_max / n->n_shards);
         wk_node_measure_init(&n->per[i]);
     }
     *out = n;

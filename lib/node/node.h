@@ -90,6 +90,8 @@ struct wk_limits {
     struct wk_bucket sends, receivers[WK_LIMIT_RECEIVERS]; /* of visitors: all, and by a hash */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
     _Atomic uint64_t strangers; /* these connections */
+    _Atomic uint64_t queued;    /* input of users that transports have fed, and no shard has read */
+    uint64_t queued_max;        /* beyond this, transports feed one small piece at a time */
     _Atomic uint64_t visitors;  /* connections that are logged in as such */
     _Atomic uint32_t slot_visitors[WK_SLOT_COUNT_MAX]; /* and by the slot of their uid */
     _Atomic int short_shards;   /* those that use more than half of their client memory */
@@ -99,6 +101,18 @@ struct wk_limits {
 };
 int wk_limits_init(struct wk_limits *l, const wkim_config *cfg);
 void wk_limits_fini(struct wk_limits *l);
+
+/* The input that one shard has read and not yet answered (conn/input.c). */
+struct wk_input_queue {
+    uint64_t bytes_max;
+    uint64_t buffered_bytes; /* in sessions; SENDs under way are counted in inflight_bytes */
+    struct wk_list waiting;  /* connections that are not read until there is room */
+    struct wk_timer timer;
+    struct wk_conn *favoured; /* may exceed the bound until its next frame is complete */
+    uint32_t favoured_packets;
+    uint64_t favoured_until_ms;
+};
+#define WK_INPUT_PIECE 2048
 
 /* Counters of one shard: written by its thread only (wk_count), summed when read.  Nothing but
  * uint64_t. */
@@ -190,6 +204,7 @@ struct wk_node_shard {
     struct send_op *free_sends;
     uint32_t n_free_sends;
     uint64_t inflight_bytes; /* of SENDs of its clients not yet answered */
+    struct wk_input_queue input;
     struct wk_node_counters count;
     struct wk_measures measures;
     struct wk_post close_all;
@@ -464,6 +479,9 @@ void wk_listen_stop(struct wkim_node *n);     /* its threads end, within two sec
 void wk_listen_free(struct wkim_node *n);
 /* conn/foreign.c: known once the session has given its first frame.  Any thread */
 const struct wk_quota *wk_foreign_quota(wkim_session *s);
+/* How many bytes a transport should read for one connection: `most`, unless memory is short. */
+size_t wk_foreign_read_bytes(const struct wkim_node *n, size_t most);
+void wk_input_init(struct wk_node_shard *ns, uint64_t bytes_max);
 void wk_foreign_written(wkim_session *s); /* by the transport: its socket took all it drained */
 /* events.c: on_hint_command, on_changed, on_stored and on_online of im */
 void wk_node_hint_command(void *user, wkim_slice uid, wkim_slice payload);

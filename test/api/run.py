@@ -36,6 +36,7 @@ SUITES = [
     ("test_visitors", [], [], 600),
     ("test_strangers", None, [], 600),
     ("test_damage", None, [], 600),
+    ("test_input_bound", None, [], 600),
     ("test_budgets", None, [], 300),
     ("test_fair_use", None, [], 600),
     ("test_people", None, [], 300),

@@ -61,6 +61,9 @@ static uint64_t conn_end_of_patience(const struct wk_conn *c)
 static void conn_on_timer(struct wk_timer *t)
 {
     struct wk_conn *c = WK_CONTAINER(t, struct wk_conn, timer);
+
+    if (!wk_list_empty(&c->input_turn)) /* the client is not idle: the node does not read it */
+        c->last_in_ms = c->shard->now_ms;
     const uint64_t due = conn_end_of_patience(c);
 
     if (c->shard->now_ms < due) {
@@ -164,6 +167,7 @@ void wk_conn_destroy(struct wk_conn *c)
     wk_list_remove(&c->write_turn);
     wk_conn_untrack_all(c);
     wk_memory_release(c);
+    wk_input_release(c);
     c->tr->close(c);
     wk_count(&wk_conn_per(c)->count.connections, (uint64_t)-1);
     atomic_fetch_sub(&c->node->connections, 1);
@@ -281,6 +285,7 @@ void wk_conn_after_input(struct wk_conn *c)
         wk_conn_wake(c);
         return;
     }
+    wk_input_count(c);
     c->tr->want_input(c, !wk_session_blocked(c->session) && !c->paused);
     wk_conn_wake(c);
 }
@@ -405,6 +410,7 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
     wk_list_init(&c->link);
     wk_list_init(&c->turn);
     wk_list_init(&c->write_turn);
+    wk_list_init(&c->input_turn);
     wk_list_init(&c->offers);
     c->remote = remote ? wk_strdup_n(remote, strlen(remote)) : NULL;
     if (remote && !c->remote) {

@@ -60,6 +60,8 @@ struct wk_conn {
     uint32_t unacked_bytes;         /* of their messages */
     uint32_t refs;                  /* one until it is closed, one for each SEND under way */
     uint32_t inflight_bytes;        /* of these SENDs */
+    uint32_t buffered_bytes;        /* of input in its session, as input.c counted them */
+    struct wk_list input_turn;      /* in the queue of input.c */
     struct send_op *sends, *sends_end; /* SENDs without SENDACK, in the order they came */
     struct wk_list offers;          /* struct wk_offer of SENDs that have not gone on, in order */
     struct wk_offer *login_offer;   /* while it has no verdict */
@@ -156,6 +158,11 @@ static inline bool wk_conn_is_known(const struct wk_conn *c) /* it never waits f
  * transport's read() is called when it may. @shard */
 bool wk_conn_waits(struct wk_conn *c);
 bool wk_conn_waits_to_write(struct wk_conn *c); /* likewise for wk_conn_write */
+
+/* input.c.  @shard */
+size_t wk_input_read_bytes(const struct wk_conn *c, size_t most); /* to give to wk_conn_input */
+void wk_input_count(struct wk_conn *c); /* after its session has used input; may pause c */
+void wk_input_release(struct wk_conn *c);
 
 /* coalesce.c */
 void wk_coalesce_note_send(struct wk_conn *c);

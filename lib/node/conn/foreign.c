@@ -29,6 +29,7 @@ struct wkim_session {
     bool tells_written;
     size_t draining;             /* bytes of current, under the lock */
     uint32_t in_held;            /* memory of in, counted while it is no client yet */
+    uint32_t in_queued;          /* the same for a user, beyond one piece */
     bool posted;                 /* notification under way */
     bool started, ended, closing, starved;
     bool tell_drained;           /* the shard is to flush again when `out` is taken */
@@ -56,6 +57,20 @@ static void foreign_hold_in(struct wkim_session *s)
     if (n != s->in_held)
         atomic_fetch_add(&s->node->limits.held, (uint64_t)n - s->in_held);
     s->in_held = n;
+
+    const bool user = s->in_max == wk_quotas[WK_CLASS_USER].input_bytes;
+    const uint32_t queued = user && s->in.n > WK_INPUT_PIECE ? (uint32_t)s->in.cap : 0;
+
+    if (queued != s->in_queued)
+        atomic_fetch_add(&s->node->limits.queued, (uint64_t)queued - s->in_queued);
+    s->in_queued = queued;
+}
+
+size_t wk_foreign_read_bytes(const struct wkim_node *n, size_t most)
+{
+    const uint64_t queued = atomic_load_explicit(&n->limits.queued, memory_order_relaxed);
+
+    return queued > n->limits.queued_max ? wk_quota_clamp(most, WK_INPUT_PIECE) : most;
 }
 
 /* Under the lock.  Like a socket that becomes ready, it does not end a rest of the shard. */
@@ -93,7 +108,7 @@ static void foreign_input(struct wk_conn *c, struct wk_buf *in)
     struct wkim_session *s = c->foreign;
 
     do {
-        const size_t most = wk_quota_clamp(WK_FRAME_BYTES_MAX, c->quota->parse_bytes);
+        const size_t most = wk_input_read_bytes(c, WK_FRAME_BYTES_MAX);
         const size_t n = in->n < most ? in->n : most;
         wk_conn_input(c, wk_slice(in->p, n));
         wk_buf_consume(in, n);
@@ -374,7 +389,7 @@ int wkim_session_feed(wkim_session *s, const void *p, size_t n)
     pthread_mutex_lock(&s->lock);
     if (s->ended || s->closing) {
         rc = WKIM_ESTOPPED;
-    } else if (s->in.n && s->in.n + n > s->in_max) {
+    } else if (s->in.n && s->in.n + n > wk_foreign_read_bytes(s->node, s->in_max)) {
         s->starved = true;
         rc = WKIM_EBUSY;
     } else if (wk_buf_reserve(&s->in, n) != WKIM_OK) {

@@ -106,11 +106,12 @@ static void send_go_on(struct wk_conn *c, bool its_turn)
 {
     if (c->closed)
         return;
-    if (c->paused && !c->rest.pos && c->inflight_bytes < send_bytes_max(c) / 2 &&
-        (its_turn || !wk_conn_waits(c))) {
+    if (c->paused && !c->rest.pos && wk_list_empty(&c->input_turn) &&
+        c->inflight_bytes < send_bytes_max(c) / 2 && (its_turn || !wk_conn_waits(c))) {
         c->paused = false;
         wk_session_pause(c->session, false);
         (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
+        wk_input_count(c);
     }
     /* Also off again: a SEND that was answered at once may have switched it on in between. */
     const bool reads = !wk_session_blocked(c->session) && !c->paused;

@@ -16,7 +16,7 @@
 static void socket_read_input(struct wk_conn *c)
 {
     uint8_t *buf = wk_conn_per(c)->read_buf;
-    ssize_t n = read(c->io.fd, buf, wk_quota_clamp(WK_READ_BYTES, c->quota->parse_bytes));
+    ssize_t n = read(c->io.fd, buf, wk_input_read_bytes(c, WK_READ_BYTES));
 
     if (n == 0 && c->session) /* after a half-close the client still reads this round's output */
         (void)c->tr->flush(c);

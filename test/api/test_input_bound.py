@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Thousands of senders on a node with little memory: they wait, and every message is answered.
+
+The node runs in a cgroup of the test's own, so the kernel kills it if it takes too much.
+With --long, the limit is 512 MiB and there are 2,000 senders.
+"""
+import os
+import pathlib
+import subprocess
+import sys
+import unittest
+
+import server as srv
+import wkproto
+
+LONG = "--long" in sys.argv
+LOAD = os.environ.get("WKIM_LOAD", srv.ROOT / "build" / "wkload")
+MEMORY_MIB, SENDERS = (512, 2000) if LONG else (192, 800)
+
+
+def new_cgroup():
+    """Returns a new cgroup below this process's own, and the name of its memory limit."""
+    for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines():
+        _, controllers, path = line.split(":", 2)
+        if "memory" in controllers.split(","):
+            return pathlib.Path(f"/sys/fs/cgroup/memory{path}/wkim-test-{os.getpid()}"), "memory.limit_in_bytes"
+    return pathlib.Path(f"/sys/fs/cgroup/wkim-test-{os.getpid()}"), "memory.max"
+
+
+@srv.privileged
+class SmallNode(unittest.TestCase):
+    def setUp(self):
+        group, limit = new_cgroup()
+        group.mkdir()
+        self.addCleanup(group.rmdir)
+        (group / limit).write_text(str(MEMORY_MIB << 20))
+        enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(group)]
+        self.server = srv.Server({"cluster": {"slotCount": 8}}, prefix=enter, files=16384)
+        self.addCleanup(self.server.close)
+        self.server.start()
+
+    def burst(self, listener, senders, window, size):
+        done = subprocess.run(
+            [LOAD, "pairs", f"--{listener}", f"127.0.0.1:{self.server.ports[listener]}", "--pairs", str(senders), "--window", str(window),
+             "--size", str(size), "--warmup", "0", "--duration", "0.5", "--drain", "600", "--no-encrypt", "--quiet"],
+            capture_output=True, text=True, timeout=900, check=False)
+        self.assertTrue(self.server.alive(), "the kernel has killed the node")
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def test_a_burst_over_tcp(self):
+        self.burst("tcp", SENDERS, 64, 4096)
+
+    def test_a_burst_over_websocket(self):
+        self.burst("ws", SENDERS, 64, 4096)
+
+    def test_incomplete_frames_that_fill_the_bound_hold_up_nobody_for_good(self):
+        stuck = [wkproto.Client(self.server.tcp, f"stuck{i}") for i in range(MEMORY_MIB // 12)]
+        for client in stuck:
+            self.addCleanup(client.close)
+            client.raw(b"\x30\xff\xff\x3f" + bytes(900_000))  # a SEND of 1 MiB that never ends
+        ann = wkproto.Client(self.server.tcp, "ann")
+        self.addCleanup(ann.close)
+        for size in (10, 300_000, 10):
+            self.assertEqual(ann.say("bob", 1, bytes(size), wait=60)["reasonCode"], 1)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[word for word in sys.argv if word != "--long"])

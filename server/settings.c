@@ -68,6 +68,20 @@ static void settings_check_import(const wkim_config *cfg, struct wk_settings_pro
     wk_settings_report(p, 1, text);
 }
 
+/* These keys send events to the callbacks of an embedding program, and the server has none. */
+static void settings_check_callbacks(const wkim_config *cfg, struct wk_settings_problems *p)
+{
+    static const char *const keys[] = { "webhook.inProcess", "webhook.inProcessEvents",
+                                        "push.inProcess", "datasource.inProcess" };
+    char text[120];
+
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        (void)snprintf(text, sizeof(text), "config: %s: only for programs that embed a node", keys[i]);
+        if (wkim_config_int(cfg, keys[i]) || wkim_config_list(cfg, keys[i], 0, NULL))
+            wk_settings_report(p, 1, text);
+    }
+}
+
 wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settings_problems *p)
 {
     wkim_config *cfg;
@@ -83,16 +97,19 @@ wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settin
 wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_problems *p)
 {
     const bool listens = o->command == WK_COMMAND_SERVE || o->command == WK_COMMAND_CHECK;
+    const bool checks = o->command == WK_COMMAND_CHECK;
     const uint32_t flags = WKIM_LOAD_ENV | (o->ignore_missing ? WKIM_LOAD_OPTIONAL : 0) |
-                           (o->command == WK_COMMAND_CHECK ? WKIM_LOAD_ALL_CERTIFICATES : 0) |
+                           (checks ? WKIM_LOAD_ALL_CERTIFICATES | WKIM_LOAD_FOR_SERVICE : 0) |
                            (listens ? 0 : WKIM_LOAD_NO_CERTIFICATES);
     wkim_config *cfg = wk_settings_from_flags(o, p);
 
     if (!cfg)
         return NULL;
     (void)wkim_config_load(cfg, o->config, flags, wk_settings_report, p);
-    if (o->command == WK_COMMAND_SERVE)
+    if (listens) {
         settings_check_import(cfg, p);
+        settings_check_callbacks(cfg, p);
+    }
     return cfg;
 }
 

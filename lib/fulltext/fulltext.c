@@ -28,6 +28,13 @@ int wk_fulltext_scrub(void *fulltext, wkim_error *err)
     return ok ? WKIM_OK : wk_fail(err, WKIM_EIO, "cannot delete %.150s", f->path);
 }
 
+int wk_fulltext_check(const wkim_config *cfg)
+{
+    if (wkim_config_list(cfg, "search.fields", 0, NULL) > FT_FIELDS_MAX)
+        return wk_refuse(WKIM_ECONFIG, "search.fields: more than %d fields", FT_FIELDS_MAX);
+    return WKIM_OK;
+}
+
 static int fulltext_configure(struct wk_fulltext *f, const wkim_config *cfg)
 {
     char *data = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
@@ -39,8 +46,8 @@ static int fulltext_configure(struct wk_fulltext *f, const wkim_config *cfg)
         wkim_config_int(cfg, "datasource.membersOn") &&
         (*wkim_config_get(cfg, "datasource.addr") || wkim_config_int(cfg, "datasource.inProcess"));
     f->n_fields = wkim_config_list(cfg, "search.fields", 0, f->fields);
-    if (f->n_fields > FT_FIELDS_MAX)
-        return wk_refuse(WKIM_ECONFIG, "search.fields: more than %d fields", FT_FIELDS_MAX);
+    if (wk_fulltext_check(cfg) != WKIM_OK)
+        return WKIM_ECONFIG;
     for (size_t i = 1; i < f->n_fields; i++)
         (void)wkim_config_list(cfg, "search.fields", i, &f->fields[i]);
     if (!f->n_fields) {

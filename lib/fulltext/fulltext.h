@@ -9,6 +9,8 @@ struct wk_log;
 
 enum wk_fulltext_trouble { WK_FULLTEXT_WELL, WK_FULLTEXT_NO_SPACE, WK_FULLTEXT_FAILING };
 
+/* WKIM_ECONFIG, with the cause in wkim_last_error, if wk_fulltext_new would refuse cfg. */
+int wk_fulltext_check(const wkim_config *cfg);
 /* Borrows its arguments.  Without search.on, *out is NULL and an earlier index is deleted. */
 int wk_fulltext_new(struct wk_fulltext **out, wkim_node *node, const wkim_config *cfg,
                     const struct wk_log *log);

@@ -129,11 +129,20 @@ static void stream_streams_free(struct wk_streams *s)
     wk_free(s);
 }
 
+int wk_streams_check(const wkim_config *cfg)
+{
+    if (wkim_config_int(cfg, "wsCompression") && !wk_ws_deflate_available())
+        return wk_refuse(WKIM_ECONFIG, "wsCompression: this libwebsockets has no extensions");
+    return WKIM_OK;
+}
+
 int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config *cfg,
                      const struct wk_trust *trust, wkim_error *err)
 {
-    if (wkim_config_int(cfg, "wsCompression") && !wk_ws_deflate_available())
-        return wk_fail(err, WKIM_ECONFIG, "wsCompression: this libwebsockets has no extensions");
+    if (wk_streams_check(cfg) != WKIM_OK) {
+        *err = *wkim_last_error();
+        return WKIM_ECONFIG;
+    }
     const size_t set = (size_t)wkim_config_int(cfg, "limits.wsThreads");
     const size_t n = set ? set : wk_thread_counts(wk_host_limits()).streams;
     struct wk_streams *s = wk_calloc(1, sizeof(*s));

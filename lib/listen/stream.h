@@ -21,5 +21,7 @@ void wk_streams_take(struct wk_streams *s, int fd, SSL_CTX *tls, enum wkim_liste
 void wk_streams_closing(struct wk_streams *s); /* WebSockets now close with 1001 */
 /* Waits for closing handshakes, two seconds at most.  Before wkim_node_free.  NULL allowed. */
 void wk_streams_stop(struct wk_streams *s);
+/* WKIM_ECONFIG, with the cause in wkim_last_error, if wk_streams_start would refuse cfg. */
+int wk_streams_check(const wkim_config *cfg);
 
 #endif

@@ -1,5 +1,7 @@
 /* The providers of addresses that are built in: static, seed, dns.  Items of their keys are
  * "[id@]host[:port]"; the form was checked when the key was set. */
+#include "link/link.h"
+#include "node/seeds.h"
 #include "node/discovery.h"
 #include <netdb.h>
 #include <stdio.h>
@@ -118,6 +120,13 @@ static const char *providers_missing_registry(struct wkim_node *n)
             return registries[r][1];
     }
     return NULL;
+}
+
+int wk_seeds_check(const wkim_config *cfg)
+{
+    if (wkim_config_list(cfg, "cluster.seed", 0, NULL) > WK_LINK_SEEKS_MAX)
+        return wk_refuse(WKIM_ECONFIG, "cluster.seed: at most %u addresses", WK_LINK_SEEKS_MAX);
+    return WKIM_OK;
 }
 
 int wk_providers_add(struct wkim_node *n, struct wkim_error *err)

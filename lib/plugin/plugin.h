@@ -13,6 +13,8 @@ struct wk_plugins;
 /* Before the node starts.  Borrows node and cfg.  Call wk_plugins_free also after a failure. */
 int wk_plugins_new(struct wk_plugins **out, wkim_node *node, const wkim_config *cfg,
                    struct wk_out_tls *tls);
+/* WKIM_ECONFIG, with the cause in wkim_last_error, if wk_plugins_new would refuse cfg. */
+int wk_plugins_check(const wkim_config *cfg);
 /* Once the node is ready.  WKIM_EAGAIN: installed plugins are still starting, so call it again; it
  * gives them 3 seconds in all.  An unusable socket or folder is logged and is no failure. */
 int wk_plugins_start(struct wk_plugins *h, int wait_ms);

@@ -193,6 +193,13 @@ static void send_on_offer(wkim_reply *offer)
     plugin_post(h, &chain->job);
 }
 
+int wk_plugins_check(const wkim_config *cfg)
+{
+    if (wkim_config_list(cfg, "plugin.required", 0, NULL) > REQUIRED_MAX)
+        return wk_refuse(WKIM_ECONFIG, "plugin.required: at most %d plugins", REQUIRED_MAX);
+    return WKIM_OK;
+}
+
 int plugin_send_install(struct wk_plugins *h)
 {
     h->send_timeout_ms = (uint32_t)wkim_config_int(h->config, "plugin.timeout");
@@ -203,8 +210,8 @@ int plugin_send_install(struct wk_plugins *h)
     const char *no;
     const size_t required = wkim_config_list(h->config, "plugin.required", 0, &no);
 
-    if (required > REQUIRED_MAX)
-        return wk_refuse(WKIM_ECONFIG, "plugin.required: at most %d plugins", REQUIRED_MAX);
+    if (wk_plugins_check(h->config) != WKIM_OK)
+        return WKIM_ECONFIG;
     const int rc = wk_stage_install(h->node, WK_SEND_STAGE_PLUGINS, NULL, &options, 0);
 
     h->send_required = required != 0;

@@ -21,7 +21,8 @@ struct wk_registry_driver {
     const char *name;
     const char *key; /* the configuration key that enables it */
     size_t state_bytes;
-    /* Checks the configuration without using the network.  `state` is zeroed. */
+    /* Checks the configuration without using the network or acquiring anything.
+     * `state` is zeroed. */
     int (*init)(void *state, struct wk_registry_host *host);
     /* Registers this node, appends "host[:port]" of all nodes to the array, and watches them. */
     int (*sync)(void *state, json_t *addresses);

@@ -130,12 +130,30 @@ static void *registry_run(void *user)
     return NULL;
 }
 
+static const struct wk_registry_driver *const drivers[] = { &wk_registry_etcd,
+                                                            &wk_registry_kubernetes,
+                                                            &wk_registry_zookeeper, NULL };
+
+int wk_registry_check(const wkim_config *config)
+{
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && drivers[i]; i++) {
+        if (!*wkim_config_get(config, drivers[i]->key))
+            continue;
+        struct wk_registry_host host = { .config = config, .credentials = config };
+        void *state = wk_calloc(1, drivers[i]->state_bytes);
+
+        rc = state ? drivers[i]->init(state, &host)
+                   : wk_refuse(WKIM_ENOMEM, "%s: out of memory", drivers[i]->key);
+        wk_free(state);
+    }
+    return rc;
+}
+
 int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config *config,
                     const struct wk_log *log, struct wk_out_tls *tls)
 {
-    static const struct wk_registry_driver *const drivers[] = { &wk_registry_etcd,
-                                                                &wk_registry_kubernetes,
-                                                                &wk_registry_zookeeper, NULL };
     int rc = WKIM_OK;
 
     *out = NULL;

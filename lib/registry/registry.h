@@ -9,6 +9,8 @@
 struct wk_out_tls;
 struct wk_registry; /* a list; NULL: none is configured */
 
+/* WKIM_ECONFIG, with the cause in wkim_last_error, if wk_registry_new would refuse config. */
+int wk_registry_check(const wkim_config *config);
 /* Call before the node starts.  The arguments are borrowed.  Free *out also after an error. */
 int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config *config,
                     const struct wk_log *log, struct wk_out_tls *tls);

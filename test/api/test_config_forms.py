@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -25,6 +26,66 @@ class Forms(unittest.TestCase):
 
     def expect(self, text, *lines, **env):
         self.assertEqual(set(lines) - set(self.check(text, **env).splitlines()), set())
+
+    def test_defaults_give_way_to_keys_that_are_set(self):
+        self.expect("mode: release", "limits.sendPerSecond: 0  # default", "tokenAuthOn: false  # default")
+        self.expect("defaults: 0.6", "limits.sendPerSecond: 50  # default", "tokenAuthOn: true  # default",
+                    "clients.channelTypes: 1 2  # default")
+        self.expect("limits: {sendPerSecond: 0}\ndefaults: 0.6\nclients: {channelTypes: [9]}\nproxyProtocol: {trusted: []}",
+                    "limits.sendPerSecond: 0", "clients.channelTypes: 9", "proxyProtocol.trusted: ")
+        self.expect("defaults: 0.6", "clients.channelTypes:   # default", "demo.on: true  # default", WK_DEFAULTS="0.5")
+        self.assertIn("defaults", self.check("defaults: 0.7", code=78))
+
+    def test_a_value_can_come_from_a_file(self):
+        with tempfile.NamedTemporaryFile() as file:
+            path = pathlib.Path(file.name)
+            for content in (b"eu-1", b"eu-1\n", b"\xef\xbb\xbfeu-1\r\n", "eu-1\r\n".encode("utf-16")):
+                path.write_bytes(content)
+                self.expect("cluster: {zone: other}", "cluster.zone: eu-1", WK_CLUSTER_ZONE_FILE=file.name)
+            path.write_text("10.0.0.1\n10.0.0.2\n")
+            self.expect("", "proxyProtocol.trusted: 10.0.0.1 10.0.0.2", WK_PROXYPROTOCOL_TRUSTED_FILE=file.name)
+            self.assertIn("more than one line", self.check("", code=78, WK_MANAGERTOKEN_FILE=file.name))
+            self.assertIn("keep one", self.check("", code=78, WK_MANAGERTOKEN_FILE=file.name, WK_MANAGERTOKEN="x"))
+            path.write_text("\n")
+            self.assertIn("is empty", self.check("", code=78, WK_MANAGERTOKEN_FILE=file.name))
+            self.check("", WK_PREVIOUSMANAGERTOKEN_FILE=file.name)
+        self.assertIn("No such file", self.check("", code=78, WK_MANAGERTOKEN_FILE=file.name))
+
+    def test_a_token_from_a_file_closes_the_api_and_is_reloaded(self):
+        with tempfile.NamedTemporaryFile() as file:
+            server = srv.Server(environment={"WK_MANAGERTOKEN_FILE": file.name})
+            self.addCleanup(server.close)
+
+            def statuses():
+                return [server.call("GET", "/route", headers={"token": token})[0] for token in ("", "first", "second")]
+
+            pathlib.Path(file.name).write_text("first\n")
+            server.start()
+            self.assertEqual(statuses(), [401, 200, 401])
+            pathlib.Path(file.name).write_text("second\n")
+            server.process.send_signal(signal.SIGHUP)
+            srv.eventually(lambda: self.assertEqual(statuses(), [401, 401, 200]))
+
+    def test_check_config_refuses_what_the_start_refuses(self):
+        many = ",".join(f"127.0.0.{i}" for i in range(1, 100))
+        for setting, *more in (
+                ["cluster.discovery.zookeeper.servers=127.0.0.1:1", "cluster.discovery.zookeeper.path=relative"],
+                ["cluster.discovery.etcd.prefix=/", "cluster.discovery.etcd.endpoints=http://127.0.0.1:1"],
+                ["cluster.discovery.kubernetes.service=Not_A_Name", "cluster.discovery.kubernetes.namespace=im",
+                 "cluster.discovery.kubernetes.apiUrl=https://127.0.0.1:1"],
+                [f"cluster.seed={many}"], [f"search.fields={many}"], [f"plugin.required={many}"],
+                ["webhook.inProcess=true"], ["push.inProcess=true"], ["datasource.inProcess=true"],
+                ["logger.dir=/dev/null/logs"]):
+            with self.subTest(setting[:50]):
+                words = [word for one in (setting, *more, "cluster.joinToken=0123456789abcdef") for word in ("--set", one)]
+                named = setting.split("=")[0].removesuffix(".servers")
+                self.assertIn(f"config: {named}", self.check("", *words, code=78))
+                server = srv.Server()
+                self.addCleanup(server.close)
+                start = subprocess.run([srv.PROGRAM, "--config", server.config, *words], capture_output=True, text=True,
+                                       timeout=60, check=False)
+                self.assertNotEqual(start.returncode, 0)
+                self.assertIn(named, start.stdout + start.stderr)
 
     def test_aliases_of_mappings_values_and_lists(self):
         self.expect("demo: &off\n  on: false\nmanager: *off", "manager.on: false")

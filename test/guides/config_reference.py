@@ -25,16 +25,20 @@ The first of these sources that sets a key wins:
 |---|---|
 | Command line | `--set cluster.nodeId=2` |
 | Environment | `WK_CLUSTER_NODEID=2` |
+| A file that a variable names | `WK_MANAGERTOKEN_FILE=/run/secrets/token` |
 | File, given by `--config wk.yaml` | `cluster: {nodeId: 2}` |
 | Default | See below, or the annotated [wk.yaml](../server/wk.yaml) |
 
 Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, and sizes as
 `1048576`, `64KB` or `16MiB`. Outside the file, separate list items with spaces or commas.
 
-`wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source. It loads every
-certificate file as the start does. They must be PEM, and keys must have no passphrase.
+`wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source. It refuses what the
+start would refuse, and loads every certificate file. They must be PEM, and keys must have no passphrase.
 Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-the-configuration).
 
+- `_FILE` works after the variable of any key, and is meant for secrets. The file holds the value on one line, or a list's
+  items on several. A reload reads it again. It is an error if the file is missing or empty, or if the plain variable is
+  set too. Only the files of `previous` secrets and of `files.s3.sessionToken` may be empty.
 - YAML aliases and merge keys work, up to depth 16 and 100,000 expanded keys and values. Define
   each anchor once. Numbers can also be written as `100_000`, `1e+06` or `0x10`.
 - An invalid value in the file or environment is an error only if it wins and its key has an effect.

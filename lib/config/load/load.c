@@ -141,14 +141,8 @@ static void load_check_jwt_keys(const wkim_config *cfg, struct wk_problems *p)
     im_verifier_free(verifier);
 }
 
-int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
-                     wkim_config_report_fn report, void *user)
+void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct wk_problems *p)
 {
-    struct wk_problems problems = {.report = report, .user = user}, *p = &problems;
-
-    if (!cfg || (flags & ~(uint32_t)(WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL |
-                                     WKIM_LOAD_NO_CERTIFICATES | WKIM_LOAD_ALL_CERTIFICATES)))
-        return wk_refuse(WKIM_EINVAL, "the configuration is NULL, or a flag is unknown");
     if (path && *path)
         wk_config_file(cfg, path, (flags & WKIM_LOAD_OPTIONAL) != 0, p);
     if (flags & WKIM_LOAD_ENV)
@@ -158,6 +152,8 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     load_check_hosts(cfg, p);
     load_check_folder(cfg, "rootDir", p);
     load_check_folder(cfg, "dataDir", p);
+    if (flags & WKIM_LOAD_FOR_SERVICE && *wkim_config_get(cfg, "logger.dir") == '/')
+        load_check_folder(cfg, "logger.dir", p);
     load_check_version_2(cfg, path, p);
     load_check_version_3(cfg, "rootDir", p);
     load_check_version_3(cfg, "dataDir", p);
@@ -168,5 +164,4 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     if (!(flags & WKIM_LOAD_NO_CERTIFICATES))
         wk_tls_check(cfg, flags & WKIM_LOAD_ALL_CERTIFICATES, p);
     load_check_jwt_keys(cfg, p);
-    return p->errors ? wk_refuse(WKIM_ECONFIG, "%s", p->first.text) : WKIM_OK;
 }

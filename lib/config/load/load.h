@@ -6,6 +6,8 @@
 
 #include "config/load/problems.h"
 
+/* load.c: all sources in their order, and the checks of wkim_config_load that need no service. */
+void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct wk_problems *p);
 /* yaml.c and env.c: one source each */
 void wk_config_file(wkim_config *cfg, const char *path, int ignore_missing, struct wk_problems *p);
 void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problems *p);

@@ -100,7 +100,7 @@ static int main_run(struct server *s, int argc, char **argv)
         return rc ? rc : wk_upgrade(s->config);
     case WK_COMMAND_VERIFY:
         rc = main_judge(s);
-        return rc ? rc : wk_verify_command(s->config);
+        return rc ? rc : wk_verify_command(s->config, s->options->merge);
     case WK_COMMAND_BACKUP:
         rc = main_judge(s);
         return rc ? rc : wk_backup_command(s->config, s->options);

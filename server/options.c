@@ -66,7 +66,8 @@ static const struct {
     {"dry-run", 0, 0, O_DRY_RUN, "           import, export: read and count, write nothing"},
     {"follow", 0, 0, O_FOLLOW,
      "           import: copy while the old server runs, the rest once it has stopped"},
-    {"merge", 0, 0, O_MERGE, "           import: into a node that has data already"},
+    {"merge", 0, 0, O_MERGE,
+     "           import: into a node that has data; verify: merge replicas that differ"},
     {"lossy", 0, 0, O_LOSSY,
      "           import: skip missing data; repair-data: allow a cluster member"},
     {"partial", 0, 0, O_PARTIAL,
@@ -354,7 +355,7 @@ static int options_check_command(const struct wk_options *o)
                {"--daemon", o->daemon, o->command != WK_COMMAND_INIT},
                {"--partial", o->partial, o->command == WK_COMMAND_BACKUP && *o->word != '-'},
                {"--dedup", o->dedup, o->command == WK_COMMAND_BACKUP && *o->word == '-'},
-               {"--merge", o->merge, imports},
+               {"--merge", o->merge, imports || o->command == WK_COMMAND_VERIFY},
                {"--out", o->out != NULL, exports || o->command == WK_COMMAND_INIT},
                {"--since", o->since != NULL, exports}};
 

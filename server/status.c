@@ -73,7 +73,7 @@ static int status_forbids_restart(const json_t *problem)
         "node_duplicate", "join_token_differs",
         "node_offline", "figures_missing", "controller_leaderless", "disk_slow",
         "acks_slow",    "delivery_behind", "connections_refused",   "logins_failing",
-        "link_down",    "node_stalled",
+        "link_down",    "node_stalled", "replicas_behind",
     };
     const char *key = status_text(problem, "key"), *severity = status_text(problem, "severity");
 

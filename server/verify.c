@@ -1,17 +1,21 @@
-/* `wkim-server verify`: starts a verification pass on the running server. */
+/* `wkim-server verify`: starts a verification pass or a merge on the running server. */
 #include "server.h"
 
 #include <jansson.h>
 #include <stdio.h>
 
-int wk_verify_command(const wkim_config *cfg)
+int wk_verify_command(const wkim_config *cfg, int merge)
 {
     json_t *answer = NULL;
-    const int rc = wk_ask(cfg, "/cluster/verify", "{}", &answer);
+    const int rc = wk_ask(cfg, merge ? "/cluster/verify/merge" : "/cluster/verify", "{}", &answer);
 
     if (rc != 0)
         return rc < 0 ? 2 : 1;
     json_decref(answer);
-    puts("the check has started: GET /cluster/verify shows its progress, and `status` any damage");
+    if (merge)
+        puts("slots that differ or have rows set aside are being merged: `status` shows the result");
+    else
+        puts("the check has started: GET /cluster/verify shows its progress, and `status` any "
+             "damage");
     return 0;
 }

@@ -4,6 +4,7 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/rank.h"
 #include "cluster/repair.h"
 
 /* Where the bytes of an entry come from: the proposal that still waits, or the log. */
@@ -171,7 +172,7 @@ static void apply_answer(struct wk_slot *s, struct wk_pending *p)
 
 /* The first entry of our own term is applied: everything before it is, too.  In front of an entry
  * that cannot be applied reads are answered from the state so far. */
-static void apply_maybe_serve(struct wk_slot *s)
+void wk_slot_maybe_serve(struct wk_slot *s)
 {
     const struct wk_slot_machine *m = s->machine;
     struct wk_raft_status st;
@@ -180,6 +181,9 @@ static void apply_maybe_serve(struct wk_slot *s)
         return;
     wk_raft_status(s->raft, &st);
     if (s->applied_term != st.term && !s->bad.index)
+        return;
+    s->standing.yields = !wk_rank_may_serve(s);
+    if (s->standing.yields)
         return;
     s->serving = s->state != NULL;
     if (s->serving)
@@ -289,7 +293,7 @@ static void apply_finish_slot(struct wk_slot *s, int rc, const char *reason)
     }
     ev.u.applied = s->round_to;
     rc = wk_raft_step(s->raft, &ev);
-    apply_maybe_serve(s);
+    wk_slot_maybe_serve(s);
     wk_slot_count(s);
     while (!wk_list_empty(&s->pending)) {
         struct wk_pending *p = WK_CONTAINER(s->pending.next, struct wk_pending, link);

@@ -7,6 +7,7 @@
 #include "base/cursor.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cluster/rank.h"
 #include "store/key.h"
 #include "store/part.h"
 
@@ -23,7 +24,11 @@ enum item {
     ITEM_QUESTION, /* u16 asker, u16 leader, u8 column, key.  From the number on: WK_SLOT_CHECK */
     ITEM_CHECKSUM, /* u32 code, u64 hash, u64 bytes, wk_checksum.next */
     ITEM_REFUSED,  /* u32 code, from the leader */
-    ITEM_DIFFERS   /* the receiver's replica */
+    ITEM_DIFFERS,  /* the receiver's replica */
+    /* Release 0.5.0 ignores the rest. */
+    ITEM_ASK_REPLICA,
+    ITEM_REPLICA, /* u8 whether it has merged the asker's rows, then as ITEM_LEADER */
+    ITEM_LOSSY    /* the receiver's replica may lack rows that the sender has */
 };
 
 struct question {
@@ -100,7 +105,8 @@ static void checksum_on_answer(struct wk_verify *v, uint16_t node, wkim_slice by
         checksum_note(q, node, &in);
     } else if (wanted && kind == ITEM_REFUSED) {
         q->code = (int32_t)wk_cursor_u32(&in);
-    } else if (wanted && kind == ITEM_LEADER) {
+    } else if (wanted && (kind == ITEM_LEADER || kind == ITEM_REPLICA)) {
+        q->included = kind == ITEM_REPLICA && wk_cursor_u8(&in);
         q->leader.from = wk_cursor_u64(&in);
         q->leader.index = wk_cursor_u64(&in);
         q->leader.term = wk_cursor_u64(&in);
@@ -219,6 +225,12 @@ static int checksum_begin(struct wk_slot *s, const struct question *q)
     return rc;
 }
 
+/* Such a replica has no say: it is neither a source nor part of a majority. */
+static bool checksum_lacks_rows(const struct wk_slot *s)
+{
+    return s->repair.unreadable || s->standing.lossy.is;
+}
+
 void wk_checksum_applied(struct wk_slot *s)
 {
     const struct wk_cluster *c = s->cluster;
@@ -228,7 +240,7 @@ void wk_checksum_applied(struct wk_slot *s)
     while (c->verify && c->wire && checksum_decode(&q, wk_cursor_str(&all))) {
         if (c->refusing || !checksum_reaches(c, q.asker))
             continue;
-        const int rc = s->repair.unreadable ? WKIM_ECORRUPT : checksum_begin(s, &q);
+        const int rc = checksum_lacks_rows(s) ? WKIM_ECORRUPT : checksum_begin(s, &q);
         if (rc != WKIM_OK)
             checksum_fail(s, &q, ITEM_CHECKSUM, rc);
     }
@@ -253,7 +265,7 @@ static void checksum_on_question(struct wk_slot *s, wkim_slice bytes)
 
     if (!checksum_decode(&q, bytes))
         return;
-    if (s->seed || s->repair.unreadable || s->trouble.code == WKIM_ECORRUPT)
+    if (s->seed || checksum_lacks_rows(s) || s->trouble.code == WKIM_ECORRUPT)
         checksum_fail(s, &q, ITEM_CHECKSUM, WKIM_ECORRUPT); /* it may never apply the question */
     if (q.leader != s->cluster->opt.node_id)
         return;
@@ -273,6 +285,32 @@ static void checksum_on_question(struct wk_slot *s, wkim_slice bytes)
     wk_slot_propose(s, call);
 }
 
+static void checksum_tell_position(struct wk_slot *s, const struct question *q, enum item kind)
+{
+    const bool settled = s->raft && !s->seed && (s->leading || !s->apply_to);
+
+    if (kind == ITEM_LEADER ? !s->led : !settled) {
+        checksum_fail(s, q, ITEM_REFUSED, kind == ITEM_LEADER ? WKIM_ENOTLEADER : WKIM_EAGAIN);
+        return;
+    }
+    struct wk_buf b = checksum_item(kind, q->number);
+
+    if (kind == ITEM_REPLICA)
+        wk_buf_u8(&b, wk_lossy_has(&s->standing.lossy, q->asker));
+    wk_buf_u64(&b, s->member);
+    wk_buf_u64(&b, s->applied);
+    wk_buf_u64(&b, s->applied_term);
+    wk_raft_conf_encode(&b, &s->conf);
+    checksum_reply(s, q->asker, &b);
+}
+
+void wk_checksum_tell_lossy(struct wk_slot *s, uint16_t node)
+{
+    struct wk_buf b = checksum_item(ITEM_LOSSY, 0);
+
+    checksum_reply(s, node, &b);
+}
+
 static void checksum_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
@@ -287,18 +325,12 @@ static void checksum_receive(struct wk_cluster *c, uint32_t slot, uint16_t node,
     } else if (kind == ITEM_DIFFERS) {
         if (s->repair.finding == WK_FINDING_NONE)
             s->repair.accused = true;
-    } else if (kind != ITEM_ASK_LEADER) {
-        checksum_on_answer(c->verify, node, bytes);
-    } else if (!s->led) {
-        checksum_fail(s, &q, ITEM_REFUSED, WKIM_ENOTLEADER);
+    } else if (kind == ITEM_LOSSY) {
+        wk_lossy_declare(s);
+    } else if (kind == ITEM_ASK_LEADER || kind == ITEM_ASK_REPLICA) {
+        checksum_tell_position(s, &q, kind == ITEM_ASK_LEADER ? ITEM_LEADER : ITEM_REPLICA);
     } else {
-        struct wk_buf b = checksum_item(ITEM_LEADER, q.number);
-
-        wk_buf_u64(&b, s->member);
-        wk_buf_u64(&b, s->applied);
-        wk_buf_u64(&b, s->applied_term);
-        wk_raft_conf_encode(&b, &s->conf);
-        checksum_reply(s, node, &b);
+        checksum_on_answer(c->verify, node, bytes);
     }
 }
 
@@ -390,16 +422,30 @@ static int checksum_inquire(struct wk_slot *s, struct mail *m, uint64_t wait_ms)
     return rc == WKIM_OK ? q->code : rc;
 }
 
-int wk_checksum_ask_leader(struct wk_slot *s, struct wk_raft_snapshot_req *out)
+static int checksum_ask_position(struct wk_slot *s, uint64_t member, enum item kind,
+                                 struct wk_raft_snapshot_req *out)
 {
     const struct wk_inquiry *q = &s->cluster->verify->inquiry;
-    const uint64_t leader = wk_route_node(wk_route(s));
 
-    if (!leader || !checksum_reaches(s->cluster, (uint16_t)leader))
+    if (!member || !checksum_reaches(s->cluster, wk_member_node(member)))
         return WKIM_ENOLEADER;
-    struct mail m = { &leader, 1, checksum_item(ITEM_ASK_LEADER, q->number + 1) };
+    struct mail m = { &member, 1, checksum_item(kind, q->number + 1) };
     const int rc = checksum_inquire(s, &m, LEADER_MS);
     *out = q->leader;
+    return rc;
+}
+
+int wk_checksum_ask_leader(struct wk_slot *s, struct wk_raft_snapshot_req *out)
+{
+    return checksum_ask_position(s, wk_route_node(wk_route(s)), ITEM_ASK_LEADER, out);
+}
+
+int wk_checksum_ask_replica(struct wk_slot *s, uint64_t member, struct wk_raft_snapshot_req *out,
+                            bool *included)
+{
+    const int rc = checksum_ask_position(s, member, ITEM_ASK_REPLICA, out);
+
+    *included = s->cluster->verify->inquiry.included;
     return rc;
 }
 
@@ -454,17 +500,19 @@ int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table
 
     if (rc != WKIM_OK)
         return rc;
-    /* The second of two nodes may stay a learner.  Its copy counts when it asks itself. */
+    const uint8_t n_voters = asked->n_voters;
     for (uint8_t i = 0; i < asked->n_learners && asked->n_voters < WK_RAFT_PEERS_MAX; i++)
-        if (wk_member_node(asked->learners[i]) == s->cluster->opt.node_id)
-            asked->voters[asked->n_voters++] = asked->learners[i];
+        asked->voters[asked->n_voters++] = asked->learners[i];
     *r = (struct wk_comparison){ .conf = *asked };
     for (uint8_t i = 0; i < r->conf.n_voters; i++) {
         const uint16_t node = wk_member_node(r->conf.voters[i]);
 
         r->all |= 1u << i;
         r->self |= (uint32_t)(node == s->cluster->opt.node_id) << i;
-        r->read |= (uint32_t)checksum_reaches(s->cluster, node) << i;
+        if (wk_standing_of(s, r->conf.voters[i]).standing == WK_REPLICA_NONE)
+            damaged |= 1u << i;
+        else
+            r->read |= (uint32_t)checksum_reaches(s->cluster, node) << i;
     }
     if (needs_all && r->read != r->all)
         return WKIM_EAGAIN;
@@ -481,8 +529,12 @@ int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table
             return WKIM_EAGAIN;
         from = wk_buf_slice(&sum->next);
     }
-    if (__builtin_popcount(r->equal) > r->conf.n_voters / 2 || (r->equal | damaged) == r->all)
+    /* A learner that is away does not hold up a majority of several voters. */
+    const int voters = __builtin_popcount(r->equal & ((1u << n_voters) - 1));
+    if (__builtin_popcount(r->equal) > r->conf.n_voters / 2 || (r->equal | damaged) == r->all ||
+        (voters > 1 && voters > n_voters / 2 && r->equal == r->read))
         r->good = r->equal;
+    s->repair.no_source = !r->good && r->equal != r->read;
     if (r->equal != r->read) {
         struct mail m = { r->conf.voters, r->read & ~r->good & ~r->self,
                           checksum_item(ITEM_DIFFERS, 0) };

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/path.h"
+#include "cluster/rank.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
 #include "cluster/survey.h"
@@ -223,6 +224,8 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
         rc = wk_fail(err, WKIM_EIO, "cluster: no randomness");
     if (rc == WKIM_OK)
         rc = wk_wal_writer_new(&c->writer, opt->log_fs, &wo, err);
+    if (rc == WKIM_OK && wk_standing_new(c) != WKIM_OK)
+        rc = wk_fail(err, WKIM_ENOMEM, "cluster: out of memory");
     if (rc == WKIM_OK)
         rc = wk_maintain_start(c, err);
     if (rc != WKIM_OK) {
@@ -324,6 +327,7 @@ void wk_cluster_free(struct wk_cluster *c)
     wk_vitals_free(c);
     wk_maintain_free(c);
     wk_verify_free(c);
+    wk_standing_free(c);
     wk_free(c->slots);
     wk_free(c->quiet);
     wk_free(c->runners);

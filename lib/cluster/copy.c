@@ -3,7 +3,14 @@
 #include "cluster/seed.h"
 #include <stdio.h>
 #include "base/cursor.h"
+#include "base/disk.h"
 #include "base/hash.h"
+#include "cluster/aside.h"
+#include "store/backend.h"
+#include "store/key.h"
+#include "store/part.h"
+
+#define SAME_STATE_ENTRIES 16 /* elections add entries while a slot does not serve */
 
 /* ---- the mark -------------------------------------------------------------------------------- */
 
@@ -44,6 +51,7 @@ int wk_seed_mark_invalid(struct wk_slot *s, const struct wk_raft_snapshot_req *r
     if (rc == WKIM_OK)
         rc = copy_put_mark(txn, s->id, req->index ? WK_MARK_PULLS : WK_MARK_FORGETS, req);
     wk_txn_free(txn);
+    s->standing.invalid |= rc == WKIM_OK && req->index;
     return rc;
 }
 
@@ -84,6 +92,7 @@ int wk_slot_stored(struct wk_store *s, uint32_t slot, struct wk_row_applied *out
 void wk_slot_store_alone(struct wk_txn *t, uint32_t slot, const struct wk_row_applied *at)
 {
     wk_value_delete(t, slot, WK_LIT(WK_CONF_ROW));
+    wk_lossy_put(t, slot, &(struct wk_lossy){ .is = false });
     wk_applied_put(t, slot, at);
 }
 
@@ -98,7 +107,11 @@ static int copy_start(struct wk_seed *x)
     wk_part_fini(&x->own);
     x->own.column = 0;
     x->at = (struct wk_row_applied){ 0 };
-    x->whole = x->prunes = false;
+    x->whole = x->prunes = x->merges = false;
+    struct wk_row_applied own = { 0 };
+    if (x->lossy.is)
+        (void)wk_applied_get(x->slot->cluster->opt.store, x->slot->id, &own);
+    x->applied = own.index;
     if (rc == WKIM_OK)
         wk_txn_clear(x->txn);
     if (rc == WKIM_OK)
@@ -106,32 +119,123 @@ static int copy_start(struct wk_seed *x)
     return rc == WKIM_OK ? wk_store_cut(&x->before, x->slot->cluster->opt.store, x->slot->id) : rc;
 }
 
-/* Rows of a snapshot bypass the log, so it accounts for their flush itself.  The other half of the
- * surplus is for a second transfer. */
+/* A repair may reach into the reserve: it mostly writes back a few blocks that it has just dropped,
+ * and the node cannot free space while it has the damage.  The other half is for a second transfer.
+ */
+static uint64_t copy_room(const struct wk_seed *x)
+{
+    const struct wk_space_usage disk = wk_space_measure(x->slot->cluster);
+    const uint64_t floor = wk_disk_floor(disk.reserve) * 3 / 4;
+
+    if (x->repairs && x->slot->repair.lost_blocks && disk.total)
+        return disk.free > floor ? (disk.free - floor) / 2 : 0;
+    return disk.surplus / 2;
+}
+
+/* Rows of a snapshot bypass the log, so it accounts for their flush itself. */
 static bool copy_fits(struct wk_seed *x, size_t bytes)
 {
     struct wk_cluster *c = x->slot->cluster;
 
     if (!bytes || x->slot->id == WK_SLOT_CONTROL)
         return true;
-    if (x->unflushed && x->unflushed + bytes > wk_space_measure(c).surplus / 2 &&
+    if (x->unflushed && x->unflushed + bytes > copy_room(x) &&
         wk_store_flush(c->opt.store, NULL) == WKIM_OK)
         x->unflushed = 0;
-    if (x->unflushed + bytes > wk_space_measure(c).surplus / 2)
+    if (x->unflushed + bytes > copy_room(x))
         return false;
     x->unflushed += bytes;
     return true;
+}
+
+/* The rows that a repair or a merge takes away from one part. */
+struct removal {
+    const struct wk_seed *seed;
+    bool known_bad;      /* the replica itself has lost rows, and the source has not */
+    bool keeps_messages; /* they stay in the store */
+    bool has_messages;   /* among `rows`, and they may exist nowhere else */
+    struct wk_buf rows;
+};
+
+/* A lossy source may lack a row because it has lost it, or because a later entry has deleted it.
+ * Messages stay in either case, other rows only if there are no such entries. */
+static bool copy_keeps(void *user, uint8_t column, wkim_slice key, wkim_slice value, bool replaced)
+{
+    struct removal *r = user;
+    const struct wk_seed *x = r->seed;
+    const bool message = column == WK_COLUMN_MESSAGES;
+    const bool same_state = x->merges && x->applied && x->applied + SAME_STATE_ENTRIES >= x->at.index;
+
+    if (key.p[0] == WK_TABLE_VALUE || key.p[0] == WK_TABLE_OUTBOX)
+        return false;
+    if (!replaced && (same_state || (message && r->keeps_messages)))
+        return true;
+    if (r->known_bad ? message && !replaced : message || !replaced)
+        wk_aside_add(&r->rows, column, key, value);
+    r->has_messages |= message && !replaced && !r->known_bad;
+    return false;
+}
+
+static int copy_change(struct wk_seed *x, wkim_slice to, wkim_slice rows, struct removal *r)
+{
+    const struct wk_part_change how = { .puts = !x->prunes, .keeps = copy_keeps, .user = r };
+
+    wk_txn_clear(x->txn);
+    wk_buf_clear(&r->rows);
+    r->has_messages = false;
+    if ((!x->repairs && !x->merges) || x->slot->id == WK_SLOT_CONTROL)
+        return (x->prunes ? wk_part_prune : wk_part_write)(x->txn, x->slot->id, &x->own, to, rows);
+    return wk_part_change(x->txn, x->slot->id, &x->own, to, rows, &how);
+}
+
+static int copy_set_aside(struct wk_seed *x, const struct removal *r)
+{
+    struct wk_cluster *c = x->slot->cluster;
+
+    if ((!r->rows.n && !r->rows.oom) || !c->verify)
+        return WKIM_OK;
+    const int rc = wk_aside_save(c, x->slot->id, &r->rows, r->has_messages);
+
+    if (!x->set_aside)
+        wk_log(c->opt.log, WK_LOG_WARN, "cluster",
+               rc == WKIM_OK ? "rows_set_aside" : "rows_not_set_aside", "slot=%u code=%s",
+               x->slot->id, wkim_err_name(rc));
+    x->set_aside = true;
+    return rc;
+}
+
+/* Messages that may exist nowhere else leave the store only after they were set aside. */
+static int copy_write(struct wk_seed *x, wkim_slice to, wkim_slice rows)
+{
+    struct removal r = { .seed = x,
+                         .known_bad = !x->merges && (x->lossy.is || x->slot->repair.lost_blocks),
+                         .keeps_messages = x->merges };
+
+    x->prunes = x->prunes || (!x->repairs && !copy_fits(x, rows.n));
+    int rc = copy_change(x, to, rows, &r);
+    if (rc == WKIM_OK && x->repairs && !x->prunes && !copy_fits(x, wk_txn_bytes(x->txn))) {
+        x->prunes = true;
+        rc = copy_change(x, to, rows, &r);
+    }
+    if (rc == WKIM_OK && copy_set_aside(x, &r) != WKIM_OK && r.has_messages) {
+        r.keeps_messages = true;
+        rc = copy_change(x, to, rows, &r);
+    }
+    wk_buf_fini(&r.rows);
+    return rc == WKIM_OK ? wk_txn_commit(x->txn, NULL) : rc;
 }
 
 /* What was told becomes the part that was read. */
 static int copy_take(struct wk_seed *x)
 {
     struct wk_cursor c = wk_cursor(x->answer ? wk_blob_slice(x->answer) : wk_slice(NULL, 0));
-    const bool same = x->answer && wk_cursor_u8(&c) & WK_PART_SAME;
+    const uint8_t flags = x->answer ? wk_cursor_u8(&c) : 0;
+    const bool same = flags & WK_PART_SAME;
     wkim_slice to = wk_buf_slice(&x->own.to);
     int rc = WKIM_OK;
 
     if (x->answer) {
+        x->merges = flags & WK_PART_LOSSY;
         x->at.index = wk_cursor_u64(&c);
         x->at.term = wk_cursor_u64(&c);
         x->at.mark = wk_cursor_u64(&c);
@@ -140,12 +244,8 @@ static int copy_take(struct wk_seed *x)
         to = wk_cursor_str(&c);
     if (c.bad)
         rc = WKIM_EPROTO;
-    if (rc == WKIM_OK && !same) {
-        const wkim_slice rows = wk_cursor_rest(&c);
-        x->prunes = x->prunes || !copy_fits(x, rows.n);
-        rc = (x->prunes ? wk_part_prune : wk_part_write)(x->txn, x->slot->id, &x->own, to, rows);
-        rc = rc == WKIM_OK ? wk_txn_commit(x->txn, NULL) : rc;
-    }
+    if (rc == WKIM_OK && !same)
+        rc = copy_write(x, to, wk_cursor_rest(&c));
     if (rc == WKIM_OK && x->answer && !same && (!x->prunes || x->own.rows.n)) {
         wk_buf_clear(&x->own.to);
         wk_buf_bytes(&x->own.to, to.p, to.n);
@@ -179,6 +279,27 @@ static int copy_give_up(struct wk_seed *x)
     return wk_store_flush(s->cluster->opt.store, NULL); /* the mark comes first */
 }
 
+/* The source's mark has come with its rows.  After a merge, this copy has those of both. */
+static int copy_inherit_mark(struct wk_seed *x)
+{
+    const struct wk_cluster *c = x->slot->cluster;
+    struct wk_lossy mark;
+    const int rc = wk_lossy_get(c->opt.store, x->slot->id, &mark);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (mark.is) {
+        wk_lossy_add(&mark, wk_member_node(x->req.from));
+        for (uint8_t i = 0; i < x->lossy.n_nodes; i++)
+            wk_lossy_add(&mark, x->lossy.nodes[i]);
+        wk_lossy_add(&mark, (uint16_t)c->opt.node_id);
+        mark.lost_log = false;
+        wk_lossy_put(x->txn, x->slot->id, &mark);
+    }
+    x->lossy = mark;
+    return WKIM_OK;
+}
+
 /* The rows are complete: from here on the log has to follow them. */
 static int copy_finish(struct wk_seed *x)
 {
@@ -189,11 +310,13 @@ static int copy_finish(struct wk_seed *x)
         return copy_give_up(x);
     wk_txn_clear(x->txn);
     if (!x->req.index) {
+        x->lossy = (struct wk_lossy){ .is = false };
         wk_applied_delete(x->txn, x->slot->id);
         rc = wk_txn_commit(x->txn, NULL);
     } else if (x->at.index < x->req.index || x->at.term < x->req.term) {
         rc = WKIM_EPROTO;
-    } else if ((rc = copy_members(x, &conf)) == WKIM_OK) {
+    } else if ((rc = copy_members(x, &conf)) == WKIM_OK &&
+               (rc = copy_inherit_mark(x)) == WKIM_OK) {
         x->req.index = x->at.index;
         x->req.term = x->at.term;
         x->req.conf = conf;

@@ -23,7 +23,7 @@ struct cut {
     uint64_t index, hash;
     uint32_t step;
     int code;
-    bool same;
+    bool same, lossy;
 };
 
 struct cut_question {
@@ -59,7 +59,8 @@ static void cut_answer(struct wk_slot *s, uint16_t node, uint64_t number, uint32
     wk_buf_u64(b, number);
     wk_buf_u32(b, step);
     wk_buf_u32(b, (uint32_t)code);
-    wk_buf_u8(b, (uint8_t)((same ? WK_PART_SAME : 0) | (busy ? WK_PART_SLOWLY : 0)));
+    wk_buf_u8(b, (uint8_t)((same ? WK_PART_SAME : 0) | (busy ? WK_PART_SLOWLY : 0) |
+                           (cut && cut->lossy ? WK_PART_LOSSY : 0)));
     wk_buf_u64(b, cut ? cut->at.index : 0);
     wk_buf_u64(b, cut ? cut->at.term : 0);
     wk_buf_u64(b, cut ? cut->at.mark : 0);
@@ -75,6 +76,7 @@ static void cut_answer(struct wk_slot *s, uint16_t node, uint64_t number, uint32
 /* A source that has just started may still be applying what it once had. */
 static int cut_make(struct cut *cut)
 {
+    struct wk_lossy mark = { 0 };
     int rc = wk_store_cut(&cut->rows, cut->slot->cluster->opt.store, cut->slot->id);
 
     if (rc == WKIM_OK)
@@ -83,6 +85,9 @@ static int cut_make(struct cut *cut)
         rc = WKIM_EAGAIN; /* it is being refilled itself */
     if (rc == WKIM_OK && cut->at.index < cut->index)
         rc = WKIM_EAGAIN;
+    if (rc == WKIM_OK)
+        rc = wk_lossy_get(cut->rows, cut->slot->id, &mark);
+    cut->lossy = mark.is;
     if (rc != WKIM_OK) {
         wk_store_close(cut->rows);
         cut->rows = NULL;

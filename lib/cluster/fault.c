@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/rank.h"
 
 #define LOOK_MS 100
 #define IDLE_MS 3600000    /* nobody waits */
@@ -126,6 +127,7 @@ void wk_slot_fails(struct wk_slot *s, enum wk_cure cure, int code, const char *r
     wk_slot_trouble(s, cure, &t);
     if (cure != WK_CURE_OPEN)
         return;
+    wk_standing_update(s);
     s->leader = 0;
     if (!wk_replica_sole(s)) {
         if (s->leading)
@@ -349,7 +351,7 @@ static void fault_open_again(struct wk_slot *s)
 {
     wk_list_remove(&s->apply_link);
     s->apply_from = s->apply_to = 0;
-    s->leading = false;
+    s->leading = s->standing.yields = false;
     wk_raft_free(s->raft);
     s->raft = NULL;
     wk_replica_open(s);

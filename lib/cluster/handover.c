@@ -10,6 +10,7 @@
 #include "cluster/internal.h"
 #include "base/cores.h"
 #include "cluster/cluster.h"
+#include "cluster/rank.h"
 #include "cluster/vitals.h"
 #include "cluster/wire.h"
 
@@ -20,6 +21,7 @@
 #define STEADY_MS 60000 /* since a link to the node was last lost */
 #define SICK_TELL_MS 1000
 #define SICK_MS 3000   /* a node counts as sick after it said so; between its tries to give way */
+#define YIELD_MS 300   /* between tries to give way to a better copy */
 #define SETTLE_GAP_MS 1500 /* without a question of wk_slot_settle: the next one begins anew */
 
 /* ---- nodes whose storage fails --------------------------------------------------------------- */
@@ -53,9 +55,9 @@ static bool handover_is_sick(const struct wk_slot *s)
 /* Of this node, but for the trouble of single slots. */
 static enum wk_health handover_store_health(const struct wk_cluster *c)
 {
-    return wk_cluster_refusal(c, false) != WKIM_OK ? WK_HEALTH_FAILING
-           : wk_store_damaged(c->opt.store)               ? WK_HEALTH_DAMAGED
-                                                          : WK_HEALTH_WELL;
+    if (wk_cluster_refusal(c, false) != WKIM_OK)
+        return WK_HEALTH_FAILING;
+    return wk_store_damaged(c->opt.store) || c->lossy_slots ? WK_HEALTH_DAMAGED : WK_HEALTH_WELL;
 }
 
 /* Of this node as the leader of the slot: damage in the slot's own rows makes it fail. */
@@ -103,7 +105,7 @@ static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node,
 /* ---- one at a time --------------------------------------------------------------------------- */
 
 /* An heir that does not take over keeps calls parked for a whole election time.  One that is not
- * well must be better off than this node. */
+ * well must be better off than this node.  Its copy of the slot counts for more than that. */
 static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
 {
     const uint16_t node = wk_member_node(member);
@@ -111,6 +113,9 @@ static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
 
     if (!link || link == atomic_load(&s->cluster->stops[node]))
         return false;
+    const int better = wk_rank_compare(s, member, s->member);
+    if (better)
+        return better > 0;
     const enum wk_health health = wk_cluster_health(s->cluster, node, s->shard->now_ms);
     return health == WK_HEALTH_WELL || health < handover_slot_health(s);
 }
@@ -155,7 +160,8 @@ static uint64_t handover_find(const struct wk_slot *s, uint16_t node)
             !handover_node_stays(s, st.peers[i].id))
             continue;
         const uint64_t rank = handover_rank(s, st.peers[i].id, st.peers[i].match);
-        if (found && rank <= best)
+        const int better = found ? wk_rank_compare(s, st.peers[i].id, found) : 1;
+        if (better < 0 || (better == 0 && rank <= best))
             continue;
         found = st.peers[i].id;
         best = rank;
@@ -382,12 +388,27 @@ static void handover_relieve(struct wk_slot *s, enum wk_fitness fitness)
         s->handover.fled_ms = s->shard->now_ms;
 }
 
+/* True: a voter with a better copy can take over, and has been asked. */
+static bool handover_yield(struct wk_slot *s)
+{
+    const uint64_t heir =
+        wk_record_is_bad(wk_standing_of(s, s->member)) ? handover_find(s, 0) : 0;
+
+    if (!heir || wk_rank_compare(s, heir, s->member) <= 0)
+        return false;
+    if ((s->led ? handover_begin(s, wk_member_node(heir), true) : handover_unled(s, heir)) == WKIM_OK)
+        s->handover.fled_ms = s->shard->now_ms;
+    return true;
+}
+
 static void handover_tick_slot(struct wk_slot *s, bool sick, enum wk_fitness fitness)
 {
     const struct wk_cluster *c = s->cluster;
     const uint64_t since_ms =
         s->handover.fled_ms ? s->shard->now_ms - s->handover.fled_ms : AGAIN_MS;
 
+    if (!s->handover.heir && since_ms >= YIELD_MS && handover_yield(s))
+        return;
     if (s->handover.heir)
         handover_look(s);
     else if (atomic_load(&c->leaving) && wk_slot_settle(s, 0, c->leave_settle_ms))

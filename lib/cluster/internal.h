@@ -5,6 +5,7 @@
 #include "cluster/cluster.h"
 #include "cluster/disk_history.h"
 #include "cluster/driven.h"
+#include "cluster/lossy.h"
 #include "cluster/space.h"
 #include "cluster/watch.h"
 #include "cluster/prefetch.h"
@@ -75,11 +76,31 @@ struct wk_retire_question {
 struct wk_slot_repair {
     struct wk_buf questions; /* the WK_SLOT_CHECKs of the round under way, as strings */
     bool due, refilled;      /* is to be compared; was, since the start.  The verifier's own */
+    bool has_aside, merges;  /* aside.h; the operator has asked for a merge.  Likewise */
+    bool no_source;          /* the others differed at the last comparison.  Likewise */
+    _Atomic bool lost_blocks; /* the refill that is under way follows damage in a table */
     _Atomic uint8_t finding; /* enum wk_finding */
     _Atomic bool accused;    /* another node has found it to differ */
     _Atomic bool unreadable; /* a damaged block may hold rows of it */
     _Atomic bool declines;   /* appends */
     _Atomic bool holds;      /* a snapshot transfer does not begin */
+};
+
+/* The standing of this node's replica (rank.h). */
+struct wk_slot_standing {
+    _Atomic uint8_t record;  /* without what the verifier has found */
+    _Atomic uint64_t member; /* 0: the replica has not been opened yet */
+    _Atomic bool no_space;   /* the last try of its snapshot did not fit */
+    bool invalid;            /* its rows are marked as waiting for a snapshot */
+    bool keeps_up;           /* with the leader's commit index */
+    uint64_t awaited, awaited_ms; /* a committed entry that it lacks, and since when */
+    struct wk_lossy lossy;
+    /* Of a lossy replica: */
+    bool yields;          /* it leads, but does not serve */
+    bool paused;          /* the verifier writes rows, so the core stays closed */
+    bool log_checked;     /* no learner has the entries that it lost */
+    uint64_t abstains_ms; /* it stands for no election until then; 0: it has not tried yet */
+    uint64_t last_leader; /* also if the core has failed on that member's entries since */
 };
 
 struct wk_slot {
@@ -144,6 +165,7 @@ struct wk_slot {
     struct wk_prefetch prefetch;
     struct wk_seed *seed;       /* its rows become those of another replica; NULL */
     struct wk_slot_repair repair;
+    struct wk_slot_standing standing;
     uint64_t apply_from, apply_to; /* committed, to be applied at this round's commit stage */
     struct wk_list apply_link;
     bool follows;               /* apply_link was put into to_follow, and it is not applied yet */
@@ -289,6 +311,8 @@ struct wk_cluster {
     _Atomic uint8_t fitness[WK_NODES_MAX]; /* enum wk_fitness (survey.c) */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
     struct wk_verify *verify;   /* NULL: nothing is verified */
+    struct wk_standings *standings; /* of other nodes' replicas; NULL without a transport */
+    _Atomic int lossy_slots;    /* of this node */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     struct {
         _Atomic bool armed;
@@ -420,6 +444,7 @@ void wk_slot_lead_ends(struct wk_slot *s);
 void wk_slot_end_calls(struct wk_slot *s, int batched, int proposed);
 void wk_slot_propose_stage(struct wk_shard *sh, struct wk_deferred *h);
 void wk_slot_apply_round(struct wk_slot_runner *r);
+void wk_slot_maybe_serve(struct wk_slot *s); /* apply.c: a new leader begins to, if it can */
 /* apply.c: an entry, from the log or from s->apply_pending, which then becomes *pending. */
 int wk_apply_entry_bytes(struct wk_slot *s, uint64_t index, struct wk_pending **pending,
                          struct wk_wal_entry *e);

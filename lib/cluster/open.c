@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/rank.h"
 
 static int open_reader_term(void *user, uint64_t index, uint64_t *term)
 {
@@ -144,6 +145,12 @@ static int open_conf(struct wk_slot *s, bool exists)
         s->conf_unstored = !exists && s->cluster->wire;
         s->conf = exists ? alone : s->first;
     }
+    /* A lossy replica may have lost that row, or its newer versions, and must not lead by itself. */
+    if (s->standing.lossy.is && wk_replica_sole(s) && !s->conf.n_learners &&
+        s->first.n_voters + s->first.n_learners > 1) {
+        s->conf = s->first;
+        s->conf_unstored = true;
+    }
     wk_buf_fini(&b);
     return rc;
 }
@@ -208,8 +215,11 @@ static int open_read(struct wk_slot *s, struct opening *o)
     struct wk_store *st = s->cluster->opt.store;
     int rc = wk_seed_mark_get(st, s->id, &o->m);
 
+    if (rc == WKIM_OK && s->cluster->wire)
+        rc = wk_standing_load(s);
     if (rc != WKIM_OK)
         return rc;
+    s->standing.invalid = o->m.what == WK_MARK_PULLS;
     if (o->m.what == WK_MARK_GONE)
         s->first = (struct wk_raft_conf){ 0 };
     if (o->m.what != WK_MARK_PULLS) {
@@ -268,6 +278,10 @@ void wk_replica_open(struct wk_slot *s)
     rc = open_read(s, &o);
     if (rc != WKIM_OK) {
         wk_slot_fails(s, WK_CURE_OPEN, rc, "its applied index and members cannot be read");
+        return;
+    }
+    if (o.m.what != WK_MARK_PULLS && !wk_rank_may_open(s)) {
+        wk_slot_fails(s, WK_CURE_OPEN, WKIM_ECORRUPT, "it waits for rows that it has lost");
         return;
     }
     if (!open_fits(s, &o))

@@ -7,6 +7,7 @@
 #include "base/cores.h"
 #include "base/cursor.h"
 #include "base/level.h"
+#include "cluster/rank.h"
 #include "cluster/wire.h"
 
 #define TICK_MS 100
@@ -87,7 +88,7 @@ void wk_peers_send(struct wk_slot *s, const struct wk_raft_msg *m)
     const uint16_t node = wk_member_node(m->to);
     struct wk_wire *w = s->cluster->wire;
 
-    if (!w || node >= WK_NODES_MAX)
+    if (!w || node >= WK_NODES_MAX || !wk_rank_may_send(s, m))
         return;
     /* Each answer would bring the declined entries again. */
     if (m->type == WK_RAFT_MSG_HEARTBEAT_RESP && s->declined_ms &&
@@ -185,12 +186,16 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
         wk_retire_void(s);
         if (m.type == WK_RAFT_MSG_APPEND || m.type == WK_RAFT_MSG_SNAPSHOT)
             atomic_store_explicit(&s->announced, m.commit, memory_order_relaxed);
+        if (m.type == WK_RAFT_MSG_APPEND && m.commit > wk_raft_last_index(s->raft) + m.n_entries)
+            wk_quiet_wake(s); /* its ticks find out whether it stays behind */
         if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
             wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
-        if (peers_declines(s, &m, bytes.n))
+        if (peers_declines(s, &m, bytes.n)) {
             s->declined_ms = s->shard->now_ms;
-        else
+            wk_quiet_wake(s);
+        } else if (wk_rank_may_receive(s, &m)) {
             rc = wk_replica_try(s, &ev);
+        }
         if (m.type == WK_RAFT_MSG_VOTE_RESP && m.reject)
             peers_end_split_vote(s, &m);
     }
@@ -400,6 +405,7 @@ void wk_peers_tick(struct wk_timer *t)
         if (c->quiet[i] >= WK_QUIET_YES || !peers_any(s))
             continue;
         again = true;
+        wk_standing_tick(s);
         if (s->raft && s->cure != WK_CURE_OPEN)
             peers_tick_slot(s);
         peers_ask_leader(s);
@@ -420,6 +426,7 @@ void wk_peers_watch(struct wk_slot *s)
     struct wk_slot_runner *r = wk_slot_runner(s);
 
     atomic_store_explicit(&s->shared, peers_any(s), memory_order_relaxed);
+    wk_standing_update(s);
     wk_quiet_wake(s);
     if (peers_any(s) && !r->tick.pos)
         peers_arm(r);

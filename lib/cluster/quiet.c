@@ -51,6 +51,8 @@ static bool quiet_is_possible(const struct wk_slot *s)
 {
     if (s->id == WK_SLOT_CONTROL || s->cure != WK_CURE_NONE || s->read_rc != WKIM_OK)
         return false;
+    if (!s->standing.keeps_up || s->standing.awaited)
+        return false;
     if (s->leading && (!s->led || s->handover.parks || !wk_slot_runner(s)->beats.leaders_may_rest))
         return false;
     return wk_raft_can_be_quiet(s->raft, quiet_reaches, s);

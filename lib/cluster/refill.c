@@ -1,10 +1,11 @@
-/* Makes a damaged or outvoted replica take a snapshot (seed.c) from a verified leader.
+/* Makes a damaged, outvoted or lossy replica take a snapshot (seed.c) from a verified leader.
  *
  * The replica stays a voter and keeps its term and vote.  The snapshot replaces its log, so it must
  * cover every entry that the replica has acknowledged: the replica declines appends until the
  * leader has applied that much, and then restarts as one whose transfer was interrupted. */
 #include "cluster/repair.h"
 #include "base/mem.h"
+#include "cluster/rank.h"
 
 #define HOLD_MS 3000
 #define POLL_NS 20000000
@@ -12,6 +13,7 @@
 struct source {
     const struct wk_comparison *found;
     struct wk_raft_snapshot_req leader; /* index 0: unknown */
+    bool patient;                       /* it can wait for a change of the members */
 };
 
 static bool refill_is_good(const struct wk_comparison *found, uint64_t member)
@@ -49,9 +51,11 @@ static bool refill_covers_log(const struct wk_slot *s, const struct wk_raft_snap
     struct wk_wal_group_state g;
     uint64_t term;
 
-    if (s->newest_persist || s->log_moves ||
-        wk_wal_writer_group_find(s->cluster->writer, s->id, &g) != WKIM_OK || g.code != WKIM_OK)
+    if (s->newest_persist || s->log_moves)
         return false;
+    const int rc = wk_wal_writer_group_find(s->cluster->writer, s->id, &g);
+    if (rc != WKIM_OK || g.code != WKIM_OK)
+        return rc == WKIM_ENOTFOUND && s->standing.lossy.is;
     return leader->index >= g.last_index ||
            (wk_wal_writer_term(s->cluster->writer, s->id, g.last_index, &term) == WKIM_OK &&
             leader->term > term);
@@ -81,7 +85,9 @@ static int refill_try_hold(struct wk_slot *s, const void *arg)
         return wk_seed_hold(s);
     if (!s->open)
         return refill_hold_absent(s);
-    s->repair.declines = !s->leading && !s->unfit && from->leader.index &&
+    /* Two voters are a passing state, in which the slot could not write without this one. */
+    const bool needed = from->patient && s->conf.n_voters == 2;
+    s->repair.declines = !s->leading && !s->unfit && !needed && from->leader.index &&
                          refill_is_good(from->found, from->leader.from);
     if (!s->repair.declines || !refill_covers_log(s, &from->leader))
         return refill_give_way(s, from->found);
@@ -94,18 +100,50 @@ static int refill_try_hold(struct wk_slot *s, const void *arg)
     return WKIM_OK;
 }
 
+enum wk_outlook wk_refill_outlook(const struct wk_slot *s)
+{
+    const struct wk_others o = wk_rank_others(s);
+    const int whole = o.count[WK_REPLICA_CURRENT] + o.count[WK_REPLICA_BEHIND];
+    const int away = o.count[WK_REPLICA_AWAY];
+    const enum wk_outlook stuck = away ? WK_OUTLOOK_NEEDS_NODE : WK_OUTLOOK_NEEDS_TOOL;
+
+    if (!s->raft && !s->standing.lossy.is) { /* its log is damaged: a leader makes it anew */
+        const uint16_t leader = wk_cluster_leader(s->cluster, s->id);
+
+        return whole > s->conf.n_voters / 2 || (whole && leader && leader != s->cluster->opt.node_id)
+                   ? WK_OUTLOOK_REPAIRS
+                   : stuck;
+    }
+    const bool lossy = wk_standing_own(s->cluster, s->id) == WK_REPLICA_LOSSY;
+
+    if (!whole && !lossy && !o.count[WK_REPLICA_COPYING])
+        return stuck;
+    if (!wk_cluster_can_repair(s->cluster))
+        return WK_OUTLOOK_NEEDS_LEVEL;
+    if (away && (whole < 2 || whole <= s->conf.n_voters / 2))
+        return WK_OUTLOOK_NEEDS_NODE;
+    if (!whole && o.count[WK_REPLICA_DAMAGED])
+        return WK_OUTLOOK_NEEDS_PEER;
+    return s->cluster->space.level && !s->repair.unreadable ? WK_OUTLOOK_NEEDS_SPACE
+                                                            : WK_OUTLOOK_REPAIRS;
+}
+
 /* ---- on the verifier's thread ---------------------------------------------------------------- */
 
-/* After WKIM_OK the rows are marked as invalid, and stay so while repair.holds is set. */
-static int refill_hold(struct wk_slot *s, const struct wk_comparison *found)
+/* After WKIM_OK the rows are marked as invalid, and stay so while repair.holds is set.  The source
+ * is `member`, or with 0 the leader. */
+static int refill_hold(struct wk_slot *s, const struct wk_comparison *found, uint64_t member)
 {
     const uint64_t until_ms = wk_now_ms() + HOLD_MS;
     struct source from = { .found = found };
+    bool included;
     int rc;
 
     do {
-        if (found->good && wk_checksum_ask_leader(s, &from.leader) != WKIM_OK)
+        if (found->good && (member ? wk_checksum_ask_replica(s, member, &from.leader, &included)
+                                   : wk_checksum_ask_leader(s, &from.leader)) != WKIM_OK)
             from.leader.index = 0;
+        from.patient = wk_now_ms() + HOLD_MS / 2 < until_ms;
         rc = wk_verify_on_shard(s, refill_try_hold, &from);
     } while (rc == WKIM_EAGAIN && wk_now_ms() < until_ms && !s->cluster->verify->stop &&
              nanosleep(&(struct timespec){ 0, POLL_NS }, NULL) == 0);
@@ -113,12 +151,24 @@ static int refill_hold(struct wk_slot *s, const struct wk_comparison *found)
     return rc;
 }
 
-int wk_refill_slot(struct wk_slot *s, const struct wk_comparison *found)
+static int refill_begin(struct wk_slot *s, const struct wk_comparison *found, uint64_t member)
 {
-    const int rc = s->cluster->space.level ? WKIM_ENOSPC : refill_hold(s, found);
+    const int rc = s->cluster->space.level ? WKIM_ENOSPC : refill_hold(s, found, member);
 
     s->repair.holds = false;
     return rc;
+}
+
+int wk_refill_slot(struct wk_slot *s, const struct wk_comparison *found)
+{
+    return refill_begin(s, found, 0);
+}
+
+int wk_refill_from(struct wk_slot *s, uint64_t member)
+{
+    const struct wk_comparison only = { .conf = { .voters = { member }, .n_voters = 1 }, .good = 1 };
+
+    return refill_begin(s, &only, member);
 }
 
 /* No replica gives up its rows before all have a source.  Leaders move at once, for the reads. */
@@ -149,12 +199,11 @@ static int refill_gaps(struct wk_cluster *c, uint64_t table, const struct wk_gap
     struct wk_comparison *found = wk_calloc(c->n_groups, sizeof(*found));
     int rc = found ? refill_find_sources(c, gaps, pace, found, err) : WKIM_ENOMEM;
 
-    if (c->space.level)
-        rc = wk_fail(err, WKIM_ENOSPC, "less than storage.reserve is free on the disk");
     if (wk_gaps_touch(gaps, WK_NODE_ROWS) && wk_gaps_hold_values(gaps))
         rc = wk_fail(err, WKIM_ECORRUPT, "the damage may include rows that only this node has");
     for (uint32_t i = 0; rc == WKIM_OK && i < c->n_groups; i++)
-        if (wk_gaps_touch(gaps, c->slots[i].id) && refill_hold(&c->slots[i], &found[i]) != WKIM_OK)
+        if (wk_gaps_touch(gaps, c->slots[i].id) &&
+            refill_hold(&c->slots[i], &found[i], 0) != WKIM_OK)
             rc = wk_fail(err, WKIM_EAGAIN, "no verified replica leads slot %u", c->slots[i].id);
     if (rc == WKIM_OK)
         rc = wk_store_flush(c->opt.store, err); /* the marks */
@@ -165,6 +214,7 @@ static int refill_gaps(struct wk_cluster *c, uint64_t table, const struct wk_gap
 
         if (s->repair.holds && rc == WKIM_OK) {
             s->repair.finding = WK_FINDING_REFILLING;
+            s->repair.lost_blocks = true;
             s->repair.unreadable = false;
         }
         s->repair.holds = false;

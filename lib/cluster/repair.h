@@ -1,8 +1,9 @@
-/* What verify.c, checksum.c and refill.c share.  Unless noted, calls belong to the verifier's
- * thread, and block. */
+/* What verify.c, checksum.c, refill.c and lossy.c share.  Unless noted, calls belong to the
+ * verifier's thread, and block. */
 #ifndef WK_CLUSTER_REPAIR_H
 #define WK_CLUSTER_REPAIR_H
 #include "base/level.h"
+#include "cluster/aside.h"
 #include "cluster/seed.h"
 #include "cluster/verify.h"
 #include "store/damage.h"
@@ -29,6 +30,7 @@ struct wk_inquiry {
     int code;                                 /* a failure ends the wait */
     uint32_t awaited;                         /* answers */
     struct wk_raft_snapshot_req leader;       /* what it has applied */
+    bool included;                              /* a lossy one has merged this node's rows */
     struct wk_checksum of[WK_RAFT_PEERS_MAX]; /* by leader.conf.voters */
 };
 
@@ -37,7 +39,7 @@ struct wk_verify {
     uint64_t interval_ms, bytes_per_s;
     pthread_t thread;
     bool running;
-    _Atomic bool stop, asked;
+    _Atomic bool stop, asked, merge_asked;
     _Atomic int checksums; /* that readers compute */
 
     pthread_mutex_t lock; /* for this group */
@@ -54,11 +56,14 @@ struct wk_verify {
     bool was_damaged;           /* as the store was last told */
     bool bad_row;               /* WK_TABLE_UNNAMED was met */
     bool urgent;                /* there is new damage: the pass gives way */
+    enum wk_outlook outlook, table_outlook; /* the latter: of the tables, at their last try */
+    struct wk_aside_review aside;
+    uint64_t lossy_ms, aside_ms;   /* lossy replicas, and the review of rows set aside, wait */
     uint64_t saved_ms, news_ms; /* when the file was written, and when work last came up */
     uint64_t paced_us, mend_ms, pass_ms, remind_ms; /* reads, repairs, the pass and the log wait */
 };
 
-/* Sets of voters, by their place in `conf`. */
+/* Sets of replicas, by their place in conf.voters, which here includes the learners. */
 struct wk_comparison {
     struct wk_raft_conf conf;
     uint32_t all, self;
@@ -76,8 +81,12 @@ static inline bool wk_cluster_can_repair(const struct wk_cluster *c)
 typedef int (*wk_slot_step)(struct wk_slot *s, const void *arg);
 int wk_verify_on_shard(struct wk_slot *s, wk_slot_step step, const void *arg);
 int wk_checksum_ask_leader(struct wk_slot *s, struct wk_raft_snapshot_req *out);
-/* needs_all: WKIM_EAGAIN at once if a voter is away or damaged.  Voters that turn out to differ are
- * told to compare for themselves. */
+/* The same of any member.  *included: its lossy copy has merged the rows of this node. */
+int wk_checksum_ask_replica(struct wk_slot *s, uint64_t member, struct wk_raft_snapshot_req *out,
+                            bool *included);
+void wk_checksum_tell_lossy(struct wk_slot *s, uint16_t node); /* wk_lossy_declare there.  @shard */
+/* needs_all: WKIM_EAGAIN at once if a replica is away or damaged.  Those that turn out to differ
+ * are told to compare for themselves. */
 int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table_pace *pace,
                         struct wk_comparison *out);
 void wk_checksum_listen(struct wk_cluster *c);
@@ -85,7 +94,18 @@ void wk_checksum_applied(struct wk_slot *s); /* the store has s->repair.question
 
 /* refill.c.  After a failure, nothing is lost and the call can be repeated. */
 int wk_refill_slot(struct wk_slot *s, const struct wk_comparison *found);
+/* Without a comparison, from a member that need not lead. */
+int wk_refill_from(struct wk_slot *s, uint64_t member);
+enum wk_outlook wk_refill_outlook(const struct wk_slot *s); /* if it is damaged or lossy.  @shard */
 /* The damaged table leaves the store, and the slots that lose rows begin to be refilled. */
 int wk_refill_table(struct wk_cluster *c, uint64_t table, const struct wk_table_pace *pace,
                     struct wkim_error *err);
+
+/* lossy.c */
+/* Takes the next step for a lossy replica.  WKIM_EBUSY: it waits, and has read nothing. */
+int wk_lossy_mend(struct wk_slot *s, const struct wk_table_pace *pace);
+/* Puts back the rows that were set aside, and declares all replicas lossy, so that they are merged.
+ * WKIM_EAGAIN: not all of them are current. */
+int wk_lossy_merge(struct wk_slot *s);
+void wk_lossy_declare(struct wk_slot *s); /* @shard */
 #endif

@@ -9,6 +9,8 @@
 #include "base/clock.h"
 #include "base/cursor.h"
 #include "base/mem.h"
+#include "cluster/rank.h"
+#include "cluster/repair.h"
 
 #define SEEDS_MAX 2              /* of a node at once */
 #define LOOK_MS 100
@@ -64,6 +66,8 @@ static void seed_try(struct wk_seed *x)
         x->req = x->next;
     x->superseded = x->logged = false;
     x->fresh = true;
+    x->lossy = x->slot->standing.lossy;
+    x->repairs = x->req.index && (x->lossy.is || x->slot->repair.finding >= WK_FINDING_OUTVOTED);
     x->try_ms = x->slot->shard->now_ms;
     if (wk_clock_random(c->opt.clock, &x->number, sizeof(x->number)) == WKIM_OK)
         seed_read(x);
@@ -90,6 +94,7 @@ static void seed_fail(struct wk_seed *x, int code, const char *text)
     wk_log(x->slot->cluster->opt.log, WK_LOG_WARN, "cluster", "seed_failed",
            "slot=%u from=%u code=%s text=\"%sit is tried again\"", x->slot->id,
            wk_member_node(x->req.from), wkim_err_name(code), text);
+    x->slot->standing.no_space = code == WKIM_ENOSPC;
     const uint64_t took_ms = x->slot->shard->now_ms - x->try_ms;
     seed_rest(x, code == WKIM_ENOSPC ? NO_SPACE_MS + 10 * took_ms : AGAIN_MS);
 }
@@ -162,7 +167,7 @@ void wk_seed_free(struct wk_slot *s)
 
 static void seed_end(struct wk_seed *x)
 {
-    const struct wk_slot *s = x->slot;
+    struct wk_slot *s = x->slot;
 
     seed_say(x, WK_SEED_OVER);
     wk_log(s->cluster->opt.log, WK_LOG_INFO, "cluster", "slot_seeded",
@@ -171,7 +176,8 @@ static void seed_end(struct wk_seed *x)
            (unsigned long long)x->bytes, (unsigned long long)x->parts,
            (unsigned long long)x->same_parts,
            (unsigned long long)(s->shard->now_ms - x->since_ms));
-    wk_seed_free(x->slot);
+    wk_seed_free(s);
+    wk_standing_update(s);
 }
 
 static void seed_take_over(struct wk_seed *x)
@@ -228,6 +234,8 @@ static void seed_pulled(struct wk_seed *x)
 
 static void seed_logged(struct wk_seed *x)
 {
+    x->slot->standing.lossy = x->lossy;
+    x->slot->standing.invalid = x->slot->standing.no_space = false;
     if (x->req.index)
         seed_pulled(x);
     else
@@ -357,6 +365,7 @@ int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req)
     x->req = *req;
     x->since_ms = s->shard->now_ms;
     s->seed = x;
+    wk_standing_update(s);
     wk_list_push(&wk_slot_runner(s)->seeds, &x->link);
     wk_seed_watch(wk_slot_runner(s));
     seed_rest(x, 0);
@@ -390,6 +399,7 @@ int wk_slot_forget(struct wk_slot *s, uint64_t left_at)
     s->leader = 0;
     wk_raft_free(s->raft);
     s->raft = NULL;
+    wk_standing_update(s);
     return WKIM_OK;
 }
 

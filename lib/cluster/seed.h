@@ -13,7 +13,8 @@
 #define WK_SEED_OVER 0xff /* instead of a column: nothing more will be asked */
 enum wk_part_flag {
     WK_PART_SAME = 1, /* the asker has these rows */
-    WK_PART_SLOWLY = 2 /* the log of the source is busy */
+    WK_PART_SLOWLY = 2, /* the log of the source is busy */
+    WK_PART_LOSSY = 4 /* the source lacks rows (lossy.h) */
 };
 
 /* What is under way with the rows of a slot; kept with the rows of the node. */
@@ -47,6 +48,11 @@ struct wk_seed {
     bool counted;               /* among SEEDS_MAX */
     bool fresh;                 /* nothing is read of this try yet */
     bool prunes;                /* new rows do not fit: the rest of this try only deletes */
+    bool repairs;               /* the replica is damaged, outvoted or lossy */
+    bool merges;                /* the source is lossy, so rows that it lacks may stay */
+    bool set_aside;             /* rows were, in this transfer */
+    struct wk_lossy lossy;      /* the replica's own mark when the try began */
+    uint64_t applied;           /* of its own rows, before the transfer */
     uint64_t unflushed;         /* bytes of rows that it has written since its last flush */
     uint64_t number, due_ms, since_ms, try_ms;
     uint64_t bytes, parts, same_parts;

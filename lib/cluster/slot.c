@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/rank.h"
 
 /* Of one entry: the number of a command is the low half of its id, whose top bit marks a second
  * effect of the same command. */
@@ -65,7 +66,7 @@ void wk_slot_lead_begins(struct wk_slot *s)
 /* The next leader has what was committed, and may have what was not: nobody here can tell. */
 void wk_slot_lead_ends(struct wk_slot *s)
 {
-    s->leading = s->serving = false;
+    s->leading = s->serving = s->standing.yields = false;
     wk_peers_tell(s, false); /* before the calls come back, so that they go elsewhere */
     s->ended_term = s->lead_term;
     s->lead_term = 0;
@@ -302,7 +303,9 @@ int wk_slot_change(struct wk_slot *s, const struct wk_raft_conf *to)
     const struct wk_raft_event ev = { .type = WK_RAFT_PROPOSE_CONF, .u.conf = to };
 
     WK_ASSERT_SHARD(s->shard);
-    return s->led && s->cure != WK_CURE_OPEN ? wk_replica_try(s, &ev) : WKIM_ENOTLEADER;
+    if ((!s->led && !s->standing.yields) || s->cure == WK_CURE_OPEN)
+        return WKIM_ENOTLEADER;
+    return wk_rank_may_change(s, to) ? wk_replica_try(s, &ev) : WKIM_EBUSY;
 }
 
 uint32_t wk_slot_id(const struct wk_slot *s)

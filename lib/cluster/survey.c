@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "cluster/internal.h"
 #include "cluster/path.h"
+#include "cluster/rank.h"
 #include "cluster/tunnel.h"
 
 #define TICK_MS 250
@@ -167,6 +168,7 @@ static void survey_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, w
 
     if (slot != 0)
         return;
+    wk_standing_report_ends(c, node);
     if (!s->reports[node])
         s->reports[node] = wk_calloc(1, sizeof(*s->reports[node]));
     struct report *r = s->reports[node];
@@ -222,6 +224,7 @@ static void survey_send(const struct wk_survey *s)
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         if (!wk_wire_link(w, s->shard, node))
             continue;
+        wk_standing_send(s->cluster, node);
         survey_write_report(s, wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_REPORT, 0));
         wk_wire_end(w, s->shard);
     }
@@ -650,7 +653,9 @@ static void survey_tick(struct wk_timer *t)
             survey_paths(s);
     }
     s->own.declines = s->own.slow || s->own.isolated;
-    if (survey_links(s) || due)
+    const bool standings_changed = wk_standing_collect(c);
+
+    if (survey_links(s) || due || standings_changed)
         survey_send(s);
     survey_publish(s);
 }

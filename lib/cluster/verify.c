@@ -7,6 +7,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "cluster/aside.h"
+#include "cluster/rank.h"
 #include "cluster/repair.h"
 
 /* u32 CRC-32C of the rest | u64 each: started, finished, tables, slots, differences, next table |
@@ -14,6 +16,10 @@
  * It lies in the store's folder, so `repair-data` replaces it together with the tables. */
 #define FILE_NAME "VERIFY"
 #define LOOK_MS 1000
+#define BUSY_LOOK_MS 100 /* while lossy replicas make progress */
+#define BUSY_MS 30000
+#define REFILLS_MAX 8    /* of lossy replicas at once: they cannot store entries meanwhile */
+#define ASIDE_MS 5000
 #define SAVE_MS 5000 /* of progress; findings are saved at once */
 #define RETRY_MAX_MS 600000
 #define REMIND_MS 60000
@@ -42,7 +48,7 @@ static bool verify_has_whole_rows(const struct wk_slot *s)
 static void verify_news(struct wk_verify *v)
 {
     v->news_ms = wk_now_ms();
-    v->mend_ms = v->pass_ms = v->saved_ms = 0;
+    v->mend_ms = v->pass_ms = v->saved_ms = v->lossy_ms = 0;
 }
 
 /* What has failed for long is tried less often. */
@@ -58,6 +64,7 @@ static void verify_begin_pass(struct wk_verify *v)
     const struct wk_cluster *c = v->cluster;
 
     v->pass = (struct wk_verify_status){ .started_ms = wk_clock_wall_ms(c->opt.clock) };
+    v->aside_ms = 0;
     v->table = UINT64_MAX;
     for (uint32_t i = 0; i < c->opt.slot_count; i++)
         c->slots[i].repair.due = wk_cluster_can_repair(c);
@@ -148,6 +155,9 @@ static void verify_publish(struct wk_verify *v)
     const struct wk_cluster *c = v->cluster;
     struct wk_verify_status now = v->pass;
 
+    now.outlook = v->outlook;
+    now.aside_slots = v->aside.reported_slots;
+    now.aside_until_ms = v->aside.until_ms;
     now.damaged_tables = (uint32_t)verify_n_damaged(v);
     for (uint32_t i = 0; i < c->n_groups; i++) {
         const struct wk_slot_repair *r = &c->slots[i].repair;
@@ -214,7 +224,7 @@ static bool verify_pace_repair(void *user, size_t bytes)
 static int verify_has_peers(struct wk_slot *s, const void *arg)
 {
     (void)arg;
-    return s->open ? !wk_replica_sole(s) : wk_slot_has_data(s);
+    return s->open ? !wk_replica_sole(s) || s->conf.n_learners : wk_slot_has_data(s);
 }
 
 static void verify_set_finding(struct wk_verify *v, struct wk_slot *s, enum wk_finding finding)
@@ -257,6 +267,8 @@ static void verify_await_refill(struct wk_verify *v, struct wk_slot *s)
         return;
     wk_log(v->cluster->opt.log, WK_LOG_WARN, "cluster", "replica_repaired", "slot=%u", s->id);
     s->repair.refilled = true;
+    s->repair.lost_blocks = false;
+    v->aside_ms = 0;
     s->repair.due = s->id != WK_SLOT_CONTROL; /* the leader may have changed meanwhile */
     v->bad_row = false;
     verify_set_finding(v, s, WK_FINDING_NONE);
@@ -271,6 +283,13 @@ static bool verify_mend_table(struct wk_verify *v, uint64_t table)
     struct wkim_error err = { 0 };
     const int rc = wk_refill_table(v->cluster, table, &pace, &err);
 
+    const enum wk_outlook outlook = rc == WKIM_ENOSPC ? WK_OUTLOOK_NEEDS_SPACE
+                                    : rc == WKIM_ECORRUPT || rc == WKIM_EIO ? WK_OUTLOOK_NEEDS_TOOL
+                                    : rc == WKIM_EUNSUPPORTED ? WK_OUTLOOK_NEEDS_TOOL
+                                                              : WK_OUTLOOK_REPAIRS;
+
+    if (outlook > v->table_outlook)
+        v->table_outlook = outlook;
     if (rc == WKIM_OK) {
         wk_log(log, WK_LOG_WARN, "cluster", "table_replaced", "table=%06llu.sst",
                (unsigned long long)table);
@@ -289,6 +308,7 @@ static void verify_mend(struct wk_verify *v)
     struct wk_comparison r;
 
     v->urgent = false;
+    v->table_outlook = WK_OUTLOOK_REPAIRS;
     for (size_t i = verify_n_damaged(v); i-- > 0 && !v->stop;) {
         if (!verify_mend_table(v, verify_damaged(v)[i]))
             continue;
@@ -308,6 +328,76 @@ static void verify_mend(struct wk_verify *v)
             (void)wk_refill_slot(s, &r);
     }
     v->mend_ms = verify_retry_ms(v);
+}
+
+static void verify_mend_lossy(struct wk_verify *v)
+{
+    const struct wk_table_pace pace = { verify_pace_repair, v };
+    const struct wk_cluster *c = v->cluster;
+    unsigned refills = 0;
+    bool failed = false;
+
+    for (uint32_t i = 0; i < c->n_groups; i++)
+        refills += c->slots[i].repair.finding == WK_FINDING_REFILLING;
+    for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups && refills < REFILLS_MAX; s++) {
+        if (v->stop || wk_standing_own(c, s->id) != WK_REPLICA_LOSSY)
+            continue;
+        const int rc = wk_lossy_mend(s, &pace);
+
+        refills += rc == WKIM_OK && s->repair.finding == WK_FINDING_REFILLING;
+        failed |= rc != WKIM_OK && rc != WKIM_EBUSY;
+        if (rc == WKIM_OK)
+            verify_news(v);
+    }
+    if (failed)
+        v->lossy_ms = verify_retry_ms(v);
+}
+
+static void verify_merge(struct wk_verify *v)
+{
+    struct wk_cluster *c = v->cluster;
+    const bool asked = atomic_exchange(&v->merge_asked, false);
+
+    if (c->opt.data_dir && (asked || wk_now_ms() >= v->aside_ms)) {
+        v->aside = wk_aside_review(c);
+        v->aside_ms = wk_now_ms() + ASIDE_MS;
+    }
+    for (struct wk_slot *s = c->slots; s < c->slots + c->opt.slot_count && !v->stop; s++) {
+        s->repair.merges |=
+            asked && (s->repair.has_aside || s->repair.finding == WK_FINDING_DISPUTED);
+        if (!s->repair.merges || wk_lossy_merge(s) == WKIM_EAGAIN)
+            continue;
+        s->repair.merges = false;
+        v->aside_ms = 0;
+        verify_news(v);
+    }
+}
+
+static int verify_slot_outlook(struct wk_slot *s, const void *arg)
+{
+    (void)arg;
+    return s->open ? (int)wk_refill_outlook(s) : WK_OUTLOOK_REPAIRS;
+}
+
+/* A row that cannot be decoded is repaired only if the pass finds that its slot differs. */
+static void verify_look_ahead(struct wk_verify *v)
+{
+    const struct wk_cluster *c = v->cluster;
+
+    v->outlook = v->bad_row && v->pass.finished_ms && !v->pass.differences ? WK_OUTLOOK_NEEDS_TOOL
+                                                                           : v->table_outlook;
+    for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups && !v->stop; s++) {
+        const enum wk_replica_standing standing = wk_standing_own(c, s->id);
+
+        if (standing != WK_REPLICA_DAMAGED && standing != WK_REPLICA_LOSSY)
+            continue;
+        enum wk_outlook outlook = (enum wk_outlook)wk_verify_on_shard(s, verify_slot_outlook, NULL);
+
+        if (outlook == WK_OUTLOOK_REPAIRS && s->repair.no_source)
+            outlook = WK_OUTLOOK_DISPUTED;
+        if (outlook > v->outlook)
+            v->outlook = outlook;
+    }
 }
 
 /* ---- the pass -------------------------------------------------------------------------------- */
@@ -339,7 +429,8 @@ static bool verify_next_slot(struct wk_verify *v)
     for (uint32_t n = 0; n < c->n_groups && !verify_gives_way(v); n++) {
         struct wk_slot *s = &c->slots[v->next_slot++ % c->n_groups];
 
-        if (!s->repair.due || s->repair.finding == WK_FINDING_REFILLING)
+        if (!s->repair.due || s->repair.finding == WK_FINDING_REFILLING ||
+            wk_standing_own(c, s->id) == WK_REPLICA_LOSSY)
             continue;
         const int rc = verify_compare(v, s, true, &pace, &r);
         if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
@@ -374,6 +465,10 @@ static bool verify_step(struct wk_verify *v)
     verify_take_stock(v);
     if (v->urgent || wk_now_ms() >= v->mend_ms)
         verify_mend(v);
+    verify_merge(v);
+    if (c->lossy_slots && wk_now_ms() >= v->lossy_ms)
+        verify_mend_lossy(v);
+    verify_look_ahead(v);
     for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups; s++) {
         if (s->repair.finding == WK_FINDING_REFILLING)
             verify_await_refill(v, s);
@@ -404,9 +499,12 @@ static void *verify_main(void *arg)
     struct wk_verify *v = arg;
 
     pthread_setname_np(pthread_self(), "wk-verify");
-    while (!v->stop)
+    while (!v->stop) {
+        const bool busy = v->cluster->lossy_slots && wk_now_ms() < v->news_ms + BUSY_MS;
+
         if (!verify_step(v))
-            verify_sleep(v, wk_now_ms() + LOOK_MS);
+            verify_sleep(v, wk_now_ms() + (busy ? BUSY_LOOK_MS : LOOK_MS));
+    }
     if (v->asked)
         verify_begin_pass(v); /* for the next start */
     verify_take_stock(v);
@@ -480,6 +578,7 @@ struct wk_verify_status wk_verify_status(struct wk_cluster *c)
         out = c->verify->shown;
         pthread_mutex_unlock(&c->verify->lock);
     }
+    out.lossy_slots = (uint32_t)c->lossy_slots;
     out.finished_ms = out.started_ms ? out.finished_ms : 0;
     return out;
 }
@@ -497,9 +596,7 @@ void wk_verify_now(struct wk_cluster *c)
     pthread_mutex_unlock(&v->lock);
 }
 
-bool wk_verify_is_bad(const struct wk_cluster *c, uint32_t slot)
+void wk_verify_merge(struct wk_cluster *c)
 {
-    const struct wk_slot *s = wk_slot_at(c, slot);
-
-    return s->shared && (s->repair.unreadable || s->repair.finding == WK_FINDING_OUTVOTED);
+    c->verify->merge_asked = true;
 }

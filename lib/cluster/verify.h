@@ -11,6 +11,18 @@ void wk_verify_stop(struct wk_cluster *c); /* while the shard threads still run 
 void wk_verify_free(struct wk_cluster *c);
 
 /* The rest is for any thread. */
+
+/* What will become of this node's damaged and lossy replicas, from best to worst. */
+enum wk_outlook {
+    WK_OUTLOOK_REPAIRS,     /* the node repairs them itself */
+    WK_OUTLOOK_NEEDS_SPACE, /* it will, once it has space */
+    WK_OUTLOOK_NEEDS_NODE,  /* it will, once a replica that is away is back or replaced */
+    WK_OUTLOOK_NEEDS_PEER,  /* another replica needs `repair-data --lossy` first */
+    WK_OUTLOOK_NEEDS_LEVEL, /* it would from feature level 5 on */
+    WK_OUTLOOK_DISPUTED,    /* the other replicas differ */
+    WK_OUTLOOK_NEEDS_TOOL   /* only `repair-data --lossy` can help */
+};
+
 struct wk_verify_status {
     /* Of the latest pass. */
     uint64_t started_ms, finished_ms; /* finished_ms 0: it is running */
@@ -18,9 +30,14 @@ struct wk_verify_status {
     uint32_t slots_left;
     /* What is wrong now.  A slot is disputed if its replicas differ and no majority is equal. */
     uint32_t damaged_tables, damaged_slots, disputed_slots, first_disputed;
+    uint32_t lossy_slots;
+    enum wk_outlook outlook;
+    uint32_t aside_slots;    /* messages of so many slots were set aside */
+    uint64_t aside_until_ms; /* Unix time until which all of those are kept */
 };
 struct wk_verify_status wk_verify_status(struct wk_cluster *c);
 void wk_verify_now(struct wk_cluster *c); /* begins a new pass */
-/* This node's replica is known to be damaged or wrong, and the slot has others. */
-bool wk_verify_is_bad(const struct wk_cluster *c, uint32_t slot);
+/* Merges the replicas of the slots that are disputed or have rows set aside on this node, as soon as
+ * all of them are current. */
+void wk_verify_merge(struct wk_cluster *c);
 #endif

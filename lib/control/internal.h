@@ -157,7 +157,8 @@ void wk_control_note_joining(struct wk_control *k, const struct wk_members *m);
 
 /* tolerance.c */
 /* What the leader of a changing group with these members reports; 1 to 127.  @shard */
-uint8_t wk_control_busy_report(const struct wk_control_shard *p, const struct wk_raft_conf *conf);
+uint8_t wk_control_busy_report(const struct wk_control_shard *p, uint32_t slot,
+                               const struct wk_raft_conf *conf);
 void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v); /* the leader */
 void wk_control_set_changes(struct wk_control *k, struct wk_control_changes changes);
 

@@ -1,5 +1,6 @@
 /* Who may have a link to this node, and what counts of what it says. */
 #include "control/internal.h"
+#include "members/repaired.h"
 
 static enum wk_standing meet_standing(const struct wk_members *m, const struct wk_members_claim *c)
 {
@@ -34,7 +35,7 @@ static void meet_note(struct wk_members_claim *last, const struct wk_members_cla
     const bool same = memcmp(last->uuid, c->uuid, sizeof(c->uuid)) == 0;
 
     *last = *c;
-    if (same && position > c->log_position)
+    if (same && position > c->log_position && c->log_position != WK_MEMBERS_LOG_REPAIRED)
         last->log_position = position;
 }
 

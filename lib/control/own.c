@@ -3,6 +3,7 @@
 #include "control/own.h"
 #include <stdio.h>
 #include "base/cursor.h"
+#include "cluster/lossy.h"
 #include "control/internal.h"
 
 int wk_control_own_put(struct wk_control *k, const char *name, wkim_slice value, bool flush,
@@ -117,6 +118,19 @@ int wk_control_own_read(struct wk_control *k, struct wkim_error *err)
     return rc;
 }
 
+int wk_control_forget_starts(struct wk_store *store, struct wk_txn *t)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    int rc = wk_value_get(store, WK_CONTROL_OWN, WK_LIT("identity"), &b);
+
+    if (rc == WKIM_OK && b.n > WK_MEMBERS_UUID_BYTES) {
+        memset(b.p + WK_MEMBERS_UUID_BYTES, 0, b.n - WK_MEMBERS_UUID_BYTES);
+        wk_value_put(t, WK_CONTROL_OWN, WK_LIT("identity"), wk_buf_slice(&b));
+    }
+    wk_buf_fini(&b);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 /* Whether slots have been stored here. */
 static int own_has_slots(struct wk_store *store, bool *out, struct wkim_error *err)
 {
@@ -132,8 +146,14 @@ static int own_has_slots(struct wk_store *store, bool *out, struct wkim_error *e
     return WKIM_OK;
 }
 
+/* A member that has lost its copy of the document must find its cluster again, and not found
+ * another with its replicas. */
 int wk_control_own_data(struct wk_control *k, struct wkim_error *err)
 {
+    struct wk_lossy mark;
+
+    if (wk_lossy_get(k->opt.store, WK_SLOT_CONTROL, &mark) == WKIM_OK && mark.is)
+        return WKIM_OK;
     bool holds;
     const int rc = own_has_slots(k->opt.store, &holds, err);
 

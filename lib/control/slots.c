@@ -3,6 +3,7 @@
 #include "control/internal.h"
 #include "base/cores.h"
 #include "cluster/quiet.h"
+#include "cluster/standing.h"
 #include "members/step.h"
 
 #define SLOTS_LOOK_MS 1000u
@@ -42,7 +43,10 @@ static void slots_open(struct wk_control_shard *p, struct wk_slot *s,
     if (!wk_members_place_has(&ms->place, p->k->own.id) &&
         (p->opened || (!began && !wk_slot_has_data(s))))
         return;
-    if (began)
+    if (wk_standing_is_lossy(s) && wk_slot_has_data(s) &&
+        wk_members_place_has(&ms->place, p->k->own.id))
+        wk_members_conf(&p->doc->m, &ms->place, &first); /* in case it has lost its members */
+    else if (began)
         wk_members_first(ms, &first);
     wk_slot_open(s, member, &first, 0);
 }
@@ -79,8 +83,9 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
     if (leader && wk_cluster_declines_lead(p->k->cluster, leader->id, p->shard->now_ms))
         leader = NULL;
     wk_members_conf(m, &ms->place, &wanted);
+    const bool stands_in = wk_standing_steer(s, &st, &wanted);
     wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, m->level, &step);
-    const uint32_t busy = step.busy ? wk_control_busy_report(p, &st.conf) : 0;
+    const uint32_t busy = step.busy || stands_in ? wk_control_busy_report(p, slot, &st.conf) : 0;
     atomic_store_explicit(told,
                           1u | busy << 1 | (uint32_t)step.percent << 8 |
                               (uint32_t)step.arriving << 16,

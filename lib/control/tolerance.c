@@ -1,7 +1,9 @@
-/* Any node can judge a settled group from the metadata and its own links.  While a group changes,
- * the metadata is ahead of it and only its leader knows the voters.  That leader reports the
- * group's tolerance, and the controller passes the least of these reports on to all nodes. */
+/* Any node can judge a settled group from the metadata, its own links and the standing of the
+ * replicas.  While a group changes, the metadata is ahead of it and only its leader knows the
+ * voters.  That leader reports the group's tolerance, and the controller passes the least of these
+ * reports on to all nodes. */
 #include "control/tolerance.h"
+#include "cluster/standing.h"
 #include "cluster/survey.h"
 #include "control/internal.h"
 
@@ -22,14 +24,41 @@ static const struct wk_members_slot *tolerance_group(const struct wk_members *m,
     return i < m->n_slots ? &m->slots[i] : &m->control;
 }
 
+/* Of a group with these voters.  A node that is up counts only if its replica can be relied on. */
+static struct wk_tolerance tolerance_of(const struct wk_control *k, const struct wk_members *m,
+                                        uint32_t slot, const struct wk_raft_conf *conf,
+                                        const bool *up)
+{
+    bool counts[WK_NODES_MAX] = { false };
+
+    for (uint8_t i = 0; i < conf->n_voters; i++) {
+        const uint16_t node = (uint16_t)conf->voters[i] % WK_NODES_MAX;
+
+        counts[node] = up[node] && !wk_standing_falls_short(k->cluster, node, slot);
+    }
+    return wk_members_tolerance(m, conf, counts);
+}
+
+/* Of the i-th group, if it has the voters that the metadata assigns to it. */
+static struct wk_tolerance tolerance_as_placed(const struct wk_control *k,
+                                               const struct wk_members *m, uint32_t i,
+                                               const bool *up)
+{
+    struct wk_raft_conf conf;
+
+    wk_members_conf(m, &tolerance_group(m, i)->place, &conf);
+    return tolerance_of(k, m, i < m->n_slots ? i : WK_SLOT_CONTROL, &conf, up);
+}
+
 /* Bit 0 is set, bits 1 to 3 hold the nodes and bits 4 to 6 the zones.  Releases before 0.3 send 1
  * and only compare with 0. */
-uint8_t wk_control_busy_report(const struct wk_control_shard *p, const struct wk_raft_conf *conf)
+uint8_t wk_control_busy_report(const struct wk_control_shard *p, uint32_t slot,
+                               const struct wk_raft_conf *conf)
 {
     bool up[WK_NODES_MAX] = { false };
 
     tolerance_find_up(p->k, &p->doc->m, p->shard->now_ms, up);
-    const struct wk_tolerance t = wk_members_tolerance(&p->doc->m, conf, up);
+    const struct wk_tolerance t = tolerance_of(p->k, &p->doc->m, slot, conf, up);
     return (uint8_t)(1 | t.nodes << 1 | t.zones << 4);
 }
 
@@ -53,13 +82,12 @@ void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v)
 
     tolerance_find_up(k, m, k->home->now_ms, up);
     for (uint32_t i = 0; i <= m->n_slots; i++) {
-        const struct wk_members_slot *group = tolerance_group(m, i);
         const struct wk_control_report *r = &k->reports[i];
         const bool busy = i < m->n_slots ? v->slots[i].busy : v->control.busy;
 
         /* Until a group has seen its new placement, the previous value holds. */
         if (!busy)
-            k->tolerances[i] = wk_members_place_tolerance(m, &group->place, up);
+            k->tolerances[i] = tolerance_as_placed(k, m, i, up);
         else if (r->busy)
             k->tolerances[i] = tolerance_reported(r->busy);
         if (busy || v->planning) /* the plan may change any group */
@@ -103,7 +131,7 @@ struct wk_tolerance wk_control_tolerance(struct wk_control *k, const struct wk_m
         /* Without a leader nobody vouches for the group's voters. */
         if (!up[wk_cluster_leader(k->cluster, i < m->n_slots ? i : WK_SLOT_CONTROL)])
             return (struct wk_tolerance){ 0 };
-        t = wk_tolerance_min(t, wk_members_place_tolerance(m, &tolerance_group(m, i)->place, up));
+        t = wk_tolerance_min(t, tolerance_as_placed(k, m, i, up));
     }
     return t;
 }

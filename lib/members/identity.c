@@ -1,5 +1,6 @@
 /* Node ids are typed by people, data is copied, restored and lost: who may speak under an id? */
 #include "members/internal.h"
+#include "members/repaired.h"
 
 static bool identity_same(const uint8_t *a, const uint8_t *b)
 {
@@ -24,7 +25,8 @@ static bool identity_rolled_back(const struct wk_members_claim *c,
 {
     return last->id == c->id && identity_same(last->uuid, c->uuid) &&
            (identity_skips(c, last->boot) ||
-            (c->boot > last->boot && c->log_position < last->log_position));
+            (c->boot > last->boot && c->log_position < last->log_position &&
+             c->log_position != WK_MEMBERS_LOG_REPAIRED));
 }
 
 /* The id has no member with this data. */

@@ -1,7 +1,7 @@
 #include "node/backup_source.h"
 #include "backup/dedup.h"
 #include "base/thread.h"
-#include "cluster/verify.h"
+#include "cluster/standing.h"
 #include "im/restored.h"
 #include "node/data.h"
 #include "store/level.h"
@@ -95,7 +95,7 @@ static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request 
                                     : 0;
         }
         if (wk_store_level(store) >= WK_LEVEL_3 && !wk_cluster_is_alone(s->node->cluster) &&
-            (found == WKIM_ECORRUPT || wk_verify_is_bad(s->node->cluster, i)))
+            (found == WKIM_ECORRUPT || wk_standing_is_bad(s->node->cluster, i)))
             slot.index = 0; /* the asker takes another replica */
         else if (found < 0 && found != WKIM_ENOTFOUND)
             return found;

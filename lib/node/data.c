@@ -19,6 +19,7 @@
 #include "base/folder.h"
 #include "base/limits.h"
 #include "cluster/cluster.h"
+#include "cluster/lossy.h"
 #include "control/control.h"
 #include "control/own.h"
 #include "wal/wal.h"
@@ -43,6 +44,7 @@ enum rows {
 struct finding {
     enum rows rows;
     bool applied_lost; /* that row is in a damaged block */
+    struct wk_lossy mark;
 };
 
 struct data {
@@ -59,6 +61,8 @@ struct data {
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
     bool tables_whole; /* of a state that cannot be opened: no row is lost */
+    bool rest_damaged; /* the rows behind the slots are, or may be */
+    bool interrupted;  /* an earlier repair has accepted losses in any slot */
     bool log_has_gaps; /* also where its files are whole: a start has noted them */
     struct finding found[WK_SLOT_COUNT_MAX];
     struct wk_buf *said; /* gets each sentence as a line; may be NULL */
@@ -320,7 +324,7 @@ static int data_look_at_rest(struct data *d, wkim_error *err)
 
     if (rc != WKIM_ECORRUPT)
         return rc == WKIM_OK ? rc : wk_fail(err, rc, "%s", why.text);
-    d->state_damaged = true;
+    d->state_damaged = d->rest_damaged = true;
     data_say(d, "state: damaged behind the slots: %s; repair-data writes it anew", why.text);
     return WKIM_OK;
 }
@@ -348,7 +352,9 @@ static int data_look_at_slots(struct data *d, wkim_error *err)
                 data_say(d, "slot %u: entries %llu to %llu are lost", i, (unsigned long long)from,
                          (unsigned long long)to);
             ill = 1;
+            d->found[i].mark.lost_log = d->files || d->log_has_gaps || to == UINT64_MAX;
         }
+        d->found[i].mark.is = ill;
         bad += ill;
     }
     const int rc = data_look_at_rest(d, err);
@@ -611,6 +617,37 @@ static int data_keep_numbers(const struct data *d, struct wk_store *s, struct wk
     return any ? wk_numbers_keep(s, t, lost, d->slots, err) : WKIM_OK;
 }
 
+/* A member's replicas that have lost something are refilled from the others (cluster/lossy.c).  The
+ * only node of its data has nothing to compare with. */
+static int data_mark_losses(const struct data *d, struct wk_store *s, struct wk_txn *t,
+                            wkim_error *err)
+{
+    const struct wk_lossy worst = { .is = true, .lost_log = true };
+    const bool new_log = d->files || d->log_has_gaps || d->interrupted;
+    bool belongs = false, any = false;
+
+    if (!wk_node_met_any(d->dir))
+        return WKIM_OK;
+    for (uint32_t i = 0; i < d->slots; i++) {
+        struct wk_lossy mark = d->interrupted ? worst : d->found[i].mark, earlier;
+
+        if (wk_lossy_get(s, i, &earlier) == WKIM_OK)
+            mark.lost_log |= earlier.lost_log;
+        if (mark.is)
+            wk_lossy_put(t, i, &mark);
+        any |= mark.is;
+    }
+    const int rc = wk_control_belonged(s, &belongs, err);
+    if (rc != WKIM_OK)
+        return rc;
+    if (new_log || d->rest_damaged || !belongs)
+        wk_lossy_put(t, WK_SLOT_CONTROL, &(struct wk_lossy){ .is = true, .lost_log = new_log });
+    if (any)
+        data_say(d, "these replicas are marked as lossy: after its start, the node fetches what "
+                    "the other nodes still have");
+    return d->rest_damaged || d->interrupted ? wk_control_forget_starts(s, t) : WKIM_OK;
+}
+
 static int data_join(struct data *d, const char *state, wkim_error *err)
 {
     struct wk_wal_group_state g;
@@ -627,6 +664,8 @@ static int data_join(struct data *d, const char *state, wkim_error *err)
         data_join_slot(d, s, t, &g);
     if (rc == WKIM_OK && !wk_node_met_any(d->dir))
         wk_indexes_drop(t, d->slots);
+    if (rc == WKIM_OK)
+        rc = data_mark_losses(d, s, t, err);
     if (rc == WKIM_OK)
         rc = wk_txn_commit(t, err);
     if (rc == WKIM_OK && d->state_damaged)
@@ -660,13 +699,12 @@ static int data_repair_all(struct data *d, wkim_error *err)
     return rc == WKIM_OK && d->state_damaged ? data_swap_folders(d, "state", err) : rc;
 }
 
-/* A repaired replica no longer knows what it lacks, and would vote and lead without it. */
+/* A repair gives up damaged files, so a member's is confirmed with an option. */
 static int data_refuse_member(wkim_error *err)
 {
     return wk_fail(err, WKIM_EDENIED,
-                   "this is a member of a cluster: put its dataDir aside and start it with an "
-                   "empty one, it gets everything from the others.  Only if they have no majority "
-                   "or no copy without it, repair with --lossy");
+                   "this is a member of a cluster: repair it with --lossy.  It keeps what can be "
+                   "read, and fetches the rest from the other nodes after its start");
 }
 
 /* A repair that was interrupted has accepted losses that the files no longer show.  Tells them
@@ -713,7 +751,10 @@ static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
     const int bad = earlier < 0 || earlier > found ? earlier : found;
     int rc = bad < 0 ? bad : WKIM_OK;
 
-    if (rc == WKIM_OK && (found || d->files || d->format_lost || d->state_damaged)) {
+    d->interrupted = (earlier > 0 || (found > 0 && !d->slots)) && wk_node_met_any(d->dir);
+    d->rest_damaged |= !d->look && !d->tables_whole;
+    if (rc == WKIM_OK && (found || d->interrupted ||
+                          d->files || d->format_lost || d->state_damaged)) {
         if (!lossy && wk_node_met_any(d->dir))
             return data_refuse_member(err);
         rc = bad ? data_remember(d, bad, err) : WKIM_OK;

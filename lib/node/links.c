@@ -4,7 +4,9 @@
 #include <strings.h>
 #include "backup/backup.h"
 #include "base/cursor.h"
+#include "cluster/standing.h"
 #include "control/control.h"
+#include "members/repaired.h"
 #include "link/link.h"
 #include "node/clock.h"
 #include "node/discovery.h"
@@ -271,6 +273,8 @@ static struct wk_peer_hello links_hello(const struct wkim_node *n, const struct 
     if (n->cluster)
         wk_cluster_log_stats(n->cluster, &log);
     h.log_position = log.position;
+    if (n->cluster && wk_standing_log_was_repaired(n->cluster))
+        h.log_position = WK_MEMBERS_LOG_REPAIRED;
     memcpy(h.uuid, self.uuid, sizeof(h.uuid));
     memcpy(h.cluster, self.cluster, sizeof(h.cluster));
     if (m && wk_members_founded(m)) {

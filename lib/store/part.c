@@ -156,8 +156,8 @@ static bool part_is_sound(wkim_slice after, wkim_slice to, wkim_slice rows)
     return true;
 }
 
-static int part_merge(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
-                      wkim_slice rows, bool puts)
+int wk_part_change(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
+                   wkim_slice rows, const struct wk_part_change *how)
 {
     struct wk_cursor mine = wk_cursor(wk_buf_slice(&own->rows)), theirs = wk_cursor(rows);
     const wkim_slice end = wk_buf_slice(&own->to);
@@ -170,9 +170,12 @@ static int part_merge(struct wk_txn *t, uint32_t slot, const struct wk_part *own
     part_row_next(&want, &theirs);
     while (want.is || (have.is && (to.n == 0 || wk_slice_cmp(have.key, to) <= 0))) {
         const int order = !want.is ? -1 : !have.is ? 1 : wk_slice_cmp(have.key, want.key);
-        if (order < 0)
+        const bool replaced = order == 0 && how->puts && !wk_slice_eq(have.value, want.value);
+        const bool kept = (order < 0 || replaced) && how->keeps &&
+                          how->keeps(how->user, own->column, have.key, have.value, replaced);
+        if (order < 0 && !kept)
             part_delete(t, slot, own->column, have.key);
-        else if (puts && (order > 0 || !wk_slice_eq(have.value, want.value)))
+        else if (replaced || (order > 0 && how->puts))
             part_put(t, slot, own->column, &want);
         if (order <= 0)
             part_row_next(&have, &mine);
@@ -185,13 +188,34 @@ static int part_merge(struct wk_txn *t, uint32_t slot, const struct wk_part *own
 int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
                   wkim_slice rows)
 {
-    return part_merge(t, slot, own, to, rows, true);
+    return wk_part_change(t, slot, own, to, rows, &(struct wk_part_change){ .puts = true });
 }
 
 int wk_part_prune(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
                   wkim_slice rows)
 {
-    return part_merge(t, slot, own, to, rows, false);
+    return wk_part_change(t, slot, own, to, rows, &(struct wk_part_change){ .puts = false });
+}
+
+static int part_exists(void *arg, wkim_slice value)
+{
+    (void)arg, (void)value;
+    return WKIM_OK;
+}
+
+int wk_part_add_missing(struct wk_txn *t, struct wk_store *s, uint32_t slot, uint8_t column,
+                        wkim_slice key, wkim_slice value)
+{
+    struct wk_key k;
+
+    if (column >= WK_COLUMN_COUNT || key.n == 0 || key.n > WK_KEY_BYTES_MAX - 2)
+        return WKIM_EPROTO;
+    part_write_key(&k, slot, key);
+    const int rc = wk_store_get(s, (enum wk_column)column, &k, part_exists, NULL);
+    if (rc != WKIM_ENOTFOUND)
+        return rc;
+    part_put(t, slot, column, &(struct part_row){ key, value, true });
+    return wk_txn_rc(t);
 }
 
 static int part_cut(struct wk_store **out, struct wk_store *s, uint32_t first, uint32_t end)

@@ -1,4 +1,4 @@
-/* Reads only some of a slot's rows. */
+/* Reads or changes only some of a slot's rows. */
 #ifndef WK_STORE_PART_H
 #define WK_STORE_PART_H
 #include "store/store.h"
@@ -8,4 +8,19 @@ typedef bool (*wk_part_filter)(const void *user, uint8_t column, uint8_t table, 
  */
 int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_part_filter keep,
                     const void *user);
+
+/* How wk_part_change treats the rows that differ. */
+struct wk_part_change {
+    bool puts; /* false: it only deletes */
+    /* Sees each own row before it is deleted or replaced; true keeps one that would be deleted.
+     * The key begins with the table.  May be NULL. */
+    bool (*keeps)(void *user, uint8_t column, wkim_slice key, wkim_slice value, bool replaced);
+    void *user;
+};
+/* As wk_part_write. */
+int wk_part_change(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
+                   wkim_slice rows, const struct wk_part_change *how);
+/* Puts a row of a part, unless the store has one with that key. */
+int wk_part_add_missing(struct wk_txn *t, struct wk_store *s, uint32_t slot, uint8_t column,
+                        wkim_slice key, wkim_slice value);
 #endif

@@ -38,8 +38,8 @@ thread_local const wk_table_pace *paced;
 class TableFile : public FSRandomAccessFileOwnerWrapper
 {
   public:
-    TableFile(std::unique_ptr<FSRandomAccessFile> &&file, const std::string &path)
-        : FSRandomAccessFileOwnerWrapper(std::move(file)),
+    TableFile(std::unique_ptr<FSRandomAccessFile> &&file, const std::string &path, uint64_t size)
+        : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(path), size_(size),
           number_(strtoull(path.c_str() + path.rfind('/') + 1, nullptr, 10))
     {
     }
@@ -52,6 +52,11 @@ class TableFile : public FSRandomAccessFileOwnerWrapper
         IOStatus s = target()->Read(offset, n, o, result, scratch, debug);
 
         wk_rocks_note_read(number_, s.ok());
+        // RocksDB's read-ahead asserts that a file is as long as it was.
+        if (s.ok() && result->size() < n && offset + result->size() < size_) {
+            *result = Slice();
+            return IOStatus::Corruption("the file is truncated", path_);
+        }
         if (!s.ok() || !skipped || skipped->table != number_)
             return s;
         for (const auto &[begin, block] : skipped->blocks) {
@@ -66,7 +71,8 @@ class TableFile : public FSRandomAccessFileOwnerWrapper
     }
 
   private:
-    const uint64_t number_;
+    const std::string path_;
+    const uint64_t size_, number_;
 };
 
 struct TableFiles : FileSystemWrapper {
@@ -78,9 +84,12 @@ struct TableFiles : FileSystemWrapper {
                                  IODebugContext *debug) override
     {
         IOStatus s = target()->NewRandomAccessFile(name, o, out, debug);
+        uint64_t size = 0;
 
         if (s.ok())
-            *out = std::make_unique<TableFile>(std::move(*out), name);
+            s = target()->GetFileSize(name, o.io_options, &size, debug);
+        if (s.ok())
+            *out = std::make_unique<TableFile>(std::move(*out), name, size);
         return s;
     }
 };
@@ -165,8 +174,11 @@ Status check(const LiveFileMetaData &file, wk_gaps *gaps)
     options.env = env.get();
     read.readahead_size = READ_BYTES;
     SstFileReader reader(options);
-    if (Status s = reader.Open(file.directory + "/" + file.relative_filename); !s.ok())
+    if (Status s = reader.Open(file.directory + "/" + file.relative_filename); !s.ok()) {
+        if (gaps && (!s.IsIOError() || s.IsPathNotFound())) // any of its rows may be lost
+            add_slots(*gaps, file.smallestkey, file.largestkey);
         return s.IsIOError() ? s : Status::Corruption(s.ToString());
+    }
     return gaps ? find_gaps(reader, file, *gaps) : reader.VerifyChecksum(read);
 }
 

@@ -39,6 +39,7 @@ KEEPS_NOTHING = {
     "/cluster/backup/stream", "/cluster/backup/stream/read", "/cluster/backup/stream/renew",
     "/cluster/backup/stream/close",
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it
+    "/cluster/verify/merge",                        # a single node has nothing to merge
     "/cluster/verify",                              # only its progress: test/cluster/test_repair.py
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone

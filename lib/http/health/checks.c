@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "cluster/standing.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/node.h"
@@ -46,11 +47,54 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
     return slot.code == WKIM_ECORRUPT ? damaged : WK_PROBLEM_DISK_FAILING;
 }
 
-static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t *waits,
-                           json_t *list)
+/* The advice promises a repair only if the node can make one. */
+static enum wk_problem_kind checks_damage(const struct wk_status *s, enum wk_outlook outlook)
 {
-    const enum wk_problem_kind damaged =
-        s->n_nodes > 1 ? WK_PROBLEM_DAMAGED : WK_PROBLEM_DAMAGED_ALONE;
+    static const enum wk_problem_kind kinds[] = {
+        [WK_OUTLOOK_REPAIRS] = WK_PROBLEM_DAMAGED,
+        [WK_OUTLOOK_NEEDS_SPACE] = WK_PROBLEM_DAMAGED_NO_SPACE,
+        [WK_OUTLOOK_NEEDS_NODE] = WK_PROBLEM_DAMAGED_NODE_AWAY,
+        [WK_OUTLOOK_NEEDS_PEER] = WK_PROBLEM_DAMAGED_PEERS,
+        [WK_OUTLOOK_NEEDS_LEVEL] = WK_PROBLEM_DAMAGED_OLD_LEVEL,
+        [WK_OUTLOOK_DISPUTED] = WK_PROBLEM_DAMAGED_NO_SOURCE,
+        [WK_OUTLOOK_NEEDS_TOOL] = WK_PROBLEM_DAMAGED_FOR_GOOD,
+    };
+
+    return s->n_nodes > 1 ? kinds[outlook] : WK_PROBLEM_DAMAGED_ALONE;
+}
+
+static void checks_replicas(wkim_node *n, const struct wk_status *s,
+                            const struct wk_verify_status *found, json_t *list)
+{
+    const struct wk_lagging lagging = wk_standing_lagging(n->cluster);
+    const time_t until = (time_t)(found->aside_until_ms / 1000);
+    char date[32] = "";
+    struct tm tm;
+
+    if (found->lossy_slots && !wk_problem_find(list, "state_damaged", s->node))
+        wk_problem_add(list, checks_damage(s, found->outlook), s->node, found->lossy_slots,
+                       "%u replicas of node %u are lossy: they may lack rows", found->lossy_slots,
+                       s->node);
+    if (found->disputed_slots)
+        wk_problem_add(list, WK_PROBLEM_REPLICAS_DIFFER, s->node, found->disputed_slots,
+                       "%u slots of node %u have no majority of equal replicas, first slot %u",
+                       found->disputed_slots, s->node, found->first_disputed);
+    if (found->aside_slots && gmtime_r(&until, &tm) && strftime(date, sizeof(date), "%F", &tm))
+        wk_problem_add(list, WK_PROBLEM_ROWS_SET_ASIDE, s->node, found->aside_slots,
+                       "node %u had messages in %u slots that the other replicas lack; it keeps "
+                       "them aside until %s",
+                       s->node, found->aside_slots, date);
+    if (lagging.slots)
+        wk_problem_add(list, lagging.no_space ? WK_PROBLEM_REPLICAS_NO_SPACE : WK_PROBLEM_REPLICAS_BEHIND,
+                       s->node, lagging.slots,
+                       "%u replicas of node %u are behind or being copied%s, first slot %u",
+                       lagging.slots, s->node, lagging.no_space ? " and lack space" : "",
+                       lagging.first);
+}
+
+static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t *waits,
+                           enum wk_problem_kind damaged, json_t *list)
+{
     const json_t *outside = wk_problem_find(waits, "node_removed", 0);
     const json_t *trouble = wk_problem_find(waits, "replicas_in_trouble", 0);
 
@@ -71,11 +115,6 @@ static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t
     if (wk_problem_find(waits, "state_damaged", 0) &&
         !wk_problem_find(list, "state_damaged", s->node))
         wk_problem_add(list, damaged, s->node, 0, "a table of node %u is damaged", s->node);
-    const struct wk_verify_status found = wk_verify_status(n->cluster);
-    if (found.disputed_slots)
-        wk_problem_add(list, WK_PROBLEM_REPLICAS_DIFFER, s->node, found.disputed_slots,
-                       "%u slots of node %u have no majority of equal replicas, first slot %u",
-                       found.disputed_slots, s->node, found.first_disputed);
 }
 
 static bool checks_disk_lags(wkim_node *n, long long id, json_t *list)
@@ -273,8 +312,9 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
 {
     json_t *waits = wk_node_waits(m->http->node);
     const char *unready = wk_doc_str(report, "reason");
+    const struct wk_verify_status found = wk_verify_status(m->http->node->cluster);
 
-    checks_storage(m->http->node, s, waits, list);
+    checks_storage(m->http->node, s, waits, checks_damage(s, found.outlook), list);
     json_decref(waits);
     if (wk_node_is_restoring(m->http->node))
         wk_problem_add(list, WK_PROBLEM_RESTORING, s->node, 0,
@@ -282,6 +322,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     if (*unready && !json_array_size(list))
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);
+    checks_replicas(m->http->node, s, &found, list);
     checks_disk_speed(m->http->node, s->node, list);
     checks_disk_growth(m->http->node, s->node, list);
     wk_check_clock(m->http->node, s, list);

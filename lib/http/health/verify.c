@@ -12,14 +12,21 @@ void wk_api_cluster_verify_status(struct wk_req *r)
     const char *unfinished = s.started_ms ? "running" : "idle";
 
     wk_respond(r, 200,
-               json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:I, s:i, s:i, s:i}", "state",
+               json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:I, s:i, s:i, s:i, s:i, s:i}", "state",
                          s.finished_ms ? "done" : unfinished, "started_ms",
                          (json_int_t)s.started_ms, "finished_ms", (json_int_t)s.finished_ms,
                          "tables_checked", (json_int_t)s.tables_checked, "slots_compared",
                          (json_int_t)s.slots_compared, "slots_left", (int)s.slots_left,
                          "differences", (json_int_t)s.differences, "damaged_tables",
                          (int)s.damaged_tables, "damaged_slots", (int)s.damaged_slots,
-                         "disputed_slots", (int)s.disputed_slots));
+                         "disputed_slots", (int)s.disputed_slots, "lossy_slots",
+                         (int)s.lossy_slots, "aside_slots", (int)s.aside_slots));
+}
+
+void wk_api_cluster_verify_merge(struct wk_req *r)
+{
+    wk_verify_merge(wk_req_node(r)->cluster);
+    wk_api_cluster_verify_status(r);
 }
 
 void wk_api_cluster_verify(struct wk_req *r)

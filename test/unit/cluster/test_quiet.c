@@ -8,6 +8,7 @@
 #define FAILOVER_MS 3000
 #define BEAT_BYTES 9    /* an item without content */
 #define REPORT_BYTES 47 /* once a second (survey.c) */
+#define STANDING_BYTES 27 /* with each report, if all replicas are alike (standing.c) */
 
 static struct wk_slot *replica(unsigned node, uint32_t slot)
 {
@@ -73,7 +74,7 @@ static void idle_nodes_send_nothing_but_beats_and_reports(void **state)
     const uint64_t bytes = n.sent[WK_LINK_RAFT] + n.sent[WK_LINK_CALL], won = elections();
     nodes_pass(&n, 10000);
     assert_int_equal(n.sent[WK_LINK_RAFT] + n.sent[WK_LINK_CALL] - bytes,
-                     6 * (100 * BEAT_BYTES + 10 * REPORT_BYTES));
+                     6 * (100 * BEAT_BYTES + 10 * (REPORT_BYTES + STANDING_BYTES)));
     assert_int_equal(elections(), won);
 }
 

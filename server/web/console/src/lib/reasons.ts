@@ -87,6 +87,8 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_unreachable: (r) => `等待节点 ${r.node}（${r.address}）：${r.reason}`,
   node_sick: (r) => `节点 ${r.node} 的存储出现故障：详情见该节点的状态`,
   state_damaged: (r) => `${whichNode(r)}的数据已损坏`,
+  replicas_behind: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个副本落后或正在复制`,
+  rows_set_aside: (r) => `${whichNode(r)}在 ${r.n ?? 0} 个槽中有其他副本缺少的消息，已另行保存`,
   replicas_differ: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽的副本不一致，且没有多数副本相同`,
   node_removed: () => '本节点已从集群中移除：请停止它',
   replicas_in_trouble: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽出现故障：${r.reason}`,

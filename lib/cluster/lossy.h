@@ -1,0 +1,21 @@
+/* The stored mark of a replica that is known to lack rows (lossy.c). */
+#ifndef WK_CLUSTER_LOSSY_H
+#define WK_CLUSTER_LOSSY_H
+#include "raft/raft.h"
+#include "store/store.h"
+
+#define WK_LOSSY_NODES_MAX 15 /* a report has four bits for the number */
+
+struct wk_lossy {
+    bool is;
+    bool lost_log; /* it may also have forgotten entries that it acknowledged */
+    uint8_t n_nodes;
+    uint16_t nodes[WK_LOSSY_NODES_MAX]; /* whose rows it has merged into its own */
+};
+
+/* Without a mark, the result is WKIM_OK and out->is is false. */
+int wk_lossy_get(struct wk_store *store, uint32_t slot, struct wk_lossy *out);
+void wk_lossy_put(struct wk_txn *t, uint32_t slot, const struct wk_lossy *mark); /* or deletes it */
+bool wk_lossy_has(const struct wk_lossy *mark, uint16_t node);
+void wk_lossy_add(struct wk_lossy *mark, uint16_t node);
+#endif

@@ -1,0 +1,9 @@
+/* How a node tells its peers that its log is shorter than they may remember. */
+#ifndef WK_MEMBERS_REPAIRED_H
+#define WK_MEMBERS_REPAIRED_H
+
+/* Instead of a log position, in the hello of a node whose log `repair-data` has written anew.  Its
+ * replicas are marked as lossy, so it need not be excluded like a restored copy.  No log has this
+ * position. */
+#define WK_MEMBERS_LOG_REPAIRED 1U
+#endif

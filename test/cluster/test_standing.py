@@ -1,0 +1,193 @@
+"""A replica that has lost rows never outranks a whole one, and no recovery loses a message that a node still has."""
+import os
+import shutil
+
+import three
+from damage import ROOMS, Damage, flip, logged, reasons, table_of
+from failures import command
+from three import srv
+
+# isort: split
+import checksums
+from manager import Manager
+
+
+def repair(node: srv.Server) -> None:
+    done = command(node, "repair-data", "--lossy")
+    assert done.returncode == 1, done.stdout
+
+
+def folder(node: srv.Server, name: str):
+    return next(node.root.glob(f"**/data/{name}"))
+
+
+def fill_disk(node: srv.Server, free: int):
+    filler = node.root / "data" / "filler"
+    with filler.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(filler).free - free)
+    return filler
+
+
+class Standing(Damage):
+    def lose_messages(self, *nodes: srv.Server) -> None:
+        for node in nodes:
+            table_of(node).unlink()
+            repair(node)
+
+    def write(self, node: srv.Server) -> None:
+        for room in ROOMS:
+            srv.wait_for(lambda room=room: self.send(node, room, 16), 60)
+
+    def scrub(self, *nodes: srv.Server) -> None:
+        """Afterwards no log has the entries so far."""
+        for admin in (Manager([node], "admin") for node in nodes):
+            admin.call("POST", "storage/scrub")
+            srv.wait_for(lambda admin=admin: admin.get("storage/scrub")["state"] == "done", 120)
+
+    def await_lossy(self, node: srv.Server, advice: str) -> None:
+        srv.eventually(lambda: self.assertIn(advice, reasons(node).get("state_damaged", "")), 60)
+        self.assertEqual(command(node, "status").returncode, 1)
+
+
+class WholeCopy(Standing):
+    def test_two_lossy_replicas_neither_serve_nor_outvote_it(self) -> None:
+        whole, *others = self.fill(3)
+        with self.stopped(whole, *others):
+            self.lose_messages(*others)
+        self.assert_has_every_message(others[0])
+        self.await_repair()
+        self.assertFalse(logged(whole, "refilled"))
+        self.assert_whole(3)
+
+    def test_it_is_awaited_and_merged_with_the_newer_messages_of_lossy_ones(self) -> None:
+        whole, *others = self.fill(1)
+        whole.stop()
+        self.write(others[0])
+        self.scrub(*others)
+        for node in others:
+            node.stop()
+        for node, share in zip(others, (0.3, 0.7), strict=True):
+            self.lose_a_block(node, share)
+            node.launch()
+        srv.wait_for(lambda: command(others[0], "status").returncode == 1)
+        self.await_lossy(others[0], "Start the missing nodes")
+        self.assertFalse(any(node.ready() for node in others))
+        whole.start(three.READY_S)
+        self.await_repair()
+        self.assertTrue(any(logged(node, "replicas_merged") for node in self.cluster.nodes))
+        self.assert_whole(1)
+
+    def test_it_is_not_dropped_with_the_replica_count(self) -> None:
+        *others, whole = nodes = self.fill(3)
+        with self.stopped(*nodes):
+            self.lose_messages(*others)
+        srv.wait_for(lambda: whole.post("/cluster/replicas", {"count": 1})[0] == 200)
+        srv.wait_for(lambda: whole.call("GET", "/cluster/status")[1]["replication"]["pending"] == 0, 120)
+        self.await_repair()
+        self.assert_has_every_message(whole)
+
+    def test_a_member_that_lost_every_table_finds_its_cluster(self) -> None:
+        nodes = self.fill(2)
+        with self.stopped(nodes[0]):
+            for table in folder(nodes[0], "state").rglob("*.sst"):
+                table.unlink()
+            repair(nodes[0])
+        self.await_repair()
+        self.assert_whole(2)
+
+
+class Pair(Standing):
+    def test_damage_is_repaired_from_the_learner(self) -> None:
+        nodes = self.fill(2, count=2)
+        with self.stopped(nodes[0]):
+            table = flip(flip(table_of(nodes[0]), 0.2), 0.8)
+        with self.load():
+            nodes[0].post("/cluster/verify", {})
+            self.await_repair(table)
+        self.assert_whole(2)
+
+    def test_a_lossy_voter_is_refilled_from_the_learner(self) -> None:
+        nodes = self.fill(2, count=2)
+        with self.stopped(nodes[0]):
+            self.lose_messages(nodes[0])
+        self.assert_has_every_message(nodes[0])
+        self.await_repair()
+        self.assert_whole(2)
+
+    def test_a_voter_without_its_log_takes_the_entries_from_the_learner(self) -> None:
+        nodes = self.fill(2, count=2)
+        self.write(nodes[0])
+        self.assertEqual(checksums.problems(nodes), [])  # so the learner has applied them
+        nodes[0].kill()
+        shutil.rmtree(folder(nodes[0], "log"))
+        repair(nodes[0])
+        nodes[0].start(three.READY_S)
+        self.await_repair()
+        self.assert_whole(2)
+
+    def test_damage_on_both_needs_the_tool_and_loses_nothing(self) -> None:
+        nodes = self.fill(1, count=2)
+        with self.stopped(*nodes):
+            for node, share in zip(nodes, (0.3, 0.7), strict=True):
+                flip(table_of(node), share)
+        for node in nodes:
+            node.post("/cluster/verify", {})
+        self.await_lossy(nodes[0], "repair-data --lossy")
+        for node in nodes:
+            with self.stopped(node):
+                repair(node)
+        self.await_repair()
+        self.assert_whole(1)
+
+
+class NoWholeCopy(Standing):
+    def test_replicas_that_lost_different_rows_are_merged(self) -> None:
+        nodes = self.fill(1)
+        with self.stopped(*nodes):
+            for node, share in zip(nodes, (0.2, 0.5, 0.8), strict=True):
+                self.lose_a_block(node, share)
+        self.assert_has_every_message(nodes[0])
+        self.await_repair()
+        self.assert_whole(1)
+
+
+class Truncated(Standing):
+    def test_the_node_goes_on_and_its_advice_works(self) -> None:
+        *others, node = self.fill(2)
+        os.truncate(table_of(node), table_of(node).stat().st_size // 2)
+        node.post("/cluster/verify", {})
+        self.await_lossy(node, "repair-data --lossy")
+        srv.eventually(lambda: self.assert_has_every_message(node))
+        with self.stopped(node):
+            repair(node)
+        self.await_repair()
+        self.assert_whole(2)
+
+
+class SmallDisk(Standing):
+    @srv.privileged
+    def test_a_replica_without_room_for_its_snapshot_does_not_count(self) -> None:
+        first, second, small = self.fill(1, last_disk_mib=64, segmentSize="1MiB", logSize="2MiB")
+        small.stop()
+        for room in ROOMS:
+            srv.wait_for(lambda room=room: self.send(first, room, 400_000))
+        self.scrub(first, second)
+        filler = fill_disk(small, 8 << 20)
+        small.launch()
+        srv.eventually(lambda: self.assertIn("Free space", reasons(first).get("replicas_behind", "")), 60)
+        status = command(first, "status")
+        self.assertEqual(status.returncode, 1)
+        self.assertIn("survives 0 node failures", status.stdout)
+        filler.unlink()
+        srv.wait_for(lambda: (s := command(first, "status")).returncode == 0 and "survives 1 node" in s.stdout, 120)
+
+    @srv.privileged
+    def test_damage_is_repaired_inside_the_reserve(self) -> None:
+        first, _, full = self.fill(2, last_disk_mib=200, segmentSize="1MiB", logSize="8MiB")
+        full.stop()
+        table = flip(table_of(full), 0.5)
+        fill_disk(full, 8 << 20)
+        full.launch()
+        srv.wait_for(lambda: command(full, "verify").returncode == 0, 60)
+        srv.wait_for(lambda: not table.exists() and logged(full, "replica_repaired"), 120)
+        self.assertIn("replicas_in_trouble", reasons(first))

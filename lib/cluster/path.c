@@ -17,12 +17,14 @@
 #define PADDING_BYTES 9216U  /* more than a jumbo frame */
 #define BUSY_BYTES 262144U   /* a second: such a path works, and delays are its queue */
 #define USUAL_US_MAX 400000U /* around the world */
+#define RECENT_US 2500000U   /* two probes are due in this time */
 #define DRIFT_US 1000U       /* a second: a longer route becomes the usual one */
 
 struct path {
     _Atomic uint64_t received;
-    uint64_t delivered, carried; /* as the peer says; the sum of both at the last sample */
-    uint64_t start;              /* of the peer; 0: unknown */
+    _Atomic uint64_t heard_us, probed_us; /* the peer's latest frame, and its latest probe */
+    uint64_t delivered, carried;          /* as the peer says; the sum of both at the last sample */
+    uint64_t start;                       /* of the peer; 0: unknown */
     uint64_t asked_us;           /* of the oldest probe without an echo; 0: there is none */
     uint64_t peak_us, usual_us;  /* round trips */
     uint32_t connection, proven; /* at the last sample; of the last full-size echo */
@@ -63,14 +65,16 @@ bool wk_paths_receive(const struct wk_cluster *c, uint16_t node, const struct wk
 {
     struct wk_cursor in = wk_cursor(wk_blob_slice(frame));
     struct path *p = &c->paths->to[node];
+    const uint64_t now_us = wk_clock_now_us(c->opt.clock);
 
+    atomic_store_explicit(&p->heard_us, now_us, memory_order_relaxed);
     atomic_fetch_add_explicit(&p->received, frame->n, memory_order_relaxed);
     if (wk_cursor_u8(&in) != WK_WIRE_PROBE)
         return false;
     (void)wk_cursor_u64(&in); /* slot and length */
     const bool echo = wk_cursor_u8(&in);
     const uint64_t time_us = wk_cursor_u64(&in), start = wk_cursor_u64(&in);
-    const uint64_t delivered = wk_cursor_u64(&in), now_us = wk_clock_now_us(c->opt.clock);
+    const uint64_t delivered = wk_cursor_u64(&in);
     const bool full_size = wk_cursor_left(&in) >= PADDING_BYTES;
 
     if (in.bad)
@@ -87,8 +91,10 @@ bool wk_paths_receive(const struct wk_cluster *c, uint16_t node, const struct wk
             p->proven = wk_tunnels_connection(c->tunnels, node);
     }
     pthread_mutex_unlock(&c->paths->lock);
-    if (!echo)
+    if (!echo) {
+        p->probed_us = now_us;
         path_send(c, node, true, time_us, full_size);
+    }
     return true;
 }
 
@@ -113,7 +119,7 @@ struct wk_path_sample wk_path_sample(const struct wk_cluster *c, uint16_t node, 
                                                        ? WK_SLOW_FAILED
                                                        : 0 };
     const uint64_t now_us = wk_clock_now_us(c->opt.clock);
-    const bool broke = p->connection && p->connection != connection;
+    const bool is_new = p->connection != connection, broke = p->connection && is_new;
 
     pthread_mutex_lock(&c->paths->lock);
     const struct wk_path_sample sample = { broke ? WK_SLOW_FAILED : path_late_us(p, now_us),
@@ -126,7 +132,8 @@ struct wk_path_sample wk_path_sample(const struct wk_cluster *c, uint16_t node, 
     p->connection = connection;
     p->peak_us = 0;
     p->restarted = false;
-    full_size |= p->proven != connection;
+    /* A full-size probe may jam the connection, so a report goes first. */
+    full_size = !is_new && (full_size || p->proven != connection);
     pthread_mutex_unlock(&c->paths->lock);
     path_send(c, node, false, now_us, full_size);
     return sample;
@@ -138,6 +145,21 @@ bool wk_path_is_proven(const struct wk_cluster *c, uint16_t node)
     const uint32_t proven = c->paths->to[node].proven;
     pthread_mutex_unlock(&c->paths->lock);
     return proven && proven == wk_tunnels_connection(c->tunnels, node);
+}
+
+bool wk_paths_peers_hang(const struct wk_cluster *c)
+{
+    const uint64_t now_us = wk_clock_now_us(c->opt.clock);
+    bool heard = false;
+
+    for (const struct path *p = c->paths->to; p < c->paths->to + WK_NODES_MAX; p++) {
+        if (!p->probed_us)
+            continue;
+        if (p->probed_us + RECENT_US > now_us)
+            return false;
+        heard |= p->heard_us + RECENT_US / 2 > now_us;
+    }
+    return heard;
 }
 
 struct wk_paths *wk_paths_new(const struct wk_cluster_options *opt)

@@ -19,4 +19,7 @@ struct wk_path_sample {
 struct wk_path_sample wk_path_sample(const struct wk_cluster *c, uint16_t node, bool full_size);
 /* A full-size probe has come back over the present connection. */
 bool wk_path_is_proven(const struct wk_cluster *c, uint16_t node);
+/* Frames still arrive, but no peer sends probes any more, so each has a shard that hangs.  This is
+ * known also while this node's survey does not run.  Any thread */
+bool wk_paths_peers_hang(const struct wk_cluster *c);
 #endif

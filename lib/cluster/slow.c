@@ -16,16 +16,44 @@ static bool slow_exceeds(uint64_t own_us, uint64_t least_us, uint64_t peers_us)
     return own_us >= least_us && own_us >= WK_SLOW_FACTOR * peers_us;
 }
 
+static void slow_reset(struct wk_slow *s, bool is)
+{
+    s->is = is;
+    s->lost = false;
+    s->own_us = s->peers_us = s->score = s->stalled_ms = s->peak_us = 0;
+}
+
 static void slow_begin(struct wk_slow *s, const struct wk_slow_limits *limits, uint32_t own_us,
                        uint32_t peers_us)
 {
     const bool relapse = s->recovered_ms && s->sampled_ms < s->recovered_ms + RELAPSE_MS;
 
-    *s = (struct wk_slow){ .is = true,
-                           .own_us = own_us,
-                           .peers_us = peers_us,
-                           .needed =
-                               MIN(relapse ? 2 * s->needed : GOOD_SAMPLES, limits->proof_max) };
+    slow_reset(s, true);
+    s->own_us = own_us;
+    s->peers_us = peers_us;
+    s->needed = MIN(relapse ? 2 * s->needed : GOOD_SAMPLES, limits->proof_max);
+    s->began_ms = s->sampled_ms;
+}
+
+static void slow_remember(struct wk_slow *s, uint32_t us, uint64_t now_ms)
+{
+    const uint64_t now_s = now_ms / 1000, passed_s = now_s - s->sampled_ms / 1000;
+    uint32_t *latest = &s->recent_us[now_s % WK_SLOW_RECENT_S];
+
+    for (uint64_t back = 0; back < MIN(passed_s, WK_SLOW_RECENT_S); back++)
+        s->recent_us[(now_s - back) % WK_SLOW_RECENT_S] = 0;
+    *latest = MAX(*latest, us);
+    s->sampled_ms = now_ms;
+}
+
+uint32_t wk_slow_worst_us(const struct wk_slow *s, uint32_t seconds, uint64_t now_ms)
+{
+    const uint64_t now_s = now_ms / 1000;
+    uint32_t worst_us = 0;
+
+    for (uint64_t back = now_s - s->sampled_ms / 1000; back < seconds && back <= now_s; back++)
+        worst_us = MAX(worst_us, s->recent_us[(now_s - back) % WK_SLOW_RECENT_S]);
+    return worst_us;
 }
 
 /* Overloaded nodes stall in turns, so a stall is compared with the peers' recent worst. */
@@ -48,7 +76,7 @@ void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint
 {
     const uint64_t passed_ms = now_ms - s->sampled_ms;
 
-    s->sampled_ms = now_ms;
+    slow_remember(s, own_us, now_ms);
     if (!s->is) {
         s->score = slow_exceeds(own_us, limits->slow_us, peers_us) ? s->score + 1 : 0;
         slow_count_stall(s, limits->stall_us, own_us, peers_us, passed_ms);
@@ -56,8 +84,9 @@ void wk_slow_sample(struct wk_slow *s, const struct wk_slow_limits *limits, uint
             slow_begin(s, limits, own_us, peers_us);
     } else if (slow_exceeds(2ull * own_us, limits->slow_us, peers_us)) {
         s->score -= MIN(s->score, SETBACK);
-    } else if (++s->score == s->needed) {
-        *s = (struct wk_slow){ .needed = s->needed, .sampled_ms = now_ms, .recovered_ms = now_ms };
+    } else if (++s->score >= s->needed) {
+        slow_reset(s, false);
+        s->recovered_ms = now_ms;
     }
 }
 
@@ -76,4 +105,18 @@ void wk_slow_excuse(struct wk_slow *s)
 {
     if (!s->is)
         s->score = s->stalled_ms = 0;
+}
+
+void wk_slow_withdraw(struct wk_slow *s, uint64_t since_ms)
+{
+    if (s->is && s->began_ms >= since_ms) {
+        slow_reset(s, false);
+        wk_slow_pardon_relapses(s);
+    }
+    wk_slow_excuse(s);
+}
+
+void wk_slow_pardon_relapses(struct wk_slow *s)
+{
+    s->needed = MIN(s->needed, GOOD_SAMPLES);
 }

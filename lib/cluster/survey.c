@@ -1,14 +1,4 @@
-/* Runs on the shard of slot 0.  Time is counted in ticks, so a stalled thread blames nobody.
- *
- * A report (WK_WIRE_REPORT) is:
- *   u32 slots whose leader the node reaches
- *   u32 us of its latest syncs, u8 their age in seconds, u8 whether it wants fresh ones from all
- *   u8 whether it declines to lead, u32 own us and u32 peers' us when its syncs were found slow
- *   u8 bytes left out, str rest of the bitmap of the members to which it has a working connection
- *   str for each member to which it has none: u16 node, u16 relay, u8 enum lack
- * Release 0.4.0 stops here.
- *   u32 us of its reads, of its shards, and of its best path
- *   u8 bits of its slow resources, u8 of those that hang, u8 whether it is isolated */
+/* Runs on the shard of slot 0.  Time is counted in ticks, so a stalled thread blames nobody. */
 #include "cluster/survey.h"
 
 #include <stdlib.h>
@@ -20,6 +10,7 @@
 #include "cluster/internal.h"
 #include "cluster/path.h"
 #include "cluster/rank.h"
+#include "cluster/report.h"
 #include "cluster/tunnel.h"
 
 #define TICK_MS 250
@@ -33,7 +24,10 @@
 #define FULL_SIZE_S 4U   /* between such probes of a good path, at least */
 #define PROMISING_S 8    /* of good samples: a node may take clients over such a path */
 #define PAUSE_US 500000  /* shards that are so late explain what their paths showed */
-#define SET_BYTES (WK_NODES_MAX / 8)
+#define LAPSE_US 2500000 /* calls fail in a stall of this length */
+#define LOST_US 3000000  /* a connection that is silent for so long is closed */
+#define STALLING_S 10    /* a node that keeps stalling is unready for so long after a lapse */
+#define PAUSE_NEWS_S 4   /* by then a node that was paused has its links again */
 #define SHARDS_BIT (1U << WK_RESOURCE_SHARDS)
 
 /* Whatever is quicker is never worth moving leaders or traffic. */
@@ -49,19 +43,6 @@ static const struct wk_slow_limits path_limits = { 200000, 200000, 120 }; /* TCP
 
 enum lack { LACK_BRIEF, LACK_LASTING, LACK_UNRELIABLE };
 
-struct report {
-    uint8_t age_ticks;
-    uint32_t reached;
-    uint32_t us[WK_RESOURCES], path_us; /* 0: unknown */
-    uint8_t sync_age_s;
-    bool compares; /* its syncs are slow, or look so */
-    bool declines;
-    bool isolated; /* none of its paths works, while others do */
-    uint8_t slow, hung;
-    uint8_t connected[SET_BYTES];
-    struct wk_buf missing; /* as on the wire */
-};
-
 struct wk_survey {
     struct wk_cluster *cluster;
     struct wk_shard *shard;
@@ -70,13 +51,17 @@ struct wk_survey {
     uint32_t samples, peers;
     bool stalled; /* before the last tick */
     uint16_t self;
-    struct report own, *reports[WK_NODES_MAX];
+    struct wk_report own, *reports[WK_NODES_MAX];
     uint8_t missing_ticks[WK_NODES_MAX]; /* others reach the node, and this one cannot connect */
     uint16_t tried[WK_NODES_MAX];        /* the relay of the latest attempt */
     uint8_t silent_ticks[WK_NODES_MAX];  /* linked, since its last report */
     struct wk_slow slow[WK_RESOURCES], paths[WK_NODES_MAX];
     uint8_t behind_ticks;
-    _Atomic bool cut_off, isolated;
+    uint32_t least_path_us; /* the worst recent delay of its best path, if all fail; else 0 */
+    struct {                /* the best that any peer reports; kept while none is heard */
+        uint32_t wait_us, path_us;
+    } best;
+    _Atomic bool cut_off, isolated, stalling;
     struct wk_survey_faults faults; /* under the cluster's lock */
 };
 
@@ -91,67 +76,6 @@ static void survey_set_add(uint8_t *set, uint16_t node)
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
-
-static void survey_write_report(const struct wk_survey *s, struct wk_buf *out)
-{
-    const struct report *r = &s->own;
-    size_t first = 0, end = SET_BYTES;
-
-    while (end > 0 && !r->connected[end - 1])
-        end--;
-    while (first < end && !r->connected[first])
-        first++;
-    wk_buf_u32(out, r->reached);
-    wk_buf_u32(out, r->us[WK_RESOURCE_SYNC]);
-    wk_buf_u8(out, r->sync_age_s);
-    wk_buf_u8(out, r->compares);
-    wk_buf_u8(out, r->declines);
-    wk_buf_u32(out, s->slow[WK_RESOURCE_SYNC].own_us);
-    wk_buf_u32(out, s->slow[WK_RESOURCE_SYNC].peers_us);
-    wk_buf_u8(out, (uint8_t)first);
-    wk_buf_str(out, wk_slice(r->connected + first, end - first));
-    wk_buf_str(out, wk_buf_slice(&r->missing));
-    wk_buf_u32(out, r->us[WK_RESOURCE_READ]);
-    wk_buf_u32(out, r->us[WK_RESOURCE_SHARDS]);
-    wk_buf_u32(out, r->path_us);
-    wk_buf_u8(out, r->slow);
-    wk_buf_u8(out, r->hung);
-    wk_buf_u8(out, r->isolated);
-}
-
-/* Later releases may append fields. */
-static bool survey_read_report(struct report *r, wkim_slice bytes)
-{
-    struct wk_cursor c = wk_cursor(bytes);
-
-    r->reached = wk_cursor_u32(&c);
-    r->us[WK_RESOURCE_SYNC] = wk_cursor_u32(&c);
-    r->sync_age_s = wk_cursor_u8(&c);
-    r->compares = wk_cursor_u8(&c);
-    r->declines = wk_cursor_u8(&c);
-    (void)wk_cursor_u64(&c);
-    const size_t first = wk_cursor_u8(&c);
-    const wkim_slice connected = wk_cursor_str(&c), missing = wk_cursor_str(&c);
-
-    if (c.bad || first + connected.n > SET_BYTES)
-        return false;
-    memset(r->connected, 0, sizeof(r->connected));
-    if (connected.n)
-        memcpy(r->connected + first, connected.p, connected.n);
-    wk_buf_clear(&r->missing);
-    wk_buf_bytes(&r->missing, missing.p, missing.n);
-    r->us[WK_RESOURCE_READ] = wk_cursor_u32(&c);
-    r->us[WK_RESOURCE_SHARDS] = wk_cursor_u32(&c);
-    r->path_us = wk_cursor_u32(&c);
-    r->slow = wk_cursor_u8(&c);
-    r->hung = wk_cursor_u8(&c);
-    r->isolated = wk_cursor_u8(&c);
-    if (c.bad) { /* it knows only of its syncs */
-        r->slow = r->declines;
-        r->hung = r->declines && r->us[WK_RESOURCE_SYNC] / 1000 >= WK_VITALS_HUNG_MS;
-    }
-    return true;
-}
 
 /* The next entry of report.missing; false at the end. */
 static bool survey_next_missing(struct wk_cursor *c, uint16_t *node, uint16_t *relay, uint8_t *lack)
@@ -171,21 +95,21 @@ static void survey_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, w
     wk_standing_report_ends(c, node);
     if (!s->reports[node])
         s->reports[node] = wk_calloc(1, sizeof(*s->reports[node]));
-    struct report *r = s->reports[node];
+    struct wk_report *r = s->reports[node];
 
     if (!r)
         return;
-    r->age_ticks = survey_read_report(r, bytes) ? 0 : STALE_TICKS;
+    r->age_ticks = wk_report_read(r, bytes) ? 0 : STALE_TICKS;
     s->silent_ticks[node] = 0;
 }
 
 /* NULL: the node has said nothing lately. */
-static const struct report *survey_report(const struct wk_survey *s, uint16_t node)
+static const struct wk_report *survey_report(const struct wk_survey *s, uint16_t node)
 {
     return s->reports[node] && s->reports[node]->age_ticks < STALE_TICKS ? s->reports[node] : NULL;
 }
 
-static const struct report *survey_any_report(const struct wk_survey *s, uint16_t node)
+static const struct wk_report *survey_any_report(const struct wk_survey *s, uint16_t node)
 {
     return node == s->self ? &s->own : survey_report(s, node);
 }
@@ -194,7 +118,7 @@ static void survey_age_reports(struct wk_survey *s)
 {
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const bool linked = wk_cluster_member_link(s->cluster, node);
-        struct report *r = s->reports[node];
+        struct wk_report *r = s->reports[node];
 
         if (r && r->age_ticks < STALE_TICKS)
             r->age_ticks = linked ? (uint8_t)(r->age_ticks + 1) : STALE_TICKS;
@@ -208,7 +132,7 @@ static void survey_age_reports(struct wk_survey *s)
 /* The bits of a node's resources that hang. */
 static unsigned survey_hung(const struct wk_survey *s, uint16_t node)
 {
-    const struct report *r = survey_any_report(s, node);
+    const struct wk_report *r = survey_any_report(s, node);
 
     if (r)
         return r->hung;
@@ -225,7 +149,8 @@ static void survey_send(const struct wk_survey *s)
         if (!wk_wire_link(w, s->shard, node))
             continue;
         wk_standing_send(s->cluster, node);
-        survey_write_report(s, wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_REPORT, 0));
+        wk_report_write(&s->own, &s->slow[WK_RESOURCE_SYNC],
+                        wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_REPORT, 0));
         wk_wire_end(w, s->shard);
     }
 }
@@ -240,7 +165,7 @@ static bool survey_is_direct(const struct wk_survey *s, uint16_t node)
 /* In the view of either end. */
 static bool survey_is_unreliable(const struct wk_survey *s, uint16_t node)
 {
-    const struct report *r = survey_report(s, node);
+    const struct wk_report *r = survey_report(s, node);
     struct wk_cursor c = wk_cursor(r ? wk_buf_slice(&r->missing) : wk_slice(NULL, 0));
     uint16_t other, relay;
     uint8_t lack;
@@ -254,13 +179,13 @@ static bool survey_is_unreliable(const struct wk_survey *s, uint16_t node)
 /* A path is compared with the best one of a third node, and with the shards at its ends. */
 static void survey_judge_path(struct wk_survey *s, uint16_t node, uint32_t late_us)
 {
-    const struct report *end = survey_report(s, node);
+    const struct wk_report *end = survey_report(s, node);
     const uint32_t end_us = end ? end->us[WK_RESOURCE_SHARDS] : 0;
     const uint32_t shards_us = MAX(s->own.us[WK_RESOURCE_SHARDS], end_us);
     uint32_t best_us = 0;
 
     for (uint16_t third = 1; late_us >= path_limits.slow_us / 2 && third < WK_NODES_MAX; third++) {
-        const struct report *r = third == node ? NULL : survey_report(s, third);
+        const struct wk_report *r = third == node ? NULL : survey_report(s, third);
 
         if (r && r->path_us && (!best_us || r->path_us < best_us))
             best_us = r->path_us;
@@ -271,13 +196,45 @@ static void survey_judge_path(struct wk_survey *s, uint16_t node, uint32_t late_
                    s->shard->now_ms);
 }
 
+/* A node that was paused tells so only afterwards, when its paths may have been judged already. */
+static void survey_excuse_pause(struct wk_survey *s, uint16_t node)
+{
+    const struct wk_report *end = survey_report(s, node);
+    const uint32_t paused_us = MAX(s->own.paused_us, end ? end->paused_us : 0);
+    const uint64_t now_ms = s->shard->now_ms, ago_ms = paused_us / 1000 + PAUSE_NEWS_S * 1000;
+
+    if (paused_us >= LAPSE_US)
+        wk_slow_withdraw(&s->paths[node], now_ms - MIN(now_ms, ago_ms));
+}
+
+static uint32_t survey_path_worst_us(const struct wk_survey *s, uint16_t node)
+{
+    return MIN(wk_slow_worst_us(&s->paths[node], WK_SLOW_RECENT_S, s->shard->now_ms), LOST_US);
+}
+
+/* Two are reported, because one of them may lead to the reader of the report. */
+static void survey_note_steady(struct wk_survey *s, uint16_t node)
+{
+    struct wk_steady_path path = { node, survey_path_worst_us(s, node) };
+
+    for (struct wk_steady_path *p = s->own.steady; path.node && p < s->own.steady + 2; p++) {
+        const struct wk_steady_path other = *p;
+
+        if (other.node && other.worst_us <= path.worst_us)
+            continue;
+        *p = path;
+        path = other;
+    }
+}
+
 /* A single bad path does not tell which end is at fault. */
 static void survey_paths(struct wk_survey *s)
 {
     const struct wk_cluster *c = s->cluster;
-    uint32_t working = 0, failing = 0;
+    uint32_t working = 0, failing = 0, least_us = LOST_US;
 
     s->own.path_us = 0;
+    memset(s->own.steady, 0, sizeof(s->own.steady));
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         struct wk_slow *path = &s->paths[node];
         const bool turn = s->self < node && (s->samples + node) % MAX(s->peers, FULL_SIZE_S) == 0;
@@ -291,24 +248,31 @@ static void survey_paths(struct wk_survey *s)
             survey_judge_path(s, node, got.late_us);
         if (got.late_us && (!s->own.path_us || got.late_us < s->own.path_us))
             s->own.path_us = got.late_us;
+        survey_excuse_pause(s, node);
+        if (path->is && s->best.path_us >= LOST_US) /* no link is steady, so none is singled out */
+            wk_slow_pardon_relapses(path);
+        if (survey_is_direct(s, node))
+            survey_note_steady(s, node);
         if (path->is ? path->score < PROMISING_S
-                     : path->stalled_ms && survey_is_unreliable(s, node))
+                     : path->stalled_ms && survey_is_unreliable(s, node)) {
             failing++;
-        else
+            least_us = MIN(least_us, MAX(survey_path_worst_us(s, node), path_limits.slow_us));
+        } else {
             working += wk_tunnels_is_direct(c->tunnels, node);
+        }
     }
     s->samples++;
     s->peers = working + failing;
-    s->isolated = s->own.isolated = !working && failing > 1;
+    s->least_path_us = !working && failing > 1 ? least_us : 0;
 }
 
 /* ---- links ----------------------------------------------------------------------------------- */
 
 /* The nodes that run, as this one's peers see them. */
-static void survey_find_running(const struct wk_survey *s, uint8_t running[SET_BYTES])
+static void survey_find_running(const struct wk_survey *s, uint8_t running[WK_NODE_SET_BYTES])
 {
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
-        const struct report *r = survey_report(s, node);
+        const struct wk_report *r = survey_report(s, node);
 
         if (!r || r->hung & SHARDS_BIT)
             continue;
@@ -316,7 +280,7 @@ static void survey_find_running(const struct wk_survey *s, uint8_t running[SET_B
         uint16_t other, relay;
         uint8_t lack;
 
-        for (size_t i = 0; i < SET_BYTES; i++)
+        for (size_t i = 0; i < WK_NODE_SET_BYTES; i++)
             running[i] |= r->connected[i];
         while (survey_next_missing(&c, &other, &relay, &lack))
             if (relay)
@@ -326,7 +290,7 @@ static void survey_find_running(const struct wk_survey *s, uint8_t running[SET_B
 
 static bool survey_can_relay(const struct wk_survey *s, uint16_t relay, uint16_t node)
 {
-    const struct report *r = survey_report(s, relay);
+    const struct wk_report *r = survey_report(s, relay);
 
     return r && survey_set_has(r->connected, node) && survey_is_direct(s, relay);
 }
@@ -347,6 +311,16 @@ static void survey_open_tunnel(struct wk_survey *s, uint16_t node)
     }
 }
 
+/* A tunnel ends the connection that it replaces, which would count against the path.  After a fault
+ * of all links, the first that recover would thus set back the others. */
+static bool survey_recovers(const struct wk_survey *s, uint16_t node)
+{
+    const uint32_t worst_us = wk_slow_worst_us(&s->paths[node], PROMISING_S, s->shard->now_ms);
+
+    return wk_tunnels_is_direct(s->cluster->tunnels, node) && worst_us &&
+           worst_us < path_limits.slow_us;
+}
+
 static void survey_mend(struct wk_survey *s, uint16_t node)
 {
     struct wk_tunnels *t = s->cluster->tunnels;
@@ -360,7 +334,7 @@ static void survey_mend(struct wk_survey *s, uint16_t node)
 
     if (relay && !unreliable && wk_path_is_proven(s->cluster, node))
         wk_tunnel_close(t, node);
-    else if (unreliable || s->missing_ticks[node] >= TUNNEL_TICKS)
+    else if ((unreliable || s->missing_ticks[node] >= TUNNEL_TICKS) && !survey_recovers(s, node))
         survey_open_tunnel(s, node);
 }
 
@@ -383,7 +357,7 @@ static void survey_count_missing(struct wk_survey *s, uint16_t node, bool missin
 static bool survey_links(struct wk_survey *s)
 {
     const struct wk_cluster *c = s->cluster;
-    uint8_t running[SET_BYTES] = { 0 }, connected[SET_BYTES] = { 0 };
+    uint8_t running[WK_NODE_SET_BYTES] = { 0 }, connected[WK_NODE_SET_BYTES] = { 0 };
 
     survey_find_running(s, running);
     wk_buf_clear(&s->own.missing);
@@ -392,7 +366,9 @@ static bool survey_links(struct wk_survey *s)
         const bool unreliable = s->paths[node].is && wk_tunnels_connection(c->tunnels, node);
         const enum wk_standing standing = wk_cluster_standing(c, node);
 
-        if (direct && standing == WK_STANDING_MEMBER && !(survey_hung(s, node) & SHARDS_BIT))
+        /* The other end would close a tunnel over a path that it distrusts. */
+        if (direct && standing == WK_STANDING_MEMBER && !(survey_hung(s, node) & SHARDS_BIT) &&
+            !survey_is_unreliable(s, node))
             survey_set_add(connected, node);
         survey_count_missing(s, node,
                              !direct && node != s->self && standing != WK_STANDING_REMOVED &&
@@ -405,9 +381,9 @@ static bool survey_links(struct wk_survey *s)
         wk_buf_u8(&s->own.missing,
                   unreliable ? LACK_UNRELIABLE : s->missing_ticks[node] == BROKEN_TICKS);
     }
-    const bool changed = memcmp(connected, s->own.connected, SET_BYTES) != 0;
+    const bool changed = memcmp(connected, s->own.connected, WK_NODE_SET_BYTES) != 0;
 
-    memcpy(s->own.connected, connected, SET_BYTES);
+    memcpy(s->own.connected, connected, WK_NODE_SET_BYTES);
     return changed;
 }
 
@@ -432,7 +408,7 @@ static void survey_reach(struct wk_survey *s)
                      atomic_load(&c->phases[WK_SLOT_FOLLOWING]) +
                      atomic_load(&c->phases[WK_SLOT_READ_ONLY]);
     for (uint16_t node = 1; unreached && node < WK_NODES_MAX; node++) {
-        const struct report *r = survey_report(s, node);
+        const struct wk_report *r = survey_report(s, node);
 
         behind |= r && (uint64_t)r->reached + unreached > c->opt.slot_count;
     }
@@ -440,7 +416,9 @@ static void survey_reach(struct wk_survey *s)
         s->behind_ticks = 0;
     else if (s->behind_ticks < CUT_OFF_TICKS)
         s->behind_ticks++;
-    atomic_store(&s->cut_off, s->behind_ticks == CUT_OFF_TICKS && survey_lacks_link(s));
+    const bool all_links_fail = s->least_path_us && !s->own.isolated;
+
+    s->cut_off = s->behind_ticks == CUT_OFF_TICKS && survey_lacks_link(s) && !all_links_fail;
 }
 
 /* ---- resources ------------------------------------------------------------------------------- */
@@ -459,7 +437,7 @@ static uint32_t survey_peers_us(const struct wk_survey *s, enum wk_resource of, 
     size_t n = 0;
 
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
-        const struct report *r = survey_report(s, node);
+        const struct wk_report *r = survey_report(s, node);
 
         if (r && r->us[of] && (of != WK_RESOURCE_SYNC || r->sync_age_s <= FRESH_S))
             all[n++] = r->us[of];
@@ -476,6 +454,8 @@ static void survey_judge(struct wk_survey *s, enum wk_resource r, uint32_t peers
     const uint32_t cpu_us = r == WK_RESOURCE_SHARDS ? 0 : s->own.us[WK_RESOURCE_SHARDS];
     const bool was = s->slow[r].is;
 
+    if (r == WK_RESOURCE_SHARDS && own_us >= LAPSE_US) /* nodes wake at different times */
+        peers_us = MAX(peers_us, s->best.wait_us);
     wk_slow_sample(&s->slow[r], &resources[r].limits, own_us,
                    peers_us ? MAX(peers_us, cpu_us) : own_us, s->sampled_ms);
     if (s->slow[r].is == was)
@@ -499,7 +479,8 @@ static void survey_sample(struct wk_survey *s, enum wk_resource r)
 {
     uint32_t best_us;
     const uint32_t peers_us = survey_peers_us(s, r, &best_us);
-    const uint32_t us = wk_vitals_sample(s->cluster, r, best_us);
+    const uint32_t us =
+        wk_vitals_sample(s->cluster, r, r == WK_RESOURCE_SYNC ? best_us : s->best.wait_us);
 
     if (s->own.us[r] && (r != WK_RESOURCE_SYNC || s->own.sync_age_s == 0))
         survey_judge(s, r, peers_us);
@@ -507,6 +488,12 @@ static void survey_sample(struct wk_survey *s, enum wk_resource r)
         s->own.us[r] = us;
     if (r == WK_RESOURCE_SYNC)
         s->own.sync_age_s = us ? 0 : (uint8_t)MIN(s->own.sync_age_s + 1, UINT8_MAX);
+}
+
+/* With the sample that is not judged yet. */
+static uint32_t survey_worst_us(const struct wk_survey *s, enum wk_resource r, uint32_t seconds)
+{
+    return MAX(s->own.us[r], wk_slow_worst_us(&s->slow[r], seconds, s->shard->now_ms));
 }
 
 /* While any disk is in doubt all nodes measure theirs, so the outcome does not depend on traffic.
@@ -521,6 +508,9 @@ static void survey_resources(struct wk_survey *s)
     if (s->late_ms * 1000 > *shards_us) /* nobody else sees a pause of all shards */
         *shards_us = (uint32_t)MIN(s->late_ms * 1000, INT32_MAX);
     s->late_ms = 0;
+    s->own.paused_us = survey_worst_us(s, WK_RESOURCE_SHARDS, PAUSE_NEWS_S);
+    s->own.worst_us = MAX(survey_worst_us(s, WK_RESOURCE_SHARDS, WK_SLOW_RECENT_S),
+                          survey_worst_us(s, WK_RESOURCE_READ, WK_SLOW_RECENT_S));
     s->own.compares = wk_slow_is_doubted(&s->slow[WK_RESOURCE_SYNC]);
     if (survey_anyone_compares(s) ||
         (c->opt.probes && s->own.sync_age_s >= IDLE_S && c->space.level == WK_SPACE_ENOUGH))
@@ -551,7 +541,7 @@ static void survey_add_link(const struct wk_survey *s, struct wk_survey_faults *
         if (f->links[i].low == link.low && f->links[i].high == link.high)
             return;
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
-        const struct report *r = survey_any_report(s, node);
+        const struct wk_report *r = survey_any_report(s, node);
 
         if (r && survey_set_has(r->connected, a) && survey_set_has(r->connected, b))
             link.relays++;
@@ -561,9 +551,9 @@ static void survey_add_link(const struct wk_survey *s, struct wk_survey_faults *
 
 static void survey_add_node(struct wk_survey *s, struct wk_survey_faults *f, uint16_t node)
 {
-    const struct report *r = s->silent_ticks[node] >= STALE_TICKS && !s->paths[node].is
-                                 ? s->reports[node] /* silence is no recovery */
-                                 : survey_any_report(s, node);
+    const struct wk_report *r = s->silent_ticks[node] >= STALE_TICKS && !s->paths[node].is
+                                    ? s->reports[node] /* silence is no recovery */
+                                    : survey_any_report(s, node);
     const unsigned hung = survey_hung(s, node), bad = hung | (r ? r->slow : 0U);
     const bool own = node == s->self;
     enum wk_fitness fitness = r && r->declines ? WK_FIT_TO_FOLLOW : WK_FIT;
@@ -583,7 +573,7 @@ static void survey_publish(struct wk_survey *s)
     struct wk_survey_faults f = { 0 };
 
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
-        const struct report *r = survey_any_report(s, node);
+        const struct wk_report *r = survey_any_report(s, node);
 
         survey_add_node(s, &f, node);
         if (!r)
@@ -610,15 +600,61 @@ void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out)
     pthread_mutex_unlock(&c->lock);
 }
 
+/* ---- readiness ------------------------------------------------------------------------------- */
+
+/* The worst recent delay of a peer's steadiest path to a third node. */
+static uint32_t survey_steady_us(const struct wk_survey *s, const struct wk_report *r)
+{
+    const struct wk_steady_path *path = &r->steady[r->steady[0].node == s->self];
+
+    return !r->has_steady ? 0 : path->node ? path->worst_us : LOST_US;
+}
+
+/* Peers are judged by their recent worst.  That outlasts this node's own trouble, so a fault that
+ * all share spares no node merely because it ends there a moment earlier. */
+static void survey_find_best(struct wk_survey *s)
+{
+    uint32_t wait_us = UINT32_MAX, path_us = UINT32_MAX;
+
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        const struct wk_report *r = survey_report(s, node);
+
+        if (!r)
+            continue;
+        const uint32_t latest_us = MAX(r->us[WK_RESOURCE_SHARDS], r->us[WK_RESOURCE_READ]);
+
+        wait_us = MIN(wait_us, MAX(r->worst_us, latest_us));
+        path_us =
+            MIN(path_us, r->hung & ~(1U << WK_RESOURCE_SYNC) ? LOST_US : survey_steady_us(s, r));
+    }
+    if (path_us == UINT32_MAX)
+        return;
+    s->best.wait_us = wait_us;
+    s->best.path_us = path_us;
+}
+
+/* Trouble makes this node unready only while a peer does far better. */
+static void survey_compare(struct wk_survey *s)
+{
+    const uint32_t stall_us = survey_worst_us(s, WK_RESOURCE_SHARDS, STALLING_S);
+
+    s->stalling = s->slow[WK_RESOURCE_SHARDS].is && stall_us >= LAPSE_US &&
+                  stall_us / WK_SLOW_FACTOR >= s->best.wait_us;
+    s->own.isolated = s->least_path_us && s->least_path_us / WK_SLOW_FACTOR >= s->best.path_us;
+    s->isolated = s->own.isolated;
+}
+
 /* Passing calls on needs no sync. */
 const char *wk_survey_obstacle(const struct wk_cluster *c, uint64_t now_ms)
 {
-    if (wk_vitals_hangs_alone(c, WK_RESOURCE_SHARDS, now_ms) ||
-        (c->survey && wk_vitals_keeps_stalling(c, now_ms)))
+    const struct wk_survey *s = c->survey;
+
+    if ((wk_vitals_hangs_alone(c, WK_RESOURCE_SHARDS, now_ms) && !(s && wk_paths_peers_hang(c))) ||
+        (s && s->stalling))
         return "has a thread that hangs";
-    if (c->survey && wk_vitals_hangs_alone(c, WK_RESOURCE_READ, now_ms))
+    if (s && wk_vitals_hangs_alone(c, WK_RESOURCE_READ, now_ms))
         return "cannot read from its disk";
-    return c->survey && c->survey->isolated ? "has no reliable link" : NULL;
+    return s && s->isolated ? "has no reliable link" : NULL;
 }
 
 bool wk_survey_is_cut_off(const struct wk_cluster *c)
@@ -645,6 +681,7 @@ static void survey_tick(struct wk_timer *t)
     survey_age_reports(s);
     survey_reach(s);
     survey_find_hung(s);
+    survey_find_best(s);
     if (due) {
         survey_resources(s);
         s->sampled_ms = now_ms;
@@ -652,6 +689,7 @@ static void survey_tick(struct wk_timer *t)
         if (wk_tunnels_are_probed(c->tunnels))
             survey_paths(s);
     }
+    survey_compare(s);
     s->own.declines = s->own.slow || s->own.isolated;
     const bool standings_changed = wk_standing_collect(c);
 

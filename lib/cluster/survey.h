@@ -34,7 +34,7 @@ struct wk_survey_faults {
 void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out);
 
 /* Why calls through this node fail although its slots have leaders: a static text that completes
- * "the node ...", or NULL. */
+ * "the node ...", or NULL.  A fault that the peers are known to share is never a reason. */
 const char *wk_survey_obstacle(const struct wk_cluster *c, uint64_t now_ms);
 /* For some seconds, this node has lacked a link to a running node, and another node has reached the
  * leaders of more slots. */

@@ -1,3 +1,9 @@
+/* Measures how long this node's work waits, and leaves the judgement to slow.c and survey.c.
+ *
+ * Work that hangs never reports a duration, so waits are measured from outside: each look at the
+ * log writer, the readers and the shards adds the time since the last look to whatever still waits.
+ * A probe stands in for real work where there is none.  A sample is the longest wait since the
+ * previous sample. */
 #include "cluster/vitals.h"
 
 #include <errno.h>
@@ -15,7 +21,6 @@
 #define GAP_MS_MAX 2000U /* of the time between two looks, so much counts */
 #define STALL_MS 500U    /* shorter waits count when they end */
 #define JOB_MS 2000U     /* a reader may compute for so long */
-#define LAPSE_MS 2500U   /* calls fail in a stall of this length */
 #define WAIT_MS_MAX 3600000U
 
 /* A post to a shard, or a read. */
@@ -29,7 +34,7 @@ struct errand {
 
 struct wk_vitals {
     const struct wk_cluster *cluster;
-    _Atomic uint64_t looked_ms, lapsed_ms, relapsed_ms; /* the latter two: when a stall ended */
+    _Atomic uint64_t looked_ms;
     _Atomic uint32_t wait_ms[WK_RESOURCES], best_us[WK_RESOURCES];
     pthread_mutex_t lock;               /* of what follows */
     uint32_t peak_us[WK_RESOURCES];     /* since the last sample */
@@ -63,16 +68,7 @@ static void vitals_end(struct errand *e, enum wk_resource r, uint64_t now_us, bo
 
 static void vitals_shard_turns(struct wk_shard *s, struct wk_post *p)
 {
-    struct errand *e = WK_CONTAINER(p, struct errand, post);
-    struct wk_vitals *v = e->vitals;
-    const uint64_t began_ms = e->sent_us / 1000, peer_ms = v->best_us[WK_RESOURCE_SHARDS] / 1000;
-
-    if (s->now_ms >= began_ms + MAX(LAPSE_MS, WK_SLOW_FACTOR * peer_ms)) {
-        const uint64_t last_ms = atomic_exchange(&v->lapsed_ms, s->now_ms);
-        if (last_ms && last_ms <= began_ms && began_ms < last_ms + WK_VITALS_HUNG_MS)
-            v->relapsed_ms = s->now_ms;
-    }
-    vitals_end(e, WK_RESOURCE_SHARDS, s->now_ms * 1000, false);
+    vitals_end(WK_CONTAINER(p, struct errand, post), WK_RESOURCE_SHARDS, s->now_ms * 1000, false);
 }
 
 /* Reads a file beside the tables, and drops it from the page cache so that the device answers. */
@@ -198,13 +194,6 @@ bool wk_vitals_hangs_alone(const struct wk_cluster *c, enum wk_resource r, uint6
     const uint32_t wait_ms = wk_vitals_wait_ms(c, r, now_ms);
 
     return wait_ms >= WK_VITALS_HUNG_MS && wait_ms / WK_SLOW_FACTOR >= c->vitals->best_us[r] / 1000;
-}
-
-bool wk_vitals_keeps_stalling(const struct wk_cluster *c, uint64_t now_ms)
-{
-    const uint64_t at_ms = c->vitals->relapsed_ms;
-
-    return at_ms && now_ms < at_ms + UINT64_C(2) * WK_VITALS_HUNG_MS; /* a gap, and a stall */
 }
 
 /* This node's own hangs are looked up, because the survey's shard may be the one. */

@@ -13,9 +13,8 @@ enum wk_resource { WK_RESOURCE_SYNC, WK_RESOURCE_READ, WK_RESOURCE_SHARDS, WK_RE
 
 /* For how long some work has been waiting.  now_ms: monotonic. */
 uint32_t wk_vitals_wait_ms(const struct wk_cluster *c, enum wk_resource r, uint64_t now_ms);
-/* It hangs, and other nodes are not known to share that. */
+/* The resource hangs, and has waited far longer than work on the quickest peer. */
 bool wk_vitals_hangs_alone(const struct wk_cluster *c, enum wk_resource r, uint64_t now_ms);
-bool wk_vitals_keeps_stalling(const struct wk_cluster *c, uint64_t now_ms); /* its shards do */
 
 enum wk_fitness {
     WK_FIT,

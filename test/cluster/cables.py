@@ -2,6 +2,7 @@
 import contextlib
 import socket
 import threading
+from collections.abc import Iterator
 
 from three import srv
 
@@ -12,6 +13,8 @@ class Cables:
     def __init__(self, nodes):
         self.hosts = {node: f"127.0.0.{11 + i}" for i, node in enumerate(nodes)}
         self.lost = set()  # (from, to)
+        self.callers: set[socket.socket] = set()
+        self.resets = False
         self.listeners = {node: socket.create_server((host, 0)) for node, host in self.hosts.items()}
         fronts = {node: f"{self.hosts[node]}:{s.getsockname()[1]}" for node, s in self.listeners.items()}
         listed = [f"{node.options['cluster']['nodeId']}@{fronts[node]}" for node in nodes]
@@ -32,6 +35,18 @@ class Cables:
     def heal(self):
         self.lost.clear()
 
+    @contextlib.contextmanager
+    def resetting(self) -> Iterator[None]:
+        """Ends every connection, and each new one at once."""
+        self.resets = True
+        while self.callers:
+            with contextlib.suppress(OSError):
+                self.callers.pop().shutdown(socket.SHUT_RDWR)
+        try:
+            yield
+        finally:
+            self.resets = False
+
     def close(self):
         for listener in self.listeners.values():
             listener.shutdown(socket.SHUT_RDWR)
@@ -45,6 +60,10 @@ class Cables:
 
     def connect(self, caller, source, node):
         host = self.hosts[node]
+        if self.resets:
+            caller.close()
+            return
+        self.callers.add(caller)
         with caller, contextlib.suppress(OSError), \
                 socket.create_connection((host, node.ports["cluster"]), source_address=(source, 0)) as callee:
             back = threading.Thread(target=self.copy, args=(callee, caller, (host, source)), daemon=True)

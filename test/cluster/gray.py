@@ -1,10 +1,13 @@
 """Rules for a cluster with a lasting fault of a link or a disk. failures.py and test/nemesis share them."""
 import concurrent.futures
 import itertools
+import time
 import zlib
 
 LINK_KEYS = ("link_down", "link_not_relayed")
 OUTAGE_KEYS = ("node_offline", "slots_without_leader", "controller_leaderless")  # their advice is to start nodes
+
+OUTDONE = ("has a thread that hangs", "cannot read from its disk", "has no reliable link")  # reasons that blame one node
 
 
 def node_id(node):
@@ -21,6 +24,20 @@ def reasons(node):
 
 def ready(nodes):
     return [node for node in nodes if node.call("GET", "/readyz")[0] == 200]
+
+
+def outdone(nodes: list) -> dict[int, str]:
+    """The nodes that are unready because their peers seem to do better, with their reasons."""
+    said = {node_id(node): node.call("GET", "/readyz")[1].get("reason") for node in nodes}
+    return {node: reason for node, reason in said.items() if reason in OUTDONE}
+
+
+def check_none_outdone(nodes: list, seconds: float) -> None:
+    """Watches for so long: a fault that all nodes share must make none of them unready."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        assert not (found := outdone(nodes)), found
+        time.sleep(0.2)
 
 
 def check_served(nodes, size: int = 3):

@@ -1,4 +1,5 @@
-"""Lasting faults from the product of resource, manner and place. Each is called like `link_lossy`."""
+"""Lasting faults from the product of resource, manner and place. Each is called like `link_lossy`,
+or `all_link_lossy` if every node has it."""
 import contextlib
 import functools
 import itertools
@@ -14,6 +15,7 @@ from lasting import LIMIT_S, recovered
 from three import srv
 
 FOREVER_MS = 3_600_000
+SHARED_RECOVERY_S = 90  # a first recovery, and the minute for which figures show slow acknowledgements
 MANNERS = ("hung", "slow", "lossy", "flapping")
 DROPS = {"hung": "", "flapping": "", "lossy": "numgen random mod 100 < 30", "by_size": "meta length > 1400"}
 Switch = Callable[[bool], None]
@@ -89,5 +91,30 @@ def defect(resource: str, manner: str, field: Any) -> Iterator[None]:
     recovered(field)
 
 
+def shared_defect(resource: str, manner: str, field: Any) -> Iterator[None]:
+    """No node does better than another, so none may blame itself, and none is trusted later than after a first fault."""
+    recovered(field)
+    hosts, seed = [field.host(node) for node in field.nodes], field.rng.random()
+
+    def cut(host: Any, bad: bool) -> None:
+        host.drop([other for other in hosts if bad and other is not host], DROPS[manner])
+    switches = ([functools.partial(cut, host) for host in hosts] if resource == "link"
+                else [node_switch(node, resource, manner, random.Random(seed)) for node in field.nodes])
+
+    def switch(bad: bool) -> None:
+        for one in switches:
+            one(bad)
+    phases_s = (FOREVER_MS / 1000, 0.0)
+    if manner == "flapping":
+        phases_s = (field.rng.uniform(2.5, 4), field.rng.uniform(2, 4))
+    with acting(switch, phases_s):
+        gray.check_none_outdone(field.nodes, LIMIT_S)
+    yield
+    gray.check_none_outdone(field.nodes, LIMIT_S)
+    recovered(field, SHARED_RECOVERY_S)
+
+
+for pair in [*itertools.product(("sync", "read", "thread"), ("slow", "flapping")), ("link", "lossy"), ("link", "flapping")]:
+    FAULTS["all_" + "_".join(pair)] = functools.partial(shared_defect, *pair)
 for pair in [*itertools.product(("sync", "read", "thread", "link"), MANNERS), ("link", "by_size")]:
     FAULTS["_".join(pair)] = functools.partial(defect, *pair)

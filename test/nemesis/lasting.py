@@ -3,14 +3,23 @@ import itertools
 
 import gray
 from faults import WHILE_SERVED, fault
-from three import srv
+from three import READY_S, srv
 
 LIMIT_S = 15
-RECOVERY_S = 1000  # a disk or link that keeps relapsing is trusted later each time
+RECOVERY_S = 1000  # one disk or link that keeps relapsing is trusted later each time
+LINK_TRUST_S = 120  # after relapses, a link must work for so long before it counts
 
 
-def recovered(field):
-    srv.eventually(lambda: gray.check_healthy(field.nodes), RECOVERY_S)
+def recovered(field, within_s=RECOVERY_S):
+    srv.eventually(lambda: gray.check_healthy(field.nodes), within_s)
+
+
+def await_ready(field):
+    """After any fault. Only a node whose peers do better gets the time in which its links regain trust."""
+    def majority_is_ready():
+        return 2 * sum(node.ready() for node in field.cluster.up) > len(field.cluster.up)
+    srv.wait_for(majority_is_ready, READY_S, "most nodes to be ready")
+    field.cluster.wait(READY_S + LINK_TRUST_S)
 
 
 def break_links(field, pairs, all_ready=True):

@@ -18,7 +18,7 @@ from three import srv  # noqa: E402
 import check  # noqa: E402
 import defects  # noqa: E402, F401 (it registers its faults)
 import faults  # noqa: E402
-import lasting  # noqa: E402, F401 (it registers its faults)
+import lasting  # noqa: E402
 import load  # noqa: E402
 import network  # noqa: E402
 import people  # noqa: E402
@@ -27,7 +27,6 @@ OPTIONS = {"cluster": {"slotCount": 16, "joinToken": "secret"}, "whitelistOffOfP
            "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"},
            "managerToken": "boss"}      # who asks is on another host
 SPREAD_S, WHOLE_S = 90, 6           # slots move within this time; so long there is nothing to do
-LINK_TRUST_S = 120                  # after relapses, a link must work for so long before it counts
 
 
 def number(node):
@@ -166,7 +165,7 @@ def play(field, chat, checker, name, replace):
             return wrong
     for _ in happens:
         pass
-    field.cluster.wait(three.READY_S + LINK_TRUST_S)
+    lasting.await_ready(field)
     if goes:
         field.leave(goes)
     time.sleep(1)

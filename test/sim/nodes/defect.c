@@ -63,10 +63,11 @@ static void turn(struct wk_timer *t)
     wk_sim_arm(&d->world->time, t, us);
 }
 
-void defect_begin(struct defect *d, struct world *w)
+static const char *const resources[] = { "syncs", "reads", "thread", "link" };
+static const char *const manners[] = { "hung", "slow", "lossy", "flapping", "by size" };
+
+static void draw_defect(struct defect *d, struct world *w)
 {
-    static const char *const resources[] = { "syncs", "reads", "thread", "link" };
-    static const char *const manners[] = { "hung", "slow", "lossy", "flapping", "by size" };
     const unsigned nodes = (unsigned)w->plan.nodes;
 
     *d = (struct defect){ .world = w, .turn.fire = turn };
@@ -83,9 +84,36 @@ void defect_begin(struct defect *d, struct world *w)
         d->peers = d->all_links ? (1U << nodes) - 1 - (1U << d->node)
                                 : 1U << (d->node + 1 + draw(&d->rng, nodes - 1)) % nodes;
     }
+}
+
+void defect_begin(struct defect *d, struct world *w)
+{
+    draw_defect(d, w);
     world_trace(w, "gray: %s of n%u %s, shard %u, peers %#x", resources[d->resource], d->node + 1,
                 manners[d->manner], d->shard, d->peers);
     turn(&d->turn);
+}
+
+void defect_begin_shared(struct defect all[NODES_MAX], struct world *w)
+{
+    const unsigned nodes = (unsigned)w->plan.nodes;
+    struct defect drawn;
+
+    draw_defect(&drawn, w);
+    const bool in_step = draw(&drawn.rng, 2);
+
+    drawn.resets = drawn.manner != LOSSY && draw(&drawn.rng, 2);
+    world_trace(w, "gray: %s of all nodes %s, shard %u%s%s", resources[drawn.resource],
+                manners[drawn.manner], drawn.shard, in_step ? ", in step" : "",
+                drawn.resets ? ", with resets" : "");
+    for (unsigned i = 0; i < nodes; i++) {
+        all[i] = drawn;
+        all[i].node = i;
+        all[i].peers = (1U << nodes) - (2U << i); /* each link once */
+        if (!in_step)
+            world_rng(w, &all[i].rng, 'd', i + 1);
+        turn(&all[i].turn);
+    }
 }
 
 void defect_end(struct defect *d)

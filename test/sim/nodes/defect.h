@@ -23,5 +23,8 @@ struct defect {
 };
 
 void defect_begin(struct defect *d, struct world *w);
+/* Draws one fault and puts it on every node, or on every link.  all[i] is the part of node i, and
+ * each needs defect_end.  In half of the runs, the parts come and go at the same moments. */
+void defect_begin_shared(struct defect all[NODES_MAX], struct world *w);
 void defect_end(struct defect *d);
 #endif

@@ -13,6 +13,7 @@
 #define WATCH_S 6      /* then the rules must hold for so long */
 #define ANSWER_S 11    /* every call is answered by then */
 #define RECOVERY_S 150 /* a disk may have relapsed before */
+#define SHARED_S 30    /* a fault of all nodes lasts so long, and is forgotten in as long */
 #define RESTART_S 10   /* of a node that was still stopping */
 #define SLOW_SYNC_US 300000
 
@@ -23,7 +24,8 @@ struct gray {
     bool down[NODES_MAX][NODES_MAX];
     unsigned slow;             /* id of the only slow node; 0: none */
     enum wk_resource resource; /* of that node */
-    struct defect defect;
+    struct defect defect;      /* of one node */
+    bool shared;               /* all nodes have one, or are recovering from it */
     bool watching;
     unsigned owed; /* answers to sends that must succeed */
 };
@@ -60,10 +62,22 @@ static bool is_disabled(const struct gray *g, unsigned node)
                                                    d->resource == WK_RESOURCE_SHARDS)));
 }
 
+/* Its only thread stands still, so it has no way to answer anybody. */
+static bool serves_nothing(const struct gray *g, unsigned node)
+{
+    const struct wk_sim_host *h = &g->world->nodes[node]->host;
+
+    return g->world->plan.shards == 1 &&
+           h->turns[0].held_until + WK_SIM_S / 2 > g->world->time.now_us;
+}
+
+/* A fault is an excuse only for the one node that has it. */
 static bool may_be_unready(const struct gray *g, unsigned node)
 {
     const struct defect *d = &g->defect;
 
+    if (g->shared)
+        return serves_nothing(g, node);
     return is_disabled(g, node) || (d->world && d->node == node && d->manner == FLAPPING &&
                                     d->resource == WK_RESOURCE_SHARDS);
 }
@@ -157,7 +171,7 @@ static void pass(const struct gray *g, uint64_t us)
 
         while (!g->world->rule && wk_sim_step(&g->world->time, until))
             ;
-        for (unsigned node = 0; g->defect.world && node < g->nodes; node++)
+        for (unsigned node = 0; (g->defect.world || g->shared) && node < g->nodes; node++)
             if (!is_ready(g, node) && !may_be_unready(g, node))
                 world_fail(g->world, "ready", "n%u can serve and is not ready", node + 1);
     }
@@ -281,7 +295,7 @@ static void heal(struct gray *g)
             wk_sim_net_mute(w->net, b, a, false);
         }
     }
-    for (unsigned s = 0; s < RECOVERY_S && right < g->nodes; s++) {
+    for (unsigned s = 0; s < (g->shared ? SHARED_S : RECOVERY_S) && right < g->nodes; s++) {
         pass(g, WK_SIM_S);
         for (right = 0; right < g->nodes && verdict_is_right(g, right) && is_ready(g, right);)
             right++;
@@ -378,6 +392,27 @@ static void play_defect(struct gray *g)
     defect_end(&g->defect);
 }
 
+/* No node does better than another, so all stay ready, during the fault and after it. */
+static void play_shared_defect(struct gray *g)
+{
+    struct defect all[NODES_MAX];
+    const bool busy = draw(&g->rng, 2);
+
+    defect_begin_shared(all, g->world);
+    g->shared = true;
+    for (unsigned s = 0; s < SHARED_S && !g->world->rule; s++) {
+        if (busy)
+            chat(g);
+        else
+            pass(g, WK_SIM_S);
+    }
+    for (unsigned i = 0; i < g->nodes; i++)
+        defect_end(&all[i]);
+    if (!g->world->rule)
+        heal(g);
+    g->shared = false;
+}
+
 /* Five nodes with three replicas: a slot may live on both ends of a link, or on neither. */
 static void keep_three_replicas(struct gray *g)
 {
@@ -415,12 +450,14 @@ void gray_play(struct world *w)
     pass(&g, RESTART_S * WK_SIM_S);
     heal(&g);
     keep_three_replicas(&g);
-    const uint64_t kind = draw(&g.rng, w->plan.level >= WK_LEVEL_5 ? 24 : 6);
+    const uint64_t kind = draw(&g.rng, w->plan.level >= WK_LEVEL_5 ? 32 : 6);
 
     if (kind == 0) {
         play_all_disks_slow(&g);
     } else if (kind == 6) {
         play_all_starved(&g);
+    } else if (kind >= 24) {
+        play_shared_defect(&g);
     } else if (kind > 6) {
         play_defect(&g);
     } else {

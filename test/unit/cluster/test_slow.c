@@ -110,6 +110,38 @@ static void a_connection_that_is_soon_lost_again_is_unreliable(void **state)
     assert_true(lose_after(&s, 2));
 }
 
+static void the_worst_sample_is_remembered_for_some_seconds(void **state)
+{
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    wk_slow_sample(&s, &limits, 3000 * MS, MS, now_ms += 1000);
+    wk_slow_sample(&s, &limits, MS, MS, now_ms);
+    wk_slow_sample(&s, &limits, 20 * MS, MS, now_ms += 4000);
+    assert_int_equal(wk_slow_worst_us(&s, 5, now_ms), 3000 * MS);
+    assert_int_equal(wk_slow_worst_us(&s, 4, now_ms), 20 * MS);
+    assert_int_equal(wk_slow_worst_us(&s, 4, now_ms + 4000), 0);
+    wk_slow_sample(&s, &limits, MS, MS, now_ms += 12000);
+    assert_int_equal(wk_slow_worst_us(&s, WK_SLOW_RECENT_S, now_ms), 20 * MS);
+}
+
+static void a_verdict_with_another_cause_is_withdrawn_or_does_not_lengthen_the_wait(void **state)
+{
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    assert_int_equal(until_change(&s, 300 * MS, MS), 5);
+    wk_slow_withdraw(&s, now_ms + 1);
+    assert_true(s.is);
+    wk_slow_withdraw(&s, now_ms);
+    assert_false(wk_slow_is_doubted(&s));
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(until_change(&s, 300 * MS, MS), 5);
+        wk_slow_pardon_relapses(&s);
+        assert_int_equal(until_change(&s, MS, MS), 15);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -119,6 +151,8 @@ int main(void)
         cmocka_unit_test(a_connection_that_is_soon_lost_again_is_unreliable),
         cmocka_unit_test(a_disk_near_the_limit_does_not_flap),
         cmocka_unit_test(each_relapse_doubles_the_wait_until_the_disk_has_been_well_for_long),
+        cmocka_unit_test(the_worst_sample_is_remembered_for_some_seconds),
+        cmocka_unit_test(a_verdict_with_another_cause_is_withdrawn_or_does_not_lengthen_the_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,7 +64,9 @@ public:
                            get("changing"),      get("zones"),    get("survives_nodes"),
                            get("survives_zones")};
     }
-    // Whether this node can serve clients, for use in a readiness probe.
+    // Succeeds if a load balancer should send clients to this node, by the rule of /readyz.
+    Result<> check_ready() const { return caller_.now(wkim_node_check_ready); }
+    // Whether every slot has a leader. For a readiness probe, use check_ready().
     bool ready() const { return caller_.native() && wkim_node_ready(caller_.native()); }
     // The feature level; 0 if the node is closed. Records need level 2.
     uint32_t level() const { return caller_.native() ? wkim_node_level(caller_.native()) : 0; }

@@ -61,7 +61,9 @@ func TestServiceRunsHTTPAndWebhooksAndReloads(t *testing.T) {
 
 	must(t, service.CloseListeners(ctx))
 	same(t, []bool{errorOf(dialService(o)) != nil, service.Ready()}, "[true true]")
+	must(t, service.CheckReady(ctx))
 	must(t, service.Node.Close())
+	is(t, service.CheckReady(ctx), wkim.ErrStopped)
 	same(t, []bool{errorOf(net.Dial("tcp", o.Config["httpAddr"])) != nil, service.Ready()}, "[true false]")
 	is(t, service.Reload(ctx), wkim.ErrStopped)
 	is(t, errorOf(service.Cluster(ctx)), wkim.ErrStopped)

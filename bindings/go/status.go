@@ -11,13 +11,20 @@ import (
 // Version returns the version of the C library.
 func Version() string { return C.GoString(C.wkim_version()) }
 
-// Ready reports whether the node can serve clients, for use in a readiness probe.
+// Ready reports whether every slot has a leader. For a readiness probe, use CheckReady.
 func (n *Node) Ready() bool {
 	if n.enter(context.Background()) != nil {
 		return false
 	}
 	defer n.leave()
 	return C.wkim_node_ready(n.c) != 0
+}
+
+// CheckReady returns nil if a load balancer should send clients to this node, by the rule of
+// /readyz. Otherwise the error gives the reason.
+func (n *Node) CheckReady(ctx context.Context) error {
+	_, err := query(ctx, n, func(*struct{}) C.int { return C.wkim_node_check_ready(n.c) })
+	return err
 }
 
 // Stats holds the main counters of one node. Metrics has all of them.

@@ -78,6 +78,10 @@ WKIM_API int wkim_node_start(wkim_node *n);
  * least one answers reads.  Never a node that was removed or whose data is outdated, nor while most
  * nodes of cluster.initNodes are another cluster. */
 WKIM_API int wkim_node_ready(const wkim_node *n);
+/* Whether a load balancer should send clients to this node, by the rule of /readyz.  Unlike
+ * wkim_node_ready, it still succeeds while only some slots lack a leader.  WKIM_OK, or WKIM_EAGAIN
+ * with the reason in wkim_last_error.  Any thread. */
+WKIM_API int wkim_node_check_ready(wkim_node *n);
 /* WKIM_OK or WKIM_ETIMEOUT.  WKIM_EAGAIN: this node will not be ready, free it and start a new one
  * from the same configuration.  Its folder was empty and it found its cluster, which gave it an id
  * or has another cluster.slotCount: the new node takes it over.  WKIM_EDENIED: it has the data of

@@ -9,7 +9,8 @@
  *   WKIM_EUNKNOWN, WKIM_ETIMEOUT  a write was sent, but its response was lost
  *
  * wkim_node_ready, wkim_node_level (both 0 after an error), wkim_node_cluster, wkim_node_metrics,
- * wkim_node_stats_get and wkim_message_id_make (negative after an error) block for one request.
+ * wkim_node_stats_get, wkim_node_check_ready and wkim_message_id_make (negative after an error)
+ * block for one request.
  * End the node with wkim_node_stop and wkim_node_free.  For all other functions it is a node that
  * cannot be started.  A forked child calls wkim_remote_new again. */
 #ifndef WKIM_REMOTE_H

@@ -51,6 +51,8 @@ static const char *answer_status_text(int status)
         return "Expectation Failed";
     case 422:
         return "Unprocessable Entity";
+    case 425:
+        return "Too Early";
     case 429:
         return "Too Many Requests";
     case 431:
@@ -299,6 +301,7 @@ static void answer_client_problem(struct wk_req *r, int status, const char *text
                     status == 403   ? "forbidden"
                     : status == 404 ? "not_found"
                     : status == 413 ? "too_large"
+                    : status == 425 ? "unavailable"
                     : status >= 500 ? "unavailable"
                                     : "invalid_request",
                     text);

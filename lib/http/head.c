@@ -301,3 +301,9 @@ enum wk_chunked_step wk_chunked_next(struct wk_chunked *c, wkim_slice *in, wkim_
     }
     return c->state == DONE ? WK_CHUNKED_END : WK_CHUNKED_MORE;
 }
+
+int wk_head_may_check_health(const struct wk_head *h)
+{
+    return wk_head_is_get(h) || (wk_text_equal(h->method, "OPTIONS") &&
+                                 !wk_head_field(h, "Access-Control-Request-Method").p);
+}

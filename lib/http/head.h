@@ -40,5 +40,7 @@ enum wk_chunked_step { WK_CHUNKED_MORE, WK_CHUNKED_DATA, WK_CHUNKED_END, WK_CHUN
 
 /* Takes bytes from the front of *in up to the next piece of data, which *data then is. */
 enum wk_chunked_step wk_chunked_next(struct wk_chunked *c, wkim_slice *in, wkim_slice *data);
+/* GET, HEAD, or an OPTIONS that is not a CORS preflight, as HAProxy sends by default. */
+int wk_head_may_check_health(const struct wk_head *h);
 
 #endif

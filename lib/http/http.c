@@ -93,6 +93,22 @@ static void http_on_work_done(evutil_socket_t fd, short what, void *arg)
     wk_work_finish(&t->done);
 }
 
+/* Closing the port would reset the connections in its queue, and their clients could not tell that
+ * nothing was done. */
+static void http_accept_queued(struct wk_http_listener *l)
+{
+    for (int i = 0; i < SOMAXCONN; i++) {
+        struct sockaddr_storage peer;
+        socklen_t size = sizeof(peer);
+        const int fd = accept4(evconnlistener_get_fd(l->socket), (struct sockaddr *)&peer, &size,
+                               SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+        if (fd < 0)
+            return;
+        wk_conn_open(l, fd, (struct sockaddr *)&peer);
+    }
+}
+
 static void http_on_stop(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_http_thread *t = arg;
@@ -105,8 +121,10 @@ static void http_on_stop(evutil_socket_t fd, short what, void *arg)
     for (size_t i = 0; i < WK_HTTP_SIDES; i++) {
         struct wk_http_listener *l = &t->listeners[i];
 
-        if (l->socket)
-            evconnlistener_free(l->socket);
+        if (!l->socket)
+            continue;
+        http_accept_queued(l);
+        evconnlistener_free(l->socket);
         l->socket = NULL;
     }
     if (t->n_reqs)
@@ -406,18 +424,12 @@ int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
     return WKIM_OK;
 }
 
-void wk_http_serving(struct wk_http *h)
-{
-    atomic_store(&h->serving, 1);
-}
-
 void wk_http_stop(struct wk_http *h)
 {
     const uint64_t one = 1;
 
     if (!h)
         return;
-    atomic_store(&h->stopping, 1);
     for (size_t i = 0; i < WK_HTTP_THREADS_MAX; i++) {
         /* A full eventfd counter is readable too, so a failed write wakes the thread as well. */
         if (h->threads[i].running && write(h->threads[i].stop_fd, &one, sizeof(one)) < 0)

@@ -33,8 +33,6 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
 /* managerToken, auth.users and jwt.* as cfg has them now, for requests that come from here on.  By
  * the thread that started it.  WKIM_OK; else (WKIM_ENOMEM, WKIM_EIO) nothing has changed. */
 int wk_http_reload(struct wk_http *h, const wkim_config *cfg);
-/* The client listeners are open: from now on /readyz and /health may say so. */
-void wk_http_serving(struct wk_http *h);
 void wk_http_stop(struct wk_http *h); /* NULL allowed */
 
 #endif

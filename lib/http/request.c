@@ -15,7 +15,6 @@
 #include "node/cluster.h"
 #include "node/node.h"
 #include "node/ready.h"
-#include "node/restore.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -132,19 +131,6 @@ int64_t wk_req_time_s(const struct wk_req *r)
     return (int64_t)(wk_clock_wall_ms(wk_req_node(r)->clock) / 1000);
 }
 
-const char *wk_http_unready(struct wk_http *h)
-{
-    const char *why = atomic_load(&h->stopping) ? "is stopping" : wk_node_unready(h->node);
-
-    return why || atomic_load(&h->serving) ? why : "is starting";
-}
-
-int wk_req_ready(const struct wk_req *r)
-{
-    return wkim_node_ready(wk_req_node(r)) && atomic_load(&r->thread->http->serving) &&
-           !wk_node_is_restoring(wk_req_node(r));
-}
-
 wkim_queue *wk_req_queue(const struct wk_req *r)
 {
     return r->thread->queue;
@@ -231,14 +217,7 @@ struct wk_req *wk_req_new(struct wk_http_conn *c, struct wk_http_listener *l, wk
  * Probes of health take no time, and must not wait behind these. */
 static int request_is_page(const struct wk_req *r)
 {
-    static const char *const probes[] = {"/health", "/healthz", "/livez", "/readyz"};
-
-    if (!wk_route_is_open(r->route))
-        return 0;
-    for (size_t i = 0; i < sizeof(probes) / sizeof(*probes); i++)
-        if (strcmp(r->route->path, probes[i]) == 0)
-            return 0;
-    return 1;
+    return wk_route_is_open(r->route) && !wk_route_is_health(r->route);
 }
 
 static int request_is_page_too_many(const struct wk_req *r)
@@ -254,15 +233,65 @@ static void request_answer_busy(struct wk_req *r)
     wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
 }
 
+bool wk_req_answer_health(struct wk_req *r)
+{
+    const int status = wk_head_may_check_health(&r->head)
+                           ? wk_node_health_status(wk_req_node(r), r->head.path)
+                           : 0;
+
+    if (!status)
+        return false;
+    if (wk_text_equal(r->head.path, "/readyz"))
+        wk_answer_text(r, status, WK_JSON_TYPE,
+                       status == 200 ? "{\"ready\":true}" : "{\"ready\":false}");
+    else
+        wk_answer_text(r, status, WK_JSON_TYPE,
+                       status == 200 ? "{\"status\":\"ok\"}" : "{\"status\":\"error\"}");
+    return true;
+}
+
+/* Proxies choose by status what they repeat on another node, and a 503 may follow work that was
+ * done.  So a proxy asks for a status that only a refusal has. */
+static bool request_proxy_retries(const struct wk_req *r)
+{
+    return wk_text_equal(wk_head_field(&r->head, "X-WK-Retry"), "425");
+}
+
+bool wk_req_comes_too_late(const struct wk_req *r)
+{
+    return r->thread->stopping && !request_proxy_retries(r);
+}
+
+/* The body has been read, so that no reset can overtake the response.  The connection ends, so that
+ * a caller behind a TCP balancer reaches another node next.  True: the request was answered. */
+static bool request_refuse_unserved(struct wk_req *r)
+{
+    const bool retried = request_proxy_retries(r);
+    const char *why = r->route->needs_slots ? wk_node_refusal(wk_req_node(r), retried) : NULL;
+    char text[120];
+
+    if (retried && r->thread->stopping && !wk_route_is_health(r->route))
+        why = "is stopping";
+    if (!why)
+        return false;
+    (void)snprintf(text, sizeof(text), "the node %s; nothing was done", why);
+    r->head.keep_alive = 0;
+    wk_answer_field(r, "Retry-After", "1");
+    wk_answer_problem(r, retried ? 425 : 503, WK_JSON_TYPE, text, NULL);
+    return true;
+}
+
 /* 1: the request has been answered. */
 static int request_answer_by_head(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
-    int options = wk_text_equal(r->head.method, "OPTIONS");
+    int options = wk_text_equal(r->head.method, "OPTIONS") && !wk_route_is_health(r->route);
 
+    if (r->listener->side == WK_SIDE_DEMO && wk_req_answer_health(r))
+        return 1;
     if (wk_req_is_client(r)) {
         t->http->client_api->admit(r);
-    } else if (t->n_reqs >= t->http->opt.requests_max || t->stopping ||
+    } else if (t->n_reqs >= t->http->opt.requests_max || wk_req_comes_too_late(r) ||
                request_is_page_too_many(r)) {
         request_answer_busy(r);
     } else if (r->listener->side == WK_SIDE_API && !options && !wk_route_is_open(r->route) &&
@@ -354,7 +383,8 @@ void wk_req_handle(struct wk_req *r)
     if (request_is_page(r) && request_wait_for_turn(r))
         return;
     wk_http_thread_hold(r->thread);
-    if (r->thread->http->middleware && r->thread->http->middleware->divert(r)) {
+    if ((r->thread->http->middleware && r->thread->http->middleware->divert(r)) ||
+        request_refuse_unserved(r)) {
         wk_req_settle(r);
         return;
     }

@@ -75,6 +75,10 @@ struct wk_req *wk_req_new(struct wk_http_conn *c, struct wk_http_listener *l, wk
                           int *status);
 /* 1: the request is allowed.  0: it has been refused, answered and freed. */
 int wk_req_admit(struct wk_req *r);
+/* Answers a health check on a public port, which gives no details.  False: it is not one. */
+bool wk_req_answer_health(struct wk_req *r);
+/* The thread stops, and will not read this request's body. */
+bool wk_req_comes_too_late(const struct wk_req *r);
 /* 0: the method has no body; if one comes, it is not read. */
 int wk_req_reads_body(const struct wk_req *r);
 /* Call when the request is complete: runs its handler. */
@@ -93,8 +97,6 @@ void wk_req_drop(struct wk_req *r);
 
 wkim_node *wk_req_node(const struct wk_req *r);
 int64_t wk_req_time_s(const struct wk_req *r); /* the cluster's time, in Unix seconds */
-int wk_req_ready(const struct wk_req *r); /* every slot serves and clients can connect */
-const char *wk_http_unready(struct wk_http *h); /* why /readyz fails, as wk_node_unready says it */
 wkim_queue *wk_req_queue(const struct wk_req *r);
 const struct wk_http_options *wk_req_options(const struct wk_req *r);
 

@@ -6,7 +6,8 @@
 
 const struct wk_route wk_routes[] = {
 #define WK_ROUTE(side, method, path, handler, decode, needs, body, ...)                            \
-    {method, path, handler, &wk_body_##body, WK_DECODE_##decode, WK_SIDE_##side, needs},
+    {method, path, handler, &wk_body_##body, WK_DECODE_##decode, WK_SIDE_##side, needs,            \
+     WK_NEEDS_SLOTS},
 #include "http/routes.def"
 #undef WK_ROUTE
 };
@@ -70,6 +71,12 @@ static int route_decode_params(struct wk_req *r)
     return 1;
 }
 
+bool wk_route_is_health(const struct wk_route *route)
+{
+    return route && (route->handler == wk_api_health || route->handler == wk_api_healthz ||
+                     route->handler == wk_api_readyz);
+}
+
 const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)
 {
     const wkim_slice method = wk_head_is_get(&r->head) ? wk_text_slice("GET") : r->head.method;
@@ -79,7 +86,8 @@ const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)
 
         if (route->side != r->listener->side)
             continue;
-        if (strcmp(route->method, "ANY") != 0 && !wk_text_equal(method, route->method))
+        if (strcmp(route->method, "ANY") != 0 && !wk_text_equal(method, route->method) &&
+            !(wk_route_is_health(route) && wk_head_may_check_health(&r->head)))
             continue;
         if (wk_text_equal(path, route->path))
             return route;

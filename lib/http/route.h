@@ -28,6 +28,7 @@ struct wk_route {
     const struct wk_body *body;
     uint8_t decode, side;
     const char *needs; /* NULL, WK_OPEN or a grant: see routes.def */
+    bool needs_slots;  /* a node that is cut off refuses it */
 };
 
 extern const struct wk_route wk_routes[];
@@ -40,6 +41,8 @@ static inline int wk_route_is_open(const struct wk_route *route) /* NULL: no */
 {
     return route && route->needs && !*route->needs;
 }
+
+bool wk_route_is_health(const struct wk_route *route); /* NULL: no */
 
 /* Handlers and bodies, named in routes.def. */
 #define WK_ROUTE(side, method, path, handler, decode, needs, body, ...)                            \

@@ -175,8 +175,6 @@ struct wk_http {
     _Atomic uint64_t failed_sends;
     struct wk_http_sends sends[WK_HTTP_SEND_CELLS];
     struct wk_http_cpu cpu;
-    _Atomic int serving;          /* clients can connect */
-    _Atomic int stopping;
     _Atomic uint64_t epoch;       /* the content epoch, api/epoch.c */
     _Atomic bool epoch_known;
     uint64_t start_ms;            /* Unix time */

@@ -23,6 +23,8 @@
 struct wk_accept {
     int fd;
     uint16_t port;
+    struct sockaddr_storage bound;
+    socklen_t bound_len;
     int clients_below; /* sockets of clients have smaller numbers: the kernel takes the lowest */
     uint64_t said_ms;
     const struct wk_log *log;
@@ -67,6 +69,8 @@ int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
     }
     a->port = ntohs(sa.ss_family == AF_INET ? ((struct sockaddr_in *)&sa)->sin_port
                                             : ((struct sockaddr_in6 *)&sa)->sin6_port);
+    a->bound = sa;
+    a->bound_len = len;
     *out = a;
     return WKIM_OK;
 }
@@ -165,6 +169,22 @@ int wk_accept_start(struct wk_accept *a, struct event_base *base, enum wk_filter
     const int rc = accept_fail(a, err);
     accept_free_events(a);
     return rc;
+}
+
+void wk_accept_suspend(struct wk_accept *a)
+{
+    (void)event_del(a->readable);
+    (void)event_del(a->again);
+    (void)shutdown(a->fd, SHUT_RD);
+}
+
+int wk_accept_resume(struct wk_accept *a, wkim_error *err)
+{
+    /* The socket has lost a port that the kernel chose.  EINVAL: it is still bound. */
+    if ((bind(a->fd, (struct sockaddr *)&a->bound, a->bound_len) != 0 && errno != EINVAL) ||
+        listen(a->fd, BACKLOG) != 0 || event_add(a->readable, NULL) != 0)
+        return accept_fail(a, err);
+    return WKIM_OK;
 }
 
 void wk_accept_free(struct wk_accept *a)

@@ -22,6 +22,9 @@ uint16_t wk_accept_port(const struct wk_accept *a);
  * non-blocking, close-on-exec, TCP_NODELAY. */
 int wk_accept_start(struct wk_accept *a, struct event_base *base, enum wk_filter_kind kind,
                     uint64_t login_ms, wk_filter_fn fn, void *user, wkim_error *err);
+/* On the loop's thread.  Between the two, the kernel refuses new connections. */
+void wk_accept_suspend(struct wk_accept *a);
+int wk_accept_resume(struct wk_accept *a, wkim_error *err);
 void wk_accept_free(struct wk_accept *a); /* NULL allowed */
 
 #endif

@@ -9,6 +9,9 @@
 #include "listen/certificate.h"
 #include "listen/stream.h"
 #include "node/node.h"
+#include "node/ready.h"
+
+#define WATCH_US 500000
 
 static const struct scheme {
     const char *prefix;
@@ -30,7 +33,8 @@ struct port {
     SSL_CTX *tls;          /* under tls_lock; NULL: plain */
     char *cert, *key;      /* files */
     const char *cert_name; /* in errors: where the name of the file comes from */
-    bool open;
+    struct event *watch;   /* timer; NULL: the port is never suspended */
+    bool open, suspended, resume_failed;
 };
 
 struct wk_listen {
@@ -67,6 +71,35 @@ static void listen_on_stream(void *user, int fd, uint64_t accepted_ms)
     pthread_mutex_lock(&p->owner->tls_lock);
     wk_streams_take(p->owner->streams, fd, p->tls, p->scheme->listener, accepted_ms);
     pthread_mutex_unlock(&p->owner->tls_lock);
+}
+
+/* A TCP proxy tries another node only if the connection is refused.  So a port without HTTP, which
+ * has no status to give, stops listening while the node refuses logins. */
+static void listen_on_watch(evutil_socket_t fd, short what, void *user)
+{
+    struct port *p = user;
+    struct wkim_node *n = p->owner->node;
+    const char *why = wk_node_refusal(n, false);
+    const unsigned port = wk_accept_port(p->accept);
+    wkim_error err;
+
+    (void)fd;
+    (void)what;
+    if (p->suspended == (why != NULL))
+        return;
+    if (why) {
+        wk_accept_suspend(p->accept);
+        p->suspended = true;
+        wk_log(&n->log, WK_LOG_WARN, "listen", "port_suspended", "port=%u text=\"the node %s\"",
+               port, why);
+    } else if (wk_accept_resume(p->accept, &err) == WKIM_OK) {
+        p->suspended = p->resume_failed = false;
+        wk_log(&n->log, WK_LOG_INFO, "listen", "port_resumed", "port=%u", port);
+    } else if (!p->resume_failed) {
+        p->resume_failed = true;
+        wk_log(&n->log, WK_LOG_ERROR, "listen", "port_suspended", "port=%u text=\"%s\"", port,
+               err.text);
+    }
 }
 
 /* ---- one port -------------------------------------------------------------------------------- */
@@ -111,6 +144,24 @@ static int listen_set_certificate(struct port *p, const wkim_listen_options *opt
     return p->cert && p->key ? listen_load_certificate(p, wk_error_last()) : listen_no_memory();
 }
 
+static int listen_watch_port(struct port *p)
+{
+    static const struct timeval every = { 0, WATCH_US };
+    const enum wkim_listener kind = p->scheme->listener;
+
+    if (!p->owner->node->control || kind == WKIM_LISTENER_WS || kind == WKIM_LISTENER_WSS)
+        return WKIM_OK;
+    p->watch = event_new(wk_accept_loop_base(p->owner->loop), -1, EV_PERSIST, listen_on_watch, p);
+    return p->watch && event_add(p->watch, &every) == 0 ? WKIM_OK : listen_no_memory();
+}
+
+static void listen_unwatch_port(struct port *p)
+{
+    if (p->watch)
+        event_free(p->watch);
+    p->watch = NULL;
+}
+
 static int listen_open_port(struct port *p)
 {
     struct wk_listen *l = p->owner;
@@ -127,16 +178,21 @@ static int listen_open_port(struct port *p)
     if (rc != WKIM_OK)
         return rc;
     wk_accept_loop_stop(l->loop); /* its events belong to this thread meanwhile */
-    rc = wk_accept_start(p->accept, wk_accept_loop_base(l->loop), p->scheme->filter,
-                         n->set.connect_ms, tcp ? listen_on_tcp : listen_on_stream, p,
-                         wk_error_last());
+    rc = listen_watch_port(p);
+    if (rc == WKIM_OK)
+        rc = wk_accept_start(p->accept, wk_accept_loop_base(l->loop), p->scheme->filter,
+                             n->set.connect_ms, tcp ? listen_on_tcp : listen_on_stream, p,
+                             wk_error_last());
     p->open = rc == WKIM_OK;
+    if (!p->open)
+        listen_unwatch_port(p);
     return wk_accept_loop_run(l->loop) == 0 ? rc : listen_no_memory();
 }
 
 /* One that is open: only while the loop is stopped. */
 static void listen_free_port(struct port *p)
 {
+    listen_unwatch_port(p);
     wk_accept_free(p->accept);
     SSL_CTX_free(p->tls);
     wk_free(p->cert);

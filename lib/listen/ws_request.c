@@ -281,18 +281,23 @@ int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, int compr
     return 1;
 }
 
-int wk_ws_is_probe(const char *head, size_t n)
+wkim_slice wk_ws_probe_path(const char *head, size_t n)
 {
     struct text line = {head, n};
     const struct text method = request_next_part(&line, ' ');
     struct text target = request_next_part(&line, ' ');
+    const struct text path = request_next_part(&target, '?');
 
-    return (request_is(method, "GET") || request_is(method, "HEAD")) &&
-           request_is(request_next_part(&target, '?'), "/readyz") &&
-           !request_header(head, n, "Upgrade").p;
+    if (!(request_is(method, "GET") || request_is(method, "HEAD") ||
+          request_is(method, "OPTIONS")) ||
+        request_header(head, n, "Upgrade").p)
+        return (wkim_slice){NULL, 0};
+    return (wkim_slice){(const uint8_t *)path.p, path.n};
 }
 
-const char *wk_ws_readiness(int ready)
+const char *wk_ws_status(int status)
 {
-    return ready ? ANSWER("200 OK", "0", "") : ANSWER("503 Service Unavailable", "0", "");
+    return status == 200   ? ANSWER("200 OK", "0", "")
+           : status == 500 ? ANSWER("500 Internal Server Error", "0", "")
+                           : ANSWER("503 Service Unavailable\r\nRetry-After: 1", "0", "");
 }

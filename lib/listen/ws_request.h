@@ -46,8 +46,8 @@ struct wk_ws_request {
 int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, int compress, char *answer);
 /* The answer to a request that is not complete or not valid.  Constant. */
 const char *wk_ws_refusal(enum wk_ws_verdict v);
-/* Whether a whole request is a balancer's health check, and the constant answer to one. */
-int wk_ws_is_probe(const char *head, size_t n);
-const char *wk_ws_readiness(int ready);
+/* The path of a whole request that may be a balancer's health check; else empty. */
+wkim_slice wk_ws_probe_path(const char *head, size_t n);
+const char *wk_ws_status(int status); /* a constant answer without a body: 200, 500 or 503 */
 
 #endif

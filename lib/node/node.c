@@ -78,6 +78,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
         (uint8_t)(node_number(cfg, "proto.maxVersion") == 6 ? 6 : WK_PROTO_VERSION_DEFAULT);
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
+    s->refuse_impaired = wk_compat(cfg, WK_COMPAT_REFUSE_WHILE_IMPAIRED);
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);

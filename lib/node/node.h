@@ -216,6 +216,7 @@ struct wk_node_settings {
     bool encrypt, allow_json, token_auth, client_jwt, close_on_expiry;
     uint8_t version_max;
     uint64_t connect_ms, auth_ms;
+    bool refuse_impaired;          /* the switch refuseWhileImpaired */
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max;
     uint64_t client_memory;        /* of each shard */
@@ -312,6 +313,7 @@ struct wkim_node {
     _Atomic bool stopping;
     _Atomic uint64_t api_calls, api_refused; /* under way; answered EBUSY */
     _Atomic uint64_t refused_full; /* connections for which there was no place or descriptor */
+    _Atomic uint8_t phase;         /* enum wk_node_phase of ready.h */
     _Atomic uint64_t ready_ms;     /* ready.c: when the node was first ready; 0: not yet */
     _Atomic bool caught_up;        /* ready.c: its start is over */
     pthread_mutex_t api_lock;      /* ids of API messages, event target */

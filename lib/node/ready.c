@@ -1,5 +1,10 @@
-/* Readiness is about this node alone.  Trouble that all nodes share, such as a slot without a
- * majority, must not take them all out of a load balancer. */
+/* Decides whether clients should be sent to this node.
+ *
+ * A load balancer drops every node that is unready, so trouble that all nodes share, such as a slot
+ * without a majority, must not count.  A running node is therefore unready only while it can serve
+ * nothing, or while its peers do better (cluster/survey.h).  wk_node_unready is that rule, for all
+ * ports and for embedding programs.  wkim_node_ready and /health ask another question, whether all
+ * slots have a leader, and keep the answers that they were released with. */
 #include "node/ready.h"
 
 #include "node/cluster.h"
@@ -10,6 +15,30 @@
 #define ELECTION_MS 60000 /* a slot that has had no leader for longer is not just starting */
 #define BEHIND_ENTRIES 256
 #define ANNOUNCE_MS 2000 /* by then a leader has told a returning replica what it lacks */
+#define UNREACHED_SLOTS "cannot reach slots that other nodes serve"
+
+void wk_node_set_phase(wkim_node *n, enum wk_node_phase phase)
+{
+    atomic_store(&n->phase, (uint8_t)phase);
+}
+
+/* The faults of this node itself, whatever the state of the slots. */
+static const char *ready_own_fault(const wkim_node *n)
+{
+    const char *why = wk_survey_obstacle(n->cluster, wk_node_now_ms(n));
+
+    if (!why && (wk_node_links_is_out(n) || wk_cluster_is_apart(n->cluster)))
+        return "is outside its cluster";
+    return why;
+}
+
+static bool ready_has_all_leaders(const struct wk_cluster *c)
+{
+    return wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
+           wk_cluster_in_phase(c, WK_SLOT_SERVING) + wk_cluster_in_phase(c, WK_SLOT_FOLLOWING) +
+                   wk_cluster_in_phase(c, WK_SLOT_READ_ONLY) !=
+               0;
+}
 
 int wkim_node_ready(const wkim_node *n)
 {
@@ -17,14 +46,13 @@ int wkim_node_ready(const wkim_node *n)
         return 0;
     if (n->remote)
         return WK_REMOTE_QUERY(NULL) > 0;
-    const struct wk_cluster *c = n->cluster;
+    return n->cluster && !ready_own_fault(n) && ready_has_all_leaders(n->cluster);
+}
 
-    return c && !wk_node_links_is_out(n) && !wk_cluster_is_apart(c) &&
-           !wk_survey_obstacle(c, wk_node_now_ms(n)) &&
-           wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
-           wk_cluster_in_phase(c, WK_SLOT_SERVING) + wk_cluster_in_phase(c, WK_SLOT_FOLLOWING) +
-                   wk_cluster_in_phase(c, WK_SLOT_READ_ONLY) !=
-               0;
+bool wk_node_serves_all(const wkim_node *n)
+{
+    return atomic_load(&n->phase) != WK_NODE_PREPARING && wkim_node_ready(n) &&
+           !wk_node_is_restoring(n);
 }
 
 static bool ready_has_majority(const wkim_node *n, const struct wk_status *s, uint32_t slot)
@@ -71,7 +99,7 @@ static bool ready_is_behind(const wkim_node *n, const struct wk_status *s, bool 
 }
 
 /* Of two nodes, neither can tell which one is cut off. */
-static const char *ready_obstacle(const wkim_node *n, const struct wk_status *s)
+static const char *ready_lacks_slots(const wkim_node *n, const struct wk_status *s)
 {
     const uint32_t unserved = wk_cluster_in_phase(n->cluster, WK_SLOT_STARTING) +
                               wk_cluster_in_phase(n->cluster, WK_SLOT_FAILED);
@@ -79,23 +107,21 @@ static const char *ready_obstacle(const wkim_node *n, const struct wk_status *s)
 
     for (uint32_t i = 0; i < s->n_nodes; i++)
         linked += s->nodes[i].linked;
-    if (wk_node_links_is_out(n) || wk_cluster_is_apart(n->cluster))
-        return "is outside its cluster";
     if (!s->n_slots)
         return "has not joined a cluster";
     if (unserved && linked == 1 && s->n_nodes > 2)
         return "reaches no other node";
     if (unserved >= s->slot_count)
         return "can serve no slot";
-    return wk_survey_is_cut_off(n->cluster) ? "cannot reach slots that other nodes serve" : NULL;
+    return wk_survey_is_cut_off(n->cluster) ? UNREACHED_SLOTS : NULL;
 }
 
 bool wk_node_reaches_enough(wkim_node *n)
 {
     struct wk_status *s = NULL;
     const bool enough = n->control && wk_node_links_seeds(n) == WKIM_OK &&
-                        wk_node_status(n, &s) == WKIM_OK && !ready_obstacle(n, s) &&
-                        !ready_awaits_leader(n, s);
+                        wk_node_status(n, &s) == WKIM_OK && !ready_own_fault(n) &&
+                        !ready_lacks_slots(n, s) && !ready_awaits_leader(n, s);
 
     wk_status_free(s);
     return enough;
@@ -116,27 +142,102 @@ static const char *ready_start(wkim_node *n, const struct wk_status *s)
     return NULL;
 }
 
-const char *wk_node_unready(wkim_node *n)
+static const char *ready_slots(wkim_node *n)
 {
+    const bool has_all_leaders = ready_has_all_leaders(n->cluster);
     struct wk_status *s;
 
-    if (atomic_load(&n->stopping))
-        return "is stopping";
-    if (wk_node_is_restoring(n))
-        return "is being restored";
-    const char *why = n->cluster ? wk_survey_obstacle(n->cluster, wk_node_now_ms(n)) : NULL;
-
-    if (why)
-        return why;
     if (!n->control)
-        return wkim_node_ready(n) ? NULL : "can serve no slot";
-    if (atomic_load(&n->caught_up) && wkim_node_ready(n))
+        return has_all_leaders ? NULL : "can serve no slot";
+    if (atomic_load(&n->caught_up) && has_all_leaders)
         return NULL;
     if (wk_node_status(n, &s) != WKIM_OK)
         return "cannot read its cluster status";
-    why = ready_obstacle(n, s);
+    const char *why = ready_lacks_slots(n, s);
+
     if (!why && !atomic_load(&n->caught_up))
         why = ready_start(n, s);
+    wk_status_free(s);
+    return why;
+}
+
+const char *wk_node_unready(wkim_node *n)
+{
+    const enum wk_node_phase phase = atomic_load(&n->phase);
+
+    if (phase == WK_NODE_CLOSING || atomic_load(&n->stopping))
+        return "is stopping";
+    if (!n->cluster)
+        return "is starting";
+    if (wk_node_is_restoring(n))
+        return "is being restored";
+    const char *why = ready_own_fault(n);
+
+    if (!why)
+        why = ready_slots(n);
+    return !why && phase == WK_NODE_PREPARING ? "is starting" : why;
+}
+
+int wkim_node_check_ready(wkim_node *n)
+{
+    if (!n)
+        return wk_refuse(WKIM_EINVAL, "node is NULL");
+    if (n->remote)
+        return (int)WK_REMOTE_QUERY(NULL);
+    const char *why = wk_node_unready(n);
+
+    return why ? wk_refuse(WKIM_EAGAIN, "the node %s", why) : WKIM_OK;
+}
+
+int wk_node_health_status(wkim_node *n, wkim_slice path)
+{
+    if (wk_slice_eq(path, WK_LIT("/readyz")))
+        return wk_node_unready(n) ? 503 : 200;
+    if (wk_slice_eq(path, WK_LIT("/health")))
+        return wk_node_serves_all(n) ? 200 : 500;
+    return wk_slice_eq(path, WK_LIT("/livez")) || wk_slice_eq(path, WK_LIT("/healthz")) ? 200 : 0;
+}
+
+/* Every slot has been out of reach for some seconds, and no election can change that. */
+static bool ready_is_cut_off(const wkim_node *n, const struct wk_status *s)
+{
+    struct wk_slot_trouble t;
+
+    for (uint32_t i = 0; i < wk_cluster_slot_count(n->cluster); i++)
+        if (wk_cluster_trouble(n->cluster, i, &t) != WK_SLOT_STARTING || t.code != WKIM_ENOLEADER ||
+            (i < s->n_slots && ready_has_majority(n, s, i)))
+            return false;
+    return true;
+}
+
+static const char *ready_impairment(const wkim_node *n)
+{
+    const char *why = wk_survey_obstacle(n->cluster, wk_node_now_ms(n));
+
+    if (!why && wk_survey_is_cut_off(n->cluster) && !ready_has_all_leaders(n->cluster))
+        return UNREACHED_SLOTS;
+    return why;
+}
+
+/* Every request asks, so a sound node answers from a few atomic values. */
+const char *wk_node_refusal(wkim_node *n, bool retried)
+{
+    const struct wk_cluster *c = n->cluster;
+    struct wk_status *s;
+
+    if (retried && atomic_load(&n->phase) != WK_NODE_OPEN)
+        return atomic_load(&n->phase) == WK_NODE_CLOSING ? "is stopping" : "is starting";
+    if (!c || !n->control)
+        return NULL;
+    const char *why = retried || n->set.refuse_impaired ? ready_impairment(n) : NULL;
+
+    if ((!why && wk_cluster_in_phase(c, WK_SLOT_STARTING) < wk_cluster_slot_count(c)) ||
+        wk_node_status(n, &s) != WKIM_OK)
+        return NULL;
+    if (s->n_nodes < 2) /* a proxy has no other node to try */
+        why = NULL;
+    if (ready_is_cut_off(n, s))
+        why = "is cut off from its cluster";
     wk_status_free(s);
     return why;
 }

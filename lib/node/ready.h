@@ -4,11 +4,24 @@
 #include <stdbool.h>
 #include <wkim/node.h>
 
+/* A service keeps clients away while it prepares its other parts, and when it begins to close. */
+enum wk_node_phase { WK_NODE_OPEN, WK_NODE_PREPARING, WK_NODE_CLOSING };
+void wk_node_set_phase(wkim_node *n, enum wk_node_phase phase);
+
+/* The rule of /readyz and wkim_node_check_ready.  NULL if the node is ready, else a static text
+ * that completes "the node ...". */
+const char *wk_node_unready(wkim_node *n);
+/* The same kind of text, if the node also refuses requests and logins at once so that a proxy tries
+ * another node.  Such a node is always unready.  retried: a proxy has promised to try another one,
+ * so this node also refuses what it might serve. */
+const char *wk_node_refusal(wkim_node *n, bool retried);
+/* WuKongIM's /health: clients can connect, and no slot lacks a leader. */
+bool wk_node_serves_all(const wkim_node *n);
+/* The HTTP status for a health check of this path; 0: it is not a health path. */
+int wk_node_health_status(wkim_node *n, wkim_slice path);
 /* A starting node has reached every slot that can have a leader, so it may accept clients although
  * wkim_node_ready is still 0. */
 bool wk_node_reaches_enough(wkim_node *n);
-/* NULL if the node is ready, else a static text that completes "the node ...". */
-const char *wk_node_unready(wkim_node *n);
 
 enum wk_refused {
     WK_REFUSED_FULL,        /* limits.maxConnections, or no file descriptor */

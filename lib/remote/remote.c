@@ -114,9 +114,9 @@ static int64_t remote_hand_out(const char *function, const wkim_reply *reply, vo
 
 static int64_t remote_ask(struct wk_remote *ops, const char *function, wk_query query, void *out)
 {
-    const struct wk_job job = { .function = function,
-                                .kind = strcmp(function, "wkim_node_ready") ? WK_JOB_READ
-                                                                            : WK_JOB_PROBE };
+    const bool probe =
+        strcmp(function, "wkim_node_ready") == 0 || strcmp(function, "wkim_node_check_ready") == 0;
+    const struct wk_job job = { .function = function, .kind = probe ? WK_JOB_PROBE : WK_JOB_READ };
     wkim_queue *q = NULL;
     wkim_reply *reply = NULL;
     int64_t rc = wkim_queue_new(&q);

@@ -180,6 +180,7 @@ static int service_open(wkim_service *s)
 
     s->started_ms = wk_now_ms();
     s->reported_s = 0;
+    wk_node_set_phase(s->node, WK_NODE_PREPARING);
     int rc = service_bind_listeners(s);
     if (rc == WKIM_OK)
         rc = wk_out_tls_new(&s->tls, s->config, s->log);
@@ -212,6 +213,8 @@ static int service_close(wkim_service *s, int timeout_ms)
 {
     if (!s->node)
         return WKIM_OK;
+    if (s->serving)
+        wk_node_set_phase(s->node, WK_NODE_CLOSING);
     wkim_node_listen_close(s->node);
     wk_signin_stop(s);
     wk_http_stop(s->http);
@@ -337,7 +340,7 @@ static int service_advance(wkim_service *s, int wait_ms)
         return rc;
     s->serving = true;
     wk_ports_release(s);
-    wk_http_serving(s->http);
+    wk_node_set_phase(s->node, WK_NODE_OPEN);
     wk_banner_ready(s);
     return WKIM_OK;
 }

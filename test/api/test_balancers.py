@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """The PROXY header on the HTTP ports, and health checks on the ports that clients use."""
 
+import itertools
+import signal
 import socket
 import unittest
 
@@ -21,10 +23,11 @@ def request(target: str = "GET /readyz", fields: str = "", body: str = "") -> by
 
 class Balancers(srv.Running, unittest.TestCase):
     def start(self, *trusted: str) -> None:
-        (port,) = srv.free_ports(1)
+        port, demo = srv.free_ports(2)
         self.node = self.serve({"clientApi": {"addr": f"127.0.0.1:{port}"}, "tokenAuthOn": True, "auth": {"users": ["admin:right:*"]},
-                                "proxyProtocol": {"trusted": list(trusted)}, "cluster": {"slotCount": 4}})
-        self.node.ports["client"] = port
+                                "proxyProtocol": {"trusted": list(trusted)}, "cluster": {"slotCount": 4},
+                                "demo": {"on": True, "addr": f"127.0.0.1:{demo}"}})
+        self.node.ports.update(client=port, demo=demo)
 
     def status(self, port: str, *pieces: bytes) -> int:
         with socket.create_connection(("127.0.0.1", self.node.ports[port]), 60) as sock, sock.makefile("rb") as answer:
@@ -48,6 +51,29 @@ class Balancers(srv.Running, unittest.TestCase):
         self.assertEqual(self.status("ws", request(fields=upgrade)), 101)
         for bad in b"PROXY TCP4 nobody\r\n", line("192.0.2.7") * 2:
             self.assertEqual(self.status("http", bad + request()), 400)
+
+    def test_health_paths_answer_each_method_alike_on_every_port(self) -> None:
+        self.start()
+        for port, method, path in itertools.product(("http", "manager", "demo", "client", "ws"), ("GET", "HEAD", "OPTIONS"),
+                                                    ("/readyz", "/health", "/healthz", "/livez")):
+            with self.subTest(port=port, method=method, path=path):
+                self.assertEqual(self.status(port, f"{method} {path} HTTP/1.0\r\n\r\n".encode()), 200)
+        preflight = request("OPTIONS /readyz", "Origin: http://page.example\r\nAccess-Control-Request-Method: GET\r\n")
+        self.assertEqual([self.status(port, preflight) for port in ("http", "manager", "client")], [204, 204, 403])
+
+    def test_a_stop_answers_the_connections_that_wait_to_be_accepted(self) -> None:
+        self.start()
+        send = request("POST /message/send", "X-WK-Retry: 425\r\n", '{"channel_id":"room","channel_type":2,"payload":"aGk="}')
+        self.node.process.send_signal(signal.SIGSTOP)
+        try:
+            waiting = [self.enterContext(socket.create_connection(("127.0.0.1", self.node.ports["http"]), 60)) for _ in range(100)]
+            for sock in waiting:
+                sock.sendall(send)
+            self.node.process.terminate()
+        finally:
+            self.node.process.send_signal(signal.SIGCONT)
+        self.assertLessEqual({sock.recv(12) for sock in waiting}, {b"HTTP/1.1 200", b"HTTP/1.1 425"})
+        self.node.stop()
 
     def test_only_a_listed_balancer_may_send_one(self) -> None:
         for trusted in [], ["192.0.2.1"]:

@@ -109,7 +109,6 @@ static void start_node(void)
     static const struct wk_log log = { WK_LOG_DEBUG, ignore_log, NULL };
     const struct wk_http_host host = { .log = &log, .options.demo_dir = "build/web/chatdemo" };
     WK_ASSERT(wk_http_start(&http, node, cfg, &host, &err) == WKIM_OK);
-    wk_http_serving(http);
     wkim_config_free(cfg);
     atexit(stop_node);
 }

@@ -213,7 +213,9 @@ class Calls(Folder):
         self.assertRaises(wkim.Error, cluster.drain)
         self.assertRaisesRegex(wkim.Error, "1, 3, 5, 7 or 9", cluster.set_replicas, 2)
         self.assertTrue(self.node.ready)
+        self.node.check_ready()
         self.node.close()
+        self.assertRaises(wkim.Error, self.node.check_ready)
         self.assertFalse(self.node.ready)
 
     def test_records_are_swapped_scanned_and_deleted(self):

@@ -241,8 +241,10 @@ class Remote(Served):
         else:
             self.fail("none started there")
         node = self.connect()
+        node.check_ready()
         self.service.close()
         self.assertFalse(node.ready)
+        self.assertRaisesRegex(wkim.Error, "EAGAIN", node.check_ready)
         self.assertRaisesRegex(wkim.Error, "EAGAIN.*" + self.url, self.connect, timeout=0.3)
         write = self.enter(concurrent.futures.ThreadPoolExecutor()).submit(node.store.put, "p", "k", "v")
         self.serve({"httpAddr": self.url.removeprefix("http://")})

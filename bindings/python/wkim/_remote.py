@@ -13,7 +13,7 @@ from ._native import Native
 
 # The functions without a queue that the library forwards.  It forwards or refuses those with a queue itself.
 QUERIES = {"wkim_node_ready", "wkim_node_level", "wkim_node_cluster", "wkim_node_metrics", "wkim_node_stats_get",
-           "wkim_message_id_make", "wkim_remote_search"}
+           "wkim_node_check_ready", "wkim_message_id_make", "wkim_remote_search"}
 
 
 def remote_options(urls: Union[str, Iterable[str]], token: str, ca_file: Path, timeout: float) -> Any:

@@ -437,11 +437,15 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
 
     @Overridable
     def ready(self) -> bool:
-        """Whether the node can serve clients now, for a readiness probe."""
+        """Whether every slot has a leader.  For a readiness probe, use check_ready()."""
         try:
             return bool(self._running().call(LIB.wkim_node_ready))
         except Error:
             return False
+
+    def check_ready(self) -> None:
+        """Raises an Error with the reason unless a load balancer should send clients here, by the rule of /readyz."""
+        self._running().call(LIB.wkim_node_check_ready)
 
     def set_log_level(self, level: int) -> None:
         """Passes lines from this `logging` level on to the logger "wkim".  The start takes that logger's level."""

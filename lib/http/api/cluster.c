@@ -8,6 +8,7 @@
 #include "http/metrics/figures.h"
 #include "http/probe.h"
 #include "http/route.h"
+#include "node/ready.h"
 #include "http/text.h"
 
 #include <stdlib.h>
@@ -82,7 +83,7 @@ void wk_api_cluster_status(struct wk_req *r)
         if (wk_probe_verdict(r->thread->http->probe, (uint64_t)id, warning) == 1)
             json_object_set_new(node, "warnings", json_pack("[s]", warning));
     }
-    json_object_set_new(all, "ready", json_boolean(wk_req_ready(r)));
+    json_object_set_new(all, "ready", json_boolean(wk_node_serves_all(wk_req_node(r))));
     cluster_answer(r, all);
 }
 

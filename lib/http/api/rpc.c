@@ -6,6 +6,7 @@
 #include "http/render.h"
 #include "http/route.h"
 #include "node/node.h"
+#include "node/ready.h"
 #include "remote/result.h"
 
 struct rpc {
@@ -19,7 +20,12 @@ struct rpc {
 
 static int64_t rpc_ready(struct rpc *s)
 {
-    return wk_req_ready(s->req);
+    return wk_node_serves_all(wk_req_node(s->req));
+}
+
+static int64_t rpc_check_ready(struct rpc *s)
+{
+    return wkim_node_check_ready(wk_req_node(s->req));
 }
 
 static int64_t rpc_level(struct rpc *s)
@@ -60,6 +66,7 @@ static const struct query {
     enum wk_work_kind worker;
 } queries[] = {
     { "wkim_node_ready", rpc_ready, WK_WORK_ANSWER },
+    { "wkim_node_check_ready", rpc_check_ready, WK_WORK_ANSWER },
     { "wkim_node_level", rpc_level, WK_WORK_ANSWER },
     { "wkim_message_id_make", rpc_message_id, WK_WORK_ANSWER },
     { "wkim_node_stats_get", rpc_stats, WK_WORK_ANSWER },
@@ -213,10 +220,11 @@ void wk_api_rpc(struct wk_req *r)
     }
     struct rpc *s = wk_req_alloc(r, sizeof(*s));
     struct wk_http_call *calls = wk_req_alloc(r, count * sizeof(*calls));
+    wkim_node *n = wk_req_node(r);
     const bool restores = wk_slice_eq(r->params[0], WK_LIT("wk_restore_call")) &&
-                          atomic_load(&r->thread->http->serving);
+                          atomic_load(&n->phase) != WK_NODE_PREPARING;
     const bool while_unready = restores || wk_slice_eq(r->params[0], WK_LIT("wkim_node_health"));
-    if (!s || !calls || (!while_unready && !wk_req_ready(r) && wk_http_unready(r->thread->http))) {
+    if (!s || !calls || (!while_unready && !wk_node_serves_all(n) && wk_node_unready(n))) {
         wk_answer_text(r, 503, WK_TEXT_TYPE, s && calls ? WK_RPC_NOT_READY : WK_RPC_BUSY);
         return;
     }

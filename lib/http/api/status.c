@@ -11,6 +11,7 @@
 #include "http/text.h"
 #include "node/cluster.h"
 #include "node/node.h"
+#include "node/ready.h"
 #include "node/restore.h"
 
 #include <stdio.h>
@@ -42,7 +43,7 @@ void wk_api_health(struct wk_req *r)
     struct wk_jsonbuf b;
     char text[300];
 
-    if (wk_req_ready(r)) {
+    if (wk_node_serves_all(wk_req_node(r))) {
         wk_answer_text(r, 200, WK_JSON_TYPE, "{\"status\":\"ok\"}");
         return;
     }
@@ -138,7 +139,7 @@ static void status_put_warnings(struct wk_jsonbuf *b, wkim_node *n)
 void wk_api_readyz(struct wk_req *r)
 {
     uint32_t total = 0, ready = wkim_node_slots_ready(wk_req_node(r), &total);
-    const char *why = wk_http_unready(r->thread->http);
+    const char *why = wk_node_unready(wk_req_node(r));
     const int ok = !why;
     struct wk_jsonbuf b;
 

@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/metrics/figures.h"
 #include "http/route.h"
+#include "node/ready.h"
 #include "base/clock.h"
 
 #include <time.h>
@@ -60,7 +61,8 @@ void wk_api_top_snapshot(struct wk_req *r)
     uint64_t ms = then.ms ? now.ms - then.ms : 0;
 
     wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit(&b, wk_req_ready(r) ? "{\"status\":\"ok\"" : "{\"status\":\"not ready\"");
+    wk_jsonbuf_lit(&b, wk_node_serves_all(wk_req_node(r)) ? "{\"status\":\"ok\""
+                                                          : "{\"status\":\"not ready\"");
     wk_jsonbuf_lit_u64(&b, ",\"node_id\":", s.node_id);
     wk_jsonbuf_lit(&b, ",\"version\":");
     wk_jsonbuf_cstr(&b, wkim_version());

@@ -52,7 +52,7 @@ static bool gate_refuse_busy(struct wk_req *r)
 {
     const struct wk_http_thread *t = r->thread;
 
-    if (!t->stopping &&
+    if (!wk_req_comes_too_late(r) &&
         (uint64_t)t->n_reqs <= wk_quota_share((uint64_t)t->http->opt.requests_max,
                                               wk_quotas[WK_CLASS_USER].request_share))
         return false;
@@ -61,24 +61,12 @@ static bool gate_refuse_busy(struct wk_req *r)
     return true;
 }
 
-/* A balancer's health check is no route of a user: it has no credentials, and gets no details. */
-static bool gate_answer_probe(struct wk_req *r)
-{
-    if (!wk_text_equal(r->head.path, "/readyz") || !wk_head_is_get(&r->head) ||
-        wk_head_field(&r->head, "Authorization").p)
-        return false;
-    if (wk_http_unready(r->thread->http))
-        wk_answer_text(r, 503, WK_JSON_TYPE, "{\"ready\":false}");
-    else
-        wk_answer_text(r, 200, WK_JSON_TYPE, "{\"ready\":true}");
-    return true;
-}
-
 static void gate_admit(struct wk_req *r)
 {
     const bool allowed = wk_client_cors(r), preflight = wk_text_equal(r->head.method, "OPTIONS");
 
-    if (gate_answer_probe(r))
+    /* A balancer's health check is no route of a user, and has no credentials. */
+    if (!wk_head_field(&r->head, "Authorization").p && wk_req_answer_health(r))
         return;
     if (preflight && allowed)
         wk_answer_text(r, 204, NULL, "");

@@ -15,7 +15,7 @@
 json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint64_t age_ms)
 {
     struct wk_http *h = m->http;
-    const char *unready = wk_http_unready(h);
+    const char *unready = wk_node_unready(h->node);
     json_t *named = json_object(), *problems = json_array();
     json_int_t free_percent = 100;
     struct rlimit files = { 0 };

@@ -146,6 +146,8 @@ static int on_prepare(void *user, wkim_node *node)
     struct host *h = user;
 
     assert_false(wkim_node_ready(node));
+    assert_int_equal(wkim_node_check_ready(node), WKIM_EAGAIN);
+    assert_string_equal(wkim_last_error()->text, "the node is starting");
     assert_int_equal(h->prepared++, h->released);
     return h->prepare_result;
 }

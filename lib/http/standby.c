@@ -18,8 +18,8 @@
 #define QUIET_MS 10000
 #define ACCEPT_RETRY_MS 100
 #define PORTS 2
-#define CLIENTS 32    /* a further one replaces the oldest */
-#define HEAD_BYTES 14 /* of a request: enough to tell a probe of liveness */
+#define CLIENTS 32      /* a further one replaces the oldest */
+#define HEAD_BYTES 4096 /* of a request; what follows is not looked at */
 
 struct client {
     char in[WK_PROXY_BYTES_MAX + HEAD_BYTES + 1];
@@ -54,17 +54,22 @@ static bool standby_asks_for(const char *target, const char *path)
 static void standby_answer(int fd, const char *head)
 {
     const bool no_body = strncmp(head, "HEAD ", 5) == 0;
-    const char *target = no_body ? head + 5 : strncmp(head, "GET ", 4) == 0 ? head + 4 : "";
+    const bool probe =
+        no_body || strncmp(head, "GET ", 4) == 0 || strncmp(head, "OPTIONS ", 8) == 0;
+    const char *target = probe ? strchr(head, ' ') + 1 : "";
+    const bool retried = strcasestr(head, "\nX-WK-Retry: 425\r") &&
+                         !standby_asks_for(target, "/readyz") &&
+                         !standby_asks_for(target, "/health");
+    const char *refusal = retried ? "425 Too Early" : "503 Service Unavailable";
     const bool alive = standby_asks_for(target, "/livez") || standby_asks_for(target, "/healthz");
     const char *body = alive ? "{\"status\":\"ok\"}"
                              : "{\"ready\":false,\"reason\":\"the node is opening its data\","
                                "\"slots\":{\"ready\":0,\"total\":0}}";
     char text[400];
-    const int n =
-        snprintf(text, sizeof(text),
-                 "HTTP/1.1 %s\r\nContent-Type: application/json\r\n"
-                 "Content-Length: %zu\r\nConnection: close\r\n\r\n%s",
-                 alive ? "200 OK" : "503 Service Unavailable", strlen(body), no_body ? "" : body);
+    const int n = snprintf(text, sizeof(text),
+                           "HTTP/1.1 %s\r\nContent-Type: application/json\r\n"
+                           "Content-Length: %zu\r\nConnection: close\r\n\r\n%s",
+                           alive ? "200 OK" : refusal, strlen(body), no_body ? "" : body);
 
     (void)send(fd, text, (size_t)n, MSG_NOSIGNAL);
     (void)shutdown(fd, SHUT_WR);
@@ -84,7 +89,8 @@ static void standby_read(struct pollfd *p, struct client *c)
     c->n += (size_t)got;
     const wkim_ssize proxy = wk_proxy_decode(&header, wk_slice(c->in, c->n));
     const size_t at = proxy > 0 ? (size_t)proxy : 0;
-    if (proxy == 0 || c->n < at + HEAD_BYTES)
+    const bool whole = strstr(c->in + at, "\n\r\n") || strstr(c->in + at, "\n\n");
+    if (proxy == 0 || (!whole && c->n < at + HEAD_BYTES))
         return;
     standby_answer(p->fd, c->in + at);
     c->answered = true;

@@ -82,6 +82,28 @@ static void settings_check_callbacks(const wkim_config *cfg, struct wk_settings_
     }
 }
 
+/* Names the uids that get past tokenAuthOn; a running node logs them as `unprotected`.  These
+ * warnings are advice, so that a file that passed --strict-config still passes. */
+static void settings_check_sign_in(const wkim_config *cfg, struct wk_settings_problems *p)
+{
+    char text[512];
+
+    if (!wkim_config_int(cfg, "tokenAuthOn"))
+        return;
+    if (!*wkim_config_get(cfg, "managerToken") &&
+        !wkim_config_int(cfg, "compat.managerNeedsToken")) {
+        (void)snprintf(text, sizeof(text),
+                       "config: compat: the uid %.255s signs in without a token: set managerToken, "
+                       "defaults: 0.6 or compat: [managerNeedsToken]",
+                       wkim_config_get(cfg, "managerUID"));
+        wk_settings_report(p, 0, text);
+    }
+    if (wkim_config_int(cfg, "customerService.visitorsOn"))
+        wk_settings_report(p, 0,
+                           "config: compat: visitors sign in without a token: set "
+                           "customerService.visitorsOn: false if you have none");
+}
+
 wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settings_problems *p)
 {
     wkim_config *cfg;
@@ -110,6 +132,8 @@ wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_pro
         settings_check_import(cfg, p);
         settings_check_callbacks(cfg, p);
     }
+    if (o->command == WK_COMMAND_CHECK)
+        settings_check_sign_in(cfg, p);
     return cfg;
 }
 

@@ -131,6 +131,7 @@ struct im_options {
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
     const _Atomic uint32_t *level; /* the feature level, borrowed; NULL: the newest */
     bool token_auth;            /* tokenAuthOn */
+    bool manager_needs_token;   /* without a managerToken, manager_uid is an ordinary uid */
     bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
     bool lists_sender;          /* msg.offline names the sender too */
     bool event_names_peer, event_quotes_id; /* compat: peerChannelIds, stringEventIds */

@@ -347,6 +347,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
         .manager_token = &n->manager_token,
+        .manager_needs_token = wk_compat(n->cfg, WK_COMPAT_MANAGER_NEEDS_TOKEN),
         .verifier = &n->verifier.front,
         .visitor_suffix = wkim_config_int(n->cfg, "customerService.visitorsOn")
                               ? wk_str(n->visitor_suffix)

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/level.h"
+#include "config/compat.h"
 #include "http/auth/accounts.h"
 #include "net/net.h"
 
@@ -124,7 +125,8 @@ static void banner_say_unprotected(struct wkim_service *s)
          "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
          "false if you have none"},
         {manager && !tokens, "clients sign in under any name without a token: set tokenAuthOn"},
-        {tokens && !manager, "managerUID signs in without a token: set managerToken"},
+        {tokens && !manager && !wk_compat(c, WK_COMPAT_MANAGER_NEEDS_TOKEN),
+         "managerUID signs in without a token: set managerToken"},
         {(tokens || manager) && wkim_config_list(c, "cluster.initNodes", 0, NULL) > 1 &&
              !*wkim_config_get(c, "cluster.joinToken") &&
              !*wkim_config_get(c, "cluster.tls.caFile"),

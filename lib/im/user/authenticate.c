@@ -2,15 +2,19 @@
 #include "im/user/user.h"
 #include "im/level.h"
 
-static bool authenticate_manager(struct im_secret *secret, wkim_slice token)
+/* IM_REFUSED_TOKEN_UNKNOWN if the node has no managerToken. */
+static enum im_refusal authenticate_manager(struct im_secret *secret, wkim_slice token)
 {
     if (!secret)
-        return true;
+        return IM_REFUSED_TOKEN_UNKNOWN;
     pthread_mutex_lock(&secret->lock);
-    const bool knows = !*secret->text || wk_slice_eq_ct(token, wk_str(secret->text)) ||
+    const bool is_set = *secret->text;
+    const bool knows = wk_slice_eq_ct(token, wk_str(secret->text)) ||
                        (*secret->previous && wk_slice_eq_ct(token, wk_str(secret->previous)));
     pthread_mutex_unlock(&secret->lock);
-    return knows;
+    if (!is_set)
+        return IM_REFUSED_TOKEN_UNKNOWN;
+    return knows ? IM_PERMITTED : IM_REFUSED_MANAGER_TOKEN;
 }
 
 static enum im_refusal authenticate_stored(struct im_slot *is, const struct im_credentials *login,
@@ -63,9 +67,13 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
     const struct im_options *o = &is->im->opt;
 
     *out = (struct im_grant){ .level = WKIM_DEVICE_SLAVE };
-    if (wk_slice_eq(login->uid, o->manager_uid))
-        return authenticate_manager(o->manager_token, login->token) ? IM_PERMITTED
-                                                                    : IM_REFUSED_MANAGER_TOKEN;
+    if (wk_slice_eq(login->uid, o->manager_uid)) {
+        const enum im_refusal manager = authenticate_manager(o->manager_token, login->token);
+        if (manager != IM_REFUSED_TOKEN_UNKNOWN)
+            return manager;
+        if (!o->manager_needs_token)
+            return IM_PERMITTED;
+    }
     if (!o->token_auth || im_is_visitor(is->im, login->uid))
         return IM_PERMITTED;
     struct wk_buf claims = WK_BUF_INIT;

@@ -39,6 +39,8 @@ $STRIP -o "$tree/lib/wkim-server" "$build/wkim-server"
 $STRIP -o "$tree/bin/wkim-server" "$build/launcher"
 cp server/wkim-backup "$tree/bin/"
 cp server/from_v3.py "$tree/bin/wkim-from-v3"
+cp server/compare.py "$tree/bin/wkim-compare"
+install -D -m 644 -t "$tree/share/wkim/wkim_from_v3" server/wkim_from_v3/*.py server/wkim_from_v3/v3_keys.def
 cp -R build/web/console build/web/chatdemo server/wk.yaml "$tree/share/wkim/"
 cp CHANGELOG.md "$tree/"
 tar -C "$build/archive" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX,g-s \

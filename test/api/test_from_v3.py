@@ -1,8 +1,12 @@
 """Moving in from WuKongIM 3: its variables, its folder, and wkim-from-v3."""
 
+from __future__ import annotations
+
 import base64
 import hashlib
 import json
+import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -107,8 +111,83 @@ class Settings(Folder):
         (self.dir / "old.toml").write_text("".join(lines) + "[presence]\nroute_ttl = '90s'\n")
         convert = *TOOL, "config", "old.toml", "--out", "wk.yaml"
         self.assertIn("not carried: [presence] route_ttl", self.command(0, *convert))
-        self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old-wkim", "cluster.seed": "127.0.0.1:7011"})
+        self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old/wkim", "cluster.seed": "127.0.0.1:7011"})
         self.assertIn("exists", self.command(2, *convert))
+
+    def convert(self, code: int, text: str) -> tuple[str, str]:
+        """What the tool said, and the resulting settings."""
+        (self.dir / "old.toml").write_text("node.id = 1\n" + text)
+        (self.dir / "wk.yaml").unlink(missing_ok=True)
+        return self.command(code, *TOOL, "config", "old.toml", "--out", "wk.yaml"), self.check(0, "-c", "wk.yaml")
+
+    def test_every_key_and_field_is_carried_or_named(self) -> None:
+        said, shown = self.convert(1, """
+            stray = 0
+            log = {max_backups = 0, compress = false}
+            webhook.before_send = {timeout = "2s", novel = ""}
+            manager.users = [{username = "a", password = "b", locked = true, permissions = [{resource = "*", actions = ["*"]}]}]
+            gateway.listeners = [
+                {network = "tcp", address = "127.0.0.1:1883", protocol = "mqtt"},
+                {network = "tcp", address = "127.0.0.1:5100", proxy_protocol_trusted_cidrs = ["127.0.0.9/32"]},
+                {network = "websocket", address = "127.0.0.1:5200", path = "/im", tls = {cert = "x"}}]""")
+        for name in "stray max_backups compress novel locked 1883 listeners.path tls.cert differ node.data_dir".split():
+            self.assertIn(name, said)
+        self.assert_values(shown, {"proxyProtocol.trusted": "127.0.0.9/32", "webhook.before_send.timeout": "2s",
+                                   "addr": "tcp://127.0.0.1:5100"})
+
+    def test_a_gateway_that_was_off_stays_off_the_network(self) -> None:
+        said, shown = self.convert(0, "gateway.listeners = []")
+        self.assertIn("no tcp listener", said)
+        self.assert_values(shown, {"addr": "tcp://127.0.0.1:", "wsAddr": "ws://127.0.0.1:"})
+
+    def test_trusted_proxies_are_read_from_the_variable(self) -> None:
+        listeners = [{"network": "tcp", "address": "127.0.0.1:5100", "proxy_protocol_trusted_cidrs": ["127.0.0.9", "::1"]}]
+        shown = self.check(0, WK_COMPAT="wukongim3", WK_GATEWAY_LISTENERS=json.dumps(listeners))
+        self.assert_values(shown, {"proxyProtocol.trusted": "127.0.0.9.*::1"})
+
+    def test_the_table_names_keys_that_exist(self) -> None:
+        table = (srv.ROOT / "lib/config/load/v3_keys.def").read_text()
+        keys = re.findall(r'^WK_V3_KEY\("[\w.]+", "\w+",\s+"([^"]+)"', table, re.MULTILINE)
+        self.assertEqual(len(keys), table.count("\nWK_V3_KEY"))
+        self.assert_values(self.check(0), {key: "" for names in keys for key in names.split(" and ")})
+
+
+class SignIn(Folder):
+    def test_no_uid_gets_past_the_token_check(self) -> None:
+        for options in {"compat": ["wukongim3"], "tokenAuthOn": True}, {"defaults": "0.6"}:
+            with self.subTest(options):
+                self.node = self.serve({**options, "cluster": {"slotCount": 4}})
+                for uid in "____manager", "guest___vstr":
+                    self.login(uid, 2, token="")
+                    self.login(uid, 2, token="any")
+                self.ok("/user/token", uid="____manager", token="its own", device_flag=1)
+                self.login("____manager", token="its own")
+                self.assertNotIn("without a token", self.command(0, srv.PROGRAM, "check-config", "-c", str(self.node.config)))
+                self.assertNotIn("without a token", self.node.tail(1000))
+
+    def test_the_manager_token_still_signs_the_manager_in(self) -> None:
+        self.node = self.serve({"defaults": "0.6", "managerToken": "right", "cluster": {"slotCount": 4}}, token="right")
+        self.login("____manager", 2, token="")
+        self.login("____manager", token="right")
+
+    def test_other_nodes_stay_as_they_were_and_the_check_says_so(self) -> None:
+        self.node = self.serve({"tokenAuthOn": True, "cluster": {"slotCount": 4}})
+        self.login("____manager", token="")
+        said = self.command(0, srv.PROGRAM, "check-config", "--strict-config", WK_TOKENAUTHON="true", WK_MANAGER_ON="false",
+                            WK_HTTPADDR="127.0.0.1:5001", WK_PROXYPROTOCOL_TRUSTED="127.0.0.1")
+        self.assertRegex(said, "(?s)____manager signs in without a token.*visitors sign in without a token")
+
+
+NO_FLAGS = dict.fromkeys(("ban", "disband", "send_ban", "allow_stranger", "large"), 0)
+KINDS = {
+    "users": "meta.users",
+    "channels": "meta.channels",
+    "tasks": "meta.person_directory_tasks",
+    "latest": "meta.channel_latest",
+    "edits": "meta.message_updates",
+    "catalog": "message.channels",
+    "messages": "message.messages",
+}
 
 
 def message(seq: int) -> dict[str, Any]:
@@ -120,11 +199,10 @@ def message(seq: int) -> dict[str, Any]:
 
 class Data(Folder):
     def export(self, name: str, last: int, members: list[str], **more: list[dict[str, Any]]) -> None:
-        flags = dict.fromkeys(("ban", "disband", "send_ban", "allow_stranger", "large"), 0)
         chat = {**ROOM, "tombstone": False, "updated_at_ms": 1787 * 10**15}
         tables: dict[str, list[dict[str, Any]]] = {
             "meta.devices": [{"uid": "bob", "device_flag": 1, "device_level": 0, "token": "secret"}],
-            "meta.channels": [{**ROOM, **flags, "subscriber_mutation_version": last}],
+            "meta.channels": [{**ROOM, **NO_FLAGS, "subscriber_mutation_version": last}],
             "meta.subscribers": [
                 *({**ROOM, "uid": uid} for uid in members),
                 {"channel_id": "__wk_internal_memberlist__/deny/1/Ym9i", "channel_type": 1, "uid": "eve"},
@@ -169,7 +247,8 @@ class Data(Folder):
 
     def test_losses_and_damage_are_reported(self) -> None:
         self.export("node", 1, ["bob", "cat"], future=[{"uid": "ann"}])
-        said = self.command(1, *TOOL, "data", "node", "--out", "one")
+        self.assertIn("beyond the history", self.command(2, *TOOL, "data", "node", "--out", "one"))
+        said = self.command(1, *TOOL, "data", "node", "--out", "one", "--lossy")
         for loss in "unknown kind future", "beyond the history", "cat in room":
             self.assertIn(loss, said)
         self.assertIn("not empty", self.command(2, *TOOL, "data", "node", "--out", "one"))
@@ -177,6 +256,74 @@ class Data(Folder):
         (self.dir / "node" / "meta.devices").write_text("")
         self.assertIn("checksum", self.command(2, *TOOL, "data", "node", "--out", "two"))
         self.assertEqual(list((self.dir / "two").iterdir()), [])
+
+    def convert(self, code: int, *words: str, last: int = 3, **tables: list[dict[str, Any]]) -> str:
+        """Writes the room's export with other rows for some kinds, and converts it into `bundle`."""
+        for name in "node", "bundle":
+            shutil.rmtree(self.dir / name, ignore_errors=True)
+        self.export("node", last, ["ann", "bob"], **{KINDS[name]: rows for name, rows in tables.items()})
+        said = self.command(code, *TOOL, "data", "node", "--out", "bundle", *words)
+        self.assertEqual(bool(list((self.dir / "bundle").iterdir())), code != 2)
+        return said
+
+    def test_a_direct_chat_without_its_history_stops_the_conversion(self) -> None:
+        chat = {"channel_id": "bob@ann", "channel_type": 1}
+        signs = {
+            "channels": [{**chat, **NO_FLAGS, "directory_projection_state": 2}],
+            "tasks": [{**chat, "committed_tail": 0}],
+            "latest": [{**chat, "last_message_seq": 1}],
+        }
+        for kind, rows in signs.items():
+            with self.subTest(kind):
+                self.assertRegex(self.convert(2, **{kind: rows}), "(?s)has no history.*bob@ann.*--page-size.*wkcli db.*--lossy")
+        self.assertIn("bob@ann", self.convert(1, "--lossy", channels=signs["channels"]))
+        self.convert(0, channels=[{**chat, **NO_FLAGS, "directory_projection_state": 0}])
+
+    def test_a_gap_stops_the_conversion(self) -> None:
+        self.assertIn("2:room number 2", self.convert(2, messages=[message(1), message(3)]))
+
+    def test_unread_groups_that_the_paging_skipped_are_noticed(self) -> None:
+        names = ["room", *(f"z{n:04}" for n in range(999)), "a-long-name", "zz-a-long-name"]
+        groups = [{"channel_id": name, "channel_type": 2} for name in names]
+        channels = [{**group, **NO_FLAGS} for group in (*groups, {"channel_id": "never-written-to", "channel_type": 2})]
+        catalog = [{**group, "channel_key": "2:" + group["channel_id"]} for group in groups]
+        self.convert(0, channels=channels, catalog=catalog)
+        del catalog[1000]
+        self.assertRegex(self.convert(2, channels=channels, catalog=catalog), "faulty export skips.*a-long-name")
+
+    def test_an_emptied_chat_keeps_its_last_number(self) -> None:
+        self.assertIn("--skip-seq", self.convert(1, messages=[]))
+        self.move_in("bundle")
+        self.assertEqual(self.send("ann")["message_seq"], 4)
+        self.convert(0, messages=[], latest=[{**ROOM, "last_message_seq": "40"}])
+        self.move_in("bundle")
+        self.assertEqual(self.send("ann")["message_seq"], 41)
+        self.assertEqual([chat["unread"] for chat in self.ok("/conversation/list", uid="bob")["conversations"]], [1])
+
+    def test_edits_are_carried(self) -> None:
+        def edit(table: str, seq: int, payload: str | None) -> dict[str, Any]:
+            row = {"message_id": 2**60 + seq, "message_seq": seq, "version": 2, "payload": payload, "updated_at_ms": 1787000005000}
+            return {"table": table, "row": {**ROOM, **row}}
+
+        edits = [edit("message_update_pending", 3, None), edit("message_update", 3, "WzFd"), edit("message_update", 1, "WzJd")]
+        self.assertIn("beyond the history", self.convert(2, edits=[edit("message_update", 9, "WzFd")]))
+        said = self.convert(0, edits=edits, messages=[message(3), message(4)])
+        self.assertRegex(said, "message_update_pending of meta.message_updates 1.*edits of removed messages 1")
+        self.move_in("bundle")
+        self.assertEqual(self.history("ann", "payload"), ["WzFd", "e30="])
+        first = self.ok("/channel/messagesync", login_uid="ann", **ROOM)["messages"][0]
+        self.assertEqual((int(first["version"]), first["updated_at_ms"]), (2, 1787000005000))
+        self.assertEqual(self.send("ann", client_msg_no="n3")["message_seq"], 3)  # a retry, with the first text
+
+    def test_every_kind_field_and_file_is_carried_or_named(self) -> None:
+        channels = [{**ROOM, **NO_FLAGS, "subscriber_mutation_version": 1, "unset": 0, "colour": "red"}]
+        edits = [{"table": "message_reaction", "row": {}}]
+        said = self.convert(1, channels=channels, edits=edits, users=[{"uid": "ann", "token": "t"}])
+        for text in ("subscriber_mutation_version, unset", "unknown field colour", "unknown table message_reaction",
+                     "belongs to no device", "former members 1", "new channel leader 1", "message.messages 3", "message 2"):
+            self.assertIn(text, said)
+        (self.dir / "node" / "more.jsonl").touch()
+        self.assertIn("more.jsonl", self.command(1, *TOOL, "data", "node", "--out", "again"))
 
     def test_a_bundle_keeps_a_send_ban_and_its_version(self) -> None:
         self.start()

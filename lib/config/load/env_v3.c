@@ -1,4 +1,4 @@
-/* The environment variables of WuKongIM 3.  server/from_v3.py maps its file in the same way. */
+/* Applies the environment variables of WuKongIM 3, as v3_keys.def maps them. */
 #include "config/load/load.h"
 
 #include <jansson.h>
@@ -59,6 +59,14 @@ static bool v3_listener(const struct variable *v, json_t *item)
         return false;
     const bool tcp = strcmp(network, "tcp") == 0;
     v3_put(v, tcp ? "addr" : "wsAddr", wk_format("%s://%s", tcp ? "tcp" : "ws", addr));
+
+    const json_t *proxies = json_object_get(item, "proxy_protocol_trusted_cidrs");
+    struct variable trusted = *v;
+    trusted.key = "proxyProtocol.trusted";
+    for (size_t i = 0; i < json_array_size(proxies); i++) {
+        if (!v3_text(&trusted, json_array_get(proxies, i)))
+            return false;
+    }
     return tcp || strcmp(network, "websocket") == 0;
 }
 
@@ -87,36 +95,17 @@ static const struct row {
     bool (*item)(const struct variable *v, json_t *item); /* of a JSON array; false: malformed */
     bool inverted;
 } rows[] = {
-    { "NODE_ID", .key = "cluster.nodeId" },
-    { "NODE_DATA_DIR", .key = "rootDir" },
-    { "CLUSTER_LISTEN_ADDR", .key = "cluster.addr", .prefix = "tcp://" },
-    { "CLUSTER_ADVERTISE_ADDR", .key = "cluster.serverAddr" },
-    { "CLUSTER_NODES", .key = "cluster.initNodes", .item = v3_node },
-    { "CLUSTER_SEEDS", .key = "cluster.seed", .item = v3_text },
-    { "CLUSTER_JOIN_TOKEN", .key = "cluster.joinToken" },
-    { "CLUSTER_INITIAL_SLOT_COUNT", .key = "cluster.slotCount" },
-    { "CLUSTER_SLOT_REPLICA_N", .key = "cluster.slotReplicaCount" },
-    { "CLUSTER_CHANNEL_REPLICA_N", .key = "cluster.channelReplicaCount" },
-    { "API_LISTEN_ADDR", .key = "httpAddr" },
-    { "GATEWAY_LISTENERS", .key = "addr and wsAddr", .item = v3_listener },
-    { "GATEWAY_TOKEN_AUTH_ON", .key = "tokenAuthOn" },
-    { "MANAGER_LISTEN_ADDR", .key = "manager.addr" },
-    { "MANAGER_AUTH_ON", .key = "auth.on" },
-    { "MANAGER_USERS", .key = "auth.users", .item = v3_account },
-    { "MANAGER_JWT_SECRET", .key = "jwt.secret" },
-    { "MANAGER_JWT_ISSUER", .key = "jwt.issuer" },
-    { "MANAGER_JWT_EXPIRE", .key = "jwt.expire" },
-    { "MESSAGE_PERSON_WHITELIST_ENABLED", .key = "whitelistOffOfPerson", .inverted = true },
-    { "WEBHOOK_HTTP_ADDR", .key = "webhook.httpAddr" },
-    { "WEBHOOK_FOCUS_EVENTS", .key = "webhook.focusEvents", .item = v3_text },
-    { "WEBHOOK_REQUEST_TIMEOUT", .key = "webhook.requestTimeout" },
-    { "WEBHOOK_OFFLINE_UID_BATCH_SIZE", .key = "webhook.offlineUidBatchSize" },
-    { "METRICS_ENABLE", .key = "api.metrics" },
-    { "DEBUG_API_ENABLE", .key = "api.debug" },
-    { "LOG_LEVEL", .key = "logger.level" },
-    { "LOG_MAX_SIZE", .key = "log.maxSize", .unit = "MB" },
-    { "LOG_MAX_AGE", .key = "log.maxAge", .unit = "d" },
-    { "LOG_MAX_BACKUPS", .key = "log.maxBackups" },
+#define FORM_PLAIN .item = NULL
+#define FORM_TCP_URL .prefix = "tcp://"
+#define FORM_MEGABYTES .unit = "MB"
+#define FORM_DAYS .unit = "d"
+#define FORM_INVERTED .inverted = true
+#define FORM_LIST .item = v3_text
+#define FORM_NODES .item = v3_node
+#define FORM_LISTENERS .item = v3_listener
+#define FORM_ACCOUNTS .item = v3_account
+#define WK_V3_KEY(toml, variable, ours, form) { variable, .key = (ours), FORM_##form },
+#include "config/load/v3_keys.def"
 };
 
 static void v3_apply_list(const struct variable *v, const struct row *row, const char *value)

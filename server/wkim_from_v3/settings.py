@@ -1,0 +1,183 @@
+"""Converts wukongim.toml into wk.yaml.
+
+Every value is removed from the old settings when it is carried. Whatever remains at the end is
+printed, so no key, and no field of a listener, node or account, can be dropped silently."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from .report import Report
+
+Table = dict[str, Any]
+
+# The forms of v3_keys.def that change one value. The others are lists of tables, and have a method of Settings.
+FORMS: dict[str, Callable[[Any], Any]] = {
+    "PLAIN": lambda value: value,
+    "LIST": lambda value: value,
+    "TCP_URL": "tcp://{}".format,
+    "MEGABYTES": "{}MB".format,
+    "DAYS": "{}d".format,
+    "INVERTED": lambda value: not value if isinstance(value, bool) else value,  # check-config names a wrong type
+}
+LISTENERS = {"tcp": ("addr", "tcp", 5100), "websocket": ("wsAddr", "ws", 5200)}
+PROXIES = "proxy_protocol_trusted_cidrs"
+
+
+def key_table() -> dict[str, tuple[str, str]]:
+    """Our key and the form of the value, by version 3's key."""
+    text = Path(__file__).with_name("v3_keys.def").read_text(encoding="utf-8")
+    rows = re.findall(r'^WK_V3_KEY\("([^"]+)",\s*"\w+",\s*"([^"]+)",\s*(\w+)\)', text, re.MULTILINE)
+    return {name: (ours, form) for name, ours, form in rows}
+
+
+def flatten(table: Table, prefix: str = "") -> Iterator[tuple[str, Any]]:
+    for key, value in table.items():
+        if isinstance(value, dict):
+            yield from flatten(value, f"{prefix}{key}.")
+        else:
+            yield prefix + key, value
+
+
+def yaml_lines(settings: Table, indent: str = "") -> Iterator[str]:
+    sections: dict[str, Table] = defaultdict(dict)
+    for key, value in settings.items():
+        section, _, rest = key.partition(".")
+        if rest:
+            sections[section][rest] = value
+        else:
+            yield f"{indent}{key}: {json.dumps(value, ensure_ascii=False)}\n"
+    for section, inner in sections.items():
+        yield f"{indent}{section}:\n"
+        yield from yaml_lines(inner, indent + "  ")
+
+
+def print_keys(heading: str, names: list[str]) -> None:
+    sections: dict[str, list[str]] = defaultdict(list)
+    for name in names:
+        section, dot, rest = name.partition(".")
+        sections[section if dot else ""].append(rest if dot else name)
+    for section, keys in sections.items():
+        print(f"{heading}:" + (f" [{section}]" if section else ""), ", ".join(keys))
+
+
+class Settings:
+    def __init__(self, old: Table, report: Report) -> None:
+        self.old, self.report = old, report
+        self.new: Table = {
+            "mode": "release",
+            "compat": ["wukongim3"],
+            "tokenAuthOn": True,
+            "httpAddr": "127.0.0.1:5001",
+            "demo.on": False,
+            "manager.on": bool(old.get("manager.listen_addr")),
+        }
+        self.empty: list[str] = []  # keys that we have, but whose value means "the default" in version 3
+        self.notes: list[str] = []
+
+    def leave(self, name: str, entry: Table) -> None:
+        """Puts what remains of one entry of a list back among the old settings."""
+        self.old.update(flatten(entry, name + "."))
+
+    def values(self, keys: dict[str, tuple[str, str]]) -> None:
+        if "gateway.token_auth_on" not in self.old:
+            self.notes.append(
+                "tokenAuthOn is true, as in later builds of WuKongIM 3. Set it to false if your clients have no tokens."
+            )
+        if not self.old.get("api.listen_addr"):
+            self.notes.append("The file has no api.listen_addr. The HTTP API listens on 127.0.0.1:5001.")
+        for name, (ours, form) in keys.items():
+            if name in self.old and form in FORMS:
+                value = self.old.pop(name)
+                if value or value is False:
+                    self.new[ours] = FORMS[form](value)
+                else:
+                    self.empty.append(name)
+        if self.new.pop("auth.on", True) is not True:
+            self.report.warn("manager.auth_on is false", "the console always needs an account of auth.users")
+
+    def root_dir(self) -> None:
+        """The data directory is often a mount point, and a container loses whatever lies beside it."""
+        if "rootDir" in self.new:
+            self.new["rootDir"] = posixpath.join(self.new["rootDir"], "wkim")
+        else:
+            self.notes.append("The file has no node.data_dir. Set rootDir to a new directory in your data volume.")
+
+    def listeners(self) -> None:
+        listeners = self.old.pop("gateway.listeners", None)
+        if listeners is None:
+            return
+        unused, trusted = dict(LISTENERS), []
+        for listener in listeners:
+            network, address = listener.pop("network"), listener.pop("address")
+            if network not in unused or listener.get("protocol") == "mqtt":
+                self.report.warn(f"listener {address} is left out", "a node has one for TCP and one for WebSocket")
+                continue
+            key, scheme, _ = unused.pop(network)
+            self.new[key] = f"{scheme}://{address}"
+            trusted.append(listener.pop(PROXIES, []))
+            self.leave("gateway.listeners", listener)
+        for network, (key, scheme, port) in unused.items():
+            self.new[key] = f"{scheme}://127.0.0.1:{port}"
+            self.notes.append(f"The file has no {network} listener. It cannot be off, so {key} is {self.new[key]}.")
+        if any(trusted):
+            self.new["proxyProtocol.trusted"] = list(dict.fromkeys(cidr for cidrs in trusted for cidr in cidrs))
+            if any(set(cidrs) != set(trusted[0]) for cidrs in trusted):
+                self.report.warn(f"the listeners differ in {PROXIES}", "proxyProtocol.trusted applies to all of them")
+
+    def accounts(self) -> None:
+        accounts = self.new["auth.users"] = []
+        for user in self.old.pop("manager.users", []):
+            name = user.pop("username")
+            account = f"{name}:{user.pop('password')}"
+            if account.count(":") == 1 and {"resource": "*", "actions": ["*"]} in user.pop("permissions", []):
+                accounts.append(account + ":*")
+                self.leave("manager.users", user)
+            else:
+                self.report.warn(f"add {name} to auth.users by hand", "it has limited permissions or a colon")
+
+    def cluster(self) -> None:
+        """The node with the lowest id takes the import, and the others join it."""
+        if len(self.old.get("cluster.nodes", [])) < 2:
+            return
+        addresses = {}
+        for node in self.old.pop("cluster.nodes"):
+            node_id = node.pop("id")
+            addresses[node_id] = node.pop("addr")
+            self.leave("cluster.nodes", node)
+        own, first = self.new.get("cluster.nodeId"), min(addresses)
+        if own not in addresses:
+            raise ValueError("node.id must be in the file, and be one of cluster.nodes")
+        self.new.setdefault("cluster.serverAddr", addresses[own])
+        if own != first:
+            self.new["cluster.seed"] = [addresses[first]]
+        if "cluster.joinToken" not in self.new:
+            self.report.warn("set cluster.joinToken", "all nodes need the same secret")
+        self.notes.append(f"Import on node {first} and start it first. The others start empty and join it.")
+
+
+def convert(source: Path, out: Path, report: Report) -> None:
+    import tomllib  # here, so that `data` also runs before Python 3.11
+
+    keys = key_table()
+    old = dict(flatten(tomllib.loads(source.read_text(encoding="utf-8-sig"))))
+    if not old.keys() & keys.keys():
+        raise ValueError(f"{source} has no settings of WuKongIM 3")
+    settings = Settings(old, report)
+    settings.values(keys)
+    settings.root_dir()
+    settings.listeners()
+    settings.accounts()
+    settings.cluster()
+    text = "".join(yaml_lines(settings.new))
+    with out.open("x", encoding="utf-8") as file:
+        file.write(text)
+    print_keys("not carried", list(settings.old))
+    print_keys("empty or 0, so libwkim's default applies", settings.empty)
+    print(*settings.notes, f"Wrote {out}. Next: wkim-server check-config -c {out}", sep="\n")

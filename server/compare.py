@@ -1,0 +1,430 @@
+#!/usr/bin/env python3
+"""Compares what WuKongIM 2 or 3 and libwkim show the same users: their conversations and histories.
+
+It only reads. Run it after an import, while neither server takes messages. See docs/migration.md.
+A server's managerToken goes into the environment variable WKIM_OLD_TOKEN or WKIM_NEW_TOKEN.
+
+Exit status: 0 no differences, 1 differences, 2 the comparison is incomplete."""
+
+from __future__ import annotations
+
+import argparse
+import heapq
+import http.client
+import itertools
+import json
+import os
+import random
+import sys
+import threading
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple
+from urllib.parse import urlencode, urlsplit
+
+Row = dict[str, Any]
+Channel = tuple[str, int]
+
+PERSON = 1
+SYSTEM_UID = "____system"
+PAGE = 200  # the most conversations that version 3 lists at once
+SAMPLED_USERS, SAMPLED_MESSAGES = 100, 100
+SAMPLED_ROWS = 20_000  # of a server's lists, to draw the users from
+PAUSES = 0.2, 1, 3  # seconds before a request is repeated
+
+MESSAGE_FIELDS = "message_id", "from_uid", "client_msg_no", "payload", "timestamp", "stream_data"
+V2_MESSAGE_FIELDS = "header", "setting", "topic", "expire"  # version 3 does not export these
+V2_CONVERSATION_FIELDS = "last_msg_seq", "readed_to_msg_seq", "unread"
+
+
+class Failure(Exception):
+    """The comparison cannot go on."""
+
+
+class Refusal(Failure):
+    def __init__(self, text: str, status: int) -> None:
+        super().__init__(text)
+        self.status = status
+
+
+def quoted(text: object) -> str:
+    """Users choose their ids, so control characters must not reach the terminal."""
+    return "".join(c if c.isprintable() else ascii(c)[1:-1] for c in json.dumps(text, ensure_ascii=False))
+
+
+def channel_of(row: Row) -> Channel:
+    return row["channel_id"], row["channel_type"]
+
+
+class Server:
+    """The reading routes of one HTTP API. Each thread keeps its own connection."""
+
+    def __init__(self, name: str, url: str) -> None:
+        self.url = urlsplit(url if "://" in url else "http://" + url)
+        if self.url.scheme not in ("http", "https") or not self.url.hostname:
+            raise Failure(f"{url} is not the URL of an HTTP API, such as http://127.0.0.1:5001")
+        self.address = self.url.hostname, self.url.port, self.url.path.rstrip("/")
+        self.name, self.variable = f"the {name} server", f"WKIM_{name.upper()}_TOKEN"
+        self.headers = {"Content-Type": "application/json"}
+        if token := os.environ.get(self.variable, "").strip():
+            self.headers["token"] = token
+        self.local = threading.local()
+
+    def exchange(self, path: str, body: Row | None) -> tuple[int, bytes]:
+        if not hasattr(self.local, "connection"):
+            kind = http.client.HTTPSConnection if self.url.scheme == "https" else http.client.HTTPConnection
+            self.local.connection = kind(self.address[0], self.address[1], timeout=120)
+        connection = self.local.connection
+        try:
+            data = json.dumps(body).encode() if body else None
+            connection.request("POST" if body else "GET", self.address[2] + path, data, self.headers)
+            response = connection.getresponse()
+            return response.status, response.read()
+        except (OSError, http.client.HTTPException) as error:
+            connection.close()
+            return 0, str(error).encode()
+
+    def call(self, path: str, body: Row | None = None, patient: bool = False) -> Any:
+        """WuKongIM also answers 400 while it is not ready, so a `patient` call repeats after that too."""
+        for pause in *PAUSES, None:
+            status, text = self.exchange(path, body)
+            if pause is None or not (status in (0, 429) or status >= 500 or (patient and status == 400)):
+                break
+            time.sleep(pause)
+        said = f"{self.name} at {self.url.netloc}: {path.partition('?')[0]}"
+        if status == 200:
+            try:
+                return json.loads(text)
+            except ValueError:
+                raise Failure(f"{said} does not answer in JSON; is this the address of the HTTP API?") from None
+        if status == 401:
+            raise Failure(f"{said} needs its managerToken in {self.variable}")
+        said += f": {status or 'no answer'} {quoted(text[:200].decode(errors='replace').strip())}"
+        raise Refusal(said, status) if status in (400, 403, 404) else Failure(said)
+
+    def has_route(self, path: str, body: Row | None = None) -> bool:
+        try:
+            self.call(path, body)
+        except Refusal as refusal:
+            return refusal.status != 404
+        return True
+
+    def listed_uids(self, path: str) -> Iterator[str]:
+        """libwkim pages these lists by a cursor, and version 2 by time."""
+        position: Row = {}
+        while True:
+            page = self.call(f"{path}?{urlencode({'limit': 1000, **position})}")
+            yield from (row["uid"] for row in page["data"] or [])
+            if not page.get("more"):
+                return
+            previous, cursor = position, page.get("next_cursor")
+            position = {"cursor": cursor} if cursor else {"offset_created_at": page["data"][-1]["created_at"]}
+            if position == previous:
+                raise Failure(f"{self.name} cannot list all its users; name them with --users")
+
+    def v2_conversations(self, uid: str) -> dict[Channel, Row]:
+        rows = self.call("/conversation/sync", {"uid": uid, "version": 0, "msg_count": 1}, patient=True)
+        return {channel_of(row): row for row in rows or []}
+
+    def v3_conversations(self, uid: str) -> dict[Channel, Row]:
+        rows, request = [], {"uid": uid, "limit": PAGE}
+        while True:
+            answer = page = self.call("/conversation/list", request, patient=True)
+            rows += answer["conversations"]
+            for pause in PAUSES:
+                if answer["unresolved"]:
+                    time.sleep(pause)
+                    answer = self.call("/conversation/retry", {"uid": uid, "channels": answer["unresolved"]}, patient=True)
+                    rows += answer["conversations"]
+            if answer["unresolved"]:
+                raise Refusal(f"{self.name} cannot read {len(answer['unresolved'])} of the conversations", 400)
+            if page["done"]:
+                break
+            request["cursor"] = page["next_cursor"]
+        return {channel_of(row): {**row, "last_msg_seq": (row["last_message"] or {}).get("message_seq", 0)} for row in rows}
+
+    def history(self, uid: str, channel: Channel, start: int, limit: int, patient: bool) -> Iterator[Row]:
+        request = {"login_uid": uid, "channel_id": channel[0], "channel_type": channel[1], "limit": limit}
+        request |= {"pull_mode": 1, "event_summary_mode": "full"}
+        while True:
+            page = self.call("/channel/messagesync", {**request, "start_message_seq": start}, patient)
+            messages = page["messages"] or []
+            yield from messages
+            if not page["more"] or not messages:
+                return
+            if messages[-1]["message_seq"] < start:
+                raise Failure(f"{self.name} does not page through {quoted(channel[0])}")
+            start = messages[-1]["message_seq"] + 1
+
+
+@dataclass
+class Result:
+    """What the comparison of one user found."""
+
+    differences: list[str] = field(default_factory=list)
+    unchecked: list[str] = field(default_factory=list)
+    peers: list[str] = field(default_factory=list)
+    counts: Counter[str] = field(default_factory=Counter)
+
+
+class Span(NamedTuple):
+    """The sequence numbers of the messages that differ in the same way."""
+
+    first: int = 0
+    last: int = 0
+    size: int = 0
+
+    def including(self, seq: int) -> Span:
+        return Span(self.first or seq, seq, self.size + 1)
+
+    def __str__(self) -> str:
+        return f"message {self.first}" if self.size == 1 else f"{self.size} messages from {self.first} to {self.last}"
+
+
+def differs(name: str, old: Any, new: Any) -> bool:
+    """Version 3 can leave the time of a message blank, and version 2 its flags. Both name the system account or not."""
+    if (name == "timestamp" and not old) or (name == "header" and not any(old.values())):
+        return False
+    blank = (None, "", 0, SYSTEM_UID) if name == "from_uid" else (None, "", 0)
+    return bool(old != new) and not (old in blank and new in blank)
+
+
+def has_expired(message: Row) -> bool:
+    """WuKongIM keeps showing such messages, and the import leaves them out."""
+    return bool(message.get("expire") and message.get("timestamp") and message["timestamp"] + message["expire"] <= time.time())
+
+
+def paired(old: Iterable[Row], new: Iterable[Row]) -> Iterator[tuple[int, Row | None, Row | None]]:
+    """Joins two ascending histories by sequence number, without holding either in memory."""
+    tagged = heapq.merge(
+        ((row["message_seq"], "old", row) for row in old),
+        ((row["message_seq"], "new", row) for row in new),
+        key=lambda item: item[0],
+    )
+    for seq, group in itertools.groupby(tagged, lambda item: item[0]):
+        sides = {side: row for _, side, row in group}
+        yield seq, sides.get("old"), sides.get("new")
+
+
+class Comparison:
+    def __init__(self, old: Server, new: Server, everything: bool) -> None:
+        self.old, self.new, self.everything = old, new, everything
+        probe = {"uid": "wkim-compare", "limit": 1}
+        self.version = 3 if old.has_route("/conversation/list", probe) else 2
+        if self.version == 2 and not old.has_route("/conversation/sync", probe):
+            raise Failure(f"{old.url.netloc} is not the HTTP API of WuKongIM 2 or 3")
+        if not (new.has_route("/conversation/list", probe) and new.has_route("/cluster/users?limit=1")):
+            raise Failure(f"{new.url.netloc} is not the HTTP API of libwkim. Name the old server first")
+        self.fields = MESSAGE_FIELDS + (V2_MESSAGE_FIELDS if self.version == 2 else ())
+        # The first number from which each history is compared. A race between threads only repeats work.
+        self.compared_from: dict[tuple[object, int], int] = {}
+
+    def user(self, uid: str) -> Result:
+        result = Result()
+        conversations = Server.v2_conversations if self.version == 2 else Server.v3_conversations
+        try:
+            old, new = conversations(self.old, uid), conversations(self.new, uid)
+        except Refusal as refusal:
+            result.unchecked.append(f"user {quoted(uid)}: {refusal}")
+            return result
+        for channel in sorted(old.keys() | new.keys()):
+            where = f"user {quoted(uid)}, chat {quoted(channel[0])} of type {channel[1]}: "
+            result.counts["conversations"] += 1
+            if channel[1] == PERSON:
+                result.peers.append(channel[0])
+            try:
+                for text in self.conversation(uid, channel, old.get(channel), new.get(channel), result.counts):
+                    result.differences.append(where + text)
+            except Refusal as refusal:
+                result.unchecked.append(where + str(refusal))
+        return result
+
+    def conversation(self, uid: str, channel: Channel, old: Row | None, new: Row | None, counts: Counter[str]) -> Iterator[str]:
+        if old is None:
+            yield "the conversation is only on the new server"
+            return
+        if new is None:
+            yield "the conversation is missing"
+        else:
+            names = V2_CONVERSATION_FIELDS if self.version == 2 else self.v3_fields(uid, channel, old, new)
+            yield from (f"{name} was {old[name]} and is {new[name]}" for name in names if old[name] != new[name])
+        yield from self.history(uid, channel, old, counts)
+
+    def v3_fields(self, uid: str, channel: Channel, old: Row, new: Row) -> Iterator[str]:
+        """Our read_seq may be higher, as it includes own messages. Version 3's unread also counts its hidden markers."""
+        yield from ("last_msg_seq", "deleted_to_seq")
+        if new["read_seq"] < old["read_seq"]:
+            yield "read_seq"
+        if old["unread"] != new["unread"]:
+            unread = 0
+            for message in self.old_history(uid, channel, old, old["read_seq"] + 1, PAGE):
+                unread = 0 if message["from_uid"] == uid else unread + 1
+            if unread != new["unread"]:
+                yield "unread"
+
+    def old_history(self, uid: str, channel: Channel, conversation: Row, start: int, limit: int) -> Iterator[Row]:
+        """A cluster of version 3 can show the newest message only in the conversation."""
+        seen = start - 1
+        for message in self.old.history(uid, channel, start, limit, patient=True):
+            seen = message["message_seq"]
+            yield message
+        if self.version == 3 and conversation["last_msg_seq"] > seen:
+            yield conversation["last_message"]
+
+    def new_history(self, uid: str, channel: Channel, start: int, limit: int) -> Iterator[Row]:
+        """A user who is refused sees no messages, and that is reported as the difference."""
+        try:
+            yield from self.new.history(uid, channel, start, limit, patient=False)
+        except Refusal:
+            return
+
+    def history(self, uid: str, channel: Channel, conversation: Row, counts: Counter[str]) -> Iterator[str]:
+        """A shared history is read once. For its other members, it is enough that it begins at the same message."""
+        start = 1 if self.everything else max(conversation["last_msg_seq"] - SAMPLED_MESSAGES + 1, 1)
+        key = (frozenset((uid, channel[0])) if channel[1] == PERSON else channel[0]), channel[1]
+
+        def pairs(limit: int) -> Iterator[tuple[int, Row | None, Row | None]]:
+            old = self.old_history(uid, channel, conversation, start, limit)
+            return paired(old, self.new_history(uid, channel, start, limit))
+
+        only_first = key in self.compared_from
+        messages = pairs(2 if only_first else PAGE)  # `paired` looks one message ahead
+        first = next(messages, None)
+        if first is None:
+            return
+        seq, old, new = first
+        if seq < self.compared_from.get(key, seq + 1):
+            self.compared_from[key] = seq
+            yield from self.messages(pairs(PAGE) if only_first else itertools.chain([first], messages), counts)
+        elif not (old and new) and not has_expired(old or new or {}):
+            yield f"the history begins with message {seq} only on the {'old' if old else 'new'} server"
+
+    def messages(self, pairs: Iterable[tuple[int, Row | None, Row | None]], counts: Counter[str]) -> Iterator[str]:
+        found: dict[str, Span] = defaultdict(Span)
+        for seq, old, new in pairs:
+            if has_expired(old or new or {}):
+                continue
+            counts["messages"] += 1
+            if old is None or new is None:
+                kinds = ["only on the new server" if old is None else "missing"]
+            else:
+                kinds = [f"another {name}" for name in self.fields if differs(name, old.get(name), new.get(name))]
+            for kind in kinds:
+                found[kind] = found[kind].including(seq)
+        return (f"{span}: {kind}" for kind, span in found.items())
+
+
+def uids_in(path: Path) -> Iterator[str]:
+    """The lines of a file, or everybody who has a conversation in an export of version 3."""
+    if not path.is_dir():
+        yield from filter(None, (line.strip() for line in path.read_text(encoding="utf-8-sig").split("\n")))
+        return
+    if not (path / "manifest.json").exists():
+        raise Failure(f"{path} is not an export of WuKongIM 3")
+    manifest = json.loads((path / "manifest.json").read_bytes())
+    for entry in manifest["files"]:
+        if entry.get("kind") == "meta.user_channel_memberships":
+            with (path / entry["path"]).open("rb") as rows:
+                yield from (json.loads(row)["uid"] for row in rows)
+
+
+class Progress:
+    def __init__(self) -> None:
+        self.shown_at = 0.0
+
+    def show(self, text: str, now: bool = False) -> None:
+        if now or time.monotonic() > self.shown_at + 2:
+            self.shown_at = time.monotonic()
+            print(text, file=sys.stderr, flush=True)
+
+
+def find_users(comparison: Comparison, paths: list[Path], progress: Progress) -> set[str]:
+    """Version 3's HTTP API has no list of users."""
+    lists = [uids_in(path) for path in paths]
+    if not paths:
+        lists = [comparison.new.listed_uids("/cluster/users"), comparison.new.listed_uids("/cluster/conversations")]
+        if comparison.version == 2:
+            lists.append(comparison.old.listed_uids("/cluster/users"))
+        else:
+            progress.show("Only the new server is asked for users. To find those that it lacks, add --users EXPORT.", now=True)
+    users: set[str] = set()
+    for uids in lists:
+        for uid in itertools.islice(uids, None if paths or comparison.everything else SAMPLED_ROWS):
+            users.add(uid)
+            progress.show(f"users found: {len(users)}")
+    return users - {SYSTEM_UID}
+
+
+def compare_users(comparison: Comparison, users: list[str], with_peers: bool, jobs: int, progress: Progress) -> Counter[str]:
+    """`with_peers` also compares whoever has a direct chat with one of the users."""
+    totals: Counter[str] = Counter()
+    waiting, known = users[::-1], {SYSTEM_UID, *users}
+    running: set[Future[Result]] = set()
+    with ThreadPoolExecutor(jobs) as pool:
+        while waiting or running:
+            while waiting and len(running) < jobs:
+                running.add(pool.submit(comparison.user, waiting.pop()))
+            done, running = wait(running, timeout=2, return_when=FIRST_COMPLETED)
+            for result in (future.result() for future in done):
+                totals.update(result.counts, users=1, differences=len(result.differences), unchecked=len(result.unchecked))
+                for line in *result.differences, *(f"not compared: {text}" for text in result.unchecked):
+                    print(line, flush=True)
+                if with_peers:
+                    waiting += set(result.peers) - known
+                    known.update(result.peers)
+            progress.show(f"users compared: {totals['users']} of {len(known) - 1}", now=not waiting and not running)
+    return totals
+
+
+def run(args: argparse.Namespace) -> int:
+    old, new, progress = Server("old", args.old), Server("new", args.new), Progress()
+    if old.address == new.address:
+        raise Failure("both URLs name the same server")
+    comparison = Comparison(old, new, args.all)
+    found = sorted(find_users(comparison, args.users, progress))
+    users = found if args.all else sorted(random.sample(found, min(args.sample, len(found))))
+    totals = compare_users(comparison, users, args.all and not args.users, args.jobs, progress)
+    if not totals["conversations"] and not totals["unchecked"]:
+        raise Failure(f"nothing was compared: {len(users)} users have no conversations. Name others with --users")
+    print(f"Compared {totals['users']} users, {totals['conversations']} conversations and {totals['messages']} messages", end=" ")
+    print(f"with WuKongIM {comparison.version}. Differences: {totals['differences'] or 'none'}.")
+    if not args.all:
+        print(f"This was a sample of the users, with the newest {SAMPLED_MESSAGES} messages of each chat. --all checks all.")
+    if totals["unchecked"]:
+        raise Failure(f"{totals['unchecked']} users or chats could not be read")
+    return 1 if totals["differences"] else 0
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="wkim-compare", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("old", metavar="OLD_URL", help="the HTTP API of WuKongIM, such as http://127.0.0.1:5001")
+    parser.add_argument("new", metavar="NEW_URL", help="the HTTP API of libwkim")
+    extent = parser.add_mutually_exclusive_group()
+    extent.add_argument("--all", action="store_true", help="compare all users and their whole histories")
+    extent.add_argument("--sample", type=positive, default=SAMPLED_USERS, metavar="N", help="users to draw; default: %(default)s")
+    users_help = "a file with one uid per line, or an export of version 3; can be repeated.\nDefault: the users that the servers list"
+    parser.add_argument("--users", type=Path, action="append", default=[], metavar="PATH", help=users_help)
+    parser.add_argument("--jobs", type=positive, default=4, metavar="N", help="users compared at once; default: %(default)s")
+    try:
+        return run(parser.parse_args())
+    except (Failure, OSError, ValueError) as error:
+        print(f"wkim-compare: {error}", file=sys.stderr)
+    except (KeyError, TypeError, IndexError, AttributeError) as error:
+        print(f"wkim-compare: an answer or export has an unexpected form: {error!r}", file=sys.stderr)
+    except KeyboardInterrupt:
+        print("wkim-compare: interrupted", file=sys.stderr)
+    return 2
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,188 @@
+"""wkim-compare. A second node plays WuKongIM, behind a proxy that hides the routes which that version lacks."""
+
+from __future__ import annotations
+
+import collections
+import gzip
+import hashlib
+import http.server
+import json
+import shutil
+import sys
+import tarfile
+import threading
+import unittest
+from collections.abc import Callable
+from typing import Any
+
+import server as srv
+import test_from_v3
+
+TOOL = sys.executable, str(srv.ROOT / "server" / "compare.py")
+RECORDED = srv.VECTORS / "import-v2"
+ABSENT = {2: "/conversation/list", 3: "/cluster/"}
+READING = {"/conversation/list", "/conversation/sync", "/channel/messagesync", "/cluster/users"}
+
+
+class OldServer(http.server.ThreadingHTTPServer):
+    def __init__(self, node: srv.Server | Recording, version: int) -> None:
+        super().__init__(("127.0.0.1", 0), Forwarder)
+        self.node, self.version, self.paths = node, version, set()
+        self.unreadable = ""  # a channel whose history is refused
+        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+
+
+class Forwarder(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    wbufsize = -1
+
+    def do_POST(self) -> None:
+        old = self.server
+        body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "null")
+        old.paths.add(self.path.partition("?")[0])
+        if self.path.startswith(ABSENT[old.version]):
+            status, answer = 404, {}
+        elif body and body.get("channel_id") == old.unreadable:
+            status, answer = 403, {}
+        else:
+            status, answer = old.node.call(self.command, self.path, body)
+        data = json.dumps(answer).encode()
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(data)))
+        self.end_headers()
+        self.wfile.write(data)
+
+    do_GET = do_POST
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+class Recording:
+    """Answers with the conversations and messages that were recorded from WuKongIM 2."""
+
+    def __init__(self) -> None:
+        self.conversations, self.messages = {}, collections.defaultdict(dict)
+        for step in map(json.loads, (RECORDED / "single.http.jsonl").read_text().splitlines()):
+            path, body = (step.get("request", {}).get(name) for name in ("path", "body"))
+            if path == "/conversation/sync":
+                for chat in self.conversations.setdefault(body["uid"], step["response"]["body"]):
+                    self.history(body["uid"], chat).update({row["message_seq"]: row for row in chat["recents"]})
+            elif path == "/channel/messagesync":
+                rows = step["response"]["body"]["messages"]
+                self.history(body["login_uid"], body).update({row["message_seq"]: row for row in rows})
+
+    def history(self, uid: str, chat: dict[str, Any]) -> dict[int, Any]:
+        return self.messages[frozenset((uid, chat["channel_id"])) if chat["channel_type"] == 1 else chat["channel_id"]]
+
+    def call(self, _method: str, path: str, body: Any) -> tuple[int, Any]:
+        if path == "/conversation/sync":
+            return 200, self.conversations.get(body["uid"], [])
+        if path == "/channel/messagesync":
+            rows = sorted(self.history(body["login_uid"], body).items())
+            return 200, {"more": 0, "messages": [row for seq, row in rows if seq >= body["start_message_seq"]]}
+        return 200, {"more": 0, "data": [{"uid": uid} for uid in self.conversations]}
+
+
+class Compare(test_from_v3.Folder):
+    def start_old(self, version: int) -> None:
+        """Fills a node, exports it into `whole`, and serves it as the old server."""
+        self.options = {"compat": ["wukongim3"] if version == 3 else [], "cluster": {"slotCount": 4}}
+        self.start(*self.options["compat"])
+        self.ok("/user/token", uid="ann", token="t")
+        for _ in range(230):
+            self.send("ann", wait=1)
+        self.ok("/conversations/setUnread", uid="bob", channel_id="room", channel_type=2, unread=5)
+        for sender, to in ("ann", "bob"), ("ann", "cat"), ("dan", "eve"):
+            self.send(sender, to, 1, wait=1)
+        seventh = self.history("ann", "message_idstr", start_message_seq=7, limit=1)[0]
+        self.ok("/message/update", login_uid="ann", channel_id="room", channel_type=2, message_id=seventh, payload="WzFd",
+                expected_version="0", expected_content_epoch="0", request_id="edit")
+        self.node.stop()
+        self.command(0, srv.PROGRAM, "export", "-c", str(self.node.config), "--out", "whole")
+        self.node.start()
+        self.serve_old(self.node, version)
+
+    def serve_old(self, node: srv.Server | Recording, version: int) -> None:
+        self.old = OldServer(node, version)
+        threading.Thread(target=self.old.serve_forever, daemon=True).start()
+        self.addCleanup(self.old.server_close)
+        self.addCleanup(self.old.shutdown)
+
+    def move_in(self, change: Callable[[dict[str, Any]], dict[str, Any] | None], **options: Any) -> None:
+        """Starts the new server on the export, after `change` has replaced or removed each record."""
+        bundle = self.dir / "changed"
+        shutil.copytree(self.dir / "whole", bundle, dirs_exist_ok=True)
+        manifest = json.loads((bundle / "manifest.json").read_bytes())
+        for entry in manifest["files"]:
+            path = bundle / entry["path"]
+            records = list(filter(None, map(change, map(json.loads, gzip.decompress(path.read_bytes()).splitlines()))))
+            data = gzip.compress("".join(json.dumps(record) + "\n" for record in records).encode())
+            path.write_bytes(data)
+            entry.update(rows=len(records), bytes=len(data), sha256=hashlib.sha256(data).hexdigest())
+        (bundle / "manifest.json").write_text(json.dumps(manifest))
+        self.new = self.serve({**self.options, **options}, start=False, token=options.get("managerToken", ""))
+        self.command(0, srv.PROGRAM, "import", "-c", str(self.new.config), str(bundle))
+        self.new.start()
+
+    def compare(self, code: int, *words: str, **variables: str) -> str:
+        return self.command(code, *TOOL, self.old.url, self.new.base, *words, **variables)
+
+    @staticmethod
+    def damage(record: dict[str, Any]) -> dict[str, Any] | None:
+        """Removes a history, an edit and a read position."""
+        if record["t"] in ("log", "message") and "cat" in record["channel_id"]:
+            return None
+        if record["t"] == "message" and record.get("version"):
+            return {**record, "version": 0, "payload": "e30="}
+        return {**record, "read_seq": 0} if record["t"] == "conversation" and record["uid"] == "bob" else record
+
+    def check_version(self, version: int) -> None:
+        self.start_old(version)
+        self.move_in(lambda record: record)
+        self.assertRegex(self.compare(0, "--all"), f"(?s)WuKongIM {version}. Differences: none.*users compared: 5 of 5")
+        self.assertRegex(self.compare(0, "--sample", "2"), "Compared 2 users(.|\n)*a sample")
+        self.move_in(self.damage)
+        said = self.compare(1, "--all", "--jobs", "1")
+        self.assertIn('user "ann", chat "cat" of type 1: message 1: missing', said)
+        self.assertIn('chat "room" of type 2: message 7: another payload', said)
+        self.assertIn('user "bob", chat "room" of type 2: unread was 5 and is 230', said)
+        self.assertNotIn('"dan"', said)
+        self.assertNotIn("message 7", self.compare(1))  # it is not among the newest
+        self.assertLessEqual(self.old.paths, READING)
+
+    def test_version_2(self) -> None:
+        self.check_version(2)
+
+    def test_the_recorded_version_2_moves_in_without_differences(self) -> None:
+        with tarfile.open(RECORDED / "single.tar.gz") as archive:
+            archive.extractall(self.dir)
+        self.new = self.serve({"cluster": {"slotCount": 4}}, start=False)
+        self.command(0, srv.PROGRAM, "import", "-c", str(self.new.config), "--from-v2", "single")
+        self.new.start()
+        self.serve_old(Recording(), 2)
+        self.assertIn("7 users, 16 conversations and 38 messages", self.compare(0, "--all", "--jobs", "1"))
+
+    def test_version_3(self) -> None:
+        self.check_version(3)
+
+    def test_lost_users_and_failures_never_pass(self) -> None:
+        self.start_old(3)
+        self.move_in(lambda record: None if "dan" in record.get("channel_id", "") else record, managerToken="secret")
+        self.assertIn("WKIM_NEW_TOKEN", self.compare(2))
+        token = {"WKIM_NEW_TOKEN": "secret"}
+        self.assertIn("add --users EXPORT", self.compare(0, "--all", **token))
+        (self.dir / "export").mkdir()
+        (self.dir / "export/rows").write_text('{"uid": "eve"}\n')
+        (self.dir / "export/manifest.json").write_text('{"files": [{"kind": "meta.user_channel_memberships", "path": "rows"}]}')
+        self.assertIn('"eve", chat "dan" of type 1: the conversation is missing', self.compare(1, "--users", "export", **token))
+        (self.dir / "uids").write_text("nobody\n")
+        self.assertIn("nothing was compared", self.compare(2, "--users", "uids", **token))
+        self.old.unreadable = "room"
+        self.assertIn('not compared: user "bob", chat "room"', self.compare(2, **token))
+        self.assertIn("Name the old server first", self.command(2, *TOOL, self.new.base, self.old.url, WKIM_OLD_TOKEN="secret"))
+        self.assertIn("same server", self.command(2, *TOOL, self.old.url, self.old.url + "/"))
+
+
+if __name__ == "__main__":
+    unittest.main()

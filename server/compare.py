@@ -31,6 +31,7 @@ Channel = tuple[str, int]
 
 PERSON = 1
 SYSTEM_UID = "____system"
+COMMANDS = "____cmd"  # version 3 can list a command channel as a chat, and the end of its id as a user
 PAGE = 200  # the most conversations that version 3 lists at once
 SAMPLED_USERS, SAMPLED_MESSAGES = 100, 100
 SAMPLED_ROWS = 20_000  # of a server's lists, to draw the users from
@@ -231,7 +232,7 @@ class Comparison:
         except Refusal as refusal:
             result.unchecked.append(f"user {quoted(uid)}: {refusal}")
             return result
-        for channel in sorted(old.keys() | new.keys()):
+        for channel in sorted(key for key in old.keys() | new.keys() if not key[0].endswith(COMMANDS)):
             where = f"user {quoted(uid)}, chat {quoted(channel[0])} of type {channel[1]}: "
             result.counts["conversations"] += 1
             if channel[1] == PERSON:
@@ -356,7 +357,7 @@ def find_users(comparison: Comparison, paths: list[Path], progress: Progress) ->
         for uid in itertools.islice(uids, None if paths or comparison.everything else SAMPLED_ROWS):
             users.add(uid)
             progress.show(f"users found: {len(users)}")
-    return users - {SYSTEM_UID}
+    return {uid for uid in users if uid != SYSTEM_UID and not uid.endswith(COMMANDS)}
 
 
 def compare_users(comparison: Comparison, users: list[str], with_peers: bool, jobs: int, progress: Progress) -> Counter[str]:

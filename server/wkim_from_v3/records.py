@@ -171,6 +171,9 @@ def conversations(old: Exports) -> Iterator[Row]:
         if row["tombstone"]:
             old.report.left_out["conversations of former members"] += 1
             continue
+        if row.get("channel_id", "").endswith(COMMANDS):
+            old.report.left_out["command channels listed as chats"] += 1
+            continue
         # Version 3 can fail to mark the row of a removed member.
         of_group = channel[1] == GROUP and "command_channel_id" not in row
         if of_group and not old.find(SUBSCRIBERS, *channel, row["uid"]):
@@ -193,6 +196,9 @@ def conversations(old: Exports) -> Iterator[Row]:
             updated_ms=activated or milliseconds(row, "updated_at_ms"),
         )
     for row in old.rows(TASKS):  # direct chats that version 3 had yet to list
+        if row["channel_id"].endswith(COMMANDS):
+            old.report.left_out["command channels listed as chats"] += 1
+            continue
         for uid in row["channel_id"].split("@"):
             if not old.find(CHATS, *channel_of(row), uid):
                 yield record("conversation", channel_of(row), uid=uid, read_seq=number(row, "committed_tail"))

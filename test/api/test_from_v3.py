@@ -318,7 +318,10 @@ class Data(Folder):
     def test_every_kind_field_and_file_is_carried_or_named(self) -> None:
         channels = [{**ROOM, **NO_FLAGS, "subscriber_mutation_version": 1, "unset": 0, "colour": "red"}]
         edits = [{"table": "message_reaction", "row": {}}]
-        said = self.convert(1, channels=channels, edits=edits, users=[{"uid": "ann", "token": "t"}])
+        commands = {"channel_id": "ann@bob____cmd", "channel_type": 1}
+        catalog = [{**ROOM, "channel_key": "2:room"}, {**commands, "channel_key": "1:ann@bob____cmd"}]
+        said = self.convert(1, channels=channels, edits=edits, users=[{"uid": "ann", "token": "t"}], tasks=[commands], catalog=catalog)
+        self.assertIn("command channels listed as chats 1", said)
         for text in ("subscriber_mutation_version, unset", "unknown field colour", "unknown table message_reaction",
                      "belongs to no device", "former members 1", "new channel leader 1", "message.messages 3", "message 2"):
             self.assertIn(text, said)

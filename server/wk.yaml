@@ -165,6 +165,7 @@ limits:
   connectRate: 0                  # new connections per second; one more is closed
   sendPerSecond: 0                # SENDs of one connection; one more is answered SENDACK 22
   sendPerSecondPerUser: 0         # the same for all connections of a user, on all nodes
+  #userBudgets: [assistant:100]   # uid:factor, for bots: multiplies their rates and budgets
   roomCopiesPerSecond: 2000000    # messages of a live room times its viewers on one node
   maxPayload: 1MiB                # largest frame of a client
   #maxUnacked: 1000               # messages awaiting RECVACK per connection; then it is closed.
@@ -199,10 +200,10 @@ event:
 streamCache:                      # events on messages
   maxMemorySize: 100MiB           # 0: no limit
   maxStreams: 10000               # messages with events held in memory; 0: no limit
-  maxChunksPerStream: 10000       # deltas of one message; 0: no limit
+  maxChunksPerStream: 0           # deltas of one message; 0: no limit
   streamTimeout: 30m              # idle streams leave memory and stay stored; 0: never
   cleanupInterval: 5m             # how often idle streams are removed from memory
-  #chunkInactivityTimeout: 30s    # closes a lane without a delta for this long; default: never
+  #chunkInactivityTimeout: 45s    # ends a stream without an event for this long; default: never
 messageRetry:
   interval: 60s                   # send again when the client does not acknowledge
   scanInterval: 30s
@@ -247,7 +248,7 @@ webhook:
   msgNotifyEventCountPerPush: 100
   #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge
   #maxAge: 72h                    # requests that still fail then go to <dataDir>/webhook-dead
-  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change, msg.report]   # default: all; msg.push: see push
+  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change, msg.report, msg.stream]   # default: all but msg.stream; msg.push: see push
   # A message that is deleted before its msg.notify has left is not told.
   #secret: change-me              # adds X-WK-Signature (HMAC-SHA256 of the body) and X-WK-Delivery
   #previousSecret: ""             # the old one: it signs X-WK-Signature, and secret X-WK-Signature-Next

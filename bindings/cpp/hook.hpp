@@ -70,6 +70,15 @@ struct GroupEvent : detail::Growing {
     uint64_t max_members = 0;
 };
 
+// An item of msg.stream: a streamed answer that has ended.
+struct StreamEnd : detail::Growing {
+    Message message;
+    std::string state;       // finished, cancelled, failed or abandoned
+    std::string text;        // of the lane "main"
+    bool is_private = false; // only its writer may see the text
+};
+
+using StreamEndHook = std::function<void(std::vector<StreamEnd>, HookAck)>;
 using ReportHook = std::function<void(std::vector<MessageReport>, HookAck)>;
 using GroupHook = std::function<void(std::vector<GroupEvent>, HookAck)>;
 
@@ -164,6 +173,15 @@ inline GroupEvent group_event(Json j)
             j["max_members"].number()};
 }
 
+inline StreamEnd stream_end(Json j)
+{
+    return {{},
+            hook_message(j),
+            j["event_meta"]["state"].text(),
+            j["stream_data"].base64(),
+            j["stream_private"].is_true()};
+}
+
 inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
                      std::shared_ptr<wkim_node> node)
 {
@@ -181,7 +199,8 @@ inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
         ack.done();
     } else if (event == "msg.offline" && hooks.offline) {
         hooks.offline(hook_message(body), each_item(body["to_uids"], &Json::text), std::move(ack));
-    } else if (event == "msg.push" || event == "msg.report" || event == "group.change") {
+    } else if (event == "msg.push" || event == "msg.report" || event == "group.change" ||
+               event == "msg.stream") {
         if (const auto hook = late[event]) // a copy: it may replace itself
             hook(body, std::move(ack));
     } else if (event == "msg.notify" && hooks.stored) {

@@ -163,7 +163,7 @@ public:
         };
         return Done{};
     }
-    // Likewise. The key webhook.inProcessEvents must list msg.report or group.change.
+    // Likewise. The key webhook.inProcessEvents must list msg.report, group.change or msg.stream.
     Result<> on_report(ReportHook hook)
     {
         return on_batch("msg.report", std::move(hook), MessageReport::from_json);
@@ -171,6 +171,10 @@ public:
     Result<> on_group_change(GroupHook hook)
     {
         return on_batch("group.change", std::move(hook), detail::group_event);
+    }
+    Result<> on_stream_end(StreamEndHook hook)
+    {
+        return on_batch("msg.stream", std::move(hook), detail::stream_end);
     }
     // Each replaces the function before it.
     void on_message(std::invocable<Message> auto f) // stored from now on, the program's own too

@@ -106,7 +106,7 @@ func (d *dispatcher) handle(ctx context.Context, reply *C.wkim_reply, r hookRequ
 		if r.event == pushEvent && !r.givenUp {
 			return d.handlePush(ctx, r.body)
 		}
-		if (r.event == reportEvent || r.event == groupEvent) && !r.givenUp {
+		if (r.event == reportEvent || r.event == groupEvent || r.event == streamEvent) && !r.givenUp {
 			return d.handleBatch(ctx, r)
 		}
 		if !r.question {

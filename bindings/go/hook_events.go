@@ -13,6 +13,7 @@ const (
 	hookEventsKey = "webhook.inProcessEvents"
 	reportEvent   = "msg.report"
 	groupEvent    = "group.change"
+	streamEvent   = "msg.stream"
 )
 
 // GroupEvent is an item of group.change. The fields from Ban on belong to single actions.
@@ -42,6 +43,36 @@ func (n *Node) OnReport(handler func(context.Context, []Report) error) error {
 // OnGroupChange is OnReport for the event group.change.
 func (n *Node) OnGroupChange(handler func(context.Context, []GroupEvent) error) error {
 	return onBatch(n, groupEvent, handler)
+}
+
+// StreamEnd is an item of msg.stream: a streamed answer that has ended.
+type StreamEnd struct {
+	_       struct{} // fields may be added
+	Message *Message
+	State   string // finished, cancelled, failed or abandoned
+	Text    string // of the lane "main"
+	Private bool   // only its writer may see the text
+}
+
+type hookStreamEnd struct {
+	hookMessage
+	Meta    struct{ State string } `json:"event_meta"`
+	Text    []byte                 `json:"stream_data"`
+	Private uint8                  `json:"stream_private"`
+}
+
+// OnStreamEnd is OnReport for the event msg.stream.
+func (n *Node) OnStreamEnd(handler func(context.Context, []StreamEnd) error) error {
+	if handler == nil {
+		return invalid("the handler is nil")
+	}
+	return onBatch(n, streamEvent, func(ctx context.Context, items []hookStreamEnd) error {
+		ends := make([]StreamEnd, len(items))
+		for i, item := range items {
+			ends[i] = StreamEnd{Message: item.message(), State: item.Meta.State, Text: string(item.Text), Private: item.Private != 0}
+		}
+		return handler(ctx, ends)
+	})
 }
 
 type batchHandler func(ctx context.Context, body []byte) error
@@ -74,7 +105,7 @@ func (d *dispatcher) handleBatch(ctx context.Context, r hookRequest) error {
 	handler := d.listed[r.event]
 	d.mu.Unlock()
 	if handler == nil {
-		return errors.New("OnReport or OnGroupChange has not been called yet")
+		return errors.New("OnReport, OnGroupChange or OnStreamEnd has not been called yet")
 	}
 	return handler(ctx, r.body)
 }

@@ -20,7 +20,7 @@ func TestAReportReachesHandlerAndWebhookAndItsSenderIsErased(t *testing.T) {
 		posted <- string(ok(io.ReadAll(r.Body)))
 	}))
 	defer receiver.Close()
-	o := serviceOptions(t, "webhook: {focusEvents: [msg.report], inProcessEvents: [msg.report, group.change]}")
+	o := serviceOptions(t, "webhook: {focusEvents: [msg.report], inProcessEvents: [msg.report, group.change, msg.stream]}")
 	o.Config["webhook.httpAddr"], o.Config["cluster.slotCount"] = receiver.URL, "4"
 	o.Hooks.Stored = func(_ context.Context, _ *wkim.Node, m []*wkim.Message) error { stored <- m[0]; return nil }
 	ctx, s := startService(t, o)
@@ -34,6 +34,13 @@ func TestAReportReachesHandlerAndWebhookAndItsSenderIsErased(t *testing.T) {
 	_, _, err := s.Groups("ann").Create(ctx, "Team", "1", []string{"bob"})
 	must(t, err)
 	same(t, receive(t, changes).Operator, "ann")
+	ends := make(chan wkim.StreamEnd, 9)
+	must(t, s.OnStreamEnd(func(_ context.Context, e []wkim.StreamEnd) error { ends <- e[0]; return nil }))
+	answer := ok(s.OpenStream(ctx, wkim.Outgoing{From: "bot", To: wkim.Person("dan"), Payload: wkim.Text("")}))
+	must(t, answer.Append(ctx, "42"))
+	must(t, answer.Close(ctx))
+	end := receive(t, ends)
+	same(t, []any{end.Message.From, end.State, end.Text}, "[bot finished 42]")
 	updates := s.Updates(wkim.Person("ann"), "eve")
 	ok(updates.EditAndNotify(ctx, wkim.Edit{ID: id, Payload: wkim.Text("sell")}))
 	ok(updates.RevokeAndNotify(ctx, wkim.Edit{ID: id}))

@@ -61,8 +61,8 @@ WKIM_API void wkim_node_set_log_level(wkim_node *n, int level);
 WKIM_API int wkim_node_configure(wkim_node *n, const char *key, const char *value);
 /* 1: wkim_node_configure takes the key.  Those are managerToken (for later logins of managerUID),
  * connIdleTime, messageRetry.interval, .maxCount, .scanInterval, and limits.connectRate,
- * .coalesceDelay, .maxPayload, .sendPerSecond, .maxConnectionsPerIp (which does not count
- * connections that came while it was 0), retention.clockStepDelay, previousManagerToken,
+ * .coalesceDelay, .maxPayload, .sendPerSecond, .userBudgets, .maxConnectionsPerIp (which does not
+ * count connections that came while it was 0), retention.clockStepDelay, previousManagerToken,
  * webhook.secret, .previousSecret, and files.s3.accessKey, .secretKey and .sessionToken (change
  * these while no call of file.h is pending, or all at once with wkim_service_reload). */
 WKIM_API int wkim_config_is_live(const char *key);

@@ -400,6 +400,8 @@ size_t wk_call_waiting(const struct wk_call *c);
 void wk_call_finish(struct wk_call *c);
 /* Handlers and machine: put the held call's command into the next entry. */
 void wk_slot_propose(struct wk_slot *s, struct wk_call *c);
+/* Why a command that adds data would be refused now, such as WKIM_ENOSPC; or WKIM_OK.  @shard */
+int wk_slot_write_refusal(const struct wk_slot *s);
 
 /* This node has a replica of the slot from now on, as the Raft member generation << 16 | node id.
  * When nothing is stored of it, it begins with the members `first` at `term`; with none it waits

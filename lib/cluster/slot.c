@@ -233,9 +233,14 @@ static int slot_refusal(const struct wk_slot *s, const struct wk_call *c)
     int rc = wk_cluster_refusal(s->cluster, true);
 
     if (rc == WKIM_OK && (s->cluster->space.level || wk_peers_lack_space(s)) &&
-        c->op != WK_SLOT_CHECK && !s->machine->frees(c->op, wk_blob_slice(c->in)))
+        (!c || (c->op != WK_SLOT_CHECK && !s->machine->frees(c->op, wk_blob_slice(c->in)))))
         rc = WKIM_ENOSPC;
     return (rc == WKIM_ENOSPC || rc == WKIM_EBUSY) && s->id == WK_SLOT_CONTROL ? WKIM_OK : rc;
+}
+
+int wk_slot_write_refusal(const struct wk_slot *s)
+{
+    return s->trouble.code != WKIM_OK ? s->trouble.code : slot_refusal(s, NULL);
 }
 
 void wk_slot_propose(struct wk_slot *s, struct wk_call *c)

@@ -122,6 +122,14 @@ static bool item_channel_type(const char *item)
     return item[0] > '0' && !item[strspn(item, "0123456789")] && strtoul(item, NULL, 10) <= 255;
 }
 
+static bool item_factor(const char *item)
+{
+    const char *colon = strrchr(item, ':');
+
+    return colon && colon > item && colon[1] > '0' && !colon[1 + strspn(colon + 1, "0123456789")] &&
+           strtoul(colon + 1, NULL, 10) <= 100000;
+}
+
 int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t index,
                          char *reason, size_t cap)
 {
@@ -142,6 +150,8 @@ int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t
                "a default port";
     else if (strcmp(k->extra, "type") == 0 && !item_channel_type(item))
         form = "must be the number of a channel type, 1 to 255";
+    else if (strcmp(k->extra, "factor") == 0 && !item_factor(item))
+        form = "must be uid:factor, with a whole factor from 1 to 100000";
     else if (strcmp(k->extra, "switch") == 0)
         form = wk_compat_item_problem(item);
     else if (strcmp(k->extra, "url") == 0 && strncasecmp(item, "http://", 7) != 0 &&

@@ -72,7 +72,15 @@ static void body_notify_message(struct wk_buf *b, const struct wk_record *r, boo
     body_put_message(b, r, from, person ? body_receiver(&id, r->from_uid) : r->channel_id,
                      person ? wk_slice(id.base.p + id.base.n, id.stored.n - id.base.n)
                             : wk_slice(NULL, 0));
-    wk_buf_u8(b, '}');
+}
+
+/* For msg.stream, a record's payload is the message's own as a str, and then JSON members. */
+static wkim_slice body_take_stream(struct wk_record *r)
+{
+    struct wk_cursor c = wk_cursor(r->payload);
+
+    r->payload = wk_cursor_str(&c);
+    return wk_cursor_rest(&c);
 }
 
 static int body_notify(struct wk_webhook_request *q)
@@ -88,7 +96,12 @@ static int body_notify(struct wk_webhook_request *q)
         if (!first)
             wk_buf_u8(&q->body, ',');
         first = false;
+        const wkim_slice stream = q->event == WK_WEBHOOK_STREAM ? body_take_stream(&r) : WK_LIT("");
         body_notify_message(&q->body, &r, q->pair_ids);
+        if (stream.n)
+            wk_buf_u8(&q->body, ',');
+        wk_buf_bytes(&q->body, stream.p, stream.n);
+        wk_buf_u8(&q->body, '}');
     }
     wk_buf_u8(&q->body, ']');
     return q->body.oom ? WKIM_ENOMEM : WKIM_OK;

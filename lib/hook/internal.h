@@ -9,6 +9,7 @@ struct wk_webhook_rules {
     bool messages; /* an item is the record of a message, else a text */
     bool lanes;    /* its requests go through offline.c, not queue.c */
     bool drained;  /* a node that stops still reads its rows */
+    bool on_request; /* an empty list of wanted events does not include it */
     uint8_t rank;  /* when too many rows wait, the event of the highest rank gives way first */
 };
 extern const struct wk_webhook_rules wk_webhook_rules[WK_WEBHOOK_EVENTS];

@@ -37,7 +37,7 @@ bool wk_webhook_focused(const char *const *names, size_t n, int event)
         if (strcmp(names[i], wk_webhook_event_name(event)) == 0)
             return true;
     }
-    return n == 0;
+    return n == 0 && !wk_webhook_rules[event].on_request;
 }
 
 uint64_t wk_webhook_backoff_ms(uint32_t attempt)

@@ -537,6 +537,11 @@ static int decode_load(struct decoding *d)
                                 &p->error, p->repaired);
 }
 
+bool wk_decode_was_broken(const struct wk_req *r, wkim_slice text)
+{
+    return decode_check_id(&(struct decoding){.repaired = r->parse->repaired}, "", text) != WKIM_OK;
+}
+
 int wk_decode_root(struct wk_req *r)
 {
     struct decoding d = {.r = r};

@@ -12,7 +12,8 @@
 IM_REQUEST(im_charge, IM_CHARGE_FIELDS)
 
 /* Initialises c and sends it; done() runs on s, maybe before this returns, and owes wk_call_fini.
- * Charges of one shard for one user are answered in order.  System accounts pay nothing.
+ * Charges of one shard for one user are answered in order.  System accounts pay nothing, and
+ * the limit is multiplied for a user of limits.userBudgets.
  *
  * c->code is WKIM_OK; WKIM_EDENIED, with the seconds until the charge fits in number[0], or 0 if it
  * never does; or why there is no verdict.  @shard s */

@@ -144,6 +144,7 @@ struct im_options {
      * apart, so that faults come in the middle of them.  0: they are not. */
     uint32_t piece_pause_ms;
     const struct wk_quota *quotas; /* by enum wk_class; borrowed; NULL: wk_quotas */
+    struct wk_factors *factors; /* of single users' budgets; borrowed; may be NULL */
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */
     uint64_t user_connections_max; /* 0: no limit */
     bool channels_must_exist;   /* SENDs to groups that were not created are refused */
@@ -159,7 +160,8 @@ struct im_options {
     wkim_slice online_cmd_channel_id;
     /* Events on messages: what the node holds in memory, deltas per message, when idle ones
      * leave. */
-    uint64_t event_quiet_ms;    /* a lane without a delta for this long is closed; 0: never */
+    uint64_t event_quiet_ms;    /* a stream without an event for this long ends; 0: never */
+    bool stream_life;           /* the switch streamLife */
     uint64_t event_streams_max, event_bytes_max, event_deltas_max, event_idle_ms, event_sweep_ms;
     bool event_allow_orphan;    /* events on messages that are not stored */
     bool event_push_private;    /* to all receivers, not to from_uid only */

@@ -17,6 +17,12 @@ static uint8_t pending_table(enum im_pending what)
     return what < sizeof(first) ? first[what] : (uint8_t)(IM_TABLE_PENDING + what);
 }
 
+/* Its rows name a message, which is read with them. */
+static bool pending_is_message(enum im_pending what)
+{
+    return what == IM_PENDING_NOTIFY || what == IM_PENDING_OFFLINE || what == IM_PENDING_STREAM;
+}
+
 static uint64_t pending_row_id(wkim_slice key)
 {
     struct wk_cursor c = wk_cursor(key);
@@ -111,7 +117,7 @@ static enum wk_class pending_class(const struct im *im, enum im_pending what, wk
         (void)wk_cursor_u64(&c);
         return im_quota_of(im, pending_status_uid(wk_cursor_rest(&c)))->cls;
     }
-    if (what != IM_PENDING_NOTIFY && what != IM_PENDING_OFFLINE && what != IM_PENDING_PUSH)
+    if (!pending_is_message(what) && what != IM_PENDING_PUSH)
         return WK_CLASS_USER;
     im_channel_key_decode(&c, &key);
     wkim_channel_id_read(&id, key.type, key.id);
@@ -195,7 +201,7 @@ int im_pending_read(struct im *im, enum im_pending what, enum wk_class cls, uint
         }
         uint64_t id = wk_cursor_u64(&c);
         wkim_slice value = wk_cursor_str(&c);
-        if (what == IM_PENDING_NOTIFY || what == IM_PENDING_OFFLINE) {
+        if (pending_is_message(what)) {
             rc = pending_add_message(st, slot, what, id, value, out);
             continue;
         }

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <wkim/file.h>
 
+/* A rate of all users, multiplied as limits.userBudgets says for this one.  Any thread. */
+uint64_t wk_node_limit_of(const wkim_node *n, wkim_slice uid, uint64_t limit);
 /* Whether the call exceeded a budget.  *retry_s: when it will fit; 0: it never does. */
 bool wk_reply_over_budget(const wkim_reply *r, uint64_t *retry_s);
 /* wkim_file_upload for a back-end, which files.bytesPerDay does not limit. */

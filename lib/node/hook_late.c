@@ -13,7 +13,8 @@ static bool late_next(const struct wk_webhook_request *r, struct wk_cursor *c, s
     if (!wk_cursor_left(c))
         return false;
     if (!r->message)
-        return (r->event == WK_WEBHOOK_NOTIFY || r->event == WK_WEBHOOK_REPORT) &&
+        return (r->event == WK_WEBHOOK_NOTIFY || r->event == WK_WEBHOOK_REPORT ||
+                r->event == WK_WEBHOOK_STREAM) &&
                wk_record_decode(m, wk_cursor_str(c)) == WKIM_OK;
     (void)wk_cursor_rest(c); /* the items are its recipients */
     *m = r->record;
@@ -27,6 +28,7 @@ static bool late_rewrite(struct wk_webhook_request *r, const struct wk_reread *r
     struct wk_webhook_request now = *r;
     struct wk_buf records = WK_BUF_INIT;
     struct wk_blob *payload;
+    const bool recall_removes = r->message || r->event == WK_WEBHOOK_STREAM;
     uint32_t removed = 0;
     bool known = true;
 
@@ -34,7 +36,7 @@ static bool late_rewrite(struct wk_webhook_request *r, const struct wk_reread *r
         const enum wk_copy_state state = wk_reread_state(reread, now.record.message_id, &payload);
 
         known &= state != WK_COPY_UNKNOWN;
-        if (state == WK_COPY_REMOVED || (r->message && state == WK_COPY_RECALLED)) {
+        if (state == WK_COPY_REMOVED || (recall_removes && state == WK_COPY_RECALLED)) {
             removed += r->message ? r->n_items : 1;
             continue;
         }

@@ -1,4 +1,5 @@
 #include "node/hook_rows.h"
+#include "im/event/event.h"
 #include "im/push_requests.h"
 
 #define REMOVE_DELAY_MS 100 /* rows removed together in one command */
@@ -82,6 +83,8 @@ static void rows_read_run(struct wk_read_job *j)
             continue;
         p->rc = im_pending_read(r->h->node->im, what, r->h->cls, p->slot, p->from_id, p->want, left,
                                 &p->out, &p->more);
+        if (p->rc == WKIM_OK && what == IM_PENDING_STREAM)
+            p->rc = im_events_fill_webhook(r->h->node->im, p->slot, &p->out);
         left = left > p->out.n ? left - p->out.n : 0;
     }
 }

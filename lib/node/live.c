@@ -2,6 +2,7 @@
 #include "node/node.h"
 #include "config/config.h"
 #include "node/s3_keys.h"
+#include "quota/factors.h"
 
 #define ROW_KEYS_MAX 3
 
@@ -38,6 +39,13 @@ static int live_manager_token(struct wkim_node *n, const char *const *values)
 static int live_webhook_secret(struct wkim_node *n, const char *const *values)
 {
     return live_secret(&n->webhook_secret, values[0], values[1]);
+}
+
+static int live_user_budgets(struct wkim_node *n, const char *const *values)
+{
+    if (!n->factors || wk_factors_set(n->factors, values[0]) != WKIM_OK)
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
+    return WKIM_OK;
 }
 
 static const struct live_key {
@@ -89,6 +97,7 @@ int wk_node_live_init(struct wkim_node *n, const wkim_config *cfg)
 
     n->manager_token = (struct im_secret){ .lock = PTHREAD_MUTEX_INITIALIZER };
     n->webhook_secret = (struct im_secret){ .lock = PTHREAD_MUTEX_INITIALIZER };
+    n->factors = wk_factors_new();
     for (size_t i = 0; rc == WKIM_OK && i < LIVE_KEYS; i++)
         rc = live_set(n, &live_keys[i], cfg, NULL);
     return rc;
@@ -96,6 +105,7 @@ int wk_node_live_init(struct wkim_node *n, const wkim_config *cfg)
 
 void wk_node_live_fini(struct wkim_node *n)
 {
+    wk_factors_free(n->factors);
     wk_free(n->manager_token.text);
     wk_free(n->manager_token.previous);
     wk_free(n->webhook_secret.text);

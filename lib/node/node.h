@@ -278,6 +278,7 @@ struct wkim_node {
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
     struct im_secret manager_token, webhook_secret; /* live.c */
+    struct wk_factors *factors;                     /* likewise: limits.userBudgets */
     pthread_mutex_t s3_lock;
     struct wk_buf s3_keys; /* s3_keys.h */
     struct wk_node_verifier verifier;

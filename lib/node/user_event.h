@@ -9,4 +9,7 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
                     wkim_queue *q, uint64_t tag);
 /* Sends an encoded IM_EVENT that has an actor, once it has passed the user's checks. */
 int wk_user_event_send(wkim_node *n, wkim_slice request, wkim_queue *q, uint64_t tag);
+/* Puts the cause that the slot has named for a refusal into the reply's text. */
+struct wk_api_call;
+void wk_event_fill_cause(const struct wk_api_call *a, wkim_reply *r);
 #endif

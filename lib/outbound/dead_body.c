@@ -88,8 +88,8 @@ static bool body_set_payload(json_t *message, wkim_slice payload)
     return ok;
 }
 
-/* 1: the array has changed, 0: not, or an error.  A recalled message is not worth a push. */
-static int body_update(wkim_node *node, json_t *messages, bool push)
+/* 1: the array has changed, 0: not, or an error. */
+static int body_update(wkim_node *node, json_t *messages, bool recall_removes)
 {
     const size_t n = json_array_size(messages);
     struct wk_reread *reread = wk_reread_new(node, n, true);
@@ -104,7 +104,7 @@ static int body_update(wkim_node *node, json_t *messages, bool push)
 
         if (state == WK_COPY_UNKNOWN)
             rc = WKIM_ENOLEADER;
-        else if (state == WK_COPY_REMOVED || (push && state == WK_COPY_RECALLED))
+        else if (state == WK_COPY_REMOVED || (recall_removes && state == WK_COPY_RECALLED))
             rc = json_array_remove(messages, i - 1) == 0;
         else if (payload)
             rc = body_set_payload(message, wk_blob_slice(payload)) ? 1 : WKIM_ENOMEM;
@@ -125,8 +125,10 @@ int wk_dead_get_current(struct wk_dead *d, wkim_node *node, uint64_t id,
     json_t *root = wk_json_load(wk_slice(*body, letter->bytes), 0, NULL);
     const bool push = !json_is_array(root); /* msg.offline and msg.push have one message */
     json_t *messages = push ? json_pack("[O]", root) : json_incref(root);
+    /* A recalled message is not worth a push, and it has no stream any more. */
+    const bool recall_removes = push || strcmp(letter->event, "msg.stream") == 0;
 
-    rc = messages ? body_update(node, messages, push) : WKIM_ECORRUPT;
+    rc = messages ? body_update(node, messages, recall_removes) : WKIM_ECORRUPT;
     if (rc >= 0 && letter->target == WKIM_HOOK_PUSH)
         rc = body_recheck(node, messages, &letter->items);
     if (rc >= 0 && json_object_del(root, STORED_CHANNEL) == 0)

@@ -83,6 +83,10 @@ int wk_event_payload_read(struct wk_event_payload *out, wkim_slice json, struct 
     } else if (text) {
         out->text_snapshot = true;
         rc = payload_dup_string(&out->delta, text, arena);
+    } else if (payload_kind_is_text(root) || (json_is_null(delta) && json_object_size(root) == 1)) {
+        out->bad_delta = delta && !json_is_null(delta);
+        out->text = out->no_delta =
+            !out->bad_delta && !json_is_string(json_object_get(root, "text"));
     }
     if (rc == WKIM_OK)
         rc = payload_read_snapshot(out, json_object_get(root, "snapshot"), arena);
@@ -91,4 +95,35 @@ int wk_event_payload_read(struct wk_event_payload *out, wkim_slice json, struct 
     out->end_reason = payload_reason_of(json_object_get(root, "end_reason"));
     json_decref(root);
     return rc;
+}
+
+/* Sets a member of the object to "", or removes it. */
+static int payload_mend(wkim_slice *json, const char *name, bool removes, struct wk_arena *arena)
+{
+    json_t *root = json_loadb((const char *)json->p, json->n, JSON_ALLOW_NUL, NULL);
+    struct wk_buf dump = WK_BUF_INIT;
+    int rc = WKIM_ENOMEM;
+
+    if ((removes ? json_object_del(root, name)
+                 : json_object_set_new(root, name, json_string(""))) == 0) {
+        wk_json_dump(&dump, root, 0);
+        rc = dump.oom ? WKIM_ENOMEM : payload_dup(json, (char *)dump.p, dump.n, arena);
+    }
+    wk_buf_fini(&dump);
+    json_decref(root);
+    return rc;
+}
+
+int wk_event_payload_mend_delta(const struct wk_event_payload *p, wkim_slice *json,
+                                struct wk_arena *arena)
+{
+    return p->no_delta ? payload_mend(json, "delta", false, arena) : WKIM_OK;
+}
+
+int wk_event_payload_mend_end(struct wk_event_payload *p, wkim_slice *json, struct wk_arena *arena)
+{
+    if (!p->snapshot_text || p->snapshot.n)
+        return WKIM_OK;
+    p->snapshot_text = false;
+    return payload_mend(json, "snapshot", true, arena);
 }

@@ -40,6 +40,8 @@ SUITES = [
     ("test_budgets", None, [], 300),
     ("test_fair_use", None, [], 600),
     ("test_people", None, [], 300),
+    ("test_stream_model", None, [], 300),
+    ("test_stream_life", ["Text"], [], 300),
     ("test_wire", [], [], 300),
     ("test_kill", ["--rounds", "5"], ["--rounds", "100"], 1200),
     ("test_growth", None, [], 300),

@@ -250,6 +250,7 @@ class Docs(srv.Running, unittest.TestCase):
         hook = Endpoint(respond)
         self.addCleanup(hook.close)
         self.server = self.serve({"mode": "debug", "push": {"httpAddr": hook.url, "badge": True}, "webhook": {
+            "focusEvents": ["msg.notify", "msg.offline", "user.onlinestatus", "group.change", "msg.report", "msg.stream"],
             "httpAddr": hook.url, "before_send": {"enabled": True, "http_addr": hook.url, "timeout": "30s"}}})
         spec = self.ok("GET", "/docs/openapi.json")
         self.addCleanup(wkproto.login(self.server.tcp, "alice").close)
@@ -259,6 +260,9 @@ class Docs(srv.Running, unittest.TestCase):
         message_id = self.ok("POST", "/message", {**GROUP, "client_msg_no": "hello-1"})["message_idstr"]
         self.ok("POST", "/message/report", {**GROUP, "login_uid": "bob", "message_id": message_id})
         self.ok("POST", "/group/create", {"login_uid": "alice", "uids": ["bob"]})
+        self.send("answer-1", is_stream=1)
+        self.ok("POST", "/message/event", {**GROUP, "client_msg_no": "answer-1", "event_id": "1", "event_type": "stream.finish",
+                                           "payload": {"snapshot": {"kind": "text", "text": "hello"}}})
         srv.eventually(lambda: self.assertEqual(set(got), set(spec["webhooks"])))
         for event, body in got.items():
             schema = spec["webhooks"][event]["post"]["requestBody"]["content"]["application/json"]["schema"]

@@ -107,8 +107,8 @@ class Users(test_streams.Case):
         for uid, more, wanted in cases:
             self.assertEqual(self.post(uid, "delta", delta("a"), **more), wanted, (uid, more))
         self.assertEqual(self.post("ann", "cancel"), "not_author")
-        self.assertEqual([self.post("bot", "delta", delta("x" * n), event_key="long") for n in (210000, 150000, 150000)],
-                         ["invalid_request", "open", "too_large"])
+        self.assertEqual([self.post("bot", "delta", delta("x" * n), event_key="long") for n in (210000, *[200000] * 6)],
+                         ["invalid_request", *["open"] * 5, "too_large"])
         self.assertEqual([self.event("m", "b", enforce=True, from_uid=uid) for uid in ("", "ann", "eve", "bot")], [400, 403, 403, 200])
         self.assertEqual([self.event("m", "c", enforce=True, from_uid="bot", login_uid=uid) for uid in ("", 7, "ann")], [400, 400, 403])
         self.ok("/channel/info", channel_id="bot", channel_type=1, send_ban=1)

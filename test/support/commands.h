@@ -32,6 +32,9 @@ void commands_sweep_remove(struct commands *c, struct wk_buf *out);
 void commands_conv_index(struct commands *c, struct wk_buf *out);
 void commands_sleep(struct commands *c, struct wk_buf *out);
 void commands_notices(struct commands *c, struct wk_buf *out);
+/* commands_streams.c */
+void commands_stream_open(struct commands *c, struct wk_buf *out);
+void commands_stream_end(struct commands *c, struct wk_buf *out);
 /* commands_people.c */
 void commands_send_ban(struct commands *c, struct wk_buf *out);
 void commands_profile(struct commands *c, struct wk_buf *out);

@@ -450,13 +450,14 @@ static void live_rooms()
 
 static void a_reported_sender_is_erased()
 {
-    const Options options{.config = {{"rootDir", "reports"},
-                                     {"cluster.slotCount", "4"},
-                                     {"addr", "tcp://127.0.0.1:0"},
-                                     {"wsAddr", "ws://127.0.0.1:0"},
-                                     {"httpAddr", "127.0.0.1:0"},
-                                     {"manager.on", "false"},
-                                     {"webhook.inProcessEvents", "msg.report group.change"}}};
+    const Options options{
+        .config = {{"rootDir", "reports"},
+                   {"cluster.slotCount", "4"},
+                   {"addr", "tcp://127.0.0.1:0"},
+                   {"wsAddr", "ws://127.0.0.1:0"},
+                   {"httpAddr", "127.0.0.1:0"},
+                   {"manager.on", "false"},
+                   {"webhook.inProcessEvents", "msg.report group.change msg.stream"}}};
     Service node = Service::start({.node = options}).value();
     Operations operations(node);
     std::string sender, change;
@@ -468,6 +469,16 @@ static void a_reported_sender_is_erased()
         change = events.at(0).action + " by " + events[0].operator_uid;
         ack.done();
     }));
+    std::string end;
+    CHECK(node.on_stream_end([&](const std::vector<StreamEnd> &ends, HookAck ack) {
+        end = ends.at(0).state + " " + ends[0].text;
+        ack.done();
+    }));
+    Stream answer(node, "bot", person("dan"));
+    answer.open("{}").get();
+    answer.append("42").get();
+    answer.close().get();
+    EVENTUALLY(node, end == "finished 42");
     const int64_t id = say(node, "eve", person("ann"), "buy").id;
     People(node, "ann").report(person("eve"), id).get();
     Groups(node, "ann").create("Team", {"bob"}, "1").get();

@@ -94,6 +94,14 @@ class Operations(Served):
         self.until(receiver.messages)
         self.assertEqual(receiver.all("group.change"), [])
 
+    def test_a_callback_gets_the_end_of_a_stream(self):
+        ends = queue.Queue()
+        node = self.serve({}, on_stream_end=ends.put)
+        with node.send_stream("ann", from_uid="bot") as answer:
+            answer.write("It is 42")
+        [end] = ends.get(timeout=LIMIT)
+        self.assertEqual((end.message.from_uid, end.state, end.text, end.private), ("bot", "finished", "It is 42", False))
+
     def test_a_failing_receiver_neither_holds_up_the_other_nor_loses_events(self):
         receiver, stored, offline, works = self.receiver(), [], [], True
 

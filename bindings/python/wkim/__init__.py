@@ -9,7 +9,7 @@ from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
 from ._batch import Outgoing
-from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget
+from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, StreamEnd
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._library import version as _version
@@ -34,7 +34,7 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
            "GroupInfo", "GroupWho", "Groups", "NewGroup", "People", "Profile", "Report", "Role",
-           "File", "file_prefix", "Erasure", "GroupEvent", "Health", "HealthProblem",
+           "File", "file_prefix", "Erasure", "GroupEvent", "StreamEnd", "Health", "HealthProblem",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "Change", "ChangeKind",

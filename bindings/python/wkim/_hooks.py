@@ -60,6 +60,15 @@ class Offline:
 
 
 @dataclass(frozen=True)
+class StreamEnd:
+    """An item of msg.stream: a streamed answer that has ended."""
+    message: HookMessage
+    state: str  # finished, cancelled, failed or abandoned
+    text: str  # of the lane "main"
+    private: bool  # only its writer may see the text
+
+
+@dataclass(frozen=True)
 class PushTarget(PushDevice):
     """A device to notify."""
     mentioned: bool
@@ -112,6 +121,11 @@ def read_push(body: dict[str, Any]) -> Push:
     return Push(_read_message(body), [PushTarget(*(device[name] for name in names)) for device in devices], body)
 
 
+def _read_stream_end(body: dict[str, Any]) -> StreamEnd:
+    text = base64.b64decode(body.get("stream_data", "")).decode(errors="replace")
+    return StreamEnd(_read_message(body), body["event_meta"]["state"], text, bool(body.get("stream_private")))
+
+
 def _read_status(text: str) -> Presence:
     uid, *numbers = text.rsplit("-", 5)
     device_flag, online, conn_id, device_count, user_count = map(int, numbers)
@@ -122,6 +136,7 @@ READERS: dict[str, Callable[[Any], object]] = {
     "msg.offline": _read_offline,
     "msg.push": read_push,
     "msg.report": lambda body: [read_report(row) for row in body],
+    "msg.stream": lambda body: [_read_stream_end(row) for row in body],
     "group.change": lambda body: [from_json(GroupEvent, row) for row in body],
     "msg.notify": lambda body: [_read_message(message) for message in body],
     "user.onlinestatus": lambda body: [_read_status(text) for text in body]}
@@ -151,10 +166,11 @@ class Hooks:
     def __init__(self, offline: Optional[Function], notify: Optional[Function], status: Optional[Function],
                  dead_letter: Optional[Function], source: Optional[DataSource],
                  discovery: Optional[Mapping[str, Provider]], push: Optional[Function] = None,
-                 report: Optional[Function] = None, group: Optional[Function] = None) -> None:
+                 report: Optional[Function] = None, group: Optional[Function] = None,
+                 stream: Optional[Function] = None) -> None:
         source = source or DataSource()
         self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status,
-                                "msg.report": report, "group.change": group})
+                                "msg.report": report, "group.change": group, "msg.stream": stream})
         self.questions = _present({"getSubscribers": source.subscribers, "getWhitelist": source.allowlist,
                                    "getBlacklist": source.denylist, "getChannelInfo": source.channel_flags,
                                    "getSystemUIDs": source.system_uids})

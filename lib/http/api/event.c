@@ -61,6 +61,15 @@ static int event_payload_of(struct wk_req *r, const json_t *value, wkim_slice *o
     return copy != NULL;
 }
 
+/* The text of WKIM_ETOOBIG names the limit, so the general list of limits is left out. */
+static void event_refuse(struct wk_req *r, int code, const char *text)
+{
+    if (code == WKIM_ETOOBIG)
+        wk_answer_problem(r, 413, WK_JSON_TYPE, text, NULL);
+    else
+        wk_answer_code(r, code, text);
+}
+
 static void event_on(struct wk_http_call *c, const wkim_reply *reply)
 {
     int code = wkim_reply_code(reply);
@@ -81,7 +90,7 @@ static void event_on(struct wk_http_call *c, const wkim_reply *reply)
         return;
     }
     if (code != WKIM_OK) {
-        wk_answer_code(c->req, code, wkim_reply_error(reply));
+        event_refuse(c->req, code, wkim_reply_error(reply));
         return;
     }
     const wkim_slice text = wkim_reply_json(reply);
@@ -121,7 +130,7 @@ void wk_api_message_event(struct wk_req *r)
     struct event_body b = {.text_offset = INT64_MIN};
     wkim_slice payload;
 
-    if (wk_decode_object(r, &wk_body_event, &b) != WKIM_OK)
+    if (wk_decode_root(r) != WKIM_OK || wk_decode_object(r, &wk_body_event, &b) != WKIM_OK)
         return;
     const char *problem = event_missing(&b);
 
@@ -135,7 +144,9 @@ void wk_api_message_event(struct wk_req *r)
 
     if (!wk_coded_require(r, !enforce || !wk_text_blank(actor),
                           "enforce needs the user: login_uid or from_uid") ||
-        !wk_coded_require(r, !placed || b.text_offset >= 0, "text_offset is negative"))
+        !wk_coded_require(r, !placed || b.text_offset >= 0, "text_offset is negative") ||
+        !wk_coded_require(r, !wk_decode_was_broken(r, wk_json_member(b.payload, "delta")),
+                          "delta: invalid UTF-8 or half a surrogate pair; post whole characters"))
         return;
     if (enforce &&
         (json_is_null(b.payload) || (json_is_object(b.payload) && !json_object_size(b.payload))))
@@ -161,8 +172,9 @@ void wk_api_message_event(struct wk_req *r)
 
     if (enforce || placed)
         wk_coded_call(r, event_on_coded, rc);
-    else
-        wk_req_call(&r->call, event_on, rc);
+    else if (wk_req_try(&r->call, event_on, rc) != WKIM_OK)
+        event_refuse(r, rc,
+                     rc == WKIM_EINVAL || rc == WKIM_ETOOBIG ? wkim_last_error()->text : NULL);
 }
 
 void wk_api_message_eventsync(struct wk_req *r)

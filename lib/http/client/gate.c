@@ -12,6 +12,7 @@
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/charged.h"
 
 #define KEYS_PAUSE_US 100000
 #define KEYS_WAIT_US 5000000
@@ -82,8 +83,10 @@ static void gate_admit(struct wk_req *r)
 static void gate_pass(struct wk_req *r)
 {
     struct wk_client_api *api = r->thread->http->client_api;
+    const struct wk_rate_limit rate = { wk_node_limit_of(wk_req_node(r), r->user, api->rate.limit),
+                                        api->rate.period_us };
     uint64_t wait_us;
-    const int rc = wk_rates_take(&api->rates, r->user, api->rate, 1, wk_now_us(), &wait_us);
+    const int rc = wk_rates_take(&api->rates, r->user, rate, 1, wk_now_us(), &wait_us);
 
     if (r->conn)
         wk_conn_trust(r->conn);

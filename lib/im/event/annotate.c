@@ -3,6 +3,7 @@
 
 #define SAVED_MS 10000 /* a clean stream that is idle so long was in the store when that was read */
 #define LOAD_BYTES 1024 /* looking for a stream counts as so many */
+#define USER_READ_BYTES (64u << 20) /* of streams, for one page of a user */
 
 struct room {
     size_t left;
@@ -47,27 +48,32 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
                               bool memory, wkim_slice before, struct room *room, struct wk_buf *out)
 {
     struct wk_buf block = WK_BUF_INIT;
-    const uint32_t max = im_quota_of(is->im, r->from_uid)->event_bytes;
+    const uint32_t quota = im_quota_of(is->im, r->from_uid)->event_bytes;
+    const uint32_t max = quota ? quota : room->reader.n ? USER_READ_BYTES : 0;
     const bool wanted = !max || room->charged < max;
     const struct im_stream *st = NULL;
     struct im_stream *read = NULL;
     bool fits = false;
     int rc = WKIM_OK;
 
+    room->cut |= !wanted && !quota;
     if (wanted && memory)
         st = annotate_find_newer(is, r);
     else if (wanted)
         rc = im_stream_of(is, r, &read);
+    if (read)
+        im_timeout_adopt(is, r, read);
     const struct im_stream *shown = st ? st : read;
     room->charged += max ? annotate_cost(shown) : 0;
     if (shown && shown->n_lanes) {
+        const char *state = im_life_shown(is->im, shown);
         wk_buf_u8(&block, IM_EVENTS_ENTRY);
-        im_view_message(&block, shown, r->client_msg_no, room->reader, basic);
+        im_view_message(&block, shown, r->client_msg_no, room->reader, basic, state);
         fits = annotate_fits(room, block.n, before.n);
         if (!fits) { /* /message/eventsync has the rest */
             wk_buf_clear(&block);
             wk_buf_u8(&block, IM_EVENTS_ENTRY);
-            im_view_message(&block, shown, r->client_msg_no, room->reader, true);
+            im_view_message(&block, shown, r->client_msg_no, room->reader, true, state);
             fits = annotate_fits(room, block.n, before.n);
         }
     }

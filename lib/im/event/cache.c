@@ -94,6 +94,7 @@ void im_cache_unsaved(struct im_events *ev)
     if (unsaved == ev->unsaved)
         return;
     ev->unsaved = unsaved;
+    ev->flush_code = WKIM_OK;
     if (unsaved)
         atomic_fetch_add(&ev->is->im->event_unsaved, 1);
     else
@@ -298,6 +299,7 @@ static int cache_attach(struct im_slot *is, const struct im_event_target *t,
         st->streamed = st->passing || r->setting & WKIM_SETTING_STREAM;
         st->message_id = r->message_id;
         st->message_seq = r->message_seq;
+        st->row_ms = st->streamed ? r->timestamp_ms : 0;
         if (r->expire_s && im_may_expire(is->im, r->from_uid))
             st->expires_ms = im_expires_ms(is->im->opt.clock, r);
     }
@@ -322,7 +324,7 @@ int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream
         int rc = im_stream_name_seq(t.client_msg_no) ? WKIM_EINVAL
                                                      : cache_find_message(is, e, &t, &row, &r);
         if (rc == WKIM_OK)
-            rc = cache_attach(is, &t, &r, e->actor.n, &st);
+            rc = cache_attach(is, &t, &r, e->actor.n || e->bits & IM_EVENT_TIMEOUT, &st);
         wk_buf_fini(&row);
         if (rc != WKIM_OK)
             return rc;

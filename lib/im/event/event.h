@@ -12,6 +12,19 @@ void im_events_close(struct im_slot *is);
 void im_events_drop_all(struct im_slot *is);
 bool im_events_save(struct im_slot *is); /* deltas go to the log now; true: all are there */
 enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c);
+/* life.c */
+int im_stream_open_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+int im_stream_end_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+bool im_stream_end_applied(struct im_slot *is, const struct im_command *cmd);
+/* timeout.c */
+void im_events_lead(struct im_slot *is);
+bool im_stream_open_applied(struct im_slot *is, const struct im_command *cmd);
+enum wk_call_result im_streams_due_handle(struct im_slot *is, struct wk_call *c);
+/* answer.c, reader thread */
+/* Appends the start of the saved answer, unless it is private.  "…" marks an incomplete one. */
+int im_events_preview(struct im_slot *is, const struct wk_record *r, struct wk_buf *text);
+/* Turns rows of im_pending_read into those of msg.stream (hook/body.c has their form). */
+int im_events_fill_webhook(struct im *im, uint32_t slot, struct wk_buf *rows);
 /* sync.c, sweep.c */
 enum wk_call_result im_event_sweep_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_event_sync_handle(struct im_slot *is, struct wk_call *c);

@@ -36,6 +36,7 @@ static void flush_done(struct wk_call *c)
     if (!ev)
         return;
     ev->flush_call = NULL;
+    ev->flush_code = rc; /* until all is saved or dropped */
     while ((n = wk_list_pop(&ev->flushing))) {
         struct im_stream *st = WK_CONTAINER(n, struct im_stream, flushing);
         if (rc != WKIM_OK && !st->gone)

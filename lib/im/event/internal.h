@@ -23,8 +23,11 @@ struct im_stream {
     uint64_t hints;         /* hash of the from_uid and message_id that last led to it */
     uint64_t seq;           /* highest number given to a stored event; no lane has a higher one */
     uint64_t deltas, used_ms;
+    uint64_t written_ms;    /* monotonic: of the writer's last event, if `written` */
+    uint64_t row_ms;        /* wall clock: the time in its row of open streams; 0: unknown */
     size_t bytes;           /* counted in im.event_bytes */
     uint32_t in_flight;     /* stored events on their way; it is not freed before they end */
+    bool written;           /* since it is in memory */
     bool anchored;          /* its message was found */
     bool streamed;          /* its message was sent as a stream */
     bool passing;           /* its message is never stored, so neither are new events on it */
@@ -43,8 +46,11 @@ struct im_events {
     uint64_t ended[IM_ENDED_KEPT], n_ended; /* ring: hashes of address and sender of deleted ones */
     struct wk_list lru;       /* of streams, longest unused first */
     struct wk_list dirty, flushing;
-    struct wk_list puts;      /* stored events on their way (event.c) */
-    struct wk_timer flush, sweep, quiet;
+    struct wk_list puts;      /* stored events on their way (put.c) */
+    struct wk_timer flush, sweep, timeout;
+    uintptr_t rows_stored;    /* counts the occasions on which an open stream may have got a row */
+    uintptr_t rows_gone;      /* what that was when a scan last found none */
+    int flush_code;           /* of the last flush */
     struct im_flush *flush_call; /* under way: one at a time */
     size_t bytes;             /* of the streams: its part of im.event_bytes */
     size_t unsaved_bytes;     /* of deltas since the last flush began */
@@ -64,6 +70,7 @@ void im_stream_free(struct im_stream *st); /* may be NULL */
 struct im_stream *im_stream_find(struct im_slot *is, const struct wk_channel_key *channel,
                                  wkim_slice name); /* in memory, NULL: not */
 struct im_lane *im_stream_lane(const struct im_stream *st, wkim_slice key);
+bool im_stream_any_open(const struct im_stream *st);
 /* When the message is complete no lane stays open.  WKIM_ENOMEM: to be read again. */
 int im_stream_settle(struct im_stream *st);
 struct im_lane *im_stream_add_lane(struct im_stream *st, wkim_slice key); /* NULL: out of memory */
@@ -113,8 +120,64 @@ void im_cache_evict(struct im_slot *is, uint64_t idle_ms, bool (*enough)(const s
 void im_cache_unsaved(struct im_events *ev); /* after each change of dirty and flush_call */
 void im_cache_sweep(struct wk_timer *t);
 
-/* user.c: whether e->actor may post the event, which then names its message as the author would. */
-int im_event_authorize(const struct im_stream *st, struct im_event *e, enum im_event_kind kind);
+/* put.c */
+struct im_lane *im_event_lane_for(struct im_stream *st, wkim_slice key); /* NULL: out of memory */
+/* For e->state.  Only the end is announced, or every delta would repeat that the stream is open. */
+const char *im_event_state(const struct im_slot *is, const struct im_stream *st);
+void im_event_tell(struct im_slot *is, const struct im_stream *st, const struct im_event *e,
+                   const struct im_lane *l); /* the readers */
+enum wk_call_result im_event_answer(struct wk_call *c, const struct im_event *e, uint64_t seq,
+                                    uint8_t status);
+/* Returns code.  The node that asks shows the cause to the caller. */
+int im_event_name_cause(struct wk_call *c, int code, const char *cause);
+void im_event_puts_stop(struct im_events *ev); /* the commands under way end without effect here */
+/* Whether the event fits and can be saved.  A limit leaves its name in c->out. */
+int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                   const struct im_event *e, enum im_event_kind kind);
+/* Stores an event that is no delta, and tells the readers.  Its slices borrow from c->in, from st
+ * or from constants.  With `answers`, c ends with it: at once, or later if that returns 1. */
+int im_event_put(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                 const struct im_event *e, bool answers);
+enum wk_call_result im_event_result(struct wk_call *c, int rc); /* of those two, or an error */
+/* Answers an event that changes nothing with the end of the lane `end`. */
+enum wk_call_result im_event_late(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
+                                  struct im_event *e, const struct im_lane *end);
+
+/* user.c */
+/* Whether e->actor may post the event, which then names its message as the author would.  A stop
+ * gets e->seals. */
+int im_event_authorize(struct im_slot *is, const struct im_stream *st, struct im_event *e,
+                       enum im_event_kind kind);
+/* The limit of users that the event exceeds, or NULL. */
+const char *im_event_exceeds(const struct im_stream *st, const struct im_event *e,
+                             enum im_event_kind kind);
+
+/* life.c */
+enum im_life {
+    IM_LIFE_OPEN,
+    IM_LIFE_FINISHED,
+    IM_LIFE_CANCELLED,
+    IM_LIFE_FAILED,
+    IM_LIFE_ABANDONED
+};
+enum im_life im_life_of(const struct im_stream *st);
+const char *im_life_name(enum im_life life);
+const char *im_life_shown(const struct im *im, const struct im_stream *st); /* NULL: not */
+bool im_life_awaits_answer(const struct im *im, const struct im_stream *st);
+bool im_life_goes_on(const struct im *im, const struct im_stream *st); /* it needs a timeout */
+/* Returns the command for a stored event that st already shows, and writes what comes before the
+ * request of IM_EVENT_PUT in it. */
+uint16_t im_life_begin_put(struct wk_buf *out, struct im_slot *is, struct im_stream *st,
+                           const struct im_event *e, enum im_life before);
+struct im_stream_open;
+bool im_life_has_row(struct im_slot *is, const struct im_stream_open *row); /* any thread */
+
+/* end.c */
+const struct im_lane *im_end_seal_of(const struct im_stream *st); /* NULL: lanes can still begin */
+enum wk_call_result im_end_all(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                               struct im_event *e);
+enum wk_call_result im_end_timed_out(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                                     struct im_event *e);
 
 /* flush.c */
 void im_flush_want(struct im_events *ev); /* soon, or now when there is much */
@@ -125,19 +188,25 @@ bool im_flush_gather(struct im_stream *st, struct wk_buf *b);
 void im_flush_failed(struct im_events *ev, struct im_stream *st);
 void im_flush_stop(struct im_events *ev); /* the command under way ends without effect here */
 
-/* quiet.c: lanes that nobody writes to any more are closed. */
-void im_quiet_arm(struct im_events *ev);
-void im_quiet_fire(struct wk_timer *t);
+/* timeout.c */
+void im_timeout_note_event(struct im_slot *is, struct im_stream *st); /* also a refused one */
+void im_timeout_watch(struct im_slot *is, struct im_stream *st);      /* after each change of st */
+/* For an IM_EVENT_TIMEOUT.  WKIM_OK: end it; WKIM_EBUSY: leave it; WKIM_ENOTFOUND. */
+int im_timeout_check(struct im_slot *is, struct im_stream *st, const struct im_event *e);
+void im_timeout_fire(struct wk_timer *t);
+/* Any thread: st was read from the store, and gets a timeout if it lacks one. */
+void im_timeout_adopt(struct im_slot *is, const struct wk_record *r, const struct im_stream *st);
 
 /* view.c: JSON */
 void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status);
 /* quoted: the stream, if the ids are wanted as strings; else NULL. */
 void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
                   const struct im_stream *quoted);
-/* Members of a message object, without braces; nothing when no event came. */
+/* Members of a message object, without braces; nothing when no event came.  Here and below,
+ * state is that of the stream, or NULL. */
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
-                     wkim_slice reader, bool basic);
+                     wkim_slice reader, bool basic, const char *state);
 /* room: bytes; one event always fits. */
 void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
-                  size_t room);
+                  size_t room, const char *state);
 #endif

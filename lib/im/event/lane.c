@@ -7,6 +7,7 @@
 #define CHUNK_FORMAT_SEEN 2
 #define BIT_REUSES_IDS 4
 #define BIT_EDITED 8
+#define BIT_SEALS 16
 
 /* ---- the event ------------------------------------------------------------------------------- */
 
@@ -41,7 +42,7 @@ int im_event_decode(struct im_event *e, wkim_slice in)
                                   &e->given_type };
     struct wk_cursor c = wk_cursor(in);
 
-    e->channel_type = wk_cursor_u8(&c);
+    *e = (struct im_event){ .channel_type = wk_cursor_u8(&c) };
     e->bits = wk_cursor_u8(&c);
     e->end_reason = wk_cursor_u8(&c);
     e->message_id = (int64_t)wk_cursor_u64(&c);
@@ -123,10 +124,28 @@ static int lane_replace(struct im_lane *l, const struct im_event *e, wkim_slice 
     return WKIM_OK;
 }
 
+static bool lane_has_text(const struct im_lane *l)
+{
+    return l->text && l->snapshot.n;
+}
+
+static bool lane_payload_is_blank(const struct im_event *e)
+{
+    return !e->payload.n || wk_slice_eq(e->payload, WK_LIT("null")) ||
+           wk_slice_eq(e->payload, WK_LIT("{}"));
+}
+
+/* Whether a delta that is no piece of text leaves the lane's text instead of replacing it. */
+static bool lane_keeps_text(const struct im_lane *l, const struct im_event *e)
+{
+    return lane_has_text(l) && !e->delta.n &&
+           (e->spares_text || e->bits & IM_EVENT_TEXT_WHOLE || lane_payload_is_blank(e));
+}
+
 int im_lane_delta(struct im_lane *l, const struct im_event *e)
 {
-    bool append = e->bits & IM_EVENT_TEXT;
-    bool fresh = !l->has_snapshot || !l->text;
+    bool append = e->bits & IM_EVENT_TEXT || lane_keeps_text(l, e);
+    bool fresh = !l->has_snapshot || (!l->text && e->delta.n);
     size_t add = append ? e->delta.n : e->bits & IM_EVENT_TEXT_WHOLE ? e->delta.n : e->payload.n;
     int rc;
 
@@ -154,7 +173,12 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e)
 
 bool im_lane_takes(const struct im_lane *l, const struct im_event *e)
 {
-    return e->bits & IM_EVENT_SNAPSHOT_TEXT || (e->snapshot.n && !l->text);
+    return e->snapshot.n && (e->bits & IM_EVENT_SNAPSHOT_TEXT || !l->text);
+}
+
+bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e)
+{
+    return lane_has_text(l) && (lane_payload_is_blank(e) || e->bits & IM_EVENT_TEXT);
 }
 
 static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_kind kind)
@@ -162,6 +186,7 @@ static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_k
     int rc = WKIM_OK;
 
     wk_buf_fini(&l->seen);
+    l->seals = e->seals;
     if (im_lane_takes(l, e))
         rc = lane_replace(l, e, e->snapshot, e->bits & IM_EVENT_SNAPSHOT_TEXT);
     if (rc == WKIM_OK && kind == IM_EVENT_ERROR)
@@ -181,7 +206,7 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
     if (kind == IM_EVENT_SNAPSHOT) {
         bool text = e->bits & IM_EVENT_TEXT_WHOLE;
         rc = lane_replace(l, e, text ? e->delta : e->payload, text);
-        if (e->actor.n) /* under moderation, snapshots take the place of deltas */
+        if (e->opens)
             l->status = IM_LANE_OPEN;
     } else if (kind >= IM_EVENT_CLOSE) {
         rc = lane_end(l, e, kind);
@@ -232,6 +257,7 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
     wk_buf_u8(out, l->status);
     wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->has_snapshot ? 2 : 0) |
                              (l->edited ? BIT_EDITED : 0) |
+                             (l->seals && l->saves_seal ? BIT_SEALS : 0) |
                              (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_u8(out, l->end_reason);
     wk_buf_u64(out, l->seq);
@@ -273,6 +299,7 @@ int im_lane_row_decode(struct im_lane *l, wkim_slice in)
             return WKIM_ENOMEM;
     }
     l->edited = bits & BIT_EDITED;
+    l->seals = l->saves_seal = bits & BIT_SEALS;
     l->reuses_ids = bits & BIT_REUSES_IDS;
     l->saves_seen = l->seen.n != 0;
     l->seen_saved = l->seen.n;

@@ -7,6 +7,7 @@
 #include "base/error.h"
 
 #define IM_LANE_FINISH "__finish__"
+#define IM_TIMEOUT_EVENT_ID "inactivity-timeout"
 #define IM_SNAPSHOT_BYTES_MAX 4194304u
 #define IM_STREAM_BYTES_MAX 33554432u /* of the lanes of one message: they are read together */
 
@@ -32,7 +33,9 @@ enum im_event_bits {
     IM_EVENT_SNAPSHOT_TEXT = 4, /* snapshot is text, not JSON */
     IM_EVENT_SEARCHED = 8,     /* the whole history was searched for its message: old_seq */
     IM_EVENT_OFFSET = 16,      /* has text_offset; in requests from feature level 5 */
-    IM_EVENT_ACTOR = 32        /* has actor; likewise */
+    IM_EVENT_ACTOR = 32,       /* has actor; likewise */
+    IM_EVENT_TIMEOUT = 64,     /* of timeout.c: it only names a stream whose time may be over */
+    IM_EVENT_WATCH = 128       /* with that: the time of its last event is unknown */
 };
 
 /* One event as it arrives.  Slices borrowed. */
@@ -49,6 +52,11 @@ struct im_event {
     wkim_slice given_type;             /* as the caller wrote it, for clients; empty: type */
     wkim_slice payload;                /* JSON as given */
     wkim_slice delta, snapshot, error; /* out of the payload */
+    /* The slot sets these, and they are not encoded. */
+    bool opens;        /* as a snapshot, it opens its lane */
+    bool spares_text;  /* as a delta of another kind, it does not replace text */
+    bool seals;        /* it ends the whole stream */
+    const char *state; /* of the stream, for the answer and the push; NULL: not shown */
 };
 void im_event_encode(struct wk_buf *out, const struct im_event *e);
 int im_event_decode(struct im_event *out, wkim_slice in); /* WKIM_EPROTO */
@@ -63,11 +71,12 @@ struct im_lane {
     bool saves_seen;          /* rows may have it: from feature level 5 */
     bool reuses_ids;          /* one id has come with two payloads */
     bool edited;              /* a user has replaced something that readers could see */
+    bool seals;               /* its end was that of the whole stream */
+    bool saves_seal;          /* its row says so: from feature level 6 */
     bool text, has_snapshot;
     uint8_t status, end_reason;
     uint64_t seq;             /* of the last stored event, 0: none */
     uint64_t occurred_ms;
-    uint64_t delta_ms;        /* monotonic: the newest delta; 0: none since it is in memory */
     int64_t message_id;
     uint64_t chunk_first, chunk_next; /* rows of deltas since the stored snapshot */
     size_t unsaved_from;      /* bytes of the text from here on have no row yet */
@@ -86,6 +95,9 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
 
 /* Whether the snapshot of an event that ends the lane replaces what the lane has. */
 bool im_lane_takes(const struct im_lane *l, const struct im_event *e);
+
+/* Whether a stream.snapshot has no content at all, and would only erase the lane's text. */
+bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e);
 
 /* repeat.c */
 enum im_repeat { IM_REPEAT_NONE, IM_REPEAT_SAME, IM_REPEAT_ID_ONLY };

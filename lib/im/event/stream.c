@@ -72,6 +72,15 @@ struct im_lane *im_stream_lane(const struct im_stream *st, wkim_slice key)
     return NULL;
 }
 
+bool im_stream_any_open(const struct im_stream *st)
+{
+    for (size_t i = 0; i < st->n_lanes; i++) {
+        if (st->lanes[i]->status == IM_LANE_OPEN)
+            return true;
+    }
+    return false;
+}
+
 struct im_lane *im_stream_add_lane(struct im_stream *st, wkim_slice key)
 {
     if (st->n_lanes == st->cap_lanes) {

@@ -49,8 +49,10 @@ static int sync_show(struct im_slot *is, const struct im_event_query *q, wkim_sl
     /* Events without a stored message have no position, so any hidden history hides them. */
     if (!st || st->gone || (q->viewer.first_seq > 1 && r.message_seq < q->viewer.first_seq))
         st = NULL;
+    const bool streamed = st && (st->streamed || r.setting & WKIM_SETTING_STREAM);
     im_view_sync(&c->out, st ? st : &(const struct im_stream){ .n_lanes = 0 }, q,
-                 wk_quota_clamp(im_page_room(c), im_page_bytes(q->viewer.uid.n)));
+                 wk_quota_clamp(im_page_room(c), im_page_bytes(q->viewer.uid.n)),
+                 streamed ? im_life_shown(is->im, st) : NULL);
     im_stream_free(read);
     return c->out.oom ? WKIM_ENOMEM : rc;
 }

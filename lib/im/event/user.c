@@ -1,32 +1,71 @@
 /* What a user may do to a stream.  The access rule has been applied by the node that asks. */
 #include "im/event/internal.h"
+#include "im/channel/channel.h"
+#include "im/channel/roles.h"
 
 #define LANES_MAX 32
-#define BYTES_MAX 262144u /* of all lanes: a page of history reads up to 200 streams */
+/* Once for the answer and once for all other lanes, so that reasoning cannot crowd it out. */
+#define BYTES_MAX 1048576u
 
-static bool user_fits(const struct im_stream *st, const struct im_event *e, enum im_event_kind kind)
+static bool user_is_answer(wkim_slice key)
 {
-    const struct im_lane *lane = im_stream_lane(st, e->key);
-    size_t bytes = e->payload.n;
-
-    for (size_t i = 0; i < st->n_lanes; i++)
-        bytes += st->lanes[i]->snapshot.n + st->lanes[i]->kept.n + st->lanes[i]->error.n;
-    if (lane && (kind == IM_EVENT_SNAPSHOT || (kind >= IM_EVENT_CLOSE && im_lane_takes(lane, e))))
-        bytes -= lane->snapshot.n;
-    return (!e->payload.n || bytes <= BYTES_MAX) &&
-           (lane || kind == IM_EVENT_FINISH || st->n_lanes < LANES_MAX);
+    return wk_slice_eq(key, WK_LIT("main"));
 }
 
-int im_event_authorize(const struct im_stream *st, struct im_event *e, enum im_event_kind kind)
+const char *im_event_exceeds(const struct im_stream *st, const struct im_event *e,
+                             enum im_event_kind kind)
+{
+    const struct im_lane *lane = im_stream_lane(st, e->key);
+    const bool answer = user_is_answer(e->key);
+    const size_t more =
+        kind == IM_EVENT_DELTA && e->bits & IM_EVENT_TEXT ? e->delta.n : e->payload.n;
+    size_t bytes = more, others = 0;
+
+    if (wk_slice_eq(e->key, WK_LIT(IM_LANE_FINISH)) && kind == IM_EVENT_FINISH)
+        return NULL; /* its snapshot was checked for the lane that gets it */
+    for (size_t i = 0; i < st->n_lanes; i++) {
+        const struct im_lane *l = st->lanes[i];
+        others += !user_is_answer(wk_buf_slice(&l->key));
+        if (user_is_answer(wk_buf_slice(&l->key)) == answer)
+            bytes += l->snapshot.n + l->kept.n + l->error.n;
+    }
+    if (lane && (kind == IM_EVENT_SNAPSHOT || (kind >= IM_EVENT_CLOSE && im_lane_takes(lane, e))))
+        bytes -= lane->snapshot.n;
+    if (more && bytes > BYTES_MAX)
+        return answer ? "the lane main of a user's stream holds at most 1 MiB"
+                      : "the lanes beside main of a user's stream hold at most 1 MiB together";
+    if (!lane && !answer && kind != IM_EVENT_FINISH && others >= LANES_MAX)
+        return "a user's stream has at most 32 lanes beside main";
+    return NULL;
+}
+
+/* Whether the actor may stop what somebody else writes in this channel.  1, 0, or an error. */
+static int user_may_stop(struct im_slot *is, const struct im_event *e)
+{
+    struct im_channel *ch;
+
+    if (e->channel_type == WKIM_CHANNEL_PERSON)
+        return 1;
+    const int rc = im_channel_get(is, e->channel_type, e->stored_id, &ch);
+    if (rc != WKIM_OK)
+        return rc;
+    return im_roles_apply(ch->type, &ch->row) &&
+           im_roles_find(im_roles_of(ch), e->actor).role >= WKIM_ROLE_ADMIN;
+}
+
+int im_event_authorize(struct im_slot *is, const struct im_stream *st, struct im_event *e,
+                       enum im_event_kind kind)
 {
     const wkim_slice author = wk_buf_slice(&st->from_uid);
     const struct im_lane *lane = im_stream_lane(st, e->key);
     const bool own = wk_slice_eq(author, e->actor);
-    const bool stops = e->channel_type == WKIM_CHANNEL_PERSON && kind == IM_EVENT_CANCEL &&
-                       wk_slice_eq(e->key, WK_LIT("main")) && !e->payload.n && !e->visibility.n;
+    const bool bare_cancel = kind == IM_EVENT_CANCEL && !e->payload.n && !e->visibility.n;
 
     if (!st->anchored)
         return WKIM_ENOTFOUND;
+    const int stops = !own && bare_cancel ? user_may_stop(is, e) : 0;
+    if (stops < 0)
+        return stops;
     if (!stops &&
         (!own || (lane && lane->from_uid.n && !wk_slice_eq(wk_buf_slice(&lane->from_uid), author))))
         return WKIM_EDENIED;
@@ -35,7 +74,10 @@ int im_event_authorize(const struct im_stream *st, struct im_event *e, enum im_e
     /* Readers find the message by these, so they are as in the author's own events. */
     e->from_uid = author;
     e->message_id = st->message_id;
-    if (!own)
+    if (!own && e->channel_type == WKIM_CHANNEL_PERSON)
         e->channel_id = e->actor;
-    return stops || user_fits(st, e, kind) ? WKIM_OK : WKIM_ETOOBIG;
+    e->seals = stops;
+    if (stops)
+        e->key = WK_LIT("main");
+    return WKIM_OK;
 }

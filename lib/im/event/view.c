@@ -20,6 +20,12 @@ static void view_nonzero(struct wk_buf *out, const char *name, uint64_t v)
         view_number(out, name, v);
 }
 
+static void view_state(struct wk_buf *out, const char *name, const char *state)
+{
+    if (state)
+        view_member(out, name, wk_str(state));
+}
+
 void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status)
 {
     view_member(out, "{\"client_msg_no\":", e->client_msg_no);
@@ -27,6 +33,7 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
     view_member(out, ",\"event_id\":", e->event_id);
     view_number(out, ",\"msg_event_seq\":", seq);
     view_member(out, ",\"stream_status\":", wk_str(im_lane_status_name(status)));
+    view_state(out, ",\"stream_state\":", e->state);
     view_member(out, ",\"channel_id\":", e->channel_id);
     view_number(out, ",\"channel_type\":", e->channel_type);
     view_member(out, ",\"from_uid\":", e->from_uid);
@@ -51,6 +58,7 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
     view_member(out, ",\"event_key\":", e->key);
     view_number(out, ",\"msg_event_seq\":", seq);
     view_member(out, ",\"stream_status\":", wk_str(im_lane_status_name(status)));
+    view_state(out, ",\"stream_state\":", e->state);
     if (e->bits & IM_EVENT_OFFSET)
         view_number(out, ",\"text_offset\":", e->text_offset);
     if (e->visibility.n)
@@ -132,7 +140,7 @@ static bool view_hidden(const struct im_lane *l, wkim_slice reader)
 }
 
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
-                     wkim_slice reader, bool basic)
+                     wkim_slice reader, bool basic, const char *state)
 {
     const struct im_lane *main = im_stream_lane(st, WK_LIT("main"));
     uint64_t count = 0, open = 0, seq = 0;
@@ -155,6 +163,7 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
     }
     wk_buf_printf(out, "\"event_meta\":{\"has_events\":true,\"completed\":%s",
                   completed ? "true" : "false");
+    view_state(out, ",\"state\":", state);
     view_nonzero(out, ",\"event_version\":", seq);
     view_nonzero(out, ",\"last_msg_event_seq\":", seq);
     view_nonzero(out, ",\"event_count\":", count);
@@ -200,7 +209,7 @@ static void view_one_event(struct wk_buf *out, const struct im_lane *l)
 }
 
 void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
-                  size_t room)
+                  size_t room, const char *state)
 {
     uint64_t next = q->after;
     uint32_t n = 0;
@@ -229,5 +238,6 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
     view_number(out, ",\"from_msg_event_seq\":", q->after);
     view_number(out, ",\"more\":", more);
     view_number(out, ",\"next_msg_event_seq\":", next);
+    view_state(out, ",\"stream_state\":", state);
     wk_buf_lit(out, "}");
 }

@@ -135,6 +135,7 @@ static void machine_work_start(struct im_slot *is)
 {
     im_keep_lead(is);
     im_feed_lead(is);
+    im_events_lead(is);
     if (is->im->opt.on_lead)
         is->im->opt.on_lead(is->im->opt.user, wk_slot_id(is->slot));
     if (wk_slot_id(is->slot) == 0)

@@ -2,6 +2,7 @@
 #include "im/charge.h"
 #include "im/actor.h"
 #include "im/level.h"
+#include "quota/factors.h"
 
 #define USERS_MAX 262144u /* with a bucket that is not full, per budget and class: 4 MiB */
 #define SECOND_US UINT64_C(1000000)
@@ -74,11 +75,14 @@ static bool charge_is_waived(struct im *im, const struct wk_shard *s, wkim_slice
 }
 
 void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
-                    const struct im_charge *charge, void (*done)(struct wk_call *c))
+                    const struct im_charge *usual, void (*done)(struct wk_call *c))
 {
+    struct im_charge own = *usual;
+    const struct im_charge *charge = &own;
     const uint32_t level = charge->budget < WK_BUDGET_GROUP_ADDS ? WK_LEVEL_4 : WK_LEVEL_5;
     struct wk_buf in = WK_BUF_INIT;
 
+    own.limit = wk_factors_apply(im->opt.factors, own.uid, own.limit);
     wk_call_init(c, IM_CHARGE, NULL, done);
     if (charge_is_waived(im, s, charge->uid)) {
         done(c);

@@ -13,6 +13,7 @@
 #include "im/deliver/live.h"
 #include "im/deliver/pace.h"
 #include "im/level.h"
+#include "im/stream_requests.h"
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
@@ -290,13 +291,38 @@ static bool message_is_pushed(const struct im *im, const struct wk_record *r)
            im_level(im) >= WK_LEVEL_3;
 }
 
-static void message_mark(const struct im_slot *is, uint8_t *request, const struct im_send_head *h,
+/* A stream's timeout runs from its message, so its row goes into the log just ahead; it times out
+ * too if the message is not stored after all.  True: the row has taken over the notification. */
+static bool message_open_stream(struct im_slot *is, const struct wk_record *r, bool push)
+{
+    const struct im_options *o = &is->im->opt;
+    struct wk_buf in = WK_BUF_INIT;
+
+    if (!(r->setting & WKIM_SETTING_STREAM) || !r->client_msg_no.n || !o->event_quiet_ms ||
+        im_level(is->im) < WK_LEVEL_6)
+        return false;
+    const struct im_stream_open row = { .key = { r->channel_type, r->channel_id },
+                                        .message_id = (uint64_t)r->message_id,
+                                        .written_ms = im_wall_ms(is->im),
+                                        .push = push && o->stream_life,
+                                        .client_msg_no = r->client_msg_no };
+    im_stream_open_encode(&in, &row);
+    const bool opened = !in.oom;
+    if (opened)
+        im_propose_ahead(is, IM_STREAM_OPEN, wk_buf_slice(&in));
+    wk_buf_fini(&in);
+    return opened && row.push;
+}
+
+static void message_mark(struct im_slot *is, uint8_t *request, const struct im_send_head *h,
                          const struct wk_record *r, const struct im_known *known, bool live)
 {
     request[0] = message_leader_bits(is, h->bits, r, known);
     if (live)
         request[0] &= (uint8_t)~IM_SEND_OFFLINE;
-    if (message_is_pushed(is->im, r) != h->push)
+    const bool push = message_is_pushed(is->im, r);
+    const bool deferred = message_open_stream(is, r, push);
+    if ((push && !deferred) != h->push)
         request[1] ^= IM_SEND_PUSH;
 }
 

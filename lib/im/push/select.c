@@ -5,6 +5,7 @@
 #include "cluster/scatter.h"
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
+#include "im/event/event.h"
 #include "im/level.h"
 #include "im/message/audience.h"
 #include "im/profile.h"
@@ -235,6 +236,42 @@ static int select_find_candidates(struct selection *s, const struct im_members *
     return rc == WKIM_OK ? select_add_candidates(s, stored) : rc;
 }
 
+/* Makes the answer the payload's `content`, where every sender of notifications looks for text. */
+static int select_set_content(struct selection *s, wkim_slice text)
+{
+    struct wk_buf bytes = WK_BUF_INIT, record = WK_BUF_INIT;
+    json_t *given = wk_json_load(s->message.payload, 0, NULL);
+    json_t *payload = json_is_object(given) ? json_incref(given) : json_object();
+    struct wk_record shown = s->message;
+
+    if (json_object_set_new(payload, "type", json_integer(1)) == 0 &&
+        json_object_set_new(payload, "content", json_stringn((const char *)text.p, text.n)) == 0) {
+        wk_json_dump(&bytes, payload, 0);
+        shown.payload = wk_buf_slice(&bytes);
+    }
+    wk_record_encode(&record, &shown);
+    record.oom |= bytes.oom;
+    json_decref(given);
+    json_decref(payload);
+    wk_buf_fini(&bytes);
+    wk_buf_fini(&s->record);
+    s->record = record;
+    return record.oom ? WKIM_ENOMEM : wk_record_decode(&s->message, wk_buf_slice(&s->record));
+}
+
+static int select_show_answer(struct selection *s)
+{
+    struct wk_buf text = WK_BUF_INIT;
+
+    if (!(s->message.setting & WKIM_SETTING_STREAM) || !s->is->im->opt.stream_life)
+        return WKIM_OK;
+    int rc = im_events_preview(s->is, &s->message, &text);
+    if (rc == WKIM_OK && text.n)
+        rc = select_set_content(s, wk_buf_slice(&text));
+    wk_buf_fini(&text);
+    return rc;
+}
+
 static void select_read_candidates(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
@@ -244,7 +281,9 @@ static void select_read_candidates(struct im_slot *is, struct wk_call *c)
 
     if (rc == WKIM_OK)
         rc = wk_message_get(s->store, c->slot, &r->key, r->seq, &s->record);
-    c->code = im_push_optional(rc == WKIM_OK ? select_find_candidates(s, NULL) : rc);
+    if (rc == WKIM_OK)
+        rc = select_find_candidates(s, NULL);
+    c->code = im_push_optional(rc == WKIM_OK ? select_show_answer(s) : rc);
 }
 
 /* False: it takes a reader.  select_keep drops the members who joined after the message. */
@@ -252,8 +291,10 @@ static bool select_from_memory(struct selection *s)
 {
     const struct im_channel *ch = im_channel_peek(s->is, &s->request.key);
     const struct im_members *members;
+    struct wk_record copy;
 
-    if (!ch || !s->row.record.n ||
+    if (!ch || wk_record_decode(&copy, s->row.record) != WKIM_OK ||
+        copy.setting & WKIM_SETTING_STREAM ||
         !im_messages_are_unchanged(s->is->im, s->call->slot, s->row.id) ||
         im_audience_subscribers(s->audience, &members) != WKIM_OK)
         return false;

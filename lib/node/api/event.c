@@ -64,6 +64,24 @@ static int event_lower(struct wk_arena *arena, wkim_slice *s)
     return WKIM_OK;
 }
 
+/* Reads e->payload into *p, and mends what would cost the readers their text. */
+static int event_read_payload(struct wk_event_payload *p, wkim_event *e, enum im_event_kind kind,
+                              struct wk_arena *arena)
+{
+    int rc = wk_event_payload_read(p, e->payload, arena);
+
+    if (rc == WKIM_OK && kind == IM_EVENT_DELTA && p->bad_delta)
+        return wk_refuse(WKIM_EINVAL, "payload: the delta of kind text must be a string or null");
+    if (rc == WKIM_OK && kind == IM_EVENT_DELTA)
+        rc = wk_event_payload_mend_delta(p, &e->payload, arena);
+    if (rc == WKIM_OK && kind >= IM_EVENT_CLOSE)
+        rc = wk_event_payload_mend_end(p, &e->payload, arena);
+    if (rc != WKIM_OK)
+        wk_refuse(rc, "payload: %s",
+                  rc == WKIM_EPROTO ? "it is no JSON, or has broken Unicode" : wkim_strerror(rc));
+    return rc;
+}
+
 static void event_encode(struct wk_buf *in, const wkim_event *e, wkim_slice type,
                          const struct wk_event_payload *p, wkim_slice stored_id, uint64_t now_ms,
                          wkim_slice actor, int64_t text_offset)
@@ -116,7 +134,7 @@ static bool event_put_peer(struct wk_buf *in, uint16_t op, uint8_t type, wkim_sl
 
 static void event_fill_put(struct wk_api_call *a, struct wkim_reply *r)
 {
-    (void)a;
+    wk_event_fill_cause(a, r);
     if (r->code == WKIM_ECONFLICT)
         snprintf(r->text, sizeof(r->text),
                  "another message with this client_msg_no has events: both can from level 3 on");
@@ -146,12 +164,11 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
     wk_arena_init(&arena, 0);
     wkim_slice type = event_trimmed(e->event_type);
     wkim_slice from = actor.n ? actor : event_trimmed(e->from_uid);
-    rc = wk_event_payload_read(&p, e->payload, &arena);
-    if (rc == WKIM_OK)
-        rc = event_lower(&arena, &type);
-    if (rc != WKIM_OK)
-        wk_refuse(rc, "payload: %s", rc == WKIM_EPROTO ? "it is no JSON" : wkim_strerror(rc));
-    else if (text_offset >= 0 && (!p.text || im_event_kind_of(type) != IM_EVENT_DELTA))
+    wkim_event mended = *e;
+    rc = event_lower(&arena, &type) == WKIM_OK
+             ? event_read_payload(&p, &mended, im_event_kind_of(type), &arena)
+             : wk_refuse(WKIM_ENOMEM, "out of memory");
+    if (rc == WKIM_OK && text_offset >= 0 && (!p.text || im_event_kind_of(type) != IM_EVENT_DELTA))
         rc = wk_refuse(WKIM_EINVAL, "text_offset is only for a stream.delta of kind text");
     if (rc != WKIM_OK) {
         wk_arena_fini(&arena);
@@ -168,7 +185,7 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
         rc = wk_api_check_uid("channel_id", e->channel_id);
     }
     if (rc == WKIM_OK)
-        event_encode(&in, e, type, &p, wk_buf_slice(&sid), wk_clock_wall_ms(n->clock), actor,
+        event_encode(&in, &mended, type, &p, wk_buf_slice(&sid), wk_clock_wall_ms(n->clock), actor,
                      text_offset);
     wk_buf_fini(&sid);
     wk_arena_fini(&arena);

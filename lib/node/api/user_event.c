@@ -10,6 +10,14 @@
 
 #define NAME_BYTES_MAX 255
 
+void wk_event_fill_cause(const struct wk_api_call *a, struct wkim_reply *r)
+{
+    const wkim_slice cause = wk_buf_slice(&a->call.out);
+
+    if ((r->code == WKIM_ETOOBIG || r->code == WKIM_EINVAL) && cause.n)
+        (void)snprintf(r->text, sizeof(r->text), "%.*s", (int)cause.n, (const char *)cause.p);
+}
+
 static void user_event_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     const char *text = a->refusal;
@@ -23,11 +31,18 @@ static void user_event_fill(struct wk_api_call *a, struct wkim_reply *r)
         r->refusal = "snapshot_required";
     } else if (r->code == WKIM_EUNSUPPORTED) {
         text = "the message was not sent as a stream";
-    } else if (r->code == WKIM_ETOOBIG) {
-        text = "a user's stream has at most 256 KiB, 32 lanes and streamCache.maxChunksPerStream";
     }
+    wk_event_fill_cause(a, r);
     if (text)
         (void)snprintf(r->text, sizeof(r->text), "%s", text);
+}
+
+/* Whether moderation has nothing to see.  Writers post an empty delta to show that they are alive;
+ * it leaves room for blanks, but not for another member. */
+static bool user_event_is_empty(const struct im_event *e)
+{
+    return !e->payload.n || (e->bits & IM_EVENT_TEXT && !e->delta.n &&
+                             e->payload.n <= strlen("{\"kind\": \"text\", \"delta\": \"\"}"));
 }
 
 /* Makes the call that of the event, and sends it unless that returns an error. */
@@ -43,7 +58,7 @@ static int user_event_put(struct wk_api_call *a)
     a->fill = user_event_fill;
     if (!a->call.in || im_event_decode(&e, wk_blob_slice(a->call.in)) != WKIM_OK)
         return WKIM_ENOMEM;
-    if (!e.payload.n || !wk_stages_enabled(a->node)) {
+    if (user_event_is_empty(&e) || !wk_stages_enabled(a->node)) {
         wk_call_send(a->node->cluster, &a->call);
         return WKIM_OK;
     }
@@ -81,7 +96,7 @@ int wk_user_event_send(wkim_node *n, wkim_slice request, wkim_queue *q, uint64_t
         return wk_refuse(WKIM_EINVAL, "event_id, _key, _type and visibility exceed 255 bytes");
     /* Who may no longer write can still end a stream. */
     const bool ends = im_event_kind_of(e.type) >= IM_EVENT_CLOSE && !e.payload.n && !e.visibility.n;
-    int rc = wk_api_check_bytes("payload", e.payload.n, n->set.payload_max);
+    int rc = wk_api_check_bytes("payload (limits.maxPayload)", e.payload.n, n->set.payload_max);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, e.channel_type, e.channel_id, e.actor);
     if (rc == WKIM_OK)

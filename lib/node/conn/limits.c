@@ -1,5 +1,6 @@
 /* Applies the quotas (lib/quota) and the limits.* keys to connections, logins and SENDs. */
 #include "node/conn/conn.h"
+#include "node/charged.h"
 #include "node/send_rules.h"
 
 /* Connections of one address; shared by all shards. */
@@ -261,7 +262,7 @@ void wk_limit_frame(struct wk_conn *c, size_t bytes)
 enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_slice payload,
                               enum im_refusal why)
 {
-    const uint64_t rate = c->node->set.send_rate;
+    const uint64_t rate = wk_node_limit_of(c->node, c->im.uid, c->node->set.send_rate);
 
     if (why == IM_PERMITTED && rate && !wk_bucket_take(&c->send_rate, c->last_in_us, rate)) {
         wk_limit_reached(c, WK_LIMIT_SEND);

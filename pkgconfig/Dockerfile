@@ -1,26 +1,45 @@
 # docker build -f pkgconfig/Dockerfile -t wkim .
-# docs/deployment.md describes the mounts and settings.
+# docs/deployment.md describes the build arguments, mounts and settings.
+# This file must also work with Docker's classic builder, so it uses no syntax that needs BuildKit.
 ARG BASE=debian:12-slim
 
-FROM $BASE AS build
-RUN apt-get update && apt-get install -y --no-install-recommends make libzookeeper-mt-dev
-COPY . /src
-RUN make -C /src deb
+FROM $BASE AS base
+# Replaces http://deb.debian.org. The address may end in /debian, as mirrors usually publish it.
+ARG APT_MIRROR=
+RUN mirror=${APT_MIRROR%/} && if [ -n "$mirror" ]; then \
+        find /etc/apt/sources.list* -type f \
+            -exec sed -i -E "s|https?://deb.debian.org|${mirror%/debian}|" {} +; \
+    fi
 
-FROM $BASE
-# Fixed ids, so that a volume fits every version of the image.
-# The packaged wk.yaml is emptied, so that any file with content is the operator's.
+FROM base AS build
+RUN apt-get update --error-on=any && apt-get install -y --no-install-recommends make libzookeeper-mt-dev
+COPY . /src
+# A checkout that is older than its .gitattributes can still have CRLF.
+RUN grep -rIlZ "$(printf '\r')$" /src | xargs -0r sed -i 's/\r$//'
+ARG NPM_REGISTRY=
+RUN env ${NPM_REGISTRY:+npm_config_registry=$NPM_REGISTRY} make -C /src deb
+
+FROM base
+# The ids are fixed, so that a volume fits every version of the image.
 # The server must be able to pass through root's home, where WuKongIM deployments mount their volume.
-RUN --mount=from=build,source=/src/build/deb,target=/packages \
-    groupadd --gid 10001 wkim && \
+# wkim-from-v3 needs Python, and wkim-backup --restic needs restic.
+RUN groupadd --gid 10001 wkim && \
     useradd --uid 10001 --gid wkim --home-dir /var/lib/wkim --shell /usr/sbin/nologin wkim && \
-    apt-get update && \
-    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 /packages/wkim-server_*.deb && \
-    rm -rf /var/lib/apt/lists/* && \
+    chmod 711 /root && \
+    apt-get update --error-on=any && \
+    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 python3 restic && \
+    rm -rf /var/lib/apt/lists/*
+COPY --from=build /src/build/deb/wkim-server_*.deb /tmp/
+COPY --from=build /src/pkgconfig/entrypoint.sh /usr/local/bin/wkim-server
+# The packaged wk.yaml is emptied, so that any file with content is the operator's.
+# The entry point precedes each program in PATH, so that `docker exec NAME wkim-backup` uses it too.
+RUN apt-get update --error-on=any && \
+    apt-get install -y --no-install-recommends /tmp/wkim-server_*.deb && \
+    rm -rf /var/lib/apt/lists/* /tmp/*.deb && \
     truncate -s 0 /etc/wkim/wk.yaml && \
-    chmod 711 /root
-# It precedes the real program in PATH, so that `docker exec NAME wkim-server status` uses it too.
-COPY --chmod=755 pkgconfig/entrypoint.sh /usr/local/bin/wkim-server
+    chmod 755 /usr/local/bin/wkim-server && \
+    ln -s wkim-server /usr/local/bin/wkim-backup && \
+    ln -s wkim-server /usr/local/bin/wkim-from-v3
 ENV HOME=/var/lib/wkim
 WORKDIR /home
 VOLUME /var/lib/wkim

@@ -1,28 +1,57 @@
 #!/bin/bash
-# Entry point of the image. Finds the mounted data and configuration, gives the data to the user wkim,
-# and runs the server as that user. Takes the arguments of wkim-server.
+# Entry point of the image, installed as wkim-server, wkim-backup and wkim-from-v3. Containers mount their
+# data and configuration in several places, and start as root. This script finds those mounts, gives the
+# data to the server's user, and runs the real program as that user. A command that is run beside the
+# server gets the server's configuration and user. The script warns if a result is not in a volume.
 set -eu
 
 server=/usr/bin/wkim-server
 own=/var/lib/wkim/wukongim
 compatible=/root/wukongim
 
-warn() { echo "wkim-server: $*" >&2; }
+warn() { echo "$program: $*" >&2; }
 fail() { warn "$*"; exit 78; }
 in_volume() { [ "$(findmnt --first-only --noheadings --output TARGET --target "$1")" != / ]; }
 setting() { sed -n "s/  # default\$//; s/^$1: //p" <<<"$settings"; }
 
-# Collects the arguments that can change the server's directories.
+# Finds the command, and the arguments that say which directories it uses.
 read_arguments() {
-    config='' overrides=()
+    local flag value
+    config='' overrides=() words=() out='' data_option='' online='' dry_run=''
     while [ $# -gt 0 ]; do
+        flag=${1%%=*} value=${1#*=}
         case ${1,,} in
-            -c | --config) config=${2:-} ;;
-            --config=*) config=${1#*=} ;;
-            --set | --join) overrides+=("$1" "${2:-}") ;;
-            --set=* | --join=*) overrides+=("$1") ;;
+            --) break ;;
+            -c | --config | --set | --join | --mode | --out | --data | --from-v2 | --since | --skip-seq | --timeout)
+                value=${2:-}
+                [ $# = 1 ] || shift ;;
+            -?*) ;;
+            *) flag='' && words+=("$1") ;;
+        esac
+        case ${flag,,} in
+            -c | --config) config=$value ;;
+            --set | --join | --mode) overrides+=("$flag" "$value") ;;
+            --out) out=$value ;;
+            --data) data_option=$value ;;
+            --online) online=1 ;;
+            --dry-run) dry_run=1 ;;
         esac
         shift
+    done
+}
+
+# Under `docker exec`, reads the arguments and the user of the server that the container was started for.
+read_running_server() {
+    local arguments i
+    server_config='' server_overrides=() user=wkim group=wkim
+    [ $$ != 1 ] && [ $PPID != 1 ] && [ -r /proc/1/cmdline ] || return 0
+    mapfile -d '' arguments </proc/1/cmdline
+    for i in "${!arguments[@]}"; do # with `docker run --init`, the server's name is not the first
+        [ "${arguments[i]##*/}" = wkim-server ] || continue
+        read_arguments "${arguments[@]:i+1}"
+        server_config=$config server_overrides=("${overrides[@]}")
+        [ "$(stat -c %u /proc/1)" = 0 ] || user=$(stat -c %u /proc/1) group=$(stat -c %g /proc/1)
+        break
     done
 }
 
@@ -32,7 +61,7 @@ find_config() {
         if [ -d "$file" ]; then
             fail "$file is a directory: check that the mounted file exists on the host"
         elif [ -d "${file%/*}" ] && [ ! -x "${file%/*}" ] && in_volume "${file%/*}"; then
-            fail "user $(id -u) cannot read ${file%/*}: change its owner"
+            fail "user $(id -u) cannot read ${file%/*}: change its owner, or start the container with its --user"
         elif [ ! -s "$file" ] || [ "$file" -ef "$config" ]; then
             continue
         elif [ -z "$config" ]; then
@@ -45,52 +74,113 @@ find_config() {
     done
 }
 
+# Sets the options that select the server's configuration, and the directories that it names.
+read_settings() {
+    if [ "$command" != init ] && { [ -z "$config" ] || [ "$config" -ef "$server_config" ]; }; then
+        config=$server_config options=("${server_overrides[@]}")
+    fi
+    find_config
+    [ -z "$config" ] || options+=(--config "$config")
+
+    # The default rootDir is $HOME/wukongim, so a configured rootDir still wins.
+    if [ -d $compatible/data ] || { [ -d $compatible ] && in_volume $compatible; }; then
+        export HOME=${compatible%/*}
+    fi
+
+    # The server itself reports an invalid configuration.
+    settings=$($server check-config -v -i "${options[@]}" "${overrides[@]}" 2>/dev/null) || true
+    root=$(setting rootDir) data=$(setting dataDir) logs=$(setting logger.dir)
+    [[ $logs = /* ]] || logs=$root/$logs
+
+    if grep -qx "rootDir: $compatible  # default" <<<"$settings" && [ -d $own/data ] && [ ! $own/data -ef "$data" ]; then
+        fail "$compatible is mounted, but $own has data: choose one with WK_ROOTDIR"
+    fi
+}
+
 # Only volumes and empty directories change their owner, never the files of the image.
 own_directory() {
     mkdir -p -- "$1" || return
     if in_volume "$1" || [ -z "$(ls -A -- "$1")" ]; then
         # A configuration file that the server can read stays editable by its owner on the host.
-        find "$(realpath -- "$1")" -xdev ! -user wkim -writable ! \( -name wk.yaml -perm -o=r \) \
-            -execdir chown --no-dereference wkim:wkim {} +
+        find "$(realpath -- "$1")" -xdev ! -user "$user" -writable ! \( -name wk.yaml -perm -o=r \) \
+            -execdir chown --no-dereference "$user:$group" {} +
     fi
 }
 
-read_arguments "$@"
-find_config
-options=()
-[ -z "$config" ] || options=(--config "$config")
-
-# The default rootDir is $HOME/wukongim, so a configured rootDir still wins.
-if [ -d $compatible/data ] || { [ -d $compatible ] && in_volume $compatible; }; then
-    export HOME=${compatible%/*}
-fi
-
-# The server itself reports an invalid configuration.
-settings=$($server check-config -v -i "${options[@]}" "${overrides[@]}" 2>/dev/null) || true
-root=$(setting rootDir) data=$(setting dataDir) logs=$(setting logger.dir)
-[[ $logs = /* ]] || logs=$root/$logs
-
-if grep -qx "rootDir: $compatible  # default" <<<"$settings" && [ -d $own/data ] && [ ! $own/data -ef "$data" ]; then
-    fail "$compatible is mounted, but $own has data: choose one with WK_ROOTDIR"
-fi
-
-as_wkim=()
-if [ "$(id -u)" = 0 ]; then
-    as_wkim=(setpriv --reuid wkim --regid wkim --init-groups --no-new-privs)
-    "${as_wkim[@]}" true || fail "cannot switch to the user wkim: start the container with --user 10001:10001"
+own_directories() {
+    local directory
     for directory in /var/lib/wkim $compatible; do
         if [ -w "$directory" ]; then
-            chown wkim:wkim "$directory" || warn "cannot give $directory to user 10001"
+            chown "$user:$group" "$directory" || warn "cannot give $directory to user $user"
         fi
     done
     if [ -n "$root" ]; then
         for directory in "$root" "$data" "$logs" "$(setting backup.dir)"; do
-            own_directory "$directory" || warn "cannot give $directory to user 10001"
+            own_directory "$directory" || warn "cannot give $directory to user $user"
         done
     fi
-fi
-if [ -d "$data" ] && ! in_volume "$data"; then
-    warn "$(realpath -- "$data") is not in a volume: its data is lost when the container is removed"
-fi
+}
 
-exec "${as_wkim[@]}" $server "${options[@]}" "$@"
+choose_user() {
+    local keep_access=(--securebits +no_setuid_fixup --inh-caps +dac_override --ambient-caps +dac_override)
+    as_user=(setpriv --reuid "$user" --regid "$group" --clear-groups --no-new-privs)
+    "${as_user[@]}" true 2>/dev/null ||
+        fail "cannot switch to the user $user, as under --cap-drop ALL: start the container with --user 10001:10001"
+    # These commands use old data, backups and bundles in mounts that belong to root or to a user of the
+    # host. They keep root's access to files, so that those mounts need not change their owner.
+    case $command in
+        import | export | restore | check-backup | wkim-backup | wkim-from-v3)
+            if "${as_user[@]}" "${keep_access[@]}" true 2>/dev/null; then
+                as_user+=("${keep_access[@]}")
+            fi ;;
+    esac
+}
+
+# Prints where the command leaves its result, if it has one.
+result_path() {
+    [ -z "$dry_run" ] || return 0
+    case $command in
+        server | import) echo "$data" ;;
+        restore) [ -n "$online" ] || echo "${data_option:-$data}" ;;
+        export | wkim-from-v3) echo "$out" ;;
+        backup) [ "${words[1]:-}" = - ] || setting backup.dir ;;
+        wkim-backup) echo "${words[0]:-}" ;;
+    esac
+}
+
+warn_if_not_kept() {
+    local path existing place
+    path=$(realpath -m -- "$1") existing=$path
+    while [ ! -e "$existing" ]; do existing=$(dirname -- "$existing"); done
+    case $(findmnt --first-only --noheadings --raw --output TARGET,FSTYPE,FSROOT --target "$existing") in
+        '/ '* | *' tmpfs /' | *kubernetes.io~empty-dir*) place='not in a volume' ;;
+        */volumes/$(printf '[0-9a-f]%.0s' {1..64})/_data) place='in an anonymous volume' ;;
+        *) return 0 ;;
+    esac
+    warn "$path is $place: its data is lost when the container is removed"
+    export WKIM_NOT_KEPT=$path
+}
+
+program=${0##*/}
+case ${1:-} in
+    wkim-server | wkim-backup | wkim-from-v3 | wkim-compare | wkload) program=$1 && shift ;;
+esac
+read_running_server
+read_arguments "$@"
+command=$program
+[ "$program" != wkim-server ] || command=${words[0]:-server}
+
+as_user=() options=() settings='' root='' data=''
+[ "$(id -u)" != 0 ] || choose_user
+[[ $program != wkim-server && $program != wkim-backup ]] || read_settings
+[ "$(id -u)" != 0 ] || own_directories
+result=$(result_path)
+[ -z "$result" ] || warn_if_not_kept "$result"
+
+# Our options come before the caller's, which therefore win. wkim-backup takes them after DIR KEEP or --restic.
+before=0
+if [ "$program" = wkim-backup ]; then
+    if [ "${1:-}" = --restic ]; then before=1; else before=2; fi
+    [ $# -ge $before ] || options=()
+fi
+exec "${as_user[@]}" "/usr/bin/$program" "${@:1:before}" "${options[@]}" "${@:before+1}"

@@ -9,9 +9,15 @@ x-environment: &environment
   WK_EXTERNAL_WSADDR: ws://${PUBLIC_HOST:-127.0.0.1}:15200
   WK_TRACE_PROMETHEUSAPIURL: http://prometheus:9090
 
+# Docker keeps a container's output without limit by default.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 20m, max-file: "5"}
+
 x-node: &node
   image: ${WKIM_IMAGE:-localhost/wkim}
   restart: unless-stopped
+  logging: *logging
   stop_grace_period: 1m
   healthcheck:
     test: wget -q -Y off -O /dev/null http://localhost:5001/health
@@ -56,7 +62,13 @@ services:
   nginx:
     image: nginx:stable
     restart: unless-stopped
+    logging: *logging
     depends_on: [node1, node2, node3]
+    # A stopped container has no name in Docker's DNS, and nginx does not start with an unknown name.
+    extra_hosts:
+      - node1:${SUBNET:-172.29.51}.11
+      - node2:${SUBNET:-172.29.51}.12
+      - node3:${SUBNET:-172.29.51}.13
     volumes: ["./nginx.conf:/etc/nginx/nginx.conf:ro"]
     ports:
       - 127.0.0.1:15001:15001
@@ -69,6 +81,7 @@ services:
   prometheus:
     image: prom/prometheus:v3.5.0
     restart: unless-stopped
+    logging: *logging
     volumes:
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ../../server/alerts.yml:/etc/prometheus/alerts.yml:ro
@@ -76,7 +89,7 @@ services:
     ports: ["127.0.0.1:9090:9090"]
     networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.3"}}
 
-# The addresses are fixed because nginx resolves the nodes' names only when it starts.
+# The addresses are fixed because the proxy resolves the nodes' names only when it starts.
 networks:
   default:
     ipam:

@@ -67,16 +67,26 @@ def can_log_in(address, uid, token):
         return json.loads(connection.recv(4096)).get("result", {}).get("reasonCode") == 1
 
 
+def isolated(setup, command, env, namespaces=()):
+    """The command line that runs `setup` in new namespaces, then `command` as their process 1."""
+    lines = [*setup, ["exec", "env", "-i", *(f"{key}={value}" for key, value in env.items()), *command]]
+    script = "\n".join(shlex.join(map(str, line)) for line in lines)
+    return ["unshare", "--mount", "--pid", "--kill-child", *namespaces, "sh", "-ec", script]
+
+
+def beside(pid):
+    """The command prefix that enters the namespaces of a process."""
+    return ["nsenter", "-t", str(pid), "--net", "--mount", "--pid", "--root", "--wd"]
+
+
 class Host:
     """Runs the `setup` commands in new namespaces, then `command` as their process 1."""
 
     def __init__(self, log, setup, command, env, namespaces=()):
         self.log = log
-        lines = [*setup, ["exec", "env", "-i", *(f"{key}={value}" for key, value in env.items()), *command]]
-        script = "\n".join(shlex.join(map(str, line)) for line in lines)
         with log.open("w") as output:
             self.process = subprocess.Popen(
-                ["unshare", "--mount", "--pid", "--kill-child", *namespaces, "sh", "-ec", script],
+                isolated(setup, command, env, namespaces),
                 stdin=subprocess.PIPE,
                 stdout=output,
                 stderr=output,
@@ -87,7 +97,7 @@ class Host:
         return Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().strip()
 
     def execute(self, *command, env=None):
-        return run("nsenter", "-t", self.pid, "--net", "--mount", "--pid", "--root", "--wd", *command, env=env)
+        return run(*beside(self.pid), *command, env=env)
 
     def stop(self, how=signal.SIGTERM):
         if self.process.poll() is None and (pid := self.pid):

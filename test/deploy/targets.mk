@@ -8,10 +8,10 @@ kubernetes-tools: etcd-program
 	  micromamba create -y -q -p $(abspath $(KUBERNETES_TOOLS)) -c conda-forge kubernetes-server kubernetes-helm docker-compose; }
 
 .PHONY: deployment chart image image-test
-deployment: server web kubernetes-tools ## examples/cluster with real nginx, Prometheus and Chromium (root)
-	$(call install_deps,$(DEPS_BROWSER) nginx libnginx-mod-stream prometheus wget)
+deployment: server web kubernetes-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Prometheus and Chromium (root; LONG=1, SEED)
+	$(call install_deps,$(DEPS_BROWSER) haproxy nginx libnginx-mod-stream prometheus wget)
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py"
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py"
 
 chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
 	$(call install_deps,wget)
@@ -22,8 +22,10 @@ image: ## build the container image with buildah, for image-test (root)
 	$(call install_deps,$(DEPS_WEB) buildah netavark debootstrap python3 iproute2)
 	@bash test/deploy/build_image.sh
 
-image-test: $(if $(REUSE),,image) ## mounts, user and health check of the image (root; REUSE=1 skips the build)
-	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_image.py"
+image-test: $(if $(REUSE),,image) kubernetes-tools ## the image, and the manual's container procedures (root; REUSE=1 skips the build)
+	$(call install_deps,nginx libnginx-mod-stream)
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_image.py" \
+	  "sh test/network.sh python3 test/deploy/test_procedures.py"
 
 export S3_TOOLS ?= build/s3
 

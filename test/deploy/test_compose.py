@@ -5,10 +5,9 @@ import shutil
 import signal
 import unittest
 
-from hosts import ROOT, HostsTest, can_log_in, eventually, http, run, send, stored
-from kubernetes_api import TOOLS
+from example import EXAMPLE, ExampleTest
+from hosts import ROOT, can_log_in, eventually, http, run, send, stored
 
-EXAMPLE = ROOT / "examples/cluster"
 API = "http://127.0.0.1:15001"
 CLIENTS = ("127.0.0.1", 15100)
 # WuKongIM's published deployment sets these variables and nothing else.
@@ -25,28 +24,11 @@ PUBLISHED = {
 }
 
 
-class Compose(HostsTest):
+class Compose(ExampleTest):
     def up(self, *options, **variables):
-        config = run(TOOLS / "docker-compose", *options, "config", "--format=json", cwd=EXAMPLE, env=variables)
-        self.services = json.loads(config)["services"]
-        self.set_names({name: s["networks"]["default"]["ipv4_address"] for name, s in self.services.items()})
-        self.create_network(self.addresses["nginx"])
-        self.nodes = {name: self.start_node(name) for name in ("node1", "node2", "node3")}
-        self.wait_until_healthy()
-        main = f"daemon off; pid {self.dir}/nginx.pid; load_module /usr/lib/nginx/modules/ngx_stream_module.so;"
-        private = [["mount", "-t", "tmpfs", "none", path] for path in ("/var/log/nginx", "/var/lib/nginx")]
-        self.start_host("nginx", ["nginx", "-g", main, "-c", EXAMPLE / "nginx.conf"], setup=private)
-        eventually(lambda: http(f"{API}/health")[0] == 200, "nginx")
-
-    def start_node(self, name):
-        return self.start_host(name, ["wkim-server"], {"HOME": self.dir / name, **self.services[name]["environment"]})
-
-    def wait_until_healthy(self):
-        def healthy():
-            checks = ((node, self.services[name]["healthcheck"]["test"][1]) for name, node in self.nodes.items())
-            return all(node.execute("sh", "-c", check) == "" for node, check in checks)
-
-        eventually(healthy, "the health checks")
+        self.read_example(*options, **variables)
+        self.start_nodes()
+        self.start_proxy("nginx", self.services["nginx"])
 
     def start_prometheus(self):
         for volume in self.services["prometheus"]["volumes"]:
@@ -82,6 +64,11 @@ class Compose(HostsTest):
             self.assertEqual(set(self.services[name]["environment"]), PUBLISHED)
         self.assertNotIn("proxy_set_header Host", (EXAMPLE / "nginx.conf").read_text())
         self.assertEqual(self.public_ports(), set())
+        # These names hold users' data.
+        volumes = {volume["name"] for volume in self.project["volumes"].values()}
+        self.assertEqual(volumes, {"wkim_node1", "wkim_node2", "wkim_node3", "wkim_prometheus"})
+        for service in self.services.values():
+            self.assertIn("max-size", service["logging"]["options"])
         self.start_prometheus()
         self.verify()
         self.assertTrue(self.prometheus("rules")["groups"])

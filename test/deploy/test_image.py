@@ -1,57 +1,33 @@
 """Runs the image that build_image.sh built. Every container gets a fresh overlay of its files."""
 
-import json
 import os
-import tempfile
+import re
+import shlex
 import unittest
 from pathlib import Path
 
-from hosts import ROOT, HostsTest, eventually, http, run, send, stored
+import engine
+from hosts import ROOT, eventually, http, run, send, stored
+from image import BUILDAH, ImageTest, unpack_version_2
 
-STORE = ROOT / "build/image"
-BUILDAH = ["buildah", "--storage-driver=vfs", f"--root={STORE}/storage", f"--runroot={STORE}/run"]
 API = "http://127.0.0.1:5001"
 PUBLISHED = "/root/wukongim"
 OWN = "/var/lib/wkim"
 PROTECTED = "managerToken: manager\ntokenAuthOn: true\ncustomerService: {visitorsOn: false}\n"
 
 
-class Image(HostsTest):
-    @classmethod
-    def setUpClass(cls):
-        cls.config = json.loads(run(*BUILDAH, "inspect", "--type=image", "localhost/wkim"))["Docker"]["config"]
-        cls.env = dict(entry.split("=", 1) for entry in cls.config["Env"])
-        container = run(*BUILDAH, "from", "--pull-never", "localhost/wkim").strip()
-        cls.addClassCleanup(run, *BUILDAH, "rm", container)
-        cls.files = run(*BUILDAH, "mount", container).strip()
-
-    def volume(self, config=None):
-        path = Path(tempfile.mkdtemp(dir=self.dir))
-        if config:
-            (path / "wk.yaml").write_text(config)
-        return path
-
-    def create(self, mounts, *arguments, user="0:0", read_only=False):
-        layer = self.volume()
-        top = layer / "merged"
-        options = f"lowerdir={self.files},upperdir={layer}/upper,workdir={layer}/scratch"
-        setup = [
-            ["mount", "-t", "tmpfs", "none", layer],
-            ["mkdir", "-m", "755", top, layer / "upper", layer / "scratch"],
-            ["mount", "-t", "overlay", "-o", options, "none", top],
-            ["mount", "-t", "proc", "none", top / "proc"],
-            ["mount", "-t", "tmpfs", "none", top / "tmp"],
-            ["mount", "--rbind", "/dev", top / "dev"],
-        ]
+class Image(ImageTest):
+    def create(self, mounts, *arguments, **options):
         self.set_names({})
-        for target, source in {"/etc/hosts": self.dir / "hosts", **mounts}.items():
-            at = top / target[1:]
-            setup.append(["mkdir", "-p", at] if source.is_dir() else ["install", "-D", "/dev/null", at])
-            setup.append(["mount", "--bind", "-o", "rw" if source.is_dir() else "ro", source, at])
-        if read_only:
-            setup.append(["mount", "-o", "remount,bind,ro", top])
-        enter = ["chroot", f"--userspec={user}", top, "env", "-C", self.config["WorkingDir"]]
-        return self.launch("container", setup, [*enter, *self.config["Entrypoint"], *arguments], self.env)
+        mounts = {"/etc/hosts": self.dir / "hosts", **mounts}
+        command = [*self.config["Entrypoint"], *arguments]
+        return self.launch("container", *engine.container(self.files, self.config, self.volume(), mounts, command, **options), self.env)
+
+    def finish(self, code, *arguments, **options):
+        """Runs a container to its end and returns its output."""
+        container = self.create(*arguments, **options)
+        self.assertEqual(container.process.wait(120), code, container.log.read_text())
+        return container.log.read_text()
 
     def start(self, *arguments, **options):
         container = self.create(*arguments, **options)
@@ -136,6 +112,82 @@ class Image(HostsTest):
         volume = self.volume()
         self.start({OWN: volume}).stop()
         self.assert_refused("WK_ROOTDIR", {OWN: volume, PUBLISHED: self.volume()})
+
+    def test_dropped_capabilities_name_the_remedy(self):
+        volume = self.volume()
+        os.chown(volume, 10001, 10001)
+        self.assertIn("--user 10001:10001", self.finish(78, {OWN: volume}, capabilities=""))
+
+    def test_commands_get_the_configuration_of_the_server(self):
+        backups = self.volume()
+        private = {"/conf": self.volume(PROTECTED)}
+        private["/conf"].chmod(0o755)
+        for mounts, arguments in (
+            ({PUBLISHED: self.volume(PROTECTED)}, []),
+            (private, ["--config", "/conf/wk.yaml"]),
+            ({}, ["--set", "managerToken=manager"]),
+        ):
+            server = self.start({OWN: self.volume(), "/backups": backups, **mounts}, *arguments)
+            server.execute("sh", "-ec", "wkim-server status; wkim-backup /backups 1", env=self.env)
+            (backup,) = backups.glob("auto-*/cluster.backup")
+            self.assertEqual(backup.stat().st_uid, 10001)
+            server.stop()
+
+    def test_restic_stores_a_backup(self):
+        server = self.start({PUBLISHED: self.volume(PROTECTED), "/restic": self.volume()})
+        script = "restic init; wkim-backup --restic -- --tag test; restic dump latest wkim | wkim-server check-backup -"
+        server.execute("sh", "-ec", script, env={**self.env, "RESTIC_REPOSITORY": "/restic", "RESTIC_PASSWORD": "test"})
+
+    def test_stop_says_how_to_stop_a_container(self):
+        mounts = {OWN: self.volume()}
+        server = self.start(mounts)
+        with self.assertRaisesRegex(RuntimeError, "process 1 .*docker stop"):
+            server.execute("wkim-server", "stop", env=self.env)
+        self.assertIn("runs in another container", self.finish(1, mounts, "stop"))
+        self.assertEqual(send(API), 200)
+
+    def test_advice_on_old_data_stays_in_the_volume(self):
+        for target, inside in (PUBLISHED, "data"), (f"{PUBLISHED}/data", ""):
+            mounts = {target: self.volume()}
+            unpack_version_2("single", mounts[target] / inside)
+            advice = re.search("wkim-server (import .*); then", self.finish(78, mounts))[1]
+            self.assertIn("everything is stored", self.finish(0, mounts, *shlex.split(advice)))
+            server = self.start(mounts, *shlex.split(advice)[1:3])
+            self.assertGreater(stored(API), 10)
+            server.stop()
+
+    def test_results_outside_a_volume_are_not_called_stored(self):
+        anonymous = self.dir / "volumes" / ("0a" * 32) / "_data"
+        anonymous.mkdir(parents=True)
+        mounts = {OWN: self.volume(), "/old": self.volume(), "/anonymous": anonymous}
+        unpack_version_2("single", mounts["/old"])
+        server = self.start(mounts)
+        server.execute("wkim-server", "backup", "one", env=self.env)
+        server.stop()
+        for arguments in (
+            "import --from-v2 /old --set rootDir=/root/wukongim-wkim",
+            "import --from-v2 /old --set rootDir=/anonymous",
+            f"restore {OWN}/wukongim/backups/one --data=restored",
+            "export --out /tmp/bundle",
+        ):
+            output = self.finish(0, mounts, *arguments.split())
+            self.assertIn("will be lost with this container", output)
+            self.assertNotRegex(output, "everything is|start it")
+        self.assertIn("everything is in", self.finish(0, mounts, "export", "--out", "/old/bundle"))
+
+    def test_every_program_runs(self):
+        for program in Path(self.files, "usr/bin").glob("wkim-*"):
+            usage = self.finish(64 if program.name == "wkim-backup" else 0, {OWN: self.volume()}, program.name, "--help")
+            self.assertIn("usage", usage)
+
+    def test_classic_builder_and_mirror(self):
+        dockerfile = ROOT / "pkgconfig/Dockerfile"
+        self.assertNotRegex(dockerfile.read_text(), r"(?m)^(RUN|COPY|ADD) (--(?!from=|chown=)|.*<<)")
+        options = "--isolation=chroot --pull-never --ulimit=nofile=4096:4096 --ulimit=nproc=4096:4096 --target=base"
+        arguments = "--build-arg=BASE=localhost/wkim-base", "--build-arg=APT_MIRROR=http://mirror.invalid/debian/"
+        run(*BUILDAH, "build", *options.split(), *arguments, f"--output={self.dir}/base", "-t=mirrored", "-f", dockerfile, self.volume())
+        self.addCleanup(run, *BUILDAH, "rmi", "mirrored")
+        self.assertIn("deb http://mirror.invalid/debian bookworm", (self.dir / "base/etc/apt/sources.list").read_text())
 
 
 if __name__ == "__main__":

@@ -1,0 +1,174 @@
+"""A stand-in for the `docker` command, which runs the manual's procedures on the image that build_image.sh built.
+
+Each container is process 1 of its own namespaces, on a fresh overlay of the image and with Docker's default
+capabilities, so only its volumes outlast it. The real Compose reads the example's files. Options that the manual
+does not use are errors. ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files."""
+
+import argparse
+import json
+import os
+import secrets
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from example import address_of, compose_config, proxy_command
+from hosts import PATH, beside, eventually, isolated, run
+
+CAPABILITIES = "chown dac_override fowner fsetid kill setgid setuid setpcap net_bind_service net_raw sys_chroot mknod"
+
+
+def container(files, config, layer, mounts, command, user="0:0", read_only=False, capabilities=CAPABILITIES):
+    """The setup and command of a Host that runs `command` in the image. `layer` is an empty folder."""
+    top = layer / "merged"
+    options = f"lowerdir={files},upperdir={layer}/upper,workdir={layer}/scratch"
+    setup = [
+        ["mount", "-t", "tmpfs", "none", layer],
+        ["mkdir", "-m", "755", top, layer / "upper", layer / "scratch"],
+        ["mount", "-t", "overlay", "-o", options, "none", top],
+        ["mount", "-t", "proc", "none", top / "proc"],
+        ["mount", "-t", "tmpfs", "none", top / "tmp"],
+        ["mount", "--rbind", "/dev", top / "dev"],
+    ]
+    for target, source in mounts.items():
+        target, _, mode = target.partition(":")
+        at = top / target[1:]
+        setup.append(["mkdir", "-p", at] if source.is_dir() else ["install", "-D", "/dev/null", at])
+        setup.append(["mount", "--bind", "-o", mode or ("rw" if source.is_dir() else "ro"), source, at])
+    if read_only:
+        setup.append(["mount", "-o", "remount,bind,ro", top])
+    limits = limited(capabilities) if user == "0:0" else []
+    return setup, ["chroot", f"--userspec={user}", top, *limits, "env", "-C", config["WorkingDir"], *command]
+
+
+def limited(capabilities=CAPABILITIES):
+    return ["setpriv", "--bounding-set=" + ",+".join(["-all", *capabilities.split()])]
+
+
+class Engine:
+    def __init__(self):
+        self.dir, self.files = Path(os.environ["ENGINE_DIR"]), os.environ["ENGINE_IMAGE"]
+        self.image = json.loads((self.dir / "image.json").read_text())
+
+    def volume(self, name):
+        path = self.dir / "volumes" / name / "_data"
+        path.mkdir(parents=True, exist_ok=True)
+        return path
+
+    def command_line(self, options, command, env=(), volumes=(), network=()):
+        mounts = {"/etc/hosts": self.dir / "hosts"}
+        for entry in *volumes, *options.v:
+            source, target = entry.split(":", 1)
+            mounts[target] = Path(source) if "/" in source else self.volume(source)
+        for target in self.image["Volumes"].keys() - mounts.keys():
+            mounts[target] = self.volume(secrets.token_hex(32))
+        variables = [*self.image["Env"], "WK_CLUSTER_SLOTCOUNT=8", *env, *options.e]
+        command = [*(options.entrypoint or self.image["Entrypoint"]), *command]
+        setup, command = container(self.files, self.image, Path(tempfile.mkdtemp(dir=self.dir)), mounts, command)
+        return [*network, *isolated(setup, command, dict(entry.split("=", 1) for entry in variables))]
+
+    def state(self, name):
+        file = self.dir / f"{name}.json"
+        return json.loads(file.read_text()) if file.exists() else {}
+
+    def pid(self, name):
+        """Process 1 of a container, or None if it does not run."""
+        parent = self.state(name).get("parent")
+        try:
+            return int(Path(f"/proc/{parent}/task/{parent}/children").read_text())
+        except (OSError, ValueError):
+            return None
+
+    def start(self, name, command_line, settings=None):
+        with (self.dir / "logs" / f"{name}.log").open("a") as log:
+            process = subprocess.Popen(command_line, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        state = {"parent": process.pid, "command_line": command_line, "settings": settings}
+        (self.dir / f"{name}.json").write_text(json.dumps(state))
+        eventually(lambda: self.pid(name), f"process 1 of {name}")
+        status = Path(f"/proc/{self.pid(name)}/comm")
+        eventually(lambda: status.read_text().strip() in ("wkim-server", "nginx"), f"the start of {name}")
+
+    def stop(self, *names):
+        for pid in filter(None, map(self.pid, names)):
+            os.kill(pid, signal.SIGTERM)
+        eventually(lambda: not any(map(self.pid, names)), f"the end of {names}")
+
+    def beside(self, name, command):
+        pid = self.pid(name) or sys.exit(f"container {name} is not running")
+        settings = self.state(name)["settings"] or {}
+        return [*beside(pid), *limited(), "env", "-i", *self.image["Env"], *variables_of(settings), *command]
+
+    def network(self, name, service):
+        if not Path("/run/netns", name).exists():
+            run("ip", "netns", "add", name)
+            run(*f"ip link add v{name} master hosts up type veth peer eth0 netns {name}".split())
+            for words in "link set lo up", "link set eth0 up", f"address add {address_of(service)}/24 dev eth0":
+                run("ip", "-n", name, *words.split())
+        return ["nsenter", f"--net=/run/netns/{name}"]
+
+    def service_line(self, project, name, options, command=()):
+        service = project["services"][name]
+        if name == "nginx":
+            return isolated(*proxy_command(service, self.dir / name), {"PATH": PATH})
+        volumes = [f"{project['volumes'][v['source']]['name']}:{v['target']}" for v in service["volumes"]]
+        return self.command_line(options, command, variables_of(service), volumes, self.network(name, service))
+
+    def up(self, project, options):
+        services = project["services"]
+        names = options.words or [name for name in services if name != "prometheus"]
+        changed = [n for n in names if options.force_recreate or self.state(n).get("settings") != services[n]]
+        self.stop(*changed)
+        for name in names:
+            if not self.pid(name):
+                self.start(name, self.service_line(project, name, options), services[name])
+        for name in names if options.wait else ():
+            if check := services[name].get("healthcheck"):
+                command = self.beside(name, ["sh", "-c", check["test"][1]])
+                eventually(lambda command=command: run(*command) == "", f"the health of {name}")
+
+
+def variables_of(service):
+    return [f"{name}={value}" for name, value in service.get("environment", {}).items()]
+
+
+def parse(arguments):
+    parser = argparse.ArgumentParser(prog="docker", allow_abbrev=False)
+    for flag in "-d", "-T", "--rm", "--wait", "--no-deps", "--force-recreate":
+        parser.add_argument(flag, action="store_true")
+    for option in "-e", "-v", "-p", "-t", "--name", "--entrypoint":
+        parser.add_argument(option, action="append", default=[])
+    parser.add_argument("words", nargs=argparse.REMAINDER)
+    return parser.parse_args(arguments)
+
+
+def main(arguments):
+    engine, files = Engine(), []
+    if is_compose := arguments[0] == "compose":
+        arguments = arguments[1:]
+        while arguments[0] == "-f":
+            files, arguments = files + arguments[:2], arguments[2:]
+    verb, options = arguments[0], parse(arguments[1:])
+    words = options.words
+    if verb == "stop":
+        return engine.stop(*words)
+    if verb == "start":
+        return engine.start(words[0], engine.state(words[0])["command_line"])
+    if verb == "up":
+        return engine.up(compose_config(*files), options)
+    if verb == "exec":
+        line = engine.beside(words[0], words[1:])
+    elif verb == "run" and is_compose:
+        assert not engine.pid(words[0]), "the service's fixed address is in use"
+        line = engine.service_line(compose_config(*files), words[0], options, words[1:])
+    else:
+        assert verb == "run" and words[0] == "localhost/wkim", arguments
+        line = engine.command_line(options, words[1:])
+    if options.d:
+        return engine.start(options.name[0], line)
+    os.execvp(line[0], line)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

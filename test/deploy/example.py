@@ -1,0 +1,62 @@
+"""Starts the services of examples/cluster in network namespaces, with the settings that Compose reads from it."""
+
+import json
+import re
+
+from hosts import ROOT, HostsTest, eventually, http, run
+from kubernetes_api import TOOLS
+
+EXAMPLE = ROOT / "examples/cluster"
+NODES = "node1", "node2", "node3"
+
+
+def compose_config(*options, **arguments):
+    return json.loads(run(TOOLS / "docker-compose", *options, "config", "--format=json", **arguments))
+
+
+def address_of(service):
+    return service["networks"]["default"]["ipv4_address"]
+
+
+def proxy_command(service, folder):
+    """The setup and command that run Debian's proxy on the service's file.
+
+    The proxy knows only the service's extra_hosts, because an engine's DNS has no name for a stopped container."""
+    folder.mkdir(exist_ok=True)
+    names = (re.split("[=:]", entry, maxsplit=1) for entry in service["extra_hosts"])
+    (folder / "hosts").write_text("".join(f"{address} {name}\n" for name, address in names))
+    setup = [["mount", "--bind", folder / "hosts", "/etc/hosts"]]
+    (config,) = (volume["source"] for volume in service["volumes"])
+    if service["image"].startswith("haproxy"):
+        return setup, ["haproxy", "-W", "-db", "-f", config]
+    setup += [["mount", "-t", "tmpfs", "none", path] for path in ("/var/log/nginx", "/var/lib/nginx")]
+    main = f"daemon off; pid {folder}/pid; error_log stderr warn; load_module /usr/lib/nginx/modules/ngx_stream_module.so;"
+    return setup, ["nginx", "-g", main, "-c", config]
+
+
+class ExampleTest(HostsTest):
+    def read_example(self, *options, **variables):
+        self.project = compose_config(*options, cwd=EXAMPLE, env=variables)
+        self.services = self.project["services"]
+        self.set_names({name: address_of(service) for name, service in self.services.items()})
+        self.create_network(self.addresses["nginx"])
+
+    def start_node(self, name, program="wkim-server"):
+        return self.start_host(name, [program], {"HOME": self.dir / name, **self.services[name]["environment"]})
+
+    def start_nodes(self, program="wkim-server"):
+        self.nodes = {name: self.start_node(name, program) for name in NODES}
+        self.wait_until_healthy()
+
+    def wait_until_healthy(self):
+        def healthy():
+            checks = ((node, self.services[name]["healthcheck"]["test"][1]) for name, node in self.nodes.items())
+            return all(node.execute("sh", "-c", check) == "" for node, check in checks)
+
+        eventually(healthy, "the health checks")
+
+    def start_proxy(self, name, service):
+        setup, command = proxy_command(service, self.dir / name)
+        proxy = self.start_host(name, command, setup=setup)
+        eventually(lambda: http(f"http://{self.addresses[name]}:15001/readyz")[0] == 200, name)
+        return proxy

@@ -1,0 +1,120 @@
+"""Runs the commands of docs/deployment.md as they stand, with engine.py in place of Docker."""
+
+import json
+import re
+import shutil
+import sys
+import unittest
+
+from example import EXAMPLE, NODES, address_of, compose_config
+from hosts import PATH, ROOT, eventually, http, send, stored
+from image import ImageTest, unpack_version_2
+from kubernetes_api import TOOLS
+
+import test_from_v3
+
+MANUAL = (ROOT / "docs/deployment.md").read_text()
+SINGLE, PROXY = "http://127.0.0.1:5001", "http://127.0.0.1:15001"
+
+
+def blocks(heading):
+    section = re.search(rf"(?ms)^##+ {heading}\n(.*?)^##", MANUAL)[1]
+    return re.findall(r"(?ms)^```sh\n(.*?)^```", section)
+
+
+def history(api, channel, channel_type=2, uid="ann"):
+    ask = {"login_uid": uid, "channel_id": channel, "channel_type": channel_type, "limit": 1000, "pull_mode": 1}
+    status, body = http(f"{api}/channel/messagesync", ask)
+    assert status == 200, body
+    return [message["client_msg_no"] for message in json.loads(body)["messages"]]
+
+
+def recorded(name, channel):
+    rows = map(json.loads, (ROOT / f"test/vectors/import-v2/{name}.expected.jsonl").read_text().splitlines())
+    numbers = {row["client_msg_no"] for row in rows if row["t"] == "message" and row["channel_id"] == channel}
+    assert numbers
+    return numbers
+
+
+class Procedures(ImageTest):
+    def setUp(self):
+        super().setUp()
+        self.work = shutil.copytree(EXAMPLE, self.dir / "cluster")
+        services = compose_config(cwd=self.work, env={})["services"]
+        self.set_names({name: address_of(service) for name, service in services.items()})
+        self.create_network(self.addresses["nginx"])
+        (self.dir / "image.json").write_text(json.dumps(self.config))
+        shutil.rmtree(self.logs)
+        self.logs.mkdir()
+        (self.dir / "logs").symlink_to(self.logs)
+        (self.dir / "bin").mkdir()
+        (self.dir / "bin/docker").write_text(f'#!/bin/sh\nexec {sys.executable} {ROOT}/test/deploy/engine.py "$@"\n')
+        (self.dir / "bin/docker").chmod(0o755)
+        # All containers are below this process 1, and end with it.
+        setup = [["mount", "-t", "tmpfs", "none", "/run"]]
+        self.machine = self.launch("machine", setup, ["bash", "-c", "sleep infinity & wait"], {"PATH": PATH}, ["--mount-proc"])
+        eventually(lambda: "sleep" in self.machine.execute("cat", "/proc/1/cmdline").split("exec")[0], "the machine")
+
+    def type(self, *scripts):
+        env = {"PATH": f"{self.dir}/bin:{PATH}", "ENGINE_DIR": self.dir, "ENGINE_IMAGE": self.files}
+        env["KUBERNETES_TOOLS"] = TOOLS.parent
+        return "".join(self.machine.execute("env", "-C", self.work, "bash", "-ec", script, env=env) for script in scripts)
+
+    def wait_for(self, api):
+        eventually(lambda: http(f"{api}/readyz")[0] == 200, api)
+
+    def assert_three_replicas(self):
+        status = self.type("until docker compose exec node2 wkim-server status; do sleep 1; done")
+        for number in 1, 2, 3:
+            self.assertRegex(status, rf"(?m)^{number} +active +yes +8 ")
+        self.wait_for(PROXY)
+
+    def test_single_node_is_repaired(self):
+        start = re.search(r"(?s)docker run.*?localhost/wkim\n", blocks("The image")[0])[0]
+        self.type(start)
+        self.wait_for(SINGLE)
+        self.assertEqual(send(SINGLE), 200)
+        self.assertEqual(self.type(*blocks("Commands")).count("nothing is lost"), 2)
+        self.wait_for(SINGLE)
+        self.assertEqual(stored(SINGLE), 1)
+
+    def test_single_node_of_version_2_moves_in(self):
+        unpack_version_2("single", self.work / "wukongim/data")
+        self.assertIn("everything is stored", self.type(*blocks("Replace the WuKongIM image")))
+        self.wait_for(SINGLE)
+        self.assertEqual(set(history(SINGLE, "team")), recorded("single", "team"))
+
+    def test_cluster_of_version_2_moves_in(self):
+        unpack_version_2("cluster", self.work / "old")
+        version_2, _, start = blocks("Move in")
+        self.assertIn("everything is stored", self.type(version_2, start))
+        self.assert_three_replicas()
+        self.assertEqual(set(history(PROXY, "g0")), recorded("cluster", "g0"))
+
+    def test_cluster_of_version_3_moves_in(self):
+        old = test_from_v3.Data()
+        old.dir = self.work / "old"
+        old.dir.mkdir(mode=0o700)
+        for number in 1, 2, 3:
+            old.export(f"export-{number}", 5, ["ann", "bob"])
+        _, version_3, start = blocks("Move in")
+        self.assertIn("everything is stored", self.type(version_3, start))
+        self.assert_three_replicas()
+        self.assertEqual(history(PROXY, "room"), ["n1", "n3", "n4", "n5"])
+
+    def test_cluster_is_backed_up_restored_upgraded_and_repaired(self):
+        self.type("docker compose up -d --wait")
+        self.wait_for(PROXY)
+        self.assertEqual(send(PROXY), 200)
+        self.type(*blocks("Back up"))
+        self.assertEqual(len(list(self.dir.glob("volumes/wkim_node1/_data/backups/auto-*"))), 1)
+        self.assertEqual(send(PROXY), 200)
+        for heading in "Restore", "Upgrade", "Replace a node", "Repair":
+            self.type(*blocks(heading))
+            self.assert_three_replicas()
+            for name in NODES:
+                self.assertEqual(len(history(f"http://{self.addresses[name]}:5001", "team", uid="anna")), 1, heading)
+
+
+if __name__ == "__main__":
+    unittest.main()

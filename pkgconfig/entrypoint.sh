@@ -87,8 +87,13 @@ read_settings() {
         export HOME=${compatible%/*}
     fi
 
-    # The server itself reports an invalid configuration.
-    settings=$($server check-config -v -i "${options[@]}" "${overrides[@]}" 2>/dev/null) || true
+    # The server itself reports an invalid configuration. But its user may be unable to see WuKongIM's data.
+    if ! settings=$($server check-config -v -i "${options[@]}" "${overrides[@]}" 2>&1); then
+        if [ "$command" = server ] && grep '^config: .* holds the data of .*WuKongIM' <<<"$settings" >&2; then
+            exit 78
+        fi
+        settings=''
+    fi
     root=$(setting rootDir) data=$(setting dataDir) logs=$(setting logger.dir)
     [[ $logs = /* ]] || logs=$root/$logs
 

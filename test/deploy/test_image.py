@@ -150,6 +150,8 @@ class Image(ImageTest):
         for target, inside in (PUBLISHED, "data"), (f"{PUBLISHED}/data", ""):
             mounts = {target: self.volume()}
             unpack_version_2("single", mounts[target] / inside)
+            mounts[target].chmod(0o755)
+            (mounts[target] / inside / "db").chmod(0o700)
             advice = re.search("wkim-server (import .*); then", self.finish(78, mounts))[1]
             self.assertIn("everything is stored", self.finish(0, mounts, *shlex.split(advice)))
             server = self.start(mounts, *shlex.split(advice)[1:3])
@@ -162,6 +164,7 @@ class Image(ImageTest):
         mounts = {OWN: self.volume(), "/old": self.volume(), "/anonymous": anonymous}
         unpack_version_2("single", mounts["/old"])
         server = self.start(mounts)
+        self.assertEqual(send(API), 200)
         server.execute("wkim-server", "backup", "one", env=self.env)
         server.stop()
         for arguments in (

@@ -87,7 +87,10 @@ class Procedures(ImageTest):
     def test_cluster_of_version_2_moves_in(self):
         unpack_version_2("cluster", self.work / "old")
         version_2, _, start = blocks("Move in")
-        self.assertIn("everything is stored", self.type(version_2, start))
+        # The recorded cluster has messages that only a node without a majority stored, and the import reports them.
+        with self.assertRaisesRegex(RuntimeError, "(?s)exited with 1.*everything else is stored"):
+            self.type(version_2)
+        self.type(start)
         self.assert_three_replicas()
         self.assertEqual(set(history(PROXY, "g0")), recorded("cluster", "g0"))
 

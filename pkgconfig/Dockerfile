@@ -39,6 +39,7 @@ RUN apt-get update --error-on=any && \
     truncate -s 0 /etc/wkim/wk.yaml && \
     chmod 755 /usr/local/bin/wkim-server && \
     ln -s wkim-server /usr/local/bin/wkim-backup && \
+    ln -s wkim-server /usr/local/bin/wkim-compare && \
     ln -s wkim-server /usr/local/bin/wkim-from-v3
 ENV HOME=/var/lib/wkim
 WORKDIR /home

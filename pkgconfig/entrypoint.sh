@@ -1,5 +1,5 @@
 #!/bin/bash
-# Entry point of the image, installed as wkim-server, wkim-backup and wkim-from-v3. Containers mount their
+# Entry point of the image, installed under the name of each of its programs. Containers mount their
 # data and configuration in several places, and start as root. This script finds those mounts, gives the
 # data to the server's user, and runs the real program as that user. A command that is run beside the
 # server gets the server's configuration and user. The script warns if a result is not in a volume.

@@ -60,7 +60,7 @@ struct data {
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
-    bool tables_whole; /* of a state that cannot be opened: no row is lost */
+    bool tables_whole[WK_INVENTORY_REST + 1]; /* by slot, of a state that cannot be opened */
     bool rest_damaged; /* the rows behind the slots are, or may be */
     bool interrupted;  /* an earlier repair has accepted losses in any slot */
     bool log_has_gaps; /* also where its files are whole: a start has noted them */
@@ -235,10 +235,9 @@ static int data_open_all(struct data *d, wkim_error *err)
     if (rc != WKIM_OK) {
         data_say(d, "state: cannot be opened: %s; repair-data writes it anew", why.text);
         d->state_damaged = true;
-        const int whole = wk_inventory_is_whole(path, err);
-        if (whole < 0)
-            return whole;
-        d->tables_whole = whole;
+        const int checked = wk_inventory_check(path, d->tables_whole, err);
+        if (checked != WKIM_OK)
+            return checked;
     }
     d->slots = data_slots_stored(d->look);
     return data_open_log(d, err);
@@ -300,7 +299,7 @@ static int data_look_at_rows(struct data *d, uint32_t slot, wkim_error *err)
     struct wk_row_applied a;
     const int rc = d->look ? wk_store_look_slot(d->look, slot, &why) : WKIM_ECORRUPT;
 
-    if (d->tables_whole)
+    if (d->tables_whole[slot])
         return 0;
     if (rc != WKIM_ECORRUPT)
         return rc == WKIM_OK ? 0 : wk_fail(err, rc, "%s", why.text);
@@ -752,7 +751,7 @@ static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
     int rc = bad < 0 ? bad : WKIM_OK;
 
     d->interrupted = (earlier > 0 || (found > 0 && !d->slots)) && wk_node_met_any(d->dir);
-    d->rest_damaged |= !d->look && !d->tables_whole;
+    d->rest_damaged |= !d->look && !d->tables_whole[WK_INVENTORY_REST];
     if (rc == WKIM_OK && (found || d->interrupted ||
                           d->files || d->format_lost || d->state_damaged)) {
         if (!lossy && wk_node_met_any(d->dir))

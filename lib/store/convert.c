@@ -1,5 +1,5 @@
 /* Runs the conversion for all column families, and keeps its mark in the FORMAT file. */
-#include "store/rocks_convert.h"
+#include "store/convert.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -8,12 +8,12 @@
 #include "base/disk.h"
 #include "base/folder.h"
 #include "store/backend.h"
+#include "store/rocks_convert.h"
 #include "store/rocks_options.h"
 
 #define STOPPED "stopped while converting the tables; the next start continues"
 #define MIB (UINT64_C(1) << 20)
-#define START_BYTES (4 * MIB) /* for RocksDB's lists of tables and options, and the node's start   \
-                               */
+#define START_BYTES (4 * MIB) /* for RocksDB's MANIFEST and OPTIONS, and the node's start */
 
 static bool convert_lock(void *user)
 {

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "store/backend.h"
 #include "store/damage.h"
+#include "store/inventory.h"
 #include "store/small_read.h"
 
 static void shell_in_rows(const struct fixture *f, const char *command)
@@ -462,6 +463,31 @@ static void a_manifest_without_its_end_is_refused_and_no_table_deleted(void **st
     assert_int_equal(messages_of(f, &g1), 10);
 }
 
+static void a_lost_table_costs_only_the_slots_that_it_may_hold(void **state)
+{
+    static const char record[2000];
+    struct fixture *f = *state;
+    bool whole[WK_INVENTORY_REST + 1];
+
+    wk_message_put(f->txn, 1, &g1, 1, wk_slice(record, 10));
+    assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    for (uint64_t seq = 1; seq <= 1000; seq++)
+        wk_message_put(f->txn, 5, &g1, seq, wk_slice(record, sizeof(record)));
+    assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    fixture_close(f);
+    assert_int_equal(wk_inventory_check(f->path, whole, NULL), WKIM_OK);
+    assert_true(whole[1] && whole[5] && whole[WK_INVENTORY_REST]);
+    shell_in_rows(f, "mv $(ls -S *.sst | head -1) ..");
+    assert_int_equal(wk_inventory_check(f->path, whole, NULL), WKIM_OK);
+    assert_true(whole[1] && whole[4] && !whole[5] && !whole[WK_INVENTORY_REST]);
+    shell_in_rows(f, "mv ../*.sst . && truncate -s -12 TABLES");
+    assert_int_equal(wk_inventory_check(f->path, whole, NULL), WKIM_OK);
+    assert_false(whole[1] || whole[5]);
+    fixture_open(f);
+}
+
 /* The small tables hold nothing but the marker of the flush. */
 static void a_damaged_marker_is_found_and_stops_no_flush(void **state)
 {
@@ -526,6 +552,7 @@ int main(void)
         DISK(a_merge_that_was_killed_while_it_deleted_changes_no_row),
         DISK(a_flush_that_was_killed_between_its_tables_does_not_count),
         DISK(a_manifest_without_its_end_is_refused_and_no_table_deleted),
+        DISK(a_lost_table_costs_only_the_slots_that_it_may_hold),
         DISK(a_damaged_marker_is_found_and_stops_no_flush),
         DISK(a_disk_that_fails_is_not_taken_for_damage),
     };

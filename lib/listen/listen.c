@@ -90,10 +90,12 @@ static void listen_on_watch(evutil_socket_t fd, short what, void *user)
     if (why) {
         wk_accept_suspend(p->accept);
         p->suspended = true;
+        n->suspended_ports++;
         wk_log(&n->log, WK_LOG_WARN, "listen", "port_suspended", "port=%u text=\"the node %s\"",
                port, why);
     } else if (wk_accept_resume(p->accept, &err) == WKIM_OK) {
         p->suspended = p->resume_failed = false;
+        n->suspended_ports--;
         wk_log(&n->log, WK_LOG_INFO, "listen", "port_resumed", "port=%u", port);
     } else if (!p->resume_failed) {
         p->resume_failed = true;
@@ -192,6 +194,7 @@ static int listen_open_port(struct port *p)
 /* One that is open: only while the loop is stopped. */
 static void listen_free_port(struct port *p)
 {
+    p->owner->node->suspended_ports -= p->suspended;
     listen_unwatch_port(p);
     wk_accept_free(p->accept);
     SSL_CTX_free(p->tls);

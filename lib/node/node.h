@@ -315,6 +315,7 @@ struct wkim_node {
     _Atomic uint64_t api_calls, api_refused; /* under way; answered EBUSY */
     _Atomic uint64_t refused_full; /* connections for which there was no place or descriptor */
     _Atomic uint8_t phase;         /* enum wk_node_phase of ready.h */
+    _Atomic uint32_t suspended_ports; /* client ports that do not listen at present (lib/listen) */
     _Atomic uint64_t ready_ms;     /* ready.c: when the node was first ready; 0: not yet */
     _Atomic bool caught_up;        /* ready.c: its start is over */
     pthread_mutex_t api_lock;      /* ids of API messages, event target */

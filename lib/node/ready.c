@@ -175,6 +175,8 @@ const char *wk_node_unready(wkim_node *n)
 
     if (!why)
         why = ready_slots(n);
+    if (!why && atomic_load(&n->suspended_ports))
+        why = "is reopening its ports";
     return !why && phase == WK_NODE_PREPARING ? "is starting" : why;
 }
 

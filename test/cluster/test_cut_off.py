@@ -59,6 +59,8 @@ class CutOff(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(send(others[0], "beside", RETRY)[0], 200))
 
         cables.heal()
+        srv.wait_for(lambda: node.call("GET", "/readyz")[0] == 200, 120, "the node to be ready")
+        self.assertTrue(accepts(node, "tcp"))
         self.cluster.wait()
         self.addCleanup(wkproto.login(node.tcp, "ann", token="secret", flag=1).close)
         stored = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": "room", "channel_type": 2, "limit": 10})[1]

@@ -18,6 +18,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of {{ $labels.job }} is ready"
+      # These two cover every problem that `wkim-server status` knows, also those without a rule of their own.
+      - alert: WkimVerdictCritical
+        expr: max by (job, namespace, cluster) (wkim_verdict) == 2
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The verdict on {{ $labels.job }} is critical; wkim-server status says why"
+      - alert: WkimVerdictDegraded
+        expr: max by (job, namespace, cluster) (wkim_verdict) >= 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The verdict on {{ $labels.job }} is not healthy; wkim-server status says why"
       - alert: WkimPeerDown
         expr: wkim_peer_links{state="down"} == 1
         for: 1m

@@ -1,6 +1,7 @@
 /* What the cluster waits for: `wkim-server status` asks the server with this configuration. */
 #include "server.h"
 #include "replicas.h"
+#include "verify.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -161,6 +162,7 @@ int wk_status_print(const wkim_config *cfg)
     status_print_nodes(json_object_get(all, "nodes"),
                        status_number(json_object_get(all, "replication"), "zones") > 0);
     wk_replicas_print(all);
+    wk_verify_print(health);
     status_print_level(all);
     if (health)
         printf("verdict: %s\n", status_text(health, "verdict"));

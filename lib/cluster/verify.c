@@ -18,7 +18,7 @@
 #define LOOK_MS 1000
 #define BUSY_LOOK_MS 100 /* while lossy replicas make progress */
 #define BUSY_MS 30000
-#define REFILLS_MAX 8    /* of lossy replicas at once: they cannot store entries meanwhile */
+#define REFILLS_MAX 8 /* of lossy replicas at once: they cannot store entries meanwhile */
 #define ASIDE_MS 5000
 #define SAVE_MS 5000 /* of progress; findings are saved at once */
 #define RETRY_MAX_MS 600000
@@ -59,11 +59,17 @@ static uint64_t verify_retry_ms(const struct wk_verify *v)
     return now_ms + LOOK_MS / 2 + (pause_ms < RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS);
 }
 
+static uint64_t verify_last_pass_ms(const struct wk_verify_status *pass)
+{
+    return pass->started_ms && pass->finished_ms ? pass->finished_ms : pass->last_pass_ms;
+}
+
 static void verify_begin_pass(struct wk_verify *v)
 {
     const struct wk_cluster *c = v->cluster;
 
-    v->pass = (struct wk_verify_status){ .started_ms = wk_clock_wall_ms(c->opt.clock) };
+    v->pass = (struct wk_verify_status){ .started_ms = wk_clock_wall_ms(c->opt.clock),
+                                         .last_pass_ms = verify_last_pass_ms(&v->pass) };
     v->aside_ms = 0;
     v->table = UINT64_MAX;
     for (uint32_t i = 0; i < c->opt.slot_count; i++)
@@ -283,10 +289,10 @@ static bool verify_mend_table(struct wk_verify *v, uint64_t table)
     struct wkim_error err = { 0 };
     const int rc = wk_refill_table(v->cluster, table, &pace, &err);
 
-    const enum wk_outlook outlook = rc == WKIM_ENOSPC ? WK_OUTLOOK_NEEDS_SPACE
+    const enum wk_outlook outlook = rc == WKIM_ENOSPC                       ? WK_OUTLOOK_NEEDS_SPACE
                                     : rc == WKIM_ECORRUPT || rc == WKIM_EIO ? WK_OUTLOOK_NEEDS_TOOL
-                                    : rc == WKIM_EUNSUPPORTED ? WK_OUTLOOK_NEEDS_TOOL
-                                                              : WK_OUTLOOK_REPAIRS;
+                                    : rc == WKIM_EUNSUPPORTED               ? WK_OUTLOOK_NEEDS_TOOL
+                                                                            : WK_OUTLOOK_REPAIRS;
 
     if (outlook > v->table_outlook)
         v->table_outlook = outlook;
@@ -579,6 +585,7 @@ struct wk_verify_status wk_verify_status(struct wk_cluster *c)
         pthread_mutex_unlock(&c->verify->lock);
     }
     out.lossy_slots = (uint32_t)c->lossy_slots;
+    out.last_pass_ms = verify_last_pass_ms(&out);
     out.finished_ms = out.started_ms ? out.finished_ms : 0;
     return out;
 }
@@ -589,6 +596,7 @@ void wk_verify_now(struct wk_cluster *c)
 
     pthread_mutex_lock(&v->lock);
     v->asked = true;
+    v->shown.last_pass_ms = verify_last_pass_ms(&v->shown);
     v->shown.started_ms = wk_clock_wall_ms(c->opt.clock);
     v->shown.finished_ms = v->shown.differences = 0;
     v->shown.tables_checked = v->shown.slots_compared = 0;

@@ -28,6 +28,7 @@ struct wk_verify_status {
     uint64_t started_ms, finished_ms; /* finished_ms 0: it is running */
     uint64_t tables_checked, slots_compared, differences;
     uint32_t slots_left;
+    uint64_t last_pass_ms; /* the latest end of a pass; 0: none, or it was before a restart */
     /* What is wrong now.  A slot is disputed if its replicas differ and no majority is equal. */
     uint32_t damaged_tables, damaged_slots, disputed_slots, first_disputed;
     uint32_t lossy_slots;
@@ -37,7 +38,7 @@ struct wk_verify_status {
 };
 struct wk_verify_status wk_verify_status(struct wk_cluster *c);
 void wk_verify_now(struct wk_cluster *c); /* begins a new pass */
-/* Merges the replicas of the slots that are disputed or have rows set aside on this node, as soon as
- * all of them are current. */
+/* Merges the replicas of the slots that are disputed or have rows set aside on this node, as soon
+ * as all of them are current. */
 void wk_verify_merge(struct wk_cluster *c);
 #endif

@@ -2,6 +2,7 @@
 #include "node/hook.h"
 #include "node/clock.h"
 #include "node/links.h"
+#include "cluster/verify.h"
 #include "node/ready.h"
 #include "node/source.h"
 #include <stdio.h>
@@ -36,6 +37,7 @@ struct wk_metrics_view {
         uint64_t connections, start_ms, ready, peer_in_bytes, peer_out_bytes;
         uint64_t slots, slots_led, slots_read_only, apply_gap, leader_changes;
         uint64_t refused, disk_used, disk_free, disk_total, disk_left_s, conversation_reads;
+        uint64_t verifying, verified_ms, verify_tables, verify_slots_left;
         uint64_t clients[WK_CLIENT_KINDS], refused_connections[WK_REFUSED_KINDS];
         uint64_t messages_in[SOURCES * IM_TYPES], messages_in_bytes[SOURCES], messages_out[2];
         uint64_t storage[3], memory[3];
@@ -257,6 +259,11 @@ static void metric_look_at_storage(struct wkim_node *n, struct wk_metrics_view *
     v->now.storage[2] = v->log_files.live_bytes;
     v->now.disk_used = v->store.disk_bytes + v->log_files.live_bytes;
     v->now.disk_left_s = wk_cluster_disk_seconds_left(n->cluster);
+    const struct wk_verify_status pass = wk_verify_status(n->cluster);
+    v->now.verifying = pass.started_ms && !pass.finished_ms;
+    v->now.verified_ms = pass.last_pass_ms;
+    v->now.verify_tables = pass.tables_checked;
+    v->now.verify_slots_left = pass.slots_left;
     if (statvfs(n->data_dir, &fs) == 0) {
         v->now.disk_free = (uint64_t)fs.f_bavail * fs.f_frsize;
         v->now.disk_total = (uint64_t)fs.f_blocks * fs.f_frsize;

@@ -198,3 +198,22 @@ tests:
             exp_annotations: {summary: "No node of pods is ready"}
           - exp_labels: {job: wkim, severity: critical}
             exp_annotations: {summary: "No node of wkim is ready"}
+  # One node finds the cluster critical for a moment, degraded from minute 13, and critical from minute 26.
+  - interval: 1m
+    input_series:
+      - {series: 'wkim_verdict{job="chat",instance="a"}', values: 0+0x9 2 0 0 1+0x12 2+0x10}
+      - {series: 'wkim_verdict{job="chat",instance="b"}', values: 0+0x40}
+    alert_rule_test:
+      - {alertname: WkimVerdictCritical, eval_time: 10m, exp_alerts: []}
+      - {alertname: WkimVerdictDegraded, eval_time: 20m, exp_alerts: []}
+      - {alertname: WkimVerdictCritical, eval_time: 25m, exp_alerts: []}
+      - alertname: WkimVerdictDegraded
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: chat, severity: warning}
+            exp_annotations: {summary: "The verdict on chat is not healthy; wkim-server status says why"}
+      - alertname: WkimVerdictCritical
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: chat, severity: critical}
+            exp_annotations: {summary: "The verdict on chat is critical; wkim-server status says why"}

@@ -3,6 +3,7 @@ import json
 import math
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import unittest
@@ -16,6 +17,7 @@ from three import srv
 
 SLOTS = 6
 SMALL = {"cluster": {"slotCount": SLOTS}}
+VERDICTS = ("healthy", "degraded", "critical")
 RULES = three.ROOT / "server/alerts.yml"
 
 
@@ -40,6 +42,7 @@ class Monitoring(three.Running, unittest.TestCase):
                 self.assertEqual(m.get("wkim_slot_leaders"), own["leads"])
                 self.assertEqual(m.get("wkim_cluster_leader"), seen["controller"] == seen["node"])
                 self.assertEqual(m.get("wkim_slots_read_only"), 0)
+                self.assertEqual(VERDICTS[int(m.get("wkim_verdict"))], node.call("GET", "/cluster/health")[1]["verdict"])
                 self.assertEqual({int(dict(labels)["peer"]): up for (name, labels), up in m.samples.items()
                                   if name == "wkim_peer_up"},
                                  {n["id"]: n["linked"] for n in seen["nodes"] if n is not own})
@@ -83,6 +86,26 @@ class Monitoring(three.Running, unittest.TestCase):
         self.assertIn("/health: error", run(srv.PROGRAM, "status", "-c", nodes[2].config).stdout)
         nodes[2].stop()
         self.expect(nodes[:2], healthy=True, online=2)
+
+    def test_scrapes_alone_reveal_a_problem_between_nodes_and_a_verification_pass(self) -> None:
+        first, _, third = nodes = self.serve(srv.merged(SMALL, {"cluster": {"joinToken": "ours"}})).nodes
+        srv.eventually(lambda: self.assertEqual(values(nodes, "wkim_verdict"), [0] * 3), 60)
+        third.options = srv.merged(third.options, {"cluster": {"joinToken": "theirs"}})
+        third.write_config()
+        third.process.send_signal(signal.SIGHUP)
+        srv.eventually(lambda: self.assertEqual(values(nodes, "wkim_verdict"), [1] * 3), 60)
+
+        def storage() -> list[str]:
+            return re.findall(r"storage of \d+: (.*); days of space left: .*\d", run(srv.PROGRAM, "status", "-c", first.config).stdout)
+        self.assertEqual(storage(), ["not verified yet"] * 3)
+        self.assertEqual(first.post("/cluster/verify", {})[0], 200)
+        srv.eventually(lambda: self.assertGreater(scrape(first).get("wkim_verify_last_pass_timestamp_seconds"), 0), 60)
+        passed = storage()[0]
+        self.assertRegex(passed, r"^last verified 2\d{3}-.* UTC$")
+        third.kill()  # a comparison waits for it
+        self.assertEqual(first.post("/cluster/verify", {})[0], 200)
+        srv.eventually(lambda: self.assertRegex(storage()[0], rf"^verifying \(tables checked: \d+, slots left: [1-9]\), {passed}$"))
+        self.assertEqual(values(nodes[:2], "wkim_verify_running"), [1, 0])
 
     def test_traffic_adds_up_over_the_nodes(self):
         nodes = self.serve(SMALL).nodes

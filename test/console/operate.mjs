@@ -50,6 +50,8 @@ export const membership = {
 
   async a_killed_node_is_explained_on_the_overview({ site, ui, page }) {
     await ui.go('/');
+    await ui.sees('Days of space left');
+    await ui.sees('Not running');
     await site.cluster.nodes[1].stop('SIGKILL');
     await ui.sees(/Node 1002 .*Check its process.*Since .*\d/, page.locator('.verdict.warn'));
     await ui.sees('2 of 3 nodes online · 16 of 16 slots served');

@@ -4,19 +4,23 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "http/metrics/history.h"
 #include "http/manager/operator.h"
+#include "http/manager/relay.h"
 #include "node/node.h"
 
 #define TICK_S 2
-#define SAMPLE_AGE_MS 15000 /* the timer makes do with the history's samples */
+#define SCRAPED_MS 600000 /* for so long after a scrape, the timer collects reports */
 
 json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint64_t age_ms)
 {
     struct wk_http *h = m->http;
     const char *unready = wk_node_unready(h->node);
     json_t *named = json_object(), *problems = json_array();
+    const json_int_t days_left =
+        (json_int_t)(wk_cluster_disk_seconds_left(h->node->cluster) / 86400);
     json_int_t free_percent = 100;
     struct rlimit files = { 0 };
     double values[WK_VALUES];
@@ -38,6 +42,8 @@ json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint6
     wk_problem_track(problems, &m->own, wk_clock_wall_ms(m->http->node->clock));
     pthread_mutex_unlock(&m->lock);
     json_object_set_new(report, "problems", problems);
+    json_object_set_new(report, "verification", wk_report_verification(h->node));
+    json_object_set_new(report, "disk_days_left", json_integer(days_left));
     return report;
 }
 
@@ -52,6 +58,48 @@ json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s)
     return problems;
 }
 
+/* Every node asks every other, so the interval grows with their number. */
+static uint64_t monitor_gather_ms(const struct wk_status *s)
+{
+    return 5000 + UINT64_C(500) * s->n_nodes;
+}
+
+int wk_monitor_verdict(struct wk_monitor *m)
+{
+    struct wk_status *s;
+
+    if (wk_node_status(m->http->node, &s) != WKIM_OK)
+        return -1;
+    pthread_mutex_lock(&m->lock);
+    m->scraped_ms = wk_now_ms();
+    const bool fresh = m->scraped_ms < m->collected_ms + 3 * monitor_gather_ms(s);
+    json_t *answers = fresh ? json_deep_copy(m->answers) : NULL;
+    pthread_mutex_unlock(&m->lock);
+    const int level = wk_overview_level(m, s, answers);
+
+    json_decref(answers);
+    wk_status_free(s);
+    return level;
+}
+
+/* Some problems, such as join tokens that differ, show only in the reports of all nodes.  Releases
+ * before level 4 want credentials for theirs, and behind a shard that hangs requests would pile up.
+ */
+static void monitor_gather(struct wk_monitor *m, const struct wk_status *s)
+{
+    const wkim_node *n = m->http->node;
+    const uint64_t now_ms = wk_now_ms();
+
+    pthread_mutex_lock(&m->lock);
+    const bool due = m->scraped_ms && now_ms < m->scraped_ms + SCRAPED_MS &&
+                     now_ms >= m->gathered_ms + monitor_gather_ms(s);
+    m->gathered_ms = due ? now_ms : m->gathered_ms;
+    pthread_mutex_unlock(&m->lock);
+    if (due && s->n_nodes > 1 && s->members.level >= WK_LEVEL_4 &&
+        wk_vitals_wait_ms(n->cluster, WK_RESOURCE_SHARDS, wk_node_now_ms(n)) < WK_VITALS_HUNG_MS)
+        (void)wk_relayed_verdict(m->http, WK_LIT(""), NULL);
+}
+
 static void monitor_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_monitor *m = arg;
@@ -61,8 +109,9 @@ static void monitor_tick(evutil_socket_t fd, short what, void *arg)
     (void)what;
     if (wk_node_status(m->http->node, &s) != WKIM_OK)
         return;
-    json_decref(wk_monitor_report(m, s, SAMPLE_AGE_MS));
+    json_decref(wk_monitor_report(m, s, WK_MONITOR_SAMPLE_AGE_MS));
     json_decref(wk_monitor_cluster(m, s));
+    monitor_gather(m, s);
     wk_status_free(s);
 }
 
@@ -98,6 +147,7 @@ void wk_monitor_free(struct wk_monitor *m)
     json_decref(m->own);
     json_decref(m->shared);
     json_decref(m->collected);
+    json_decref(m->answers);
     wk_certificates_fini(&m->certificates);
     pthread_mutex_destroy(&m->lock);
     wk_free(m);

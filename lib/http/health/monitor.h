@@ -8,6 +8,8 @@
 #include "node/cluster.h"
 #include "node/ready.h"
 
+#define WK_MONITOR_SAMPLE_AGE_MS 15000 /* routine checks make do with the history's samples */
+
 struct wk_monitor {
     struct wk_http *http;
     struct event *timer;
@@ -15,6 +17,8 @@ struct wk_monitor {
     /* The latest problems: of this node, in its view of the cluster, and in collected reports. */
     json_t *own, *shared, *collected;
     uint64_t collected_ms;
+    json_t *answers;                  /* the nodes' reports in the latest collection */
+    uint64_t scraped_ms, gathered_ms; /* of /metrics; when the timer last began a collection */
     struct wk_certificates certificates;
     struct wk_refusals {
         uint64_t total, before; /* now, and when the present run of refusals began */
@@ -31,6 +35,12 @@ void wk_monitor_reloaded(struct wk_monitor *m, bool listeners, bool outgoing);
 json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint64_t age_ms);
 /* The problems in this node's view of the cluster; owned. */
 json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s);
+/* For /metrics: the verdict from this node's view and the latest reports of the others.  While it
+ * is asked for, the timer keeps collecting them.  -1: no memory, else 0 for healthy, 1 for degraded
+ * and 2 for critical. */
+int wk_monitor_verdict(struct wk_monitor *m);
+/* overview.c: that verdict from these reports, which may be NULL. */
+int wk_overview_level(struct wk_monitor *m, const struct wk_status *s, const json_t *answers);
 
 /* checks.c: appends this node's problems.  Under the lock. */
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
@@ -45,6 +55,8 @@ void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list);
 void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
 json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
 void wk_check_tokens(const json_t *answers, json_t *list);
+/* verify.c: the body of GET /cluster/verify; owned */
+json_t *wk_report_verification(wkim_node *n);
 /* verdict.c */
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
 

@@ -129,13 +129,21 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
             overview_judge_answer(json_array_get(answers, i), all);
     }
     wk_check_tokens(answers, all);
+    return all;
+}
+
+static void overview_remember(struct wk_monitor *m, const json_t *answers, json_t *all)
+{
+    json_t *copy = json_deep_copy(answers);
+
     pthread_mutex_lock(&m->lock);
     if (wk_now_ms() - m->collected_ms > FORGET_MS)
         json_array_clear(m->collected);
     m->collected_ms = wk_now_ms();
     wk_problem_track(all, &m->collected, wk_clock_wall_ms(m->http->node->clock));
+    json_decref(m->answers);
+    m->answers = copy;
     pthread_mutex_unlock(&m->lock);
-    return all;
 }
 
 /* The text of a problem with a setting, without its "on node N, ". */
@@ -182,12 +190,52 @@ static void overview_fold_setting(json_t *list, size_t first)
     wk_buf_fini(&text);
 }
 
+/* Appends the causes among `all` to `sorted`, the most severe first.  Returns the severity of the
+ * worst, which is a notice in a healthy cluster. */
+static enum wk_severity overview_sort(const json_t *all, json_t *sorted)
+{
+    enum wk_severity worst = WK_SEVERITY_NOTICE;
+
+    for (enum wk_severity s = WK_SEVERITY_CRITICAL; s < WK_SEVERITIES; s++) {
+        for (size_t i = 0; i < json_array_size(all); i++) {
+            json_t *problem = json_array_get(all, i);
+
+            if (!wk_problem_has_severity(problem, s) || overview_is_effect(problem, all))
+                continue;
+            worst = s < worst ? s : worst;
+            json_array_append(sorted, problem);
+        }
+    }
+    return worst;
+}
+
+int wk_overview_level(struct wk_monitor *m, const struct wk_status *s, const json_t *answers)
+{
+    json_t *own = wk_monitor_report(m, s, WK_MONITOR_SAMPLE_AGE_MS), *sorted = json_array();
+    json_t *all = overview_problems(m, s, answers);
+    const bool complete = json_array_extend(all, json_object_get(own, "problems")) == 0;
+    const int level = WK_SEVERITY_NOTICE - (int)overview_sort(all, sorted);
+
+    json_decref(sorted);
+    json_decref(all);
+    json_decref(own);
+    return complete ? level : -1;
+}
+
+static json_t *overview_storage(const json_t *answer)
+{
+    const json_t *body = json_object_get(answer, "body");
+
+    return json_pack("{s:I, s:O*, s:O*}", "id", wk_doc_int(answer, "node_id"), "verification",
+                     json_object_get(body, "verification"), "disk_days_left",
+                     json_object_get(body, "disk_days_left"));
+}
+
 /* {verdict, ready, reasons}, or NULL after answering.  Takes a new r->cluster, since collecting the
  * answers may have taken seconds. */
 static json_t *overview_verdict(struct wk_req *r, const json_t *answers)
 {
     struct wk_monitor *m = wk_operator_of(r)->monitor;
-    const char *verdict = "healthy";
 
     wk_status_free(r->cluster);
     r->cluster = NULL;
@@ -195,23 +243,17 @@ static json_t *overview_verdict(struct wk_req *r, const json_t *answers)
         return NULL;
     json_t *own = wk_monitor_report(m, r->cluster, FRESH_MS), *sorted = json_array();
     json_t *all = overview_problems(m, r->cluster, answers), *out = NULL;
+
+    overview_remember(m, answers, all);
     const bool complete = json_array_extend(all, json_object_get(own, "problems")) == 0;
 
     for (size_t i = 0; i < json_array_size(all); i++)
         if (wk_problem_is(json_array_get(all, i), "setting_not_used") ||
             wk_problem_is(json_array_get(all, i), "zone_missing"))
             overview_fold_setting(all, i);
-    for (enum wk_severity s = WK_SEVERITY_CRITICAL; s < WK_SEVERITIES; s++) {
-        for (size_t i = 0; i < json_array_size(all); i++) {
-            json_t *problem = json_array_get(all, i);
+    const enum wk_severity worst = overview_sort(all, sorted);
+    const char *verdict = worst == WK_SEVERITY_NOTICE ? "healthy" : wk_severity_names[worst];
 
-            if (!wk_problem_has_severity(problem, s) || overview_is_effect(problem, all))
-                continue;
-            if (s != WK_SEVERITY_NOTICE && !json_array_size(sorted))
-                verdict = wk_severity_names[s];
-            json_array_append(sorted, problem);
-        }
-    }
     if (complete)
         out = json_pack("{s:s, s:O, s:O}", "verdict", verdict, "ready",
                         json_object_get(own, "ready"), "reasons", sorted);
@@ -269,6 +311,8 @@ static void overview_merge(struct wk_req *r, json_t *answers)
         json_array_append_new(nodes, json_pack("{s:I, s:b, s:O*, s:O*}", "id", id, "online", linked,
                                                "uptime_ms", json_object_get(body, "uptime_ms"),
                                                "values", json_object_get(body, "values")));
+        json_object_update_new(json_array_get(nodes, i),
+                               overview_storage(json_array_get(answers, i)));
     }
     json_object_update_new(out, json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:o}", "level",
                                           (int)s->members.level, "nodes_total",
@@ -299,8 +343,14 @@ static void overview_merge_verdict(struct wk_req *r, json_t *answers)
 {
     json_t *out = overview_verdict(r, answers);
 
-    if (out)
-        wk_respond(r, 200, out);
+    if (!out)
+        return;
+    json_t *nodes = json_array();
+
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        json_array_append_new(nodes, overview_storage(json_array_get(answers, i)));
+    json_object_set_new(out, "nodes", nodes);
+    wk_respond(r, 200, out);
 }
 
 void wk_api_cluster_health(struct wk_req *r)

@@ -25,7 +25,8 @@ json_t *wk_relay_unreachable(const json_t *nodes);
 
 /* relayed.c: the receiving side. */
 int wk_relayed_arrive(void *http, wkim_slice request, struct wk_relayed *handle);
-/* The same for wkim_node_health, which runs GET /cluster/health and gets the bare body. */
+/* The same for wkim_node_health, which runs GET /cluster/health and gets the bare body.
+ * handle NULL: the monitor only wants the reports collected. */
 int wk_relayed_verdict(void *http, wkim_slice request, struct wk_relayed *handle);
 /* Sends the answer of a request with r->relayed.  body NULL: it ends without one. */
 void wk_relayed_answer(struct wk_req *r, int status, const struct wk_jsonbuf *body);

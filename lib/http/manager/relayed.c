@@ -61,15 +61,18 @@ static void relayed_run(struct wk_work *w)
     struct arrival *a = (struct arrival *)w;
     const int rc = relayed_start(a);
 
-    if (rc != WKIM_OK)
+    if (rc != WKIM_OK && a->handle)
         wk_node_relay_answer(a->handle, rc, wk_slice(NULL, 0));
     wk_free(a);
 }
 
 static void relayed_drop(struct wk_work *w)
 {
-    wk_node_relay_answer(((struct arrival *)w)->handle, WKIM_ESTOPPED, wk_slice(NULL, 0));
-    wk_free(w);
+    struct arrival *a = (struct arrival *)w;
+
+    if (a->handle)
+        wk_node_relay_answer(a->handle, WKIM_ESTOPPED, wk_slice(NULL, 0));
+    wk_free(a);
 }
 
 static int relayed_post(struct wk_http *h, struct arrival arrival)

@@ -178,5 +178,6 @@ void wk_api_metrics(struct wk_req *r)
         wk_answer_code(r, rc, NULL);
         return;
     }
+    wk_metrics_verdict(&b, r->thread->http);
     wk_answer_buf(r, b.failed ? 503 : 200, METRICS_TYPE, &b);
 }

@@ -50,6 +50,13 @@ export interface Cluster {
   waits: Reason[];
 }
 
+export interface Verification {
+  state: 'idle' | 'running' | 'done';
+  last_pass_ms: number;
+  tables_checked: number;
+  slots_left: number;
+}
+
 export interface Health {
   verdict: 'healthy' | 'degraded' | 'critical';
   reasons: (Reason & { severity: 'critical' | 'degraded' | 'notice' })[];
@@ -59,7 +66,14 @@ export interface Health {
   slots_with_leader: number;
   replication?: Tolerance;
   tiles: Metrics;
-  nodes: { id: number; online: boolean; uptime_ms?: number; values?: Metrics }[];
+  nodes: {
+    id: number;
+    online: boolean;
+    uptime_ms?: number;
+    values?: Metrics;
+    disk_days_left?: number;
+    verification?: Verification;
+  }[];
 }
 
 export function useCluster(every = LIVE_MS): UseQueryResult<Cluster> {

@@ -2,8 +2,16 @@ import { CheckCircleIcon, ExclamationTriangleIcon } from '@heroicons/react/24/ou
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { useApi } from '../lib/api';
-import { ALL_NODES, answers, useCluster, useHealth, type Health, type PerNode } from '../lib/cluster';
-import { duration, NONE } from '../lib/format';
+import {
+  ALL_NODES,
+  answers,
+  useCluster,
+  useHealth,
+  type Health,
+  type PerNode,
+  type Verification,
+} from '../lib/cluster';
+import { count, date, duration, NONE } from '../lib/format';
 import { metrics, points, type Metrics, type Series } from '../lib/metrics';
 import { t } from '../lib/preferences';
 import { reasonAdvice, reasonPage, reasonText } from '../lib/reasons';
@@ -138,6 +146,42 @@ function Tiles({ values }: { values: Metrics }): ReactNode {
   );
 }
 
+/** The server forecasts no further than this. */
+const FORECAST_DAYS = 3650;
+
+function daysLeft(days: number): string {
+  return days < FORECAST_DAYS ? count(days) : t('Over 10 years', '超过 10 年');
+}
+
+function progress(pass: Verification): string {
+  if (pass.state !== 'running') return t('Not running', '未在运行');
+  return t(
+    `Running · tables checked: ${pass.tables_checked} · slots left: ${pass.slots_left}`,
+    `进行中 · 已检查 ${pass.tables_checked} 个数据表 · 剩余 ${pass.slots_left} 个槽`,
+  );
+}
+
+function Storage({ nodes }: { nodes: Health['nodes'] }): ReactNode {
+  return (
+    <Card title={t('Storage', '存储')}>
+      <Table
+        rows={nodes}
+        rowKey={(n) => n.id}
+        columns={[
+          { title: t('Node', '节点'), value: (n) => n.id },
+          { title: t('Days of space left', '磁盘剩余天数'), value: (n) => n.disk_days_left, format: daysLeft },
+          { title: t('Verification', '数据校验'), value: (n) => n.verification && progress(n.verification) },
+          {
+            title: t('Last verified', '上次校验完成'),
+            value: (n) => date(n.verification?.last_pass_ms),
+            cell: (n) => <Time ms={n.verification?.last_pass_ms} />,
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
 function SlotSummary(): ReactNode {
   const { data } = useCluster();
   return data && <SlotMap cluster={data} />;
@@ -178,6 +222,7 @@ export function Overview(): ReactNode {
                 ]}
               />
             </Card>
+            <Storage nodes={health.nodes} />
           </>
         )}
       </Loaded>

@@ -25,10 +25,10 @@ FROM base
 # wkim-from-v3 needs Python, and wkim-backup --restic needs restic.
 RUN groupadd --gid 10001 wkim && \
     useradd --uid 10001 --gid wkim --home-dir /var/lib/wkim --shell /usr/sbin/nologin wkim && \
-    chmod 711 /root && \
     apt-get update --error-on=any && \
     apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 python3 restic && \
-    rm -rf /var/lib/apt/lists/*
+    rm -rf /var/lib/apt/lists/* && \
+    chmod 711 /root
 COPY --from=build /src/build/deb/wkim-server_*.deb /tmp/
 COPY --from=build /src/pkgconfig/entrypoint.sh /usr/local/bin/wkim-server
 # The packaged wk.yaml is emptied, so that any file with content is the operator's.

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "listen/certificate.h"
-#include "node/ready.h"
 
 #define LEAVE_MS 2000      /* for the other side to take its last words and go */
 #define REST_MS 10000      /* for a client to take what its session left when it ended */
@@ -482,13 +481,11 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
     if (before && conn_append(&c->in, p, size - before) != 0)
         return -1;
     const char *head = before ? (char *)c->in.p : (char *)p;
-    const int health = wk_node_health_status(c->thread->owner->node, wk_ws_probe_path(head, size));
-    if (health)
-        return conn_answer_and_leave(c, wk_ws_status(health));
+    const int status = wk_stream_status(c, head, size);
+    if (status)
+        return conn_answer_and_leave(c, wk_ws_status(status));
     if (!wk_ws_upgrade(&r, head, size, c->thread->owner->compress, answer))
         return conn_answer_and_leave(c, answer);
-    if (wk_node_refusal(c->thread->owner->node, false))
-        return conn_answer_and_leave(c, wk_ws_status(503));
     if (conn_put(c, answer, strlen(answer)) != 0)
         return -1;
     c->frames = (struct wk_ws_frames){.may_compress = r.compression.window_bits != 0};

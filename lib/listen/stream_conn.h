@@ -138,5 +138,7 @@ int wk_stream_read_proxy(const struct wk_trust *trust, struct wk_stream *c);
  * WK_ADDR_TEXT. */
 void wk_stream_remote(const struct wk_trust *trust, const struct wk_stream *c,
                       const struct wk_ws_request *r, char *out);
+/* The status of a health check, or 503 while the node refuses logins.  0: it may be upgraded. */
+int wk_stream_status(const struct wk_stream *c, const char *head, size_t n);
 
 #endif

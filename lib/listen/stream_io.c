@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "listen/certificate.h"
+#include "node/ready.h"
 #include "proto/proxy.h"
 
 /* Translates an error of OpenSSL: 0 to try again later, -1 when the connection is gone. */
@@ -130,4 +131,12 @@ void wk_stream_remote(const struct wk_trust *trust, const struct wk_stream *c,
     if (strtoul(port, &end, 10) > 65535 || *end || end == port)
         port = strrchr(text, ':') ? strrchr(text, ':') + 1 : "0";
     (void)snprintf(out, WK_ADDR_TEXT, strchr(ip, ':') ? "[%s]:%.6s" : "%s:%.6s", ip, port);
+}
+
+int wk_stream_status(const struct wk_stream *c, const char *head, size_t n)
+{
+    wkim_node *node = c->thread->owner->node;
+    const int health = wk_node_health_status(node, wk_ws_probe_path(head, n));
+
+    return !health && wk_node_refusal(node, false) ? 503 : health;
 }

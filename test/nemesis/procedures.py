@@ -110,12 +110,14 @@ def replace_node(site: Installation, book: Book):
     if site.rng.random() < 0.5:
         node.lose_disk()
     if slowly:
-        node.faults.set("copies", "write", delay_ms=4000)
+        book.write(2, 400_000, [0])
+        for other in site.others(node):
+            site.host(other).crawl([site.host(node)], "1mbit")
     replace(site, node)
     if slowly:
-        site.within(10, lambda: node.faults.met("copies", "write") or node.is_ready())
+        site.within(6, lambda: node.view().get("slots") and rules.promised(site.others(node)[0]))
         rules.check_promise(site, book, weak=[node])
-        node.faults.end()
+        site.network.heal()
 
 
 @step(1, is_redundant)

@@ -365,7 +365,8 @@ flood-short: all test-deps $(B)/test/flood/strangers ## make flood in one minute
 
 faults-short: all test-deps $(B)/test/fault/shim.so ## short forms of make fault and make nemesis (root)
 	@sh test/suites.sh --parallel "python3 test/fault/fault.py --short" \
-	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 --seed 1 kill stop freeze cut_off mute bridge"
+	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 --seed 1 kill stop freeze cut_off mute bridge" \
+	  "sh test/network.sh python3 test/nemesis/random_operator.py --seeds 2,15 --nodes 3 tables_damaged restore_online"
 
 KILLS ?= 100
 api-long: all test-deps ## the API suites that make check shortens or leaves out (KILLS=100 rounds of kill -9)

@@ -191,13 +191,30 @@ class Ends(Case):
             self.assertEqual([self.post("silent", kind, delta("late")) for kind in ("delta", "finish")], [status] * 2)
             self.assertEqual(self.text("silent"), "")
 
-    def test_a_stream_from_a_time_without_timeout_ends_once_it_is_read(self):
-        self.start()
+    def test_an_open_stream_ends_in_a_copy_too(self):
+        def command(server, *words):
+            done = subprocess.run([srv.PROGRAM, *words, "-c", server.config], capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.start({"streamCache": {TIMEOUT: "1h"}})
         self.open("m")
         self.write("m", "Half")
+        self.post("m", "snapshot", whole("Half an"))
+        root = self.server.root
+        backup = self.ok("/cluster/backup", name="saved")["dir"]
         self.assertEqual(self.server.stop(), 0)
-        self.restart("1s")
-        srv.eventually(lambda: self.assertEqual(self.seen("m"), ("abandoned", {"main": "closed"})))
+        command(self.server, "export", "--out", root / "bundle")
+        for how, source in ("restore", backup), ("import", root / "bundle"):
+            hook = self.receiver()
+            self.server = self.serve({"cluster": {"slotCount": 4}, "streamCache": {TIMEOUT: "1s"},
+                                      "webhook": {"httpAddr": hook.url, "focusEvents": ["msg.stream"]}}, start=False)
+            command(self.server, how, source)
+            self.server.start()
+
+            def has_ended(hook=hook, how=how):
+                if how == "import":     # a bundle has no time, so a read must notice the stream
+                    self.message("m")
+                self.assertEqual(ended(hook), {"m": ("abandoned", "Half an")})
+            srv.eventually(has_ended)
 
     def test_below_level_6(self):
         self.start(NEW, level=5)

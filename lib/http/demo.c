@@ -39,6 +39,7 @@ void wk_demo_config(struct wk_req *r)
     wk_jsonbuf_member_u64(&b, "self_service", r->thread->http->client_api->self_service);
     wk_jsonbuf_member_u64(&b, "bans", !port || wkim_config_int(r->thread->http->client_api->config,
                                                                "clients.adminsModerate"));
+    wk_jsonbuf_member_u64(&b, "stops", !port || r->thread->http->client_api->streams);
     wk_jsonbuf_member_cstr(&b, "client_api_port", port ? port + 1 : "");
     wk_jsonbuf_member_cstr(&b, "client_api_url", demo_setting(r, "demo.clientApiUrl"));
     wk_jsonbuf_member_cstr(&b, "backend_url", demo_setting(r, "demo.backendUrl"));

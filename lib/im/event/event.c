@@ -253,6 +253,11 @@ enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
     const struct im_lane *end = event_ended_by(is, st, &e, kind);
     if (end)
         return im_event_late(is, c, st, &e, end);
+    if (e.bits & IM_EVENT_OFFSET && kind != IM_EVENT_DELTA) { /* wkim_event.append_only */
+        if (!im_lane_keeps_text(im_stream_lane(st, e.key), &e, kind))
+            return event_refuse(c, WKIM_ECONFLICT);
+        e.bits &= (uint8_t)~IM_EVENT_OFFSET;
+    }
     if (e.seals || event_gives_up(is, st, &e, kind))
         return im_end_all(is, c, st, &e);
     if (kind == IM_EVENT_FINISH)

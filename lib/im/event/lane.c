@@ -117,6 +117,7 @@ static int lane_replace(struct im_lane *l, const struct im_event *e, wkim_slice 
     if (rc != WKIM_OK)
         return rc;
     l->edited |= e->actor.n && !extends;
+    l->rewritten |= !extends;
     l->text = text;
     l->has_snapshot = true;
     l->unsaved = l->unsaved_whole = true;
@@ -179,6 +180,16 @@ bool im_lane_takes(const struct im_lane *l, const struct im_event *e)
 bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e)
 {
     return lane_has_text(l) && (lane_payload_is_blank(e) || e->bits & IM_EVENT_TEXT);
+}
+
+bool im_lane_keeps_text(const struct im_lane *l, const struct im_event *e, enum im_event_kind kind)
+{
+    const wkim_slice text = kind == IM_EVENT_SNAPSHOT ? e->delta : e->snapshot;
+
+    if (!l || im_lane_terminal(l))
+        return true;
+    return !l->rewritten && (!l->snapshot.n || (l->text && text.n >= l->snapshot.n &&
+                                                memcmp(text.p, l->snapshot.p, l->snapshot.n) == 0));
 }
 
 static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_kind kind)

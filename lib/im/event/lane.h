@@ -71,6 +71,7 @@ struct im_lane {
     bool saves_seen;          /* rows may have it: from feature level 5 */
     bool reuses_ids;          /* one id has come with two payloads */
     bool edited;              /* a user has replaced something that readers could see */
+    bool rewritten;           /* anybody has, since the lane is in memory */
     bool seals;               /* its end was that of the whole stream */
     bool saves_seal;          /* its row says so: from feature level 6 */
     bool text, has_snapshot;
@@ -95,6 +96,8 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
 
 /* Whether the snapshot of an event that ends the lane replaces what the lane has. */
 bool im_lane_takes(const struct im_lane *l, const struct im_event *e);
+/* Whether the text of a snapshot or end only adds to the lane, which may be NULL or have ended. */
+bool im_lane_keeps_text(const struct im_lane *l, const struct im_event *e, enum im_event_kind kind);
 
 /* Whether a stream.snapshot has no content at all, and would only erase the lane's text. */
 bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e);

@@ -140,13 +140,24 @@ static void event_fill_put(struct wk_api_call *a, struct wkim_reply *r)
                  "another message with this client_msg_no has events: both can from level 3 on");
 }
 
-int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_t tag)
+/* Over HTTP only a delta has an offset.  In the library, append_only also checks a whole text. */
+static int event_check_offset(const wkim_event *e, const struct wk_event_payload *p,
+                              enum im_event_kind kind)
 {
-    WK_REMOTE_WRITE(&given);
-    wkim_event event;
-    const int rc = WK_SIZED_IN(&event, given, "wkim_event");
+    if (kind == IM_EVENT_DELTA      ? p->text
+        : kind == IM_EVENT_SNAPSHOT ? e->append_only && p->text_snapshot
+                                    : e->append_only && kind >= IM_EVENT_CLOSE && p->snapshot_text)
+        return WKIM_OK;
+    return wk_refuse(WKIM_EINVAL, e->append_only
+                                      ? "append_only is for a delta, snapshot or end with a text"
+                                      : "text_offset is only for a stream.delta of kind text");
+}
 
-    return rc == WKIM_OK ? wk_event_put_as(n, &event, WK_LIT(""), -1, q, tag) : rc;
+static void event_fill_checked(struct wk_api_call *a, struct wkim_reply *r)
+{
+    event_fill_put(a, r);
+    if (r->code == WKIM_ECONFLICT)
+        snprintf(r->text, sizeof(r->text), "the lane has another text than the event expects");
 }
 
 int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t text_offset,
@@ -168,8 +179,8 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
     rc = event_lower(&arena, &type) == WKIM_OK
              ? event_read_payload(&p, &mended, im_event_kind_of(type), &arena)
              : wk_refuse(WKIM_ENOMEM, "out of memory");
-    if (rc == WKIM_OK && text_offset >= 0 && (!p.text || im_event_kind_of(type) != IM_EVENT_DELTA))
-        rc = wk_refuse(WKIM_EINVAL, "text_offset is only for a stream.delta of kind text");
+    if (rc == WKIM_OK && text_offset >= 0)
+        rc = event_check_offset(e, &p, im_event_kind_of(type));
     if (rc != WKIM_OK) {
         wk_arena_fini(&arena);
         return rc;
@@ -195,8 +206,9 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
         wk_buf_fini(&in);
         return rc;
     }
-    return wk_api_send(n, peer ? IM_EVENT_PEER : IM_EVENT, slot, &in, WK_REPLY_JSON, event_fill_put,
-                       wk_slice(NULL, 0), q, tag);
+    return wk_api_send(n, peer ? IM_EVENT_PEER : IM_EVENT, slot, &in, WK_REPLY_JSON,
+                       text_offset >= 0 ? event_fill_checked : event_fill_put, wk_slice(NULL, 0), q,
+                       tag);
 }
 
 static int event_sync_enforced(wkim_node *n, const wkim_event_range *r,

@@ -49,6 +49,7 @@ type Client struct {
 	unread  chan *Message
 	outbox  chan outgoingFrame
 	catchUp *catchUp // nil: off
+	turns   *turns
 
 	inbox   sync.Mutex
 	seen    [2]map[int64]bool // recent message ids, and the generation before
@@ -84,7 +85,8 @@ func dial(ctx context.Context, o Options, catchUp *catchUp) (*Client, error) {
 		o.Log = log.Default()
 	}
 	c := &Client{options: o, done: make(chan struct{}), unread: make(chan *Message, unreadMax),
-		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}, catchUp: catchUp, watched: map[Channel]bool{}}
+		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}, catchUp: catchUp, watched: map[Channel]bool{},
+		turns: &turns{requests: make(chan struct{}, requestsMax)}}
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err

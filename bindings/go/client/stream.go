@@ -2,12 +2,8 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"math/rand"
-	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -18,8 +14,12 @@ import (
 var ErrStopped = errors.New("wkim: the stream was stopped")
 
 const (
-	batchInterval = 100 * time.Millisecond // keeps a stream within clientApi.requestsPerSecond
-	eventTimeout  = time.Minute
+	batchInterval = 100 * time.Millisecond // writes that come faster are joined
+	deltaBytesMax = 64 << 10
+	// A server may end a stream that gets no event for 45 s. An empty delta is posted while the model
+	// thinks, but not for ever.
+	keepAliveInterval = 15 * time.Second
+	silenceMax        = 10 * time.Minute
 )
 
 type fields = map[string]any
@@ -27,83 +27,163 @@ type fields = map[string]any
 // answer is a stream that is being written.
 type answer struct {
 	api       *catchUp
+	turns     *turns
 	url       int
 	to        Channel
 	sent      Sent
-	posted    int
+	main      *lane
 	moderated bool
 
-	mu   sync.Mutex
-	text []byte
-	err  error // of later writes
+	mu     sync.Mutex
+	others []*lane
+	heard  time.Time // of the last write
+	err    error     // of later writes
+}
+
+// lane is the writer of one event_key. Its answer's mutex guards text and full.
+type lane struct {
+	answer *answer
+	key    string
+	text   []byte
+	full   bool
+	posted int
 }
 
 // Stream sends a message whose text appears while produce writes it. It needs DialWithCatchUp, and
-// clientApi.streams on the server. Lost requests are repeated, and no text is doubled or left out.
-// If the stream ends early, produce's context ends and its writes fail; Stream waits for it.
+// clientApi.streams on the server. Lost and throttled requests are repeated, and no text is doubled
+// or left out. If the stream ends early, produce's context ends and its writes fail; Stream waits
+// for it.
 func (c *Client) Stream(ctx context.Context, to Channel, produce func(context.Context, io.Writer) error) error {
 	if c.catchUp == nil {
 		return errors.New("wkim: Stream needs the client API: use DialWithCatchUp")
 	}
 	api, err := c.ownAPI(ctx)
-	a := &answer{api: api, to: to}
+	a := &answer{api: api, turns: c.turns, to: to}
 	if err == nil {
-		m := Outgoing{Channel: to, Payload: Text(""), Header: Header{RedDot: true}}
-		a.sent, err = c.send(ctx, m, fields{"stream": true})
+		a.sent, err = c.begin(ctx, to)
 	}
 	if err != nil {
 		return err
 	}
+	a.main, a.heard = &lane{answer: a, key: "main"}, time.Now()
 	if err = a.follow(ctx, produce); err == nil {
-		_, err = a.post(ctx, "finish", fields{})
+		_, err = a.post(ctx, a.main, "finish", noContent)
 		return err
 	}
 	ending, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
-	if _, failed := a.post(ending, "error", fields{}); failed == nil { // an earlier end stays
-		_, _ = a.post(ending, "finish", fields{})
+	if _, failed := a.post(ending, a.main, "error", noContent); failed == nil { // an earlier end stays
+		_, _ = a.post(ending, a.main, "finish", noContent)
 	}
 	return err
 }
 
-func (a *answer) Write(p []byte) (int, error) {
+// Lane returns the writer of another lane of an answer, such as "reasoning". w must be the writer
+// that Stream has passed to produce. What exceeds the server's limit for such lanes is dropped.
+func Lane(w io.Writer, key string) io.Writer {
+	given, valid := w.(*lane)
+	if !valid {
+		return &lane{answer: &answer{err: errors.New("wkim: Lane needs the writer that Stream has given")}}
+	}
+	a := given.answer
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.err != nil {
-		return 0, a.err
+	if key == "" || key == a.main.key {
+		return a.main
 	}
-	a.text = append(a.text, p...)
+	for _, l := range a.others {
+		if l.key == key {
+			return l
+		}
+	}
+	a.others = append(a.others, &lane{answer: a, key: key})
+	return a.others[len(a.others)-1]
+}
+
+func (l *lane) Write(p []byte) (int, error) {
+	l.answer.mu.Lock()
+	defer l.answer.mu.Unlock()
+	if l.answer.err != nil {
+		return 0, l.answer.err
+	}
+	if !l.full {
+		l.text = append(l.text, p...)
+	}
+	l.answer.heard = time.Now()
 	return len(p), nil
 }
 
 // written returns the text so far, without a character that is still incomplete.
-func (a *answer) written() string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	start := len(a.text) - 1
-	for start > 0 && !utf8.RuneStart(a.text[start]) {
+func (l *lane) written() string {
+	l.answer.mu.Lock()
+	defer l.answer.mu.Unlock()
+	start := len(l.text) - 1
+	for start > 0 && !utf8.RuneStart(l.text[start]) {
 		start--
 	}
-	text := a.text
+	text := l.text
 	if start >= 0 && !utf8.FullRune(text[start:]) {
 		text = text[:start]
 	}
 	return strings.ToValidUTF8(string(text), "\uFFFD")
 }
 
-// follow posts the text as it grows, and then ends its lane.
+func noContent() fields { return fields{} }
+
+func emptyDelta() fields { return fields{"payload": fields{"kind": "text", "delta": ""}} }
+
+func (l *lane) delta() fields {
+	text, offset := l.written(), l.posted
+	if end := offset + deltaBytesMax; end < len(text) {
+		for !utf8.RuneStart(text[end]) {
+			end--
+		}
+		text = text[:end]
+	}
+	l.posted = len(text)
+	return fields{"text_offset": offset, "payload": fields{"kind": "text", "delta": text[offset:]}}
+}
+
+func (l *lane) snapshot() fields {
+	text := l.written()
+	l.posted = len(text)
+	return fields{"payload": fields{"kind": "text", "text": text}}
+}
+
+func (l *lane) final() fields { return fields{"payload": fields{"snapshot": l.snapshot()["payload"]}} }
+
+// state returns the lanes that take text, the main one last, and the time since the last write.
+func (a *answer) state() (lanes []*lane, silence time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, l := range a.others {
+		if !l.full && len(l.text) > 0 {
+			lanes = append(lanes, l)
+		}
+	}
+	return append(lanes, a.main), time.Since(a.heard)
+}
+
+// follow posts the text as it grows, and then ends its lanes.
 func (a *answer) follow(ctx context.Context, produce func(context.Context, io.Writer) error) error {
 	producing, stop := context.WithCancel(ctx)
 	defer stop()
 	produced := make(chan error, 1)
-	go func() { produced <- produce(producing, a) }()
-	for {
+	go func() { produced <- produce(producing, a.main) }()
+	for alive := time.Now(); ; {
 		select {
 		case failure := <-produced:
 			return a.end(ctx, failure)
 		case <-time.After(batchInterval):
 		}
-		if err := a.flush(ctx); err != nil {
+		posted, err := a.flushNew(ctx)
+		if _, silence := a.state(); !posted && err == nil && time.Since(alive) > keepAliveInterval && silence < silenceMax {
+			posted, err = true, a.flush(ctx, a.main)
+		}
+		if posted {
+			alive = time.Now()
+		}
+		if err != nil {
 			a.mu.Lock()
 			a.err = err
 			a.mu.Unlock()
@@ -115,77 +195,73 @@ func (a *answer) follow(ctx context.Context, produce func(context.Context, io.Wr
 }
 
 func (a *answer) end(ctx context.Context, failure error) error {
-	err := a.flush(ctx)
-	whole := fields{"payload": fields{"snapshot": fields{"kind": "text", "text": a.written()}}}
+	posted, err := a.flushNew(ctx)
+	for posted && err == nil {
+		posted, err = a.flushNew(ctx)
+	}
 	if failure != nil {
-		_, _ = a.post(ctx, "error", whole)
+		_, _ = a.endLane(ctx, a.main, "error")
 		return failure
 	}
-	if err != nil {
-		return err
+	lanes, _ := a.state()
+	status := ""
+	for _, l := range lanes {
+		if err == nil {
+			status, err = a.endLane(ctx, l, "close")
+		}
 	}
-	status, err := a.post(ctx, "close", whole)
 	if err == nil && status != "closed" {
 		return ErrStopped
 	}
 	return err
 }
 
-func (a *answer) flush(ctx context.Context) (err error) {
-	text, status := a.written(), ""
-	if len(text) == a.posted {
-		return ctx.Err()
+func (a *answer) endLane(ctx context.Context, l *lane, kind string) (string, error) {
+	status, err := a.post(ctx, l, kind, l.final)
+	if !errors.Is(err, errTooLarge) {
+		return status, err
 	}
-	if !a.moderated {
-		status, err = a.post(ctx, "delta",
-			fields{"text_offset": a.posted, "payload": fields{"kind": "text", "delta": text[a.posted:]}})
-		a.moderated = status == "snapshot_required"
+	if err := a.flush(ctx, l); err != nil { // too long for one event, so only its length can be checked
+		return "", err
 	}
-	if a.moderated || status == "offset_mismatch" {
-		status, err = a.post(ctx, "snapshot", fields{"payload": fields{"kind": "text", "text": text}})
+	return a.post(ctx, l, kind, noContent)
+}
+
+func (a *answer) flushNew(ctx context.Context) (posted bool, err error) {
+	lanes, _ := a.state()
+	for _, l := range lanes {
+		if err == nil && len(l.written()) > l.posted {
+			posted, err = true, a.flush(ctx, l)
+		}
 	}
-	a.posted = len(text)
-	if err == nil && status != "open" {
+	if !posted {
+		return false, ctx.Err()
+	}
+	return true, err
+}
+
+// flush posts what is new. If nothing is, the empty delta shows that the answer is alive.
+func (a *answer) flush(ctx context.Context, l *lane) (err error) {
+	status := ""
+	if a.moderated && len(l.written()) == l.posted { // moderation may have changed the length
+		status, err = a.post(ctx, l, "delta", emptyDelta)
+	} else {
+		if !a.moderated {
+			status, err = a.post(ctx, l, "delta", l.delta)
+			a.moderated = status == "snapshot_required"
+		}
+		if a.moderated || status == "offset_mismatch" {
+			status, err = a.post(ctx, l, "snapshot", l.snapshot)
+		}
+	}
+	if errors.Is(err, errTooLarge) && l != a.main { // long reasoning must not cost the answer
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		l.full = true
+		return nil
+	}
+	if status == "closed" || status == "error" || status == "cancelled" {
 		return ErrStopped
 	}
 	return err
-}
-
-// post repeats one event until it is answered. It returns the lane's status, or the code of a 409.
-func (a *answer) post(ctx context.Context, kind string, event fields) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
-	defer cancel()
-	event["channel_id"], event["channel_type"], event["client_msg_no"] = a.to.ID, a.to.Type, a.sent.ClientMsgNo
-	event["message_id"], event["event_id"], event["event_type"] = a.sent.ID, randomID(), "stream."+kind
-	body, _ := json.Marshal(event) // cannot fail for numbers and strings
-	for renewed := false; ; a.url++ {
-		var response struct {
-			Code string
-			Data struct {
-				Status string `json:"stream_status"`
-			}
-		}
-		base := strings.TrimRight(a.api.urls[a.url%len(a.api.urls)], "/")
-		status, text, err := a.api.exchange(ctx, base+"/message/event", body)
-		if err == nil {
-			err = fmt.Errorf("HTTP %d %.200s", status, text)
-			switch {
-			case status == http.StatusOK && json.Unmarshal(text, &response) == nil:
-				return response.Data.Status, nil
-			case status == http.StatusConflict && json.Unmarshal(text, &response) == nil:
-				return response.Code, nil
-			case status == http.StatusUnauthorized && !renewed:
-				renewed = true
-				if failed := a.api.renewToken(ctx); failed != nil {
-					return "", failed
-				}
-			case status < http.StatusInternalServerError && status != http.StatusRequestTimeout &&
-				status != http.StatusTooManyRequests:
-				return "", fmt.Errorf("wkim: cannot stream at %s: %w", base, err)
-			}
-		}
-		if !sleep(ctx, batchInterval+time.Duration(rand.Int63n(int64(time.Second)))) {
-			return "", fmt.Errorf("wkim: cannot stream at %s: %s: %w", base, err.Error(), ctx.Err())
-		}
-	}
 }

@@ -25,6 +25,7 @@ func TestAStreamSurvivesACrashFailsAndIsStopped(t *testing.T) {
 	}
 
 	ok(0, bot.Stream(ctx, client.Person("ann"), func(_ context.Context, w io.Writer) error {
+		ok(io.WriteString(client.Lane(w, "reasoning"), "hm"))
 		ok(io.WriteString(w, "Pay 1\xe2"))
 		shows(`"text":"Pay 1"`)
 		kill()
@@ -34,6 +35,7 @@ func TestAStreamSurvivesACrashFailsAndIsStopped(t *testing.T) {
 		return nil
 	}))
 	shows(`"completed":true`)
+	shows(`"text":"hm"`)
 
 	if err := bot.Stream(ctx, client.Person("ann"), func(context.Context, io.Writer) error { return io.EOF }); !errors.Is(err, io.EOF) {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ from ._extras import SYSTEM_UID, Payload, encode
 from ._library import Error, Path, Refused
 from ._native import LOGGER
 from ._room import Room, SyncRoom, pauses, until_closed
-from ._streaming import Answer
+from ._streaming import Answer, Piece, Turns
 
 try:
     from websockets.asyncio.client import ClientConnection, connect
@@ -133,7 +133,7 @@ class Client:
             await socket.close()
             raise
         self._held = None
-        self._ended, self._news = None, asyncio.Event()
+        self._ended, self._news, self.__turns = None, asyncio.Event(), Turns()
         self._task = asyncio.create_task(self._run(socket))
         await asyncio.sleep(0)  # the task takes the socket over
         return self
@@ -152,18 +152,23 @@ class Client:
         """Returns when the message is stored.  Raises Refused, or ETIMEOUT if the outcome is unknown."""
         return await self._send_message(channel_id, payload, channel_type, client_msg_no, flags, expire_s)
 
-    async def stream(self, channel_id: str, pieces: Union[Iterable[str], AsyncIterable[str]], *,
+    async def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
                      channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
         """Sends a message whose text appears piece by piece.  Returns False if it was stopped before its end.
 
-        It needs catch_up, and clientApi.streams on the server.  Each request is repeated for up to timeout, and no
-        text is doubled or left out.  A plain iterable runs on a thread of its own, so it may block.  If it raises,
-        the stream ends with an error."""
+        A piece is text of the answer, or (lane, text) for another lane, such as "reasoning".  None adds nothing.
+        It needs catch_up, and clientApi.streams on the server.  A failed request is repeated for up to timeout, a
+        throttled one for longer, and no text is doubled or left out.  A plain iterable runs on a thread of its own, so
+        it may block.  If it raises, the stream ends with an error."""
         if self._catch_up is None:
             raise Error(Err.EINVAL, "stream() needs catch_up, the URL of the client API")
-        sent = await self._send_message(channel_id, "", channel_type, client_msg_no, Flag.RED_DOT, 0, setting={"stream": True})
-        return await Answer(self._catch_up, self._timeout, channel_id=channel_id, channel_type=channel_type or ChannelType.PERSON,
-                            client_msg_no=sent.client_msg_no, message_id=sent.message_id).write(pieces)
+        if self._ended is not None:
+            raise self._ended
+        number = client_msg_no or uuid.uuid4().hex
+        sent = await self.__turns.begin(lambda: self._send_message(
+            channel_id, "", channel_type, number, Flag.RED_DOT, 0, setting={"stream": True}), self._timeout)
+        return await Answer(self._catch_up, self.__turns, self._timeout, channel_id=channel_id, client_msg_no=number,
+                            channel_type=channel_type or ChannelType.PERSON, message_id=sent.message_id).write(pieces)
 
     async def _send_message(self, channel_id: str, payload: Payload, channel_type: int, client_msg_no: str, flags: int,
                             expire_s: int, **more: object) -> Sent:
@@ -498,7 +503,7 @@ class SyncClient:
         return self._wait(self._client.send(channel_id, payload, channel_type=channel_type,
                                             client_msg_no=client_msg_no, flags=flags, expire_s=expire_s))
 
-    def stream(self, channel_id: str, pieces: Union[Iterable[str], AsyncIterable[str]], *,
+    def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
                channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
         return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no))
 

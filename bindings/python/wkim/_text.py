@@ -1,0 +1,22 @@
+"""The text of a stream, which arrives in pieces."""
+from __future__ import annotations
+
+import codecs
+
+# A server may end a stream that gets no event for 45 s.  Writers post an empty delta while their model thinks, but
+# not for ever.
+KEEP_ALIVE_S = 15
+SILENCE_S_MAX = 600
+
+
+class Pieces:
+    """Joins a UTF-16 pair that a model has split between two pieces.  A half that stays alone becomes U+FFFD."""
+
+    def __init__(self) -> None:
+        self._decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
+
+    def encode(self, piece: str) -> bytes:
+        """The UTF-8 of the characters that are complete now."""
+        if not isinstance(piece, str):
+            raise TypeError("a piece of a stream must be a str, not %s" % type(piece).__name__)
+        return self._decoder.decode(piece.encode("utf-16-le", "surrogatepass")).encode()

@@ -18,7 +18,7 @@ const [MESSAGES = 800, SCROLLED = 300] = process.argv.slice(2).map(Number);
 const pictures = path.join(repository, 'build/test/app');
 const axe = await readFile(path.join(repository, 'test/browser/node_modules/axe-core/axe.min.js'), 'utf8');
 const server = await demoServer({ mode: 'release', managerToken: 'manager', search: { on: true }, storage: { sync: false },
-  clients: { adminsModerate: true }, clientApi: { addr: '127.0.0.1:5400', selfService: true, origins: ['http://127.0.0.1:8000'] } });
+  clients: { adminsModerate: true }, clientApi: { addr: '127.0.0.1:5400', selfService: true, streams: true, origins: ['http://127.0.0.1:8000'] } });
 const agent = new http.Agent({ keepAlive: true, timeout: 2000 });
 const TEAM = { channel_id: 'team', channel_type: 2 };
 const [errors, requests] = [[], []];
@@ -199,6 +199,33 @@ async function writing(page) {
   });
 }
 
+async function answers(page) {
+  const about = { from_uid: 'bot', channel_id: 'ben', channel_type: 1, client_msg_no: 'answer' };
+  const post = (lane, delta) => server.post('/message/event',
+    { ...about, event_key: lane, event_id: `${lane}${delta.length}`, event_type: 'stream.delta', payload: { kind: 'text', delta } });
+  const all = (selector, name) => page.$$eval(`.message ${selector}`, (found, key) => found.map((el) => el[key]), name);
+  const before = page.url();
+  await test('an answer has folded reasoning, Markdown that cannot run or load anything, and a stop button', async () => {
+    await server.send('bot', 'ben', 1, { type: 1, content: '' }, { client_msg_no: 'answer', is_stream: 1 });
+    await page.click('.chat-row[data-key="1:bot"]');
+    await post('reasoning', 'Ben wants <b>trains</b>.');
+    await eventually(() => all('.reasoning:not([hidden])', 'innerText'), [en.thinking]);
+    await page.click('.reasoning button');
+    await eventually(() => all('.thoughts', 'innerText'), ['Ben wants <b>trains</b>.']);
+    await post('main', '## Trains\n\n- Take the **8:15**\n- See [the plan](https://example.org/plan)\n\n```\nif (a < b) go();\n```\n\n'
+      + '| From | To |\n|---|---|\n| Bern | Chur |\n\n<img src=x onerror=alert(1)> [run](javascript:alert(1)) ![pixel](/pixel.png) [here](#/)');
+    await eventually(() => all('.text :is(h2, strong, pre)', 'textContent'), ['Trains', '8:15', 'if (a < b) go();\n']);
+    assert.deepEqual([await all('.text a', 'href'), await all('.text a', 'rel'), await all('.text img', 'src')],
+      [['https://example.org/plan'], ['noopener noreferrer'], []]);
+    assert.match((await texts(page))[0], /<img src=x onerror=alert\(1\)> \[run\]/);
+    await accessible(page, 'answer');
+    await page.click('.message .stop');
+    await eventually(() => all('.why', 'textContent'), [en.stopped]);
+    assert.deepEqual([await page.isVisible('.message .stop'), (await post('main', '!')).data.stream_status], [false, 'cancelled']);
+  });
+  await page.goto(before);
+}
+
 async function endings(page) {
   await test('an expired token, a ban and an erasure each say so', async () => {
     const ends = async (text, next) => {
@@ -278,7 +305,7 @@ try {
     page.on('request', (request) => requests.push(new URL(request.url()).pathname));
     await page.goto(server.demo);
     await signIn(page, 'ben');
-    for (const part of [longChats, writing, endings, react]) await part(page);
+    for (const part of [longChats, writing, answers, endings, react]) await part(page);
   });
   await test('the pages raised no error', async () => assert.deepEqual([errors, await server.report()], [[], '']));
 } finally {

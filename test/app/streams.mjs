@@ -9,9 +9,10 @@ let ids = 0;
 
 async function answer(uid) {
   const about = { from_uid: 'bot', channel_id: uid, channel_type: 1, client_msg_no: `n${++ids}` };
-  const post = (kind, payload) => server.post('/message/event', { ...about, event_id: `e${++ids}`, event_type: `stream.${kind}`, payload });
+  const post = (kind, payload, more) =>
+    server.post('/message/event', { ...about, event_id: `e${++ids}`, event_type: `stream.${kind}`, payload, ...more });
   await server.post('/message/send', { ...about, is_stream: 1, payload: btoa('{"type":1,"content":""}') });
-  return { post, number: about.client_msg_no, write: (delta) => post('delta', { kind: 'text', delta }) };
+  return { post, number: about.client_msg_no, write: (delta, more) => post('delta', { kind: 'text', delta }, more) };
 }
 
 async function streams(run) {
@@ -65,6 +66,43 @@ async function streams(run) {
     await ann.chat.stopStream(message);
     await shows(message, 'Do not pay', 'cancelled');
   });
+  await check('every lane is live, also after a reconnect, and a quote has the answer', async () => {
+    const [bot, heard] = [await answer(uid), { stream: [], answer: [] }];
+    const message = await live(bot);
+    const think = (text) => bot.write(text, { event_key: 'reasoning' });
+    const thinks = (text) => until(text, () => message.streamLanes.reasoning === text);
+    const removers = [ann.chat.on('stream', ({ text }) => heard.stream.push(text)),
+      ann.chat.on('answer', ({ lanes, state }) => heard.answer.push(`${state} ${lanes.reasoning}`))];
+    await think('嗯, ');
+    await thinks('嗯, ');
+    await ann.away(() => think('the '));
+    await bot.write('a secret', { event_key: 'notes', visibility: 'private' });
+    await bot.write(null, { event_key: 'reasoning' });
+    await think('train');
+    await thinks('嗯, the train');
+    same([heard.stream, heard.answer[0], Object.keys(message.streamLanes)], [[], 'open 嗯, ', ['reasoning']]);
+    await bot.write('Take the 8:15.');
+    await bot.post('finish');
+    await shows(message, 'Take the 8:15.', 'closed');
+    same([heard.answer.at(-1), ann.chat.quote(message).content.text], ['finished 嗯, the train', 'Take the 8:15.']);
+    removers.forEach((remove) => remove());
+    await ann.install(uid).synced();
+    const stored = (await history()).at(-1);
+    same([stored.streamLanes.reasoning, stored.streamState], ['嗯, the train', 'finished']);
+  });
+  await check('a silent answer counts as abandoned until it goes on', async () => {
+    await ann.install(uid, { streamTimeoutMs: 300 }).synced();
+    const [bot, states] = [await answer(uid), []];
+    const message = await live(bot);
+    await until('the timeout', () => message.streamState === 'abandoned');
+    same(message.streamStatus, 'open');
+    ann.chat.on('answer', ({ messageID, state }) => messageID === message.messageID && states.push(state));
+    await bot.write('late');
+    await bot.post('error');
+    await until('the end', () => message.streamState === 'failed');
+    same(states[0], 'open');
+    await ann.install(uid).synced();
+  });
   await check('an app that appends deltas itself gets none twice', async () => {
     const bot = await answer(uid);
     const message = await live(bot);
@@ -79,8 +117,23 @@ async function streams(run) {
   ann.chat.close();
 }
 
+// Encoding is the work that grew with the square of the length, and unlike time it can be counted.
+async function encodingIsLinear() {
+  const ann = await new App(RUNS.find((run) => !run.bare), server).install('reader').synced();
+  const [bot, piece, encode] = [await answer('reader'), '回答'.repeat(10), globalThis.encodeURIComponent];
+  const message = await eventually('the message', () => ann.messages[0]);
+  let encoded = 0;
+  globalThis.encodeURIComponent = (text) => { encoded += text.length; return encode(text); };
+  for (let i = 0; i < 200; i++) await bot.write(piece);
+  await eventually('the text', () => message.streamText.length === 200 * piece.length);
+  globalThis.encodeURIComponent = encode;
+  ann.chat.close();
+  same(encoded < 10 * message.streamText.length || encoded, true);
+}
+
 try {
   await server.start();
+  await test('a delta costs the same, however long its answer is', encodingIsLinear);
   for (const run of RUNS) await streams(run);
 } finally {
   await server.end();

@@ -5,7 +5,7 @@ import type { GroupChange } from './groups.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
 import type { RoomState } from './rooms.js';
-import { type StreamChange, Streams } from './streams.js';
+import { type AnswerChange, type StreamChange, Streams } from './streams.js';
 
 export const LIVE = 9;
 
@@ -48,6 +48,8 @@ export interface Events {
   group: wk.Channel;
   /** A streamed answer has grown or ended. */
   stream: StreamChange;
+  /** Any lane of a streamed answer has changed, or its state. */
+  answer: AnswerChange;
   /** Comes with each `group` event, and says what has changed. */
   members: GroupChange;
   /** A room has been joined, also after a reconnect, or the server has ended that. */
@@ -61,7 +63,7 @@ export interface Events {
 export class Context {
   readonly im: wk.WKSDK;
   private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
-    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], room: [], typing: [], error: [] };
+    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], answer: [], room: [], typing: [], error: [] };
   private readonly undo: (() => void)[] = [];
   /** Told when an unsent message changes its status or is given up. */
   readonly outbox: ((message: wk.Message) => void)[] = [];

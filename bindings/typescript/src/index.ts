@@ -25,6 +25,7 @@ export { ApiError, type ApiOptions, ClientApi, type Store };
 export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniPlatform } from './platform.js';
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
+export type { StreamState } from './lanes.js';
 export type { StreamMessage } from './streams.js';
 export type { GroupChange, GroupInfo, GroupSettings, Role } from './groups.js';
 export type { RoomInfo, RoomState } from './rooms.js';
@@ -40,6 +41,8 @@ export interface Options extends ApiOptions {
   commands?: boolean;
   /** Keeps unsent messages across a reload, separately for each `url` and `uid`. */
   store?: Store;
+  /** After this much silence, an open answer has the `streamState` 'abandoned'. The default is 60,000, and 0 means never. */
+  streamTimeoutMs?: number;
 }
 
 export interface SearchResult {
@@ -86,6 +89,7 @@ class Chat {
     this.api = new ClientApi(options);
     this.context = new Context(sdk, this.api, options.platform);
     this.im = this.context.im;
+    this.context.streams.timeoutMs = options.streamTimeoutMs ?? this.context.streams.timeoutMs;
     installReceiving(this.context);
     this.profiles = new Profiles(this.context);
     this.sync = new Sync(this.context, this.profiles, options.commands ?? false);
@@ -193,7 +197,7 @@ class Chat {
     return this.change('/message/reaction', message.channel, { message_id: message.messageID, emoji, on });
   }
 
-  /** Stops the other person's streamed answer in a direct chat. The text so far stays. */
+  /** Stops a streamed answer in a direct chat, or in a group as its owner or an admin. The text so far stays. */
   async stopStream({ channel, fromUID, clientMsgNo }: wk.Message): Promise<void> {
     await this.context.post('/message/event', channel,
       { from_uid: fromUID, client_msg_no: clientMsgNo, event_id: requestId(), event_type: 'stream.cancel' });

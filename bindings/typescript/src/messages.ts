@@ -3,9 +3,9 @@ import type * as wk from 'wukongimjssdk';
 import { fromBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
-import type { StreamStatus } from './streams.js';
+import type { StreamRow } from './lanes.js';
 
-export interface MessageRow {
+export interface MessageRow extends StreamRow {
   message_idstr: string;
   message_seq: number | string;
   client_msg_no: string;
@@ -17,10 +17,7 @@ export interface MessageRow {
   server_timestamp_ms?: number;
   version?: string;
   updated_at_ms?: number;
-  revoke?: number;
   revoker?: string;
-  stream_data?: string;
-  event_meta?: { completed: boolean; events?: { event_key: string; status: StreamStatus | '' }[] };
   reactions?: { emoji: string; count: number; mine: boolean }[];
 }
 

@@ -12,14 +12,15 @@ export class Replies {
 
   constructor(private readonly context: Context) {}
 
-  quote({ messageID, messageSeq, fromUID, content }: wk.Message): wk.Reply {
+  quote({ messageID, messageSeq, fromUID, content, streamText }: wk.Message): wk.Reply {
     const { sdk, im: { channelManager } } = this.context;
     if (!messageSeq) throw new TypeError('only a stored message can be quoted');
+    const text = String(streamText || (content.conversationDigest ?? '')).slice(0, 2 * EXCERPT);
     const root = content.reply?.rootMessageID;
     return Object.assign(new sdk.Reply(), { messageID, messageSeq, fromUID,
       fromName: channelManager.getChannelInfo(this.context.person(fromUID))?.title ?? fromUID,
       rootMessageID: typeof root === 'string' && /^\d{1,20}$/.test(root) ? root : messageID,
-      content: new sdk.MessageText([...String(content.conversationDigest ?? '')].slice(0, EXCERPT).join('')) });
+      content: new sdk.MessageText([...text].slice(0, EXCERPT).join('')) });
   }
 
   async original({ channel, content }: wk.Message): Promise<wk.Message | undefined> {

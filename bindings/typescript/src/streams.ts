@@ -2,12 +2,16 @@
 // read again whenever one may have been missed.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
-import { fromBase64, toLatin1, toText } from './bytes.js';
+import { toLatin1 } from './bytes.js';
 import type { Context } from './context.js';
+import {
+  type Answer, answerOf, apply, copyOf, isOpen, mainOf, stateOf, type StreamEvent, type StreamState, type StreamStatus,
+} from './lanes.js';
 import type { MessageRow } from './messages.js';
 
-export type StreamStatus = 'open' | 'closed' | 'error' | 'cancelled';
-export type StreamMessage = wk.Message & { streamStatus?: StreamStatus };
+/** The text of each lane but `main` that has any, by its event_key. */
+export type StreamLanes = Readonly<Record<string, string | undefined>>;
+export type StreamMessage = wk.Message & { streamStatus?: StreamStatus; streamState?: StreamState; streamLanes?: StreamLanes };
 
 export interface StreamChange {
   channel: wk.Channel;
@@ -16,121 +20,115 @@ export interface StreamChange {
   status: StreamStatus;
 }
 
-interface State {
+export interface AnswerChange {
+  channel: wk.Channel;
+  messageID: string;
   text: string;
-  status: StreamStatus;
+  lanes: StreamLanes;
+  state: StreamState;
 }
 
-interface Text {
-  kind?: string;
-  text?: unknown;
-  delta?: unknown;
-  snapshot?: Text;
-}
+type Timer = ReturnType<typeof setTimeout>;
 
-interface StreamEvent {
-  type: string;
-  text_offset?: number;
-  payload?: Text;
-}
-
-interface Stream extends State {
+interface Stream {
   readonly message: wk.Message;
+  answer: Answer;
+  /** What the app sees of the answer's other lanes and of its state. */
+  lanes: StreamLanes;
+  state: StreamState;
+  /** Other people's private lanes, whose events may come although history leaves them out. */
+  readonly hidden: Set<string>;
   /** The events that have come since a read began. */
   held?: StreamEvent[];
   /** That read may be too early. */
   stale?: boolean;
-  timer?: ReturnType<typeof setTimeout>;
+  timer?: Timer;
+  timeout?: Timer;
 }
 
 const FOLLOWED_MAX = 500;
 const READ_PAUSE_MS = 500;
 const SILENCE_MS = 5000; // Events are not repeated, so only silence tells that the last one was lost.
 const SILENCE_MS_MAX = 320_000;
-const ENDS = new Map<string, StreamStatus>(
-  [['stream.close', 'closed'], ['stream.finish', 'closed'], ['stream.error', 'error'], ['stream.cancel', 'cancelled']]);
+const TIMEOUT_MS = 60_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
-const utf8 = (text: string): string => unescape(encodeURIComponent(text));
-
-function wholeText(value?: Text): string | undefined {
-  return value?.kind === 'text' && typeof value.text === 'string' && Object.keys(value).length === 2 ? value.text : undefined;
+/** Returns `before` if it is the same. */
+function lanesOf(answer: Answer, before?: StreamLanes): StreamLanes {
+  const lanes: Record<string, string> = Object.create(null); // Writers choose the keys.
+  answer.lanes.forEach(({ text }, key) => key !== 'main' && text && (lanes[key] = text));
+  const keys = Object.keys(lanes);
+  return before && keys.length === Object.keys(before).length && keys.every((key) => lanes[key] === before[key])
+    ? before : Object.freeze(lanes);
 }
 
-function stateOf({ stream_data: data, event_meta: meta, revoke }: MessageRow): State {
-  const lane = meta?.events?.find((one) => one.event_key === 'main');
-  const ended = meta ? meta.completed : data || revoke; // A search hit has only the text, and only after the end.
-  return { text: toText(fromBase64(data ?? '')), status: lane?.status || (ended ? 'closed' : 'open') };
-}
-
-/** Returns whether the state is certain to be the server's. A `held` event may be part of it already. */
-function apply(state: State, { type, payload, text_offset: offset }: StreamEvent, held: boolean): boolean {
-  const end = ENDS.get(type);
-  if (state.status !== 'open' || !(end || type === 'stream.delta' || type === 'stream.snapshot')) return true;
-  if (type !== 'stream.delta' || payload?.kind !== 'text' || typeof payload.delta !== 'string') {
-    const text = wholeText(end ? payload?.snapshot : payload);
-    state.status = end ?? 'open';
-    state.text = text ?? (end ? state.text : '');
-    return !end || (text !== undefined && type !== 'stream.finish'); // whose snapshot may be for another lane
-  }
-  const bytes = utf8(state.text);
-  if (offset === undefined ? !held : offset === bytes.length) { // Servers before 0.5 give no offset.
-    state.text += payload.delta;
-    return true;
-  }
-  return offset !== undefined && bytes.startsWith(utf8(payload.delta), offset);
+function includes(known: Answer, other: Answer): boolean {
+  return [...other.lanes].every(([key, { text }]) => (known.lanes.get(key)?.text ?? '').startsWith(text));
 }
 
 /** An app that assigns to the field, because it joins the deltas itself, takes it over. */
-function expose(message: wk.Message, name: string, get: () => string): void {
+function expose(message: wk.Message, name: string, get: () => unknown): void {
   Object.defineProperty(message, name, { configurable: true, enumerable: true, get,
     set: (value) => Object.defineProperty(message, name, { value, writable: true }) });
 }
 
 export class Streams {
+  /** After this much silence an open answer counts as abandoned. 0 means never. */
+  timeoutMs = TIMEOUT_MS;
   private readonly followed = new Map<string, Stream>();
   /** The client_msg_no of events that came before their message. */
   private readonly early = new Set<string>();
   private reads = Promise.resolve();
 
   constructor(private readonly context: Context) {
-    context.on('synced', () => this.followed.forEach((stream) => stream.status === 'open' && this.read(stream)));
+    context.on('synced', () => this.followed.forEach((stream) => {
+      if (isOpen(stream.answer)) this.read(stream);
+      this.awaitNext(stream);
+    }));
     context.onClose(() => this.followed.forEach((stream) => this.forget(stream)));
   }
 
-  /** Gives a stream message its streamText and streamStatus. A live message has no row. */
+  /** Gives a stream message its streamText, streamStatus, streamLanes and streamState. A live message has no row. */
   attach(message: wk.Message, row?: MessageRow): void {
     const known = this.followed.get(message.messageID);
     if (!(known || message.setting.streamOn || row?.event_meta || row?.stream_data)) return;
-    const state: State = row ? stateOf(row) : { text: '', status: 'open' };
-    const stream: Stream = known ?? { ...state, message };
+    const answer = answerOf(row ?? {}, known?.answer);
+    const stream = known ?? { message, answer, lanes: lanesOf(answer), state: stateOf(answer), hidden: new Set<string>() };
     if (known && row?.revoke) {
       this.forget(known);
-      this.change(known, state);
-    } else if (known?.status === 'open' && state.status !== 'open' && row?.event_meta) {
-      this.change(known, state);
-    } else if (known && !known.text.startsWith(state.text)) {
+      this.change(known, answer);
+    } else if (known && isOpen(known.answer) && !isOpen(answer) && row?.event_meta) {
+      this.change(known, answer);
+    } else if (known && (!includes(known.answer, answer) || (row?.event_meta && stateOf(known.answer) === 'open' && stateOf(answer) !== 'open'))) {
       this.read(known); // Either of the two may be the newer one.
-    } else if (!known && state.status === 'open' && !this.context.closed) {
+    } else if (!known && isOpen(answer) && !this.context.closed) {
       this.follow(stream);
     }
-    expose(message, 'streamText', () => stream.text);
-    expose(message, 'streamStatus', () => stream.status);
+    expose(message, 'streamText', () => mainOf(stream.answer).text);
+    expose(message, 'streamStatus', () => mainOf(stream.answer).status);
+    expose(message, 'streamLanes', () => stream.lanes);
+    expose(message, 'streamState', () => stream.state);
   }
 
   /** Call it after the app's listeners, which may append the delta themselves. */
   receive({ type, data, dataJson: json }: wk.WKEvent): void {
     const event: StreamEvent = { ...json, type: type.trim().toLowerCase() };
-    if (!event.type.startsWith('stream.') || !['main', '__finish__'].includes(json?.event_key)) return;
+    if (!event.type.startsWith('stream.') || typeof event.event_key !== 'string') return;
     const id = /"message_id":"?(\d+)/.exec(toLatin1(data))?.[1] ?? ''; // JSON.parse rounds it.
     const stream = this.followed.get(id);
     if (!stream) return this.receiveStray(json.client_msg_no);
     this.followed.delete(id);
     this.followed.set(id, stream);
-    if (stream.status !== 'open') return;
-    const state = { text: stream.text, status: stream.status };
-    const certain = apply(state, event, false) || !stream.message.messageSeq; // An unstored one cannot be read.
+    this.awaitNext(stream);
+    if (json.visibility && event.event_key !== 'main' && event.type !== 'stream.finish') {
+      const hides = ['private', 'restricted'].includes(json.visibility) && json.from_uid !== this.context.im.config.uid;
+      stream.hidden[hides ? 'add' : 'delete'](event.event_key);
+    }
+    if (stream.hidden.has(event.event_key)) return this.change(stream, stream.answer);
+    const answer = copyOf(stream.answer);
+    const certain = apply(answer, event, false) || !stream.message.messageSeq; // An unstored one cannot be read.
     stream.held?.push(event);
-    if (certain) this.change(stream, state);
+    if (certain) this.change(stream, answer);
     if (stream.held) return;
     if (certain) this.readLater(stream, SILENCE_MS);
     else this.read(stream);
@@ -140,13 +138,14 @@ export class Streams {
   private receiveStray(number: string): void {
     this.early.add(number);
     if (this.early.size > FOLLOWED_MAX) this.early.delete(this.early.values().next().value as string);
-    this.followed.forEach((stream) => stream.status === 'open' && stream.message.clientMsgNo === number && this.read(stream));
+    this.followed.forEach((stream) => stream.message.clientMsgNo === number && isOpen(stream.answer) && this.read(stream));
   }
 
   private follow(stream: Stream): void {
     this.followed.set(stream.message.messageID, stream);
     if (this.followed.size > FOLLOWED_MAX) this.forget(this.followed.values().next().value as Stream);
     if (this.early.has(stream.message.clientMsgNo)) this.read(stream);
+    this.awaitNext(stream);
   }
 
   private follows(stream: Stream): boolean {
@@ -155,15 +154,31 @@ export class Streams {
 
   private forget(stream: Stream): void {
     clearTimeout(stream.timer);
+    clearTimeout(stream.timeout);
     this.followed.delete(stream.message.messageID);
   }
 
-  private change(stream: Stream, { text, status }: State): void {
-    if (text === stream.text && status === stream.status) return;
+  /** Not every server ends the answer of a bot that has died. Silence without a connection says nothing. */
+  private awaitNext(stream: Stream): void {
+    clearTimeout(stream.timeout);
+    if (stateOf(stream.answer) !== 'open' || !(this.timeoutMs > 0)) return;
+    stream.timeout = setTimeout(() => {
+      if (this.context.im.connectManager.connected()) this.change(stream, stream.answer, 'abandoned');
+    }, Math.min(this.timeoutMs, TIMER_MS_MAX));
+  }
+
+  private change(stream: Stream, answer: Answer, state = stateOf(answer)): void {
     const { sdk, im: { conversationManager } } = this.context;
-    const { channel, messageID } = Object.assign(stream, { text, status }).message;
-    const conversation = conversationManager.findConversation(channel);
-    this.context.emit('stream', { channel, messageID, text, status });
+    const { channel, messageID } = stream.message;
+    const [before, { text, status }] = [mainOf(stream.answer), mainOf(answer)];
+    const lanes = lanesOf(answer, stream.lanes);
+    const mainChanged = text !== before.text || status !== before.status;
+    const changed = mainChanged || lanes !== stream.lanes || state !== stream.state;
+    Object.assign(stream, { answer, lanes, state });
+    if (state !== 'open') clearTimeout(stream.timeout);
+    if (mainChanged) this.context.emit('stream', { channel, messageID, text, status });
+    if (changed) this.context.emit('answer', { channel, messageID, text, lanes, state });
+    const conversation = mainChanged ? conversationManager.findConversation(channel) : undefined;
     if (conversation?.lastMessage?.messageID === messageID) {
       conversationManager.notifyConversationListeners(conversation, sdk.ConversationAction.update);
     }
@@ -171,14 +186,15 @@ export class Streams {
 
   private readLater(stream: Stream, ms: number): void {
     clearTimeout(stream.timer);
-    if (stream.status !== 'open' || ms > SILENCE_MS_MAX || !this.follows(stream)) return;
+    if (!(stream.stale || isOpen(stream.answer)) || ms > SILENCE_MS_MAX || !this.follows(stream)) return;
     stream.timer = setTimeout(() => this.read(stream, Math.max(2 * ms, SILENCE_MS)), ms);
   }
 
   /** One read at a time, so that many open streams leave the user's request rate to the app. */
   private read(stream: Stream, nextMs = Infinity): void {
+    if (!stream.message.messageSeq) return;
     stream.stale = true;
-    if (stream.held || !stream.message.messageSeq) return;
+    if (stream.held) return;
     stream.held = [];
     this.reads = this.reads.then(async () => {
       let failed = false;
@@ -202,13 +218,22 @@ export class Streams {
     Object.assign(stream, { held, stale: false });
     const page = await this.context.post<{ messages: MessageRow[] }>('/channel/messagesync', channel,
       { start_message_seq: messageSeq, limit: 1, pull_mode: 1 });
-    const row = page.messages.find((one) => one.message_idstr === messageID);
-    const state: State = row ? stateOf(row) : { text: '', status: 'closed' };
-    if (!this.follows(stream) || (stream.status !== 'open' && state.status === 'open')) return;
-    if (!held.every((event) => apply(state, event, true))) {
-      stream.stale = true;
-      state.status = 'open';
+    let answer = answerOf(page.messages.find((one) => one.message_idstr === messageID) ?? { revoke: 1 }, stream.answer);
+    if (!this.follows(stream)) return;
+    answer.lanes.forEach((_, key) => stream.hidden.delete(key));
+    for (const event of held) {
+      const next = copyOf(answer);
+      if (event.text_offset && !answer.lanes.has(event.event_key)) stream.hidden.add(event.event_key);
+      if (stream.hidden.has(event.event_key)) continue;
+      if (!apply(next, event, true)) {
+        stream.stale = true;
+        break;
+      }
+      answer = next;
     }
-    this.change(stream, state);
+    if (stateOf(stream.answer) !== 'open' && stateOf(answer) === 'open') return;
+    const grown = !includes(stream.answer, answer);
+    this.change(stream, answer, stateOf(answer) === 'open' && !grown ? stream.state : undefined);
+    if (grown) this.awaitNext(stream);
   }
 }

@@ -137,7 +137,7 @@ export class Timeline {
       () => conversationManager.removeConversationListener(listed),
       () => context.outbox.splice(context.outbox.indexOf(received), 1),
       context.on('update', here((update) => this.updated(update))),
-      context.on('stream', here(() => undefined)), // The message has its new text already.
+      context.on('answer', here(() => undefined)), // The message has its new text already.
       context.on('members', here(() => this.error && this.doubt())),
       context.on('room', here(({ state }) => state === 'joined' && this.doubt())),
       context.on('synced', () => {

@@ -12,8 +12,8 @@ const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType 
 
 const STATES = { [sdk.MessageStatus.Wait]: 'sending', [sdk.MessageStatus.Fail]: 'failed' };
 
-const streamOf = (text, status) => status &&
-  { text: text ?? '', done: status !== 'open', broken: status === 'error' || status === 'cancelled' };
+const streamOf = ({ streamText: text = '', streamState: state, streamLanes: lanes }) => state &&
+  { text, reasoning: lanes.reasoning ?? lanes.thinking ?? '', state, done: state !== 'open' };
 
 function plain(m) {
   const unstored = Boolean(m.header.noPersist || m.header.syncOnce);
@@ -30,7 +30,7 @@ function plain(m) {
     channelId: m.channel.channelID,
     channelType: m.channel.channelType,
     at: m.timestamp,
-    stream: streamOf(m.streamText, m.streamStatus),
+    stream: streamOf(m),
     version: stored?.extraVersion,
     recalled: Boolean(stored?.revoke),
     reactions: m.reactions ?? [],
@@ -183,6 +183,7 @@ export class Link {
   clear(c, seq) { return this.chat.clear(channelOf(c), seq); }
   settings(c, changes) { return this.chat.settings(channelOf(c), changes); }
   fileUrl(c, file) { return this.chat.fileUrl(channelOf(c), file); }
+  stopStream(m) { return this.chat.stopStream(m.source); }
   recall(m) { return this.chat.recall(m.source); }
   react(m, emoji, on) { return this.chat.react(m.source, emoji, on); }
 }

@@ -1,5 +1,6 @@
 // One message of a chat: what it says, when, and what became of it.
 import { actionsMenu, reactionBar } from './actions.js';
+import { answerView, reasoningView, stopButton } from './answer.js';
 import { GROUP, PERSON } from './api.js';
 import { toolButton } from './controls.js';
 import { rank } from './directory.js';
@@ -12,6 +13,7 @@ import { originalOf, quoteView } from './quote.js';
 import { textOf } from './stream.js';
 
 const SIGNS = { sending: 'clock', sent: 'check', read: 'read', failed: 'alert' };
+const ENDS = { cancelled: 'stopped', failed: 'broken', abandoned: 'broken' };
 const UNWANTED = [4, 13]; // the reasons for a block and for a privacy setting
 
 function bodyOf(store, m) {
@@ -47,17 +49,16 @@ function senderLine(store, c, uid, onOpen) {
   };
 }
 
-// It changes as a stream grows, and as the names of those it mentions arrive.
+// It changes as the names of those it mentions arrive.
 function textView(store, c, m) {
   const node = h('span', { class: 'text' }, m.picture && pictureView(store, c, m.picture));
   let drawn;
   return {
     node,
     draw() {
-      const now = `${m.stream?.done} ${m.stream?.text} ${[...labelsOf(store, m.mention).keys()]}`;
-      if (now === drawn || (m.picture && !m.stream)) return;
+      const now = String([...labelsOf(store, m.mention).keys()]);
+      if (now === drawn || m.picture) return;
       drawn = now;
-      node.classList.toggle('grows', m.stream?.done === false);
       node.replaceChildren(...bodyOf(store, m));
     },
   };
@@ -77,7 +78,9 @@ export function messageRow(store, c, m, onOpen) {
   const state = h('span', { class: 'state', role: 'img' });
   const picture = named ? face(store, m.from, PERSON, 'small') : null;
   const parts = [named && m.from && senderLine(store, c, m.from, onOpen),
-    m.replySeq && quoteView(store, c, () => originalOf(store, c, m)), textView(store, c, m)].filter(Boolean);
+    m.replySeq && quoteView(store, c, () => originalOf(store, c, m)),
+    ...m.stream ? [reasoningView(m), answerView(store, c, m)] : [textView(store, c, m)]].filter(Boolean);
+  const stop = m.stream && stopButton(store, c, m);
   const actions = toolButton('more', t('actions'), (e) => actionsMenu(e, store, c, m), { class: 'tool actions' });
   const oncontextmenu = (e) => {
     if (actions.hidden || e.target.closest('a, img') || String(getSelection())) return;
@@ -91,7 +94,7 @@ export function messageRow(store, c, m, onOpen) {
       h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });
   const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}` },
-    picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, why), actions);
+    picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, why, stop?.node), actions);
   let drawn;
 
   const tell = (now) => {
@@ -106,10 +109,11 @@ export function messageRow(store, c, m, onOpen) {
       node.classList.toggle('follows', follows);
       if (m.stream) {
         node.setAttribute('aria-busy', String(!m.stream.done)); // It is read aloud when it is whole.
-        setText(why, m.stream.broken ? t('broken') : '');
+        node.dataset.stream = m.stream.state;
+        setText(why, ENDS[m.stream.state] ? t(ENDS[m.stream.state]) : '');
       }
       actions.hidden = store.config.level < 2 || !m.seq;
-      for (const part of [...parts, picture, reactions]) part?.draw();
+      for (const part of [...parts, picture, reactions, stop]) part?.draw();
       const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');
       setText(receipt, readers.length ? t('readBy', { n: readers.length }) : '');

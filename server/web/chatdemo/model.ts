@@ -37,6 +37,13 @@ export interface Picture {
   height: number;
 }
 
+export interface Stream {
+  text: string;
+  reasoning: string;
+  state: 'open' | 'finished' | 'cancelled' | 'failed' | 'abandoned';
+  done: boolean;
+}
+
 export interface Message {
   key: string;
   seq: number;
@@ -47,7 +54,7 @@ export interface Message {
   kind: string;
   type: number;
   text: string;
-  stream: unknown;
+  stream?: Stream;
   recalled: boolean;
   /** The SDK's message. */
   source: unknown;

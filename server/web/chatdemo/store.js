@@ -6,7 +6,6 @@ import { errorText, GROUP, PERSON, robotUid } from './api.js';
 import { Directory } from './directory.js';
 import { Drafts } from './drafts.js';
 import { People } from './people.js';
-import { endSilent } from './stream.js';
 import { Updates } from './updates.js';
 
 const TIMELINES_MAX = 5; // The chats that were open last stay loaded.
@@ -55,7 +54,6 @@ export class Store extends EventTarget {
   start() {
     this.connection.start();
     this.people.start();
-    this.watch = setInterval(() => this.failSilent(), 2000);
     this.refresher = setInterval(() => {
       if (this.open && this.link.state === 'online' && !document.hidden) this.directory.poll(this.open);
     }, REFRESH_MS);
@@ -68,7 +66,6 @@ export class Store extends EventTarget {
 
   stop() {
     this.open = null;
-    clearInterval(this.watch);
     clearInterval(this.refresher);
     document.removeEventListener('visibilitychange', this.onVisible);
     window.removeEventListener('focus', this.onVisible);
@@ -233,13 +230,6 @@ export class Store extends EventTarget {
   send(c, text, references) {
     this.attempt(this.connection.send(c, text, references));
     this.jump(c, 'newest');
-  }
-
-  // A stream that does not go on is not left spinning.
-  failSilent() {
-    if (this.link.state !== 'online') return;
-    for (const m of this.open?.messages ?? [])
-      if (m.stream && !m.stream.done && endSilent(m.stream)) this.emit('messages', this.open);
   }
 
   unreadTotal() {

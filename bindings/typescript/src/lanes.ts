@@ -1,0 +1,105 @@
+// The lanes of one streamed answer, from a row of history and from events. Applying a delta takes time for the delta
+// alone, however long its lane is.
+import { fromBase64, toText } from './bytes.js';
+
+export type StreamStatus = 'open' | 'closed' | 'error' | 'cancelled';
+export type StreamState = 'open' | 'finished' | 'cancelled' | 'failed' | 'abandoned';
+
+interface Text {
+  kind?: string;
+  text?: unknown;
+  delta?: unknown;
+  snapshot?: Text;
+}
+
+export interface StreamRow {
+  revoke?: number;
+  stream_data?: string;
+  event_meta?: {
+    completed: boolean;
+    state?: StreamState;
+    events?: { event_key: string; status: StreamStatus | ''; snapshot?: Text }[];
+  };
+}
+
+export interface StreamEvent {
+  type: string;
+  event_key: string;
+  stream_state?: StreamState;
+  text_offset?: number;
+  payload?: Text;
+}
+
+export interface Lane {
+  readonly text: string;
+  /** The length of the text in UTF-8, which offsets count. */
+  readonly bytes: number;
+  readonly status: StreamStatus;
+}
+
+export interface Answer {
+  /** It always has `main`. */
+  readonly lanes: Map<string, Lane>;
+  /** The server's word for the end, if it has given one. */
+  end?: StreamState;
+}
+
+const ENDS = new Map<string, StreamStatus>(
+  [['stream.close', 'closed'], ['stream.error', 'error'], ['stream.cancel', 'cancelled']]);
+const STATES: Record<StreamStatus, StreamState> = { open: 'open', closed: 'finished', error: 'failed', cancelled: 'cancelled' };
+
+const utf8 = (text: string): string => unescape(encodeURIComponent(text));
+const laneOf = (text: string, status: StreamStatus): Lane => ({ text, bytes: utf8(text).length, status });
+
+export const mainOf = (answer: Answer): Lane => answer.lanes.get('main') as Lane;
+export const stateOf = (answer: Answer): StreamState => answer.end ?? STATES[mainOf(answer).status];
+export const isOpen = (answer: Answer): boolean => [...answer.lanes.values()].some(({ status }) => status === 'open');
+export const copyOf = ({ lanes, end }: Answer): Answer => ({ lanes: new Map(lanes), end });
+
+function wholeText(value?: Text): string | undefined {
+  return value?.kind === 'text' && typeof value.text === 'string' && Object.keys(value).length === 2 ? value.text : undefined;
+}
+
+/** `known` has the text of the lanes that the row only lists. */
+export function answerOf({ stream_data: data, event_meta: meta, revoke }: StreamRow, known?: Answer): Answer {
+  const ended = meta ? meta.completed : data || revoke; // A search hit has only the text, and only after the end.
+  const rest = ended ? 'closed' : 'open';
+  const status = meta?.events?.find((one) => one.event_key === 'main')?.status;
+  const lanes = new Map([['main', laneOf(toText(fromBase64(data ?? '')), status || rest)]]);
+  for (const { event_key: key, status: own, snapshot } of meta?.events ?? []) {
+    const text = snapshot ? wholeText(snapshot) : known?.lanes.get(key)?.text;
+    if (key !== 'main' && (own || text)) lanes.set(key, laneOf(text ?? '', own || rest));
+  }
+  return { lanes, end: meta?.state === 'open' ? undefined : meta?.state };
+}
+
+function applyFinish(answer: Answer): boolean {
+  const certain = !isOpen(answer); // Its snapshot may be for any lane.
+  answer.lanes.forEach((lane, key) => lane.status === 'open' && answer.lanes.set(key, { ...lane, status: 'closed' }));
+  return certain;
+}
+
+function applyDelta({ lanes }: Answer, lane: Lane, event: StreamEvent, held: boolean): boolean {
+  const { event_key: key, payload, text_offset: offset } = event;
+  const delta = payload?.delta ?? '';
+  if (payload?.kind !== 'text' || typeof delta !== 'string') return !lane.text; // Servers before 0.6 let it replace text.
+  if (offset === undefined ? !held : offset === lane.bytes) { // Servers before 0.5 give no offset.
+    if (delta) lanes.set(key, { text: lane.text + delta, bytes: lane.bytes + utf8(delta).length, status: 'open' });
+    return true;
+  }
+  return offset !== undefined && offset < lane.bytes && utf8(lane.text).startsWith(utf8(delta), offset);
+}
+
+/** Returns whether the answer is certain to be the server's. A `held` event may be part of it already. */
+export function apply(answer: Answer, event: StreamEvent, held: boolean): boolean {
+  const { type, event_key: key, payload, stream_state: state } = event;
+  const lane = answer.lanes.get(key) ?? laneOf('', 'open');
+  const end = ENDS.get(type);
+  if (state && state !== 'open' && (key === 'main' || type === 'stream.finish')) answer.end ??= state;
+  if (type === 'stream.finish') return applyFinish(answer);
+  if (lane.status !== 'open' || !(end || type === 'stream.delta' || type === 'stream.snapshot')) return true;
+  const text = wholeText(end ? payload?.snapshot : payload);
+  if (type === 'stream.delta' && text === undefined) return applyDelta(answer, lane, event, held);
+  answer.lanes.set(key, end && !text ? { ...lane, status: end } : laneOf(text ?? '', end ?? 'open'));
+  return !end || Boolean(text);
+}

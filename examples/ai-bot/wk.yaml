@@ -1,5 +1,7 @@
 # For a local trial.  See docs/security.md before you expose it.
+defaults: "0.6"
 tokenAuthOn: true
 clientApi:
   addr: 127.0.0.1:5400
   streams: true
+  selfService: true

@@ -4,10 +4,12 @@ import base64
 import http.server
 import json
 import os
+import runpy
 import subprocess
 import sys
 import threading
 import unittest
+from unittest import mock
 
 from test_remote import srv
 from wkim.client import SyncClient
@@ -17,21 +19,23 @@ import client_api
 import wkproto
 from receiver import Endpoint
 
+LAST_CHUNKS = b'data: {"choices":[{"delta":{},"finish_reason":"stop"}]}\n\ndata: [DONE]\n\n'
+
 
 class Model(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         question = body["messages"][-1]["content"]
         self.server.asked.append((self.path, self.headers["Authorization"], body["stream"], question))
-        self.send_response(500 if question == "fail" else 200)
+        self.send_response(400 if question == "fail" else 200)
         self.end_headers()
         self.wfile.write(b': keep-alive\n\ndata: {"choices":[{"delta":{"role":"assistant"}}]}\n\n')
         self.piece("Hello, ")
         if question == "hi" and self.server.go_on.wait(30):
             self.piece("世界 🙂")
-            self.wfile.write(b"data: [DONE]\n\n")
+            self.wfile.write(LAST_CHUNKS)
         elif question.startswith("{"):
-            self.wfile.write(f"data: {question}\n\ndata: [DONE]\n\n".encode())
+            self.wfile.write(f"data: {question}\n\n".encode() + LAST_CHUNKS)
 
     def piece(self, text):
         self.wfile.write(f"data: {json.dumps({'choices': [{'delta': {'content': text}}]})}\r\n\r\n".encode())
@@ -78,6 +82,34 @@ class Streams(srv.Running, unittest.TestCase):
         self.assertRaisesRegex(Exception, "EDENIED.*moderation_refused", bot.stream, "ann", pieces())
         self.assertEqual(self.shown(), "sp")
 
+    def test_a_busy_bot_slows_down_and_loses_nothing(self):
+        async def pieces():
+            for piece in None, ("reasoning", "hm"), *"abc\ud83d", "\ude42":
+                yield piece
+                await asyncio.sleep(0.1)
+
+        async def answer_all():
+            return await asyncio.gather(*(bot._client.stream("ann", pieces()) for _ in range(30)))
+        bot = self.start({"clientApi": {"requestsPerSecond": 20}, "limits": {"sendPerSecond": 10}})
+        self.assertEqual(bot._wait(answer_all()), [True] * 30)
+        _, page = self.server.post("/channel/messagesync", {"login_uid": "ann", "channel_id": "bot", "channel_type": 1, "limit": 100})
+        self.assertEqual([{e["event_key"]: e["snapshot"]["text"] for e in m["event_meta"]["events"]} for m in page["messages"]],
+                         [{"reasoning": "hm", "main": "abc🙂"}] * 30)
+
+    def test_endless_reasoning_does_not_cost_the_answer(self):
+        self.assertTrue(self.start().stream("ann", [("reasoning", "x" * 2_000_000), "42"]))
+        self.assertEqual(self.shown(), "42")
+
+    def test_a_silent_bot_shows_that_it_lives_and_learns_of_a_stop(self):
+        async def pieces():
+            await asyncio.to_thread(self.server.post, "/message/event", {
+                "enforce": True, "login_uid": "ann", "channel_id": "bot", "channel_type": 1, "client_msg_no": "n",
+                "event_id": "stop", "event_type": "stream.cancel"})
+            await asyncio.Event().wait()
+            yield "never"
+        with mock.patch("wkim._streaming.KEEP_ALIVE_S", 0.1):
+            self.assertFalse(self.start().stream("ann", pieces(), client_msg_no="n"))
+
 
 class Bot(srv.Running, unittest.TestCase):
     def setUp(self):
@@ -117,6 +149,19 @@ class Bot(srv.Running, unittest.TestCase):
         _, page = self.server.post("/channel/messagesync",
                                    {"login_uid": "anna", "channel_id": "assistant", "channel_type": 1, "limit": 10})
         self.assertEqual(base64.b64decode(page["messages"][-1]["stream_data"]).decode(), "Hello, 世界 🙂")
+
+    def test_each_chat_has_its_own_memory_and_the_reasoning_shows(self):
+        def reply(channel, kind, text):
+            self.anna.send(channel, kind, json.dumps({"type": 1, "content": text}).encode())
+            self.anna.wait("EVENT", 30, event="stream.finish")
+            [row] = self.caller.ok("/channel/messagesync", channel_id=channel, channel_type=kind, limit=1)["messages"]
+            lanes = {lane["event_key"]: lane["snapshot"]["text"] for lane in row["event_meta"]["events"]}
+            self.assertEqual(lanes["main"], "**You said:** " + text)
+            return lanes["reasoning"].partition(",")[0]
+        self.model.RequestHandlerClass = runpy.run_path(str(srv.ROOT / "examples/ai-bot/model.py"))["Model"]
+        self.server.post("/channel", {"channel_id": "trip", "channel_type": 2, "subscribers": ["anna", "assistant"]})
+        self.assertEqual([reply("trip", 2, "a"), reply("assistant", 1, "b"), reply("trip", 2, "c")],
+                         [f"This chat has {n} turns" for n in (1, 1, 3)])
 
     def test_the_bot_learns_that_its_reader_has_stopped_it(self):
         self.caller.ok("/message/event", channel_id="assistant", channel_type=1, client_msg_no=self.ask("hi"),

@@ -52,6 +52,14 @@ public:
         s.enforce = 1;
         return caller_.call<Sent>(wkim_message_send, &s);
     }
+    // A Stream whose message and events get those checks. To stop another's answer, name its
+    // client_msg_no and its author, and put a "stream.cancel".
+    Stream stream(Channel c, std::string_view client_msg_no = {}, std::string_view author = {})
+    {
+        Stream out(caller_, author.empty() ? detail::actor(uid_) : author, c, client_msg_no);
+        out.text_->actor = detail::actor(uid_);
+        return out;
+    }
     Call<> check_token(std::string_view token, uint8_t device = WKIM_DEVICE_APP)
     {
         return caller_.call<Done>(wkim_token_check, uid_, token, device);

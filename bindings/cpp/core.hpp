@@ -347,10 +347,16 @@ struct Growing {
 // Makes an empty uid invalid, because C would give it the back-end's rights.
 inline std::string_view actor(std::string_view uid) { return uid.empty() ? " " : uid; }
 
+// A call of several steps. It starts the next C call with this queue and tag, given the reply to the
+// last one or null, and returns that call's code, or no_further_step.
+using Steps = std::function<int(wkim_node *, const wkim_reply *, wkim_queue *, uint64_t)>;
+inline constexpr int no_further_step = 1;
+
 struct Pending {
     Reply reply;
     Error error; // instead of a reply
     std::function<void(Pending &)> next;
+    Steps steps;
     bool offered = false; // its offer is in Loop::own_offers
 
     bool done() const { return reply || error.code != WKIM_OK; }
@@ -443,12 +449,26 @@ struct Loop {
                 own_offers.push_back(std::move(reply));
                 wkim_queue_wake(events.get());
             } else if (auto entry = waiting.extract(wkim_reply_tag(taken[i]))) {
-                entry.mapped()->reply = std::move(reply);
-                if (entry.mapped()->next)
-                    make_due(std::move(entry.mapped()));
+                settle(std::move(entry.mapped()), std::move(reply));
             }
         }
         return n > 0;
+    }
+    void settle(std::shared_ptr<Pending> p, Reply reply)
+    {
+        const int code = p->steps && node
+                             ? p->steps(node.get(), reply.get(), answers.get(), next_tag)
+                             : no_further_step;
+        if (code == WKIM_OK) {
+            waiting.emplace(next_tag++, std::move(p));
+            return;
+        }
+        if (code == no_further_step)
+            p->reply = std::move(reply);
+        else
+            p->error = Error::last(code);
+        if (p->next)
+            make_due(std::move(p));
     }
     void mark_offered(const Reply &offer, bool offered)
     {
@@ -882,6 +902,15 @@ public:
 
 protected:
     friend class Node;
+    friend class Stream;
+    template <class T> Call<T> call_in_steps(detail::Steps steps)
+    {
+        Call<T> first = call<T>([&](wkim_node *n, wkim_queue *q, uint64_t tag) {
+            return steps(n, nullptr, q, tag);
+        });
+        first.pending_->steps = std::move(steps);
+        return first;
+    }
     Caller() : loop_(std::make_shared<detail::Loop>()) {}
     Result<> finish(bool with_events)
     {

@@ -31,17 +31,30 @@ struct ProfileChange {
     std::optional<bool> name_locked{}, known_only{};
 };
 
+namespace detail {
+// What a MessageReport has gained since its members were released.
+struct Reported : Growing {
+    std::string streamed_{};
+    bool edited_ = false;
+};
+} // namespace detail
+
 // A message as it was when a user reported it.
-struct MessageReport : detail::Growing {
+struct MessageReport : detail::Reported {
     std::string id, reporter, reason, from, payload;
     ChannelName channel; // as stored
     int64_t message_id = 0;
     uint64_t seq = 0, timestamp_ms = 0, reported_ms = 0;
     bool truncated = false;
 
+    // The text that had been streamed into the message.
+    const std::string &stream_text() const { return streamed_; }
+    // Whether the author had edited or recalled the message, or replaced streamed text.
+    bool edited() const { return edited_; }
+
     static MessageReport from_json(detail::Json j)
     {
-        return {{},
+        return {{{}, j["stream_data"].base64(), j["edited"].is_true()},
                 j["id"].text(),
                 j["reporter"].text(),
                 j["reason"].text(),

@@ -4,6 +4,7 @@
 
 #include "core.hpp"
 #include "json.hpp"
+#include "stream_text.hpp"
 
 namespace wkim {
 
@@ -58,44 +59,63 @@ struct EventQuery {
 };
 
 // Call open() and wait for it, then append() and close(). To continue an existing message, pass its
-// client_msg_no and skip open().
+// client_msg_no and skip open(). Text that a crash has lost is posted again. A call that has failed
+// with a retryable error may be repeated.
 class Stream {
 public:
     Stream(Caller &caller, std::string_view from, Channel to, std::string_view msg_no = {})
-        : caller_(caller), from_(from.empty() ? WKIM_SYSTEM_UID : from),
-          to_{std::string(to.id), to.kind()},
-          client_msg_no_(msg_no.empty() ? unique_id(caller) : std::string(msg_no))
+        : caller_(caller), text_(std::make_shared<detail::StreamText>())
     {
+        text_->from = from.empty() ? WKIM_SYSTEM_UID : from;
+        text_->to = {std::string(to.id), to.kind()};
+        text_->name = detail::unique_id(caller.native());
+        text_->client_msg_no = msg_no.empty() ? text_->name : msg_no;
     }
+    // Copies share the text. Declaring this keeps a Stream usable after it was moved from.
+    Stream(const Stream &) = default;
 
-    const std::string &client_msg_no() const { return client_msg_no_; }
+    const std::string &client_msg_no() const { return text_->client_msg_no; }
     Call<Sent> open(Bytes payload, uint8_t flags = 0)
     {
-        return caller_.send({.from = from_,
-                             .to = to_,
-                             .payload = payload,
-                             .client_msg_no = client_msg_no_,
-                             .flags = flags,
-                             .setting = WKIM_SETTING_STREAM});
+        wkim_send s = detail::native({.from = text_->actor.empty() ? text_->from : text_->actor,
+                                      .to = text_->to,
+                                      .payload = payload,
+                                      .client_msg_no = text_->client_msg_no,
+                                      .flags = flags,
+                                      .setting = WKIM_SETTING_STREAM});
+        s.enforce = !text_->actor.empty();
+        return caller_.call<Sent>(wkim_message_send, &s);
     }
+    // An empty text tells the node that a slow answer is still being written.
     Call<Lane> append(std::string_view text)
     {
-        return put(
-            {"stream.delta", R"({"kind":"text","delta":)" + detail::json_string(text) + "}"});
+        return caller_.call_in_steps<Lane>(detail::StreamWrite::delta(text_, text));
+    }
+    // A Stream whose append(), close() and fail() work on another lane, such as "reasoning". Keep
+    // it for all writes to that lane, and close it before the main lane.
+    Stream lane(std::string_view key) const
+    {
+        Stream other(caller_, text_->from, text_->to, text_->client_msg_no);
+        other.text_->actor = text_->actor;
+        other.text_->lane = key;
+        return other;
     }
     // close() and fail() end the main lane; finish() then marks the whole message as complete.
-    Call<Lane> close() { return put({"stream.close"}); }
+    Call<Lane> close() { return end("stream.close"); }
     Call<Lane> fail(std::string_view reason)
     {
-        return put({"stream.error", R"({"error":)" + detail::json_string(reason) + "}"});
+        return end("stream.error", R"("error":)" + detail::json_string(reason));
     }
-    Call<Lane> finish() { return put({"stream.finish"}); }
+    Call<Lane> finish() { return end("stream.finish"); }
 
     // A lane that has ended stays unchanged: the result is then its final state or WKIM_EDENIED.
     Call<Lane> put(const StreamEvent &event)
     {
-        const std::string id = event.id.empty() ? unique_id(caller_) : event.id;
-        auto e = addressed<wkim_event>(event.key);
+        const std::string id = event.id.empty() ? detail::unique_id(caller_.native()) : event.id;
+        auto e = text_->addressed<wkim_event>(event.key);
+        if ((event.key.empty() ? "main" : event.key) == text_->lane &&
+            (event.type == "stream.delta" || event.type == "stream.snapshot"))
+            text_->checked = false;
         e.event_id = slice(id);
         e.event_type = slice(event.type);
         e.visibility = slice(event.visibility);
@@ -106,7 +126,7 @@ public:
     // The newest stored event of each lane.
     Call<StreamEvents> events(const EventQuery &query = {})
     {
-        auto range = addressed<wkim_event_range>(query.key);
+        auto range = text_->addressed<wkim_event_range>(query.key);
         range.from_seq = query.after_seq;
         range.limit = query.limit;
         range.include_private = query.include_private;
@@ -114,30 +134,22 @@ public:
     }
 
 private:
-    static std::string unique_id(const Caller &caller)
+    friend class Viewer;
+    Call<Lane> end(const char *type, std::string members = {})
     {
-        return std::to_string(caller.native() ? wkim_message_id_make(caller.native()) : 0);
-    }
-    template <class T> T addressed(std::string_view key) const
-    {
-        T out = WKIM_INIT(T);
-        out.channel_id = slice(to_.id);
-        out.channel_type = to_.type;
-        out.from_uid = slice(from_);
-        out.client_msg_no = slice(client_msg_no_);
-        out.event_key = slice(key);
-        return out;
+        return caller_.call_in_steps<Lane>(detail::StreamWrite(text_, type, std::move(members)));
     }
     Caller &caller_;
-    std::string from_;
-    ChannelName to_;
-    std::string client_msg_no_;
+    std::shared_ptr<detail::StreamText> text_;
 };
 
 // The text of a stream message's main lane, for messages from the history or a conversation.
 inline std::string stream_text(const Message &m)
 {
-    return detail::Json('{' + m.events + '}')["stream_data"].base64();
+    std::string text(m.events.size(), '\0');
+    const wkim_ssize length = wkim_stream_text(slice(m.events), text.data(), text.size());
+    text.resize(length > 0 ? static_cast<size_t>(length) : 0);
+    return text;
 }
 
 } // namespace wkim

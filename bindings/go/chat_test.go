@@ -64,6 +64,24 @@ func TestStreamedTextIsStored(t *testing.T) {
 	same(t, string(events[0].Payload), `{"end_reason":0,"status":"error","error":"no model"}`)
 }
 
+func TestAStreamKeepsOtherTextAndIsEnforcedAndReported(t *testing.T) {
+	ctx, node := start(t)
+	bob := node.Viewer("bob")
+	stream := ok(node.Viewer("bot").OpenStream(ctx, wkim.Outgoing{To: wkim.Person("bob"), Payload: wkim.Text("")}))
+	newest := func() *wkim.Message { return ok(bob.History(ctx, wkim.Person("bot"), wkim.Range{}))[0] }
+	must(t, stream.Append(ctx, "a\xff"))
+	must(t, node.StreamOf(newest()).Append(ctx, " "))
+	must(t, stream.Append(ctx, " b"))
+	is(t, bob.StreamOf(newest()).Append(ctx, "forged"), wkim.ErrDenied)
+	is(t, node.Viewer("").StreamOf(newest()).Append(ctx, "forged"), wkim.ErrInvalid)
+	same(t, ok(bob.StreamOf(newest()).Put(ctx, wkim.StreamEvent{Type: "stream.cancel"})).Status, "cancelled")
+	is(t, stream.Append(ctx, "late"), wkim.ErrDenied)
+	must(t, node.People("bob").Report(ctx, wkim.Person("bot"), newest().ID, "rude"))
+	reports, _, err := node.Reports(ctx, "", 0)
+	must(t, err)
+	same(t, []any{reports[0].StreamText(), reports[0].Edited()}, []any{"a\uFFFD  b", false})
+}
+
 func TestCommandsWaitUntilAcknowledged(t *testing.T) {
 	ctx, node := start(t)
 	pending := func(uid string) []*wkim.Message { return ok(node.SyncCommands(ctx, uid, 0)) }

@@ -37,7 +37,10 @@ type GroupEvent struct {
 // OnReport sets the handler of new reports, which runs like those of Hooks. The configuration key
 // webhook.inProcessEvents must list msg.report. Reports that come before this call are retried.
 func (n *Node) OnReport(handler func(context.Context, []Report) error) error {
-	return onBatch(n, reportEvent, handler)
+	if handler == nil {
+		return invalid("the handler is nil")
+	}
+	return onBatch(n, reportEvent, func(ctx context.Context, rows []reportRow) error { return handler(ctx, reportsOf(rows)) })
 }
 
 // OnGroupChange is OnReport for the event group.change.

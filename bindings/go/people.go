@@ -42,6 +42,34 @@ type Report struct {
 	TimestampMs uint64      `json:"timestamp_ms"`
 	Payload     []byte      `json:"payload"`
 	Truncated   bool        `json:"truncated"`
+
+	streamText string
+	edited     bool
+}
+
+// StreamText returns the text that had been streamed into the message.
+func (r Report) StreamText() string { return r.streamText }
+
+// Edited reports whether the author had edited or recalled the message, or replaced streamed text.
+func (r Report) Edited() bool { return r.edited }
+
+// reportRow is a Report as the node sends it.
+type reportRow struct {
+	Report
+	StreamData []byte `json:"stream_data"`
+	WasEdited  bool   `json:"edited"`
+}
+
+func reportsOf(rows []reportRow) []Report {
+	if rows == nil {
+		return nil
+	}
+	reports := make([]Report, len(rows))
+	for i, row := range rows {
+		reports[i] = row.Report
+		reports[i].streamText, reports[i].edited = string(row.StreamData), row.WasEdited
+	}
+	return reports
 }
 
 // People has profiles, blocking, presence and reporting. Error.Refusal says why a call was refused.
@@ -141,12 +169,12 @@ func (p People) Report(ctx context.Context, c Channel, messageID int64, reason s
 // Reports returns a page of open reports, those of the newest message first. The last page has no next cursor.
 func (n *Node) Reports(ctx context.Context, cursor string, limit uint32) (reports []Report, next string, err error) {
 	page, err := decoded[struct {
-		Items []Report
+		Items []reportRow
 		Next  string `json:"next_cursor"`
 	}](call(ctx, n, request(func(a *arguments) C.int {
 		return C.wkim_reports_get(n.c, a.text(cursor), C.uint32_t(limit), a.queue, a.tag)
 	}), replyJSON))
-	return page.Items, page.Next, err
+	return reportsOf(page.Items), page.Next, err
 }
 
 // DismissReports deletes the reports with these IDs, if they exist.

@@ -19,9 +19,12 @@ type Stream struct {
 	node        *Node
 	from        string
 	to          Channel
+	actor       string // empty: the back-end
+	lane        *streamText
 }
 
 // OpenStream sends m as a stream message. Add its text with Append, and end it with Close.
+// Both repeat their event while the cluster is busy, and restore text that a crash has lost.
 func (n *Node) OpenStream(ctx context.Context, m Outgoing) (*Stream, error) {
 	m.Setting |= SettingStream
 	sent, err := n.Send(ctx, m)
@@ -36,7 +39,37 @@ func (n *Node) OpenStream(ctx context.Context, m Outgoing) (*Stream, error) {
 
 // StreamOf returns the stream of an existing message. It uses m.From, m.To and m.ClientMsgNo.
 func (n *Node) StreamOf(m *Message) *Stream {
-	return &Stream{ClientMsgNo: m.ClientMsgNo, node: n, from: m.From, to: m.To}
+	return &Stream{ClientMsgNo: m.ClientMsgNo, node: n, from: m.From, to: m.To,
+		lane: newStreamText("main")}
+}
+
+// OpenStream is Node.OpenStream as the user: the message and its events are checked and moderated
+// like those of the user's client.
+func (v Viewer) OpenStream(ctx context.Context, m Outgoing) (*Stream, error) {
+	m.Setting |= SettingStream
+	sent, err := v.Send(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	return v.StreamOf(&Message{From: v.uid, To: m.To, ClientMsgNo: sent.ClientMsgNo}), nil
+}
+
+// StreamOf is Node.StreamOf as the user, who may stop another's answer with a "stream.cancel".
+func (v Viewer) StreamOf(m *Message) *Stream {
+	s := v.node.StreamOf(m)
+	s.actor = actor(v.uid)
+	if m.To.kind() == C.WKIM_CHANNEL_PERSON && m.To.ID == v.uid {
+		s.to = Person(m.From)
+	}
+	return s
+}
+
+// Lane returns a Stream whose Append, Close and Fail work on another lane, such as "reasoning". Keep
+// it for all writes to that lane, and close it before the main lane.
+func (s *Stream) Lane(key string) *Stream {
+	other := *s
+	other.lane = newStreamText(key)
+	return &other
 }
 
 // StreamEvent is an event on a message.
@@ -61,6 +94,10 @@ type Lane struct {
 // other event when Put returns. A lane that has ended stays unchanged: Put then returns its final
 // state or ErrDenied.
 func (s *Stream) Put(ctx context.Context, e StreamEvent) (Lane, error) {
+	return s.put(ctx, e, unchecked)
+}
+
+func (s *Stream) put(ctx context.Context, e StreamEvent, offset int) (Lane, error) {
 	return decoded[Lane](call(ctx, s.node, request(func(a *arguments) C.int {
 		if e.ID == "" {
 			e.ID = strconv.FormatInt(int64(C.wkim_message_id_make(s.node.c)), 10)
@@ -68,42 +105,43 @@ func (s *Stream) Put(ctx context.Context, e StreamEvent) (Lane, error) {
 		event := C.wkim_event{size: C.sizeof_wkim_event, channel_id: a.text(s.to.ID), channel_type: s.to.kind(),
 			from_uid: a.text(s.from), client_msg_no: a.text(s.ClientMsgNo), event_id: a.text(e.ID),
 			event_type: a.text(e.Type), event_key: a.text(e.Key), visibility: a.text(e.Visibility),
-			payload: a.bytes(e.Payload), occurred_ms: unixMs(e.Time)}
+			payload: a.bytes(e.Payload), occurred_ms: unixMs(e.Time),
+			login_uid: a.text(s.actor), enforce: C.uint64_t(flag(s.actor != ""))}
+		if offset != unchecked {
+			event.append_only, event.text_offset = 1, C.uint64_t(offset)
+		}
 		return C.wkim_event_put(s.node.c, &event, a.queue, a.tag)
 	}), replyJSON))
 }
 
-func jsonObject(fields map[string]string) []byte {
-	object, _ := json.Marshal(fields) // cannot fail for strings
-	return object
-}
-
-// Append adds text to the main lane. It fails with ErrDenied if the lane has ended.
+// Append adds text to the main lane. It fails with ErrDenied if the lane has ended. An empty text
+// tells the node that a slow answer is still being written.
 func (s *Stream) Append(ctx context.Context, text string) error {
-	payload := jsonObject(map[string]string{"kind": "text", "delta": text})
-	lane, err := s.Put(ctx, StreamEvent{Type: "stream.delta", Payload: payload})
-	if err == nil && lane.Status != "open" {
+	if err := s.lane.lock(ctx); err != nil {
+		return err
+	}
+	defer s.lane.unlock()
+	text = string([]rune(text)) // as JSON carries it: a byte that is not UTF-8 becomes U+FFFD
+	lane, err := s.append(ctx, text)
+	if err != nil {
+		return err
+	}
+	if lane.Status != "open" {
 		return &Error{Code: ErrDenied, Text: "the stream has ended with status " + lane.Status}
 	}
-	return err
+	s.lane.text = append(s.lane.text, text...)
+	return nil
 }
 
 // Close ends the main lane.
-func (s *Stream) Close(ctx context.Context) error {
-	_, err := s.Put(ctx, StreamEvent{Type: "stream.close"})
-	return err
-}
+func (s *Stream) Close(ctx context.Context) error { return s.end(ctx, "stream.close", jsonFields{}) }
 
 // Finish tells clients that the whole message is complete. Call it after its lanes have ended.
-func (s *Stream) Finish(ctx context.Context) error {
-	_, err := s.Put(ctx, StreamEvent{Type: "stream.finish"})
-	return err
-}
+func (s *Stream) Finish(ctx context.Context) error { return s.end(ctx, "stream.finish", jsonFields{}) }
 
 // Fail ends the main lane with an error that clients can show.
 func (s *Stream) Fail(ctx context.Context, reason string) error {
-	_, err := s.Put(ctx, StreamEvent{Type: "stream.error", Payload: jsonObject(map[string]string{"error": reason})})
-	return err
+	return s.end(ctx, "stream.error", jsonFields{"error": reason})
 }
 
 // EventQuery filters Stream.Events.
@@ -117,7 +155,7 @@ type EventQuery struct {
 // Events returns the newest stored event of each lane. next is the AfterSeq of the following page,
 // or 0 on the last.
 func (s *Stream) Events(ctx context.Context, q EventQuery) (events []StreamEvent, next uint64, err error) {
-	return s.events(ctx, q, "", 0)
+	return s.events(ctx, q, s.actor, C.uint64_t(flag(s.actor != "")))
 }
 
 func (s *Stream) events(ctx context.Context, q EventQuery, reader string, enforce C.uint64_t) (events []StreamEvent, next uint64, err error) {

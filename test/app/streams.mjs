@@ -87,7 +87,7 @@ async function streams(run) {
     same([heard.answer.at(-1), ann.chat.quote(message).content.text], ['finished 嗯, the train', 'Take the 8:15.']);
     removers.forEach((remove) => remove());
     await ann.install(uid).synced();
-    const stored = (await history()).at(-1);
+    const stored = (await history()).pop();
     same([stored.streamLanes.reasoning, stored.streamState], ['嗯, the train', 'finished']);
   });
   await check('a silent answer counts as abandoned until it goes on', async () => {

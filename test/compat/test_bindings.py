@@ -104,7 +104,9 @@ class Cpp(Case):
             if kind == "DefinitionData" and " aggregate " in f" {rest}" and not re.search(r"\?|detail|^wkim_", scope):
                 found[scope] = []
             elif kind in ("FieldDecl", "public") and scope in found:
-                found[scope].append(re.search(r"(\w*) ?'([^']+)'", rest).groups())
+                field, of_type = re.search(r"(\w*) ?'([^']+)'", rest).groups()
+                # Programs cannot name a base in detail, so it is where a struct keeps what its new accessors return.
+                found[scope].append((field, "detail" if kind == "public" and of_type.startswith("detail::") else of_type))
             path.append("template" if kind == "ClassTemplateDecl" else name[2] + "?" * bool(name[1]) if name else "?")
         return found
 

@@ -95,6 +95,31 @@ static void streams(Node &node)
     CHECK(stream_text(node.history(person("bot"), {.as = "dan"}).get().at(0)) == awkward + "!");
 }
 
+// Nothing waits between the calls, and somebody else has written to the lane.
+static void shared_streams(Node &node)
+{
+    Viewer eli(node, "eli");
+    Stream stream = Viewer(node, "bot").stream(person("eli"));
+    const Sent sent = stream.open("{}").get();
+    stream.append("a").get();
+    Stream(node, "bot", person("eli"), sent.client_msg_no).append("-").get();
+    Stream forged = eli.stream(person("bot"), sent.client_msg_no, "bot");
+    CHECK(forged.append("x").result().error().refusal == "not_author");
+    stream.append("-b").get();
+    Stream plain(node, "bot", person("eli"));
+    plain.open("{}").get();
+    plain.append("a").get();
+    Stream(node, "bot", person("eli"), plain.client_msg_no()).append("-").get();
+    (void)plain.append("bb");
+    (void)plain.append("c");
+    CHECK(plain.close().get().status == "closed");
+    CHECK(stream_text(eli.history(person("bot")).get().at(1)) == "a-bbc");
+    People(node, "eli").report(person("bot"), sent.id).get();
+    const MessageReport report = Reports(node).list().get().at(0);
+    CHECK(report.stream_text() == "a--b" && !report.edited());
+    Reports(node).dismiss({report.id}).get();
+}
+
 static void enforced_reads(Node &node)
 {
     const Channel wes = person("wes");
@@ -528,6 +553,7 @@ int main()
     Node node = Node::start({.data_dir = "data"}).value();
     conversations_and_commands(node);
     streams(node);
+    shared_streams(node);
     history(node);
     updates(node);
     own_edits();

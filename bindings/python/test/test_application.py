@@ -1,5 +1,6 @@
 """The service, callbacks, conversations, streams, the cluster and storage.  test_wkim.py runs these too."""
 import asyncio
+import copy
 import http.client
 import json
 import os
@@ -135,6 +136,36 @@ class Calls(Folder):
             raise KeyError
         self.assertEqual([e.event_type for e in self.node.message_events("team", "n", channel_type=GROUP)],
                          ["stream.error"])
+
+    def test_a_stream_keeps_what_others_write_and_joins_halves(self):
+        def put(stream, kind, **payload):
+            self.node.event_put("bob", stream.sent.client_msg_no, "stream." + kind, {"kind": "text", **payload}, from_uid="bot")
+        for kind, payload, more, wanted in [("delta", {"delta": " "}, " b", "a🙂  b"), ("delta", {"delta": "!"}, "", "a🙂!"),
+                                            ("snapshot", {"text": "a"}, "b", "ab"), ("snapshot", {"text": "*****"}, "", "*****")]:
+            with self.node.send_stream("bob", from_uid="bot") as stream:
+                for piece in "a\ud83d", None, "\ude42":
+                    stream.write(piece)
+                put(stream, kind, **payload)
+                if more:
+                    stream.write(more)
+            self.assertEqual(self.node.history("bot", login_uid="bob")[-1].stream_text, wanted)
+
+    def test_a_stream_is_enforced_stopped_and_reported(self):
+        with self.node.send_stream("bob", from_uid="bot", enforce=True) as stream:
+            stream.write("a threat")
+            event = ("bot", stream.sent.client_msg_no)
+            with self.assertRaises(wkim.Refused) as refused:
+                self.node.event_put(*event, "stream.delta", {"kind": "text", "delta": "x"}, from_uid="bot", login_uid="bob")
+            self.assertEqual(refused.exception.refusal, "not_author")
+            self.assertRaisesRegex(wkim.Error, "login_uid", self.node.event_put, *event, "stream.cancel", login_uid="")
+            self.node.people.report("bot", stream.sent.message_id, login_uid="bob")
+            self.node.event_put("bob", event[1], "stream.snapshot", {"kind": "text", "text": "kind"}, login_uid="bot")
+            self.node.people.report("bot", stream.sent.message_id, login_uid="bob")
+            self.node.event_put(*event, "stream.cancel", from_uid="bot", login_uid="bob")
+            self.assertRaisesRegex(wkim.Refused, "cancelled", stream.write, "late")
+        reports = [copy.deepcopy(report) for report in self.node.people.reports()]
+        self.assertEqual(sorted((r.stream_text, r.edited) for r in reports), [("a threat", False), ("kind", True)])
+        self.assertEqual(wkim.Report(**vars(reports[0])), reports[0])
 
     def test_commands_wait_until_they_are_acknowledged(self):
         self.node.send_command(["bob"], b"refresh")

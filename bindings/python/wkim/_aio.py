@@ -5,7 +5,7 @@ import asyncio
 import contextlib
 import functools
 import inspect
-from typing import Any, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
+from typing import Any, AsyncIterator, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _native
 from ._abi import Err, Offer, Sent
@@ -20,6 +20,22 @@ Handler = Callable[[Offer], Union[Awaitable[Verdict], Verdict]]
 Hook = Callable[[T], Optional[Awaitable[object]]]
 # Answers or events in a row before other tasks get their turn.
 TURN = 256
+Lock, sleep = asyncio.Lock, asyncio.sleep
+
+
+@contextlib.asynccontextmanager
+async def repeating(function: Callable[[], Awaitable[None]], seconds: float) -> AsyncIterator[None]:
+    """Calls the function at this interval while the block runs."""
+    async def repeat() -> None:
+        while True:
+            await asyncio.sleep(seconds)
+            await function()
+
+    task = asyncio.create_task(repeat())
+    try:
+        yield
+    finally:
+        task.cancel()
 
 
 class Caller:

@@ -8,13 +8,16 @@ import uuid
 from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
-from ._abi import Action, ChannelType, Deleted, Err, File, Flag, History, Message, Reason, Sent, Setting
-from ._aio import Caller
+from ._abi import Action, ChannelType, Deleted, File, Flag, History, Message, Sent, Setting
+from ._aio import Caller, repeating
+from ._async_streams import StreamWriter
 from ._batch import read_sent
 from ._calls import _each, _json, _kind, _messages, _nothing, _numbers, _slices
 from ._extras import SYSTEM_UID, Payload, encode
-from ._library import LIB, Error, Refused, put, put_bytes, struct
+from ._library import LIB, Error, put, put_bytes, struct
 from ._results import EventState, MessageEvent, Trace, from_json
+from ._social import actor
+from ._text import KEEP_ALIVE_S
 
 
 def _selection(channel_id: str, channel_type: int, login_uid: str, seqs: Sequence[int], ids: Sequence[int],
@@ -29,24 +32,6 @@ def _selection(channel_id: str, channel_type: int, login_uid: str, seqs: Sequenc
 def _trace(reply: int) -> Trace:
     text = _abi.read_trace(LIB.wkim_reply_trace(reply)).json.decode("utf-8", "surrogateescape")
     return from_json(Trace, json.loads(text))
-
-
-class StreamWriter:
-    """Appends text to a message, which clients see as it arrives."""
-
-    def __init__(self, node: MessageCalls, sent: Sent, channel_id: str, channel_type: int, from_uid: str) -> None:
-        self.sent = sent
-        self._node, self._channel_id, self._channel_type, self._from_uid = node, channel_id, channel_type, from_uid
-
-    async def write(self, text: str) -> None:
-        """Raises Refused once the stream has ended, for example by a stream.cancel from elsewhere."""
-        state = await self._put("stream.delta", {"kind": "text", "delta": text})
-        if state.stream_status != "open":
-            raise Refused(Err.EDENIED, "the stream has ended: " + state.stream_status, Reason.NOT_ALLOW_SEND)
-
-    async def _put(self, event_type: str, payload: Optional[dict[str, Any]] = None) -> EventState:
-        return await self._node.event_put(self._channel_id, self.sent.client_msg_no, event_type, payload,
-                                          from_uid=self._from_uid, channel_type=self._channel_type)
 
 
 class MessageCalls(Caller):
@@ -79,35 +64,39 @@ class MessageCalls(Caller):
     @contextlib.asynccontextmanager
     async def send_stream(self, channel_id: str, payload: Payload = "", *, from_uid: str = "",
                           channel_type: int = ChannelType.PERSON, client_msg_no: str = "",
-                          flags: int = 0) -> AsyncIterator[StreamWriter]:
+                          flags: int = 0, enforce: bool = False) -> AsyncIterator[StreamWriter]:
         """Sends a message whose text follows in pieces:
 
             async with node.send_stream("alice", from_uid="bot") as stream:
                 await stream.write("Hello")
 
-        The stream ends with stream.close, after an exception with stream.error, or with stream.cancel."""
+        The stream ends with stream.close, after an exception with stream.error, or with stream.cancel.  Text that a
+        crash has lost is posted again.  With enforce, all of it is checked and moderated as for a client of from_uid."""
+        more: dict[str, Any] = {"enforce": True} if enforce else {}  # an override of send may not know it
         sent = await self.send(channel_id, payload, from_uid=from_uid, channel_type=channel_type,
-                               client_msg_no=client_msg_no, flags=flags, setting=Setting.STREAM)
-        writer = StreamWriter(self, sent, channel_id, channel_type, from_uid or SYSTEM_UID)
+                               client_msg_no=client_msg_no, flags=flags, setting=Setting.STREAM, **more)
+        writer = StreamWriter(self, sent, channel_id, channel_type, from_uid or SYSTEM_UID, enforce=enforce)
         try:
-            yield writer
+            async with repeating(writer._keep_alive, KEEP_ALIVE_S):
+                yield writer
         except BaseException as error:
             with contextlib.suppress(Error):
-                await writer._put("stream.error" if isinstance(error, Exception) else "stream.cancel")
+                await writer._end("stream.error" if isinstance(error, Exception) else "stream.cancel")
             raise
-        await writer._put("stream.close")
+        await writer._end("stream.close")
 
     async def event_put(self, channel_id: str, client_msg_no: str, event_type: str,
                         payload: Optional[dict[str, Any]] = None, *, from_uid: str = "",
                         channel_type: int = ChannelType.PERSON, event_id: str = "", event_key: str = "main",
-                        visibility: str = "", occurred_ms: int = 0) -> EventState:
+                        visibility: str = "", occurred_ms: int = 0, login_uid: Optional[str] = None) -> EventState:
         """Adds an event to the lane event_key of a message.  A person chat needs from_uid.
-        Give an event_id if you may repeat the call."""
+        Give an event_id if you may repeat the call.  With login_uid, the event is checked as one from that user's
+        client, and channel_id is that user's name for the channel."""
         request = struct(_abi.EventC, channel_id=put(channel_id), from_uid=put(from_uid),
                          client_msg_no=put(client_msg_no), event_id=put(event_id or uuid.uuid4().hex),
                          event_type=put(event_type), event_key=put(event_key), visibility=put(visibility),
                          payload=put_bytes(b"" if payload is None else encode(payload)), occurred_ms=occurred_ms,
-                         channel_type=_kind(channel_type))
+                         channel_type=_kind(channel_type), login_uid=actor(login_uid), enforce=int(login_uid is not None))
         return from_json(EventState, await self._call(_json, LIB.wkim_event_put, ctypes.byref(request)))
 
     async def message_events(self, channel_id: str, client_msg_no: str, *, from_uid: str = "",

@@ -6,7 +6,7 @@ import inspect
 import queue
 import threading
 import time
-from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar, Union
+from typing import Any, Callable, Iterator, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _native
 from ._abi import AdmitKind, Err, HookTarget, Offer, Sent
@@ -22,8 +22,24 @@ Hook = Callable[[T], object]
 # Threads of each handler; logins have their own, so that they cannot hold up messages.
 WORKERS = 16
 EDITS = 0  # the line of edits and other calls in a user's name, beside those of each AdmitKind
-OFFERED = {"wkim_message_edit", "wkim_message_send", "wkim_profile_set", "wkim_group_change"}
+OFFERED = {"wkim_message_edit", "wkim_message_send", "wkim_profile_set", "wkim_group_change", "wkim_event_put"}
+Lock, sleep = threading.Lock, time.sleep
 _worker = threading.local()  # `line`: on a thread that decides on edits
+
+
+@contextlib.contextmanager
+def repeating(function: Callable[[], None], seconds: float) -> Iterator[None]:
+    """Calls the function at this interval, on a thread of its own, while the block runs."""
+    def repeat() -> None:
+        while not ended.wait(seconds):
+            function()
+
+    ended = threading.Event()
+    threading.Thread(target=repeat, name="wkim-repeat", daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
 
 
 class Caller:

@@ -8,7 +8,7 @@ from typing import Any, Optional
 from . import _abi
 from ._abi import GroupWho, Role
 from ._calls import _each
-from ._compat import growing
+from ._compat import Overridable, growing
 from ._extras import Content
 from ._library import LIB, Error, put
 from ._results import from_json
@@ -24,8 +24,33 @@ class Profile:
     known_only: bool = False
 
 
+class _Reported(Content):
+    """Keeps what a Report has gained in a slot, so that its fields, vars() and asdict() stay as they were released."""
+    __slots__ = ("_later",)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_later": self._get_later()}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        for name, value in state.items():
+            object.__setattr__(self, name, value)
+
+    def _get_later(self) -> tuple[str, bool]:
+        return getattr(self, "_later", ("", False))
+
+    @Overridable
+    def stream_text(self) -> str:
+        """The text that had been streamed into the message."""
+        return self._get_later()[0]
+
+    @Overridable
+    def edited(self) -> bool:
+        """The author had edited or recalled the message, or replaced streamed text."""
+        return self._get_later()[1]
+
+
 @growing(frozen=True)
-class Report(Content):
+class Report(_Reported):
     """A message as it was when `reporter` reported it.  channel_id is the stored id."""
     id: str
     reporter: str
@@ -97,7 +122,10 @@ def read_profile(address: int) -> Profile:
 
 
 def read_report(row: dict[str, Any]) -> Report:
-    return from_json(Report, {**row, "message_id": int(row["message_id"]), "payload": base64.b64decode(row["payload"])})
+    report = from_json(Report, {**row, "message_id": int(row["message_id"]), "payload": base64.b64decode(row["payload"])})
+    streamed = base64.b64decode(row.get("stream_data", "")).decode("utf-8", "replace")
+    object.__setattr__(report, "_later", (streamed, row.get("edited", False)))
+    return report
 
 
 def read_changed(reply: int) -> NewGroup:

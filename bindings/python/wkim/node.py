@@ -22,11 +22,11 @@ from ._async_erasure import ErasureCalls
 from ._async_feed import Feed as Feed
 from ._async_groups import Groups as Groups
 from ._async_messages import MessageCalls
-from ._async_messages import StreamWriter as StreamWriter
 from ._async_people import People as People
 from ._async_push import PushRegistry as PushRegistry
 from ._async_rooms import LiveRooms as LiveRooms
 from ._async_store import Store as Store
+from ._async_streams import StreamWriter as StreamWriter
 from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
 from ._batch import Outgoing

@@ -1,5 +1,5 @@
-/* Streams as plain text.  The wire and the store hold a stream's text inside JSON, which a C program
- * should neither have to write nor to parse. */
+/* Streams as plain text.  The wire and the store hold a stream's text inside JSON, which a C
+ * program should neither have to write nor to parse. */
 #include <wkim/event.h>
 
 #include "base/base64.h"

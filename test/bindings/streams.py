@@ -1,0 +1,170 @@
+"""The model of test/api/test_stream_model.py, written through both clients and the library in four languages.
+
+Each program in writers/ reads one command a line, and answers with a line that ends in "ok" or names the error:
+
+    open ID TYPE:CHANNEL user|backend      write ID LANE xHEX      end ID close|error -      read ID SEQ -
+
+The libraries use remote nodes, so that the server can crash while they live.  Unlike a writer over HTTP, they must lose nothing."""
+import functools
+import itertools
+import os
+import pathlib
+import select
+import subprocess
+import sys
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(ROOT / "test/api"), str(ROOT / "test/runner")]
+import client_api  # noqa: E402
+import results  # noqa: E402
+import server as srv  # noqa: E402
+import test_stream_model as model  # noqa: E402
+from test_stream_model import ACCEPTED, BOT, REFUSED  # noqa: E402
+
+SOURCES, BUILD = ROOT / "test/bindings/writers", ROOT / "build"
+OUT = BUILD / "test/writers"
+NAMES = itertools.count()
+
+
+def setUpModule():
+    OUT.mkdir(parents=True, exist_ok=True)
+    (OUT / "wkim").unlink(missing_ok=True)
+    (OUT / "wkim").symlink_to(ROOT / "bindings/cpp")
+    for name, command in ("c", ["cc", "-D_GNU_SOURCE", SOURCES / "writer.c"]), ("cpp", ["c++", "-std=c++20", SOURCES / "cpp/writer.cpp"]):
+        subprocess.run([*command, "-pthread", "-I", OUT, "-I", ROOT / "include", "-L", BUILD, "-lwkim", "-o", OUT / name], check=True)
+    subprocess.run(["sh", "-ec", 'root=$0; . "$root/bindings/go/env.sh"; go build -buildvcs=false -o "$1"', ROOT, OUT / "go"],
+                   cwd=SOURCES / "go", check=True)
+
+
+class Library(model.Writer):
+    def __init__(self, test, moderated, *command):
+        super().__init__(test)
+        self.moderated, self.command = moderated, command
+        self.said = ""
+
+    @functools.cached_property
+    def program(self):
+        """It starts with its first command, when the server is not about to restart."""
+        program = self.model.enterContext(subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                                           env={**os.environ, "LD_LIBRARY_PATH": str(BUILD)}))
+        self.model.addCleanup(program.kill)
+        return program
+
+    def __repr__(self):
+        return f"{self.command}, as a user: {self.moderated}, last said {self.said}"
+
+    def ask(self, command, answer, a, b="-"):
+        print(command, answer.name, a, b, file=self.program.stdin, flush=True)
+        assert select.select([self.program.stdout], [], [], 120)[0], (self.command, command)
+        self.said = self.program.stdout.readline()
+        assert self.said, f"{self.command} has died"
+        return ACCEPTED if self.said.endswith(" ok\n") else REFUSED
+
+    def open(self, answer):
+        answer.name, answer.waiting = next(NAMES), []
+        channel = "{channel_type}:{channel_id}".format(**answer.channel)
+        assert self.ask("open", answer, channel, "user" if self.moderated else "backend") == ACCEPTED, self
+        [message] = self.model.ok("/channel/messagesync", **answer.channel, login_uid=BOT, limit=1)["messages"]
+        answer.number, answer.seq = message["client_msg_no"], message["message_seq"]
+        return message["message_id"]
+
+    def write(self, answer, lane, piece):
+        if piece in ("\ud83d", "\ude42"):  # Only Python can hold them, and its own tests show that it joins them.
+            return REFUSED
+        return self.ask("write", answer, lane, "x" + (piece or "").encode().hex())
+
+    def read(self, answer):
+        assert self.ask("read", answer, answer.seq) == ACCEPTED, self
+        return bytes.fromhex(self.said.split(" ")[0]).decode()
+
+
+class Client(Library):
+    """A write only hands the piece over.  A refusal would end the answer, and a full disk only delays it."""
+
+    def write(self, answer, lane, piece):
+        if answer.state == "open" and piece == "spam" and self.model.moderation:
+            return REFUSED
+        result = super().write(answer, lane, piece)
+        if result == ACCEPTED and answer.state == "open" and self.model.disk_full:
+            answer.waiting.append((lane, piece or ""))
+        return result if answer.state == "open" and not self.model.disk_full else REFUSED
+
+    def read(self, answer):
+        return answer.texts.get("main", "")
+
+
+class Programs(model.Model):
+    ANSWERS = 10
+
+    def writers(self):
+        api, ws, port = (f"{scheme}://127.0.0.1:{self.server.ports[name]}" for scheme, name in (("http", "http"), ("ws", "ws"), ("http", "client")))
+        python = sys.executable, SOURCES / "writer.py"
+        tokens = [client_api.Caller(self.server, BOT, flag=flag).token for flag in (0, 2)]
+        return [*(Library(self, user, *program, api) for user in (False, True) for program in ([OUT / "c"], [OUT / "cpp"], [OUT / "go"], python)),
+                Client(self, True, *python, ws, port, tokens[0]), Client(self, True, OUT / "go", ws, port, tokens[1])]
+
+    def begin(self):
+        """Each writer always has one open answer."""
+        busy = [a.writer for a in self.answers if a.state == "open"]
+        answer = model.Answer(self.random.choice(self.channels), "", next(w for w in self.all_writers if w not in busy))
+        answer.message_id = answer.writer.open(answer)
+        self.answers.append(answer)
+
+    def check(self, answer):
+        while answer.waiting and not self.disk_full:
+            lane, piece = answer.waiting.pop(0)
+            answer.texts[lane] = answer.texts.get(lane, "") + piece
+        if isinstance(answer.writer, Client):
+            srv.eventually(lambda: model.Model.check(self, answer), 60)
+        else:
+            super().check(answer)
+            self.assertEqual(answer.writer.read(answer), answer.texts.get("main", ""))
+
+    def crash(self):
+        """Just before it, every lane gets a delta, which is likely to be lost.  The next write or the end restores it."""
+        running = [a for a in self.answers if a.state == "open"]
+        for word in "lost", "found":
+            for answer, lane in itertools.product(running if word == "lost" else running[::2], model.LANES):
+                self.assertEqual(answer.writer.write(answer, lane, word), ACCEPTED, answer)
+                answer.texts[lane] = answer.texts.get(lane, "") + word
+            if word == "lost":
+                self.server.kill()
+                self.server.start()
+        for answer in running[1::2]:
+            self.conclude(answer)
+        for answer in running:
+            self.check(answer)
+
+    def conclude(self, answer):
+        kind = self.random.choice(["close", "error"])
+        if answer.state == "open" and not self.disk_full:
+            self.assertEqual(answer.writer.ask("end", answer, kind), ACCEPTED, answer)
+            answer.state = model.STATES[kind]
+            if kind == "close":  # A new lane could still begin.
+                self.assertEqual(model.Writer(self).end(answer, "finish", None), ACCEPTED)
+
+    def step(self, actions=None):
+        own = [Programs.conclude if action is model.Model.conclude else action for action in actions or ()]
+        super().step(own or (model.Model.write,) * 12 + (Programs.conclude, model.Model.stop, model.Model.recall))
+
+
+class ThroughPrograms(Programs, unittest.TestCase):
+    pass
+
+
+class OnASmallDisk(Programs, model.OnASmallDisk):
+    ROUNDS = 1
+
+    def fill_the_disk(self):
+        """The answer with which the model notices the full disk is one that no program writes."""
+        probe = model.Answer(self.channels[0], "probe", model.Writer(self))
+        probe.message_id, probe.waiting, probe.writer.read = probe.writer.open(probe), [], lambda answer: answer.texts.get("main", "")
+        self.answers.insert(0, probe)
+        super().fill_the_disk()
+        self.recall(probe)
+        self.answers.remove(probe)
+
+
+if __name__ == "__main__":
+    sys.exit(results.finish_unittest(unittest.main(exit=False).result))

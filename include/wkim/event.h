@@ -30,14 +30,14 @@ typedef struct wkim_event {
     uint64_t text_offset; /* with append_only: the bytes of the lane's text before this delta */
     uint64_t append_only; /* 1: see below */
     wkim_slice login_uid; /* with enforce: the acting user, for whom channel_id names the channel */
-    uint64_t enforce;     /* 1: checked, moderated and charged as if login_uid's client had posted it */
+    uint64_t enforce;     /* 1: checked, moderated and charged like one from a client */
 } wkim_event;
 /* JSON of the lane's state.  A "stream.delta" is answered when it is in memory and in the
  * log within a second; everything else is durable before it is answered.  WKIM_EDENIED: the lane
  * ended. WKIM_ENOTFOUND: no such message.  WKIM_EPROTO: payload is no JSON.  WKIM_ETOOBIG: a text
  * or the payload is too long.
  *
- * A crash can lose the last second of deltas.  To lose no text, set append_only on each delta and on
+ * A crash can lose the last second of deltas.  To lose none, set append_only on each delta and on
  * the end, and give the end the whole text.  A delta is then WKIM_ECONFLICT unless it begins at
  * text_offset: post the whole text as a snapshot.  A snapshot or end with append_only (feature
  * level 6) is WKIM_ECONFLICT if it would undo what somebody else has written to the lane.
@@ -64,7 +64,7 @@ WKIM_API int wkim_event_sync(wkim_node *n, const wkim_event_range *r, wkim_queue
 
 /* Reads the text of the lane "main" from wkim_message.events, or from the JSON object of a report
  * (profile.h).  Returns its length in bytes, 0 if there is none, or WKIM_EPROTO.  The text is
- * copied to `out`, without a NUL, only if it fits into `size` bytes; json.n bytes always suffice. */
+ * copied to `out`, without a NUL, only if it fits into `size` bytes; json.n always suffices. */
 WKIM_API wkim_ssize wkim_stream_text(wkim_slice json, char *out, size_t size);
 
 #ifdef __cplusplus

@@ -255,7 +255,7 @@ enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
         return im_event_late(is, c, st, &e, end);
     if (e.bits & IM_EVENT_OFFSET && kind != IM_EVENT_DELTA) { /* wkim_event.append_only */
         if (!im_lane_keeps_text(im_stream_lane(st, e.key), &e, kind))
-            return event_refuse(c, WKIM_ECONFLICT);
+            return im_event_result(c, WKIM_ECONFLICT);
         e.bits &= (uint8_t)~IM_EVENT_OFFSET;
     }
     if (e.seals || event_gives_up(is, st, &e, kind))

@@ -1,13 +1,12 @@
 /* Streams as plain text.  The wire and the store hold a stream's text inside JSON, which a C
  * program should neither have to write nor to parse. */
-#include <wkim/event.h>
+#include "node/user_event.h"
 
 #include "base/base64.h"
 #include "base/json_write.h"
 #include "im/event/lane.h"
 #include "node/level.h"
 #include "node/node.h"
-#include "node/user_event.h"
 #include "proto/content.h"
 
 static int event_text_payload(struct wk_buf *out, const wkim_event *e, enum im_event_kind kind)

@@ -13,7 +13,7 @@ parser.validateLink = (url) => LINK.test(url);
 export function markdown(text: string): DocumentFragment {
   const fragment = DOMPurify.sanitize(parser.render(text).trimEnd(), {
     ALLOWED_TAGS: TAGS, ALLOWED_ATTR: ['href', 'start'], ALLOWED_URI_REGEXP: LINK, ADD_URI_SAFE_ATTR: ['start'],
-    RETURN_DOM_FRAGMENT: true });
+    RETURN_DOM_FRAGMENT: true }) ?? new DocumentFragment();
   for (const link of fragment.querySelectorAll('a')) {
     Object.assign(link, { target: '_blank', rel: 'noopener noreferrer', title: link.href }); // Its text may name another site.
   }

@@ -54,7 +54,7 @@ export interface Message {
   kind: string;
   type: number;
   text: string;
-  stream?: Stream;
+  stream: Stream | undefined;
   recalled: boolean;
   /** The SDK's message. */
   source: unknown;

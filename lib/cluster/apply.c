@@ -4,7 +4,6 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
-#include "cluster/rank.h"
 #include "cluster/repair.h"
 
 /* Where the bytes of an entry come from: the proposal that still waits, or the log. */
@@ -168,31 +167,6 @@ static void apply_answer(struct wk_slot *s, struct wk_pending *p)
     }
     wk_blob_unref(p->bytes);
     wk_free(p);
-}
-
-/* The first entry of our own term is applied: everything before it is, too.  In front of an entry
- * that cannot be applied reads are answered from the state so far. */
-void wk_slot_maybe_serve(struct wk_slot *s)
-{
-    const struct wk_slot_machine *m = s->machine;
-    struct wk_raft_status st;
-
-    if (!s->leading || s->led)
-        return;
-    wk_raft_status(s->raft, &st);
-    if (s->applied_term != st.term && !s->bad.index)
-        return;
-    s->standing.yields = !wk_rank_may_serve(s);
-    if (s->standing.yields)
-        return;
-    s->serving = s->state != NULL;
-    if (s->serving)
-        wk_peers_tell(s, true);
-    if (s->bad.index)
-        return;
-    wk_slot_cured(s);
-    s->led = true;
-    m->lead(m->user, s);
 }
 
 static void apply_undo(struct wk_slot *s)

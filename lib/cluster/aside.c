@@ -22,6 +22,7 @@
 #include "base/folder.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "cluster/collision.h"
 #include "store/part.h"
 
 #define KEEP_MS (UINT64_C(14) * 86400000)
@@ -166,8 +167,14 @@ struct wk_aside_review wk_aside_review(struct wk_cluster *c)
 
 /* ---- putting back ---------------------------------------------------------------------------- */
 
-static int aside_read_into(const struct folder *f, const struct file *file, struct wk_txn *txn)
+/* All free keys are filled before any message is renumbered, which would take them. */
+enum pass { PASS_FREE_KEYS, PASS_COLLISIONS, PASSES };
+
+static int aside_read_into(const struct folder *f, const struct file *file, enum pass pass,
+                           struct wk_txn *txn)
 {
+    struct wk_store *store = f->cluster->opt.store;
+    struct wk_renumber renumber = { .store = store, .txn = txn, .slot = file->slot };
     struct wk_buf b = WK_BUF_INIT;
     int rc = wk_folder_get(f->path, file->name, &b) ? WKIM_OK : WKIM_EIO;
     struct wk_cursor in = wk_cursor(wk_buf_slice(&b));
@@ -178,49 +185,66 @@ static int aside_read_into(const struct folder *f, const struct file *file, stru
         const uint8_t column = wk_cursor_u8(&in);
         const wkim_slice key = wk_cursor_str(&in), value = wk_cursor_str(&in);
 
-        rc = in.bad ? WKIM_ECORRUPT
-                    : wk_part_add_missing(txn, f->cluster->opt.store, file->slot, column, key, value);
+        if (in.bad)
+            rc = WKIM_ECORRUPT;
+        else if (pass == PASS_FREE_KEYS)
+            rc = wk_part_add_missing(txn, store, file->slot, column, key, value);
+        else
+            rc = wk_renumber_row(&renumber, key, value);
     }
+    wk_renumber_fini(&renumber);
     wk_buf_fini(&b);
     return rc;
 }
 
-static int aside_put_file_back(const struct folder *f, struct file file)
+static int aside_put_file_back(const struct folder *f, const struct file *file, enum pass pass)
 {
-    struct wk_store *store = f->cluster->opt.store;
     struct wk_txn *txn = NULL;
-    char name[NAME_BYTES];
-    int rc = wk_txn_new(&txn, store);
+    int rc = wk_txn_new(&txn, f->cluster->opt.store);
 
     if (rc == WKIM_OK)
-        rc = aside_read_into(f, &file, txn);
+        rc = aside_read_into(f, file, pass, txn);
     if (rc == WKIM_OK)
         rc = wk_txn_commit(txn, NULL);
     wk_txn_free(txn);
-    if (rc == WKIM_OK)
-        rc = wk_store_flush(store, NULL);
+    if (rc != WKIM_OK)
+        wk_log(f->cluster->opt.log, WK_LOG_ERROR, "cluster", "rows_not_put_back",
+               "file=aside/%.60s code=%s", file->name, wkim_err_name(rc));
+    return rc;
+}
+
+/* The file stays until it expires, but is no longer reported or put back. */
+static int aside_retire(const struct folder *f, struct file file)
+{
+    const int rc = wk_store_flush(f->cluster->opt.store, NULL);
+    char name[NAME_BYTES];
+
     file.kind = KIND_MERGED;
     aside_name(name, &file);
     if (rc == WKIM_OK && renameat(dirfd(f->dir), file.name, dirfd(f->dir), name) != 0)
-        rc = WKIM_EIO;
-    if (rc != WKIM_OK)
-        wk_log(f->cluster->opt.log, WK_LOG_ERROR, "cluster", "rows_not_put_back",
-               "file=aside/%.60s code=%s", file.name, wkim_err_name(rc));
+        return WKIM_EIO;
     return rc;
 }
 
 int wk_aside_put_back(struct wk_cluster *c, uint32_t slot)
 {
-    struct folder f;
     int rc = WKIM_OK;
 
-    aside_open(&f, c);
-    for (struct file file; aside_next(&f, &file);) {
-        const int put =
-            file.slot == slot && file.kind <= KIND_ROWS ? aside_put_file_back(&f, file) : WKIM_OK;
+    for (enum pass pass = 0; pass < PASSES; pass++) {
+        struct folder f;
 
-        rc = rc == WKIM_OK ? put : rc;
+        aside_open(&f, c);
+        for (struct file file; aside_next(&f, &file);) {
+            if (file.slot != slot || file.kind > KIND_ROWS)
+                continue;
+            int put = aside_put_file_back(&f, &file, pass);
+
+            if (put == WKIM_OK && pass == PASS_COLLISIONS)
+                put = aside_retire(&f, file);
+            rc = rc == WKIM_OK ? put : rc;
+        }
+        aside_close(&f);
+        rc = rc == WKIM_OK && f.error ? WKIM_EIO : rc;
     }
-    aside_close(&f);
-    return rc == WKIM_OK && f.error ? WKIM_EIO : rc;
+    return rc;
 }

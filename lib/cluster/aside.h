@@ -17,6 +17,7 @@ struct wk_aside_review {
 };
 /* Deletes the files that have expired, and sets repair.has_aside of each slot. */
 struct wk_aside_review wk_aside_review(struct wk_cluster *c);
-/* Writes those rows whose keys are free.  Nothing else may write to the slot meanwhile. */
+/* Writes those rows whose keys are free, and gives new numbers to the other messages.  Nothing else
+ * may write to the slot meanwhile. */
 int wk_aside_put_back(struct wk_cluster *c, uint32_t slot);
 #endif

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "cluster/aside.h"
 #include "store/backend.h"
+#include "cluster/collision.h"
 #include "store/key.h"
 #include "store/part.h"
 
@@ -152,27 +153,46 @@ static bool copy_fits(struct wk_seed *x, size_t bytes)
 struct removal {
     const struct wk_seed *seed;
     bool known_bad;      /* the replica itself has lost rows, and the source has not */
-    bool keeps_messages; /* they stay in the store */
+    bool cannot_save;    /* so messages stay in the store */
     bool has_messages;   /* among `rows`, and they may exist nowhere else */
     struct wk_buf rows;
 };
 
+static bool copy_is_of_same_state(const struct wk_seed *x)
+{
+    return x->merges && x->applied && x->applied + SAME_STATE_ENTRIES >= x->at.index;
+}
+
+/* In a merge the older of two messages keeps their number.  If both replicas have applied the same
+ * entries, the one that has not lost the older message has the other under a later number. */
+static bool copy_keeps_message(struct removal *r, wkim_slice key, wkim_slice own, wkim_slice other)
+{
+    const int order = r->known_bad ? 0 : wk_collision_order(own, other);
+    const bool keeps = order && (r->cannot_save || (r->seed->merges && order < 0));
+
+    if (order)
+        wk_aside_add(&r->rows, WK_COLUMN_MESSAGES, key, keeps ? other : own);
+    r->has_messages |= order && !copy_is_of_same_state(r->seed);
+    return keeps;
+}
+
 /* A lossy source may lack a row because it has lost it, or because a later entry has deleted it.
  * Messages stay in either case, other rows only if there are no such entries. */
-static bool copy_keeps(void *user, uint8_t column, wkim_slice key, wkim_slice value, bool replaced)
+static bool copy_keeps(void *user, uint8_t column, wkim_slice key, wkim_slice value,
+                       const wkim_slice *other)
 {
     struct removal *r = user;
-    const struct wk_seed *x = r->seed;
-    const bool message = column == WK_COLUMN_MESSAGES;
-    const bool same_state = x->merges && x->applied && x->applied + SAME_STATE_ENTRIES >= x->at.index;
+    const bool message = key.p[0] == WK_TABLE_MESSAGE;
 
+    if (other)
+        return message && copy_keeps_message(r, key, value, *other);
     if (key.p[0] == WK_TABLE_VALUE || key.p[0] == WK_TABLE_OUTBOX)
         return false;
-    if (!replaced && (same_state || (message && r->keeps_messages)))
+    if (copy_is_of_same_state(r->seed) || (message && (r->seed->merges || r->cannot_save)))
         return true;
-    if (r->known_bad ? message && !replaced : message || !replaced)
+    if (message || !r->known_bad)
         wk_aside_add(&r->rows, column, key, value);
-    r->has_messages |= message && !replaced && !r->known_bad;
+    r->has_messages |= message && !r->known_bad;
     return false;
 }
 
@@ -208,8 +228,7 @@ static int copy_set_aside(struct wk_seed *x, const struct removal *r)
 static int copy_write(struct wk_seed *x, wkim_slice to, wkim_slice rows)
 {
     struct removal r = { .seed = x,
-                         .known_bad = !x->merges && (x->lossy.is || x->slot->repair.lost_blocks),
-                         .keeps_messages = x->merges };
+                         .known_bad = !x->merges && (x->lossy.is || x->slot->repair.lost_blocks) };
 
     x->prunes = x->prunes || (!x->repairs && !copy_fits(x, rows.n));
     int rc = copy_change(x, to, rows, &r);
@@ -218,7 +237,7 @@ static int copy_write(struct wk_seed *x, wkim_slice to, wkim_slice rows)
         rc = copy_change(x, to, rows, &r);
     }
     if (rc == WKIM_OK && copy_set_aside(x, &r) != WKIM_OK && r.has_messages) {
-        r.keeps_messages = true;
+        r.cannot_save = true;
         rc = copy_change(x, to, rows, &r);
     }
     wk_buf_fini(&r.rows);

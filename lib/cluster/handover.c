@@ -396,7 +396,8 @@ static bool handover_yield(struct wk_slot *s)
 
     if (!heir || wk_rank_compare(s, heir, s->member) <= 0)
         return false;
-    if ((s->led ? handover_begin(s, wk_member_node(heir), true) : handover_unled(s, heir)) == WKIM_OK)
+    const uint16_t node = wk_member_node(heir);
+    if ((s->led ? handover_begin(s, node, true) : handover_unled(s, heir)) == WKIM_OK)
         s->handover.fled_ms = s->shard->now_ms;
     return true;
 }

@@ -16,6 +16,7 @@ struct wk_lossy {
 /* Without a mark, the result is WKIM_OK and out->is is false. */
 int wk_lossy_get(struct wk_store *store, uint32_t slot, struct wk_lossy *out);
 void wk_lossy_put(struct wk_txn *t, uint32_t slot, const struct wk_lossy *mark); /* or deletes it */
+bool wk_lossy_is(struct wk_store *store, uint32_t slot); /* false if it cannot be read */
 bool wk_lossy_has(const struct wk_lossy *mark, uint16_t node);
 void wk_lossy_add(struct wk_lossy *mark, uint16_t node);
 #endif

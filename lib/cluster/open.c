@@ -145,7 +145,7 @@ static int open_conf(struct wk_slot *s, bool exists)
         s->conf_unstored = !exists && s->cluster->wire;
         s->conf = exists ? alone : s->first;
     }
-    /* A lossy replica may have lost that row, or its newer versions, and must not lead by itself. */
+    /* A lossy replica may have lost that row or its newer versions, and must not lead alone. */
     if (s->standing.lossy.is && wk_replica_sole(s) && !s->conf.n_learners &&
         s->first.n_voters + s->first.n_learners > 1) {
         s->conf = s->first;

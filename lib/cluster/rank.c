@@ -9,7 +9,7 @@
  *   - No leader hands over to a worse copy.
  *   - A leader that is not whole removes no member that may have rows which it lacks.
  *
- * Of two lossy copies, the one that has merged the rows of more nodes is better (lossy.c). */
+ * Of two lossy copies, the one that has merged the rows of more nodes is better (merge.c). */
 #include "cluster/rank.h"
 
 #include "cluster/repair.h"

@@ -110,7 +110,8 @@ enum wk_outlook wk_refill_outlook(const struct wk_slot *s)
     if (!s->raft && !s->standing.lossy.is) { /* its log is damaged: a leader makes it anew */
         const uint16_t leader = wk_cluster_leader(s->cluster, s->id);
 
-        return whole > s->conf.n_voters / 2 || (whole && leader && leader != s->cluster->opt.node_id)
+        return whole > s->conf.n_voters / 2 ||
+                       (whole && leader && leader != s->cluster->opt.node_id)
                    ? WK_OUTLOOK_REPAIRS
                    : stuck;
     }
@@ -166,7 +167,8 @@ int wk_refill_slot(struct wk_slot *s, const struct wk_comparison *found)
 
 int wk_refill_from(struct wk_slot *s, uint64_t member)
 {
-    const struct wk_comparison only = { .conf = { .voters = { member }, .n_voters = 1 }, .good = 1 };
+    const struct wk_comparison only = { .conf = { .voters = { member }, .n_voters = 1 },
+                                        .good = 1 };
 
     return refill_begin(s, &only, member);
 }

@@ -1,4 +1,4 @@
-/* What verify.c, checksum.c, refill.c and lossy.c share.  Unless noted, calls belong to the
+/* What verify.c, checksum.c, refill.c and merge.c share.  Unless noted, calls belong to the
  * verifier's thread, and block. */
 #ifndef WK_CLUSTER_REPAIR_H
 #define WK_CLUSTER_REPAIR_H
@@ -30,7 +30,7 @@ struct wk_inquiry {
     int code;                                 /* a failure ends the wait */
     uint32_t awaited;                         /* answers */
     struct wk_raft_snapshot_req leader;       /* what it has applied */
-    bool included;                              /* a lossy one has merged this node's rows */
+    bool included;                            /* a lossy one has merged this node's rows */
     struct wk_checksum of[WK_RAFT_PEERS_MAX]; /* by leader.conf.voters */
 };
 
@@ -49,17 +49,17 @@ struct wk_verify {
 
     /* The rest belongs to the thread. */
     struct wk_verify_status pass;
-    uint64_t table;             /* older ones are still to be checked */
-    uint32_t next_slot;         /* index of the next one to compare */
-    struct wk_buf damaged;      /* uint64_t: tables */
-    uint32_t saved_crc;         /* of the file */
-    bool was_damaged;           /* as the store was last told */
-    bool bad_row;               /* WK_TABLE_UNNAMED was met */
-    bool urgent;                /* there is new damage: the pass gives way */
+    uint64_t table;                         /* older ones are still to be checked */
+    uint32_t next_slot;                     /* index of the next one to compare */
+    struct wk_buf damaged;                  /* uint64_t: tables */
+    uint32_t saved_crc;                     /* of the file */
+    bool was_damaged;                       /* as the store was last told */
+    bool bad_row;                           /* WK_TABLE_UNNAMED was met */
+    bool urgent;                            /* there is new damage: the pass gives way */
     enum wk_outlook outlook, table_outlook; /* the latter: of the tables, at their last try */
     struct wk_aside_review aside;
-    uint64_t lossy_ms, aside_ms;   /* lossy replicas, and the review of rows set aside, wait */
-    uint64_t saved_ms, news_ms; /* when the file was written, and when work last came up */
+    uint64_t lossy_ms, aside_ms; /* lossy replicas, and the review of rows set aside, wait */
+    uint64_t saved_ms, news_ms;  /* when the file was written, and when work last came up */
     uint64_t paced_us, mend_ms, pass_ms, remind_ms; /* reads, repairs, the pass and the log wait */
 };
 
@@ -84,7 +84,7 @@ int wk_checksum_ask_leader(struct wk_slot *s, struct wk_raft_snapshot_req *out);
 /* The same of any member.  *included: its lossy copy has merged the rows of this node. */
 int wk_checksum_ask_replica(struct wk_slot *s, uint64_t member, struct wk_raft_snapshot_req *out,
                             bool *included);
-void wk_checksum_tell_lossy(struct wk_slot *s, uint16_t node); /* wk_lossy_declare there.  @shard */
+void wk_checksum_tell_lossy(struct wk_slot *s, uint16_t node); /* that its replica is.  @shard */
 /* needs_all: WKIM_EAGAIN at once if a replica is away or damaged.  Those that turn out to differ
  * are told to compare for themselves. */
 int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table_pace *pace,
@@ -101,11 +101,10 @@ enum wk_outlook wk_refill_outlook(const struct wk_slot *s); /* if it is damaged 
 int wk_refill_table(struct wk_cluster *c, uint64_t table, const struct wk_table_pace *pace,
                     struct wkim_error *err);
 
-/* lossy.c */
+/* merge.c */
 /* Takes the next step for a lossy replica.  WKIM_EBUSY: it waits, and has read nothing. */
 int wk_lossy_mend(struct wk_slot *s, const struct wk_table_pace *pace);
 /* Puts back the rows that were set aside, and declares all replicas lossy, so that they are merged.
  * WKIM_EAGAIN: not all of them are current. */
 int wk_lossy_merge(struct wk_slot *s);
-void wk_lossy_declare(struct wk_slot *s); /* @shard */
 #endif

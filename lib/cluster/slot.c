@@ -63,6 +63,31 @@ void wk_slot_lead_begins(struct wk_slot *s)
     wk_slot_watch(s);
 }
 
+/* The first entry of our own term is applied: everything before it is, too.  In front of an entry
+ * that cannot be applied reads are answered from the state so far. */
+void wk_slot_maybe_serve(struct wk_slot *s)
+{
+    const struct wk_slot_machine *m = s->machine;
+    struct wk_raft_status st;
+
+    if (!s->leading || s->led)
+        return;
+    wk_raft_status(s->raft, &st);
+    if (s->applied_term != st.term && !s->bad.index)
+        return;
+    s->standing.yields = !wk_rank_may_serve(s);
+    if (s->standing.yields)
+        return;
+    s->serving = s->state != NULL;
+    if (s->serving)
+        wk_peers_tell(s, true);
+    if (s->bad.index)
+        return;
+    wk_slot_cured(s);
+    s->led = true;
+    m->lead(m->user, s);
+}
+
 /* The next leader has what was committed, and may have what was not: nobody here can tell. */
 void wk_slot_lead_ends(struct wk_slot *s)
 {

@@ -11,11 +11,12 @@
  * A report (WK_WIRE_STANDING) is the sender's u64 member id in the slots and that in the
  * controller's group, or 0 if it does not know them yet.  Runs of groups follow, each a u8 record
  * and a varint count. */
-#include "cluster/rank.h"
+#include "cluster/standing.h"
 
 #include "base/cursor.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "cluster/rank.h"
 #include "cluster/repair.h"
 
 #define BEHIND_MS 2000 /* a replica that lacks a committed entry for so long is behind */
@@ -146,6 +147,37 @@ int wk_standing_load(struct wk_slot *s)
         wk_lossy_add(&mark, (uint16_t)s->cluster->opt.node_id);
     s->standing.lossy = mark;
     return WKIM_OK;
+}
+
+int wk_standing_mark(struct wk_slot *s, bool is)
+{
+    struct wk_txn *txn = NULL;
+    int rc = wk_txn_new(&txn, s->cluster->opt.store);
+
+    WK_ASSERT(s->open && !s->seed);
+    if (rc == WKIM_OK) {
+        wk_lossy_put(txn, s->id, &(struct wk_lossy){ .is = is });
+        rc = wk_txn_commit(txn, NULL);
+    }
+    wk_txn_free(txn);
+    if (rc == WKIM_OK)
+        rc = wk_standing_load(s);
+    wk_standing_update(s);
+    return rc;
+}
+
+void wk_standing_close_for_merge(struct wk_slot *s)
+{
+    s->pause_ms = 0;
+    wk_slot_fails(s, WK_CURE_OPEN, WKIM_ECORRUPT, "its replicas are being merged");
+}
+
+/* A leader that went on serving would give out sequence numbers that the merged rows have. */
+void wk_standing_declare_lossy(struct wk_slot *s)
+{
+    if (s->open && !s->seed && !s->standing.lossy.is && wk_standing_mark(s, true) == WKIM_OK &&
+        s->leading)
+        wk_standing_close_for_merge(s);
 }
 
 static enum wk_replica_standing standing_as_stored(struct wk_slot *s)

@@ -282,6 +282,18 @@ static void verify_await_refill(struct wk_verify *v, struct wk_slot *s)
 
 /* ---- repairs --------------------------------------------------------------------------------- */
 
+/* After wk_refill_table has returned this.  Whether there is a source is judged for each slot. */
+static enum wk_outlook verify_table_outlook(int rc)
+{
+    switch (rc) {
+    case WKIM_ENOSPC: return WK_OUTLOOK_NEEDS_SPACE;
+    case WKIM_EUNSUPPORTED: return WK_OUTLOOK_NEEDS_LEVEL;
+    case WKIM_ECORRUPT:
+    case WKIM_EIO: return WK_OUTLOOK_NEEDS_TOOL;
+    default: return WK_OUTLOOK_REPAIRS;
+    }
+}
+
 static bool verify_mend_table(struct wk_verify *v, uint64_t table)
 {
     const struct wk_table_pace pace = { verify_pace_repair, v };
@@ -289,13 +301,8 @@ static bool verify_mend_table(struct wk_verify *v, uint64_t table)
     struct wkim_error err = { 0 };
     const int rc = wk_refill_table(v->cluster, table, &pace, &err);
 
-    const enum wk_outlook outlook = rc == WKIM_ENOSPC                       ? WK_OUTLOOK_NEEDS_SPACE
-                                    : rc == WKIM_ECORRUPT || rc == WKIM_EIO ? WK_OUTLOOK_NEEDS_TOOL
-                                    : rc == WKIM_EUNSUPPORTED               ? WK_OUTLOOK_NEEDS_TOOL
-                                                                            : WK_OUTLOOK_REPAIRS;
-
-    if (outlook > v->table_outlook)
-        v->table_outlook = outlook;
+    if (verify_table_outlook(rc) > v->table_outlook)
+        v->table_outlook = verify_table_outlook(rc);
     if (rc == WKIM_OK) {
         wk_log(log, WK_LOG_WARN, "cluster", "table_replaced", "table=%06llu.sst",
                (unsigned long long)table);
@@ -369,11 +376,11 @@ static void verify_merge(struct wk_verify *v)
         v->aside_ms = wk_now_ms() + ASIDE_MS;
     }
     for (struct wk_slot *s = c->slots; s < c->slots + c->opt.slot_count && !v->stop; s++) {
-        s->repair.merges |=
-            asked && (s->repair.has_aside || s->repair.finding == WK_FINDING_DISPUTED);
+        s->repair.merges |= asked && (s->repair.has_aside || s->repair.no_source ||
+                                      s->repair.finding == WK_FINDING_DISPUTED);
         if (!s->repair.merges || wk_lossy_merge(s) == WKIM_EAGAIN)
             continue;
-        s->repair.merges = false;
+        s->repair.merges = s->repair.no_source = false;
         v->aside_ms = 0;
         verify_news(v);
     }
@@ -400,7 +407,7 @@ static void verify_look_ahead(struct wk_verify *v)
         enum wk_outlook outlook = (enum wk_outlook)wk_verify_on_shard(s, verify_slot_outlook, NULL);
 
         if (outlook == WK_OUTLOOK_REPAIRS && s->repair.no_source)
-            outlook = WK_OUTLOOK_DISPUTED;
+            outlook = s->repair.unreadable ? WK_OUTLOOK_NEEDS_TOOL : WK_OUTLOOK_DISPUTED;
         if (outlook > v->outlook)
             v->outlook = outlook;
     }

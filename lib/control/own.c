@@ -150,9 +150,7 @@ static int own_has_slots(struct wk_store *store, bool *out, struct wkim_error *e
  * another with its replicas. */
 int wk_control_own_data(struct wk_control *k, struct wkim_error *err)
 {
-    struct wk_lossy mark;
-
-    if (wk_lossy_get(k->opt.store, WK_SLOT_CONTROL, &mark) == WKIM_OK && mark.is)
+    if (wk_lossy_is(k->opt.store, WK_SLOT_CONTROL))
         return WKIM_OK;
     bool holds;
     const int rc = own_has_slots(k->opt.store, &holds, err);

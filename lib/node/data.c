@@ -430,6 +430,8 @@ static int data_find_slots(const struct data *d, bool *here, uint64_t *applied,
         here[i] = rc == WKIM_OK;
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
         applied[i] = here[i] ? at.index : 0;
+        if (here[i] && wk_lossy_is(d->look, i))
+            data_say(d, "slot %u is lossy here: other nodes may have rows that it lacks", i);
         if (data_is_behind(d, i, applied[i], rows->member)) {
             behind++;
         } else if (!here[i] && clustered) {
@@ -616,7 +618,7 @@ static int data_keep_numbers(const struct data *d, struct wk_store *s, struct wk
     return any ? wk_numbers_keep(s, t, lost, d->slots, err) : WKIM_OK;
 }
 
-/* A member's replicas that have lost something are refilled from the others (cluster/lossy.c).  The
+/* A member's replicas that have lost something are refilled from the others (cluster/merge.c).  The
  * only node of its data has nothing to compare with. */
 static int data_mark_losses(const struct data *d, struct wk_store *s, struct wk_txn *t,
                             wkim_error *err)

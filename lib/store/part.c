@@ -172,10 +172,11 @@ int wk_part_change(struct wk_txn *t, uint32_t slot, const struct wk_part *own, w
         const int order = !want.is ? -1 : !have.is ? 1 : wk_slice_cmp(have.key, want.key);
         const bool replaced = order == 0 && how->puts && !wk_slice_eq(have.value, want.value);
         const bool kept = (order < 0 || replaced) && how->keeps &&
-                          how->keeps(how->user, own->column, have.key, have.value, replaced);
+                          how->keeps(how->user, own->column, have.key, have.value,
+                                     replaced ? &want.value : NULL);
         if (order < 0 && !kept)
             part_delete(t, slot, own->column, have.key);
-        else if (replaced || (order > 0 && how->puts))
+        else if ((replaced && !kept) || (order > 0 && how->puts))
             part_put(t, slot, own->column, &want);
         if (order <= 0)
             part_row_next(&have, &mine);

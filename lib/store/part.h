@@ -12,9 +12,10 @@ int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_p
 /* How wk_part_change treats the rows that differ. */
 struct wk_part_change {
     bool puts; /* false: it only deletes */
-    /* Sees each own row before it is deleted or replaced; true keeps one that would be deleted.
-     * The key begins with the table.  May be NULL. */
-    bool (*keeps)(void *user, uint8_t column, wkim_slice key, wkim_slice value, bool replaced);
+    /* Sees each own row before it is deleted, or replaced by *other; true keeps it.  The key begins
+     * with the table.  May be NULL. */
+    bool (*keeps)(void *user, uint8_t column, wkim_slice key, wkim_slice value,
+                  const wkim_slice *other);
     void *user;
 };
 /* As wk_part_write. */

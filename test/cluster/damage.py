@@ -47,6 +47,8 @@ def logged(node: srv.Server, text: str) -> bool:
 
 
 class Damage(three.Running, unittest.TestCase):
+    renumbered = False  # messages may have other numbers than were acknowledged
+
     def small_disk(self, node: srv.Server, mebibytes: int) -> None:
         disk = node.root / "data"
         disk.mkdir()
@@ -80,6 +82,10 @@ class Damage(three.Running, unittest.TestCase):
         if code == 200:
             self.acknowledged.add((room, answer["data"]["message_seq"], payload))
         return bool(code == 200)
+
+    def write(self, node: srv.Server) -> None:
+        for room in ROOMS:
+            srv.wait_for(lambda room=room: self.send(node, room, 16), 60)
 
     @contextlib.contextmanager
     def load(self) -> Iterator[None]:
@@ -130,7 +136,8 @@ class Damage(three.Running, unittest.TestCase):
                                                             "pull_mode": 1, "start_message_seq": 1, "limit": 10000})
             self.assertEqual(code, 200, page)
             stored |= {(room, m["message_seq"], m["payload"]) for m in page["messages"]}
-        self.assertEqual([lost[:2] for lost in self.acknowledged - stored], [])
+        payloads = {payload for _, _, payload in stored} if self.renumbered else set()
+        self.assertEqual([lost[:2] for lost in self.acknowledged - stored if lost[2] not in payloads], [])
 
     def await_repair(self, *tables: pathlib.Path) -> None:
         def repaired() -> None:

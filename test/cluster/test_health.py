@@ -170,7 +170,8 @@ class Failures(Site):
     def test_the_rows_and_the_advice_follow_the_manual(self):
         symptoms = (three.ROOT / "docs/operations.md").read_text().split("Routine work")[0]
         procedures = {"check-the-cluster", "replace-a-dead-node", "restore-a-backup", "a-message-did-not-arrive",
-                      "the-nodes-have-different-tokens", "a-node-runs-twice"}
+                      "the-nodes-have-different-tokens", "a-node-runs-twice", "the-data-directories-were-cleared",
+                      "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
         for page, anchor in re.findall(r'"([\w-]+\.md)#([\w-]+)"', (three.ROOT / "lib/http/health/problems.def").read_text()):
             headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)

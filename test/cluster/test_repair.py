@@ -106,15 +106,17 @@ class Repair(Damage):
         whole, *others = nodes = self.fill(1)
         with self.stopped(*nodes), self.unmarked(*others):
             for node in others:
-                table_of(node).unlink()
+                for family in ("messages", "index"):
+                    table_of(node, family).unlink()
                 self.assertEqual(command(node, "repair-data").returncode, 1)
+        self.write(others[0])  # these may take the numbers of lost messages
         whole.post("/cluster/verify", {})
         srv.eventually(lambda: self.assertEqual(set(reasons(others[0])) - NOISE, {"rows_set_aside"}), 120)
-        aside = next(whole.root.rglob("aside"))
-        expired = aside / "0-1000-00000000.messages"
+        expired = next(whole.root.rglob("aside")) / "0-1000-00000000.messages"
         expired.touch()
         self.assertEqual(command(whole, "verify", "--merge").returncode, 0)
         self.await_repair(expired)
+        self.renumbered = True
         self.assert_whole(1)
 
     def test_a_single_node_resumes_its_pass_and_names_repair_data(self) -> None:

@@ -1,5 +1,6 @@
 """A replica that has lost rows never outranks a whole one, and no recovery loses a message that a node still has."""
 import os
+import pathlib
 import shutil
 
 import three
@@ -17,11 +18,11 @@ def repair(node: srv.Server) -> None:
     assert done.returncode == 1, done.stdout
 
 
-def folder(node: srv.Server, name: str):
+def folder(node: srv.Server, name: str) -> pathlib.Path:
     return next(node.root.glob(f"**/data/{name}"))
 
 
-def fill_disk(node: srv.Server, free: int):
+def fill_disk(node: srv.Server, free: int) -> pathlib.Path:
     filler = node.root / "data" / "filler"
     with filler.open("wb") as file:
         os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(filler).free - free)
@@ -33,10 +34,6 @@ class Standing(Damage):
         for node in nodes:
             table_of(node).unlink()
             repair(node)
-
-    def write(self, node: srv.Server) -> None:
-        for room in ROOMS:
-            srv.wait_for(lambda room=room: self.send(node, room, 16), 60)
 
     def scrub(self, *nodes: srv.Server) -> None:
         """Afterwards no log has the entries so far."""

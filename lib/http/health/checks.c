@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "cluster/standing.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/node.h"
@@ -85,11 +84,11 @@ static void checks_replicas(wkim_node *n, const struct wk_status *s,
                        "them aside until %s",
                        s->node, found->aside_slots, date);
     if (lagging.slots)
-        wk_problem_add(list, lagging.no_space ? WK_PROBLEM_REPLICAS_NO_SPACE : WK_PROBLEM_REPLICAS_BEHIND,
-                       s->node, lagging.slots,
-                       "%u replicas of node %u are behind or being copied%s, first slot %u",
-                       lagging.slots, s->node, lagging.no_space ? " and lack space" : "",
-                       lagging.first);
+        wk_problem_add(
+            list, lagging.no_space ? WK_PROBLEM_REPLICAS_NO_SPACE : WK_PROBLEM_REPLICAS_BEHIND,
+            s->node, lagging.slots,
+            "%u replicas of node %u are behind or being copied%s, first slot %u", lagging.slots,
+            s->node, lagging.no_space ? " and lack space" : "", lagging.first);
 }
 
 static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t *waits,

@@ -39,6 +39,8 @@ static const struct {
     { "replicas_behind", "disk_slow" },
     { "replicas_behind", "link_not_relayed" },
     { "replicas_behind", "no_cluster" },
+    { "replicas_behind", "cluster_apart" },
+    { "replicas_behind", "second_cluster" },
     { "disk_filling", "replicas_in_trouble" },
     { "disk_low", "replicas_in_trouble" },
     { "disk_slow", "replicas_in_trouble" },

@@ -6,8 +6,8 @@
 #define SLOTS 4
 #define CALM_MS 2500 /* until groups are quiet, also beside a member that has to time out */
 #define FAILOVER_MS 3000
-#define BEAT_BYTES 9    /* an item without content */
-#define REPORT_BYTES 47 /* once a second (survey.c) */
+#define BEAT_BYTES 9      /* an item without content */
+#define REPORT_BYTES 47   /* once a second (survey.c) */
 #define STANDING_BYTES 27 /* with each report, if all replicas are alike (standing.c) */
 
 static struct wk_slot *replica(unsigned node, uint32_t slot)

@@ -2,9 +2,8 @@
 
 #include "base/mem.h"
 #include "base/logger.h"
-#include "control/control.h"
 #include "node/cluster.h"
-#include "node/node.h"
+#include "node/links.h"
 #include "outbound/curl_loop.h"
 
 #include <stdio.h>
@@ -87,7 +86,6 @@ static void probe_round(struct wk_probe *p, const struct wk_status *all)
 {
     const char *cluster = *all->cluster_id ? all->cluster_id : p->solo_id;
     const long self = all->node;
-    struct wk_control *control = p->http->node->control;
     char linked[WK_PROBE_NODES] = {0};
     size_t i;
 
@@ -102,7 +100,7 @@ static void probe_round(struct wk_probe *p, const struct wk_status *all)
 
         if (p->loop.stop || id >= WK_PROBE_NODES || !*api || !all->nodes[i].linked)
             continue;
-        if (control && wk_control_has_new_data(control, all->nodes[i].member))
+        if (wk_node_has_new_data(p->http->node, all->nodes[i].member))
             continue; /* it has not joined yet, so it cannot name the cluster */
         linked[id] = 1;
         probe_node(p, api, cluster, id);

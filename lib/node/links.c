@@ -186,6 +186,11 @@ bool wk_node_is_foreign(const struct wkim_node *n, const struct wk_members *m, u
            s.foreign;
 }
 
+bool wk_node_has_new_data(const struct wkim_node *n, const struct wk_members_node *member)
+{
+    return n->control && wk_control_has_new_data(n->control, member);
+}
+
 /* A member of its last cluster need not belong to the present one. */
 bool wk_node_expects(const struct wkim_node *n, const struct wk_members *m, uint16_t id)
 {

@@ -27,6 +27,8 @@ uint16_t wk_node_listed(const struct wkim_node *n, uint32_t i); /* in cluster.in
 /* It answers as a node of another cluster, which one that was removed may.  Any thread */
 bool wk_node_is_foreign(const struct wkim_node *n, const struct wk_members *m, uint16_t id);
 
+/* Whether the member was last seen with other data than the cluster has on record.  Any thread */
+bool wk_node_has_new_data(const struct wkim_node *n, const struct wk_members_node *member);
 /* Whether a missing link to this node is a fault.  Any thread */
 bool wk_node_expects(const struct wkim_node *n, const struct wk_members *m, uint16_t id);
 

@@ -139,6 +139,7 @@ def change_replicas(site: Installation, book: Book):
     count = site.rng.choice([count for count in (1, 3, 3, 5) if count != now])
     if site.rng.random() < 0.5:
         site.any().ask("/cluster/replicas", {"count": count})
+        site.until(lambda: all(node.view().get("slot_replicas") == count for node in site.nodes), "all nodes to know the count")
         rules.check_promise(site, book)
     site.must(site.any(), "replicas", count)
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "control/control.h"
 #include "http/manager/respond.h"
+#include "node/links.h"
 #include "node/node.h"
 
 #define CLEARED_MS 10000 /* an election and the first copy take far less */
@@ -93,7 +93,7 @@ static bool verdict_is_cleared(wkim_node *n, const struct wk_status *s, uint32_t
     for (uint32_t i = 0; i < voters; i++) {
         const struct wk_members_node *voter = wk_members_node(&s->members, place->wanted[i]);
 
-        intact += !wk_control_has_new_data(n->control, voter) && !(starves && voter->generation);
+        intact += !wk_node_has_new_data(n, voter) && !(starves && voter->generation);
     }
     return voters && 2 * intact <= voters;
 }

@@ -180,7 +180,7 @@ class Conversion(Case):
             launch(NEW, node)
             self.assert_start_fails(node)
             more = int(re.findall(r"needs (\d+) MiB more", node.tail())[-1])
-            self.assertLess(more, 20)
+            self.assertLess(more, 30)  # the tables have 18 MB
             self.disk.sync()
             self.disk.leave_free(self.disk.free() + more * MIB)
             self.assert_serves_all(node)

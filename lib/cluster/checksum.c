@@ -326,7 +326,7 @@ static void checksum_receive(struct wk_cluster *c, uint32_t slot, uint16_t node,
         if (s->repair.finding == WK_FINDING_NONE)
             s->repair.accused = true;
     } else if (kind == ITEM_LOSSY) {
-        wk_standing_declare_lossy(s);
+        wk_slot_declare_lossy(s);
     } else if (kind == ITEM_ASK_LEADER || kind == ITEM_ASK_REPLICA) {
         checksum_tell_position(s, &q, kind == ITEM_ASK_LEADER ? ITEM_LEADER : ITEM_REPLICA);
     } else {

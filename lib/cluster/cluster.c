@@ -118,10 +118,18 @@ static int cluster_check_slot_count(struct wk_cluster *c, struct wkim_error *err
     return WKIM_OK;
 }
 
+static void cluster_link_lost(struct wk_cluster *c, struct wk_shard *s, uint16_t node)
+{
+    wk_remote_lost(c, s, node);
+    wk_cut_lost(c, s, node);
+}
+
 static int cluster_hear_nodes(struct wk_cluster *c)
 {
+    const struct wk_wire_events told = { cluster_link_lost, wk_peers_link };
+
     c->paths = wk_paths_new(&c->opt);
-    int rc = c->paths ? wk_wire_new(&c->wire, c) : WKIM_ENOMEM;
+    int rc = c->paths ? wk_wire_new(&c->wire, c, told) : WKIM_ENOMEM;
 
     if (rc == WKIM_OK)
         rc = wk_remote_new(c);
@@ -224,7 +232,7 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
         rc = wk_fail(err, WKIM_EIO, "cluster: no randomness");
     if (rc == WKIM_OK)
         rc = wk_wal_writer_new(&c->writer, opt->log_fs, &wo, err);
-    if (rc == WKIM_OK && wk_standing_new(c) != WKIM_OK)
+    if (rc == WKIM_OK && wk_standing_new(c, wk_slot_has_data) != WKIM_OK)
         rc = wk_fail(err, WKIM_ENOMEM, "cluster: out of memory");
     if (rc == WKIM_OK)
         rc = wk_maintain_start(c, err);

@@ -115,7 +115,7 @@ static int merge_begin_merge(struct wk_slot *s, const void *arg)
     for (uint8_t i = 0; i < o.n; i++)
         wk_checksum_tell_lossy(s, wk_member_node(o.member[i]));
     s->standing.paused = true;
-    wk_standing_close_for_merge(s);
+    wk_slot_close_for_merge(s);
     return WKIM_OK;
 }
 

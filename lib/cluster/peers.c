@@ -364,6 +364,10 @@ static void peers_tick_slot(struct wk_slot *s)
         s->stood_again = false;
     else
         peers_stand_in(s);
+    if (s->leading && s->standing.yields) {
+        wk_slot_maybe_serve(s);
+        wk_slot_count(s);
+    }
     if (s->read_rc != WKIM_OK)
         wk_slot_watch(s);
 }

@@ -23,14 +23,13 @@ static inline bool wk_record_is_bad(struct wk_replica_record r)
     return r.standing == WK_REPLICA_DAMAGED || r.standing == WK_REPLICA_LOSSY;
 }
 
-int wk_standing_new(struct wk_cluster *c); /* once the log is open.  WKIM_OK or WKIM_ENOMEM */
+/* Once the log is open.  WKIM_OK or WKIM_ENOMEM */
+int wk_standing_new(struct wk_cluster *c, bool (*has_data)(const struct wk_slot *s));
 void wk_standing_free(struct wk_cluster *c);
 int wk_standing_load(struct wk_slot *s);          /* reads the lossy mark again */
 void wk_standing_update(struct wk_slot *s);       /* after anything that may change it */
 void wk_standing_tick(struct wk_slot *s);         /* of a replica that is awake */
 int wk_standing_mark(struct wk_slot *s, bool is); /* stores whether the replica is lossy */
-void wk_standing_close_for_merge(struct wk_slot *s);
-void wk_standing_declare_lossy(struct wk_slot *s); /* another member has begun a merge */
 /* Any thread.  A node of an earlier release reports nothing, and its replicas count as current. */
 struct wk_replica_record wk_standing_of(const struct wk_slot *s, uint64_t member);
 bool wk_standing_is_reported(const struct wk_cluster *c, uint64_t member);
@@ -39,6 +38,10 @@ bool wk_standing_is_reported(const struct wk_cluster *c, uint64_t member);
 bool wk_standing_collect(struct wk_cluster *c); /* true: they have changed */
 void wk_standing_send(struct wk_cluster *c, uint16_t node);
 void wk_standing_report_ends(struct wk_cluster *c, uint16_t node);
+
+/* fault.c */
+void wk_slot_close_for_merge(struct wk_slot *s);
+void wk_slot_declare_lossy(struct wk_slot *s); /* another member has begun a merge */
 
 /* ---- rank.c: the decisions ------------------------------------------------------------------- */
 

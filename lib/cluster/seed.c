@@ -403,13 +403,6 @@ int wk_slot_forget(struct wk_slot *s, uint64_t left_at)
     return WKIM_OK;
 }
 
-bool wk_slot_forgets(const struct wk_slot *s)
-{
-    const struct wk_seed *x = s->seed;
-
-    return x && (x->superseded ? x->next.index : x->req.index) == 0;
-}
-
 bool wk_seed_resume(struct wk_slot *s)
 {
     struct wk_seed_mark m;

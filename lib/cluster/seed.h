@@ -86,7 +86,12 @@ int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req);
 /* The slot's rows and its log leave this node; then it is not open any more.  Nobody may count on
  * them: by the entry left_at this node was a member no more.  WKIM_OK or WKIM_ENOMEM. */
 int wk_slot_forget(struct wk_slot *s, uint64_t left_at);
-bool wk_slot_forgets(const struct wk_slot *s);
+static inline bool wk_slot_forgets(const struct wk_slot *s)
+{
+    const struct wk_seed *x = s->seed;
+
+    return x && (x->superseded ? x->next.index : x->req.index) == 0;
+}
 bool wk_seed_resume(struct wk_slot *s); /* at a start; true: the slot is still being forgotten */
 void wk_seed_free(struct wk_slot *s);   /* the threads are gone */
 void wk_seed_watch(struct wk_slot_runner *r); /* looks at seeds and cuts while there are any */

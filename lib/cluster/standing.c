@@ -130,10 +130,6 @@ void wk_standing_tick(struct wk_slot *s)
     if (s->leader)
         s->standing.abstains_ms = 0;
     wk_standing_update(s);
-    if (s->leading && s->standing.yields) {
-        wk_slot_maybe_serve(s);
-        wk_slot_count(s);
-    }
 }
 
 int wk_standing_load(struct wk_slot *s)
@@ -166,26 +162,12 @@ int wk_standing_mark(struct wk_slot *s, bool is)
     return rc;
 }
 
-void wk_standing_close_for_merge(struct wk_slot *s)
-{
-    s->pause_ms = 0;
-    wk_slot_fails(s, WK_CURE_OPEN, WKIM_ECORRUPT, "its replicas are being merged");
-}
-
-/* A leader that went on serving would give out sequence numbers that the merged rows have. */
-void wk_standing_declare_lossy(struct wk_slot *s)
-{
-    if (s->open && !s->seed && !s->standing.lossy.is && wk_standing_mark(s, true) == WKIM_OK &&
-        s->leading)
-        wk_standing_close_for_merge(s);
-}
-
-static enum wk_replica_standing standing_as_stored(struct wk_slot *s)
+static enum wk_replica_standing standing_as_stored(struct wk_slot *s, bool has_data)
 {
     struct wk_seed_mark m;
 
     (void)wk_standing_load(s); /* it is read again, and must succeed, when the replica opens */
-    if (!wk_slot_has_data(s))
+    if (!has_data)
         return WK_REPLICA_NONE;
     if (wk_seed_mark_get(s->cluster->opt.store, s->id, &m) == WKIM_OK && m.what == WK_MARK_PULLS)
         return WK_REPLICA_COPYING;
@@ -377,7 +359,7 @@ void wk_standing_report_ends(struct wk_cluster *c, uint16_t node)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-int wk_standing_new(struct wk_cluster *c)
+int wk_standing_new(struct wk_cluster *c, bool (*has_data)(const struct wk_slot *s))
 {
     if (!c->wire)
         return WKIM_OK;
@@ -385,7 +367,7 @@ int wk_standing_new(struct wk_cluster *c)
     if (!c->standings)
         return WKIM_ENOMEM;
     for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups; s++) {
-        standing_set(s, standing_as_stored(s), false);
+        standing_set(s, standing_as_stored(s, has_data(s)), false);
         c->standings->log_was_repaired |= s->standing.lossy.lost_log;
     }
     wk_wire_take(c->wire, WK_WIRE_STANDING, standing_receive);

@@ -37,6 +37,7 @@ struct wk_wire {
     const struct wk_transport *transport; /* of the tunnels */
     wk_wire_taker takers[WK_WIRE_KINDS];
     wk_wire_watcher watcher;
+    struct wk_wire_events told;
     _Atomic uint32_t links[WK_NODES_MAX]; /* their numbers; 0: there is none */
     _Atomic uint64_t lost_ms[WK_NODES_MAX];
     _Atomic uint8_t standing[WK_NODES_MAX]; /* enum wk_standing */
@@ -156,12 +157,11 @@ static void wire_link_changed(struct wk_shard *s, struct wire_shard *p, uint16_t
         wk_buf_clear(&p->to[node]->frame[i]);
     if (old) {
         atomic_store(&p->wire->lost_ms[node], s->wall_ms);
-        wk_remote_lost(p->wire->cluster, s, node);
-        wk_cut_lost(p->wire->cluster, s, node);
+        p->wire->told.lost(p->wire->cluster, s, node);
     }
     if (p->wire->watcher)
         p->wire->watcher(p->wire->cluster, s, node);
-    wk_peers_link(p->wire->cluster, s, node, old != 0, link != 0);
+    p->wire->told.changed(p->wire->cluster, s, node, old != 0, link != 0);
 }
 
 static void wire_hear_links(struct wk_shard *s, struct wk_post *post)
@@ -348,7 +348,7 @@ void wk_wire_watch(struct wk_wire *w, wk_wire_watcher watcher)
     w->watcher = watcher;
 }
 
-int wk_wire_new(struct wk_wire **out, struct wk_cluster *c)
+int wk_wire_new(struct wk_wire **out, struct wk_cluster *c, struct wk_wire_events told)
 {
     static const struct wk_tunnel_events events = { wire_link, wire_receive, wk_cluster_standing };
     struct wk_wire *w = wk_calloc(1, sizeof(*w) + c->opt.n_shards * sizeof(w->per[0]));
@@ -359,6 +359,7 @@ int wk_wire_new(struct wk_wire **out, struct wk_cluster *c)
         return WKIM_ENOMEM;
     }
     w->cluster = c;
+    w->told = told;
     w->transport = wk_tunnels_transport(c->tunnels);
     w->n_shards = c->opt.n_shards;
     for (uint32_t i = 0; i < w->n_shards; i++) {

@@ -42,7 +42,12 @@ enum wk_wire_kind {
 #define WK_WIRE_ITEM_BYTES_MAX 67108864u
 
 struct wk_wire;
-int wk_wire_new(struct wk_wire **out, struct wk_cluster *c);
+/* Who hears that a link went or came.  @every shard */
+struct wk_wire_events {
+    void (*lost)(struct wk_cluster *c, struct wk_shard *s, uint16_t node); /* first */
+    void (*changed)(struct wk_cluster *c, struct wk_shard *s, uint16_t node, bool went, bool came);
+};
+int wk_wire_new(struct wk_wire **out, struct wk_cluster *c, struct wk_wire_events told);
 void wk_wire_free(struct wk_wire *w); /* after the shard threads stopped */
 
 /* Begin an item and append its bytes to the result, then wk_wire_end.  What does not fit into

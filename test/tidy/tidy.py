@@ -609,7 +609,7 @@ def switches():
 
 # Folders whose files still call each other in circles, with how many of their files may.  No folder is added and no
 # number raised: cut the file that its callees call in two, or give them a function to call back.
-CIRCLES = {"lib/cluster": 16, "lib/link": 4, "lib/node/conn": 7, "lib/raft": 9, "lib/wal": 9,
+CIRCLES = {"lib/cluster": 15, "lib/link": 4, "lib/node/conn": 7, "lib/raft": 9, "lib/wal": 9,
            "lib/http": 5}
 
 

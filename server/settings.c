@@ -68,42 +68,6 @@ static void settings_check_import(const wkim_config *cfg, struct wk_settings_pro
     wk_settings_report(p, 1, text);
 }
 
-/* These keys send events to the callbacks of an embedding program, and the server has none. */
-static void settings_check_callbacks(const wkim_config *cfg, struct wk_settings_problems *p)
-{
-    static const char *const keys[] = { "webhook.inProcess", "webhook.inProcessEvents",
-                                        "push.inProcess", "datasource.inProcess" };
-    char text[120];
-
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        (void)snprintf(text, sizeof(text), "config: %s: only for programs that embed a node", keys[i]);
-        if (wkim_config_int(cfg, keys[i]) || wkim_config_list(cfg, keys[i], 0, NULL))
-            wk_settings_report(p, 1, text);
-    }
-}
-
-/* Names the uids that get past tokenAuthOn; a running node logs them as `unprotected`.  These
- * warnings are advice, so that a file that passed --strict-config still passes. */
-static void settings_check_sign_in(const wkim_config *cfg, struct wk_settings_problems *p)
-{
-    char text[512];
-
-    if (!wkim_config_int(cfg, "tokenAuthOn"))
-        return;
-    if (!*wkim_config_get(cfg, "managerToken") &&
-        !wkim_config_int(cfg, "compat.managerNeedsToken")) {
-        (void)snprintf(text, sizeof(text),
-                       "config: compat: the uid %.255s signs in without a token: set managerToken, "
-                       "defaults: 0.6 or compat: [managerNeedsToken]",
-                       wkim_config_get(cfg, "managerUID"));
-        wk_settings_report(p, 0, text);
-    }
-    if (wkim_config_int(cfg, "customerService.visitorsOn"))
-        wk_settings_report(p, 0,
-                           "config: compat: visitors sign in without a token: set "
-                           "customerService.visitorsOn: false if you have none");
-}
-
 wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settings_problems *p)
 {
     wkim_config *cfg;
@@ -118,22 +82,18 @@ wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settin
 
 wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_problems *p)
 {
-    const bool listens = o->command == WK_COMMAND_SERVE || o->command == WK_COMMAND_CHECK;
     const bool checks = o->command == WK_COMMAND_CHECK;
+    const bool listens = checks || o->command == WK_COMMAND_SERVE;
     const uint32_t flags = WKIM_LOAD_ENV | (o->ignore_missing ? WKIM_LOAD_OPTIONAL : 0) |
-                           (checks ? WKIM_LOAD_ALL_CERTIFICATES | WKIM_LOAD_FOR_SERVICE : 0) |
+                           (checks ? WKIM_LOAD_ALL_CERTIFICATES | WKIM_LOAD_FOR_SERVER : 0) |
                            (listens ? 0 : WKIM_LOAD_NO_CERTIFICATES);
     wkim_config *cfg = wk_settings_from_flags(o, p);
 
     if (!cfg)
         return NULL;
     (void)wkim_config_load(cfg, o->config, flags, wk_settings_report, p);
-    if (listens) {
+    if (listens)
         settings_check_import(cfg, p);
-        settings_check_callbacks(cfg, p);
-    }
-    if (o->command == WK_COMMAND_CHECK)
-        settings_check_sign_in(cfg, p);
     return cfg;
 }
 

@@ -53,7 +53,7 @@ enum wkim_config_load_flag {
     WKIM_LOAD_OPTIONAL = 2, /* a missing file is no error */
     WKIM_LOAD_NO_CERTIFICATES = 4, /* skip the checks of certificates: no listener will open */
     WKIM_LOAD_ALL_CERTIFICATES = 8, /* also check those of the cluster and outgoing connections */
-    WKIM_LOAD_FOR_SERVICE = 16 /* also report what only the start of a service would refuse */
+    WKIM_LOAD_FOR_SERVER = 16 /* also make the other checks of `wkim-server check-config` */
 };
 /* level: 1 error, 0 warning, -1 note.  text is one line, borrowed during the call. */
 typedef void (*wkim_config_report_fn)(void *user, int level, const char *text);

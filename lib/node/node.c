@@ -133,7 +133,6 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         wk_list_init(&n->per[i].offers);
         wk_map_init(&n->per[i].send_lanes, n->limits.addresses.seed);
         wk_turns_init(&n->per[i], &n->shards[i]);
-        wk_input_init(&n->per[i], n->limits.queued_max / n->n_shards);
         wk_node_measure_init(&n->per[i]);
     }
     *out = n;

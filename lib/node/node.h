@@ -108,6 +108,7 @@ struct wk_input_queue {
     uint64_t buffered_bytes; /* in sessions; SENDs under way are counted in inflight_bytes */
     struct wk_list waiting;  /* connections that are not read until there is room */
     struct wk_timer timer;
+    void (*resume)(struct wk_conn *c);
     struct wk_conn *favoured; /* may exceed the bound until its next frame is complete */
     uint32_t favoured_packets;
     uint64_t favoured_until_ms;
@@ -485,7 +486,6 @@ void wk_listen_free(struct wkim_node *n);
 const struct wk_quota *wk_foreign_quota(wkim_session *s);
 /* How many bytes a transport should read for one connection: `most`, unless memory is short. */
 size_t wk_foreign_read_bytes(const struct wkim_node *n, size_t most);
-void wk_input_init(struct wk_node_shard *ns, uint64_t bytes_max);
 void wk_foreign_written(wkim_session *s); /* by the transport: its socket took all it drained */
 /* events.c: on_hint_command, on_changed, on_stored and on_online of im */
 void wk_node_hint_command(void *user, wkim_slice uid, wkim_slice payload);

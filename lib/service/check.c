@@ -1,4 +1,4 @@
-/* wkim_config_load.  It lives above the modules of a service so that WKIM_LOAD_FOR_SERVICE can run
+/* wkim_config_load.  It lives above the modules of a service so that WKIM_LOAD_FOR_SERVER can run
  * the checks with which they refuse a start.  Those checks use no network and change no file. */
 #include "base/error.h"
 #include "config/load/load.h"
@@ -10,17 +10,45 @@
 
 #define FLAGS_KNOWN                                                                                \
     (WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL | WKIM_LOAD_NO_CERTIFICATES | WKIM_LOAD_ALL_CERTIFICATES | \
-     WKIM_LOAD_FOR_SERVICE)
+     WKIM_LOAD_FOR_SERVER)
 
 static void check_modules(const wkim_config *cfg, struct wk_problems *p)
 {
-    static int (*const checks[])(const wkim_config *) = {
-        wk_seeds_check, wk_streams_check, wk_registry_check, wk_plugins_check, wk_fulltext_check
-    };
+    static int (*const checks[])(const wkim_config *) = { wk_seeds_check, wk_streams_check,
+                                                          wk_registry_check, wk_plugins_check,
+                                                          wk_fulltext_check };
 
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
         if (checks[i](cfg) != WKIM_OK)
             wk_problems_add(p, 1, "config: %s", wkim_last_error()->text);
+}
+
+/* These keys send events to the callbacks of an embedding program, and the server has none. */
+static void check_callbacks(const wkim_config *cfg, struct wk_problems *p)
+{
+    static const char *const keys[] = { "webhook.inProcess", "webhook.inProcessEvents",
+                                        "push.inProcess", "datasource.inProcess" };
+
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        if (wkim_config_int(cfg, keys[i]) || wkim_config_list(cfg, keys[i], 0, NULL))
+            wk_problems_add(p, 1, "config: %s: only for programs that embed a node", keys[i]);
+}
+
+/* Names the uids that get past tokenAuthOn; a running node logs them as `unprotected`.  These
+ * warnings are advice on compat, so that a file that passed --strict-config still passes. */
+static void check_sign_in(const wkim_config *cfg, struct wk_problems *p)
+{
+    if (!wkim_config_int(cfg, "tokenAuthOn"))
+        return;
+    if (!*wkim_config_get(cfg, "managerToken") && !wkim_config_int(cfg, "compat.managerNeedsToken"))
+        wk_problems_add(p, 0,
+                        "config: compat: the uid %.255s signs in without a token: set "
+                        "managerToken, defaults: 0.6 or compat: [managerNeedsToken]",
+                        wkim_config_get(cfg, "managerUID"));
+    if (wkim_config_int(cfg, "customerService.visitorsOn"))
+        wk_problems_add(p, 0,
+                        "config: compat: visitors sign in without a token: set "
+                        "customerService.visitorsOn: false if you have none");
 }
 
 int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
@@ -31,7 +59,10 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     if (!cfg || (flags & ~(uint32_t)FLAGS_KNOWN))
         return wk_refuse(WKIM_EINVAL, "the configuration is NULL, or a flag is unknown");
     wk_config_load(cfg, path, flags, &problems);
-    if (flags & WKIM_LOAD_FOR_SERVICE)
+    if (flags & WKIM_LOAD_FOR_SERVER) {
         check_modules(cfg, &problems);
+        check_callbacks(cfg, &problems);
+        check_sign_in(cfg, &problems);
+    }
     return problems.errors ? wk_refuse(WKIM_ECONFIG, "%s", problems.first.text) : WKIM_OK;
 }

@@ -153,7 +153,7 @@ void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct w
     load_check_hosts(cfg, p);
     load_check_folder(cfg, "rootDir", p);
     load_check_folder(cfg, "dataDir", p);
-    if (flags & WKIM_LOAD_FOR_SERVICE && *wkim_config_get(cfg, "logger.dir") == '/')
+    if (flags & WKIM_LOAD_FOR_SERVER && *wkim_config_get(cfg, "logger.dir") == '/')
         load_check_folder(cfg, "logger.dir", p);
     load_check_version_2(cfg, path, p);
     load_check_version_3(cfg, "rootDir", p);

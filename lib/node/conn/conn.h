@@ -160,6 +160,7 @@ bool wk_conn_waits(struct wk_conn *c);
 bool wk_conn_waits_to_write(struct wk_conn *c); /* likewise for wk_conn_write */
 
 /* input.c.  @shard */
+void wk_input_init(struct wk_node_shard *ns, void (*resume)(struct wk_conn *c));
 size_t wk_input_read_bytes(const struct wk_conn *c, size_t most); /* to give to wk_conn_input */
 void wk_input_count(struct wk_conn *c); /* after its session has used input; may pause c */
 void wk_input_release(struct wk_conn *c);

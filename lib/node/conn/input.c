@@ -16,7 +16,7 @@
 
 static uint64_t input_room(const struct wk_conn *c)
 {
-    const struct wk_node_shard *ns = wk_conn_per(c);
+    const struct wk_node_shard *ns = wk_node_shard(c->node, c->shard);
     const uint64_t used = ns->inflight_bytes + ns->input.buffered_bytes;
 
     return used < ns->input.bytes_max ? ns->input.bytes_max - used : 0;
@@ -24,7 +24,7 @@ static uint64_t input_room(const struct wk_conn *c)
 
 static void input_set_buffered(struct wk_conn *c, size_t bytes)
 {
-    struct wk_input_queue *q = &wk_conn_per(c)->input;
+    struct wk_input_queue *q = &wk_node_shard(c->node, c->shard)->input;
 
     WK_ASSERT(q->buffered_bytes >= c->buffered_bytes);
     q->buffered_bytes += (uint64_t)bytes - c->buffered_bytes;
@@ -42,7 +42,8 @@ size_t wk_input_read_bytes(const struct wk_conn *c, size_t most)
 {
     if (!wk_conn_is_known(c))
         return wk_quota_clamp(most, c->quota->parse_bytes);
-    const uint64_t least = wk_conn_per(c)->input.favoured == c ? WK_READ_BYTES : WK_INPUT_PIECE;
+    const uint64_t least =
+        wk_node_shard(c->node, c->shard)->input.favoured == c ? WK_READ_BYTES : WK_INPUT_PIECE;
     const uint64_t room = input_room(c);
 
     return wk_quota_clamp(most, room > least ? room : least);
@@ -50,7 +51,7 @@ size_t wk_input_read_bytes(const struct wk_conn *c, size_t most)
 
 void wk_input_count(struct wk_conn *c)
 {
-    struct wk_node_shard *ns = wk_conn_per(c);
+    struct wk_node_shard *ns = wk_node_shard(c->node, c->shard);
 
     if (c->closed || !c->counted || !wk_conn_is_known(c))
         return;
@@ -67,7 +68,7 @@ void wk_input_count(struct wk_conn *c)
 
 void wk_input_release(struct wk_conn *c)
 {
-    struct wk_input_queue *q = &wk_conn_per(c)->input;
+    struct wk_input_queue *q = &wk_node_shard(c->node, c->shard)->input;
 
     input_set_buffered(c, 0);
     wk_list_remove(&c->input_turn);
@@ -88,12 +89,12 @@ static void input_serve(struct wk_node_shard *ns, struct wk_conn *c)
     ns->input.favoured = c;
     ns->input.favoured_packets = c->in_packets;
     ns->input.favoured_until_ms = ns->shard->now_ms + FAVOUR_MS;
-    wk_conn_resume(c);
+    ns->input.resume(c);
     if (!c->closed && c->want_in)
         c->tr->read(c);
 }
 
-/* Serves each waiting connection at most once.  Without memory for the timer, it serves them all. */
+/* Serves each waiting connection at most once.  Without memory for the timer, all are served. */
 static void input_on_timer(struct wk_timer *timer)
 {
     struct wk_node_shard *ns = WK_CONTAINER(timer, struct wk_node_shard, input.timer);
@@ -112,9 +113,10 @@ static void input_on_timer(struct wk_timer *timer)
     }
 }
 
-void wk_input_init(struct wk_node_shard *ns, uint64_t bytes_max)
+void wk_input_init(struct wk_node_shard *ns, void (*resume)(struct wk_conn *c))
 {
-    ns->input.bytes_max = bytes_max;
+    ns->input.bytes_max = ns->node->limits.queued_max / ns->node->n_shards;
+    ns->input.resume = resume;
     ns->input.timer.fire = input_on_timer;
     wk_list_init(&ns->input.waiting);
 }

@@ -87,6 +87,7 @@ static void turn_on_timer(struct wk_timer *timer)
 
 void wk_turns_init(struct wk_node_shard *ns, struct wk_shard *s)
 {
+    wk_input_init(ns, wk_conn_resume);
     for (int kind = 0; kind < WK_TURN_KINDS; kind++) {
         struct wk_turns *t = &ns->turns[kind];
         const bool writes = kind == WK_TURN_WRITE;

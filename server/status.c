@@ -1,7 +1,6 @@
 /* What the cluster waits for: `wkim-server status` asks the server with this configuration. */
 #include "server.h"
 #include "replicas.h"
-#include "verify.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -162,7 +161,9 @@ int wk_status_print(const wkim_config *cfg)
     status_print_nodes(json_object_get(all, "nodes"),
                        status_number(json_object_get(all, "replication"), "zones") > 0);
     wk_replicas_print(all);
-    wk_verify_print(health);
+    json_array_foreach (json_object_get(health, "nodes"), i, item)
+        if (*status_text(item, "text"))
+            printf("storage of %lld: %s\n", status_number(item, "id"), status_text(item, "text"));
     status_print_level(all);
     if (health)
         printf("verdict: %s\n", status_text(health, "verdict"));

@@ -1,7 +1,9 @@
 /* Merges the reports of all nodes into the verdict, for the console and `wkim-server status`. */
 #include "http/health/monitor.h"
 
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "http/metrics/history.h"
@@ -12,6 +14,7 @@
 #include "node/node.h"
 #include "node/replication.h"
 
+#define FORECAST_DAYS_MAX 3650
 #define FRESH_MS 500     /* for this long, all callers share one sample */
 #define FORGET_MS 120000 /* without a collection, nobody knows whether its problems have lasted */
 
@@ -224,13 +227,32 @@ int wk_overview_level(struct wk_monitor *m, const struct wk_status *s, const jso
     return complete ? level : -1;
 }
 
+/* One line on a node's verification and on its disk's days left. */
+static json_t *overview_storage_text(const json_t *pass, json_int_t days)
+{
+    const char *state = json_string_value(json_object_get(pass, "state"));
+    const time_t last = (time_t)(wk_doc_int(pass, "last_pass_ms") / 1000);
+    char progress[96] = "", verified[48] = "not verified yet";
+    struct tm tm;
+
+    if (state && strcmp(state, "running") == 0)
+        (void)snprintf(
+            progress, sizeof(progress), "verifying (tables checked: %lld, slots left: %lld), ",
+            (long long)wk_doc_int(pass, "tables_checked"), (long long)wk_doc_int(pass, "slots_left"));
+    if (last && gmtime_r(&last, &tm))
+        (void)strftime(verified, sizeof(verified), "last verified %F %R UTC", &tm);
+    return json_sprintf("%s%s; days of space left: %s%lld", progress, verified,
+                        days < FORECAST_DAYS_MAX ? "" : "over ", (long long)days);
+}
+
 static json_t *overview_storage(const json_t *answer)
 {
     const json_t *body = json_object_get(answer, "body");
+    json_t *pass = json_object_get(body, "verification");
 
-    return json_pack("{s:I, s:O*, s:O*}", "id", wk_doc_int(answer, "node_id"), "verification",
-                     json_object_get(body, "verification"), "disk_days_left",
-                     json_object_get(body, "disk_days_left"));
+    return json_pack("{s:I, s:O*, s:O*, s:o*}", "id", wk_doc_int(answer, "node_id"), "verification",
+                     pass, "disk_days_left", json_object_get(body, "disk_days_left"), "text",
+                     pass ? overview_storage_text(pass, wk_doc_int(body, "disk_days_left")) : NULL);
 }
 
 /* {verdict, ready, reasons}, or NULL after answering.  Takes a new r->cluster, since collecting the

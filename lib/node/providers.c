@@ -1,8 +1,8 @@
 /* The providers of addresses that are built in: static, seed, dns.  Items of their keys are
  * "[id@]host[:port]"; the form was checked when the key was set. */
+#include "node/discovery.h"
 #include "link/link.h"
 #include "node/seeds.h"
-#include "node/discovery.h"
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,7 @@
 /* wkim_config_load.  It lives above the modules of a service so that WKIM_LOAD_FOR_SERVER can run
  * the checks with which they refuse a start.  Those checks use no network and change no file. */
+#include "service/service.h"
+
 #include "base/error.h"
 #include "config/load/load.h"
 #include "fulltext/fulltext.h"

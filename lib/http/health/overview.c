@@ -236,9 +236,10 @@ static json_t *overview_storage_text(const json_t *pass, json_int_t days)
     struct tm tm;
 
     if (state && strcmp(state, "running") == 0)
-        (void)snprintf(
-            progress, sizeof(progress), "verifying (tables checked: %lld, slots left: %lld), ",
-            (long long)wk_doc_int(pass, "tables_checked"), (long long)wk_doc_int(pass, "slots_left"));
+        (void)snprintf(progress, sizeof(progress),
+                       "verifying (tables checked: %lld, slots left: %lld), ",
+                       (long long)wk_doc_int(pass, "tables_checked"),
+                       (long long)wk_doc_int(pass, "slots_left"));
     if (last && gmtime_r(&last, &tm))
         (void)strftime(verified, sizeof(verified), "last verified %F %R UTC", &tm);
     return json_sprintf("%s%s; days of space left: %s%lld", progress, verified,

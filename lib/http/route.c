@@ -73,8 +73,12 @@ static int route_decode_params(struct wk_req *r)
 
 bool wk_route_is_health(const struct wk_route *route)
 {
-    return route && (route->handler == wk_api_health || route->handler == wk_api_healthz ||
-                     route->handler == wk_api_readyz);
+    static const char *const paths[] = { "/health", "/healthz", "/livez", "/readyz" };
+
+    for (size_t i = 0; route && i < sizeof(paths) / sizeof(paths[0]); i++)
+        if (strcmp(route->path, paths[i]) == 0)
+            return true;
+    return false;
 }
 
 const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)

@@ -102,6 +102,8 @@ struct wk_limits {
 int wk_limits_init(struct wk_limits *l, const wkim_config *cfg);
 void wk_limits_fini(struct wk_limits *l);
 
+struct wk_conn;
+
 /* The input that one shard has read and not yet answered (conn/input.c). */
 struct wk_input_queue {
     uint64_t bytes_max;

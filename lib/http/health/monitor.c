@@ -4,15 +4,12 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "http/metrics/history.h"
 #include "http/manager/operator.h"
-#include "http/manager/relay.h"
 #include "node/node.h"
 
 #define TICK_S 2
-#define SCRAPED_MS 600000 /* for so long after a scrape, the timer collects reports */
 
 json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint64_t age_ms)
 {
@@ -58,48 +55,6 @@ json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s)
     return problems;
 }
 
-/* Every node asks every other, so the interval grows with their number. */
-static uint64_t monitor_gather_ms(const struct wk_status *s)
-{
-    return 5000 + UINT64_C(500) * s->n_nodes;
-}
-
-int wk_monitor_verdict(struct wk_monitor *m)
-{
-    struct wk_status *s;
-
-    if (wk_node_status(m->http->node, &s) != WKIM_OK)
-        return -1;
-    pthread_mutex_lock(&m->lock);
-    m->scraped_ms = wk_now_ms();
-    const bool fresh = m->scraped_ms < m->collected_ms + 3 * monitor_gather_ms(s);
-    json_t *answers = fresh ? json_deep_copy(m->answers) : NULL;
-    pthread_mutex_unlock(&m->lock);
-    const int level = wk_overview_level(m, s, answers);
-
-    json_decref(answers);
-    wk_status_free(s);
-    return level;
-}
-
-/* Some problems, such as join tokens that differ, show only in the reports of all nodes.  Releases
- * before level 4 want credentials for theirs, and behind a shard that hangs requests would pile up.
- */
-static void monitor_gather(struct wk_monitor *m, const struct wk_status *s)
-{
-    const wkim_node *n = m->http->node;
-    const uint64_t now_ms = wk_now_ms();
-
-    pthread_mutex_lock(&m->lock);
-    const bool due = m->scraped_ms && now_ms < m->scraped_ms + SCRAPED_MS &&
-                     now_ms >= m->gathered_ms + monitor_gather_ms(s);
-    m->gathered_ms = due ? now_ms : m->gathered_ms;
-    pthread_mutex_unlock(&m->lock);
-    if (due && s->n_nodes > 1 && s->members.level >= WK_LEVEL_4 &&
-        wk_vitals_wait_ms(n->cluster, WK_RESOURCE_SHARDS, wk_node_now_ms(n)) < WK_VITALS_HUNG_MS)
-        (void)wk_relayed_verdict(m->http, WK_LIT(""), NULL);
-}
-
 static void monitor_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_monitor *m = arg;
@@ -111,7 +66,7 @@ static void monitor_tick(evutil_socket_t fd, short what, void *arg)
         return;
     json_decref(wk_monitor_report(m, s, WK_MONITOR_SAMPLE_AGE_MS));
     json_decref(wk_monitor_cluster(m, s));
-    monitor_gather(m, s);
+    m->gather(m, s);
     wk_status_free(s);
 }
 
@@ -122,7 +77,8 @@ void wk_monitor_reloaded(struct wk_monitor *m, bool listeners, bool outgoing)
     pthread_mutex_unlock(&m->lock);
 }
 
-struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg)
+struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg,
+                                  wk_monitor_task *gather)
 {
     static const struct timeval every = { TICK_S, 0 };
     struct wk_monitor *m = wk_calloc(1, sizeof(*m));
@@ -130,6 +86,7 @@ struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg)
     if (!m)
         return NULL;
     m->http = h;
+    m->gather = gather;
     pthread_mutex_init(&m->lock, NULL);
     m->timer = event_new(h->threads[0].base, -1, EV_PERSIST, monitor_tick, m);
     if (m->timer && event_add(m->timer, &every) == 0 && wk_certificates_init(&m->certificates, cfg))

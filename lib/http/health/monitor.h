@@ -10,9 +10,13 @@
 
 #define WK_MONITOR_SAMPLE_AGE_MS 15000 /* routine checks make do with the history's samples */
 
+struct wk_monitor;
+typedef void wk_monitor_task(struct wk_monitor *m, const struct wk_status *s);
+
 struct wk_monitor {
     struct wk_http *http;
     struct event *timer;
+    wk_monitor_task *gather; /* the timer runs it */
     pthread_mutex_t lock; /* of what follows */
     /* The latest problems: of this node, in its view of the cluster, and in collected reports. */
     json_t *own, *shared, *collected;
@@ -27,7 +31,8 @@ struct wk_monitor {
 };
 
 /* Call these two while the HTTP threads do not run.  NULL: no memory. */
-struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg);
+struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg,
+                                  wk_monitor_task *gather);
 void wk_monitor_free(struct wk_monitor *m);
 /* Call when the listeners, or the outgoing connections, have reloaded their certificates. */
 void wk_monitor_reloaded(struct wk_monitor *m, bool listeners, bool outgoing);
@@ -39,6 +44,7 @@ json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s);
  * is asked for, the timer keeps collecting them.  -1: no memory, else 0 for healthy, 1 for degraded
  * and 2 for critical. */
 int wk_monitor_verdict(struct wk_monitor *m);
+wk_monitor_task wk_monitor_gather; /* collects those reports if they are due */
 /* overview.c: that verdict from these reports, which may be NULL. */
 int wk_overview_level(struct wk_monitor *m, const struct wk_status *s, const json_t *answers);
 

@@ -38,7 +38,7 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
     o->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     o->prometheus_url = wk_strdup(wkim_config_get(cfg, "trace.prometheusApiUrl"));
     o->settings = json_object();
-    o->monitor = wk_monitor_new(h, cfg);
+    o->monitor = wk_monitor_new(h, cfg, wk_monitor_gather);
     o->copies = wk_copies_new(h, (uint16_t)o->node_id);
     if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->monitor ||
         !o->copies)

@@ -47,15 +47,3 @@ void wk_metrics_health(struct wk_jsonbuf *b, struct wk_http *h)
     health_put_monitor(b, m);
     pthread_mutex_unlock(&m->lock);
 }
-
-void wk_metrics_verdict(struct wk_jsonbuf *b, struct wk_http *h)
-{
-    const int level = wk_monitor_verdict(h->ops->monitor);
-
-    if (level < 0)
-        return;
-    wk_metric_head(b, "wkim_verdict", "gauge",
-                   "The verdict on the whole cluster: 0 healthy, 1 degraded, 2 critical.");
-    wk_jsonbuf_lit(b, "wkim_verdict ");
-    wk_metric_f64(b, level);
-}

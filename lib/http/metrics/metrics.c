@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
 static const char *const classes[] = {"0xx", "1xx", "2xx", "3xx", "4xx", "5xx"};
 
@@ -160,24 +159,4 @@ int wk_metrics_text(struct wk_http *h, struct wk_jsonbuf *b)
     wk_metric_head(b, DURATION, "histogram", "Request read to answer handed over.");
     metric_put_routes(b, h, metric_put_duration);
     return WKIM_OK;
-}
-
-void wk_api_metrics(struct wk_req *r)
-{
-    struct wk_jsonbuf b;
-
-    if (r->route->side == WK_SIDE_API && !wk_req_options(r)->metrics_on_api) {
-        wk_answer_not_found(r);
-        return;
-    }
-    wk_jsonbuf_init(&b);
-    int rc = wk_metrics_text(r->thread->http, &b);
-
-    if (rc != WKIM_OK) {
-        wk_jsonbuf_fini(&b);
-        wk_answer_code(r, rc, NULL);
-        return;
-    }
-    wk_metrics_verdict(&b, r->thread->http);
-    wk_answer_buf(r, b.failed ? 503 : 200, METRICS_TYPE, &b);
 }

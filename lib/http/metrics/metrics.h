@@ -16,8 +16,6 @@ void wk_http_count(const struct wk_req *r, int status, size_t bytes_out);
 void wk_metric_head(struct wk_jsonbuf *b, const char *name, const char *type, const char *help);
 void wk_metric_f64(struct wk_jsonbuf *b, double v); /* and the end of the line */
 void wk_metrics_health(struct wk_jsonbuf *b, struct wk_http *h);
-/* Only for a scrape, since the verdict itself samples all the other metrics. */
-void wk_metrics_verdict(struct wk_jsonbuf *b, struct wk_http *h);
 void wk_metrics_webhook(struct wk_jsonbuf *b, struct wk_http *h);
 void wk_metrics_plugins(struct wk_jsonbuf *b, const struct wk_http *h);
 /* All of /metrics; WKIM_OK, or why there is nothing. */

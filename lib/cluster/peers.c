@@ -170,6 +170,21 @@ static void peers_end_split_vote(struct wk_slot *s, const struct wk_raft_msg *re
     (void)wk_replica_try(s, &ev);
 }
 
+/* Heartbeats tell the leader's commit index too, unless they come from a release before 0.6.  They
+ * overtake entries, so a follower hears of its lag even if the entries are slow to come. */
+static void peers_note_commit(struct wk_slot *s, const struct wk_raft_msg *m)
+{
+    const bool beat = m->type == WK_RAFT_MSG_HEARTBEAT;
+    const uint64_t commit = beat ? m->hint : m->commit;
+
+    if (beat ? !commit : m->type != WK_RAFT_MSG_APPEND && m->type != WK_RAFT_MSG_SNAPSHOT)
+        return;
+    if (beat || m->from != s->leader || commit > wk_cluster_announced(s->cluster, s->id))
+        atomic_store_explicit(&s->announced, commit, memory_order_relaxed);
+    if (commit > wk_raft_last_index(s->raft) + m->n_entries)
+        wk_quiet_wake(s); /* its ticks find out whether it stays behind */
+}
+
 static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
@@ -184,10 +199,7 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
     if (rc == WKIM_OK && m.to == s->member) { /* else for who this node was before */
         const struct wk_raft_event ev = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
         wk_retire_void(s);
-        if (m.type == WK_RAFT_MSG_APPEND || m.type == WK_RAFT_MSG_SNAPSHOT)
-            atomic_store_explicit(&s->announced, m.commit, memory_order_relaxed);
-        if (m.type == WK_RAFT_MSG_APPEND && m.commit > wk_raft_last_index(s->raft) + m.n_entries)
-            wk_quiet_wake(s); /* its ticks find out whether it stays behind */
+        peers_note_commit(s, &m);
         if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
             wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
         if (peers_declines(s, &m, bytes.n)) {

@@ -116,6 +116,16 @@ static struct wk_tolerance tolerance_of_links(const struct wk_control *k)
     return t;
 }
 
+/* After the replica count was lowered or a node began to leave, the planner may remove voters at
+ * any moment, and sooner than a report could tell. */
+static struct wk_tolerance tolerance_as_intended(const struct wk_members *m)
+{
+    const uint32_t per_slot = wk_members_replication(m).per_slot;
+    const uint8_t nodes = (uint8_t)(per_slot ? wk_members_voters(per_slot) / 2 : 0);
+
+    return (struct wk_tolerance){ nodes, nodes };
+}
+
 struct wk_tolerance wk_control_tolerance(struct wk_control *k, const struct wk_members *m,
                                          uint64_t now_ms, uint32_t *changing)
 {
@@ -125,6 +135,7 @@ struct wk_tolerance wk_control_tolerance(struct wk_control *k, const struct wk_m
     struct wk_tolerance t = k->changes.groups ? k->changes.tolerance : WK_TOLERANCE_UNLIMITED;
     *changing = k->changes.groups;
     pthread_mutex_unlock(&k->lock);
+    t = wk_tolerance_min(t, tolerance_as_intended(m));
     t = wk_tolerance_min(t, tolerance_of_links(k));
     tolerance_find_up(k, m, now_ms, up);
     for (uint32_t i = 0; i <= m->n_slots; i++) {

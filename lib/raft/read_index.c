@@ -16,6 +16,7 @@ void wk_raft_heartbeat_broadcast(struct wk_raft *r)
             continue;
         /* Never beyond what this follower is known to hold. */
         m->commit = p->match < r->commit ? p->match : r->commit;
+        m->hint = r->commit; /* the core ignores it; it tells the follower's owner of a lag */
         m->context = r->round;
         if (p->beat_commit != m->commit) {
             p->beat_commit = m->commit;

@@ -2,6 +2,7 @@
 import contextlib
 import socket
 import threading
+import time
 from collections.abc import Iterator
 
 from three import srv
@@ -15,6 +16,7 @@ class Cables:
         self.lost = set()  # (from, to)
         self.callers: set[socket.socket] = set()
         self.resets = False
+        self.withheld = b""  # a connection waits in front of these bytes
         self.listeners = {node: socket.create_server((host, 0)) for node, host in self.hosts.items()}
         fronts = {node: f"{self.hosts[node]}:{s.getsockname()[1]}" for node, s in self.listeners.items()}
         listed = [f"{node.options['cluster']['nodeId']}@{fronts[node]}" for node in nodes]
@@ -48,6 +50,7 @@ class Cables:
             self.resets = False
 
     def close(self):
+        self.withheld = b""
         for listener in self.listeners.values():
             listener.shutdown(socket.SHUT_RDWR)
             listener.close()
@@ -77,6 +80,8 @@ class Cables:
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
+                while self.withheld and self.withheld in data:
+                    time.sleep(0.05)
                 whole = whole and direction not in self.lost
                 if whole:
                     target.sendall(data)

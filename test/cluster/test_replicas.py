@@ -4,11 +4,13 @@ import itertools
 import signal
 import subprocess
 import threading
+import time
 import unittest
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import three
+from cables import Cables
 from three import srv
 
 SLOTS = 4
@@ -124,6 +126,32 @@ class Replicas(three.Running, unittest.TestCase):
             reload(node, slotReplicaCount=1)
         srv.eventually(lambda: listed_once("on nodes 1001, 1002, 1003, cluster.slotReplicaCount is 1"))
         self.set_replicas(nodes[0], 1)
+
+    def test_a_lower_count_lowers_the_tolerance_before_any_replica_goes(self):
+        nodes = self.serve({"cluster": {"slotCount": SLOTS}}).nodes
+        self.survives(nodes, 1, 0)
+        self.assertEqual(nodes[0].post("/cluster/replicas", {"count": 1})[0], 200)
+        for node in nodes:
+            figures = srv.wait_for(lambda node=node: (seen := status(node)["replication"])["count"] == 1 and seen)
+            self.assertEqual(figures["survives_nodes"], 0)
+
+    def test_a_replica_that_gets_only_heartbeats_does_not_count(self):
+        cluster = self.serve({"cluster": {"slotCount": 1}}, start=False)
+        cables = Cables(cluster.nodes)
+        self.addCleanup(cables.close)
+        self.survives(cluster.start().nodes, 1, 0)
+        leader = status(cluster.nodes[0])["slots"][0]["leader"]
+        first, _, late = sorted(cluster.nodes, key=lambda node: node_id(node) != leader)
+        late.stop()
+        srv.wait_for(lambda: send(first, "room", "the missed entry") == 200)
+        cables.withheld = b"the missed entry"
+        late.launch()
+        srv.wait_for(lambda: all(node["linked"] for node in status(first)["nodes"]))
+        for _ in range(15):     # several reports of the replica's standing
+            self.assertEqual(status(first)["replication"]["survives_nodes"], 0)
+            time.sleep(0.2)
+        cables.withheld = b""
+        self.survives(cluster.nodes, 1, 0)
 
     def test_one_node_grows_to_five_replicas_loses_two_nodes_and_shrinks(self):
         first = self.server(1, slotReplicaCount=1).start()

@@ -90,6 +90,19 @@ async function streams(run) {
     const stored = (await history()).pop();
     same([stored.streamLanes.reasoning, stored.streamState], ['嗯, the train', 'finished']);
   });
+  await check('a recall cancels an open answer, and leaves a finished one finished', async () => {
+    for (const [finishes, state] of [[false, 'cancelled'], [true, 'finished']]) {
+      const bot = await answer(uid);
+      const message = await live(bot);
+      await bot.write('Take the');
+      if (finishes) await bot.post('finish');
+      await shows(message, 'Take the', finishes ? 'closed' : 'open');
+      await server.post('/message/revoke', { login_uid: 'bot', channel_id: uid, channel_type: 1, message_id: message.messageID });
+      await history();
+      await shows(message, '', 'closed');
+      same(message.streamState, state);
+    }
+  });
   await check('a silent answer counts as abandoned until it goes on', async () => {
     await ann.install(uid, { streamTimeoutMs: 300 }).synced();
     const [bot, states] = [await answer(uid), []];

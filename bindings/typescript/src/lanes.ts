@@ -70,6 +70,8 @@ export function answerOf({ stream_data: data, event_meta: meta, revoke }: Stream
     const text = snapshot ? wholeText(snapshot) : known?.lanes.get(key)?.text;
     if (key !== 'main' && (own || text)) lanes.set(key, laneOf(text ?? '', own || rest));
   }
+  // A removed message has no state on the server, and must not look like a complete answer unless it was one.
+  if (revoke) return { lanes, end: known && stateOf(known) !== 'open' ? stateOf(known) : 'cancelled' };
   return { lanes, end: meta?.state === 'open' ? undefined : meta?.state };
 }
 

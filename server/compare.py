@@ -15,6 +15,7 @@ import itertools
 import json
 import os
 import random
+import sqlite3
 import sys
 import threading
 import time
@@ -211,6 +212,46 @@ def paired(old: Iterable[Row], new: Iterable[Row]) -> Iterator[tuple[int, Row | 
         yield seq, sides.get("old"), sides.get("new")
 
 
+def memberships_in(export: Path) -> Iterator[Row]:
+    """Version 3 has one of these rows for each conversation of each user."""
+    if not (export / "manifest.json").exists():
+        raise Failure(f"{export} is not an export of WuKongIM 3")
+    manifest = json.loads((export / "manifest.json").read_bytes())
+    for entry in manifest["files"]:
+        if entry.get("kind") == "meta.user_channel_memberships":
+            with (export / entry["path"]).open("rb") as rows:
+                yield from map(json.loads, rows)
+
+
+class ExportedConversations:
+    """The positions in the exports of a version 3 cluster, indexed in a temporary file.
+
+    Such a cluster stores that a message is committed only with the next one. After a restart it therefore hides the
+    newest messages of each chat, and the whole conversation if the user could see no others. The exports tell such a
+    conversation from one that the user had deleted or left."""
+
+    def __init__(self, exports: list[Path], progress: Progress) -> None:
+        self.lock = threading.Lock()
+        self.db = sqlite3.connect("", check_same_thread=False)
+        self.db.execute("CREATE TABLE chats (uid, channel, type, updated, removed, read_seq, deleted_to_seq)")
+        for count, row in enumerate(itertools.chain.from_iterable(map(memberships_in, exports)), 1):
+            positions = (row.get(name, 0) for name in ("updated_at_ms", "tombstone", "read_seq", "deleted_to_seq"))
+            self.db.execute("INSERT INTO chats VALUES (?, ?, ?, ?, ?, ?, ?)", (row["uid"], *channel_of(row), *positions))
+            progress.show(f"exported conversations read: {count}")
+        self.db.execute("CREATE INDEX by_chat ON chats (uid, channel, type)")
+
+    def find(self, uid: str, channel: Channel) -> Row | None:
+        """Returns the newest replica's row as a conversation that shows no messages."""
+        name, kind = channel
+        ids = (f"{uid}@{name}", f"{name}@{uid}") if kind == PERSON else (name, name)
+        query = "SELECT removed, read_seq, deleted_to_seq FROM chats WHERE uid = ? AND channel IN (?, ?) AND type = ?"
+        with self.lock:
+            row = self.db.execute(query + " ORDER BY updated DESC", (uid, *ids, kind)).fetchone()
+        if row is None or row[0]:
+            return None
+        return {"read_seq": row[1], "deleted_to_seq": row[2], "last_msg_seq": 0, "unread": 0}
+
+
 class Comparison:
     def __init__(self, old: Server, new: Server, everything: bool) -> None:
         self.old, self.new, self.everything = old, new, everything
@@ -223,6 +264,10 @@ class Comparison:
         self.fields = MESSAGE_FIELDS + (V2_MESSAGE_FIELDS if self.version == 2 else ())
         # The first number from which each history is compared. A race between threads only repeats work.
         self.compared_from: dict[tuple[object, int], int] = {}
+        self.exported: ExportedConversations | None = None  # only if the old server is a cluster of version 3
+
+    def hides_newest(self, old: Row, new: Row | None) -> bool:
+        return bool(self.exported and new and new["last_msg_seq"] > old["last_msg_seq"])
 
     def user(self, uid: str) -> Result:
         result = Result()
@@ -245,24 +290,42 @@ class Comparison:
         return result
 
     def conversation(self, uid: str, channel: Channel, old: Row | None, new: Row | None, counts: Counter[str]) -> Iterator[str]:
+        if old is None and self.exported and new and new["last_msg_seq"]:
+            old = self.exported.find(uid, channel)
         if old is None:
             yield "the conversation is only on the new server"
             return
         if new is None:
+            if self.is_disbanded(uid, channel):
+                return
             yield "the conversation is missing"
         else:
             names = V2_CONVERSATION_FIELDS if self.version == 2 else self.v3_fields(uid, channel, old, new)
             yield from (f"{name} was {old[name]} and is {new[name]}" for name in names if old[name] != new[name])
-        yield from self.history(uid, channel, old, counts)
+        hidden = self.hides_newest(old, new)
+        counts["hidden"] += hidden
+        if old["last_msg_seq"] or not hidden:
+            yield from self.history(uid, channel, old, hidden, counts)
+
+    def is_disbanded(self, uid: str, channel: Channel) -> bool:
+        """A cluster of version 3 can go on listing a disbanded group, but refuses its history."""
+        try:
+            next(self.old.history(uid, channel, 1, 1, patient=False), None)
+        except Refusal as refusal:
+            return self.version == 3 and "channel disbanded" in str(refusal)
+        return False
 
     def v3_fields(self, uid: str, channel: Channel, old: Row, new: Row) -> Iterator[str]:
         """Our read_seq may be higher, as it includes own messages. Version 3's unread also counts its hidden markers."""
-        yield from ("last_msg_seq", "deleted_to_seq")
+        hidden = self.hides_newest(old, new)
+        yield from ("deleted_to_seq",) if hidden else ("last_msg_seq", "deleted_to_seq")
         if new["read_seq"] < old["read_seq"]:
             yield "read_seq"
         if old["unread"] != new["unread"]:
-            unread = 0
-            for message in self.old_history(uid, channel, old, old["read_seq"] + 1, PAGE):
+            unread, start = 0, old["read_seq"] + 1
+            shown = self.old_history(uid, channel, old, start, PAGE) if old["last_msg_seq"] else ()
+            newest = self.new_history(uid, channel, max(start, old["last_msg_seq"] + 1), PAGE) if hidden else ()
+            for message in itertools.chain(shown, newest):
                 unread = 0 if message["from_uid"] == uid else unread + 1
             if unread != new["unread"]:
                 yield "unread"
@@ -283,14 +346,17 @@ class Comparison:
         except Refusal:
             return
 
-    def history(self, uid: str, channel: Channel, conversation: Row, counts: Counter[str]) -> Iterator[str]:
+    def history(self, uid: str, channel: Channel, conversation: Row, hidden: bool, counts: Counter[str]) -> Iterator[str]:
         """A shared history is read once. For its other members, it is enough that it begins at the same message."""
         start = 1 if self.everything else max(conversation["last_msg_seq"] - SAMPLED_MESSAGES + 1, 1)
         key = (frozenset((uid, channel[0])) if channel[1] == PERSON else channel[0]), channel[1]
 
         def pairs(limit: int) -> Iterator[tuple[int, Row | None, Row | None]]:
             old = self.old_history(uid, channel, conversation, start, limit)
-            return paired(old, self.new_history(uid, channel, start, limit))
+            new = self.new_history(uid, channel, start, limit)
+            if hidden:
+                new = itertools.takewhile(lambda message: message["message_seq"] <= conversation["last_msg_seq"], new)
+            return paired(old, new)
 
         only_first = key in self.compared_from
         messages = pairs(2 if only_first else PAGE)  # `paired` looks one message ahead
@@ -324,13 +390,7 @@ def uids_in(path: Path) -> Iterator[str]:
     if not path.is_dir():
         yield from filter(None, (line.strip() for line in path.read_text(encoding="utf-8-sig").split("\n")))
         return
-    if not (path / "manifest.json").exists():
-        raise Failure(f"{path} is not an export of WuKongIM 3")
-    manifest = json.loads((path / "manifest.json").read_bytes())
-    for entry in manifest["files"]:
-        if entry.get("kind") == "meta.user_channel_memberships":
-            with (path / entry["path"]).open("rb") as rows:
-                yield from (json.loads(row)["uid"] for row in rows)
+    yield from (row["uid"] for row in memberships_in(path))
 
 
 class Progress:
@@ -386,6 +446,9 @@ def run(args: argparse.Namespace) -> int:
     if old.address == new.address:
         raise Failure("both URLs name the same server")
     comparison = Comparison(old, new, args.all)
+    exports = sorted({path.resolve() for path in args.users if path.is_dir()})
+    if comparison.version == 3 and len(exports) > 1:
+        comparison.exported = ExportedConversations(exports, progress)
     found = sorted(find_users(comparison, args.users, progress))
     users = found if args.all else sorted(random.sample(found, min(args.sample, len(found))))
     totals = compare_users(comparison, users, args.all and not args.users, args.jobs, progress)
@@ -393,6 +456,9 @@ def run(args: argparse.Namespace) -> int:
         raise Failure(f"nothing was compared: {len(users)} users have no conversations. Name others with --users")
     print(f"Compared {totals['users']} users, {totals['conversations']} conversations and {totals['messages']} messages", end=" ")
     print(f"with WuKongIM {comparison.version}. Differences: {totals['differences'] or 'none'}.")
+    if totals["hidden"]:
+        print(f"The newest messages of {totals['hidden']} conversations were not compared:", end=" ")
+        print("the old cluster hides them after a restart.")
     if not args.all:
         print(f"This was a sample of the users, with the newest {SAMPLED_MESSAGES} messages of each chat. --all checks all.")
     if totals["unchecked"]:
@@ -418,7 +484,7 @@ def main() -> int:
     parser.add_argument("--jobs", type=positive, default=4, metavar="N", help="users compared at once; default: %(default)s")
     try:
         return run(parser.parse_args())
-    except (Failure, OSError, ValueError) as error:
+    except (Failure, OSError, ValueError, sqlite3.Error) as error:
         print(f"wkim-compare: {error}", file=sys.stderr)
     except (KeyError, TypeError, IndexError, AttributeError) as error:
         print(f"wkim-compare: an answer or export has an unexpected form: {error!r}", file=sys.stderr)

@@ -29,6 +29,7 @@ class OldServer(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Forwarder)
         self.node, self.version, self.paths = node, version, set()
         self.unreadable = ""  # a channel whose history is refused
+        self.refusal = 403, {}
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
 
 
@@ -43,7 +44,7 @@ class Forwarder(http.server.BaseHTTPRequestHandler):
         if self.path.startswith(ABSENT[old.version]):
             status, answer = 404, {}
         elif body and body.get("channel_id") == old.unreadable:
-            status, answer = 403, {}
+            status, answer = old.refusal
         else:
             status, answer = old.node.call(self.command, self.path, body)
         data = json.dumps(answer).encode()
@@ -165,6 +166,39 @@ class Compare(test_from_v3.Folder):
 
     def test_version_3(self) -> None:
         self.check_version(3)
+
+    def export_memberships(self, name: str, *rows: tuple[str, str, dict[str, Any]]) -> None:
+        (self.dir / name).mkdir(exist_ok=True)
+        chats = ({"uid": uid, "channel_id": chat, "channel_type": 1 if "@" in chat else 2, **more} for uid, chat, more in rows)
+        (self.dir / name / "rows").write_text("".join(json.dumps(chat) + "\n" for chat in chats))
+        (self.dir / name / "manifest.json").write_text('{"files": [{"kind": "meta.user_channel_memberships", "path": "rows"}]}')
+
+    def test_a_restarted_cluster_of_version_3_hides_its_newest_messages(self) -> None:
+        self.start_old(3)
+        self.move_in(lambda record: record)
+
+        def post(path: str, **body: Any) -> None:
+            self.assertEqual(self.new.call("POST", path, body)[0], 200)
+
+        for to, kind in ("room", 2), ("fay", 1):
+            post("/message/send", from_uid="ann", channel_id=to, channel_type=kind, payload="e30=", header={"red_dot": 1}, wait=1)
+        self.export_memberships("one", ("ann", "fay@ann", {}), ("bob", "room", {}))
+        self.export_memberships("two", ("fay", "fay@ann", {}))
+        both = "--all", "--users", "one", "--users", "two"
+        self.assertIn("last_msg_seq was 230 and is 231", self.compare(1, "--users", "one"))  # a single node hides nothing
+        self.assertIn("Differences: none.\nThe newest messages of 4 conversations were not compared", self.compare(0, *both))
+        for newer, said in ({"deleted_to_seq": 1}, "deleted_to_seq was 1 and is 0"), ({"tombstone": True}, "the conversation is only"):
+            self.export_memberships("two", ("fay", "fay@ann", {}), ("fay", "fay@ann", {"updated_at_ms": 1, **newer}))
+            self.assertIn('user "fay", chat "ann" of type 1: ' + said, self.compare(1, *both))
+        post("/conversations/clearUnread", uid="bob", channel_id="room", channel_type=2)
+        self.assertIn('user "bob", chat "room" of type 2: unread was 5 and is 0', self.compare(1, *both))
+
+    def test_a_disbanded_group_that_version_3_still_lists_is_not_missing(self) -> None:
+        self.start_old(3)
+        self.move_in(lambda record: None if record.get("channel_id") == "room" else record)
+        self.assertIn('chat "room" of type 2: the conversation is missing', self.compare(1))
+        self.old.unreadable, self.old.refusal = "room", (400, {"msg": "internal/message: channel disbanded"})
+        self.compare(0)
 
     def test_lost_users_and_failures_never_pass(self) -> None:
         self.start_old(3)

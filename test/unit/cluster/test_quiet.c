@@ -7,7 +7,7 @@
 #define CALM_MS 2500 /* until groups are quiet, also beside a member that has to time out */
 #define FAILOVER_MS 3000
 #define BEAT_BYTES 9      /* an item without content */
-#define REPORT_BYTES 47   /* once a second (survey.c) */
+#define REPORT_BYTES 67   /* once a second (report.c) */
 #define STANDING_BYTES 27 /* with each report, if all replicas are alike (standing.c) */
 
 static struct wk_slot *replica(unsigned node, uint32_t slot)

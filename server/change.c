@@ -73,7 +73,7 @@ static int change_is_done(const struct change *c, const json_t *all, const json_
     return !wait;
 }
 
-static int change_is_active(const struct change *c, const json_t *all)
+static int change_is_not_leaving(const struct change *c, const json_t *all)
 {
     const json_t *node;
     size_t i;
@@ -84,7 +84,7 @@ static int change_is_active(const struct change *c, const json_t *all)
         if (change_number(node, "id") == c->node)
             return state && strcmp(state, "active") == 0;
     }
-    return 0;
+    return 1;
 }
 
 static void change_say(struct change *c, const json_t *wait)
@@ -113,11 +113,11 @@ static int change_follow(struct change *c, const wkim_config *cfg)
         /* The first looks may still show what was before. */
         done = ++looks > 3 && change_is_done(c, all, wait);
         change_say(c, wait);
-        stays = c->command == WK_COMMAND_LEAVE && change_is_active(c, all) ? stays + 1 : 0;
+        stays = c->command == WK_COMMAND_LEAVE && change_is_not_leaving(c, all) ? stays + 1 : 0;
         json_decref(all);
         if (stays == STAYS_LOOKS) {
-            fprintf(stderr, "wkim-server: node %u is not leaving any more: it was told to stay, or "
-                            "came back with an empty folder\n", (unsigned)c->node);
+            fprintf(stderr, "wkim-server: node %u is not leaving any more: it was told to stay or "
+                            "was removed, or came back empty\n", (unsigned)c->node);
             return 1;
         }
     }

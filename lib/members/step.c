@@ -138,8 +138,18 @@ static uint64_t step_successor(const struct step *s)
     return to;
 }
 
-/* The next voter that should not be one: who does not answer first, this node last; 0: none can go.
- */
+/* Higher goes first: a voter that does not answer, then one that leaves the group, and this node
+ * last.  One that leaves may have failed a moment ago, so the group must not come to need it. */
+static int step_urgency(const struct step *s, uint64_t id)
+{
+    if (id == s->now->id)
+        return 0;
+    if (!step_answers(s, id))
+        return 3;
+    return step_learns(s->wanted, id) ? 1 : 2;
+}
+
+/* The next voter that should not be one; 0: none can go. */
 static uint64_t step_surplus(const struct step *s)
 {
     const struct wk_raft_conf *c = &s->now->conf;
@@ -150,7 +160,7 @@ static uint64_t step_surplus(const struct step *s)
         const uint32_t left = c->n_voters - 1u;
         if (step_votes(s->wanted, id) || left == 0 || step_answering(s, id) < left / 2 + 1)
             continue;
-        if (!best || best == s->now->id || (step_answers(s, best) && !step_answers(s, id)))
+        if (!best || step_urgency(s, id) > step_urgency(s, best))
             best = id;
     }
     return best;

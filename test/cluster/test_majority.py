@@ -1,5 +1,6 @@
 """Nodes are lost for good: a minority is discarded, a majority is left by export and import."""
 import base64
+import signal
 import subprocess
 import unittest
 
@@ -68,6 +69,20 @@ class Majority(three.Running, unittest.TestCase):
         dead.kill()
         self.says(1, "answers", asked, "discard", three.FIRST_ID + 1)
         srv.eventually(lambda: self.says(0, "done", asked, "discard", three.FIRST_ID + 2), 30)
+
+    def test_a_node_that_has_just_died_is_told_to_leave_and_then_discarded(self):
+        asked, _, dead = self.content(3)
+        dead.kill()
+        leave = subprocess.Popen([srv.PROGRAM, "leave", str(three.FIRST_ID + 2), "-c", asked.config], text=True,
+                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.addCleanup(leave.kill)
+        self.assertIn("node", leave.stdout.readline())
+        leave.send_signal(signal.SIGSTOP)  # so that it cannot see the end of the drain
+        srv.eventually(lambda: self.says(0, "done", asked, "discard", three.FIRST_ID + 2), 30)
+        leave.send_signal(signal.SIGCONT)
+        self.assertIn("was removed", leave.communicate(timeout=60)[0])
+        self.assertEqual(leave.returncode, 1)
+        self.send(asked, b"one")
 
     def test_one_of_two_is_lost(self):
         nodes = self.content(2)

@@ -261,6 +261,25 @@ bool wk_standing_falls_short(const struct wk_cluster *c, uint16_t node, uint32_t
     return wk_record_is_bad(r) || standing_lags(r);
 }
 
+/* Below the feature level of repairs nothing would end that state, so it is not reported. */
+bool wk_standing_lacks_whole(const struct wk_cluster *c, uint32_t slot)
+{
+    bool bad = false;
+
+    if (!wk_slot_is(c, slot) || !wk_cluster_can_repair(c))
+        return false;
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        if (node != c->opt.node_id && !wk_standing_is_reported(c, node))
+            continue;
+        const struct wk_replica_record r = standing_on(wk_slot_at(c, slot), node, 0);
+
+        if (wk_record_is_whole(r))
+            return false;
+        bad |= wk_record_is_bad(r);
+    }
+    return bad;
+}
+
 struct wk_lagging wk_standing_lagging(const struct wk_cluster *c)
 {
     struct wk_lagging out = { .no_space = c->space.level != WK_SPACE_ENOUGH };

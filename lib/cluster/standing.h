@@ -21,6 +21,8 @@ enum wk_replica_standing wk_standing_own(const struct wk_cluster *c, uint32_t sl
 bool wk_standing_is_bad(const struct wk_cluster *c, uint32_t slot);
 /* Whether the slot could not rely on the replica of this node if another one failed. */
 bool wk_standing_falls_short(const struct wk_cluster *c, uint16_t node, uint32_t slot);
+/* The slot has a damaged or lossy replica, and no node in reach has a whole one. */
+bool wk_standing_lacks_whole(const struct wk_cluster *c, uint32_t slot);
 
 /* The node started with a log that `repair-data` had written anew. */
 bool wk_standing_log_was_repaired(const struct wk_cluster *c);

@@ -2,6 +2,7 @@
  * improve the document.  @home */
 #include "control/internal.h"
 #include "base/mem.h"
+#include "cluster/standing.h"
 
 /* ---- proposals ------------------------------------------------------------------------------- */
 
@@ -140,6 +141,9 @@ int wk_control_permit(struct wk_control *k, wkim_slice command, struct wkim_erro
         return WKIM_OK;
     int rc = leader_view(k, &v);
     v.v.changing += k->planning; /* a plan in the log is applied before this command */
+    /* Such a slot may have a Raft leader, but its only whole copy can be on a silent node. */
+    for (uint32_t i = 0; rc == WKIM_OK && i < wk_control_m(k)->n_slots; i++)
+        v.slots[i].leads &= !wk_standing_lacks_whole(k->cluster, i);
     if (rc == WKIM_OK)
         rc = wk_members_permit(wk_control_m(k), &v.v, command, err);
     leader_view_fini(&v);

@@ -51,8 +51,8 @@ static int waits_discard(const struct wk_members *m, const struct wk_plan_view *
     if (!stuck)
         return WKIM_OK;
     return wk_fail(err, WKIM_EDENIED,
-                   "%u slots have no majority without node %u now: start the nodes that are away; "
-                   "if they are lost, see docs/operations.md",
+                   "%u slots have no majority without node %u, or no whole replica: start the "
+                   "missing nodes, or see docs/operations.md",
                    stuck, n->id);
 }
 

@@ -74,6 +74,27 @@ class WholeCopy(Standing):
         self.assertTrue(any(logged(node, "replicas_merged") for node in self.cluster.nodes))
         self.assert_whole(1)
 
+    def test_its_node_is_not_discarded(self) -> None:
+        *others, whole = self.fill(1)
+        with self.stopped(*others, whole):
+            for node in others:
+                self.lose_a_block(node, 0.3)
+                node.launch()
+
+            def led_by_a_lossy_one() -> bool:
+                status = others[0].call("GET", "/cluster/status")[1]
+                keys = {wait["key"] for wait in status["waits"]}
+                return "node_silent" in keys and "slot_leaderless" not in keys
+            srv.wait_for(lambda: command(others[0], "status").returncode == 1)
+            srv.wait_for(led_by_a_lossy_one, 60)
+            done = command(others[0], "discard", str(three.FIRST_ID + 2))
+            self.assertEqual(done.returncode, 1, done.stdout)
+            self.assertIn("no whole replica", done.stdout)
+            for node in others:
+                node.stop()
+        self.await_repair()
+        self.assert_whole(1)
+
     def test_it_is_not_dropped_with_the_replica_count(self) -> None:
         *others, whole = nodes = self.fill(3)
         with self.stopped(*nodes):

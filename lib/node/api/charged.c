@@ -7,7 +7,6 @@
 #include "im/actor.h"
 #include "im/charge.h"
 #include "node/api/target.h"
-#include "quota/factors.h"
 
 static const char over_budget[] = "budget_exceeded";
 
@@ -17,11 +16,6 @@ struct charged {
     struct im_charge charge;
     uint8_t uid[];
 };
-
-uint64_t wk_node_limit_of(const wkim_node *n, wkim_slice uid, uint64_t limit)
-{
-    return wk_factors_apply(n->factors, uid, limit);
-}
 
 bool wk_reply_over_budget(const wkim_reply *r, uint64_t *retry_s)
 {

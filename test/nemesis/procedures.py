@@ -150,7 +150,16 @@ def move_slot(site: Installation, book: Book):
     slot = site.rng.choice(site.view()["slots"])
     source = site.rng.choice(slot["replicas"])
     target = site.rng.choice([node.id for node in site.nodes if node.id != source])
-    site.must(site.any(), "move", slot["id"], source, target)
+    asked = site.any()
+    if target == slot["leader"]:
+        source, target = target, source
+    site.say(f"  {asked} moves slot {slot['id']} to node {target}")
+
+    def moved():
+        """Only the leadership can go to a node that has a replica."""
+        origin = site.view()["slots"][slot["id"]]["leader"] if target in slot["replicas"] else source
+        return origin == target or asked.run("move", slot["id"], origin, target).returncode == 0 or time.sleep(1.5)
+    site.until(moved, "`move` to succeed")
     book.write()
 
 

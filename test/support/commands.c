@@ -769,6 +769,8 @@ uint16_t commands_next(struct commands *c, struct wk_buf *body)
     const uint16_t op = write_one(c, i, body);
     if (one_of(c, c->busy ? 1000 : 30))
         spoil(c, body);
+    if (op == IM_TOMBSTONES)
+        commands_match_tombstones(c, body);
     return op;
 }
 

@@ -35,6 +35,8 @@ void commands_notices(struct commands *c, struct wk_buf *out);
 /* commands_streams.c */
 void commands_stream_open(struct commands *c, struct wk_buf *out);
 void commands_stream_end(struct commands *c, struct wk_buf *out);
+/* commands_tombstones.c: gives the tombstones of untrimmed messages their true fingerprints. */
+void commands_match_tombstones(const struct commands *c, struct wk_buf *body);
 /* commands_people.c */
 void commands_send_ban(struct commands *c, struct wk_buf *out);
 void commands_profile(struct commands *c, struct wk_buf *out);

@@ -17,7 +17,7 @@ struct wk_monitor {
     struct wk_http *http;
     struct event *timer;
     wk_monitor_task *gather; /* the timer runs it */
-    pthread_mutex_t lock; /* of what follows */
+    pthread_mutex_t lock;    /* of what follows */
     /* The latest problems: of this node, in its view of the cluster, and in collected reports. */
     json_t *own, *shared, *collected;
     uint64_t collected_ms;

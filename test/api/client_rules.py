@@ -3,6 +3,7 @@ import base64
 import itertools
 import json
 import pathlib
+import re
 import subprocess
 import tempfile
 import threading
@@ -30,13 +31,18 @@ def from_init():
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([srv.PROGRAM, "init"], cwd=folder, check=True, capture_output=True)
         lines = (pathlib.Path(folder) / "wk.yaml").read_text().splitlines()
-    options, section = {"disableEncryption": False}, {}
+        shown = subprocess.run([srv.PROGRAM, "check-config", "-v", "-c", "wk.yaml"], cwd=folder, check=True,
+                               capture_output=True, text=True).stdout
+    options, section = {"disableEncryption": False, "limits": {"sendPerSecond": 0, "sendPerSecondPerUser": 0}}, {}
     for line in lines:
         key, _, value = line.strip().partition(":")
         if not value:
             section = options.setdefault(key, {}) if key[0] != "#" else section
-        elif key[0] != "#" and not key.lower().endswith("addr") and not key.startswith(("managerToken", "sendPerSecond")):
+        elif key[0] != "#" and not key.lower().endswith("addr") and key != "managerToken":
             (section if line[0] == " " else options)[key] = "release" if key == "mode" else json.loads(value)
+    # The rules for clients come from `defaults`. They are spelled out, so that tests can read and scale them.
+    options["clients"] = {key: [int(item) for item in value.split()] if key == "channelTypes" else json.loads(value)
+                          for key, value in re.findall(r"^clients\.(\w+): (.*?) *#", shown, re.MULTILINE)}
     return options
 
 

@@ -23,7 +23,7 @@ class Table(srv.Running, unittest.TestCase):
 
     def test_a_node_from_init(self):
         self.assertEqual(rules.from_init()["clients"], {**CLOSED, "newChatsPerHour": 30, "groupAddsPerHour": 400,
-                                                        "emptyChatsPerHour": 100, "adminsModerate": True})
+                                                        "emptyChatsPerHour": 100, "reportsPerHour": 60, "adminsModerate": True})
         rules.check_table(self, {})
 
     def test_lists_and_blocks_hold_for_every_type_that_is_named(self):

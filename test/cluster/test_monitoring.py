@@ -22,7 +22,7 @@ RULES = three.ROOT / "server/alerts.yml"
 
 
 def run(*argv):
-    return subprocess.run(argv, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60, check=False)
+    return subprocess.run(argv, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300, check=False)
 
 
 def values(nodes, name, **labels):

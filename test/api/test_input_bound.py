@@ -35,14 +35,14 @@ class SmallNode(unittest.TestCase):
         self.addCleanup(group.rmdir)
         (group / limit).write_text(str(MEMORY_MIB << 20))
         enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(group)]
-        self.server = srv.Server({"cluster": {"slotCount": 8}}, prefix=enter, files=16384)
+        self.server = srv.Server({"cluster": {"slotCount": 8}, "limits": {"shards": 1}}, prefix=enter, files=16384)
         self.addCleanup(self.server.close)
         self.server.start()
 
     def burst(self, listener, senders, window, size):
         done = subprocess.run(
             [LOAD, "pairs", f"--{listener}", f"127.0.0.1:{self.server.ports[listener]}", "--pairs", str(senders), "--window", str(window),
-             "--size", str(size), "--warmup", "0", "--duration", "0.5", "--drain", "600", "--no-encrypt", "--quiet"],
+             "--size", str(size), "--warmup", "0", "--duration", "0.5", "--drain", "200", "--no-encrypt", "--quiet"],
             capture_output=True, text=True, timeout=900, check=False)
         self.assertTrue(self.server.alive(), "the kernel has killed the node")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

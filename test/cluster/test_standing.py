@@ -151,9 +151,11 @@ class Pair(Standing):
         for node in nodes:
             node.post("/cluster/verify", {})
         self.await_lossy(nodes[0], "repair-data --lossy")
-        for node in nodes:
-            with self.stopped(node):
-                repair(node)
+        for node in nodes:  # the first cannot serve until the second is repaired too
+            node.stop()
+            repair(node)
+            node.launch()
+        self.cluster.wait()
         self.await_repair()
         self.assert_whole(1)
 

@@ -81,5 +81,9 @@ class Level4(Level2):
         self.assertEqual(len({self.chat, copy.deepcopy(self.chat), dataclasses.replace(self.chat, recents=())}), 2)
 
 
+class Level5(Level2):
+    """Equal conversations hash alike from this release on, so the program of level 4 is not repeated."""
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -86,7 +86,7 @@ class Rolling(Clusters):
         self.assertEqual((listed["level"], [(n["app_version"], n["level"]) for n in listed["data"]]),
                          (level, [(version, LEVEL), (self.old.version, level), (version, LEVEL)]))
         self.assertRegex(srv.eventually(lambda: command(NEW, first, "status")),
-                         rf"1002 .* {self.old.version}\n1003 .* {version}\n.* replicas per slot.*\nfeature level {level}\n")
+                         rf"1002 .* {self.old.version}\n1003 .* {version}\n.* replicas per slot.*\n(storage of .*\n)*feature level {level}\n")
         self.assertIn(f"node 1002 supports only feature level {level}", command(NEW, first, "upgrade", code=1))
         self.assertIn(f"node 1002 still runs release {self.old.version[:3]}", command(NEW, second, "upgrade", code=1))
 

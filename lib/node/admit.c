@@ -1,4 +1,5 @@
 #include "node/admit.h"
+#include "config/compat.h"
 #include "node/reply.h"
 
 #undef wkim_node_admit
@@ -24,9 +25,10 @@ struct wk_admit {
     wkim_admit_options opt;
     struct wkim_queue *queue;
     pthread_mutex_t lock;
-    _Atomic uint64_t bytes, logged_ms;
+    _Atomic uint64_t bytes, logged_ms, own_call_logged_ms;
     _Atomic uint32_t refs;
     enum wk_send_stage stage;
+    enum wk_withdrawal withdrawal;
     _Atomic bool bypass_logged;
     uint32_t max_pending;     /* 0: no limit */
     _Atomic uint32_t pending; /* offers that are not settled */
@@ -82,6 +84,14 @@ static int admit_read_options(wkim_admit_options *out, const wkim_node *n, const
     return WKIM_OK;
 }
 
+/* A program that sets own_calls knows the newer rule, so compat changes only the default. */
+static enum wk_withdrawal admit_withdrawal(const wkim_node *n, uint64_t own_calls)
+{
+    if (own_calls == WKIM_OWN_CALLS_PASS && wk_compat(n->cfg, WK_COMPAT_UNCHECKED_OWN_CALLS))
+        return WK_WITHDRAW_LAST_TAKER;
+    return own_calls == WKIM_OWN_CALLS_OFFER ? WK_WITHDRAW_EAGER : WK_WITHDRAW_SOLE_TAKER;
+}
+
 int wk_stage_install(wkim_node *n, enum wk_send_stage stage, wkim_queue *q,
                      const wkim_admit_options *given, uint32_t max_pending)
 {
@@ -93,6 +103,7 @@ int wk_stage_install(wkim_node *n, enum wk_send_stage stage, wkim_queue *q,
     if (rc != WKIM_OK)
         return rc;
     n->stages[stage]->stage = stage;
+    n->stages[stage]->withdrawal = admit_withdrawal(n, opt.own_calls);
     n->stages[stage]->max_pending = max_pending;
     return WKIM_OK;
 }
@@ -139,7 +150,7 @@ struct wk_sender wk_admit_caller(const struct wk_api_call *call)
     const uint32_t half = a->opt.timeout_ms / 2;
 
     if (wk_queue_expect_offer(call->queue, a->queue, half < PATIENCE_MS ? half : PATIENCE_MS,
-                              a->opt.own_calls == WKIM_OWN_CALLS_OFFER))
+                              a->withdrawal))
         sender.awaited_on = call->queue;
     return sender;
 }
@@ -199,8 +210,11 @@ static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
     if (o->admit->stage == WK_SEND_STAGE_PROGRAM && o->result == WK_CHECK_ERROR &&
         o->why == IM_PERMITTED && !atomic_exchange(&o->admit->bypass_logged, true))
         wk_log(&ns->node->log, WK_LOG_WARN, "node", "admission_bypassed",
-               "text=\"a call passed unchecked, because the only thread that takes offers waited "
-               "for it: set wkim_admit_options.own_calls\"");
+               "text=\"a call passed unchecked, because the thread that takes offers waited for "
+               "it: %s\"",
+               o->admit->withdrawal == WK_WITHDRAW_LAST_TAKER
+                   ? "compat has uncheckedOwnCalls, see docs/embedding.md#admission"
+                   : "set wkim_admit_options.own_calls");
     if (!admit_pass_on(o, s->user))
         o->done(o);
 }
@@ -234,29 +248,43 @@ static bool admit_fall_back(struct wk_offer *o)
                         accept ? IM_PERMITTED : causes[o->admit->stage].timeout, 0, NULL);
 }
 
-/* At most once a minute. */
-static void admit_warn(struct wk_admit *a, struct wk_node_shard *ns, enum im_refusal why,
-                       const char *key, uint64_t value)
+/* At most once a minute for each logged_ms. */
+static void admit_log(_Atomic uint64_t *logged_ms, struct wk_node_shard *ns, const char *key,
+                      uint64_t value, const char *text)
 {
-    const uint64_t now = wk_node_now_ms(ns->node), last = atomic_load(&a->logged_ms);
+    const uint64_t now = wk_node_now_ms(ns->node), last = atomic_load(logged_ms);
 
     if (last && now < last + 60000)
         return;
-    atomic_store(&a->logged_ms, now);
+    atomic_store(logged_ms, now);
     wk_log(&ns->node->log, WK_LOG_WARN, "node", "admission_behind", "%s=%llu text=\"%s\"", key,
-           (unsigned long long)value,
-           a->stage == WK_SEND_STAGE_PROGRAM
-               ? "answer offers sooner, or raise this option of wkim_node_admit"
-               : im_refused_cause(&(struct im_refused){ .why = why }));
+           (unsigned long long)value, text);
+}
+
+static void admit_warn(struct wk_admit *a, struct wk_node_shard *ns, enum im_refusal why,
+                       const char *key, uint64_t value)
+{
+    admit_log(&a->logged_ms, ns, key, value,
+              a->stage == WK_SEND_STAGE_PROGRAM
+                  ? "answer offers sooner, or raise this option of wkim_node_admit"
+                  : im_refused_cause(&(struct im_refused){ .why = why }));
 }
 
 static void admit_on_timer(struct wk_timer *t)
 {
     struct wk_offer *o = WK_CONTAINER(t, struct wk_offer, timer);
+    struct wk_admit *a = o->admit;
 
-    if (admit_fall_back(o))
-        admit_warn(o->admit, o->shard->user, causes[o->admit->stage].timeout, "timeout_ms",
-                   o->admit->opt.timeout_ms);
+    if (!admit_fall_back(o))
+        return;
+    if (a->stage == WK_SEND_STAGE_PROGRAM && o->sender.awaited_on &&
+        a->withdrawal != WK_WITHDRAW_LAST_TAKER)
+        admit_log(&a->own_call_logged_ms, o->shard->user, "timeout_ms", a->opt.timeout_ms,
+                  "a thread that takes offers made this call, and nobody answered its offer: see "
+                  "own_calls in docs/embedding.md#admission; a program written for 0.4.0 needs "
+                  "compat: [0.4], or its switch uncheckedOwnCalls");
+    else
+        admit_warn(a, o->shard->user, causes[a->stage].timeout, "timeout_ms", a->opt.timeout_ms);
 }
 
 void wk_admit_stop(struct wk_node_shard *ns)

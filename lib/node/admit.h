@@ -17,7 +17,7 @@ static inline uint32_t wk_stages_enabled(const struct wkim_node *n)
 struct wk_sender {
     uint32_t stages; /* a bit for each stage that its message has yet to pass */
     uint8_t device_level;
-    /* Of a call by the only thread that takes the program's offers: its queue.  Else NULL. */
+    /* Of a call by the thread that took the program's offers last: its queue.  Else NULL. */
     struct wkim_queue *awaited_on;
     uint64_t tag; /* of that call */
 };

@@ -26,7 +26,7 @@ struct wkim_queue {
     /* Set by wk_queue_expect_offer until no call is under way. */
     struct wkim_queue *offers;
     uint64_t offered_ms, patience_ms;
-    bool eager;
+    enum wk_withdrawal rule;
 };
 
 int wkim_queue_new(wkim_queue **out)
@@ -288,7 +288,7 @@ static size_t queue_note_taker(struct wkim_queue *q, bool exact)
 }
 
 bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms,
-                           bool eager)
+                           enum wk_withdrawal rule)
 {
     if (!q || !offers || q == offers)
         return false;
@@ -302,7 +302,7 @@ bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint
     q->offers = wk_queue_ref(offers);
     q->offered_ms = wk_now_ms();
     q->patience_ms = patience_ms;
-    q->eager = eager;
+    q->rule = rule;
     pthread_mutex_unlock(&q->lock);
     wk_queue_unref(before);
     return true;
@@ -337,6 +337,15 @@ static struct wkim_reply *queue_withdraw(struct wkim_queue *q, const struct wkim
     return list;
 }
 
+/* Whether the last taker, which is this thread, can stop waiting for another one.  `waited`: a
+ * thread that has yet to take its first offer has had the time to come.  Under the lock. */
+static bool queue_expects_no_taker(struct wkim_queue *q, enum wk_withdrawal rule, bool waited)
+{
+    if (rule == WK_WITHDRAW_LAST_TAKER)
+        return q->alone || waited || q->takers[0]; /* with none listed, it is only assumed */
+    return (q->alone || waited) && !queue_note_taker(q, true);
+}
+
 /* This thread is about to wait on q until `until`.  If only offers that it would have to take
  * itself can end the wait, they are withdrawn.  True: that may yet be so, look again. */
 static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
@@ -345,16 +354,16 @@ static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
 
     pthread_mutex_lock(&q->lock);
     const uint64_t offered_ms = q->offered_ms, patience_ms = q->patience_ms;
-    const uint32_t least = q->head ? 0 : q->eager ? 1 : atomic_load(&q->calls);
-    const bool blocks = q->eager || until >= offered_ms + patience_ms;
+    const enum wk_withdrawal rule = q->rule;
+    const uint32_t least = q->head ? 0 : rule == WK_WITHDRAW_EAGER ? 1 : atomic_load(&q->calls);
+    const bool blocks = rule == WK_WITHDRAW_EAGER || until >= offered_ms + patience_ms;
     struct wkim_queue *offers = blocks ? wk_queue_ref(q->offers) : NULL;
     pthread_mutex_unlock(&q->lock);
     if (!offers)
         return false;
     pthread_mutex_lock(&offers->lock);
     const bool mine = queue_is_mine(offers);
-    if (mine && (offers->alone || now >= offered_ms + patience_ms / 2) &&
-        !queue_note_taker(offers, true))
+    if (mine && queue_expects_no_taker(offers, rule, now >= offered_ms + patience_ms / 2))
         list = queue_withdraw(offers, q, least);
     pthread_mutex_unlock(&offers->lock);
     wk_queue_unref(offers);

@@ -98,11 +98,17 @@ struct wkim_reply {
 void wk_queue_expect(struct wkim_queue *q);
 /* Assumes that this thread takes from q, until one does. */
 void wk_queue_assume_taker(struct wkim_queue *q);
-/* The call that q expects waits for an offer in `offers`.  True: this thread took those last.
- * Unless another taker is alive, its wait on q withdraws the offer: any wait if `eager`, else one
- * that would last for patience_ms and that no other call can end. */
+/* Which wait withdraws the offer of the waiting thread's own call.  A wait blocks if it would last
+ * for patience_ms and no other call can end it. */
+enum wk_withdrawal {
+    WK_WITHDRAW_SOLE_TAKER, /* one that blocks, unless another taker is alive */
+    WK_WITHDRAW_EAGER,      /* any wait, unless another taker is alive */
+    WK_WITHDRAW_LAST_TAKER  /* one that blocks, even if other threads have taken offers before */
+};
+/* The call that q expects waits for an offer in `offers`.  True: this thread took those last, so
+ * its wait on q may withdraw the offer. */
 bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms,
-                           bool eager);
+                           enum wk_withdrawal rule);
 
 wkim_message wk_reply_message_of(const struct wk_record *rec); /* borrows its bytes */
 

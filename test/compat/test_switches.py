@@ -20,7 +20,7 @@ import pushed
 from updates import User
 
 S3 = {"publicUrl": "https://files.example.com", "bucket": "files", "pathStyle": False, "accessKey": "a", "secretKey": "b"}
-SWITCHES = set(re.findall(r'^WK_SWITCH\(\w+, "(\w+)", [^,]*V0_3', (ROOT / "lib/config/compat.def").read_text(), re.M))
+SWITCHES = set(re.findall(r'^WK_SWITCH\(\w+, "(\w+)", V0_3,', (ROOT / "lib/config/compat.def").read_text(), re.M))
 
 
 def direct(node: srv.Server, uid: str, peer: str) -> User:

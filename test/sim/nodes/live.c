@@ -500,6 +500,21 @@ static void await_answers(struct world *w)
         world_fail(w, "liveness", "a viewer cannot join, or the back-end gets no answer");
 }
 
+static void trace_viewers(const struct world *w)
+{
+    const struct live *l = w->live;
+
+    for (const struct viewer *v = l->viewers; v < l->viewers + w->plan.viewers; v++) {
+        for (unsigned i = 0; i < CHANNELS; i++) {
+            if (viewer_watches(v, i))
+                world_trace(w, "%s on n%u has message %llu of %llu in %s%s", v->uid, v->node->id,
+                            (unsigned long long)v->conn->last_seq[i],
+                            (unsigned long long)l->acked_seq[i], names[i],
+                            v->denied_us[i] ? ", and is denied" : "");
+        }
+    }
+}
+
 /* NULL, or what is wrong. */
 static const char *probe(struct world *w)
 {
@@ -511,8 +526,10 @@ static const char *probe(struct world *w)
         backend_send(l, i);
     }
     await_answers(w);
-    if (!await(w, PROMPT_US, all_are_current))
+    if (!await(w, PROMPT_US, all_are_current)) {
+        trace_viewers(w);
         return "delivery does not resume, or a denied viewer is still there";
+    }
     backend_deny(&l->viewers[0], 0);
     await_answers(w);
     if (!l->viewers[0].denied_us[0] || !await(w, PROMPT_US, all_are_current))
@@ -520,9 +537,11 @@ static const char *probe(struct world *w)
     return NULL;
 }
 
+/* A new connection counts, because its viewer may have joined after the probe's message. */
 static uint64_t disturbances(const struct world *w)
 {
-    return w->count.leaders + w->count.links + w->count.kills + w->count.cuts + w->count.stops;
+    return w->count.leaders + w->count.links + w->count.kills + w->count.cuts + w->count.stops +
+           w->live->connections;
 }
 
 void live_finish(struct world *w)

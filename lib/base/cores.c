@@ -1,6 +1,9 @@
 #include "base/cores.h"
 
 #define HTTP_THREAD_HOST_BYTES (2ULL << 30) /* each thread has a memory budget of its own */
+/* Each shard has an equal part of the clients' memory and a heap of its own.  With less memory for
+ * each, a burst closes clients that do read, or exhausts the memory. */
+#define SHARD_HOST_BYTES (128ULL << 20)
 /* Concurrent inserts cost more CPU time, and one writer keeps up with fewer cores than this. */
 #define PARALLEL_STORE_CORES 8
 
@@ -14,7 +17,7 @@ struct wk_thread_counts wk_thread_counts(struct wk_host host)
     const uint64_t cores = host.cpus;
 
     return (struct wk_thread_counts){
-        .shards = cores_clamp(cores - 1, 1, 256),
+        .shards = cores_clamp(cores - 1, 1, cores_clamp(host.memory / SHARD_HOST_BYTES, 1, 256)),
         .streams = cores_clamp((cores + 1) / 2, 1, 16),
         .http = cores_clamp(cores / 2, 1, cores_clamp(host.memory / HTTP_THREAD_HOST_BYTES, 1, 4)),
         .store_writers = cores < PARALLEL_STORE_CORES ? 1 : cores_clamp(cores - 1, 1, 16),

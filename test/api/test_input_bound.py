@@ -16,6 +16,7 @@ import wkproto
 LONG = "--long" in sys.argv
 LOAD = os.environ.get("WKIM_LOAD", srv.ROOT / "build" / "wkload")
 MEMORY_MIB, SENDERS = (512, 2000) if LONG else (192, 800)
+SHARDS = MEMORY_MIB // 128  # what the node takes on a host with many cores
 
 
 def new_cgroup():
@@ -35,7 +36,8 @@ class SmallNode(unittest.TestCase):
         self.addCleanup(group.rmdir)
         (group / limit).write_text(str(MEMORY_MIB << 20))
         enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(group)]
-        self.server = srv.Server({"cluster": {"slotCount": 8}, "limits": {"shards": 1}}, prefix=enter, files=16384)
+        self.server = srv.Server({"cluster": {"slotCount": 8 * SHARDS}, "limits": {"shards": SHARDS}},
+                                 prefix=enter, files=16384)
         self.addCleanup(self.server.close)
         self.server.start()
 

@@ -21,7 +21,7 @@ static void thread_counts_follow_the_host(void **state)
     expect(2, 8, (struct wk_thread_counts){ 1, 1, 1, 1, 2 });
     expect(4, 8, (struct wk_thread_counts){ 3, 2, 2, 1, 2 });
     expect(16, 32, (struct wk_thread_counts){ 15, 8, 4, 15, 4 });
-    expect(16, 1, (struct wk_thread_counts){ 15, 8, 1, 15, 4 });
+    expect(16, 1, (struct wk_thread_counts){ 8, 8, 1, 15, 4 });
     expect(384, 1024, (struct wk_thread_counts){ 256, 16, 4, 16, 4 });
 }
 

@@ -117,6 +117,8 @@ struct im_client_rules {
     bool plain_content; /* no commands and no system notices */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool admins_mute;   /* clients.adminsModerate */
+    bool uniform;       /* the switch uniformRules */
+    bool short_in_rooms; /* the switch shortRoomMessages */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };

@@ -307,6 +307,9 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
     struct im_client_rules rules = { .listed = n > 0,
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
                                      .admins_mute = wkim_config_int(cfg, "clients.adminsModerate"),
+                                     .uniform = wk_compat(cfg, WK_COMPAT_UNIFORM_RULES),
+                                     .short_in_rooms =
+                                         wk_compat(cfg, WK_COMPAT_SHORT_ROOM_MESSAGES),
                                      .live_copies_per_s =
                                          node_number(cfg, "limits.roomCopiesPerSecond"),
                                      .plain_content =

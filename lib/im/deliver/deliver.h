@@ -24,9 +24,13 @@ uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *to
 uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *subscribers,
                    struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
                    const struct im_offline_row *row, bool quiet);
-/* EVENT to every connection of the receivers; only: to this uid alone. */
+/* EVENT to every connection of the receivers; only: to this uid alone.  A live channel drops it
+ * beyond its budget for events. */
 void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
                      const struct wk_event *e);
+/* The same outside that budget, for a sender that limits its own rate. */
+void im_fanout_paced_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
+                           const struct wk_event *e);
 /* When the shards have stopped: deliveries that did not come to their end. */
 void im_walks_drop_all(struct im *im);
 void im_walks_unlead(struct im_slot *is); /* while its users are known, before im_posts_unlead */

@@ -134,8 +134,8 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
     return receivers;
 }
 
-void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
-                     const struct wk_event *e)
+static void fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
+                         const struct wk_event *e, bool paced)
 {
     struct wk_buf b = WK_BUF_INIT, one = WK_BUF_INIT;
     struct im_channel *ch = NULL;
@@ -160,10 +160,25 @@ void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wki
                "reason=\"too much waits for large groups\" members=%u", p->members->n);
         rc = WKIM_EBUSY; /* readers find the state */
     }
+    if (rc == WKIM_OK && !paced && !p->named && ch->row.open &&
+        !im_live_admit_event(is, im_channel_id(ch), p->blob->n))
+        rc = WKIM_EBUSY;
     if (rc == WKIM_OK)
         fanout_send(is, ch, p, &(struct im_offline_row){ 0 });
     im_parcel_unref(p);
     im_channel_trim(is);
+}
+
+void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
+                     const struct wk_event *e)
+{
+    fanout_event(is, type, stored_id, only, e, false);
+}
+
+void im_fanout_paced_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
+                           const struct wk_event *e)
+{
+    fanout_event(is, type, stored_id, only, e, true);
 }
 
 int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *row,

@@ -86,6 +86,17 @@ void im_live_charge(struct im_slot *is, wkim_slice channel_id, enum im_live_traf
                          live_cost_us(is, l, 1 + bytes / COPY_BYTES));
 }
 
+bool im_live_admit_event(struct im_slot *is, wkim_slice channel_id, size_t bytes)
+{
+    const bool admitted = im_live_has_budget(is, channel_id, IM_LIVE_EVENTS);
+
+    if (admitted)
+        im_live_charge(is, channel_id, IM_LIVE_EVENTS, bytes);
+    else
+        wk_count(&is->count->live_skipped, 1);
+    return admitted;
+}
+
 /* A new leader does not know the viewers yet, so it sends to every node.  Without `delivers`, the
  * copy only carries the version. */
 static void live_spread(struct im_slot *is, const struct im_channel *ch, struct im_live_copy copy,
@@ -120,15 +131,7 @@ void im_live_send(struct im_slot *is, const struct im_channel *ch, const struct 
     const struct im_live_copy copy = { .id = p->id,
                                        .event = p->is_event,
                                        .bytes = wk_blob_slice(p->blob) };
-    /* channel_updated comes at most once a second, and stands in for hints beyond the budget. */
-    const bool pays = p->is_event && !wk_slice_eq(p->event.type, WK_LIT("channel_updated"));
 
-    if (pays && !im_live_has_budget(is, im_channel_id(ch), IM_LIVE_EVENTS)) {
-        wk_count(&is->count->live_skipped, 1);
-        return;
-    }
-    if (pays)
-        im_live_charge(is, im_channel_id(ch), IM_LIVE_EVENTS, p->blob->n);
     live_spread(is, ch, copy, true);
 }
 

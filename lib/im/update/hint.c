@@ -59,8 +59,10 @@ static void hint_push(struct im_slot *is, const struct im_update *u, wkim_slice 
     const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
                                     .type = wk_str(hint_type(u)),
                                     .data = wk_buf_slice(&data) };
-    if (!data.oom)
+    if (!data.oom && u->version)
         im_fanout_event(is, u->key.type, u->key.id, to, &event);
+    else if (!data.oom) /* at most one a second, and it stands in for those beyond the budget */
+        im_fanout_paced_event(is, u->key.type, u->key.id, to, &event);
     wk_buf_fini(&data);
 }
 

@@ -31,6 +31,10 @@ enum im_update_flag {
 /* clang-format on */
 IM_REQUEST(im_update, IM_UPDATE_FIELDS)
 
+/* In `include`, from feature level 6: the leader reads the update cursor for all viewers of a live
+ * channel.  Only the cursor's revision counts, and stream messages come without their lanes. */
+#define IM_INCLUDE_FOR_VIEWERS (UINT64_C(1) << 32)
+
 /* A row of IM_TABLE_UPDATE. */
 struct im_update_row {
     uint64_t revision;

@@ -116,9 +116,20 @@ WKIM_API int wkim_node_slot(const wkim_node *n, uint32_t slot, wkim_slot_info *o
  * WKIM_ENOTFOUND: the slot does not stand in front of it. */
 WKIM_API int wkim_node_slot_skip(wkim_node *n, uint32_t slot, uint64_t entry, uint32_t operation,
                                  wkim_queue *q, uint64_t tag);
-/* Refuse new work, flush, close clients (plain close, so that SDKs reconnect elsewhere), stop the
- * threads.  Bounded by timeout_ms; nothing acknowledged is lost in any case. */
+/* Closes the clients (a plain close, so that SDKs reconnect elsewhere), hands over leadership, lets
+ * the program answer its last events, and then refuses calls, flushes and ends the threads.  Its
+ * waits end after timeout_ms; WKIM_ETIMEOUT: calls or clients were left.  Nothing acknowledged is
+ * lost in any case.
+ *
+ * If another thread reads wkim_node_events, the stop waits until that thread has freed the last
+ * events, and for one more second.  It gives up on a reader that holds none and takes none for two
+ * seconds.  A program that reads on the stopping thread uses wkim_node_prepare_stop. */
 WKIM_API int wkim_node_stop(wkim_node *n, int timeout_ms);
+/* The first half of wkim_node_stop, up to the hand-over, within timeout_ms.  Calls still work
+ * afterwards.  Returns how many events wait in the queue of wkim_node_events: answer those, and
+ * then call wkim_node_stop, which no longer waits for a reader.  It cannot be undone, and may be
+ * repeated.  It does nothing, and returns 0, for a remote node or one that does not run. */
+WKIM_API wkim_ssize wkim_node_prepare_stop(wkim_node *n, int timeout_ms);
 WKIM_API void wkim_node_free(wkim_node *n);
 
 /* A client that logged in or went. */

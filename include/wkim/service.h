@@ -92,6 +92,8 @@ WKIM_API int wkim_service_search(wkim_service *s, int scope, const char *request
 /* Closes the ports, finishes HTTP requests under way and stops the node within timeout_ms, as
  * wkim_node_stop does.  May be repeated.  A stopped service does not start again. */
 WKIM_API int wkim_service_stop(wkim_service *s, int timeout_ms);
+/* The same for wkim_node_prepare_stop, whose result it returns.  wkim_service_stop must follow. */
+WKIM_API wkim_ssize wkim_service_prepare_stop(wkim_service *s, int timeout_ms);
 /* Stops the service if it still runs.  NULL is allowed. */
 WKIM_API void wkim_service_free(wkim_service *s);
 

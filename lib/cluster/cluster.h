@@ -253,6 +253,9 @@ struct wk_cluster_options {
     const char *data_dir;         /* borrowed */
     /* Any thread: WKIM_OK and the free and all bytes; NULL: ask the system */
     int (*space)(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes);
+    /* Called about once a second on the maintenance thread, until wk_cluster_refuse; may be NULL */
+    void (*on_maintain)(void *user);
+    void *maintain_user;
     bool sync;
     bool probes; /* idle disks and connections are tested (survey.h); needs loaders */
     /* For simulations: there are no threads, who made the cluster calls wk_wal_writer_run and

@@ -314,7 +314,9 @@ struct wkim_node {
     struct wk_cluster *cluster;
     _Atomic uint32_t next_shard;   /* of new connections */
     _Atomic uint64_t connections;
-    _Atomic bool stopping;
+    _Atomic bool closing;          /* stop.c: it takes no more clients ... */
+    _Atomic bool stopping;         /* ... and no more calls */
+    bool left_in_time;             /* stop.c: its clients and their calls ended in time */
     _Atomic uint64_t api_calls, api_refused; /* under way; answered EBUSY */
     _Atomic uint64_t refused_full; /* connections for which there was no place or descriptor */
     _Atomic uint8_t phase;         /* enum wk_node_phase of ready.h */

@@ -36,7 +36,9 @@ struct Error {
     std::string text{};
     std::string_view refusal{}; // why a call of Updates was refused, such as "not_author"
 
-    bool retryable() const { return wkim_err_retryable(code); }
+    // Whether the call was refused for good, should be repeated, or may have been done.
+    wkim_outcome outcome() const { return wkim_outcome(wkim_err_outcome(code, reason)); }
+    bool retryable() const { return wkim_err_retryable(code) || outcome() == WKIM_OUTCOME_RETRY; }
     // Of the C call that has just returned `code` on this thread.
     static Error last(int code)
     {

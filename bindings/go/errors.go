@@ -3,7 +3,10 @@ package wkim
 // #include "native.h"
 import "C"
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Code says what kind of failure an Error is: errors.Is(err, wkim.ErrBusy).
 type Code int
@@ -20,7 +23,7 @@ const (
 	ErrDenied      Code = C.WKIM_EDENIED    // refused; Error.Reason says why
 	ErrConflict    Code = C.WKIM_ECONFLICT  // the record has another version
 	ErrNotLeader   Code = C.WKIM_ENOTLEADER // this node does not lead the slot
-	ErrBusy        Code = C.WKIM_EBUSY      // too many calls are under way
+	ErrBusy        Code = C.WKIM_EBUSY      // too many calls are under way, or a check could not be made
 	ErrTimeout     Code = C.WKIM_ETIMEOUT   // the outcome is unknown
 	ErrStopped     Code = C.WKIM_ESTOPPED   // the node is closed
 	ErrUnknown     Code = C.WKIM_EUNKNOWN   // it is not known whether it was done
@@ -85,8 +88,35 @@ func (e *Error) Is(target error) bool {
 	return target == error(e.Code) || e.Code == ErrDenied && target == error(e.Reason)
 }
 
-// Retryable says whether the same call may succeed later.
-func (e *Error) Retryable() bool { return C.wkim_err_retryable(C.int(e.Code)) != 0 }
+// Retryable says whether the same call may succeed later. False alone does not mean that the call
+// was refused: OutcomeOf tells.
+func (e *Error) Retryable() bool {
+	return C.wkim_err_retryable(C.int(e.Code)) != 0 || OutcomeOf(e) == OutcomeRetry
+}
+
+// Outcome is what became of a call.
+type Outcome int
+
+// The four outcomes.
+const (
+	OutcomeDone    Outcome = C.WKIM_OUTCOME_DONE
+	OutcomeRefused Outcome = C.WKIM_OUTCOME_REFUSED // for good: a rule or an argument is against it
+	OutcomeRetry   Outcome = C.WKIM_OUTCOME_RETRY   // make the same call again later
+	OutcomeUnknown Outcome = C.WKIM_OUTCOME_UNKNOWN // it may have been done
+)
+
+// OutcomeOf classifies what a call returned. A call goes on when its context ends, so the outcome of
+// a context's error is unknown.
+func OutcomeOf(err error) Outcome {
+	var failed *Error
+	switch {
+	case err == nil:
+		return OutcomeDone
+	case errors.As(err, &failed):
+		return Outcome(C.wkim_err_outcome(C.int(failed.Code), C.int(failed.Reason)))
+	}
+	return OutcomeUnknown
+}
 
 // failure is the error of a call that was not even begun, or nil.
 func failure(e C.wkim_error) error {

@@ -27,6 +27,17 @@ enum wkim_action {
     WKIM_ACTION_SEARCH = 3
 };
 
+/* Names the user for whom a call acts.  Many calls take an empty login_uid or from_uid for the
+ * back-end, which may do everything.  So pass every uid that comes from a request through here:
+ *
+ *     wkim_profile_set(node, wkim_as_user(uid), &profile, WKIM_PROFILE_NAME, q, tag);
+ *     send.from_uid = wkim_as_user(uid);
+ *     send.enforce = 1;
+ *
+ * Returns uid, unless it is empty or no user can have it, like the system account's.  Then every
+ * call that gets the result returns WKIM_EINVAL.  Any thread; it works at every feature level. */
+WKIM_API wkim_slice wkim_as_user(wkim_slice uid);
+
 typedef struct wkim_access {
     size_t size;
     uint64_t first_seq; /* earlier messages are hidden from the user; at least 1 */

@@ -22,7 +22,7 @@ enum wkim_err {
     WKIM_EDENIED = -22,      /* refused; wkim_reply_reason says why */
     WKIM_ECONFLICT = -23,    /* compare-and-swap: the record has another version */
     WKIM_ENOTLEADER = -30,   /* this node does not lead the slot */
-    WKIM_EBUSY = -31,        /* a queue is full */
+    WKIM_EBUSY = -31,        /* a queue is full, or a check could not be made */
     WKIM_ETIMEOUT = -32,     /* the outcome is unknown */
     WKIM_ESTOPPED = -33,     /* not started, or stopping */
     WKIM_EUNKNOWN = -34,     /* it is not known whether it was done */
@@ -48,8 +48,20 @@ WKIM_API const wkim_error *wkim_last_error(void);
 /* Constant text / name of a code ("queue full, try again" / "EBUSY"); never NULL. */
 WKIM_API const char *wkim_strerror(int code);
 WKIM_API const char *wkim_err_name(int code);
-/* 1: the same call may succeed later; 0: it will not. */
+/* 1 for the codes of WKIM_OUTCOME_RETRY, and for WKIM_ETIMEOUT; else 0.  A 0 alone does not mean
+ * that the call was refused: wkim_err_outcome tells. */
 WKIM_API int wkim_err_retryable(int code);
+
+/* What became of a call.  docs/calls.md lists the codes of each outcome. */
+enum wkim_outcome {
+    WKIM_OUTCOME_DONE = 0,
+    WKIM_OUTCOME_REFUSED = 1, /* for good: a rule or an argument is against it, not an outage */
+    WKIM_OUTCOME_RETRY = 2,   /* it could not be done now: make the same call again later */
+    WKIM_OUTCOME_UNKNOWN = 3  /* it may have been done: check, or repeat a call that allows that */
+};
+/* The enum wkim_outcome of a reply's wkim_reply_code and wkim_reply_reason, or of the code that a
+ * call returned and the reason 0.  The reason tells a rate limit from a final WKIM_EDENIED. */
+WKIM_API int wkim_err_outcome(int code, int reason);
 
 #ifdef __cplusplus
 }

@@ -68,7 +68,8 @@ typedef struct wkim_sent {
 } wkim_sent;
 WKIM_API const wkim_sent *wkim_reply_sent(const wkim_reply *r);
 /* Stored and synced before it answers: wkim_sent, also when the send failed.  A refusal is code
- * WKIM_EDENIED with its reason. */
+ * WKIM_EDENIED with its reason, and WKIM_EBUSY means that a check could not be made.  The repeat of
+ * a stored message gets the first result, from feature level 6 also if it would be refused now. */
 WKIM_API int wkim_message_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag);
 
 #define WKIM_SYNC_LIMIT_DEFAULT 100

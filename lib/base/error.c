@@ -1,5 +1,6 @@
 #include "base/error.h"
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,7 +8,7 @@
 
 const char *wkim_strerror(int code)
 {
-#define ERR_TEXT(name, retry, text)                                                                \
+#define ERR_TEXT(name, outcome, text)                                                              \
     case WKIM_##name: return text;
     switch ((enum wkim_err)code) {
     case WKIM_OK: return "success"; WK_ERR_MAP(ERR_TEXT)
@@ -18,7 +19,7 @@ const char *wkim_strerror(int code)
 
 const char *wkim_err_name(int code)
 {
-#define ERR_NAME(name, retry, text)                                                                \
+#define ERR_NAME(name, outcome, text)                                                              \
     case WKIM_##name: return #name;
     switch ((enum wkim_err)code) {
     case WKIM_OK: return "OK"; WK_ERR_MAP(ERR_NAME)
@@ -27,15 +28,29 @@ const char *wkim_err_name(int code)
     return "UNNAMED";
 }
 
+int wk_err_of_verdict(int code, int reason)
+{
+    const bool unchecked = reason == WKIM_REASON_SYSTEM_ERROR || reason == WKIM_REASON_TOKEN_QUERY;
+
+    return code == WKIM_EDENIED && unchecked ? WKIM_EBUSY : code;
+}
+
+int wkim_err_outcome(int code, int reason)
+{
+    if (code == WKIM_EDENIED && reason == WKIM_REASON_RATE_LIMIT)
+        return WKIM_OUTCOME_RETRY;
+#define ERR_OUTCOME(name, outcome, text)                                                           \
+    case WKIM_##name: return WKIM_OUTCOME_##outcome;
+    switch ((enum wkim_err)wk_err_of_verdict(code, reason)) {
+    case WKIM_OK: break; WK_ERR_MAP(ERR_OUTCOME)
+    }
+#undef ERR_OUTCOME
+    return code < 0 ? WKIM_OUTCOME_UNKNOWN : WKIM_OUTCOME_DONE;
+}
+
 int wkim_err_retryable(int code)
 {
-#define ERR_RETRY(name, retry, text)                                                               \
-    case WKIM_##name: return retry;
-    switch ((enum wkim_err)code) {
-    case WKIM_OK: return 0; WK_ERR_MAP(ERR_RETRY)
-    }
-#undef ERR_RETRY
-    return 0;
+    return code == WKIM_ETIMEOUT || wkim_err_outcome(code, 0) == WKIM_OUTCOME_RETRY;
 }
 
 static _Thread_local wkim_error error_last;

@@ -3,30 +3,35 @@
 #define WK_BASE_ERROR_H
 #include <wkim/error.h>
 
-/* Texts of the codes: X(name, retryable, text).  The compiler sees when one is missing. */
+/* The codes: X(name, enum wkim_outcome, text).  The compiler sees when one is missing.  A stop or a
+ * failing store can end a call whose command is already in the log, so their outcome is unknown. */
 #define WK_ERR_MAP(X)                                                                              \
-    X(ENOMEM, 1, "out of memory")                                                                  \
-    X(EINVAL, 0, "invalid argument")                                                               \
-    X(EAGAIN, 1, "nothing ready, try again later")                                                 \
-    X(EPROTO, 0, "malformed data")                                                                 \
-    X(ETOOBIG, 0, "larger than the limit")                                                         \
-    X(EUNSUPPORTED, 0, "not supported")                                                            \
-    X(ENOTFOUND, 0, "not found")                                                                   \
-    X(EEXIST, 0, "already there")                                                                  \
-    X(EDENIED, 0, "refused")                                                                       \
-    X(ECONFLICT, 0, "the record does not have the expected version")                               \
-    X(ENOTLEADER, 1, "this node does not lead the slot")                                           \
-    X(EBUSY, 1, "queue full, try again")                                                           \
-    X(ETIMEOUT, 1, "timed out; the outcome is unknown")                                            \
-    X(ESTOPPED, 0, "the node is stopping")                                                         \
-    X(EUNKNOWN, 0, "it is not known whether it was done")                                          \
-    X(ENOLEADER, 1, "no node leads the slot at present")                                           \
-    X(EIO, 0, "input/output error")                                                                \
-    X(ECORRUPT, 0, "stored data is damaged")                                                       \
-    X(ENOSPC, 1, "no space left on the device")                                                    \
-    X(EVERSION, 0, "data of a newer version")                                                      \
-    X(ECRYPTO, 0, "cryptographic operation failed")                                                \
-    X(ECONFIG, 0, "configuration error")
+    X(ENOMEM, RETRY, "out of memory")                                                              \
+    X(EINVAL, REFUSED, "invalid argument")                                                         \
+    X(EAGAIN, RETRY, "nothing ready, try again later")                                             \
+    X(EPROTO, REFUSED, "malformed data")                                                           \
+    X(ETOOBIG, REFUSED, "larger than the limit")                                                   \
+    X(EUNSUPPORTED, REFUSED, "not supported")                                                      \
+    X(ENOTFOUND, REFUSED, "not found")                                                             \
+    X(EEXIST, REFUSED, "already there")                                                            \
+    X(EDENIED, REFUSED, "refused")                                                                 \
+    X(ECONFLICT, REFUSED, "the record does not have the expected version")                         \
+    X(ENOTLEADER, RETRY, "this node does not lead the slot")                                       \
+    X(EBUSY, RETRY, "queue full, try again")                                                       \
+    X(ETIMEOUT, UNKNOWN, "timed out; the outcome is unknown")                                      \
+    X(ESTOPPED, UNKNOWN, "the node is stopping")                                                   \
+    X(EUNKNOWN, UNKNOWN, "it is not known whether it was done")                                    \
+    X(ENOLEADER, RETRY, "no node leads the slot at present")                                       \
+    X(EIO, UNKNOWN, "input/output error")                                                          \
+    X(ECORRUPT, UNKNOWN, "stored data is damaged")                                                 \
+    X(ENOSPC, RETRY, "no space left on the device")                                                \
+    X(EVERSION, UNKNOWN, "data of a newer version")                                                \
+    X(ECRYPTO, REFUSED, "cryptographic operation failed")                                          \
+    X(ECONFIG, REFUSED, "configuration error")
+
+/* The code of a call that the rules ended with this code and reason.  Clients get reason 15 when a
+ * check could not be made; for a program that is WKIM_EBUSY, and no refusal. */
+int wk_err_of_verdict(int code, int reason);
 
 /* Write code and text into *err (may be NULL) and return code. */
 int wk_fail(struct wkim_error *err, int code, const char *fmt, ...)

@@ -1,4 +1,5 @@
 #include "node/eraser.h"
+#include "base/json.h"
 #include "im/erasure/erasure.h"
 #include "node/level.h"
 #include "node/reply.h"
@@ -15,33 +16,91 @@ struct wk_eraser {
     struct im_erasure state; /* its position is borrowed from `answer` */
 };
 
-static int eraser_put(wkim_node *n, wkim_slice uid, bool start, const struct im_erasure *state,
-                      wkim_queue *q, uint64_t tag)
+static struct wk_buf eraser_request(wkim_slice uid, bool start, const struct im_erasure *state)
 {
     struct wk_buf in = WK_BUF_INIT;
 
     wk_buf_str(&in, uid);
     wk_buf_u8(&in, start);
     im_erasure_encode(&in, state);
-    return wk_api_send(n, IM_ERASURE_PUT, IM_ERASURE_SLOT, &in, WK_REPLY_NONE, NULL,
-                       wk_slice(NULL, 0), q, tag);
+    return in;
 }
 
-int wkim_user_erase(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+static int eraser_save(wkim_node *n, wkim_slice uid, const struct im_erasure *state, wkim_queue *q)
 {
-    WK_REMOTE_WRITE(&uid);
+    struct wk_buf in = eraser_request(uid, false, state);
+
+    return wk_api_send(n, IM_ERASURE_PUT, IM_ERASURE_SLOT, &in, WK_REPLY_NONE, NULL,
+                       wk_slice(NULL, 0), q, 0);
+}
+
+/* The call's text is its audit entry, which gets the status that the route would have had.  It is
+ * written before the reply, and also if nobody takes one. */
+static void eraser_on_started(struct wk_call *c)
+{
+    static const int statuses[] = { [WKIM_OUTCOME_DONE] = 202,
+                                    [WKIM_OUTCOME_REFUSED] = 400,
+                                    [WKIM_OUTCOME_RETRY] = 503,
+                                    [WKIM_OUTCOME_UNKNOWN] = 504 };
+    const struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
+    json_t *entry = wk_json_load(wk_buf_slice(&a->text), 0, NULL);
+
+    (void)json_object_set_new(entry, "status",
+                              json_integer(statuses[wkim_err_outcome(c->code, c->reason)]));
+    const int error = wk_audit_append(a->node, WK_AUDIT_ACTIONS, entry);
+    if (error)
+        wk_log(&a->node->log, WK_LOG_ERROR, "node", "audit_not_written", "reason=\"%s\"",
+               strerror(error));
+    wk_api_done(c);
+}
+
+static void eraser_describe(struct wk_buf *entry, wkim_slice uid, const char *actor,
+                            const char *address)
+{
+    wk_buf_printf(entry, "{\"actor\":");
+    wk_json_quote(entry, wk_str(actor), WK_JSON_PLAIN);
+    wk_buf_printf(entry, ",\"address\":");
+    wk_json_quote(entry, wk_str(address), WK_JSON_PLAIN);
+    wk_buf_printf(entry, ",\"action\":\"wkim_user_erase\",\"details\":{\"uid\":");
+    wk_json_quote(entry, uid, WK_JSON_PLAIN);
+    wk_buf_printf(entry, "}}");
+}
+
+int wk_eraser_start(wkim_node *n, wkim_slice uid, const char *actor, const char *address,
+                    wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf entry = WK_BUF_INIT;
+    struct wk_api_call *a = NULL;
+
     if (wk_api_check_given("uid", uid.p, uid.n) != WKIM_OK)
         return WKIM_EINVAL;
     /* A uid with a separator could name the channel of two other users. */
     if (wkim_uid_check(uid) != WKIM_ID_FINE)
         return wk_refuse(WKIM_EINVAL, "uid is blank, too long, reserved, or has one of @ # &");
-    const int rc = wk_api_require_level(n, WK_LEVEL_2, "erasing a user");
+    int rc = wk_api_require_level(n, WK_LEVEL_2, "erasing a user");
     if (rc != WKIM_OK)
         return rc;
     if (n->world)
         return wk_node_refuse_simulated("erasure");
     const struct im_erasure state = { .started_ms = wk_clock_wall_ms(n->clock) };
-    return eraser_put(n, uid, true, &state, q, tag);
+    struct wk_buf in = eraser_request(uid, true, &state);
+    if (actor)
+        eraser_describe(&entry, uid, actor, address);
+    in.oom |= entry.oom;
+    rc = wk_api_prepare(&a, n, IM_ERASURE_PUT, IM_ERASURE_SLOT, &in, wk_buf_slice(&entry), q, tag);
+    wk_buf_fini(&entry);
+    if (!a)
+        return rc;
+    if (actor)
+        a->call.done = eraser_on_started;
+    wk_call_send(n->cluster, &a->call);
+    return WKIM_OK;
+}
+
+int wkim_user_erase(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_WRITE(&uid);
+    return wk_eraser_start(n, uid, "(library)", "", q, tag);
 }
 
 static void eraser_fill(struct wk_api_call *a, struct wkim_reply *r)
@@ -151,7 +210,7 @@ static int eraser_step(struct wk_eraser *e)
     if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node)))
         s->finished_ms = wk_clock_wall_ms(t->node->clock);
     if (busy || s->slots_done != slot)
-        wk_task_note(t, eraser_put(t->node, uid, false, s, t->queue, 0));
+        wk_task_note(t, eraser_save(t->node, uid, s, t->queue));
     return wk_task_wait(t, NULL);
 }
 

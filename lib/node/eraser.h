@@ -7,4 +7,9 @@ struct wk_eraser;
 
 struct wk_eraser *wk_eraser_new(wkim_node *n); /* NULL: no memory */
 void wk_eraser_free(struct wk_eraser *e);      /* before the node stops; NULL is allowed */
+
+/* wkim_user_erase, recorded in the audit log with this actor and address.  A NULL actor records
+ * nothing: the caller has its own entry. */
+int wk_eraser_start(wkim_node *n, wkim_slice uid, const char *actor, const char *address,
+                    wkim_queue *q, uint64_t tag);
 #endif

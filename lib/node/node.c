@@ -116,8 +116,9 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->online_cmd = node_copy_text(cfg, "channel.onlineCmdChannelId");
     n->shards = wk_calloc(n->n_shards, sizeof(*n->shards));
     n->per = wk_calloc(n->n_shards, sizeof(*n->per));
-    if (limits_rc != WKIM_OK || wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir ||
-        !n->manager_uid || !n->visitor_suffix || !n->online_cmd || !n->shards || !n->per ||
+    if (!wk_audit_init(&n->audit, cfg) || limits_rc != WKIM_OK ||
+        wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir || !n->manager_uid ||
+        !n->visitor_suffix || !n->online_cmd || !n->shards || !n->per ||
         wk_node_live_init(n, cfg) != WKIM_OK || wk_listen_new(n) != WKIM_OK) {
         wkim_node_free(n);
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
@@ -745,6 +746,7 @@ void wkim_node_free(wkim_node *n)
     wk_free(n->shards);
     wk_free(n->per);
     wk_limits_fini(&n->limits);
+    wk_audit_fini(&n->audit);
     pthread_mutex_destroy(&n->api_lock);
     pthread_mutex_destroy(&n->report_lock);
     pthread_mutex_destroy(&n->metrics_lock);

@@ -14,6 +14,7 @@
 #include "loop/loop.h"
 #include "im/im.h"
 #include "net/net.h"
+#include "node/audit.h"
 #include "node/relay.h"
 #include "node/remote.h"
 #include "node/scrub.h"
@@ -291,6 +292,7 @@ struct wkim_node {
     _Atomic uint64_t log_dropped;
     struct wk_backups *backup;     /* NULL before the start, and in a simulation */
     struct wk_eraser *eraser;      /* likewise */
+    struct wk_audit audit;
     struct wk_scrubs scrubs;       /* under api_lock */
     struct wk_store *store;
     struct wk_readers *readers, *background;
@@ -458,7 +460,10 @@ void wk_api_leave(struct wkim_node *n);
 uint32_t wk_api_slot(struct wkim_node *n, wkim_slice key);
 /* What follows checks arguments.  WKIM_OK, or the error with its text for wkim_last_error. */
 int wk_api_started(const struct wkim_node *n);
-int wk_api_check_given(const char *name, const void *p, size_t n); /* NULL only with n 0 */
+/* What wkim_as_user makes of a uid that no user has.  It is known by its address. */
+extern const wkim_slice wk_api_nobody;
+/* p is NULL only with n 0, and is not that of wk_api_nobody. */
+int wk_api_check_given(const char *name, const void *p, size_t n);
 int wk_api_check_bytes(const char *name, size_t bytes, size_t max);
 int wk_api_check_count(const char *name, size_t count, size_t max);
 int wk_api_check_node(uint64_t node_id); /* WKIM_ENOTFOUND: no node can have this id */

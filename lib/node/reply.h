@@ -44,7 +44,9 @@ struct wkim_reply {
     uint64_t tag;
     void (*give_back)(struct wkim_reply *r); /* instead of freeing it: notice.c */
     char text[128];
-    const char *refusal; /* wk_stages_refusal */
+    const char *refusal; /* wkim_reply_refusal */
+    const char *cause;   /* wk_stages_refusal */
+    bool unchecked;      /* wk_stages_unchecked */
     struct wk_buf bytes;
     enum wk_reply_layout layout;
     struct wk_reply_row *rows;

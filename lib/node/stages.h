@@ -44,5 +44,7 @@ int wk_stages_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag
 int wk_message_check_enforced(const wkim_send *s);
 /* Why a stage refused that send, as a static string; NULL if none did. */
 const char *wk_stages_refusal(const wkim_reply *sent);
+/* Whether that send has WKIM_EBUSY because a check could not be made: a client gets reason 15. */
+bool wk_stages_unchecked(const wkim_reply *sent);
 
 #endif

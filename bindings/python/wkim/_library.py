@@ -8,7 +8,7 @@ import os
 from typing import Any, Callable, NoReturn, Optional, Union
 
 from . import _abi
-from ._abi import Err, Slice
+from ._abi import Err, Outcome, Slice
 
 Path = Union[str, "os.PathLike[str]"]
 
@@ -48,7 +48,10 @@ QUICK = _load(ctypes.PyDLL)
 RANGES: dict[Any, range] = {
     ctypes.c_uint8: range(2**8), ctypes.c_uint16: range(2**16), ctypes.c_uint32: range(2**32),
     ctypes.c_uint64: range(2**64), ctypes.c_int32: range(-2**31, 2**31), ctypes.c_int64: range(-2**63, 2**63)}
-RETRYABLE = {Err.ENOMEM, Err.EAGAIN, Err.ENOTLEADER, Err.EBUSY, Err.ETIMEOUT, Err.ENOLEADER, Err.ENOSPC}
+# As wkim_err_outcome, which wkim.client cannot call.
+RETRY_CODES = {Err.ENOMEM, Err.EAGAIN, Err.ENOTLEADER, Err.EBUSY, Err.ENOLEADER, Err.ENOSPC}
+UNKNOWN_CODES = {Err.ETIMEOUT, Err.ESTOPPED, Err.EUNKNOWN, Err.EIO, Err.ECORRUPT, Err.EVERSION}
+RETRY_REASONS = {_abi.Reason.TOKEN_QUERY, _abi.Reason.SYSTEM_ERROR, _abi.Reason.RATE_LIMIT}
 
 
 class Error(Exception):
@@ -65,9 +68,18 @@ class Error(Exception):
         return "%s: %s" % (next((e.name for e in Err if e == self.code), "UNNAMED"), self.text)
 
     @property
+    def outcome(self) -> Outcome:
+        """Whether the call was refused for good, should be repeated, or may have been done."""
+        if self.code in RETRY_CODES or isinstance(self, Refused) and self.reason in RETRY_REASONS:
+            return Outcome.RETRY
+        if self.code in UNKNOWN_CODES or not isinstance(self.code, Err):
+            return Outcome.UNKNOWN
+        return Outcome.DONE if self.code == Err.OK else Outcome.REFUSED
+
+    @property
     def retryable(self) -> bool:
-        """The same call may succeed later."""
-        return self.code in RETRYABLE
+        """The same call may succeed later.  False alone does not mean that it was refused: `outcome` tells."""
+        return self.code == Err.ETIMEOUT or self.outcome == Outcome.RETRY
 
 
 def _custom_reason(number: int) -> _abi.Reason:

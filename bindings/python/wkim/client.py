@@ -39,7 +39,6 @@ REMEMBERED_IDS = 10000
 REQUEST_BYTES_MAX = 1 << 20  # the server closes the connection after a longer one
 FLAGS = {"noPersist": Flag.NO_PERSIST, "redDot": Flag.RED_DOT, "syncOnce": Flag.SYNC_ONCE}
 SETTINGS = {"receipt": 0x80, "signal": 0x20, "topic": 0x08, "stream": 0x02}
-TEMPORARY = {Reason.TOKEN_QUERY, Reason.SYSTEM_ERROR, Reason.RATE_LIMIT}
 
 
 class _Request(NamedTuple):
@@ -231,7 +230,7 @@ class Client:
                 await self._request("subscribe", True, {"channelId": room.channel_id, "channelType": ChannelType.LIVE})
                 return
             except Error as error:
-                again = error.reason in TEMPORARY if isinstance(error, Refused) else error.code == Err.ETIMEOUT and not tries
+                again = error.retryable if isinstance(error, Refused) else error.code == Err.ETIMEOUT and not tries
                 if not again or tried == tries:
                     raise
             await asyncio.sleep(pause)
@@ -288,7 +287,7 @@ class Client:
             try:
                 return await asyncio.wait_for(self._log_in(url), CONNECT_S)
             except (OSError, ValueError, WebSocketException, asyncio.TimeoutError, Refused) as error:
-                if isinstance(error, Refused) and error.reason not in TEMPORARY:
+                if isinstance(error, Refused) and not error.retryable:
                     raise
                 failures.append("%s: %s" % (url, str(error) or "timed out"))
         raise Error(Err.EAGAIN, "cannot log in over JSON-RPC: " + "; ".join(failures))

@@ -5,6 +5,7 @@
 #include "http/auth/auth.h"
 #include "http/render.h"
 #include "http/route.h"
+#include "node/eraser.h"
 #include "node/node.h"
 #include "node/ready.h"
 #include "remote/result.h"
@@ -171,6 +172,22 @@ static bool rpc_is_send(const struct wk_req *r)
     return wk_slice_eq(r->params[0], WK_LIT("wkim_message_send"));
 }
 
+static int rpc_invoke(struct wk_http_call *c, const struct wk_function *f,
+                      const struct wk_arguments *a)
+{
+    struct wk_req *r = c->req;
+    wkim_node *n = wk_req_node(r);
+    char address[WK_ADDR_TEXT];
+
+    if (rpc_is_send(r)) /* it is moderated like every send over HTTP */
+        return wk_stages_send(n, a->v[0].pointer, wk_req_queue(r), WKIM_TAG(c));
+    if (strcmp(f->name, "wkim_user_erase") != 0)
+        return f->invoke(n, a, wk_req_queue(r), WKIM_TAG(c));
+    wk_req_client(r, address);
+    return wk_eraser_start(n, a->v[0].slice, "(remote node)", address, wk_req_queue(r),
+                           WKIM_TAG(c));
+}
+
 static int rpc_start(struct wk_http_call *c, const struct wk_function *f, struct wk_cursor *body)
 {
     struct wk_req *r = c->req;
@@ -190,9 +207,8 @@ static int rpc_start(struct wk_http_call *c, const struct wk_function *f, struct
         return wk_refuse(WKIM_EUNKNOWN, "the response to this send was lost, and without "
                                         "message.idempotent it cannot be repeated");
     int rc = wk_wire_get(&reader, &f->arguments, in, &a);
-    if (rc == WKIM_OK) /* it is moderated like every send over HTTP */
-        rc = rpc_is_send(r) ? wk_stages_send(n, a.v[0].pointer, wk_req_queue(r), WKIM_TAG(c))
-                            : f->invoke(n, &a, wk_req_queue(r), WKIM_TAG(c));
+    if (rc == WKIM_OK)
+        rc = rpc_invoke(c, f, &a);
     return wk_req_try(c, rpc_on_reply, rc);
 }
 

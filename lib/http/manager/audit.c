@@ -3,10 +3,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/logger.h"
 #include "http/auth/auth.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/audit.h"
 
 #define VALUE_BYTES_MAX 4096
 #define QUERY_NAMES_MAX 32
@@ -132,9 +134,13 @@ void wk_audit_end(struct wk_req *r, int status)
     wk_jsonbuf_raw(&action, (const char *)r->head.method.p, r->head.method.n);
     wk_jsonbuf_char(&action, ' ');
     wk_jsonbuf_raw(&action, (const char *)r->head.path.p, r->head.path.n);
-    wk_audit_append(r->thread->http, login || !r->started ? WK_AUDIT_ATTEMPTS : WK_AUDIT_ACTIONS,
-                    json_pack("{s:o, s:s, s:o, s:o, s:i}", "actor", actor, "address",
-                              r->client ? r->client : "", "action", audit_text(action.p, action.n),
-                              "details", details, "status", status));
+    const int error = wk_audit_append(
+        wk_req_node(r), login || !r->started ? WK_AUDIT_ATTEMPTS : WK_AUDIT_ACTIONS,
+        json_pack("{s:o, s:s, s:o, s:o, s:i}", "actor", actor, "address",
+                  r->client ? r->client : "", "action", audit_text(action.p, action.n), "details",
+                  details, "status", status));
+    if (error)
+        wk_service_logf(r->thread->http->host.log, WKIM_LOG_ERROR, "audit_not_written",
+                        "reason=\"%s\"", strerror(error));
     wk_jsonbuf_fini(&action);
 }

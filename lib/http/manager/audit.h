@@ -13,10 +13,4 @@ void wk_audit_mark(struct wk_req *r);
 void wk_audit_begin(struct wk_req *r);
 void wk_audit_end(struct wk_req *r, int status);
 
-/* audit_file.c.  Anybody can cause attempts, so they have files of their own and cannot push
- * actions out of the log. */
-enum wk_audit_file { WK_AUDIT_ACTIONS, WK_AUDIT_ATTEMPTS, WK_AUDIT_FILES };
-/* Adds id, time and node to the entry and writes it.  Any HTTP thread. */
-void wk_audit_append(struct wk_http *h, enum wk_audit_file file, json_t *entry_take);
-
 #endif

@@ -1,78 +1,18 @@
-/* Audit entries as JSON lines in <rootDir>/audit, and the routes that read them.  An id is the time
- * in microseconds followed by the node id, so one cursor orders the entries of all nodes. */
+/* The routes that read the audit log, which node/audit.c writes. */
 #include "http/manager/audit.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/folder.h"
-#include "base/logger.h"
 #include "http/manager/operator.h"
 #include "http/manager/relay.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/node.h"
 
-#define FILE_BYTES_MAX (32 << 20)
-#define NODE_BITS 10
 #define LINE_START "{\"id\":\""
-
-/* The current file and the previous one. */
-static const char *const names[WK_AUDIT_FILES][2] = { { "actions.jsonl", "actions.1.jsonl" },
-                                                      { "attempts.jsonl", "attempts.1.jsonl" } };
-
-/* Returns 0 or an errno. */
-static int audit_write(const char *dir, enum wk_audit_file file, const struct wk_jsonbuf *line)
-{
-    char path[PATH_MAX], previous[PATH_MAX], last = '\n';
-    struct stat st;
-
-    (void)snprintf(path, sizeof(path), "%s/%s", dir, names[file][0]);
-    (void)snprintf(previous, sizeof(previous), "%s/%s", dir, names[file][1]);
-    (void)mkdir(dir, 0700);
-    if (stat(path, &st) == 0 && st.st_size >= FILE_BYTES_MAX)
-        (void)rename(path, previous);
-    const int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return errno;
-    /* A full disk or a power cut may have left half a line. */
-    const bool torn = pread(fd, &last, 1, lseek(fd, 0, SEEK_END) - 1) == 1 && last != '\n';
-    errno = ENOSPC; /* a short write sets none */
-    const bool written =
-        (!torn || write(fd, "\n", 1) == 1) && write(fd, line->p, line->n) == (ssize_t)line->n;
-    const int error = written ? 0 : errno;
-    (void)close(fd);
-    return error;
-}
-
-void wk_audit_append(struct wk_http *h, enum wk_audit_file file, json_t *entry_take)
-{
-    struct wk_operator *o = h->ops;
-    struct wk_jsonbuf line = { 0 };
-    struct timeval now;
-
-    (void)gettimeofday(&now, NULL);
-    const uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_usec;
-    pthread_mutex_lock(&o->audit_lock);
-    o->audit_us = now_us > o->audit_us ? now_us : o->audit_us + 1;
-    json_t *entry =
-        json_pack("{s:o, s:I, s:I}", "id", wk_doc_id(o->audit_us << NODE_BITS | o->node_id),
-                  "time_ms", (json_int_t)(now_us / 1000), "node_id", (json_int_t)o->node_id);
-    line.failed = json_object_update_new(entry, entry_take) != 0;
-    wk_doc_write(&line, entry);
-    wk_jsonbuf_char(&line, '\n');
-    const int error = line.failed ? ENOMEM : audit_write(o->audit_dir, file, &line);
-    pthread_mutex_unlock(&o->audit_lock);
-    if (error)
-        wk_service_logf(h->host.log, WKIM_LOG_ERROR, "audit_not_written", "reason=\"%s\"",
-                        strerror(error));
-    json_decref(entry);
-    wk_jsonbuf_fini(&line);
-}
 
 static uint64_t audit_id(const json_t *entry)
 {
@@ -144,9 +84,10 @@ static json_t *audit_read(void *arg, int *status)
     if (!error)
         s->page.search = wk_slice(escaped.p + 2, escaped.n - 4);
     for (int i = 0; !error && i < 2 * WK_AUDIT_FILES; i++) {
+        const char *name = wk_audit_file_name((enum wk_audit_file)(i / 2), i % 2);
         struct wk_buf text = WK_BUF_INIT;
 
-        if (!wk_folder_get(s->dir, names[i / 2][i % 2], &text) && errno != ENOENT)
+        if (!wk_folder_get(s->dir, name, &text) && errno != ENOENT)
             error = errno;
         wk_buf_u8(&text, 0);
         if (text.oom)
@@ -171,7 +112,7 @@ void wk_operator_audit_node(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    s->dir = wk_operator_of(r)->audit_dir;
+    s->dir = wk_req_node(r)->audit.dir;
     if (wk_respond_page(r, &s->page))
         wk_respond_later(r, WK_WORK_FILES, audit_read, s);
 }

@@ -3,6 +3,7 @@
 
 #include "http/manager/respond.h"
 #include "http/route.h"
+#include "node/eraser.h"
 #include "node/scrub.h"
 
 #include <wkim/file.h>
@@ -75,7 +76,8 @@ void wk_operator_erase(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
     else if (wk_decode_object(r, &wk_body_erase, b) == WKIM_OK)
         erase_call(r, erase_on_started,
-                   wkim_user_erase(wk_req_node(r), b->uid, wk_req_queue(r), WKIM_TAG(&r->call)));
+                   wk_eraser_start(wk_req_node(r), b->uid, NULL, NULL, wk_req_queue(r),
+                                   WKIM_TAG(&r->call)));
 }
 
 static void erase_show_scrub(struct wk_req *r, int status)

@@ -25,23 +25,18 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
 
     if (!o)
         return WKIM_ENOMEM;
-    pthread_mutex_init(&o->audit_lock, NULL);
     pthread_mutex_init(&o->settings_lock, NULL);
     (void)wkim_node_stats_get(h->node, &stats);
     o->node_id = stats.node_id;
     for (int side = 0; side < WK_HTTP_SIDES; side++)
         o->listeners[side] =
             (struct wk_http_listener){ .thread = h->threads, .side = (enum wk_http_side)side };
-    char *root = wk_folder_absolute(wkim_config_get(cfg, "rootDir"));
-    o->audit_dir = root ? wk_format("%s/audit", root) : NULL;
-    wk_free(root);
     o->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     o->prometheus_url = wk_strdup(wkim_config_get(cfg, "trace.prometheusApiUrl"));
     o->settings = json_object();
     o->monitor = wk_monitor_new(h, cfg, wk_monitor_gather);
     o->copies = wk_copies_new(h, (uint16_t)o->node_id);
-    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->monitor ||
-        !o->copies)
+    if (!o->data_dir || !o->prometheus_url || !o->settings || !o->monitor || !o->copies)
         return WKIM_ENOMEM;
     h->middleware = &middleware;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, wk_relayed_arrive, h);
@@ -61,9 +56,7 @@ void wk_operator_free(struct wk_http *h)
     wk_monitor_free(o->monitor);
     wkim_queue_free(o->backup.queue);
     json_decref(o->settings);
-    pthread_mutex_destroy(&o->audit_lock);
     pthread_mutex_destroy(&o->settings_lock);
-    wk_free(o->audit_dir);
     wk_free(o->data_dir);
     wk_free(o->prometheus_url);
     wk_free(o);

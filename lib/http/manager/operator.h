@@ -8,12 +8,10 @@
 
 struct wk_operator {
     uint64_t node_id;
-    char *audit_dir, *data_dir, *prometheus_url;      /* owned, constant */
+    char *data_dir, *prometheus_url;                  /* owned, constant */
     struct wk_http_listener listeners[WK_HTTP_SIDES]; /* of relayed requests */
     struct wk_monitor *monitor;
     struct wk_copies *copies;
-    pthread_mutex_t audit_lock; /* of audit_us and of writing the files */
-    uint64_t audit_us;          /* time of the newest entry */
     pthread_mutex_t settings_lock;
     json_t *settings; /* key -> {value, source} */
     struct wk_operator_backup {

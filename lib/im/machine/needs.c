@@ -191,6 +191,11 @@ static void need_send(struct need *n)
     im_send_prefetch(n->is, n->in);
 }
 
+static void need_repeat(struct need *n)
+{
+    im_send_find_prefetch(n->is, n->in);
+}
+
 static void need_known(struct need *n)
 {
     im_send_if_known_prefetch(n->is, n->in);

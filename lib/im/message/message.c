@@ -17,6 +17,7 @@
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
+#include "im/repeat.h"
 #include "im/skipped.h"
 #include "store/txn.h"
 
@@ -397,6 +398,46 @@ static int message_compare_early(void *known, uint64_t seq)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
 }
 
+/* Looks before the log for the stored message that k->r repeats.  Sets k->duplicate. */
+static int message_find_repeated(struct known *k, struct im_channel *ch)
+{
+    const struct wk_record *r = k->r;
+
+    k->ch = ch;
+    if (!im_repeat_is_possible(k->is->im, r))
+        return WKIM_OK;
+    const int rc = im_msgno_find(k->is, ch, r->client_msg_no, message_compare_early, k);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+/* A class that has used up its read budget finds nothing, and keeps its refusal. */
+enum wk_call_result im_send_find_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_send_head h;
+    struct wk_record r;
+    wkim_channel_id channel;
+    struct im_channel *ch;
+    struct known k = { .is = is, .r = &r };
+
+    c->code = im_send_read(&h, &r, &channel, wk_blob_slice(c->in));
+    if (c->code != WKIM_OK)
+        return WK_CALL_DONE;
+    const struct wk_quota *quota = im_quota_of_send(is->im, &h, &r);
+    if (quota->read_share && !im_budget_may_read(is, quota))
+        return WK_CALL_DONE;
+    const uint64_t read_before = is->read_bytes, began_us = wk_clock_now_us(is->im->opt.clock);
+    c->code = im_channel_get(is, r.channel_type, r.channel_id, &ch);
+    if (c->code == WKIM_OK)
+        c->code = message_find_repeated(&k, ch);
+    if (quota->read_share)
+        im_budget_has_read(is, quota, is->read_bytes - read_before + k.compared,
+                           wk_clock_now_us(is->im->opt.clock) - began_us);
+    c->number[0] = k.duplicate ? (uint64_t)k.message_id : 0;
+    c->number[1] = k.duplicate ? k.seq : 0;
+    im_channel_trim(is);
+    return WK_CALL_DONE;
+}
+
 /* Charges a permitted SEND to a live channel.  The repeat of a stored message is free. */
 static enum im_refusal message_pay_live(struct im_slot *is, struct im_channel *ch,
                                         const struct wk_record *r, bool api)
@@ -408,12 +449,10 @@ static enum im_refusal message_pay_live(struct im_slot *is, struct im_channel *c
     const struct wk_rate_limit slow = { !staff && ch->row.slow_mode_s,
                                         ch->row.slow_mode_s * UINT64_C(1000000) };
     const struct wk_channel_key key = im_channel_key(ch);
-    struct known known = { .is = is, .ch = ch, .r = r };
+    struct known known = { .is = is, .r = r };
     struct wk_key k;
 
-    if (is->im->opt.idempotent && r->client_msg_no.n && !(r->flags & WKIM_FLAG_NO_PERSIST) &&
-        wk_slice_eq(r->channel_id, key.id) &&
-        im_msgno_find(is, ch, r->client_msg_no, message_compare_early, &known) >= 0 &&
+    if (wk_slice_eq(r->channel_id, key.id) && message_find_repeated(&known, ch) == WKIM_OK &&
         known.duplicate)
         return IM_PERMITTED;
     if (!staff && im_live_is_too_long(is, key.id, im_copy_bytes(r)))

@@ -6,6 +6,7 @@
 /* message.c */
 int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_send_applied(struct im_slot *is, const struct im_command *cmd);
+enum wk_call_result im_send_find_handle(struct im_slot *is, struct wk_call *c);
 /* The message as it is, behind the last one of the channel, with all that is kept for it. */
 int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
                    const struct wk_record *r, wkim_slice bytes);
@@ -32,9 +33,10 @@ void im_source_forget(struct im_slot *is, wkim_slice in); /* in: begins with a c
 void im_source_open(struct im_slot *is, uint64_t seed);
 void im_source_close(struct im_slot *is);
 void im_source_free(struct im *im);
-/* prefetch.c: for the two handlers and for apply (cluster/prefetch.h) */
+/* prefetch.c: for the handlers and for apply (cluster/prefetch.h) */
 void im_send_prefetch(struct im_slot *is, wkim_slice in);
 void im_send_peer_prefetch(struct im_slot *is, wkim_slice in);
+void im_send_find_prefetch(struct im_slot *is, wkim_slice in);
 void im_send_apply_prefetch(struct im_slot *is, wkim_slice in);
 uint32_t im_receiver_parts(const struct im *im, uint8_t type); /* for im_channel_want */
 /* privacy.c */

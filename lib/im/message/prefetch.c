@@ -97,6 +97,15 @@ void im_send_peer_prefetch(struct im_slot *is, wkim_slice in)
         (void)im_permit_peer(is, &s.id, from, NULL);
 }
 
+void im_send_find_prefetch(struct im_slot *is, wkim_slice in)
+{
+    struct send s;
+
+    if (im_send_read(&s.head, &s.record, &s.id, in) == WKIM_OK &&
+        prefetch_is_allowed(is, im_quota_of_send(is->im, &s.head, &s.record)))
+        (void)prefetch_channels(is, &s, 0);
+}
+
 void im_send_apply_prefetch(struct im_slot *is, wkim_slice in)
 {
     struct send s;

@@ -59,8 +59,15 @@ uint32_t wk_api_slot(struct wkim_node *n, wkim_slice key)
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
+/* A blank, so that a copy of it is no uid either.  A literal could share its address. */
+static const uint8_t nobody[] = { ' ' };
+const wkim_slice wk_api_nobody = { nobody, sizeof(nobody) };
+
 int wk_api_check_given(const char *name, const void *p, size_t n)
 {
+    if (p == nobody)
+        return wk_refuse(WKIM_EINVAL, "%s: wkim_as_user got an empty uid, or one that no user has",
+                         name);
     return p || !n ? WKIM_OK : wk_refuse(WKIM_EINVAL, "%s is NULL, but its length is %zu", name, n);
 }
 

@@ -116,7 +116,7 @@ USES_im/group        := base shard proto store cluster im im/channel im/deliver 
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records im/update
 USES_im/erasure      := base shard proto store cluster im im/channel im/conversation im/event im/user im/message im/history im/update
-USES_im/people       := base crypto shard proto store cluster im im/channel im/conversation im/user im/message im/update
+USES_im/people       := base crypto shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/update
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search
 USES_hook    := base quota shard proto store

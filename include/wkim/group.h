@@ -34,8 +34,10 @@ enum wkim_group_action {
     WKIM_GROUP_DISBAND = 8,
     /* From feature level 5: */
     WKIM_GROUP_UNBAN = 9,    /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
-    WKIM_GROUP_STAY_OUT = 10 /* as LEAVE.  With ban, no user can add login_uid again, until it is
-                              * repeated without */
+    WKIM_GROUP_STAY_OUT = 10, /* as LEAVE.  With ban, no user can add login_uid again, until it is
+                               * repeated without */
+    /* From feature level 6: */
+    WKIM_GROUP_CLEAR = 11 /* through_seq.  Deletes a room's history for everybody */
 };
 
 typedef struct wkim_group_request {
@@ -54,10 +56,13 @@ typedef struct wkim_group_request {
     int32_t who_sends;    /* likewise */
     uint32_t max_members; /* the back-end only */
     int32_t ban;          /* not 0: also puts them on the deny list */
-    /* 0 means 2.  With 9, ROLE and MUTE act on any user of an open room (room.h), which has no
-     * owner.  That also works with a data source. */
+    /* 0 means 2.  9 names an open room (room.h), which has no owner and counts every user as a
+     * member.  It takes ROLE and MUTE, and from feature level 6 also REMOVE with ban, UNBAN, CLEAR
+     * and SETTINGS with who_sends and slow_mode.  All but the bans work with a data source. */
     uint8_t channel_type;
     uint8_t reserved[7];
+    uint64_t through_seq; /* the last message to delete, at least 1 */
+    int64_t slow_mode;    /* SETTINGS of a room: seconds, up to 3600.  -1 ends it, 0 keeps it */
 } wkim_group_request;
 
 typedef struct wkim_group_result {
@@ -93,6 +98,12 @@ WKIM_API int wkim_group_change(wkim_node *n, const wkim_group_request *request, 
  * wkim_channel_list_get lists all members. */
 WKIM_API int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                             wkim_queue *q, uint64_t tag);
+/* For admins of a group (channel_type 2) or an open room (9), from feature level 6.  Answers
+ * wkim_page and a wkim_group_member for each muted user, in the order of their uids.  cursor is
+ * empty or that of the previous page.  limit is at most WKIM_GROUP_UIDS_MAX, which 0 stands for. */
+WKIM_API int wkim_group_mutes(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                              uint8_t channel_type, wkim_slice cursor, uint32_t limit,
+                              wkim_queue *q, uint64_t tag);
 
 /* Owned by the reply; NULL if it has no such part. */
 WKIM_API const wkim_group_result *wkim_reply_group_result(const wkim_reply *r);

@@ -1,5 +1,5 @@
 /* Live rooms: channels of type 9 that anybody may watch; docs/rooms.md has the rules.  Call rules:
- * node.h.  All of this needs feature level 5.  wkim_group_change names admins and mutes users. */
+ * node.h.  All of this needs feature level 5.  Rooms are moderated with wkim/group.h. */
 #ifndef WKIM_ROOM_H
 #define WKIM_ROOM_H
 
@@ -16,6 +16,17 @@ typedef struct wkim_room {
     int32_t open;
 } wkim_room;
 
+/* What a viewer's page shows.  The event room_updated reports changes of the first five members. */
+typedef struct wkim_room_state {
+    size_t size;
+    wkim_slice name, avatar, extra; /* the room's profile; extra is its notice */
+    uint32_t slow_mode;
+    int32_t who_sends;          /* enum wkim_group_who */
+    int64_t mute_until;         /* of login_uid, as the next two; 0: not muted now */
+    uint32_t slow_mode_left_ms; /* until the slow mode admits the next message */
+    int32_t role;               /* enum wkim_role; 0 without a login_uid */
+} wkim_room_state;
+
 /* Creates the channel if necessary, and keeps its flags.  open is 0 or 1, slow_mode 0 to 3600; -1
  * keeps the value. */
 WKIM_API int wkim_room_set(wkim_node *n, wkim_slice channel_id, int open, int slow_mode,
@@ -23,6 +34,10 @@ WKIM_API int wkim_room_set(wkim_node *n, wkim_slice channel_id, int open, int sl
 /* Answers wkim_room or WKIM_ENOTFOUND.  With a login_uid, it is an enforced read (access.h). */
 WKIM_API int wkim_room_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
                            uint64_t tag);
+/* Answers wkim_room_state, from feature level 6.  WKIM_EDENIED: login_uid may not read the room,
+ * or there is none.  WKIM_EINVAL: it is closed. */
+WKIM_API int wkim_room_state_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                                 wkim_queue *q, uint64_t tag);
 /* Makes the current connections of a device join, or with on 0 leave.  An empty device_id means all
  * devices with the flag.  Answers a wkim_room in which only `viewers` is set, to the number of
  * these connections.  A join can fail with WKIM_EDENIED and the reason of a SUBACK, or with
@@ -32,6 +47,7 @@ WKIM_API int wkim_room_watch(wkim_node *n, wkim_slice uid, uint8_t device_flag,
                              uint64_t tag);
 /* Owned by the reply; NULL if it has no such part. */
 WKIM_API const wkim_room *wkim_reply_room(const wkim_reply *r);
+WKIM_API const wkim_room_state *wkim_reply_room_state(const wkim_reply *r);
 
 #ifdef __cplusplus
 }

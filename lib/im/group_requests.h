@@ -2,32 +2,50 @@
 #ifndef WK_IM_GROUP_REQUESTS_H
 #define WK_IM_GROUP_REQUESTS_H
 #include <wkim/group.h>
-#include "im/request.h"
+#include "im/flag_requests.h"
 
 /* clang-format off */
 /* actor: empty for the back-end.  uids and admitted are (str uid)*; ROLE, MUTE and LEAVE have one
  * uid.  request and content are digests of a CREATE, and profile is the im_profile_change with its
  * name.  The leader sets the fields from now_ms to admitted, and from level 5 the im_group_rules of
- * any other action. */
+ * any other action.  slow_mode is one more than the new value, and 0 keeps the old one.  A CLEAR
+ * enters the log as IM_TRIM. */
 #define IM_GROUP_CHANGE_FIELDS(X) \
-    X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role) X(u64, mute_until) \
+    X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role) \
+    X(u64, mute_until, slow_mode, through_seq) \
     X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) \
     X(str, request) X(u64, content) \
     X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile, rules)
 IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_DIGEST_BYTES 16
 #define IM_GROUP_MEMBERS_DEFAULT 1000 /* the limit of a group that a user has made */
-/* current: always set, so it is false for a command of level 4.  accounts: see channel/roles.h. */
-#define IM_GROUP_RULES_FIELDS(X) X(flag, current) X(flag, admins_mute) X(str, accounts)
+/* current: always set, so it is false for a command of level 4.  accounts: see channel/roles.h.
+ * buckets: from level 6, a room's mute is stored as channel/mutes.h describes. */
+#define IM_GROUP_RULES_FIELDS(X) \
+    X(flag, current) X(flag, admins_mute) X(str, accounts) X(tagged, buckets)
 IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 
 /* mute_until: what IM_GROUP_FORGET leaves of an entry in a live channel. */
 #define IM_GROUP_USER_FIELDS(X) X(key, key) X(str, uid) X(tagged, mute_until)
 IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
 
-/* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members. */
+/* uid: who asks, or empty for the back-end.  IM_GROUP_MUTES reads after and limit, and
+ * IM_LIVE_SENDERS reads uids, which is (str uid)*. */
+#define IM_GROUP_QUERY_FIELDS(X) X(key, key) X(str, uid) X(str, after) X(u32, limit) X(bytes, uids)
+IM_REQUEST(im_group_query, IM_GROUP_QUERY_FIELDS)
+#define IM_ROOM_STATE_FIELDS(X) \
+    X(u32, slow_mode) X(flag, admins_send) X(u8, role) X(varint, mute_until) \
+    X(str, name) X(str, avatar) X(str, extra)
+IM_REQUEST(im_room_state, IM_ROOM_STATE_FIELDS)
+
+/* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members.
+ * part: 0, or for a room from level 6 IM_ROLES_SPLIT or the number of a bucket (channel/mutes.h). */
+#define IM_ROLES_SPLIT 1
+#define IM_ROLES_FIRST_BUCKET 2
+#define IM_ROLES_BUCKETS 256
 #define IM_ROLES_FIELDS(X) \
-    X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries)
+    X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries) \
+    X(tagged, part)
 IM_REQUEST(im_roles, IM_ROLES_FIELDS)
 /* An entry, for each user with a higher role or a mute, or who stays out.  absent: 0 for a member,
  * else 1, or from level 5 IM_STAYS_OUT: users cannot add them. */

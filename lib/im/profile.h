@@ -22,8 +22,9 @@ enum im_profile_how {
     IM_PROFILE_REPLACE, /* the whole row; an empty one is deleted */
     IM_PROFILE_CONFIRM  /* level 5: as FILL, but stores token_ms even if the texts stay */
 };
+/* by_room_admin: set from level 6.  Without it, apply refuses a room's admin, as 0.5.0 does. */
 #define IM_PROFILE_CHANGE_FIELDS(X)                                                                \
-    X(key, key) X(str, actor) X(u8, how) X(u8, fields) X(profile, to)
+    X(key, key) X(str, actor) X(u8, how) X(u8, fields) X(profile, to) X(tagged, by_room_admin)
 IM_REQUEST(im_profile_change, IM_PROFILE_CHANGE_FIELDS)
 
 /* With a reader, the keys of channels precede those of users. */

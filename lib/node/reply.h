@@ -26,7 +26,9 @@ enum wk_reply_answer {
     WK_ANSWER_CHANNEL_INFO,
     WK_ANSWER_GROUP,
     WK_ANSWER_GROUP_RESULT,
+    WK_ANSWER_GROUP_MUTES,
     WK_ANSWER_ROOM,
+    WK_ANSWER_ROOM_STATE,
     WK_ANSWER_COVERAGE,
     WK_ANSWER_PRESENCE,
     WK_ANSWER_CONNECTIONS,
@@ -79,6 +81,7 @@ struct wkim_reply {
         wkim_group group;
         wkim_group_result group_result;
         wkim_room room;
+        wkim_room_state room_state;
         wkim_coverage coverage;
         wkim_presence presence;
         wkim_connections connections;

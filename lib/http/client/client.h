@@ -14,6 +14,11 @@ struct wk_client_api {
     wkim_config *config; /* owned */
     struct wk_rates rates;
     struct wk_rate_limit rate;
+    struct {
+        wkim_slice suffix; /* borrows from config; empty: there are no visitors */
+        struct wk_rates each, all;
+        struct wk_rate_limit rate; /* of all together */
+    } visitors;
     bool notify_cmd, self_service, streams;
 };
 
@@ -31,6 +36,9 @@ bool wk_members_want_profiles(struct wk_req *r);
 bool wk_client_cors(struct wk_req *r);
 /* restrict.c: rewrites the body of an authenticated request, and runs the handler. */
 void wk_client_restrict(struct wk_req *r);
+/* visitor.c: takes the place of the token check for a uid that needs no token. */
+bool wk_client_is_visitor(const struct wk_req *r, wkim_slice uid);
+void wk_client_visit(struct wk_req *r);
 /* For a request that needs clientApi.selfService on the client port.  False: it is answered. */
 bool wk_client_self_service(struct wk_req *r);
 /* Whether the server supplies this field of a body, so that clients leave it out. */

@@ -3,15 +3,21 @@
 #define WK_IM_CHANNEL_ROLES_H
 #include "im/group_requests.h"
 #include "im/internal.h"
+#include "store/key.h"
 
 #define IM_ROLES_BYTES_MAX (256u << 10) /* of the entries */
+#define IM_ROLES_BUCKET_BYTES_MAX (16u << 10)
 
 /* Any thread.  Results borrow from the row; an empty row gives the defaults. */
 struct im_roles im_roles_from(wkim_slice row);
 bool im_roles_valid(uint8_t channel_type, wkim_slice row);
-/* Appends the stored row, if there is one. */
+/* The key of the row with this `part`.  That of the main row is a prefix of all the others. */
+wkim_slice im_roles_key(struct wk_key *k, const struct wk_channel_key *key, uint64_t part);
+uint64_t im_roles_bucket_of(wkim_slice uid); /* the `part` for this user's mute in a room */
+/* Appends the stored main row, if there is one. */
 int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
                   struct wk_buf *row);
+/* The mute in a room may be elsewhere: see im_standing_get in mutes.h. */
 struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid);
 wkim_slice im_roles_owner(struct im_roles roles); /* empty: none */
 /* Appends who_adds, who_sends and max_members to an open JSON object that has members. */

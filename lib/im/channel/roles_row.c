@@ -10,6 +10,18 @@ struct im_roles im_roles_from(wkim_slice row)
                                                             : (struct im_roles){ .owned = false };
 }
 
+wkim_slice im_roles_key(struct wk_key *k, const struct wk_channel_key *key, uint64_t part)
+{
+    const uint8_t bucket = (uint8_t)(part - IM_ROLES_FIRST_BUCKET);
+
+    return im_key_with_name(k, key, wk_slice(&bucket, part >= IM_ROLES_FIRST_BUCKET));
+}
+
+uint64_t im_roles_bucket_of(wkim_slice uid)
+{
+    return IM_ROLES_FIRST_BUCKET + wk_hash64(uid.p, uid.n, 0) % IM_ROLES_BUCKETS;
+}
+
 bool im_roles_valid(uint8_t channel_type, wkim_slice row)
 {
     wkim_slice previous = WK_LIT("");
@@ -24,11 +36,15 @@ bool im_roles_valid(uint8_t channel_type, wkim_slice row)
         if (s.role < WKIM_ROLE_MEMBER || s.role > WKIM_ROLE_OWNER ||
             wk_slice_cmp(previous, s.uid) >= 0)
             return false;
+        if (roles.part >= IM_ROLES_FIRST_BUCKET &&
+            (s.role != WKIM_ROLE_MEMBER || im_roles_bucket_of(s.uid) != roles.part))
+            return false;
         owners += s.role == WKIM_ROLE_OWNER;
     }
     return !c.bad && owners <= roles.owned &&
-           (channel_type == WKIM_CHANNEL_LIVE ? !roles.owned && !roles.admins_send
-                                              : channel_type == WKIM_CHANNEL_GROUP);
+           (channel_type == WKIM_CHANNEL_LIVE
+                ? !roles.owned && roles.part < IM_ROLES_FIRST_BUCKET + IM_ROLES_BUCKETS
+                : channel_type == WKIM_CHANNEL_GROUP && !roles.part);
 }
 
 int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,

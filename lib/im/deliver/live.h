@@ -31,6 +31,9 @@ void im_live_charge(struct im_slot *is, wkim_slice channel_id, enum im_live_traf
 /* Charges an event of this size.  False: the budget is used up, and it counts as skipped. */
 bool im_live_admit_event(struct im_slot *is, wkim_slice channel_id, size_t bytes);
 void im_live_send(struct im_slot *is, const struct im_channel *ch, const struct im_parcel *p);
+/* After a change of a room's settings or profile: makes the nodes with viewers renew at once, which
+ * tells them the new state.  Other channels are ignored. */
+void im_live_announce(struct im_slot *is, const struct wk_channel_key *key);
 enum wk_call_result im_live_copy_handle(struct im *im, struct wk_call *c);
 void im_live_unlead(struct im_slot *is);
 #endif

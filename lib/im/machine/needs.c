@@ -48,9 +48,13 @@ static void need_channel(struct need *n)
     (void)im_channel_want(n->is, &n->key, 0);
 }
 
-static void need_rules(struct need *n)
+static void need_room(struct need *n)
 {
+    struct wk_buf row = WK_BUF_INIT;
+
     (void)im_channel_want(n->is, &n->key, IM_PART_RULES);
+    (void)im_profile_get(n->store, n->slot, &n->key, &row, &(struct im_profile){ 0 });
+    wk_buf_fini(&row);
 }
 
 static void need_receivers(struct need *n)

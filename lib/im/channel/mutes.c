@@ -1,0 +1,113 @@
+#include "im/channel/mutes.h"
+#include "store/uncommitted.h"
+
+int im_standing_get(struct wk_slot *slot, const struct wk_channel_key *key, struct im_roles roles,
+                    wkim_slice uid, struct im_standing *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+
+    *out = im_roles_find(roles, uid);
+    if (out->mute_until || roles.part != IM_ROLES_SPLIT)
+        return WKIM_OK;
+    const int rc = wk_row_get(wk_slot_store(slot), wk_slot_id(slot), IM_TABLE_GROUP,
+                              im_roles_key(&k, key, im_roles_bucket_of(uid)), &row);
+    if (rc == WKIM_OK)
+        out->mute_until = im_roles_find(im_roles_from(wk_buf_slice(&row)), uid).mute_until;
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+/* An empty bucket has no row. */
+static int mutes_save(const struct im_roles_edit *e, struct im_roles bucket)
+{
+    const struct wk_channel_key channel = im_channel_key(e->ch);
+    struct im_roles roles = im_roles_of(e->ch);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    const wkim_slice key = im_roles_key(&k, &channel, bucket.part);
+
+    im_roles_encode(&row, &bucket);
+    if (bucket.entries.n)
+        wk_row_put(e->txn, wk_slot_id(e->is->slot), IM_TABLE_GROUP, key, wk_buf_slice(&row));
+    else
+        wk_row_delete(e->txn, wk_slot_id(e->is->slot), IM_TABLE_GROUP, key);
+    const int rc = row.oom ? WKIM_ENOMEM : WKIM_OK;
+    wk_buf_fini(&row);
+    if (rc != WKIM_OK || roles.part == IM_ROLES_SPLIT)
+        return rc;
+    roles.part = IM_ROLES_SPLIT;
+    return im_roles_store(e, roles, (struct im_standing){ .role = 0 });
+}
+
+/* Appends the entries whose mute goes on, in their order, with `change` in its place. */
+static void mutes_merge(struct wk_buf *out, wkim_slice entries, struct im_standing change,
+                        uint64_t now_ms)
+{
+    bool placed = !im_is_muted(change, now_ms);
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(entries); im_standing_next(&s, &c);) {
+        const int order = wk_slice_cmp(change.uid, s.uid);
+
+        if (!placed && order <= 0) {
+            im_standing_encode(out, &change);
+            placed = true;
+        }
+        if (order && im_is_muted(s, now_ms))
+            im_standing_encode(out, &s);
+    }
+    if (!placed)
+        im_standing_encode(out, &change);
+}
+
+/* Returns as im_mute_store. */
+static int mutes_change(const struct im_roles_edit *e, struct im_roles bucket,
+                        struct im_standing change)
+{
+    const uint64_t in_bucket = im_roles_find(bucket, change.uid).mute_until;
+    struct im_standing in_main = im_roles_find(im_roles_of(e->ch), change.uid);
+    struct wk_buf entries = WK_BUF_INIT;
+
+    if (change.mute_until == (in_main.mute_until ? in_main.mute_until : in_bucket))
+        return 0;
+    mutes_merge(&entries, bucket.entries, change, e->now_ms);
+    bucket.entries = wk_buf_slice(&entries);
+    int rc = WKIM_ENOMEM;
+    if (!entries.oom) /* a mute that exists can always be changed */
+        rc = entries.n > IM_ROLES_BUCKET_BYTES_MAX && change.mute_until && !in_bucket
+                 ? WKIM_ETOOBIG
+                 : mutes_save(e, bucket);
+    wk_buf_fini(&entries);
+    if (rc == WKIM_OK && in_main.mute_until) {
+        in_main.uid = change.uid; /* the main row may have been replaced */
+        in_main.mute_until = 0;
+        rc = im_roles_store(e, im_roles_of(e->ch), in_main);
+    }
+    return rc == WKIM_OK ? 1 : rc;
+}
+
+int im_mute_store(const struct im_roles_edit *e, wkim_slice uid, uint64_t until)
+{
+    const struct im_standing change = { .uid = uid, .role = WKIM_ROLE_MEMBER, .mute_until = until };
+    const struct wk_channel_key channel = im_channel_key(e->ch);
+    const uint64_t part = im_roles_bucket_of(uid);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    int rc = wk_uncommitted_row_get(e->txn, wk_slot_id(e->is->slot), IM_TABLE_GROUP,
+                                    im_roles_key(&k, &channel, part), &row);
+
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
+        const wkim_slice entries = im_roles_from(wk_buf_slice(&row)).entries;
+
+        rc = mutes_change(e, (struct im_roles){ .entries = entries, .part = part }, change);
+    }
+    wk_buf_fini(&row);
+    return rc;
+}
+
+int im_mutes_import(const struct im_roles_edit *e, struct im_roles bucket)
+{
+    WK_ASSERT(bucket.part >= IM_ROLES_FIRST_BUCKET);
+    return mutes_save(e, bucket);
+}

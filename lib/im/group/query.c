@@ -1,0 +1,168 @@
+/* What viewers and admins ask: the state of a room, who has written in it, and the list of mutes.
+ * Each query first passes the access rule for reading, which also knows a data source's bans. */
+#include "im/group/internal.h"
+#include <stdlib.h>
+#include "im/channel/mutes.h"
+#include "im/message/check.h"
+#include "im/profile.h"
+
+struct query {
+    struct im_group_query request;
+    struct wk_row_channel channel;
+    struct im_roles roles; /* the main row */
+};
+
+static int query_state(struct im_slot *is, struct wk_call *c, const struct query *q)
+{
+    struct im_room_state state = { .slow_mode = q->channel.slow_mode_s,
+                                   .admins_send = q->roles.admins_send };
+    struct im_standing own = { .role = 0 };
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_profile profile = { .flags = 0 };
+    int rc = im_profile_get(wk_slot_store(is->slot), c->slot, &q->request.key, &row, &profile);
+
+    if (rc == WKIM_OK && q->request.uid.n)
+        rc = im_standing_get(is->slot, &q->request.key, q->roles, q->request.uid, &own);
+    state.role = own.role;
+    state.mute_until = im_is_muted(own, im_wall_ms(is->im)) ? own.mute_until : 0;
+    state.name = profile.name;
+    state.avatar = profile.avatar;
+    state.extra = profile.extra;
+    im_room_state_encode(&c->out, &state);
+    wk_buf_fini(&row);
+    return rc;
+}
+
+static int query_senders(struct im_slot *is, struct wk_call *c, const struct query *q)
+{
+    wkim_slice uid;
+    uint64_t seq;
+
+    for (struct wk_cursor uids = wk_cursor(q->request.uids); im_uid_next(&uid, &uids);) {
+        const int rc = wk_uid_fits(uid) ? wk_sent_get(wk_slot_store(is->slot), c->slot,
+                                                      &q->request.key, uid, &seq)
+                                        : WKIM_ENOTFOUND;
+        if (rc == WKIM_OK)
+            im_row_a(&c->out, uid, 0, 0, 0);
+        else if (rc != WKIM_ENOTFOUND)
+            return rc;
+    }
+    return WKIM_OK;
+}
+
+struct mutes {
+    wkim_slice after;
+    uint64_t now_ms;
+    struct wk_buf entries; /* (im_standing)* */
+    size_t n;
+};
+
+static int query_collect(void *arg, wkim_slice key, wkim_slice row)
+{
+    struct mutes *m = arg;
+    struct im_standing s;
+    (void)key;
+
+    for (struct wk_cursor c = wk_cursor(im_roles_from(row).entries); im_standing_next(&s, &c);) {
+        if (!s.absent && im_is_muted(s, m->now_ms) && wk_slice_cmp(s.uid, m->after) > 0) {
+            im_standing_encode(&m->entries, &s);
+            m->n++;
+        }
+    }
+    return m->entries.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+static int query_compare(const void *a, const void *b)
+{
+    return wk_slice_cmp(((const struct im_standing *)a)->uid, ((const struct im_standing *)b)->uid);
+}
+
+static int query_mutes(struct im_slot *is, struct wk_call *c, const struct query *q)
+{
+    struct mutes m = { .after = q->request.after, .now_ms = im_wall_ms(is->im) };
+    struct wk_key k;
+
+    if (q->request.uid.n && im_roles_find(q->roles, q->request.uid).role < WKIM_ROLE_ADMIN)
+        return IM_GROUP_ROLE_TOO_LOW;
+    int rc = wk_row_scan(wk_slot_store(is->slot), c->slot, IM_TABLE_GROUP,
+                         im_roles_key(&k, &q->request.key, 0), WK_LIT(""), query_collect, &m);
+    struct im_standing *all = rc >= 0 ? wk_calloc(m.n + 1, sizeof(*all)) : NULL;
+    if (all) {
+        struct wk_cursor entries = wk_cursor(wk_buf_slice(&m.entries));
+
+        for (size_t i = 0; i < m.n; i++)
+            (void)im_standing_take(&all[i], &entries);
+        qsort(all, m.n, sizeof(*all), query_compare);
+        for (size_t i = 0; i < m.n && i < q->request.limit; i++) {
+            all[i].role = im_roles_find(q->roles, all[i].uid).role;
+            im_standing_encode(&c->out, &all[i]);
+        }
+        c->number[0] = m.n > q->request.limit;
+    }
+    if (rc >= 0)
+        rc = all ? WKIM_OK : WKIM_ENOMEM;
+    wk_free(all);
+    wk_buf_fini(&m.entries);
+    return rc;
+}
+
+static void query_read(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_store *store = wk_slot_store(is->slot);
+    struct wk_buf row = WK_BUF_INIT;
+    struct query q = { .channel.exists = false };
+
+    (void)im_group_query_decode(&q.request, wk_blob_slice(c->in));
+    int rc = wk_channel_get(store, c->slot, &q.request.key, &q.channel);
+    if (rc == WKIM_ENOTFOUND || q.channel.disband)
+        rc = IM_GROUP_NO_ACCESS;
+    if (rc == WKIM_OK && !im_roles_apply(q.request.key.type, &q.channel))
+        rc = c->op == IM_LIVE_SENDERS ? IM_GROUP_NO_ACCESS : IM_GROUP_NOT_OPEN;
+    if (rc == WKIM_OK && q.channel.has_roles && c->op != IM_LIVE_SENDERS)
+        rc = im_roles_read(store, c->slot, &q.request.key, &row);
+    q.roles = im_roles_from(wk_buf_slice(&row));
+    if (rc == WKIM_OK)
+        rc = c->op == IM_LIVE_STATE     ? query_state(is, c, &q)
+             : c->op == IM_LIVE_SENDERS ? query_senders(is, c, &q)
+                                        : query_mutes(is, c, &q);
+    im_group_result(c, c->out.oom ? WKIM_ENOMEM : rc);
+    wk_buf_fini(&row);
+}
+
+static void query_end(struct im_slot *is, struct wk_call *c)
+{
+    (void)is;
+    wk_call_finish(c);
+}
+
+static void query_checked(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                          size_t n)
+{
+    struct im_group_query r;
+
+    (void)im_group_query_decode(&r, wk_blob_slice(c->in));
+    if (n && v->code != WKIM_OK) {
+        im_group_result(c, v->code == WKIM_EDENIED ? IM_GROUP_NO_ACCESS : v->code);
+        wk_call_finish(c);
+        return;
+    }
+    const enum wk_call_result result =
+        c->op == IM_GROUP_MUTES ? im_read_for_user(is, c, r.uid, true, query_read, query_end)
+                                : im_read_small(is, c, r.uid, query_read, query_end);
+    if (result == WK_CALL_DONE)
+        query_end(is, c);
+}
+
+enum wk_call_result im_group_query_handle(struct im_slot *is, struct wk_call *c)
+{
+    const wkim_slice in = wk_blob_slice(c->in);
+    struct im_group_query r;
+
+    c->code = im_group_query_decode(&r, in);
+    if (c->code != WKIM_OK)
+        return WK_CALL_DONE;
+    if (r.uid.n)
+        return im_check_start(is, c, &(struct im_check){ r.uid, in, 1, .then = query_checked });
+    query_checked(is, c, NULL, 0);
+    return WK_CALL_PENDING;
+}

@@ -73,3 +73,13 @@ int wk_rates_take(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate,
     pthread_mutex_unlock(&r->lock);
     return rc;
 }
+
+uint64_t wk_rates_debt(struct wk_rates *r, wkim_slice key, uint64_t now_us)
+{
+    const uint64_t hash = wk_hash64(key.p, key.n, r->seed);
+
+    pthread_mutex_lock(&r->lock);
+    const uint64_t debt_us = r->buckets ? wk_bucket_debt(&rates_find(r, hash)->bucket, now_us) : 0;
+    pthread_mutex_unlock(&r->lock);
+    return debt_us;
+}

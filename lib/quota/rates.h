@@ -30,4 +30,6 @@ void wk_rates_fini(struct wk_rates *r);
  * in *wait_us; WKIM_ETOOBIG: the bucket never holds so many; WKIM_ENOMEM. */
 int wk_rates_take(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate, uint64_t count,
                   uint64_t now_us, uint64_t *wait_us);
+/* The microseconds until the bucket that a charge to this key would use is full again. */
+uint64_t wk_rates_debt(struct wk_rates *r, wkim_slice key, uint64_t now_us);
 #endif

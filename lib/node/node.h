@@ -211,7 +211,7 @@ struct wk_node_shard {
     struct wk_input_queue input;
     struct wk_node_counters count;
     struct wk_measures measures;
-    struct wk_post close_all;
+    struct wk_post close_all, end_offers;
 };
 #define WK_READ_BYTES 65536
 

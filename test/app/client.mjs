@@ -40,7 +40,7 @@ function request({ url, method, header, data, dataType, success, fail }) {
 }
 
 // It has timers, a console and `uni`, and cannot evaluate strings.
-function loadBare(version, Socket, console, timers) {
+function loadBare(version, Socket, console, timers, intervals) {
   const connectSocket = ({ url }) => {
     const ws = Object.assign(new Socket(url), { binaryType: 'arraybuffer' });
     return {
@@ -57,7 +57,12 @@ function loadBare(version, Socket, console, timers) {
     timers.push({ ms, fire() { clearTimeout(timer); call(); } });
     return timer;
   };
-  const context = vm.createContext({ setTimeout: watchedTimeout, clearTimeout, setInterval, clearInterval, console,
+  const watchedInterval = (call, ms) => {
+    const timer = setInterval(call, ms);
+    intervals.push({ ms, fire: call, stop: () => clearInterval(timer) });
+    return timer;
+  };
+  const context = vm.createContext({ setTimeout: watchedTimeout, clearTimeout, setInterval: watchedInterval, clearInterval, console,
     uni: { connectSocket } }, { codeGeneration: { strings: false, wasm: false } });
   vm.runInContext(NEWER_THAN_ES2018.map((name) => `delete this.${name};`).join(''), context);
   assert.equal(vm.runInContext(`[typeof fetch, typeof WebSocket, typeof TextEncoder, typeof URL, typeof atob, typeof crypto,
@@ -76,10 +81,10 @@ export function same(actual, expected) {
 export class App extends JsClient {
   constructor({ version, bare }, server) {
     let bundle;
-    const timers = []; // of the bare runtime, so that a test need not wait for them
-    const load = (Socket, console) => (bundle = loadBare(version, Socket, console, timers)).sdk;
+    const [timers, intervals] = [[], []]; // of the bare runtime, so that a test need not wait for them
+    const load = (Socket, console) => (bundle = loadBare(version, Socket, console, timers, intervals)).sdk;
     super({ sdk: version, load: bare && load });
-    Object.assign(this, { adapter: bundle?.adapter ?? adapter, bare, timers, node: server, tokens: 0 });
+    Object.assign(this, { adapter: bundle?.adapter ?? adapter, bare, timers, intervals, node: server, tokens: 0 });
   }
 
   // Signs in, without waiting.

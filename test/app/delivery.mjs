@@ -263,6 +263,59 @@ async function timeouts(check, open) {
   });
 }
 
+// Takes over the clock of the liveness check. `pass` lets this many seconds go by at once.
+function livenessClock(c) {
+  const tick = c.intervals.find(({ ms }) => ms === 5000);
+  tick.stop();
+  return (seconds) => { for (let ms = tick.ms; ms <= seconds * 1000; ms += tick.ms) tick.fire(); };
+}
+
+async function liveness(check, open) {
+  await check('an idle connection stays, and a silent one is replaced within 30 s', async () => {
+    const c = open('idle', false);
+    const pass = livenessClock(c);
+    await c.synced();
+    for (const pongs of [1, 2, 3]) {
+      pass(20);
+      await eventually('the PING is answered', () => c.pongs >= pongs);
+    }
+    same(c.links, ['connecting', 'online']);
+    hold(c);
+    await server.send('a', c.uid, 1, { type: 1, content: 'missed' });
+    pass(29);
+    same([c.links.at(-1), c.last.status], ['waiting', c.names.ConnectStatus.Disconnect]);
+    await eventually('it catches up', () => c.texts().includes('missed'));
+  });
+  await check('a large message on a slow link is given time', async () => {
+    const c = open('uploader', false);
+    const pass = livenessClock(c);
+    await c.synced();
+    c.socket.send = () => {};
+    hold(c);
+    await c.send('a', 1, 'x'.repeat(300_000));
+    pass(55);
+    assert.equal(c.links.at(-1), 'online');
+    pass(20);
+    assert.equal(c.links.at(-1), 'waiting');
+    c.chat.unsent().forEach((message) => c.chat.discard(message));
+  });
+  await check('checkConnection probes or reconnects at once, but not after disconnect', async () => {
+    const c = open('roamer', false);
+    const pass = livenessClock(c);
+    await c.synced();
+    hold(c);
+    c.chat.checkConnection();
+    pass(10);
+    c.chat.checkConnection();
+    same(c.links, ['connecting', 'online', 'waiting', 'connecting']);
+    await eventually('it is back', () => c.syncs === 2);
+    c.end();
+    c.chat.checkConnection();
+    pass(60);
+    same(c.links.slice(4), ['online']);
+  });
+}
+
 const ODD = [[255, 254], 'plain text', 'null', '7', '[]', '{"type":1,"content":{"toString":1}}', '{"type":{"valueOf":1,"toString":1}}',
   '{"type":1000,"content":5,"extra":[null]}', '{"type":77}', `${'['.repeat(50_000)}${']'.repeat(50_000)}`];
 const ODD_TEXTS = ['"mention":{"uids":1},"visibles":{"length":1}', '"reply":{"payload":"text"}',
@@ -342,6 +395,7 @@ try {
     await sending(check, open, uid);
     await closing(check, open, uid);
     if (run.bare) await timeouts(check, open);
+    if (run.bare) await liveness(check, open);
     await receiving(check, open);
   }
 } finally {

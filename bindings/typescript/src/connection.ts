@@ -3,6 +3,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError, backoffMs } from './api.js';
 import { fromLatin1 } from './bytes.js';
 import type { ConnectionState, Context } from './context.js';
+import type { Liveness } from './liveness.js';
 
 const CONNECT_MS = 25_000;
 const [AUTH_FAIL, BANNED] = [2, 19];
@@ -25,7 +26,7 @@ export class Connection {
   /** The text of the packet being handled, if that is a DISCONNECT. The SDK passes on only its code. */
   private farewell?: string;
 
-  constructor(private readonly context: Context, private readonly wsUrl?: string) {
+  constructor(private readonly context: Context, private readonly liveness: Liveness, private readonly wsUrl?: string) {
     this.manager = context.im.connectManager;
     const listener = (status: wk.ConnectStatus, reason?: number): void => this.statusChanged(status, reason ?? 0);
     this.manager.addConnectStatusListener(listener);
@@ -43,6 +44,25 @@ export class Connection {
       this.manager.removeConnectStatusListener(listener);
       this.manager.disconnect();
     });
+    this.followBrowser();
+  }
+
+  /** The network may have changed: tests an open connection, and otherwise tries again without waiting. */
+  check(): void {
+    if (this.context.closed || !this.manager.needReconnect || !this.state) return;
+    if (this.manager.connected()) return this.liveness.probe();
+    this.manager.onlyDisconnect(); // An attempt that is under way may hang on the old network.
+    this.manager.connect();
+  }
+
+  // "offline" ends nothing by itself, because a server on the same machine or LAN can still be reached.
+  private followBrowser(): void {
+    if (typeof addEventListener !== 'function') return;
+    const probe = (): void => this.liveness.probe();
+    for (const [name, listener] of Object.entries({ online: () => this.check(), offline: probe, visibilitychange: probe })) {
+      addEventListener(name, listener);
+      this.context.onClose(() => removeEventListener(name, listener));
+    }
   }
 
   private enter(next: ConnectionState, timeout?: () => void, ms?: number): void {
@@ -78,8 +98,11 @@ export class Connection {
   private retry(): void {
     if (!this.manager.needReconnect || this.state === 'waiting') return;
     const ms = backoffMs(this.failures++);
+    const wasConnected = this.manager.connected();
     this.manager.onlyDisconnect();
     this.enter({ state: 'waiting', seconds: ms / 1000 }, () => this.manager.needReconnect && this.manager.connect(), ms);
+    // The SDK tells its own listeners only of a socket that the other side has closed.
+    if (wasConnected && !this.context.closed) this.manager.notifyConnectStatusListeners(0);
   }
 
   private end(state: 'kicked' | 'failed', reason: number): void {

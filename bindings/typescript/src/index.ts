@@ -8,6 +8,7 @@ import { type ChannelFields, Context, type Events, type Sdk } from './context.js
 import type { Settings } from './conversations.js';
 import { fileUrl, upload, uploadTask } from './files.js';
 import { Groups } from './groups.js';
+import { Liveness } from './liveness.js';
 import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
 import { People } from './people.js';
 import type { FileData } from './platform.js';
@@ -78,6 +79,7 @@ class Chat {
   readonly groups: Groups;
   readonly rooms: Rooms;
   private readonly context: Context;
+  private readonly connection: Connection;
   private readonly sync: Sync;
   private readonly sending: Sending;
   private readonly profiles: Profiles;
@@ -94,7 +96,7 @@ class Chat {
     this.profiles = new Profiles(this.context);
     this.sync = new Sync(this.context, this.profiles, options.commands ?? false);
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
-    new Connection(this.context, options.wsUrl);
+    this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
     this.sending = new Sending(this.context, (message) => {
       this.sync.history.note(message);
       this.sync.conversations.stored(message);
@@ -122,6 +124,11 @@ class Chat {
     const closing = this.sending.handOver();
     this.context.close();
     closing.start();
+  }
+
+  /** Tests the connection now, or reconnects without waiting. In a browser, the event `online` does this. */
+  checkConnection(): void {
+    this.connection.check();
   }
 
   /** A bounded, live view of a chat. It does nothing until it has a subscriber. */

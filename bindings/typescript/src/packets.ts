@@ -38,9 +38,13 @@ export function frameOrReason(context: Context, packet: wk.SendPacket): Uint8Arr
   }
 }
 
+export function transferMs(bytes: number): number {
+  return bytes / BYTES_PER_MS;
+}
+
 /** How long a SENDACK may take with this much on the wire. */
 export function answerMs(bytes: number): number {
-  return ANSWER_MS + bytes / BYTES_PER_MS;
+  return ANSWER_MS + transferMs(bytes);
 }
 
 export function isTemporary(reason: number): boolean {

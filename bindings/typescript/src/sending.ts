@@ -24,6 +24,8 @@ function laneOf(packet: wk.SendPacket): string {
 }
 
 export class Sending {
+  /** The size of the messages that wait for their SENDACK. */
+  bytesOnWire = 0;
   private readonly manager: wk.ChatManager;
   /** By client_seq, from the call of send until success. */
   private readonly unsent = new Map<number, Unsent>();
@@ -37,7 +39,6 @@ export class Sending {
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
-  private bytesOnWire = 0;
   private restoring = false;
 
   constructor(private readonly context: Context, private readonly onStored: (message: wk.Message) => void,
@@ -261,7 +262,7 @@ export class Sending {
     }
     entry.sentBytes = frame.length;
     this.bytesOnWire += frame.length;
-    // The SDK's heartbeat needs four minutes to notice a dead connection.
+    // A connection that is alive may still leave a message unanswered.
     entry.timer = setTimeout(() => connectManager.connected() && connectManager.reConnect(), answerMs(this.bytesOnWire));
     connectManager.send(frame);
   }

@@ -97,11 +97,6 @@ export class Link {
     this.chat.close();
   }
 
-  retryNow() {
-    const { connectManager } = this.chat.im;
-    if (connectManager.needReconnect && !connectManager.connected()) connectManager.connect();
-  }
-
   // The quoted text is left out: it would outlive a recall, and reach those who joined later.
   quote(m) {
     return m && Object.assign(this.chat.quote(m.source), { content: undefined });
@@ -174,6 +169,7 @@ export class Link {
     return { id: channel.channelID, skipped };
   }
 
+  retryNow() { this.chat.checkConnection(); }
   get people() { return this.chat.people; }
   group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }
   profile(c, maxAgeMs) { return this.chat.profile(channelOf(c), maxAgeMs); }

@@ -58,10 +58,8 @@ export class Store extends EventTarget {
       if (this.open && this.link.state === 'online' && !document.hidden) this.directory.poll(this.open);
     }, REFRESH_MS);
     this.onVisible = () => this.emit('list');
-    this.onOnline = () => this.connection.retryNow();
     document.addEventListener('visibilitychange', this.onVisible);
     window.addEventListener('focus', this.onVisible);
-    window.addEventListener('online', this.onOnline);
   }
 
   stop() {
@@ -69,7 +67,6 @@ export class Store extends EventTarget {
     clearInterval(this.refresher);
     document.removeEventListener('visibilitychange', this.onVisible);
     window.removeEventListener('focus', this.onVisible);
-    window.removeEventListener('online', this.onOnline);
     this.people.stop();
     this.connection.stop();
   }

@@ -1,6 +1,7 @@
 // What the parts of one installation share: the SDK, the API, events and clean-up.
 import type * as wk from 'wukongimjssdk';
 import { type ClientApi, retrying } from './api.js';
+import { Blocks } from './blocks.js';
 import type { GroupChange } from './groups.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
@@ -69,10 +70,14 @@ export class Context {
   readonly outbox: ((message: wk.Message) => void)[] = [];
   /** The live channels that have proved to be rooms. One that was left stays, for late messages and open timelines. */
   readonly roomIds = new Set<string>();
+  readonly joinedRooms = new Set<string>();
+  /** The rooms whose messages stay on the page when the server refuses to read them, as it does once they are closed. */
+  readonly transcripts = new Set<string>();
+  readonly blocks: Blocks = new Blocks(this);
   closed = false;
   readonly streams: Streams = new Streams(this);
 
-  constructor(readonly sdk: Sdk, readonly api: ClientApi, private readonly given?: Platform) {
+  constructor(readonly sdk: Sdk, readonly api: ClientApi, readonly visitor: boolean, private readonly given?: Platform) {
     this.im = sdk.WKSDK.shared();
   }
 
@@ -100,7 +105,11 @@ export class Context {
   }
 
   isRoom({ channelID, channelType }: Pick<wk.Channel, 'channelID' | 'channelType'>): boolean {
-    return channelType === LIVE && this.roomIds.has(channelID);
+    return channelType === LIVE && (this.visitor || this.roomIds.has(channelID));
+  }
+
+  keepsTranscript({ channelID, channelType }: wk.Channel): boolean {
+    return channelType === LIVE && this.transcripts.has(channelID);
   }
 
   emit<K extends keyof Events>(name: K, detail: Events[K]): void {
@@ -148,15 +157,15 @@ export class Context {
     return answer;
   }
 
-  /** Reads all pages of a list of users. */
-  async listUids(path: string, channel: wk.Channel | null): Promise<string[]> {
-    const uids: string[] = [];
-    let page = { uids, next_cursor: '', more: true };
+  /** Reads all pages of a list, which has this `name` in each. */
+  async list<T>(path: string, channel: wk.Channel | null, name: string): Promise<T[]> {
+    const all: T[] = [];
+    let page: Record<string, unknown> = { next_cursor: '', more: true };
     while (page.more) {
       page = await this.post(path, channel, { cursor: page.next_cursor });
-      uids.push(...page.uids);
+      all.push(...page[name] as T[]);
     }
-    return uids;
+    return all;
   }
 
   /** Call it before touching the SDK after an `await`, or after a listener, which may have signed out. */

@@ -1,4 +1,4 @@
-// Groups that their members manage.
+// Groups that their members manage. A room's admins use the same calls.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, requestId } from './api.js';
 import type { ChannelFields, Context } from './context.js';
@@ -19,6 +19,15 @@ export interface GroupInfo extends GroupSettings {
   /** The user's own. */
   role: Role;
   /** The user's own, in Unix seconds; 0 is off and -1 is always. */
+  mute_until: number;
+  /** In a room: seconds between two messages of a user, and what is left of the user's own wait. */
+  slow_mode?: number;
+  slow_mode_left_ms?: number;
+}
+
+export interface Mute {
+  uid: string;
+  /** Unix seconds; -1 is always. */
   mute_until: number;
 }
 
@@ -59,7 +68,7 @@ export class Groups {
 
   /** Those who were removed with `ban`. For admins. */
   bans(channel: wk.Channel): Promise<string[]> {
-    return this.context.listUids('/group/bans', channel);
+    return this.context.list('/group/bans', channel, 'uids');
   }
 
   /** They can then be added again. */
@@ -77,7 +86,13 @@ export class Groups {
     await this.change('member', channel, { member, mute_until: until });
   }
 
-  async settings(channel: wk.Channel, changes: Partial<GroupSettings>): Promise<void> {
+  /** Those who are muted now. For admins. */
+  mutes(channel: wk.Channel): Promise<Mute[]> {
+    return this.context.list('/group/mutes', channel, 'mutes');
+  }
+
+  /** Only a room has a `slow_mode`. */
+  async settings(channel: wk.Channel, changes: Partial<GroupSettings> & { slow_mode?: number }): Promise<void> {
     await this.change('settings', channel, changes);
   }
 

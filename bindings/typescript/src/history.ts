@@ -90,6 +90,7 @@ export class History {
       while (position.cursor !== undefined && await this.follow(position));
     } catch (error) {
       if (!(error instanceof ApiError && error.code === 'channel_not_accessible')) throw error;
+      if (this.context.keepsTranscript(channel)) return;
       this.positions.delete(channel.getChannelKey());
       if (position.cursor) this.announce(position, { reset: true });
     }

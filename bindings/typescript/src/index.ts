@@ -18,6 +18,7 @@ import { Replies } from './replies.js';
 import { Rooms } from './rooms.js';
 import { Saved, type Store } from './saved.js';
 import { Sending } from './sending.js';
+import { RoomStatuses } from './status.js';
 import { Sync } from './sync.js';
 import { Timeline, type TimelineOptions } from './timeline.js';
 import { Typing } from './typing.js';
@@ -28,8 +29,9 @@ export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 export type { StreamState } from './lanes.js';
 export type { StreamMessage } from './streams.js';
-export type { GroupChange, GroupInfo, GroupSettings, Role } from './groups.js';
+export type { GroupChange, GroupInfo, GroupSettings, Mute, Role } from './groups.js';
 export type { RoomInfo, RoomState } from './rooms.js';
+export type { RoomStatus } from './status.js';
 export type { TimelineMessage, TimelineSnapshot } from './snapshot.js';
 export type { ChannelProfile, Member, Profile, Timeline, TimelineOptions };
 
@@ -44,6 +46,13 @@ export interface Options extends ApiOptions {
   store?: Store;
   /** After this much silence, an open answer has the `streamState` 'abandoned'. The default is 60,000, and 0 means never. */
   streamTimeoutMs?: number;
+}
+
+/** An anonymous viewer, who can watch live rooms and nothing else. */
+export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'commands' | 'store'> {
+  visitor: true;
+  /** It has to end in `customerService.visitorsSuffix`. The default is random, and ends in "___vstr". */
+  uid?: string;
 }
 
 export interface SearchResult {
@@ -63,10 +72,12 @@ interface Editing {
 const installed = new WeakMap<wk.WKSDK, Chat>();
 
 /** Fills in the SDK's providers and connects. The SDK is a singleton, so an earlier chat is closed. */
-export function install(sdk: Sdk, options: Options): Chat {
+export function install(sdk: Sdk, options: Options | VisitorOptions): Chat {
   const im = sdk.WKSDK.shared();
   installed.get(im)?.close();
-  const chat = new Chat(sdk, options);
+  const chat = 'visitor' in options && options.visitor
+    ? new Chat(sdk, { ...options, uid: options.uid ?? `${requestId().replace(/\W/g, '')}___vstr`, token: 'visitor', commands: false }, true)
+    : new Chat(sdk, options as Options, false);
   installed.set(im, chat);
   return chat;
 }
@@ -86,10 +97,11 @@ class Chat {
   private readonly channels: Channels;
   private readonly replies: Replies;
   private readonly signals: Typing;
+  private readonly statuses: RoomStatuses;
 
-  constructor(sdk: Sdk, options: Options) {
+  constructor(sdk: Sdk, options: Options, visitor: boolean) {
     this.api = new ClientApi(options);
-    this.context = new Context(sdk, this.api, options.platform);
+    this.context = new Context(sdk, this.api, visitor, options.platform);
     this.im = this.context.im;
     this.context.streams.timeoutMs = options.streamTimeoutMs ?? this.context.streams.timeoutMs;
     installReceiving(this.context);
@@ -106,7 +118,8 @@ class Chat {
     this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
     this.people = new People(this.context);
     this.groups = new Groups(this.context, this.sync);
-    this.rooms = new Rooms(this.context, this.sync);
+    this.statuses = new RoomStatuses(this.context, this.sync, this.profiles);
+    this.rooms = new Rooms(this.context, this.sync, this.statuses);
     this.replies = new Replies(this.context);
     this.installProviders();
     this.installEditing();
@@ -191,6 +204,7 @@ class Chat {
       request_id: requestId(),
       payload,
     }).finally(() => this.sync.touch(channel));
+    this.statuses.refresh(channel); // An edit counts for the slow mode.
     const edited = toMessage(this.context, channel, { ...data, message_idstr: messageID, message_seq: messageSeq,
       client_msg_no: message.clientMsgNo, from_uid: message.fromUID, timestamp: message.timestamp, payload });
     return Object.assign(edited, { header: message.header, setting: message.setting, reactions: message.reactions ?? [] });

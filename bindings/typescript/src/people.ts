@@ -14,14 +14,16 @@ export class People {
 
   async block(uids: string[]): Promise<void> {
     await this.context.post('/user/block', null, { uids });
+    this.context.blocks.changed(uids, true);
   }
 
   async unblock(uids: string[]): Promise<void> {
     await this.context.post('/user/unblock', null, { uids });
+    this.context.blocks.changed(uids, false);
   }
 
   blocked(): Promise<string[]> {
-    return this.context.listUids('/user/blocked', null);
+    return this.context.blocks.read();
   }
 
   /** Without an argument, it only reads the setting. */

@@ -2,7 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { Batch } from './batch.js';
-import { type ChannelFields, type Context, channelFields } from './context.js';
+import { type ChannelFields, type Context, LIVE, channelFields } from './context.js';
 import { FILE_ID } from './files.js';
 
 const FRESH_MS = 60_000; // No hint announces a person's new name.
@@ -48,10 +48,12 @@ export class Profiles {
   private readonly links = new Batch(100, (ids: string[]) => this.readLinks(ids));
 
   constructor(private readonly context: Context) {
-    const timer = setInterval(() => context.im.connectManager.connected() && this.entries.forEach((entry) => {
+    const readDue = (): void => this.entries.forEach((entry) => {
       if (entry.shown && (!entry.readAt || expiring(entry))) void this.resolve(entry);
-    }), FRESH_MS);
+    });
+    const timer = setInterval(() => context.im.connectManager.connected() && readDue(), FRESH_MS);
     context.onClose(() => clearInterval(timer));
+    if (context.visitor) context.on('room', readDue);
     context.onMessage(({ fromUID }) => this.renew(context.person(fromUID)));
     context.on('members', ({ channel, settings }) => settings && this.renew(channel, 0));
   }
@@ -101,8 +103,21 @@ export class Profiles {
     return profile;
   }
 
+  /** A visitor is told only what belongs to a room, and so asks about each joined one. The answers' lists are merged. */
+  private async ask<T extends Record<string, object[]>>(path: string, body: object): Promise<Partial<T> | undefined> {
+    const { visitor, joinedRooms } = this.context;
+    if (!visitor) return this.request<T>(path, body);
+    const answers = await Promise.all([...joinedRooms].map((id) => this.request<T>(path, { ...body, channel_id: id, channel_type: LIVE })));
+    if (!answers.length || answers.includes(undefined)) return undefined;
+    const merged: Record<string, object[]> = {};
+    for (const answer of answers) {
+      for (const [name, list] of Object.entries(answer as Record<string, object[]>)) merged[name] = (merged[name] ?? []).concat(list);
+    }
+    return merged as T;
+  }
+
   /** An empty object if the server does not offer the route, and undefined after a temporary failure. */
-  private async ask<T>(path: string, body: object): Promise<Partial<T> | undefined> {
+  private async request<T>(path: string, body: object): Promise<Partial<T> | undefined> {
     try {
       return this.context.closed ? undefined : await this.context.post<T>(path, null, body, 3);
     } catch (error) {

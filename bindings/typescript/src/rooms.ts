@@ -3,10 +3,12 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { type ConnectionState, type Context, LIVE } from './context.js';
 import { SUCCESS, answerMs, isTemporary, retryMs } from './packets.js';
+import type { RoomStatus, RoomStatuses } from './status.js';
 import type { Sync } from './sync.js';
 
 const [JOIN, LEAVE] = [0, 1];
 const [NO_ANSWER, NOT_OPEN] = [0, 3];
+const REMOVALS = [4, 19, 24]; // The user is denied; the room is banned, or disbanded.
 const TRIES = 5; // of the first join; later ones go on
 const KNOWN_MAX = 1000;
 const PREFIX = 'wkim-'; // of our SUBs' numbers
@@ -57,7 +59,7 @@ export class Rooms {
   private supported = false;
   private ended = false;
 
-  constructor(private readonly context: Context, private readonly sync: Sync) {
+  constructor(private readonly context: Context, private readonly sync: Sync, private readonly statuses: RoomStatuses) {
     const { channelManager, eventManager } = context.im;
     const passOn = channelManager.handleSuback.bind(channelManager);
     const told = ({ type, dataJson }: wk.WKEvent): void => {
@@ -93,6 +95,16 @@ export class Rooms {
 
   info(id: string): Promise<RoomInfo> {
     return this.context.api.get('/room/info', { channel_id: id });
+  }
+
+  /** While the room is joined, calls the listener with its status, at first and after each change. Returns a function that stops it. */
+  watch(id: string, listener: (status: RoomStatus) => void): () => void {
+    return this.statuses.watch(id, listener);
+  }
+
+  /** Deletes the messages up to `throughSeq`, or all, for everybody. For admins. */
+  async clear(id: string, throughSeq: number = Number.MAX_SAFE_INTEGER): Promise<void> {
+    await this.context.post('/messages/retention', new this.context.sdk.Channel(id, LIVE), { through_seq: throughSeq });
   }
 
   /** Returns the SUB's number, or undefined without a connection. */
@@ -150,13 +162,15 @@ export class Rooms {
   }
 
   private remember(id: string): void {
-    const { roomIds } = this.context;
-    if (roomIds.add(id).size > KNOWN_MAX) roomIds.delete([...roomIds].find((old) => !this.rooms.has(old)) as string);
+    for (const ids of [this.context.roomIds, this.context.transcripts]) {
+      if (ids.add(id).size > KNOWN_MAX) ids.delete([...ids].find((old) => !this.rooms.has(old)) as string);
+    }
   }
 
   private joined(room: Room): void {
     const { channel, callers } = room;
     room.callers = undefined;
+    this.context.joinedRooms.add(channel.channelID);
     callers?.forEach(({ resolve }) => resolve(channel));
     this.sync.rooms.add(channel);
     this.sync.touch(channel);
@@ -167,7 +181,9 @@ export class Rooms {
   private fail(room: Room, reason: number): void {
     const { channel } = room;
     this.remove(room, refused(channel, reason));
-    if (!room.callers) this.sync.touch(channel);
+    // Only a removal takes the messages off the page. Those of a room that was closed stay.
+    const removed = REMOVALS.includes(reason) && this.context.transcripts.delete(channel.channelID);
+    if (removed || !room.callers) this.sync.touch(channel);
     if (reason === NOT_OPEN) this.context.roomIds.delete(channel.channelID);
     if (!room.callers) this.context.emit('room', { channel, state: 'left', reason });
   }
@@ -175,6 +191,7 @@ export class Rooms {
   private remove(room: Room, error: Error): void {
     clearTimeout(room.timer);
     this.rooms.delete(room.channel.channelID);
+    this.context.joinedRooms.delete(room.channel.channelID);
     this.sync.rooms.delete(room.channel.getChannelKey());
     this.send(room.channel, LEAVE);
     this.restartWatchdog();

@@ -106,6 +106,11 @@ export class Sync {
     this.readGroups.add(channel);
   }
 
+  /** A room's events are announced as a group's only to an app that has read the room as a group. */
+  touchIfFollowed(channel: wk.Channel): void {
+    if (this.readGroups.has(channel.getChannelKey())) this.touchGroup({ channel, members: [], settings: true });
+  }
+
   // Sending marks a chat as read on the server, without a hint.
   private followReplies(): void {
     const { chatManager, config, conversationManager } = this.context.im;
@@ -153,7 +158,7 @@ export class Sync {
   }
 
   private async list(): Promise<void> {
-    await this.conversations.list();
+    if (!this.context.visitor) await this.conversations.list();
     this.history.started = true;
     this.listedAt = Date.now();
   }
@@ -174,7 +179,7 @@ export class Sync {
     const polls = Date.now() - this.listedAt >= POLL_MS;
     if (polls) this.rooms.forEach((channel) => this.staleHistory.add(channel));
     if (reconnected || polls) await this.list();
-    await this.staleRows.process(rows, () => this.conversations.refresh(rows));
+    if (!context.visitor) await this.staleRows.process(rows, () => this.conversations.refresh(rows));
     if (reconnected) this.history.unlisted().forEach((channel) => this.staleHistory.add(channel));
     // A channel that fails goes to the end, so that it cannot hold up the others.
     for (const channel of [...this.staleHistory.values()]) {

@@ -23,6 +23,8 @@ export interface TimelineOptions {
   pageSize?: number;
   /** The most messages that it holds, apart from unsent ones. At least two pages; the default is four. */
   maxMessages?: number;
+  /** Leaves out the messages of people whom the user has blocked. */
+  hideBlocked?: boolean;
 }
 
 interface Load {
@@ -45,6 +47,7 @@ function checkPlace(at: Place): Place {
 export class Timeline {
   private readonly pageSize: number;
   private readonly size: number;
+  private readonly hides?: (message: wk.Message) => boolean;
   private readonly listeners: (() => void)[] = [];
   private removers: (() => void)[] = [];
   private snapshot: TimelineSnapshot;
@@ -73,11 +76,12 @@ export class Timeline {
   private scheduled = false;
 
   constructor(private readonly context: Context, private readonly sync: Sync, private readonly sending: Sending,
-    readonly channel: wk.Channel, { at = 'unread', pageSize = 60, maxMessages = 4 * pageSize }: TimelineOptions = {}) {
+    readonly channel: wk.Channel, { at = 'unread', pageSize = 60, maxMessages = 4 * pageSize, hideBlocked }: TimelineOptions = {}) {
     checkInteger('pageSize', pageSize, 2, PAGE_MAX);
     checkInteger('maxMessages', maxMessages, 2 * pageSize);
     this.pageSize = pageSize;
     this.size = maxMessages;
+    if (hideBlocked) this.hides = ({ fromUID }) => context.blocks.has(fromUID);
     this.wanted = checkPlace(at);
     this.window = new MessageWindow(maxMessages);
     this.snapshot = nextSnapshot(undefined, [], { hasOlder: false, hasNewer: false, firstUnread: 0, loading: 'jump' });
@@ -146,7 +150,19 @@ export class Timeline {
       }),
       context.onClose(() => this.stop()),
     ];
+    if (this.hides) this.followBlocks(this.hides);
     this.schedule();
+  }
+
+  private followBlocks(hides: (message: wk.Message) => boolean): void {
+    const { listeners } = this.context.blocks;
+    const changed = (lifted: boolean): void => {
+      this.window.entries = this.window.entries.filter(({ message }) => !hides(message));
+      if (lifted) this.invalidate(); // The window has passed over that person's messages.
+      this.schedule();
+    };
+    listeners.push(changed);
+    this.removers.push(() => listeners.splice(listeners.indexOf(changed), 1));
   }
 
   private stop(): void {
@@ -270,7 +286,7 @@ export class Timeline {
   }
 
   private failed(error: unknown): void {
-    if (error instanceof ApiError && error.code === 'channel_not_accessible') {
+    if (error instanceof ApiError && error.code === 'channel_not_accessible' && !this.context.keepsTranscript(this.channel)) {
       this.invalidate();
       this.window = new MessageWindow(this.size);
     } else if (!(error instanceof ApiError) || error.temporary) {
@@ -318,7 +334,8 @@ export class Timeline {
   }
 
   private async open(at: Place): Promise<() => void> {
-    const [unread] = await Promise.all([at === 'unread' ? this.unreadFrom() : undefined, this.sync.history.watch(this.channel)]);
+    const [unread] = await Promise.all([at === 'unread' ? this.unreadFrom() : undefined, this.sync.history.watch(this.channel),
+      this.hides && this.context.blocks.load()]);
     const { doubts } = this;
     const seq = typeof at === 'number' ? at : unread;
     const window = (seq && await this.around(seq)) || await this.newest();
@@ -345,7 +362,7 @@ export class Timeline {
 
   /** Undefined if the history ends before `seq`. */
   private async around(seq: number, before: number = this.pageSize >> 1): Promise<MessageWindow | undefined> {
-    const window = new MessageWindow(this.size, Math.max(1, seq - before));
+    const window = new MessageWindow(this.size, Math.max(1, seq - before), this.hides);
     window.append(await this.page(window.low, 1));
     if (window.high >= seq) return window;
     return window.hasNewer ? this.around(seq, 0) : undefined; // Large messages cut a page short.
@@ -353,7 +370,7 @@ export class Timeline {
 
   private async newest(): Promise<MessageWindow> {
     const { messages, more } = await this.page(0, 0);
-    const window = new MessageWindow(this.size, more ? messages[0]?.messageSeq : 1);
+    const window = new MessageWindow(this.size, more ? messages[0]?.messageSeq : 1, this.hides);
     window.append({ messages, more: false });
     return window;
   }

@@ -29,14 +29,15 @@ export class MessageWindow {
   high: number;
   hasNewer = false;
 
-  constructor(private readonly size: number, public low: number = 1) {
+  /** A message that `hides` picks is passed over, and so takes no room from the others. */
+  constructor(private readonly size: number, public low: number = 1, private readonly hides?: (message: wk.Message) => boolean) {
     this.high = low - 1;
   }
 
   /** Takes the page that ends below `low`. */
   prepend(page: Page): void {
     this.low = page.more && page.messages.length ? page.messages[0].messageSeq : 1;
-    this.entries.unshift(...entriesOf(page));
+    this.entries.unshift(...entriesOf(page).filter(({ message }) => !this.hides?.(message)));
     if (this.entries.length <= this.size) return;
     this.high = Math.ceil(this.entries.splice(this.size)[0].at) - 1;
     this.hasNewer = true;
@@ -52,6 +53,10 @@ export class MessageWindow {
   /** Adds the next message, and returns whether there was room. */
   push(message: wk.Message, anchor: number = Infinity): boolean {
     const { entries, size } = this;
+    if (this.hides?.(message)) {
+      if (isStored(message)) this.high = message.messageSeq;
+      return true;
+    }
     if (entries.length >= size) {
       if (anchor < Math.floor(entries[size >> 1].at)) {
         this.hasNewer = true;

@@ -31,6 +31,8 @@ static const char *demo_setting(const struct wk_req *r, const char *key)
 void wk_demo_config(struct wk_req *r)
 {
     const char *port = strrchr(demo_setting(r, "clientApi.addr"), ':');
+    bool visitors =
+        wkim_config_int(r->thread->http->client_api->config, "customerService.visitorsOn") != 0;
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
@@ -40,6 +42,8 @@ void wk_demo_config(struct wk_req *r)
     wk_jsonbuf_member_u64(&b, "bans", !port || wkim_config_int(r->thread->http->client_api->config,
                                                                "clients.adminsModerate"));
     wk_jsonbuf_member_u64(&b, "stops", !port || r->thread->http->client_api->streams);
+    wk_jsonbuf_member_cstr(&b, "visitor_suffix",
+                           visitors ? demo_setting(r, "customerService.visitorsSuffix") : "");
     wk_jsonbuf_member_cstr(&b, "client_api_port", port ? port + 1 : "");
     wk_jsonbuf_member_cstr(&b, "client_api_url", demo_setting(r, "demo.clientApiUrl"));
     wk_jsonbuf_member_cstr(&b, "backend_url", demo_setting(r, "demo.backendUrl"));

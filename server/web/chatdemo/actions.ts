@@ -7,6 +7,7 @@ import { t } from './i18n.js';
 import { labelsOf, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { fullName } from './person.js';
+import { senderChoices } from './room.js';
 import { reportDialog } from './safety.js';
 import { textOf } from './stream.js';
 
@@ -38,6 +39,7 @@ export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message
     !mine && Boolean(m.from) && store.directory.writable && choice('report', 'flag', () => reportDialog(store, m)),
     (mine || store.directory.power(c) >= rank('admin')) && choice('recall', 'trash', () => mine ? store.attempt(recall())
       : confirmDialog(t('recall'), t('recallAbout', { name: fullName(store, m.from) }), recall), true),
+    ...senderChoices(store, c, m.from),
   ], writes && h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') }, EMOJI.map((emoji) =>
     h('button', { class: 'tool', type: 'button', onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, emoji))));
 }
@@ -51,7 +53,7 @@ export function reactionBar(store: Store, m: Message): View {
       if (drawn === m.reactions) return;
       drawn = m.reactions;
       node.replaceChildren(...m.reactions.map(({ emoji, count, mine }) =>
-        h('button', { class: 'reaction', type: 'button', 'aria-pressed': String(Boolean(mine)),
+        h('button', { class: 'reaction', type: 'button', 'aria-pressed': String(Boolean(mine)), disabled: store.visitor,
           onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, `${emoji} ${count}`)));
     },
   };

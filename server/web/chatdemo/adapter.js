@@ -2,6 +2,7 @@
 // step with the server; this file turns its objects into the plain ones of the page.
 import { install } from 'wkim-client';
 import * as sdk from 'wukongimjssdk';
+import { ROOM } from './api.js';
 import { describe, references, TEXT } from './content.js';
 
 const [AUTH_FAIL, BANNED] = [2, 19];
@@ -74,13 +75,15 @@ export class Link {
 
   start() {
     const { tell } = this;
-    const chat = this.chat = install(sdk, { ...this.options, fetch: (url, init) => this.fetch(url, init), store: sessionStorage });
+    const chat = this.chat = install(sdk, { ...this.options, fetch: (url, init) => this.fetch(url, init),
+      store: this.options.visitor ? undefined : sessionStorage });
     const { chatManager, conversationManager } = chat.im;
     chat.on('connection', (link) => this.changed(link));
     chat.on('synced', tell.onSynced);
     chat.on('error', tell.onProblem);
     chat.on('profile', ({ channel, ...profile }) => tell.onProfile(chatOf(channel), profile));
     chat.on('members', ({ channel, ...change }) => tell.onGroup(chatOf(channel), change));
+    chat.on('room', ({ channel, reason }) => tell.onRoom(chatOf(channel), reason));
     chat.on('typing', ({ channel, uids }) => tell.onTyping(chatOf(channel), uids));
     chat.on('update', ({ channel, messages, ...rest }) =>
       tell.onUpdate({ id: channel.channelID, type: channel.channelType, messages: messages.map(plain), ...rest }));
@@ -126,7 +129,8 @@ export class Link {
 
   // A message stays one object for as long as the timeline holds it. The window is several screens high.
   timeline(c, onChange) {
-    const timeline = this.chat.timeline(channelOf(c), { maxMessages: Math.max(180, Math.ceil(innerHeight / 8)) });
+    const timeline = this.chat.timeline(channelOf(c), { maxMessages: Math.max(180, Math.ceil(innerHeight / 8)),
+      ...c.type === ROOM && { at: 'newest', hideBlocked: true } });
     let known = new Map();
     const stop = timeline.subscribe(() => {
       const { messages, ...view } = timeline.getSnapshot();
@@ -171,6 +175,7 @@ export class Link {
 
   retryNow() { this.chat.checkConnection(); }
   get people() { return this.chat.people; }
+  get rooms() { return this.chat.rooms; }
   group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }
   profile(c, maxAgeMs) { return this.chat.profile(channelOf(c), maxAgeMs); }
   setProfile(changes, group) { return this.chat.setProfile(changes, group && channelOf(group)); }

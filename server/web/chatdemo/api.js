@@ -5,6 +5,7 @@ import { reasonText, t } from './i18n.js';
 const LIMIT_MS = 15000;
 export const PERSON = 1;
 export const GROUP = 2;
+export const ROOM = 9;
 // The token of somebody who gave no password; the same in each tab, so that the second sign-in of a
 // user does not take the first one's token away.
 const OPEN_TOKEN = 'default111111';
@@ -64,6 +65,7 @@ class PublicApi {
     this.token = token;
     this.selfService = Boolean(config.self_service) && config.level >= 4;
     this.modes = this.backend || this.selfService ? ['person', 'make'] : ['person'];
+    if (config.level >= 6) this.modes.push('room');
   }
 
   // Without a back-end, the password is the token.
@@ -85,7 +87,7 @@ class OpenApi {
   constructor(config, base) {
     this.level = config.level;
     this.base = base;
-    this.modes = ['person', 'join', 'make'];
+    this.modes = ['person', 'join', 'make', ...config.level >= 6 ? ['room'] : []];
   }
 
   call(path, body) {
@@ -129,6 +131,14 @@ class OpenApi {
 
   joinGroup(id, uids) {
     return this.call('/channel/subscriber_add', { channel_id: id, channel_type: GROUP, subscribers: uids });
+  }
+
+  // Whoever names a room that is not open opens it, and becomes its admin.
+  async openRoom(id, uid) {
+    const room = { channel_id: id, channel_type: ROOM };
+    if ((await this.call(`/room/info?${new URLSearchParams({ channel_id: id })}`)).open) return;
+    await this.call('/channel', { ...room, open: 1 });
+    await this.call('/group/member', { ...room, member: uid, role: 'admin' });
   }
 
   async makeGroup(id, uids) {

@@ -1,5 +1,5 @@
 // The demo: signs people in, and shows the chats of one of them.
-import { apiOf, loadConfig, PERSON } from './api.js';
+import { apiOf, defaultBase, loadConfig, PERSON, ROOM } from './api.js';
 import { h, icon } from './dom.js';
 import { currentLanguage, t } from './i18n.js';
 import { linkSpoken } from './link.js';
@@ -40,15 +40,22 @@ function showLogin(problem) {
   document.title = t('title');
   const { params } = route();
   const peer = params.get('with') ?? '';
+  const room = params.get('room') ?? (Number(params.get('type')) === ROOM ? params.get('channel') : null);
   root.replaceChildren(loginView({
     config,
     uid: params.get('uid') ?? '',
     peer,
+    room,
     problem,
     onSignedIn: (s) => {
-      go('/chat', peer && peer !== s.uid ? { uid: s.uid, channel: peer, type: PERSON } : { uid: s.uid });
+      const chat = room ? { channel: room, type: ROOM } : peer && peer !== s.uid ? { channel: peer, type: PERSON } : {};
+      go('/chat', { uid: s.uid, ...chat });
       enter(s);
       welcome();
+    },
+    onWatch: () => {
+      go('/watch', { channel: room, type: ROOM });
+      navigated();
     },
     onRedraw: render,
   }));
@@ -89,9 +96,10 @@ function welcome() {
 
 function showChat() {
   clearViews();
-  side = sidebar({ store, onOpen: openChat, onSignOut: signOut, onRedraw: render });
+  side = store.visitor ? null : sidebar({ store, onOpen: openChat, onSignOut: signOut, onRedraw: render });
+  if (store.visitor) document.title = t('title');
   const pane = h('div', { class: 'pane' });
-  root.replaceChildren(h('main', { class: 'chat' }, side.node, pane));
+  root.replaceChildren(h('main', { class: side ? 'chat' : 'chat watching' }, side?.node, pane));
   showMiddle(pane);
 }
 
@@ -105,13 +113,20 @@ function enter(s) {
   render();
 }
 
+// An anonymous viewer has no session: each visit gets a new uid.
+function watchAnonymously() {
+  const random = crypto.getRandomValues(new Uint32Array(3)).join('');
+  store?.stop();
+  enter({ uid: random + config.visitor_suffix, api: defaultBase(), robot: '', visitor: true });
+}
+
 function signOut() {
-  const { uid } = store;
-  if (store.link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
+  const { uid, visitor, open } = store;
+  if (visitor || store.link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
   store.stop();
   store = session = null;
   dropSession();
-  go('/', { uid });
+  go('/', visitor ? { room: open.id } : { uid });
   render();
 }
 
@@ -134,12 +149,15 @@ function navigated() {
   const { path, params } = route();
   const saved = loadSession();
   const uid = params.get('uid');
-  if (path !== '/chat') {
+  if (path === '/watch' && config.visitor_suffix && params.get('channel') && Number(params.get('type')) === ROOM) {
+    watchAnonymously();
+  } else if (path !== '/chat') {
     if (store) signOut();
     else showLogin();
-  } else if (store && (!uid || uid === store.uid)) {
+  } else if (store && !store.visitor && (!uid || uid === store.uid)) {
     showMiddle(root.querySelector('.pane'));
-  } else if (!store && saved && (!uid || uid === saved.uid)) {
+  } else if ((!store || store.visitor) && saved && (!uid || uid === saved.uid)) {
+    store?.stop();
     enter(saved);
   } else {
     store?.stop();

@@ -1,10 +1,11 @@
 // The field to write in, or the reason why the user cannot write.
-import { PERSON } from './api.js';
+import { PERSON, ROOM } from './api.js';
 import { toolButton } from './controls.js';
 import { isMuted, rank } from './directory.js';
 import { h, icon, setText } from './dom.js';
-import { momentText, t } from './i18n.js';
+import { momentText, reasonText, t } from './i18n.js';
 import { endText } from './link.js';
+import { isClosed, waitOf } from './live.js';
 import { completion, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { attachButton } from './pictures.js';
@@ -12,47 +13,59 @@ import { quoteView } from './quote.js';
 
 const HEIGHT_MAX_PX = 160;
 const TEXT_MAX = 5000;
+const DENIED = 4;
 
 /** Empty if the text may be sent. */
 export function tooLong(text: string): string {
   return text.length > TEXT_MAX ? t('tooLong', { n: text.length, max: TEXT_MAX }) : '';
 }
 
+function whyOutside(c: Chat, reason: number): string {
+  return isClosed(c) ? t('roomClosed') : reason === DENIED ? t('youBanned') : t('roomRefused', { why: reasonText(reason) });
+}
+
 /** Empty if nothing is known to stand in the way. */
 export function whyLocked(store: Store, c: Chat): string {
-  const { group } = c;
+  const group = c.room ?? c.group;
   if (endText(store.link)) return endText(store.link);
   if (c.type === PERSON) return store.directory.blocked.has(c.id) ? t('youBlocked') : '';
+  if (c.left !== undefined) return whyOutside(c, c.left);
+  if (store.visitor) return t('anonymous');
   if (c.outside) return store.api.joinGroup ? '' : t('notMember'); // Where anybody can join, a message can wait for that.
   if (!group) return '';
   if (isMuted(group)) return group.mute_until < 0 ? t('youMuted') : t('youMutedUntil', { time: momentText(group.mute_until) });
-  return group.who_sends === 'admins' && rank(group.role) < rank('admin') ? t('adminsOnly') : '';
+  return group.who_sends === 'admins' && rank(group.role) < rank('admin') ? t(c.type === ROOM ? 'adminsOnlyRoom' : 'adminsOnly') : '';
 }
 
-function lockView(store: Store, c: Chat): View {
+function lockView(store: Store, c: Chat, onSignIn: () => void): View {
   const text = h('span', { id: 'locked' });
   const unblock = h('button', { class: 'link', type: 'button', onclick: () => store.attempt(store.directory.block(c.id, false)) }, t('unblock'));
-  const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, unblock);
+  const rejoin = h('button', { class: 'link', type: 'button', id: 'rejoin', onclick: () => store.live.enter(c) }, t('rejoin'));
+  const signIn = h('button', { class: 'link', type: 'button', id: 'sign-in', onclick: onSignIn }, t('signInToWrite'));
+  const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, unblock, rejoin, signIn);
   return {
     node,
     draw() {
       setText(text, whyLocked(store, c));
       unblock.hidden = text.textContent !== t('youBlocked');
+      rejoin.hidden = c.left === undefined || Boolean(endText(store.link));
+      signIn.hidden = text.textContent !== t('anonymous');
       node.hidden = !text.textContent;
     },
   };
 }
 
-export function composer(store: Store, c: Chat): View & { focus(): void; reply(to?: Message): void } {
+export function composer(store: Store, c: Chat, onSignIn: () => void): View & { focus(): void; reply(to?: Message): void } {
   const { draft } = c;
   const field: HTMLTextAreaElement = h('textarea', { id: 'compose', rows: 1, value: draft.text,
     'aria-label': t('message'), 'aria-controls': 'completion' });
   const button = h('button', { class: 'round', type: 'submit', id: 'send', 'aria-label': t('send'), title: t('send') }, icon('send'));
-  const [lock, names, quote] = [lockView(store, c), completion(store, c, field), quoteView(store, c, () => draft.reply)];
+  const [lock, names, quote] = [lockView(store, c, onSignIn), completion(store, c, field), quoteView(store, c, () => draft.reply)];
   const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
   const excess = h('p', { class: 'why excess', id: 'too-long', role: 'alert' });
+  const wait = h('p', { class: 'soft small wait', id: 'wait', role: 'timer' });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
-    h('div', { class: 'entry' }, names.node, replying, excess,
+    h('div', { class: 'entry' }, names.node, replying, excess, wait,
       h('div', { class: 'row' }, field, store.config.files ? attachButton(store, c) : null)), button);
 
   function fit(): void {
@@ -60,14 +73,19 @@ export function composer(store: Store, c: Chat): View & { focus(): void; reply(t
     field.style.height = 'auto';
     field.style.height = `${Math.min(field.scrollHeight, HEIGHT_MAX_PX)}px`;
     setText(excess, tooLong(field.value.trim()));
-    button.disabled = !field.value.trim() || Boolean(excess.textContent);
+    button.disabled = !sendable();
     if (store.open === c) store.drafts.save(c);
+  }
+  function sendable(): boolean {
+    return Boolean(field.value.trim()) && !tooLong(field.value.trim()) && !waitOf(c);
   }
   function draw(): void {
     for (const view of [lock, names, quote]) view.draw();
     store.drafts.save(c, c.type === PERSON ? '' : store.directory.profile(c.id, c.type).name);
     form.hidden = !lock.node.hidden;
     replying.hidden = !draft.reply;
+    setText(wait, waitOf(c) ? t('slowWait', { s: waitOf(c) }) : '');
+    button.disabled = !sendable();
     field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : 'message');
   }
   function reply(to?: Message): void {
@@ -77,7 +95,7 @@ export function composer(store: Store, c: Chat): View & { focus(): void; reply(t
   }
   function submit(): void {
     const text = field.value.trim();
-    if (!text || tooLong(text)) return;
+    if (!sendable()) return;
     store.send(c, text, { mention: mentionIn(c, text, draft.named), reply: draft.reply });
     field.value = '';
     draft.named.clear();

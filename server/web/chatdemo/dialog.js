@@ -1,5 +1,5 @@
-// "New chat": with a person, in a group that exists, in a group made now.
-import { GROUP, PERSON } from './api.js';
+// "New chat": with a person, in a group that exists, in a group made now, or in a live room.
+import { GROUP, PERSON, ROOM } from './api.js';
 import { formDialog, keepDrawn } from './controls.js';
 import { h } from './dom.js';
 import { t } from './i18n.js';
@@ -32,19 +32,21 @@ export function newChatDialog({ store, onStart }) {
   const members = picker(store, [uid]);
   const picture = pictureUpload(uid, '');
   const unknown = unknownIds(store);
-  const labels = { person: t('withPerson'), join: t('joinGroup'), make: t('makeGroup') };
+  const opens = h('p', { class: 'hint' }, t('roomOpens'));
+  const labels = { person: t('withPerson'), join: t('joinGroup'), make: t('makeGroup'), room: t('room') };
   const tabs = api.modes.map((m) => h('button', { type: 'button', 'data-mode': m,
     onclick: () => show(m) }, labels[m]));
 
   function show(next) {
     mode = next;
     for (const tab of tabs) tab.setAttribute('aria-pressed', String(tab.dataset.mode === mode));
-    idLabel.textContent = mode === 'person' ? t('personId') : t('groupId');
+    idLabel.textContent = t({ person: 'personId', room: 'roomId' }[mode] ?? 'groupId');
     unknown.node.hidden = true;
     contacts.node.hidden = mode !== 'person';
     members.node.hidden = mode !== 'make';
+    opens.hidden = mode !== 'room' || !api.openRoom;
     picture.node.hidden = mode !== 'make' || !store.config.files || !store.directory.writable;
-    dialog.querySelector('.primary').textContent = { person: t('start'), join: t('join'), make: t('create') }[mode];
+    dialog.querySelector('.primary').textContent = { person: t('start'), join: t('join'), make: t('create'), room: t('join') }[mode];
     dialog.querySelector('form > .error').textContent = '';
     id.focus();
   }
@@ -58,7 +60,7 @@ export function newChatDialog({ store, onStart }) {
 
   function open(channel) {
     dialog.close();
-    onStart(channel, mode === 'person' ? PERSON : GROUP);
+    onStart(channel, { person: PERSON, room: ROOM }[mode] ?? GROUP);
   }
 
   async function submit() {
@@ -66,12 +68,13 @@ export function newChatDialog({ store, onStart }) {
     if (mistake(name)) throw new Error(mistake(name));
     if (mode === 'person') await unknown.check([name]);
     if (mode === 'join') await api.joinGroup(name, [uid]);
+    if (mode === 'room') await api.openRoom?.(name, uid);
     open(mode === 'make' ? await makeGroup(store, name, members.uids(), picture, unknown) : name);
   }
 
   const dialog = formDialog({ title: t('newChat'), verb: t('start'), submit },
     h('div', { class: 'tabs', role: 'group', 'aria-label': t('newChat') }, tabs),
-    picture.node, idLabel, id, contacts.node, members.node, unknown.node);
+    picture.node, idLabel, id, opens, contacts.node, members.node, unknown.node);
   keepDrawn(store, dialog, () => { contacts.draw(); members.draw(); });
   show('person');
 }

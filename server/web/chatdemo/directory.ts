@@ -1,5 +1,5 @@
 // Names, pictures, the state of groups and the block list. Each change emits 'people'.
-import { GROUP, PERSON } from './api.js';
+import { GROUP, PERSON, ROOM } from './api.js';
 import { batched } from './dom.js';
 import type { Chat, Member, Profile, Role, Store } from './model.js';
 
@@ -37,7 +37,7 @@ export class Directory {
   constructor(private readonly store: Store) {
     const { level, self_service: selfService, client_api_port: port } = store.config;
     this.readable = level >= 4;
-    this.writable = this.readable && Boolean(selfService || !port);
+    this.writable = this.readable && Boolean(selfService || !port) && !store.visitor;
   }
 
   /** What is known now. Whatever the page draws is thereby kept current. */
@@ -56,8 +56,9 @@ export class Directory {
     this.changed();
   }
 
-  /** The user's rank in a group that its members manage, and -1 in any other chat. */
+  /** The user's rank in a room or in a group that its members manage, and -1 in any other chat. */
   power(c: Chat): number {
+    if (this.writable && c.room && c.left === undefined) return rank(c.room.role);
     return this.writable && c.group?.owner ? rank(c.group.role) : -1;
   }
 
@@ -82,6 +83,7 @@ export class Directory {
     if (thorough) void this.ask(c.id, c.type, 0);
     const read = async (): Promise<void> => {
       if (thorough) await this.readBlocked();
+      if (c.type === ROOM) await this.store.live.count(c);
       if (c.type !== GROUP) return;
       const patched = change && this.patch(c, change);
       if (!patched || change.settings) await this.readGroup(c, patched ? c.members : undefined);

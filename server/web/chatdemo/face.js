@@ -1,5 +1,5 @@
 // How people and groups look: a name, a picture, whether they are there.
-import { PERSON } from './api.js';
+import { PERSON, ROOM } from './api.js';
 import { avatar, h, icon, setText } from './dom.js';
 import { t } from './i18n.js';
 
@@ -44,6 +44,10 @@ export function membersText(store, { group, members, outside }) {
   return outside || !n ? t('group') : t(n === 1 ? 'oneMember' : online > 1 ? 'membersOnline' : 'memberCount', { n, online });
 }
 
+export function roomText({ room, left }) {
+  return left === undefined && room?.slow_mode ? `${t('room')} · ${t('slowModeOf', { s: room.slow_mode })}` : t('room');
+}
+
 export function typingText(store, { type, typing }) {
   if (!typing.length) return '';
   if (type === PERSON) return t('typing');
@@ -58,9 +62,15 @@ export function portrait(store, id, type) {
     draw() {
       picture.draw();
       setText(name, nameOf(store, id, type));
-      setText(about, type === PERSON ? `@${id}` : membersText(store, store.conversation(id, type)));
+      const c = type !== PERSON && store.conversation(id, type);
+      if (type === ROOM) setText(about, c.viewers && c.left === undefined ? t('viewerCount', { n: c.viewers }) : t('room'));
+      else setText(about, c ? membersText(store, c) : `@${id}`);
     },
   };
+}
+
+export function infoTitle({ type }) {
+  return t(type === PERSON ? 'personInfo' : type === ROOM ? 'roomInfo' : 'groupInfo');
 }
 
 // The page for somebody else on a new tab; noopener: the tab does not take over who is signed in here.

@@ -115,10 +115,10 @@ export class Log {
 
   private drawNotes(): void {
     const { store, c, c: { view: { loading, hasOlder, error } } } = this;
-    const edge = c.messages.length ? t('beginning') : c.id === store.robot ? '' : t('empty');
+    const edge = c.messages.length ? t('beginning') : c.id === store.robot || c.left !== undefined ? '' : t(store.visitor ? 'noMessages' : 'empty');
     setText(this.head, c.outside ? t('noAccess') : loading === 'older' ? t('older') : !c.loaded || hasOlder ? '' : edge);
     setText(this.retry, error ? t('loadFailed', { why: errorText(error) }) : '');
-    this.retry.hidden = !error || Boolean(c.outside) || store.link.state !== 'online';
+    this.retry.hidden = !error || Boolean(c.outside) || c.left !== undefined || store.link.state !== 'online';
     this.help.draw();
   }
 

@@ -19,7 +19,8 @@ function proposed(peer) {
   return peer ? free[crypto.getRandomValues(new Uint32Array(1))[0] % free.length] : '';
 }
 
-export function loginView({ config, uid, peer, problem, onSignedIn, onRedraw }) {
+// room: the live room that the link leads to, if any.
+export function loginView({ config, uid, peer, room, problem, onSignedIn, onWatch, onRedraw }) {
   const open = !config.client_api_port;
   const name = h('input', { id: 'uid', name: 'uid', autocomplete: 'username', maxlength: open && 40,
     autocapitalize: 'none', spellcheck: 'false', placeholder: t('uidHint'), value: uid || proposed(open && peer),
@@ -34,6 +35,7 @@ export function loginView({ config, uid, peer, problem, onSignedIn, onRedraw }) 
   const error = h('p', { class: 'error', role: 'alert', id: 'login-error' }, problem ?? '');
   const submit = h('button', { class: 'primary', type: 'submit' }, t('signIn'));
   const guest = h('button', { class: 'quiet', type: 'button', id: 'guest' }, t('guest'));
+  const watch = room && config.visitor_suffix && h('button', { class: 'quiet', type: 'button', id: 'watch', onclick: onWatch }, t('watch'));
 
   async function signIn(who) {
     const base = server.value.trim().replace(/\/+$/, '');
@@ -60,10 +62,11 @@ export function loginView({ config, uid, peer, problem, onSignedIn, onRedraw }) 
     onsubmit: (e) => { e.preventDefault(); signIn(name.value.trim()); } },
     h('img', { src: 'favicon.svg', width: 52, height: 52, alt: '' }),
     h('h1', null, t('title')),
-    h('p', { class: 'soft' }, peer ? t('taglinePeer', { name: peer }) : t(open ? 'tagline' : 'taglinePublic')),
+    h('p', { class: 'soft' }, room ? t('taglineRoom', { name: room })
+      : peer ? t('taglinePeer', { name: peer }) : t(open ? 'tagline' : 'taglinePublic')),
     h('label', { for: 'uid' }, t('uid')), name,
     !open && [h('label', { for: 'password' }, t(config.backend_url ? 'password' : 'token')), password],
-    error, submit, open && [guest, more],
+    error, submit, watch || null, open && [guest, more],
     h('p', { class: 'soft small' }, h('a', { href: 'licences.txt' }, t('licences'))));
   queueMicrotask(() => { name.focus(); name.select(); });
   return h('main', { class: 'login-page' }, h('div', { class: 'corner' }, toolButtons(onRedraw)), form);

@@ -38,7 +38,7 @@ function systemRow(text) {
 function senderLine(store, c, uid, onOpen) {
   const [name, handle, role] = ['sender', 'handle', 'role'].map((kind) => h('span', { class: kind }));
   return {
-    node: tint(h('button', { class: 'from', type: 'button', title: `@${uid}`, onclick: () => onOpen(uid, PERSON) },
+    node: tint(h('button', { class: 'from', type: 'button', title: `@${uid}`, disabled: store.visitor, onclick: () => onOpen(uid, PERSON) },
       name, handle, role), uid),
     draw() {
       const member = c.members?.find((one) => one.uid === uid);
@@ -112,7 +112,7 @@ export function messageRow(store, c, m, onOpen) {
         node.dataset.stream = m.stream.state;
         setText(why, ENDS[m.stream.state] ? t(ENDS[m.stream.state]) : '');
       }
-      actions.hidden = store.config.level < 2 || !m.seq;
+      actions.hidden = store.config.level < 2 || !m.seq || store.visitor;
       for (const part of [...parts, picture, reactions, stop]) part?.draw();
       const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');

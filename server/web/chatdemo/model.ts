@@ -26,6 +26,13 @@ export interface Group {
   who_sends: 'all' | 'admins';
 }
 
+export interface RoomStatus extends Pick<Group, 'role' | 'mute_until' | 'who_sends'> {
+  /** The notice. */
+  extra: string;
+  slow_mode: number;
+  nextSendAt: number;
+}
+
 export interface Mention {
   all: boolean;
   uids: string[];
@@ -101,6 +108,10 @@ export interface Chat {
   inspected?: boolean;
   /** The user may not read this group. */
   outside?: boolean;
+  room?: RoomStatus;
+  /** The reason code with which the room has refused or removed the user. */
+  left?: number;
+  viewers?: number;
 }
 
 export interface View {

@@ -1,12 +1,13 @@
-// The column beside a chat: who the person is, or the group's settings and members.
-import { GROUP } from './api.js';
+// The column beside a chat: who the person is, the group's settings and members, or the room's moderation.
+import { GROUP, ROOM } from './api.js';
 import { choiceButton, confirmDialog, toggle, toolButton } from './controls.js';
 import { rank } from './directory.js';
-import { h } from './dom.js';
-import { nameOf, portrait } from './face.js';
+import { h, icon } from './dom.js';
+import { infoTitle, nameOf, otherTab, portrait } from './face.js';
 import { t } from './i18n.js';
 import type { Chat, OpenChat, Role, Store, View } from './model.js';
 import { profileDialog } from './profile.js';
+import { moderation } from './room.js';
 import { roster } from './roster.js';
 import { blockChoice } from './safety.js';
 
@@ -45,6 +46,11 @@ function groupSections(store: Store, c: Chat, onOpen: OpenChat): View[] {
   ];
 }
 
+function roomSections(store: Store, c: Chat): View[] {
+  const link = h('section', null, otherTab({ room: c.id }, icon('tab'), t('roomLink')));
+  return [forRole(store, c, 'admin', section(t('moderation'), ...moderation(store, c))), { node: link, draw: () => undefined }];
+}
+
 function blockSection(store: Store, uid: string): View {
   const node: HTMLElement = h('section', null);
   return {
@@ -58,13 +64,14 @@ function blockSection(store: Store, uid: string): View {
 }
 
 export function panel(store: Store, c: Chat, onOpen: OpenChat, onClose: () => void): View {
-  const title = t(c.type === GROUP ? 'groupInfo' : 'personInfo');
+  const title = infoTitle(c);
   const edit = forRole(store, c, 'admin',
-    { node: toolButton('edit', t('editGroup'), () => store.attempt(profileDialog(store, c)), { id: 'edit-group' }) });
+    { node: toolButton('edit', t(c.type === ROOM ? 'editRoom' : 'editGroup'), () => store.attempt(profileDialog(store, c)), { id: 'edit-group' }) });
   const notifications = toggle(store, { id: 'notifications', icon: 'bell', text: t('notifications') },
     () => !c.mute, (on) => store.connection.settings(c, { mute_until: on ? 0 : -1 }));
-  const parts: View[] = [portrait(store, c.id, c.type), ...store.config.level >= 3 ? [section('', notifications)] : [],
+  const chatSections = (): View[] => [...store.config.level >= 3 ? [section('', notifications)] : [],
     ...c.type === GROUP ? groupSections(store, c, onOpen) : [blockSection(store, c.id)]];
+  const parts: View[] = [portrait(store, c.id, c.type), ...c.type === ROOM ? roomSections(store, c) : chatSections()];
   return {
     node: h('aside', { class: 'panel', 'aria-label': title, tabindex: -1,
       onkeydown: ({ key }: KeyboardEvent) => key === 'Escape' && onClose() },

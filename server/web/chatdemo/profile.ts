@@ -1,5 +1,5 @@
 // The editor of one's own or a group's name and picture.
-import { PERSON } from './api.js';
+import { PERSON, ROOM } from './api.js';
 import { formDialog } from './controls.js';
 import { avatar, h, icon } from './dom.js';
 import { t } from './i18n.js';
@@ -72,7 +72,8 @@ export async function profileDialog(store: Store, group?: Chat): Promise<void> {
     if (group && changes.name === '') throw new Error(t('idMissing'));
     if (changes.name !== undefined || changes.avatar !== undefined) await store.connection.setProfile(changes, group);
   };
-  formDialog({ title: t(group ? 'editGroup' : 'editProfile'), verb: t('save'), submit },
-    files ? picture.node : null, h('label', { for: name.id }, t(group ? 'groupId' : 'displayName')), name,
+  const [title, label] = type === ROOM ? ['editRoom', 'roomId'] : group ? ['editGroup', 'groupId'] : ['editProfile', 'displayName'];
+  formDialog({ title: t(title), verb: t('save'), submit },
+    files ? picture.node : null, h('label', { for: name.id }, t(label)), name,
     !group && h('p', { class: 'hint' }, t('nameAbout', { uid: id })), !files && picture.node);
 }

@@ -1,5 +1,5 @@
 // A group's members, and what the user's role allows with each.
-import { PERSON } from './api.js';
+import { PERSON, ROOM } from './api.js';
 import { type Choice, choiceButton, confirmDialog, formDialog, keepDrawn, menu, option, radios, toolButton } from './controls.js';
 import { badName } from './dialog.js';
 import { isMuted, rank } from './directory.js';
@@ -25,16 +25,24 @@ function addDialog(store: Store, c: Chat): void {
   keepDrawn(store, formDialog({ title: t('addMembers'), verb: t('add'), submit }, people.node, unknown.node), people.draw);
 }
 
-async function bansDialog(store: Store, c: Chat): Promise<void> {
-  let uids: string[] = await store.connection.group('bans', c);
-  const [list, none] = [h('div', { id: 'bans' }), h('p', { class: 'hint' }, t('nobodyBanned'))];
+interface Sanction {
+  id: string;
+  title: string;
+  nobody: string;
+  verb: string;
+  end(uid: string): Promise<void>;
+}
+
+/** Lists those who are banned or muted, each with a button that ends it. */
+function sanctionsDialog(store: Store, uids: string[], { id, title, nobody, verb, end }: Sanction): void {
+  const [list, none] = [h('div', { id }), h('p', { class: 'hint' }, nobody)];
   const search = h('input', { type: 'search', placeholder: t('search'), 'aria-label': t('search'), hidden: uids.length < SEARCH_FROM, oninput: draw });
   const close = toolButton('close', t('close'), () => dialog.close(), { class: 'tool corner' });
   const show = rowsIn(list, (uid) => personRow(store, uid, {},
-    h('button', { class: 'quiet', type: 'button', onclick: () => store.attempt(lift(uid)) }, t('unban'))));
-  const dialog = modal(t('bannedPeople'), close, search, list, none);
+    h('button', { class: 'quiet', type: 'button', onclick: () => store.attempt(lift(uid)) }, verb)));
+  const dialog = modal(title, close, search, list, none);
   async function lift(uid: string): Promise<void> {
-    await store.connection.group('unban', c, [uid]);
+    await end(uid);
     uids = uids.filter((other) => other !== uid);
     close.focus();
     draw();
@@ -46,14 +54,25 @@ async function bansDialog(store: Store, c: Chat): Promise<void> {
   keepDrawn(store, dialog, draw);
 }
 
-function muteDialog(store: Store, c: Chat, uid: string): void {
+export async function bansDialog(store: Store, c: Chat): Promise<void> {
+  sanctionsDialog(store, await store.connection.group('bans', c), { id: 'bans', title: t('bannedPeople'), verb: t('unban'),
+    nobody: t(c.type === ROOM ? 'nobodyBannedRoom' : 'nobodyBanned'), end: (uid) => store.connection.group('unban', c, [uid]) });
+}
+
+export async function mutesDialog(store: Store, c: Chat): Promise<void> {
+  const muted: Member[] = await store.connection.group('mutes', c);
+  sanctionsDialog(store, muted.map(({ uid }) => uid), { id: 'muted-list', title: t('mutedPeople'), verb: t('unmuteMember'),
+    nobody: t('nobodyMuted'), end: (uid) => store.connection.group('mute', c, uid, 0) });
+}
+
+export function muteDialog(store: Store, c: Chat, uid: string): void {
   const span = radios(Object.keys(MUTE_SECONDS));
   const submit = (): Promise<void> => {
     const seconds = MUTE_SECONDS[span.chosen()];
     return store.connection.group('mute', c, uid, seconds ? Math.floor(Date.now() / 1000) + seconds : -1);
   };
   formDialog({ title: t('muteMember'), verb: t('muteMember'), submit },
-    h('p', null, t('muteAbout', { name: fullName(store, uid) })), span.nodes);
+    h('p', null, t(c.type === ROOM ? 'muteViewerAbout' : 'muteAbout', { name: fullName(store, uid) })), span.nodes);
 }
 
 function removeDialog(store: Store, c: Chat, uid: string): void {

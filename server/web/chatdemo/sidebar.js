@@ -1,6 +1,6 @@
 // Left column: who am I, the state of the link, the chats.
 import { accountDialog } from './account.js';
-import { GROUP, PERSON } from './api.js';
+import { GROUP, PERSON, ROOM } from './api.js';
 import { toolButton } from './controls.js';
 import { batched, h, icon, place, setText } from './dom.js';
 import { agoText, t } from './i18n.js';
@@ -13,6 +13,7 @@ import { toolButtons } from './tools.js';
 
 function digest(store, c) {
   const m = c.last;
+  if (c.type === ROOM) return t('room');
   if (!m) return c.id === store.robot ? t('robotDigest') : t(c.outside ? 'notMember' : 'noMessages');
   if (m.recalled) return t('recalled', { name: nameOf(store, m.from) });
   const text = summary(m);

@@ -2,9 +2,10 @@
 // views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready',
 // 'reply', 'notice' and 'problem'.
 import { Link } from './adapter.js';
-import { errorText, GROUP, PERSON, robotUid } from './api.js';
+import { errorText, GROUP, PERSON, robotUid, ROOM } from './api.js';
 import { Directory } from './directory.js';
 import { Drafts } from './drafts.js';
+import { Live } from './live.js';
 import { People } from './people.js';
 import { Updates } from './updates.js';
 
@@ -15,23 +16,25 @@ const NAME_AGE_MS = 3000; // of somebody who has just written to the user
 export const keyOf = (id, type) => `${type}:${id}`;
 
 export class Store extends EventTarget {
-  // robot: uid of the account that answers, '': there is none
-  constructor(api, config, { uid, token, robot }) {
+  // robot: uid of the account that answers, '': there is none.  visitor: an anonymous viewer of one room.
+  constructor(api, config, { uid, token, robot, visitor = false }) {
     super();
     this.api = api;
     this.config = config;
     this.uid = uid;
+    this.visitor = visitor;
     this.conversations = new Map();
     this.open = /** @type {import('./model.js').Chat | null} */ (null);
     this.recent = [];
-    this.drafts = new Drafts(uid);
+    this.drafts = new Drafts(visitor ? '' : uid);
     this.link = { state: 'connecting' };
     this.people = new People(this, api);
     this.directory = new Directory(this);
     this.updates = new Updates(this);
+    this.live = new Live(this);
     this.robot = robot;
     this.ready = false;
-    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token }, {
+    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
@@ -42,6 +45,7 @@ export class Store extends EventTarget {
       },
       onProfile: ({ id, type }, profile) => this.directory.received(id, type, profile),
       onGroup: ({ id, type }, change) => this.open?.key === keyOf(id, type) && this.directory.refresh(this.open, change),
+      onRoom: ({ id, type }, reason) => this.live.changed(this.conversation(id, type), reason),
       onTyping: ({ id, type }, uids) => {
         const c = this.conversations.get(keyOf(id, type));
         if (c) c.typing = uids;
@@ -63,6 +67,7 @@ export class Store extends EventTarget {
   }
 
   stop() {
+    if (this.open?.type === ROOM) this.live.leave(this.open);
     this.open = null;
     clearInterval(this.refresher);
     document.removeEventListener('visibilitychange', this.onVisible);
@@ -190,8 +195,9 @@ export class Store extends EventTarget {
     c.quoted.clear();
     this.people.look();
     this.directory.refresh(c);
+    if (type === ROOM) this.live.enter(c);
     this.follow(c);
-    this.jump(c, c.target ?? (c.unread || !c.loaded ? 'unread' : 'newest'));
+    this.jump(c, c.target ?? (type !== ROOM && (c.unread || !c.loaded) ? 'unread' : 'newest'));
     if (c.replySeq) this.attempt(this.restoreReply(c));
     this.emit('list');
     return c;
@@ -205,6 +211,7 @@ export class Store extends EventTarget {
   }
 
   close() {
+    if (this.open?.type === ROOM) this.live.leave(this.open);
     if (this.open) this.open.target = undefined;
     if (this.open?.removed) this.conversations.delete(this.open.key);
     this.open = null;
@@ -221,7 +228,7 @@ export class Store extends EventTarget {
   // Without self-service, the server would pass a signal for somebody who is offline to a bot.
   typing(c) {
     const harmless = this.config.self_service || c.type === GROUP || this.people.isOnline(c.id);
-    if (this.directory.writable && harmless && c.id !== this.robot) this.connection.typing(c);
+    if (this.directory.writable && harmless && c.id !== this.robot && c.type !== ROOM) this.connection.typing(c);
   }
 
   send(c, text, references) {

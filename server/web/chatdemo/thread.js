@@ -1,18 +1,20 @@
 // Middle column: the messages of the open chat and the field to write one.
-import { GROUP } from './api.js';
+import { GROUP, PERSON, ROOM } from './api.js';
 import { composer } from './composer.js';
 import { toolButton } from './controls.js';
 import { batched, h, icon, setText } from './dom.js';
-import { face, handleOf, membersText, nameOf, otherTab, typingText } from './face.js';
+import { face, handleOf, infoTitle, membersText, nameOf, otherTab, roomText, typingText } from './face.js';
 import { t } from './i18n.js';
 import { linkLine } from './link.js';
 import { Log } from './log.js';
 import { panel } from './panel.js';
+import { noticeView } from './room.js';
 import { settingsButton } from './settings.js';
 
 // The client API hides the presence of those who have not written, so they are not called offline.
 function statusOf(store, c) {
   if (c.type === GROUP) return membersText(store, c);
+  if (c.type === ROOM) return roomText(c);
   if (store.people.isOnline(c.id)) return t('present');
   return t(store.api.online || (store.directory.writable && c.messages.some((m) => m.from === c.id)) ? 'away' : 'person');
 }
@@ -23,18 +25,19 @@ function heading({ store, c, onBack, onInfo, onSignOut }) {
   const link = linkLine(store, onSignOut);
   const [name, handle] = [h('strong', { id: 'thread-name' }), h('span', { class: 'handle' })];
   const about = h('button', { class: 'status soft', type: 'button', id: c.type === GROUP ? 'members' : 'presence',
-    title: t(c.type === GROUP ? 'groupInfo' : 'personInfo'), onclick: onInfo });
+    title: infoTitle(c), onclick: onInfo });
   return {
-    node: h('header', { class: 'thread-head' }, toolButton('back', t('back'), onBack, { class: 'tool back' }),
+    node: h('header', { class: 'thread-head' }, !store.visitor && toolButton('back', t('back'), onBack, { class: 'tool back' }),
       h('div', { class: 'row subject' }, picture.node,
         h('div', { class: 'thread-text' }, h('div', { class: 'row' }, name, handle), h('div', { class: 'about' }, about, link.line))),
-      store.config.level >= 3 && settingsButton(store, c, onInfo)),
+      c.type === ROOM ? toolButton('sliders', t('roomInfo'), onInfo, { id: 'room-info' })
+        : store.config.level >= 3 && settingsButton(store, c, onInfo)),
     draw() {
       picture.draw();
       link.line.hidden = store.link.state === 'online';
       about.hidden = !link.line.hidden;
       setText(name, nameOf(store, c.id, c.type));
-      setText(handle, c.type === GROUP ? '' : handleOf(store, c.id));
+      setText(handle, c.type === PERSON ? handleOf(store, c.id) : '');
       setText(about, typingText(store, c) || statusOf(store, c));
       about.classList.toggle('typing', c.typing.length > 0);
     },
@@ -59,7 +62,7 @@ function guide(store, c) {
     draw() {
       const said = c.messages.some((m) => m.from === store.uid);
       const answered = c.messages.some((m) => m.from !== store.uid && (!m.stream || m.stream.done));
-      const wanted = !c.loaded || c.type === GROUP ? null
+      const wanted = !c.loaded || c.type !== PERSON ? null
         : c.id !== store.robot ? (c.known ? null : absent)
           : !said ? first : answered && c.messages.length < 12 ? next : null;
       if (wanted !== shown) node.replaceChildren(...(wanted ?? []));
@@ -70,13 +73,14 @@ function guide(store, c) {
 
 export function thread({ store, c, onBack, onOpen, onSignOut }) {
   const messages = new Log(store, c, onOpen, guide(store, c));
-  const write = composer(store, c);
+  const write = composer(store, c, onSignOut);
+  const notice = noticeView(c);
   const title = heading({ store, c, onBack, onInfo, onSignOut });
   const node = h('div', { class: 'columns' },
-    h('section', { class: 'thread', 'aria-labelledby': 'thread-name' }, title.node, messages.node, write.node));
+    h('section', { class: 'thread', 'aria-labelledby': 'thread-name' }, title.node, notice.node, messages.node, write.node));
   const drawFrame = batched(() => {
     if (store.open !== c) return;
-    for (const view of [title, write, side]) view?.draw();
+    for (const view of [title, notice, write, side]) view?.draw();
     messages.look();
   });
   const drawAll = (e) => {

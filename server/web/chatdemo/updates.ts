@@ -1,4 +1,5 @@
 // Changes to what lies outside the timeline: quoted messages and read receipts.
+import { ROOM } from './api.js';
 import type { Chat, Message, Store } from './model.js';
 
 interface Update {
@@ -21,7 +22,8 @@ export class Updates {
   }
 
   load(c: Chat): void {
-    if (this.store.config.level >= 2) this.store.attempt(this.store.connection.reads(c).then((reads: Map<string, number>) => this.addReads(c, reads)));
+    if (this.store.config.level < 2 || c.type === ROOM) return;
+    this.store.attempt(this.store.connection.reads(c).then((reads: Map<string, number>) => this.addReads(c, reads)));
   }
 
   addReads(c: Chat, reads: Map<string, number>): void {

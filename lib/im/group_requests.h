@@ -76,9 +76,16 @@ enum im_group_refusal {
 static inline bool im_group_type_fits(const struct im_group_change *r)
 {
     if (r->key.type != WKIM_CHANNEL_LIVE)
-        return r->key.type == WKIM_CHANNEL_GROUP;
-    return r->uids.n && (r->action == WKIM_GROUP_MUTE ||
-                         (r->action == WKIM_GROUP_ROLE && r->role != WKIM_ROLE_OWNER));
+        return r->key.type == WKIM_CHANNEL_GROUP && r->action != WKIM_GROUP_CLEAR;
+    switch (r->action) {
+    case WKIM_GROUP_MUTE:
+    case WKIM_GROUP_UNBAN: return r->uids.n;
+    case WKIM_GROUP_ROLE: return r->uids.n && r->role != WKIM_ROLE_OWNER;
+    case WKIM_GROUP_REMOVE: return r->uids.n && r->ban;
+    case WKIM_GROUP_SETTINGS:
+        return !r->who_adds && !r->max_members && r->slow_mode <= IM_SLOW_MODE_MAX_S + 1;
+    default: return r->action == WKIM_GROUP_CLEAR;
+    }
 }
 
 /* role: a valid enum wkim_role. */

@@ -22,6 +22,7 @@ const struct wk_quota wk_quotas[WK_CLASSES] = {
                            .connection_share = 4,
                            .slot_connections = 16384,
                            .uid_connections = 8,
+                           .request_share = 4,
                            .fanout_share = 32,
                            .webhook_row_share = 8,
                            .webhook_memory_share = 4,

@@ -16,7 +16,8 @@ OPTIONS = {"managerToken": "manager", "search": {"on": True}, "cluster": {"slotC
 ROUTES = [(method, path) for side, method, path in srv.routes() if side == "CLIENT"]
 # test_self_service.py has the table of these, and check_routes that of all others.
 SELF_SERVICE = [route for route in ROUTES if route[1].startswith(("/profile", "/user/", "/group/", "/message/report"))]
-CHAT = [route for route in ROUTES if route not in SELF_SERVICE and not route[1].startswith("/room/")]  # test_rooms.py
+# test_rooms.py and test_room_moderation.py have those for rooms alone.
+CHAT = [route for route in ROUTES if route not in SELF_SERVICE and not route[1].startswith(("/room/", "/messages/retention"))]
 PRIVATE = text("plan hush")
 
 

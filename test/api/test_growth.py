@@ -81,6 +81,7 @@ CASES = {
     "/channel/whitelist": MEMBERS[:1],
     "/user/blocked": [Case("first", {**BOB, **LIMIT})],
     "/group/bans": [Case("first", {**READER, **group("lists"), **LIMIT})],
+    "/group/mutes": [Case("first", {**READER, **group("lists"), **LIMIT})],
     "/manager/v1/reports": [Case("first", LIMIT)],
     "/conversation/list": [
         Case("long chats", {**BOB, **LIMIT}), Case("many chats", {"uid": "carl", **LIMIT}),
@@ -172,6 +173,7 @@ class Node:
         self.ok("/channel/whitelist_add", **group("lists"), uids=["anna", "bob", *uids])
         self.ok("/channel/blacklist_add", **group("lists"), uids=["not-" + uid for uid in uids])
         self.ok("/group/member", **group("lists"), member="bob", role="owner")
+        self.ok("/group/member", **group("lists"), member=uids[0], mute_until=-1)
         self.ok("/channel/blacklist_add", channel_id="bob", channel_type=1, uids=uids)
 
     def send(self, client, chat, expires):

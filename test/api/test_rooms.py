@@ -156,17 +156,18 @@ class Rooms(srv.Running, unittest.TestCase):
         self.assertEqual(self.say(bob), MUTED)
         self.assertEqual(self.bob.refusal("/message/reaction", **STAGE, message_id=message, emoji="x", on=True), NO_ACCESS)
         self.ann.ok("/message/revoke", **STAGE, message_id=message)
-        self.assertEqual(ann.wait("EVENT", 30)["event"], "message_updated", "the mute sent viewers an event")
+        self.assertEqual([ann.wait("EVENT", 30)["event"] for _ in range(2)], ["room_member", "message_updated"],
+                         "ann hears of her role, and not of bob's mute")
         self.ann.ok("/group/member", **STAGE, member="bob", mute_until=0)
         self.ok("/channel", slow_mode=3600)
         self.assertEqual([self.say(client) for client in (ann, ann, bob, bob)], [SENT, SENT, SENT, TOO_FAST])
 
-    def test_admins_mute_and_recall_and_nothing_else(self) -> None:
+    def test_a_room_has_admins_but_no_owner_or_members(self) -> None:
         self.start()
         self.check_moderation()
         self.assertEqual(self.ann.refusal("/group/member", **STAGE, member="bob", role="admin"), FORBIDDEN)
         self.assertEqual(self.ann.refusal("/group/member", **STAGE, member="ann", mute_until=-1), FORBIDDEN)
-        for action in "member", "add", "remove", "leave", "settings", "disband", "info":
+        for action in "member", "add", "remove", "leave", "disband":
             self.assertEqual(self.ann.refusal("/group/" + action, **STAGE, member="bob", role="owner", uids=["bob"]), INVALID)
 
     def test_admins_work_with_a_data_source(self) -> None:

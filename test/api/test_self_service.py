@@ -78,6 +78,7 @@ CASES = {
                       Case({"uids": ["target", "deputy"]}, OWNER, lambda me: gone("target", "deputy")),
                       Case({"uids": ["owner"]}, NOBODY)],
     "/group/bans": [Case({}, ADMINS, writes=False, answer=lambda me, got: got["uids"] == ["troll"])],
+    "/group/mutes": [Case({}, ADMINS, writes=False, answer=lambda me, got: got["mutes"] == [{"uid": "muted", "mute_until": -1}])],
     "/group/unban": [Case({"uids": ["troll", "target"]}, ADMINS, lambda me: {("group", "bans"): []})],
     "/group/leave": [Case(body, allowed, lambda me: gone(me) | (handover("admin") if me == "owner" else {}))
                      for body, allowed in (({}, MEMBERS), ({"stay_out": True}, MEMBERS | {"removed"}))],
@@ -152,6 +153,8 @@ class Table(srv.Running, unittest.TestCase):
             allowed = me in case.allowed and (create or case.kind != "manages")
             if not create and "mute_until" in case.body:    # clients.adminsModerate
                 allowed = me in ADMINS - OWNER and case.body["member"] != "deputy"
+            if not create and path == "/group/mutes":
+                allowed = me in ADMINS - OWNER
             status, answer = self.callers[me].call(path, self.body(case))
             after = state()
             with self.subTest(path=path, body=case.body, me=me, of_client=bool(create)):

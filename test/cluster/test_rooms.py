@@ -4,6 +4,8 @@ import os
 import unittest
 
 import three
+import client_api
+import room_moderation
 import wkproto
 from test_monitoring import values
 from three import srv
@@ -26,6 +28,23 @@ class Rooms(three.Running, unittest.TestCase):
         self.check_http_join()
         self.check_denial()
         self.check_join_during_election()
+
+    def test_a_moderated_show_outlasts_its_leader(self) -> None:
+        cluster = client_api.serve(self, room_moderation.OPTIONS).settle()
+        show = room_moderation.Show(self, cluster.nodes)
+        show.run()
+        leader = cluster.leader_of("stage")
+        show.nodes = [node for node in cluster.nodes if node is not leader]
+        show.mod.server, show.fan.server = show.nodes
+        show.guest.server = show.nodes[0]
+        fan, guest = show.watch(show.fan), show.watch(show.guest)
+        show.mod.ok("/group/member", **ROOM, member="fan", mute_until=-1)
+        cluster.lose(leader)
+        srv.eventually(lambda: show.mod.ok("/profile/set", **ROOM, extra="Still on air"), 60)
+        for viewer in fan, guest:
+            room_moderation.event(viewer, "room_updated", extra="Still on air")
+        srv.eventually(lambda: self.assertEqual(show.say(fan), room_moderation.MUTED), 60)
+        self.assertEqual(show.fan.refusal("/group/member", **ROOM, member="fan", mute_until=0), room_moderation.FORBIDDEN)
 
     def connect(self, node: srv.Server, uid: str) -> wkproto.Client:
         client: wkproto.Client = wkproto.login(node.tcp, uid)

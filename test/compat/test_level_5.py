@@ -53,6 +53,10 @@ class Level5(Case):
             self.step(start(program, node), node, stage)
         command(NEW, node, "upgrade")
         self.step(node, node, 5)
+        self.ok(node, "/group/member", **ROOM, member="new", mute_until=-1)     # this one is stored in the new way
+        for muted in ["new", "troll"], ["new"]:
+            self.assertEqual([mute["uid"] for mute in self.ok(node, "/group/mutes", **ROOM)["mutes"]], muted)
+            self.ok(node, "/group/member", **ROOM, member="troll", mute_until=0)
 
     def test_either_release_serves_a_mixed_cluster(self):
         cluster = self.cluster(NEW, self.old.server, self.old.server).settle()
@@ -60,5 +64,7 @@ class Level5(Case):
         self.begin(old)
         self.step(new, old, 1)
         self.step(old, new, 2)
+        status, answer = new.post("/group/settings", {**ROOM, "slow_mode": 5})
+        self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
         self.ok(new, "/message/event", **ANSWER, event_id="end", event_type="stream.close", payload={})
         srv.eventually(lambda: self.assertEqual([self.text(node) for node in cluster.nodes], ["12"] * 3))

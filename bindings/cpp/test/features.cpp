@@ -468,6 +468,17 @@ static void live_rooms()
     CHECK(ann.mute("stage", "eve").result().error().refusal == "forbidden");
     backend.set_role("stage", "ann", WKIM_ROLE_ADMIN).get();
     ann.mute("stage", "eve").get();
+    CHECK(ann.mutes("stage").get().at(0).uid == "eve");
+    ann.slow_down("stage", 0).get();
+    ann.set_who_sends("stage", WKIM_GROUP_ADMINS).get();
+    const LiveRoomState state = ann.state("stage").get();
+    CHECK(!state.slow_mode && state.who_sends == WKIM_GROUP_ADMINS && state.role == WKIM_ROLE_ADMIN);
+    LiveRooms eve(node, "eve");
+    ann.ban("stage", "eve").get();
+    CHECK(eve.clear("stage", 1).result().error().refusal == "channel_not_accessible");
+    ann.ban("stage", "eve", false).get();
+    CHECK(eve.clear("stage", 1).result().error().refusal == "forbidden");
+    ann.clear("stage", 1).get();
     ann.leave("stage", WKIM_DEVICE_APP).get();
     EVENTUALLY(node, backend.info("stage").get().viewers == 0);
     close(client);

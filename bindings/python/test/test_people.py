@@ -92,6 +92,16 @@ class Embedded(Served):
         with self.assertRaises(wkim.Refused) as caught:
             eve.send("stage", "hi", channel_type=9)
         self.assertEqual(caught.exception.reason, wkim.Reason.SEND_BAN)
+        self.assertEqual(rooms.mutes("stage", login_uid="ann"), {"eve": wkim.MUTE_ALWAYS})
+        rooms.restrict("stage", slow_mode=0, who_sends=wkim.GroupWho.ADMINS, login_uid="ann")
+        state = rooms.state("stage", login_uid="eve")
+        self.assertEqual((state.slow_mode, state.who_sends, state.role, state.mute_until),
+                         (0, wkim.GroupWho.ADMINS, wkim.Role.MEMBER, wkim.MUTE_ALWAYS))
+        rooms.ban("stage", ["eve"], login_uid="ann")
+        self.assertEqual(self.refusal(rooms.state, "stage", login_uid="eve"), "channel_not_accessible")
+        rooms.unban("stage", ["eve"], login_uid="ann")
+        self.assertEqual(self.refusal(rooms.clear, "stage", 1, login_uid="eve"), "forbidden")
+        rooms.clear("stage", 1, login_uid="ann")
 
     def test_a_silenced_banned_or_nameless_owner_changes_nothing(self):
         node = self.open()

@@ -19,7 +19,7 @@ from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
                        TraceStored)
-from ._social import GroupEvent, GroupInfo, LiveRoomInfo, NewGroup, Profile, Report
+from ._social import GroupEvent, GroupInfo, LiveRoomInfo, LiveRoomState, NewGroup, Profile, Report
 from ._updates import CatchUpPage, Reaction, UpdatePage
 from .node import (Cluster, Groups, LiveRooms, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter,
                    Updates)
@@ -40,4 +40,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "Change", "ChangeKind",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
-           "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRooms", "Outcome"]
+           "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome"]

@@ -1,18 +1,20 @@
 """Node.live_rooms: channels of type 9 that anybody may watch."""
 from __future__ import annotations
 
-from typing import Optional
+from typing import Optional, Sequence
 
-from ._abi import MUTE_ALWAYS, ChannelType, GroupAction, Role
+from . import _abi
+from ._abi import MUTE_ALWAYS, ChannelType, Err, GroupAction, GroupWho, Page, Role
 from ._aio import Caller
 from ._async_groups import Groups
-from ._calls import _nothing
-from ._library import LIB, put
-from ._social import LiveRoomInfo, actor, read_room
+from ._calls import _each, _nothing, _page
+from ._library import LIB, Error, put
+from ._social import LiveRoomInfo, LiveRoomState, actor, read_room, read_room_state
 
 
 class LiveRooms:
-    """A call with login_uid is judged as that user; without one it acts as the back-end.  Needs feature level 5."""
+    """A call with login_uid is judged as that user; without one it acts as the back-end.  Needs feature level 5,
+    and from `mutes` on level 6."""
 
     def __init__(self, node: Caller) -> None:
         self._node = node
@@ -42,3 +44,38 @@ class LiveRooms:
         """until is a Unix time in seconds; 0 unmutes."""
         await Groups(self._node)._change(GroupAction.MUTE, login_uid, channel_id, channel_type=ChannelType.LIVE,
                                          member=put(member), mute_until=until)
+
+    async def mutes(self, channel_id: str, *, login_uid: Optional[str] = None) -> dict[str, int]:
+        """Until when each muted user is muted, by uid.  For admins."""
+        read = _page(_each(LIB.wkim_reply_group_member, _abi.read_group_member))
+        muted: dict[str, int] = {}
+        page: Optional[Page] = None
+        while page is None or page.more:
+            members, page = await self._node._call(read, LIB.wkim_group_mutes, actor(login_uid), put(channel_id),
+                                                   ChannelType.LIVE, put(page.cursor if page else ""), 0)
+            muted.update((member.uid, member.mute_until) for member in members)
+        return muted
+
+    async def state(self, channel_id: str, *, login_uid: Optional[str] = None) -> LiveRoomState:
+        return await self._node._call(read_room_state, LIB.wkim_room_state_get, actor(login_uid), put(channel_id))
+
+    async def ban(self, channel_id: str, uids: Sequence[str], *, login_uid: Optional[str] = None) -> None:
+        """Node.members with of=List.DENY lists the bans."""
+        await Groups(self._node)._change(GroupAction.REMOVE, login_uid, channel_id, uids,
+                                         channel_type=ChannelType.LIVE, ban=1)
+
+    async def unban(self, channel_id: str, uids: Sequence[str], *, login_uid: Optional[str] = None) -> None:
+        await Groups(self._node)._change(GroupAction.UNBAN, login_uid, channel_id, uids, channel_type=ChannelType.LIVE)
+
+    async def restrict(self, channel_id: str, *, slow_mode: Optional[int] = None, who_sends: Optional[GroupWho] = None,
+                       login_uid: Optional[str] = None) -> None:
+        """Changes the given settings, as an admin may.  slow_mode is 0 to 3600 seconds."""
+        if slow_mode is not None and slow_mode < 0:
+            raise Error(Err.EINVAL, "slow_mode must be 0 to 3600 seconds")
+        await Groups(self._node)._change(GroupAction.SETTINGS, login_uid, channel_id, channel_type=ChannelType.LIVE,
+                                         slow_mode=0 if slow_mode is None else slow_mode or -1, who_sends=who_sends or 0)
+
+    async def clear(self, channel_id: str, through_seq: int, *, login_uid: Optional[str] = None) -> None:
+        """Deletes the messages up to through_seq for everybody."""
+        await Groups(self._node)._change(GroupAction.CLEAR, login_uid, channel_id, channel_type=ChannelType.LIVE,
+                                         through_seq=through_seq)

@@ -91,6 +91,19 @@ class LiveRoomInfo:
 
 
 @growing(frozen=True)
+class LiveRoomState:
+    """What a viewer's page shows.  The last three belong to the user who asks."""
+    name: str
+    avatar: str
+    extra: str  # the notice
+    slow_mode: int  # seconds
+    who_sends: GroupWho
+    role: Optional[Role]  # None for the back-end
+    mute_until: int
+    slow_mode_left_ms: int
+
+
+@growing(frozen=True)
 class GroupEvent:
     """An item of group.change.  The optional fields belong to single actions."""
     action: str  # create, add, remove, leave, role, mute, settings or disband
@@ -146,3 +159,10 @@ def read_group(reply: int) -> GroupInfo:
 def read_room(reply: int) -> LiveRoomInfo:
     room = _abi.read_room(LIB.wkim_reply_room(reply))
     return LiveRoomInfo(open=bool(room.open), slow_mode=room.slow_mode, viewers=room.viewers)
+
+
+def read_room_state(reply: int) -> LiveRoomState:
+    state = _abi.read_room_state(LIB.wkim_reply_room_state(reply))
+    return LiveRoomState(name=state.name, avatar=state.avatar, extra=state.extra, slow_mode=state.slow_mode,
+                         who_sends=GroupWho(state.who_sends), role=Role(state.role) if state.role else None,
+                         mute_until=state.mute_until, slow_mode_left_ms=state.slow_mode_left_ms)

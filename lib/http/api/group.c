@@ -7,15 +7,19 @@
 #include "http/api/profile.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/rooms.h"
 
 #include <wkim/group.h>
+#include <wkim/room.h>
 
 #define ABSENT INT64_MIN
+#define PAGE_MAX 200
 
 struct group_body {
     wkim_slice login_uid, channel_id, name, request_id, member, role, who_adds, who_sends, cursor;
     struct wk_strs uids;
-    int64_t mute_until, max_members;
+    int64_t mute_until, max_members, slow_mode;
+    uint64_t through_seq;
     const json_t *ban, *stay_out;
     uint32_t limit;
     uint8_t channel_type;
@@ -31,9 +35,11 @@ static const struct wk_field remove_fields[] = { GROUP, F(uids, STRS), F(ban, BO
 static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, STR),
                                                  F(mute_until, I64) };
 static const struct wk_field settings_fields[] = { GROUP, F(who_adds, STR), F(who_sends, STR),
-                                                   F(max_members, I64) };
+                                                   F(max_members, I64), F(slow_mode, I64) };
 static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
 static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
+static const struct wk_field clear_fields[] = { GROUP, F(through_seq, U64) };
+WK_BODY(room_clear, "room_clear", clear_fields);
 WK_BODY(group_leave, "group", leave_fields);
 WK_BODY(group_bans, "group_bans", bans_fields);
 WK_BODY(group_name, "group", name_fields);
@@ -68,10 +74,13 @@ static bool group_decode(struct wk_req *r, struct group_body *b)
 {
     *b = (struct group_body){ .channel_type = WKIM_CHANNEL_GROUP,
                               .mute_until = ABSENT,
-                              .max_members = ABSENT };
-    return wk_decode_with_actor(r, b, false) &&
-           ((b->channel_type == WKIM_CHANNEL_LIVE && r->route->body == &wk_body_group_member) ||
-            wk_coded_require(r, b->channel_type == WKIM_CHANNEL_GROUP, "channel_type must be 2"));
+                              .max_members = ABSENT,
+                              .slow_mode = ABSENT };
+    if (!wk_decode_with_actor(r, b, false))
+        return false;
+    return wk_coded_require(
+        r, b->channel_type == WKIM_CHANNEL_GROUP || b->channel_type == WKIM_CHANNEL_LIVE,
+        "channel_type must be 2, or 9 for a room");
 }
 
 static void group_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
@@ -116,10 +125,12 @@ void wk_api_group_change(struct wk_req *r)
     if (!group_decode(r, &b))
         return;
     const bool mutes = b.mute_until != ABSENT, limits = b.max_members != ABSENT;
+    const bool slows = b.slow_mode != ABSENT;
     if (!wk_coded_require(r, action != WKIM_GROUP_ROLE || mutes == !b.role.p,
                           "give either role or mute_until") ||
         !wk_coded_require(r, !limits || (b.max_members > 0 && b.max_members <= UINT32_MAX),
-                          "max_members must be 1 to 4294967295"))
+                          "max_members must be 1 to 4294967295") ||
+        !wk_coded_require(r, !slows || b.slow_mode >= 0, "slow_mode must be 0 to 3600 seconds"))
         return;
     const wkim_group_request request = {
         .size = sizeof(request),
@@ -140,19 +151,61 @@ void wk_api_group_change(struct wk_req *r)
         .who_sends = group_choice(whos, b.who_sends),
         .max_members = limits ? (uint32_t)b.max_members : 0,
         .ban = json_is_true(b.ban) || json_is_true(b.stay_out),
+        .slow_mode = !slows ? 0 : b.slow_mode ? b.slow_mode : -1,
     };
 
     group_call(r, adds ? group_on_added : wk_coded_then_ok,
                wkim_group_change(wk_req_node(r), &request, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
+void wk_client_room_clear(struct wk_req *r)
+{
+    struct group_body b;
+
+    if (!group_decode(r, &b))
+        return;
+    const wkim_group_request request = { .size = sizeof(request),
+                                         .action = WKIM_GROUP_CLEAR,
+                                         .login_uid = b.login_uid,
+                                         .channel_id = b.channel_id,
+                                         .channel_type = b.channel_type,
+                                         .through_seq = b.through_seq };
+    group_call(r, wk_coded_then_ok,
+               wkim_group_change(wk_req_node(r), &request, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+/* A room is described as a group without an owner or members, so that clients read both alike. */
+static wkim_group group_of_reply(const wkim_reply *reply)
+{
+    const wkim_room_state *room = wkim_reply_room_state(reply);
+
+    if (!room)
+        return *wkim_reply_group(reply);
+    return (wkim_group){ .who_adds = WKIM_GROUP_ADMINS,
+                         .who_sends = room->who_sends,
+                         .role = room->role,
+                         .mute_until = room->mute_until };
+}
+
+static void group_put_room(struct wk_jsonbuf *b, const wkim_room_state *room)
+{
+    const wkim_profile profile = { .name = room->name,
+                                   .avatar = room->avatar,
+                                   .extra = room->extra };
+
+    wk_jsonbuf_member_u64(b, "slow_mode", room->slow_mode);
+    wk_jsonbuf_member_u64(b, "slow_mode_left_ms", room->slow_mode_left_ms);
+    wk_jsonbuf_char(b, ',');
+    wk_profile_json(b, &profile);
+}
+
 static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
 {
-    const wkim_group *g = wkim_reply_group(reply);
     struct wk_jsonbuf b;
 
     if (wk_coded_failed(c, reply))
         return;
+    const wkim_group group = group_of_reply(reply), *g = &group;
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"owner\":");
     wk_jsonbuf_str(&b, g->owner);
@@ -163,6 +216,8 @@ static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_member_cstr(&b, "role", roles[g->role]);
     wk_jsonbuf_lit(&b, ",\"mute_until\":");
     wk_jsonbuf_i64(&b, g->mute_until);
+    if (wkim_reply_room_state(reply))
+        group_put_room(&b, wkim_reply_room_state(reply));
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
 }
@@ -170,15 +225,27 @@ static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
 static void group_on_asker_of_bans(struct wk_http_call *c, const wkim_reply *reply)
 {
     const struct group_body *b = c->req->state;
-    const wkim_group *g = wkim_reply_group(reply);
 
     if (wk_coded_failed(c, reply))
         return;
-    if (b->login_uid.n && (g->role < WKIM_ROLE_ADMIN || !g->owner.n))
+    const wkim_group g = group_of_reply(reply);
+    const bool has_admins = g.owner.n || b->channel_type == WKIM_CHANNEL_LIVE;
+    if (b->login_uid.n && (g.role < WKIM_ROLE_ADMIN || !has_admins))
         wk_answer_coded(c->req, 403, "forbidden",
-                        "only admins of a group with an owner see its bans");
+                        "only admins of a group with an owner see its bans, or those of a room");
     else
         wk_profile_list_denied(c->req, b->channel_id, b->channel_type, b->cursor, b->limit);
+}
+
+static int group_get(struct wk_req *r, const struct group_body *b)
+{
+    wkim_node *n = wk_req_node(r);
+
+    if (b->channel_type == WKIM_CHANNEL_GROUP)
+        return wkim_group_get(n, b->login_uid, b->channel_id, wk_req_queue(r), WKIM_TAG(&r->call));
+    if (r->route->body == &wk_body_group_bans && wk_bans_are_stored(n) != WKIM_OK)
+        return WKIM_ECONFIG;
+    return wkim_room_state_get(n, b->login_uid, b->channel_id, wk_req_queue(r), WKIM_TAG(&r->call));
 }
 
 void wk_api_group_read(struct wk_req *r)
@@ -190,8 +257,41 @@ void wk_api_group_read(struct wk_req *r)
     else if (group_decode(r, b))
         group_call(r,
                    r->route->body == &wk_body_group_bans ? group_on_asker_of_bans : group_on_info,
-                   wkim_group_get(wk_req_node(r), b->login_uid, b->channel_id, wk_req_queue(r),
-                                  WKIM_TAG(&r->call)));
+                   group_get(r, b));
+}
+
+static void group_on_mutes(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_group_member *m;
+    struct wk_jsonbuf b;
+
+    if (wk_coded_failed(c, reply))
+        return;
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"mutes\":[");
+    for (size_t i = 0; (m = wkim_reply_group_member(reply, i)); i++) {
+        wk_jsonbuf_lit(&b, "{\"uid\":");
+        wk_jsonbuf_str(&b, m->uid);
+        wk_jsonbuf_lit(&b, ",\"mute_until\":");
+        wk_jsonbuf_i64(&b, m->mute_until);
+        wk_jsonbuf_lit(&b, "},");
+    }
+    wk_jsonbuf_chop(&b, ',');
+    wk_jsonbuf_lit(&b, "],\"next_cursor\":");
+    wk_jsonbuf_str(&b, wkim_reply_page(reply)->cursor);
+    wk_jsonbuf_lit(&b, wkim_reply_page(reply)->more ? ",\"more\":1}" : ",\"more\":0}");
+    wk_answer_json(c->req, &b);
+}
+
+void wk_api_group_mutes(struct wk_req *r)
+{
+    struct group_body b;
+
+    if (group_decode(r, &b))
+        group_call(r, group_on_mutes,
+                   wkim_group_mutes(wk_req_node(r), b.login_uid, b.channel_id, b.channel_type,
+                                    b.cursor, b.limit && b.limit < PAGE_MAX ? b.limit : PAGE_MAX,
+                                    wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 /* ---- roles in member lists ------------------------------------------------------------------- */

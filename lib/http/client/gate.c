@@ -37,7 +37,8 @@ static void gate_read_user(struct wk_req *r)
 
     if (!uid) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-    } else if (!token.n || token.n > WK_PROTO_STRING_BYTES_MAX) {
+    } else if ((!token.n || token.n > WK_PROTO_STRING_BYTES_MAX) &&
+               (n <= 0 || !wk_client_is_visitor(r, wk_slice(uid, (size_t)n)))) {
         wk_answer_coded(r, 401, "unauthorized", "Authorization must be Bearer and a token");
     } else if (n <= 0 || n > WK_UID_BYTES_MAX) {
         wk_answer_coded(r, 401, "unauthorized", "X-WK-Uid must be the uid, percent-encoded");
@@ -49,13 +50,13 @@ static void gate_read_user(struct wk_req *r)
     }
 }
 
-static bool gate_refuse_busy(struct wk_req *r)
+static bool gate_refuse_busy(struct wk_req *r, enum wk_class cls)
 {
     const struct wk_http_thread *t = r->thread;
 
     if (!wk_req_comes_too_late(r) &&
-        (uint64_t)t->n_reqs <= wk_quota_share((uint64_t)t->http->opt.requests_max,
-                                              wk_quotas[WK_CLASS_USER].request_share))
+        (uint64_t)t->n_reqs <=
+            wk_quota_share((uint64_t)t->http->opt.requests_max, wk_quotas[cls].request_share))
         return false;
     atomic_fetch_add_explicit(&t->http->refused, 1, memory_order_relaxed);
     wk_answer_coded(r, 503, "unavailable", "too many requests under way, try again");
@@ -75,7 +76,7 @@ static void gate_admit(struct wk_req *r)
         wk_answer_coded(r, 403, "forbidden", "the origin is not in clientApi.origins");
     else if (!r->route)
         wk_answer_coded(r, 404, "not_found", "the client API has no such route");
-    else if (!gate_refuse_busy(r))
+    else if (!gate_refuse_busy(r, WK_CLASS_USER))
         gate_read_user(r);
 }
 
@@ -134,7 +135,14 @@ static void gate_check(struct wk_req *r)
 
 static void gate_handle(struct wk_req *r)
 {
-    if (!gate_refuse_busy(r)) /* any number may have been admitted before their bodies */
+    const bool visitor = wk_client_is_visitor(r, r->user);
+
+    /* Any number may have been admitted before their bodies. */
+    if (gate_refuse_busy(r, visitor ? WK_CLASS_VISITOR : WK_CLASS_USER))
+        return;
+    if (visitor)
+        wk_client_visit(r);
+    else
         gate_check(r);
 }
 
@@ -156,6 +164,13 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     wk_rates_init(&c->rates, RATED_USERS, seed);
     c->rate = (struct wk_rate_limit){ (uint64_t)user->requests_per_s * user->request_burst_s,
                                       UINT64_C(1000000) * user->request_burst_s };
+    wk_rates_init(&c->visitors.each, RATED_USERS, seed);
+    wk_rates_init(&c->visitors.all, WK_RATES_WAYS, seed);
+    c->visitors.rate = (struct wk_rate_limit){
+        quotas[WK_CLASS_VISITOR].sends_per_s * user->request_burst_s, c->rate.period_us
+    };
+    if (wkim_config_int(cfg, "customerService.visitorsOn"))
+        c->visitors.suffix = wk_str(wkim_config_get(c->config, "customerService.visitorsSuffix"));
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");
     c->self_service = wkim_config_int(cfg, "clientApi.selfService");
     c->streams = wkim_config_int(cfg, "clientApi.streams");
@@ -170,6 +185,8 @@ void wk_client_api_free(struct wk_client_api *c)
     if (!c)
         return;
     wk_rates_fini(&c->rates);
+    wk_rates_fini(&c->visitors.each);
+    wk_rates_fini(&c->visitors.all);
     wkim_config_free(c->config);
     wk_free(c);
 }

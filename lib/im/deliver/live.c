@@ -99,7 +99,7 @@ bool im_live_admit_event(struct im_slot *is, wkim_slice channel_id, size_t bytes
 
 /* A new leader does not know the viewers yet, so it sends to every node.  Without `delivers`, the
  * copy only carries the version. */
-static void live_spread(struct im_slot *is, const struct im_channel *ch, struct im_live_copy copy,
+static void live_spread(struct im_slot *is, wkim_slice channel_id, struct im_live_copy copy,
                         bool delivers)
 {
     const struct wk_cluster *cluster = wk_slot_cluster(is->slot);
@@ -107,8 +107,7 @@ static void live_spread(struct im_slot *is, const struct im_channel *ch, struct 
     const bool to_all = s->now_ms < is->led_ms + IM_LIVE_RENEW_MS;
     uint32_t viewers[WK_NODES_MAX] = { 0 };
 
-    (void)live_count(live_find(is, im_channel_id(ch)), viewers);
-    copy.version = im_live_version(ch);
+    (void)live_count(live_find(is, channel_id), viewers);
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         const bool here = node == is->im->opt.node_id;
         struct wk_buf in = WK_BUF_INIT;
@@ -129,10 +128,33 @@ static void live_spread(struct im_slot *is, const struct im_channel *ch, struct 
 void im_live_send(struct im_slot *is, const struct im_channel *ch, const struct im_parcel *p)
 {
     const struct im_live_copy copy = { .id = p->id,
+                                       .version = im_live_version(ch),
                                        .event = p->is_event,
                                        .bytes = wk_blob_slice(p->blob) };
 
-    live_spread(is, ch, copy, true);
+    live_spread(is, im_channel_id(ch), copy, true);
+}
+
+/* A node renews its lease when it gets another version than that of its last renewal. */
+static void live_send_version(struct im_slot *is, wkim_slice channel_id, uint64_t version)
+{
+    const struct im_event_push empty = { .channel_type = WKIM_CHANNEL_LIVE,
+                                         .stored_id = channel_id };
+    struct wk_buf event = WK_BUF_INIT;
+
+    im_event_push_encode(&event, &empty);
+    const struct im_live_copy copy = { .version = version,
+                                       .event = true,
+                                       .bytes = wk_buf_slice(&event) };
+    live_spread(is, channel_id, copy, false);
+    wk_buf_fini(&event);
+}
+
+/* No channel ever has this version.  The renewal brings the real one, so nobody is judged again. */
+void im_live_announce(struct im_slot *is, const struct wk_channel_key *key)
+{
+    if (key->type == WKIM_CHANNEL_LIVE && live_find(is, key->id))
+        live_send_version(is, key->id, UINT64_MAX);
 }
 
 /* Live channels may take half of the memory for deliveries, so that groups go on. */
@@ -170,12 +192,9 @@ static void live_free(struct live *l)
 static void live_tick(struct wk_timer *t)
 {
     struct live *l = WK_CONTAINER(t, struct live, tick);
-    const struct im_event_push empty = { .channel_type = WKIM_CHANNEL_LIVE,
-                                         .stored_id = l->entry.key };
     const struct im_channel *ch =
         im_channel_peek(l->is, &(struct wk_channel_key){ WKIM_CHANNEL_LIVE, l->entry.key });
     struct wk_shard *s = wk_slot_shard(l->is->slot);
-    struct wk_buf event = WK_BUF_INIT;
     size_t kept = 0;
 
     for (size_t i = 0; live_lease(l, i); i++) {
@@ -187,10 +206,7 @@ static void live_tick(struct wk_timer *t)
         live_free(l);
     } else if (ch && l->version != im_live_version(ch)) {
         l->version = im_live_version(ch);
-        im_event_push_encode(&event, &empty);
-        live_spread(l->is, ch,
-                    (struct im_live_copy){ .event = true, .bytes = wk_buf_slice(&event) }, false);
-        wk_buf_fini(&event);
+        live_send_version(l->is, l->entry.key, l->version);
     }
 }
 

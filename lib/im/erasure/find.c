@@ -1,7 +1,7 @@
 /* One step of an erasure, on a reader thread of the slot's leader. */
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
-#include "im/channel/roles.h"
+#include "im/channel/mutes.h"
 #include "im/event/lane.h"
 #include "im/event/requests.h"
 #include "im/history/history.h"
@@ -57,7 +57,13 @@ static int find_mute(struct finding *f, const struct wk_browse_row *row)
     struct im_group_user r = { .uid = f->uid };
 
     im_channel_key_decode(&key, &r.key);
-    const struct im_standing s = im_roles_find(im_roles_from(row->u.record), f->uid);
+    const struct im_roles roles = im_roles_from(row->u.record);
+    struct im_standing s = im_roles_find(roles, f->uid);
+    /* The command that takes a role also sets the mute, which may be in another row. */
+    const int rc =
+        s.role > WKIM_ROLE_MEMBER ? im_standing_get(f->is->slot, &r.key, roles, f->uid, &s) : 0;
+    if (rc != WKIM_OK)
+        return rc;
     r.mute_until = f->keeps_record && im_is_muted(s, im_wall_ms(f->is->im)) ? s.mute_until : 0;
     if (r.key.type == WKIM_CHANNEL_LIVE ? s.role > WKIM_ROLE_MEMBER || s.mute_until != r.mute_until
                                         : s.absent && !r.mute_until) {

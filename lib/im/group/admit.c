@@ -4,6 +4,7 @@
 #include "im/access_requests.h"
 #include "im/actor.h"
 #include "im/charge.h"
+#include "im/history_requests.h"
 #include "im/level.h"
 #include "im/message/check.h"
 #include "im/relation.h"
@@ -22,7 +23,8 @@ static struct im_group_rules admit_rules(const struct im *im, wkim_slice account
     return (struct im_group_rules){ .current = true,
                                     .admins_mute =
                                         im->opt.clients.admins_mute && im_level(im) >= WK_LEVEL_5,
-                                    .accounts = accounts };
+                                    .accounts = accounts,
+                                    .buckets = im_level(im) >= WK_LEVEL_6 };
 }
 
 static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group_change r,
@@ -35,6 +37,11 @@ static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group
         admit_rules(is->im, accounts.n ? accounts : wk_slice(&nobody, sizeof(nobody)));
     struct wk_buf in = WK_BUF_INIT;
 
+    if (r.action == WKIM_GROUP_CLEAR) {
+        im_trim_encode(&in, &(struct im_trim){ .key = r.key, .through = r.through_seq });
+        im_propose_next(is, c, IM_TRIM, &in);
+        return;
+    }
     r.now_ms = im_wall_ms(is->im);
     r.quiet = is->im->opt.conversations_off;
     r.webhook = im_pending_wanted(is->im, IM_PENDING_GROUP);

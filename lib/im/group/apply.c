@@ -1,6 +1,7 @@
 /* The commands. */
 #include "im/group/internal.h"
 #include <wkim/channel.h>
+#include "im/channel/mutes.h"
 #include "im/deliver/deliver.h"
 #include "im/history/history.h"
 #include "im/profile.h"
@@ -124,6 +125,15 @@ static int apply_member(struct change *x)
     return im_roles_store(&x->e, roles, s);
 }
 
+static int apply_mute_in_bucket(struct change *x)
+{
+    const int rc = im_mute_store(&x->e, im_group_subject(&x->r), x->r.mute_until);
+
+    if (rc > 0)
+        wk_buf_str(&x->affected, im_group_subject(&x->r));
+    return rc == WKIM_ETOOBIG ? IM_GROUP_MANY_ENTRIES : rc < 0 ? rc : WKIM_OK;
+}
+
 static int apply_settings(struct change *x)
 {
     struct im_roles roles = im_roles_of(x->e.ch);
@@ -134,6 +144,11 @@ static int apply_settings(struct change *x)
         roles.admins_send = x->r.who_sends == WKIM_GROUP_ADMINS;
     if (x->r.max_members)
         roles.max_members = x->r.max_members;
+    if (x->r.slow_mode && x->r.key.type == WKIM_CHANNEL_LIVE) {
+        x->e.ch->row.slow_mode_s = (uint32_t)(x->r.slow_mode - 1);
+        x->e.ch->row.updated_ms = x->r.now_ms;
+        im_channel_save(x->e.is, x->e.txn, x->e.ch);
+    }
     return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
 }
 
@@ -149,7 +164,9 @@ static int apply_action(struct change *x)
         apply_select(x, x->r.uids, false);
         return apply_list(x, WK_LIST_DENY, WKIM_LIST_OP_REMOVE);
     case WKIM_GROUP_ROLE:
-    case WKIM_GROUP_MUTE: return apply_member(x);
+    case WKIM_GROUP_MUTE:
+        return im_group_mutes_in_bucket(x->e.ch, &x->r, x->rules) ? apply_mute_in_bucket(x)
+                                                                  : apply_member(x);
     case WKIM_GROUP_SETTINGS: return apply_settings(x);
     case WKIM_GROUP_DISBAND:
         im_kept_before_members(x->e.is, x->r.key);
@@ -241,6 +258,8 @@ int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct i
         rc = im_channel_get(is, r.key.type, r.key.id, &e.ch);
     if (rc != WKIM_OK || !e.ch->roles ||
         (r.key.type != WKIM_CHANNEL_LIVE && !im_roles_find(im_roles_of(e.ch), r.uid).absent))
+        return rc;
+    if (im_roles_of(e.ch).part == IM_ROLES_SPLIT && (rc = im_mute_store(&e, r.uid, 0)) < 0)
         return rc;
     struct im_standing s = { .uid = r.uid, .role = WKIM_ROLE_MEMBER, .mute_until = r.mute_until };
     return im_roles_store(&e, im_roles_of(e.ch), s);

@@ -29,6 +29,14 @@ static inline bool im_group_leaves(const struct im_group_change *r)
 {
     return r->action == WKIM_GROUP_LEAVE || r->action == WKIM_GROUP_STAY_OUT;
 }
+/* A leader that has not yet heard of level 6 may follow one that had. */
+static inline bool im_group_mutes_in_bucket(const struct im_channel *ch,
+                                            const struct im_group_change *r,
+                                            struct im_group_rules rules)
+{
+    return r->action == WKIM_GROUP_MUTE && ch->type == WKIM_CHANNEL_LIVE &&
+           (rules.buckets || im_roles_of(ch).part == IM_ROLES_SPLIT);
+}
 
 /* heir.c */
 /* Whether a change that takes these users out may need a new owner.  ch is open. */

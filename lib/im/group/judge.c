@@ -24,7 +24,7 @@ int im_group_parse(struct im_group_change *out, wkim_slice in)
     const struct im_group_change *r = out;
 
     if (im_group_change_decode(out, in) != WKIM_OK || !im_group_type_fits(r) ||
-        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_STAY_OUT ||
+        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_CLEAR ||
         r->actor.n > WK_UID_BYTES_MAX || !judge_uids_valid(r->uids) ||
         !judge_uids_valid(r->admitted))
         return WKIM_EPROTO;
@@ -69,7 +69,10 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
     switch (r->action) {
     case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_SETTINGS: return r->max_members ? WKIM_ROLE_OWNER + 1 : WKIM_ROLE_ADMIN;
-    case WKIM_GROUP_UNBAN: return WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_CLEAR: return WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_UNBAN: /* in a room a banned admin keeps the role, and would have it again */
+        return r->key.type == WKIM_CHANNEL_LIVE ? im_group_highest_role(roles, r->uids) + 1
+                                                : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_REMOVE:
     case WKIM_GROUP_MUTE: return im_group_highest_role(roles, r->uids) + 1;
     default: return WKIM_ROLE_OWNER;
@@ -155,6 +158,8 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
     const int rc = r->actor.n ? judge_actor(is, ch, r, rules.admins_mute) : WKIM_OK;
     if (rc != WKIM_OK)
         return rc;
+    if (im_group_mutes_in_bucket(ch, r, rules)) /* apply finds out whether it has room */
+        return WKIM_OK;
     if (r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
         return judge_entry(ch, r);
     if (r->action == WKIM_GROUP_STAY_OUT)

@@ -2,6 +2,9 @@
 #include "im/group/internal.h"
 #include <inttypes.h>
 #include <wkim/channel.h>
+#include "im/channel/mutes.h"
+#include "im/deliver/deliver.h"
+#include "im/deliver/live.h"
 #include "im/level.h"
 #include "im/outbox.h"
 #include "im/update/update.h"
@@ -37,6 +40,8 @@ static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
         wk_buf_printf(b, ",\"mute_until\":%" PRId64, (int64_t)r->mute_until);
     else if (r->action == WKIM_GROUP_CREATE || r->action == WKIM_GROUP_SETTINGS)
         im_roles_settings_json(b, roles);
+    if (r->action == WKIM_GROUP_SETTINGS && r->key.type == WKIM_CHANNEL_LIVE)
+        wk_buf_printf(b, ",\"slow_mode\":%u", e->ch->row.slow_mode_s);
     wk_buf_printf(b, ",\"timestamp_ms\":%" PRIu64 "}", e->now_ms);
 }
 
@@ -126,6 +131,43 @@ static void notify_hint(struct im_slot *is, const struct im_command *cmd,
     wk_buf_fini(&b);
 }
 
+/* Tells a user of their role and mute in a room. */
+static void notify_viewer(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid)
+{
+    const uint64_t now_ms = im_wall_ms(is->im);
+    struct wk_buf data = WK_BUF_INIT;
+    struct im_channel *ch;
+    struct im_standing s;
+
+    if (im_channel_get(is, key->type, key->id, &ch) != WKIM_OK ||
+        im_standing_get(is->slot, key, im_roles_of(ch), uid, &s) != WKIM_OK)
+        return;
+    wk_buf_printf(&data, "{\"channel_id\":");
+    wk_json_string(&data, key->id);
+    wk_buf_printf(&data, ",\"channel_type\":%u,\"role\":\"%s\",\"mute_until\":%" PRId64 "}",
+                  key->type, im_role_name(s.role),
+                  im_is_muted(s, now_ms) ? (int64_t)s.mute_until : 0);
+    const struct wk_event event = { (int64_t)now_ms, WK_LIT("room_member"), WK_LIT("room_member"),
+                                    wk_buf_slice(&data) };
+    if (!data.oom)
+        im_fanout_event(is, key->type, key->id, uid, &event);
+    wk_buf_fini(&data);
+}
+
+/* Also after a change without effect: it may repeat one whose leader failed before this point. */
+static void notify_room(struct im_slot *is, const struct wk_call *c)
+{
+    struct im_group_change r;
+
+    if (c->op != IM_GROUP_CHANGE || c->code != WKIM_OK || !(is->leads || is->im->alone) ||
+        im_group_change_decode(&r, wk_blob_slice(c->in)) != WKIM_OK)
+        return;
+    if (r.action == WKIM_GROUP_SETTINGS)
+        im_live_announce(is, &r.key);
+    else if (r.action == WKIM_GROUP_MUTE || r.action == WKIM_GROUP_ROLE)
+        notify_viewer(is, &r.key, im_group_subject(&r));
+}
+
 bool im_group_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct wk_cursor in = wk_cursor(wk_blob_slice(cmd->call->in));
@@ -136,5 +178,7 @@ bool im_group_applied(struct im_slot *is, const struct im_command *cmd)
         im_pending_tell(is, IM_PENDING_GROUP, WK_CLASS_USER);
     if (cmd->call->number[0] & IM_GROUP_HINT && im_level(is->im) >= WK_LEVEL_4)
         notify_hint(is, cmd, &key);
+    if (key.type == WKIM_CHANNEL_LIVE && im_level(is->im) >= WK_LEVEL_6)
+        notify_room(is, cmd->call);
     return im_outbox_applied(is, cmd);
 }

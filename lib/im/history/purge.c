@@ -3,6 +3,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/revision.h"
+#include "im/channel/roles.h"
 #include "im/event/event.h"
 #include "im/outbox.h"
 #include "im/profile.h"
@@ -35,7 +36,10 @@ static void purge_roles(const struct purge *p)
 {
     struct wk_key k;
 
-    if (p->ch->roles)
+    if (im_roles_of(p->ch).part == IM_ROLES_SPLIT)
+        wk_row_delete_prefix(p->txn, wk_slot_id(p->is->slot), IM_TABLE_GROUP,
+                             im_roles_key(&k, &p->key, 0));
+    else if (p->ch->roles)
         wk_row_delete(p->txn, wk_slot_id(p->is->slot), IM_TABLE_GROUP,
                       im_key_with_name(&k, &p->key, WK_LIT("")));
     wk_blob_unref(p->ch->roles);

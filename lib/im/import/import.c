@@ -7,7 +7,7 @@
 #include "im/channel/due.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
-#include "im/channel/roles.h"
+#include "im/channel/mutes.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
@@ -151,7 +151,10 @@ static int import_group(struct import *i)
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
     const struct im_roles here = im_roles_of(e.ch);
     struct im_roles roles = im_roles_from(row);
+    if (roles.part >= IM_ROLES_FIRST_BUCKET)
+        return im_mutes_import(&e, roles);
     roles.owned |= here.owned;
+    roles.part |= here.part;
     const wkim_slice kept_owner = im_roles_owner(roles).n ? WK_LIT("") : im_roles_owner(here);
     rc = im_roles_store(&e, roles, im_roles_find(here, kept_owner));
     if (rc == WKIM_OK)

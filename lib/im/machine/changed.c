@@ -2,6 +2,7 @@
 #include "im/machine/internal.h"
 #include <wkim/channel.h>
 #include "im/channel/channel.h"
+#include "im/deliver/live.h"
 #include "im/flag_requests.h"
 #include "im/group/group.h"
 #include "im/history/history.h"
@@ -15,6 +16,7 @@ bool im_channel_set_applied(struct im_slot *is, const struct im_command *cmd)
 
     (void)im_flags_set_decode(&q, cmd->in);
     im_source_forget(is, cmd->in);
+    im_live_announce(is, &q.key);
     if (q.keep && im_channel_get(is, q.key.type, q.key.id, &ch) == WKIM_OK)
         q.flags |= im_channel_flags(&ch->row) & WKIM_CHANNEL_FLAG_SEND_BAN;
     return im_user_gate(is, cmd, q.key, q.flags);

@@ -1,9 +1,37 @@
 /* On the leader of a live channel: judges those who want to watch it. */
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
+#include "im/channel/roles.h"
 #include "im/deliver/live.h"
 #include "im/flag_requests.h"
-#include "im/group_requests.h"
+#include "im/level.h"
+#include "im/profile.h"
+#include "proto/jsonrpc.h"
+
+/* Appends the data of room_updated.  A node sends that event when they differ from the last. */
+static int live_put_settings(struct im_slot *is, const struct im_channel *ch, struct wk_buf *out)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_profile p;
+    const int rc = im_profile_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, &row, &p);
+
+    if (rc == WKIM_OK) {
+        wk_buf_printf(out, "{\"channel_id\":");
+        wk_json_string(out, key.id);
+        wk_buf_printf(out, ",\"channel_type\":%u,\"slow_mode\":%u,\"who_sends\":\"%s\",\"name\":",
+                      key.type, ch->row.slow_mode_s,
+                      im_roles_of(ch).admins_send ? "admins" : "all");
+        wk_json_string(out, p.name);
+        wk_buf_printf(out, ",\"avatar\":");
+        wk_json_string(out, p.avatar);
+        wk_buf_printf(out, ",\"extra\":");
+        wk_json_string(out, p.extra);
+        wk_buf_u8(out, '}');
+    }
+    wk_buf_fini(&row);
+    return rc;
+}
 
 static int live_judge(struct im_slot *is, struct wk_call *c, const struct im_known *known)
 {
@@ -29,6 +57,8 @@ static int live_judge(struct im_slot *is, struct wk_call *c, const struct im_kno
     c->number[1] = denied ? wk_slot_term(is->slot) << 48 ^ denied->serial << 8 ^ known->flags : 0;
     wk_buf_str(&c->out, wk_buf_slice(&reasons));
     wk_buf_u32(&c->out, r.viewers);
+    if (rc == WKIM_OK && r.viewers && im_live_version(ch) && im_level(is->im) >= WK_LEVEL_6)
+        rc = live_put_settings(is, ch, &c->out);
     if (rc == WKIM_OK)
         rc = reasons.oom || c->out.oom ? WKIM_ENOMEM : im_live_lease(is, ch, &r);
     wk_buf_fini(&reasons);

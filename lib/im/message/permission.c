@@ -3,9 +3,10 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
-#include "im/channel/roles.h"
+#include "im/channel/mutes.h"
 
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
+#define VISITOR_HISTORY 200    /* the newest messages of a room, which anybody at all can read */
 
 /* The members of a list as the data source said it, or as it is stored. */
 static uint64_t permission_members(const struct im_actor *s, uint8_t list)
@@ -152,10 +153,15 @@ static enum im_refusal permission_to_read(const struct im_actor *s)
 static enum im_refusal permission_of_role(const struct im_actor *a, struct im_roles roles,
                                           enum wkim_action action)
 {
-    const struct im_standing s = im_roles_find(roles, a->uid);
+    const struct wk_channel_key key = { a->id->channel_type, a->id->base };
+    struct im_standing s;
 
     if (action == IM_ACTION_ADMINISTER)
-        return roles.owned && s.role >= WKIM_ROLE_ADMIN ? IM_PERMITTED : IM_REFUSED_ROLE;
+        return (roles.owned || a->row->open) && im_roles_find(roles, a->uid).role >= WKIM_ROLE_ADMIN
+                   ? IM_PERMITTED
+                   : IM_REFUSED_ROLE;
+    if (im_standing_get(a->is->slot, &key, roles, a->uid, &s) != WKIM_OK)
+        return IM_REFUSED_LIST_UNREADABLE;
     if (s.mute_until && im_is_muted(s, im_wall_ms(a->is->im)))
         return IM_REFUSED_MUTED;
     return roles.admins_send && s.role < WKIM_ROLE_ADMIN ? IM_REFUSED_ROLE : IM_PERMITTED;
@@ -219,6 +225,12 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
     struct im_bounds bounds = { 0 };
 
     *out = 0;
+    if (a->row->open && im_is_visitor(a->is->im, a->uid)) {
+        const int rc = im_bounds_get(a->is, &key, &bounds);
+
+        *out = bounds.last > VISITOR_HISTORY ? bounds.last - VISITOR_HISTORY + 1 : 0;
+        return rc;
+    }
     if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)
         return WKIM_OK;
     if (permission_takes_part(a) || a->row->open)

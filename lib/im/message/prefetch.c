@@ -4,6 +4,7 @@
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
+#include "im/channel/mutes.h"
 #include "im/channel/sleepers.h"
 #include "im/skipped.h"
 
@@ -67,6 +68,17 @@ static void prefetch_for_visitor(struct im_slot *is, const struct send *s)
         ch->list_unpaid = true;
 }
 
+static void prefetch_for_user(struct im_slot *is, const struct send *s, uint32_t parts)
+{
+    const struct im_channel *ch = prefetch_channels(is, s, parts | IM_PART_RULES);
+
+    if (!ch || !ch->row.open)
+        return;
+    const struct wk_channel_key key = im_channel_key(ch);
+    (void)im_standing_get(is->slot, &key, im_roles_of(ch), s->record.from_uid,
+                          &(struct im_standing){ .role = 0 });
+}
+
 void im_send_prefetch(struct im_slot *is, wkim_slice in)
 {
     struct send s;
@@ -77,7 +89,7 @@ void im_send_prefetch(struct im_slot *is, wkim_slice in)
     if (s.head.bits & IM_SEND_API)
         (void)prefetch_channels(is, &s, receivers);
     else if (!im_is_visitor(is->im, s.record.from_uid))
-        (void)prefetch_channels(is, &s, receivers | IM_PART_RULES);
+        prefetch_for_user(is, &s, receivers);
     else if (prefetch_is_allowed(is, im_quota_of_send(is->im, &s.head, &s.record)))
         prefetch_for_visitor(is, &s);
 }

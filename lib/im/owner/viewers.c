@@ -1,6 +1,7 @@
 /* For each watched channel a shard has at most one IM_LIVE_RENEW under way.  It renews the lease,
  * reports the count, and has the leader judge a batch of users: those who are joining, and after a
- * change of the channel's rules all others.
+ * change of the channel's rules all others.  The answer also has the room's settings.  Viewers are
+ * told when those differ from the last ones, so no change is lost with a message or a leader.
  *
  * An answer to a client can make it join, leave or close at once.  So viewers are taken off their
  * lists one by one, and only its timer frees a channel. */
@@ -21,11 +22,13 @@ struct watched {
     struct im *im;
     struct wk_shard *shard;
     struct wk_list viewers, *next;                 /* im_subscription.link */
+    struct wk_list *untold;                        /* the next to get room_updated, or NULL */
     struct wk_list joining, stale, asked, checked; /* im_subscription.state */
     struct wk_timer tick;
     struct wk_call renewal;
     uint64_t route, asked_ms, due_ms, lease_ms;
     uint64_t version, source_version; /* under which `checked` were judged */
+    uint64_t settings;                /* a digest of those that the viewers know; 0: none yet */
     uint64_t last_id;                 /* of the newest stored message */
     uint32_t slot, n, reported;
     bool asking;
@@ -72,6 +75,8 @@ static void viewers_drop(struct im_subscription *v)
     *at = v->next;
     if (v->channel->next == &v->link)
         v->channel->next = v->link.next;
+    if (v->channel->untold == &v->link)
+        v->channel->untold = v->link.next;
     if (!wk_list_empty(&v->link))
         viewers_count(v->channel, -1);
     wk_list_remove(&v->link);
@@ -111,6 +116,24 @@ static void viewers_expel(const struct watched *w, struct im_subscription *v, ui
         c->ops->event(c, &(struct wk_event){ (int64_t)w->shard->wall_ms, WK_LIT("room_left"),
                                              WK_LIT("room_left"), wk_buf_slice(&data) });
     wk_buf_fini(&data);
+}
+
+static void viewers_tell_settings(struct watched *w, wkim_slice data)
+{
+    const struct wk_event event = { (int64_t)w->shard->wall_ms, WK_LIT("room_updated"),
+                                    WK_LIT("room_updated"), data };
+    const uint64_t known = w->settings;
+
+    w->settings = wk_hash64(data.p, data.n, 0) | 1;
+    if (!known || known == w->settings)
+        return;
+    for (w->untold = w->viewers.next; w->untold != &w->viewers;) {
+        struct im_conn *c = WK_CONTAINER(w->untold, struct im_subscription, link)->conn;
+
+        w->untold = w->untold->next;
+        c->ops->event(c, &event);
+    }
+    w->untold = NULL;
 }
 
 /* reason 0: the leader gave no verdict.  A banned channel keeps the viewers that it has, because
@@ -153,6 +176,8 @@ static void viewers_renewed(struct wk_call *c)
         w->reported = counted;
         if (counted)
             w->lease_ms = w->asked_ms + IM_LIVE_LEASE_MS;
+        if (wk_cursor_left(&answer)) /* before new viewers are admitted: they read the state */
+            viewers_tell_settings(w, wk_cursor_rest(&answer));
     } else {
         w->due_ms = 0;
         wk_list_move(&w->joining, &w->asked); /* for their deadlines */

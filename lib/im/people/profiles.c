@@ -2,6 +2,7 @@
 
 #include "im/actor.h"
 #include "im/channel/channel.h"
+#include "im/deliver/live.h"
 #include "im/message/check.h"
 #include "im/profile.h"
 #include "im/update/update.h"
@@ -28,13 +29,11 @@ static void profiles_got_actor(struct wk_call *question)
     wk_free(a);
 }
 
-enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c)
+static enum wk_call_result profiles_ask_actor(struct im_slot *is, struct wk_call *c)
 {
     struct im_profile_change change;
 
-    if (im_profile_change_decode(&change, wk_blob_slice(c->in)) != WKIM_OK || !change.actor.n ||
-        !(change.fields & IM_PROFILE_TEXTS))
-        return WK_CALL_PROPOSE;
+    (void)im_profile_change_decode(&change, wk_blob_slice(c->in));
     struct admission *a = wk_memdup(&(struct admission){ .call = c, .is = is }, sizeof(*a));
     if (!a) {
         c->code = WKIM_ENOMEM;
@@ -42,6 +41,30 @@ enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c)
     }
     im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, change.actor, profiles_got_actor);
     return WK_CALL_PENDING;
+}
+
+static void profiles_got_access(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                                size_t n)
+{
+    (void)n;
+    c->code = v->code;
+    c->number[0] = IM_REFUSED_DENIED;
+    if (c->code != WKIM_OK || profiles_ask_actor(is, c) == WK_CALL_DONE)
+        wk_call_finish(c);
+}
+
+enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c)
+{
+    const wkim_slice in = wk_blob_slice(c->in);
+    struct im_profile_change change;
+
+    if (im_profile_change_decode(&change, in) != WKIM_OK || !change.actor.n ||
+        !(change.fields & IM_PROFILE_TEXTS))
+        return WK_CALL_PROPOSE;
+    const struct im_check check = { change.actor, in, 1, .then = profiles_got_access };
+    /* Apply knows only the stored deny list. */
+    return change.by_room_admin && is->im->opt.source.members ? im_check_start(is, c, &check)
+                                                              : profiles_ask_actor(is, c);
 }
 
 /* The caller has checked that a user's profile is the actor's own. */
@@ -63,6 +86,8 @@ static int profiles_permit(struct im_slot *is, const struct im_profile_change *c
     *why = im_may_here(is, ch, change->actor, IM_ACTION_ADMINISTER);
     if (*why == IM_REFUSED_LIST_UNREADABLE)
         return WKIM_EIO;
+    if (*why == IM_PERMITTED && ch->row.open && !change->by_room_admin)
+        *why = IM_REFUSED_ROLE;
     return *why == IM_PERMITTED ? WKIM_OK : WKIM_EDENIED;
 }
 
@@ -93,8 +118,11 @@ bool im_profile_set_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct im_profile_change change;
 
-    if (cmd->call->stage && im_profile_change_decode(&change, cmd->in) == WKIM_OK)
+    if (cmd->call->code != WKIM_OK || im_profile_change_decode(&change, cmd->in) != WKIM_OK)
+        return true;
+    if (cmd->call->stage)
         im_group_hint(is, cmd->id, &change.key, WK_LIT(",\"members\":[]"));
+    im_live_announce(is, &change.key);
     return true;
 }
 

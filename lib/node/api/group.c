@@ -1,4 +1,4 @@
-/* The calls of wkim/group.h. */
+/* The calls of wkim/group.h, and the queries about a room that share their refusals. */
 #include "node/api/target.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "im/profile.h"
 #include "node/level.h"
 #include "node/people.h"
+#include "node/rooms.h"
 
 #define ID_BYTES 24 /* hexadecimal digits */
 
@@ -16,7 +17,7 @@ static const struct {
     const char *name, *text;
 } refusals[IM_GROUP_REFUSALS] = {
     [IM_GROUP_NO_ACCESS] = { WKIM_EDENIED, "channel_not_accessible",
-                             "there is no such group, or the user is not a member" },
+                             "there is no such channel, or the user is banned or no member" },
     [IM_GROUP_ROLE_TOO_LOW] = { WKIM_EDENIED, "forbidden", "the user's role does not allow this" },
     [IM_GROUP_UNOWNED] = { WKIM_EDENIED, "forbidden",
                            "the group has no owner, so only the back-end can change it; its admins "
@@ -55,8 +56,15 @@ const wkim_group *wkim_reply_group(const wkim_reply *r)
 const wkim_group_member *wkim_reply_group_member(const wkim_reply *r, size_t i)
 {
     WK_REMOTE_PART(i);
-    return r->answer == WK_ANSWER_GROUP && i < r->n_items ? (wkim_group_member *)r->items + i
-                                                          : NULL;
+    const bool lists = r->answer == WK_ANSWER_GROUP || r->answer == WK_ANSWER_GROUP_MUTES;
+
+    return lists && i < r->n_items ? (wkim_group_member *)r->items + i : NULL;
+}
+
+const wkim_room_state *wkim_reply_room_state(const wkim_reply *r)
+{
+    WK_REMOTE_PART(0);
+    return r->answer == WK_ANSWER_ROOM_STATE ? &r->u.room_state : NULL;
 }
 
 static int group_fill_result(struct wkim_reply *r)
@@ -110,13 +118,58 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
     return WKIM_OK;
 }
 
+static int group_fill_mutes(const struct wk_api_call *a, struct wkim_reply *r)
+{
+    struct wk_buf members = WK_BUF_INIT;
+    wkim_slice last = WK_LIT("");
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes)); im_standing_next(&s, &c);) {
+        const wkim_group_member m = group_member(s, 0); /* the leader has left out ended ones */
+
+        wk_buf_bytes(&members, &m, sizeof(m));
+        last = s.uid;
+    }
+    r->items = members.p;
+    if (members.oom)
+        return WKIM_ENOMEM;
+    r->n_items = members.n / sizeof(wkim_group_member);
+    r->answer = WK_ANSWER_GROUP_MUTES;
+    WK_REPLY_PAGE(r, .cursor = a->call.number[0] ? last : WK_LIT(""),
+                  .more = a->call.number[0] != 0);
+    return WKIM_OK;
+}
+
+static int group_fill_room(const struct wk_api_call *a, struct wkim_reply *r)
+{
+    struct im_room_state s;
+
+    if (im_room_state_decode(&s, wk_buf_slice(&r->bytes)) != WKIM_OK)
+        return WKIM_EPROTO;
+    WK_REPLY_ANSWER(r, ROOM_STATE, room_state, .name = s.name, .avatar = s.avatar, .extra = s.extra,
+                    .slow_mode = s.slow_mode, .mute_until = (int64_t)s.mute_until, .role = s.role,
+                    .who_sends = s.admins_send ? WKIM_GROUP_ADMINS : WKIM_GROUP_ALL,
+                    .slow_mode_left_ms = (uint32_t)a->call.number[0]);
+    return WKIM_OK;
+}
+
+static int group_fill_answer(const struct wk_api_call *a, struct wkim_reply *r)
+{
+    switch (a->call.op) {
+    case IM_GROUP_GET: return group_fill_info(a, r);
+    case IM_GROUP_MUTES: return group_fill_mutes(a, r);
+    case IM_LIVE_STATE: return group_fill_room(a, r);
+    case IM_LIVE_SENDERS: return WKIM_OK;
+    default: return group_fill_result(r);
+    }
+}
+
 static void group_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     const uint64_t why = r->code == WKIM_EDENIED ? a->call.number[1] : 0;
 
     if (r->code == WKIM_OK) {
-        wk_reply_result(
-            r, a->call.op == IM_GROUP_GET ? group_fill_info(a, r) : group_fill_result(r), 0);
+        wk_reply_result(r, group_fill_answer(a, r), 0);
     } else if (why == IM_GROUP_OVER_BUDGET) {
         wk_api_fill_over_budget(a, r);
     } else if (why && why < IM_GROUP_REFUSALS) {
@@ -136,6 +189,13 @@ static int group_check_user(const char *name, wkim_slice uid)
                              wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
                ? wk_refuse(WKIM_EINVAL, "%s has a uid that no user can have", name)
                : rc;
+}
+
+int wk_bans_are_stored(const wkim_node *n)
+{
+    return n->im->opt.source.members
+               ? wk_refuse(WKIM_ECONFIG, "a data source supplies the bans (datasource.membersOn)")
+               : WKIM_OK;
 }
 
 static int group_ready(const wkim_node *n, wkim_slice login_uid, bool live)
@@ -189,6 +249,44 @@ static int group_check_name(wkim_slice name)
     return problem ? wk_refuse(WKIM_EINVAL, "%s", problem) : rc;
 }
 
+static int group_take_settings(struct im_group_change *r, const wkim_group_request *g)
+{
+    if ((uint32_t)g->who_adds > WKIM_GROUP_ADMINS)
+        return wk_refuse(WKIM_EINVAL, "who_adds must be all or admins");
+    if ((uint32_t)g->who_sends > WKIM_GROUP_ADMINS)
+        return wk_refuse(WKIM_EINVAL, "who_sends must be all or admins");
+    if (g->slow_mode < -1 || g->slow_mode > IM_SLOW_MODE_MAX_S)
+        return wk_refuse(WKIM_EINVAL, "slow_mode is at most %d seconds", IM_SLOW_MODE_MAX_S);
+    if (g->slow_mode && r->key.type != WKIM_CHANNEL_LIVE)
+        return wk_refuse(WKIM_EINVAL, "slow_mode is for rooms, which have channel_type 9");
+    r->who_adds = (uint8_t)g->who_adds;
+    r->who_sends = (uint8_t)g->who_sends;
+    r->max_members = g->max_members;
+    r->slow_mode = g->slow_mode > 0 ? (uint64_t)g->slow_mode + 1 : g->slow_mode < 0;
+    return g->who_adds || g->who_sends || g->max_members || g->slow_mode
+               ? WKIM_OK
+               : wk_refuse(WKIM_EINVAL, "name who_adds, who_sends or max_members, or slow_mode");
+}
+
+/* Whether this kind of channel has the action, at this feature level. */
+static int group_check_action(const wkim_node *n, const struct im_group_change *r)
+{
+    const bool live = r->key.type == WKIM_CHANNEL_LIVE;
+
+    if (!live && r->action == WKIM_GROUP_CLEAR)
+        return wk_refuse(WKIM_EINVAL, "channel_type must be 9: only a room can be cleared");
+    if (!im_group_type_fits(r))
+        return wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has no owner or member list, "
+                                      "and a removal from it needs ban");
+    if (!live && r->action > WKIM_GROUP_DISBAND)
+        return wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
+    if (!live || r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
+        return WKIM_OK;
+    if (r->uids.n && wk_bans_are_stored(n) != WKIM_OK)
+        return WKIM_ECONFIG;
+    return wk_api_require_level(n, WK_LEVEL_6, "moderating a room beyond mutes");
+}
+
 /* Checks and copies what the action reads. */
 static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim_group_request *g)
 {
@@ -210,17 +308,10 @@ static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim
             return WKIM_EINVAL;
         r->mute_until = (uint64_t)wk_api_seconds(g->mute_until);
         return group_put_uid(uids, "member", g->member);
-    case WKIM_GROUP_SETTINGS:
-        if ((uint32_t)g->who_adds > WKIM_GROUP_ADMINS)
-            return wk_refuse(WKIM_EINVAL, "who_adds must be all or admins");
-        if ((uint32_t)g->who_sends > WKIM_GROUP_ADMINS)
-            return wk_refuse(WKIM_EINVAL, "who_sends must be all or admins");
-        r->who_adds = (uint8_t)g->who_adds;
-        r->who_sends = (uint8_t)g->who_sends;
-        r->max_members = g->max_members;
-        return g->who_adds || g->who_sends || g->max_members
-                   ? WKIM_OK
-                   : wk_refuse(WKIM_EINVAL, "name who_adds, who_sends or max_members");
+    case WKIM_GROUP_SETTINGS: return group_take_settings(r, g);
+    case WKIM_GROUP_CLEAR:
+        r->through_seq = g->through_seq;
+        return g->through_seq ? WKIM_OK : wk_refuse(WKIM_EINVAL, "through_seq must be at least 1");
     case WKIM_GROUP_DISBAND: return WKIM_OK;
     default:
         return wk_refuse(WKIM_EINVAL, "action is %d, not one of enum wkim_group_action", g->action);
@@ -310,10 +401,8 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
                                  .action = (uint8_t)g.action };
     rc = group_take(&r, &uids, &g);
     r.uids = wk_buf_slice(&uids);
-    if (rc == WKIM_OK && !im_group_type_fits(&r))
-        rc = wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has only admins and mutes");
-    if (rc == WKIM_OK && g.action > WKIM_GROUP_DISBAND)
-        rc = wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
+    if (rc == WKIM_OK)
+        rc = group_check_action(n, &r);
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
         rc = group_identify(n, &r, &identity, &g);
     if (rc == WKIM_OK)
@@ -337,4 +426,61 @@ int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wk
     wk_buf_fini(&t.id);
     return wk_api_send(n, IM_GROUP_GET, t.slot, &t.request, WK_REPLY_NONE, group_fill, login_uid, q,
                        tag);
+}
+
+/* `query` has the channel and the user as the caller named them. */
+static int group_ask(wkim_node *n, uint16_t op, struct im_group_query query, wkim_queue *q,
+                     uint64_t tag)
+{
+    struct wk_api_target t;
+    int rc = wk_api_require_level(n, WK_LEVEL_6, "a room's state, or the list of mutes");
+
+    if (rc == WKIM_OK)
+        rc = group_ready(n, query.uid, query.key.type == WKIM_CHANNEL_LIVE);
+    if (rc == WKIM_OK)
+        rc = wk_api_target(&t, n, query.key.type, query.key.id, query.uid);
+    if (rc != WKIM_OK)
+        return rc;
+    query.key = t.key;
+    im_group_query_encode(&t.request, &query);
+    return wk_api_target_send(&t, op, op == IM_LIVE_SENDERS ? WK_REPLY_NAMES : WK_REPLY_NONE,
+                              group_fill, q, tag);
+}
+
+int wkim_group_mutes(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                     uint8_t channel_type, wkim_slice cursor, uint32_t limit, wkim_queue *q,
+                     uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &cursor, &limit);
+    const struct im_group_query query = { .key = { channel_type, channel_id },
+                                          .uid = login_uid,
+                                          .after = cursor,
+                                          .limit = limit ? limit : WKIM_GROUP_UIDS_MAX };
+    int rc = cursor.n ? wk_api_check_uid("cursor", cursor) : WKIM_OK;
+
+    if (rc == WKIM_OK && limit > WKIM_GROUP_UIDS_MAX)
+        rc = wk_refuse(WKIM_EINVAL, "limit is at most %d", WKIM_GROUP_UIDS_MAX);
+    if (rc == WKIM_OK && channel_type != WKIM_CHANNEL_GROUP && channel_type != WKIM_CHANNEL_LIVE)
+        rc = wk_refuse(WKIM_EINVAL, "channel_type must be 2 or 9");
+    return rc == WKIM_OK ? group_ask(n, IM_GROUP_MUTES, query, q, tag) : rc;
+}
+
+int wkim_room_state_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
+                        uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id);
+    const struct im_group_query query = { .key = { WKIM_CHANNEL_LIVE, channel_id },
+                                          .uid = login_uid };
+
+    return group_ask(n, IM_LIVE_STATE, query, q, tag);
+}
+
+int wk_room_senders(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_slice uids,
+                    wkim_queue *q, uint64_t tag)
+{
+    const struct im_group_query query = { .key = { WKIM_CHANNEL_LIVE, channel_id },
+                                          .uid = login_uid,
+                                          .uids = uids };
+
+    return group_ask(n, IM_LIVE_SENDERS, query, q, tag);
 }

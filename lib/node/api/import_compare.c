@@ -1,5 +1,6 @@
 /* What the node has in the place of a record.  It is alone, so its store has every slot. */
 #include "node/api/import.h"
+#include "im/channel/roles.h"
 #include "im/conversation/state.h"
 #include "im/event/lane.h"
 #include "im/profile.h"
@@ -168,9 +169,12 @@ static int compare_row(struct place *p, const struct wk_item *item)
                           : item->kind == WK_ITEM_COMMANDS_HANDED ? IM_TABLE_HANDED
                                                                   : IM_TABLE_LEFT;
     struct wk_buf event = WK_BUF_INIT;
+    struct wk_key k;
 
     import_event_key(&event, item);
-    const wkim_slice key = item->uid.n ? item->uid : wk_buf_slice(&event);
+    wkim_slice key = item->uid.n ? item->uid : wk_buf_slice(&event);
+    if (table == IM_TABLE_GROUP)
+        key = im_roles_key(&k, &p->key, im_roles_from(item->value).part);
     const int rc = event.oom ? WKIM_ENOMEM : wk_row_get(p->store, p->slot, table, key, &p->bytes);
     if (table == IM_TABLE_LANE || table == IM_TABLE_CHUNK)
         im_lane_strip_ids(&p->bytes, table == IM_TABLE_CHUNK);

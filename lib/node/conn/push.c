@@ -2,6 +2,7 @@
 #include "node/conn/conn.h"
 #include <stdio.h>
 #include "im/recent.h"
+#include "node/message_call.h"
 #include "proto/jsonrpc.h"
 
 #define LARGE_BYTES 1024 /* smaller ones are counted when written, in the same round */
@@ -42,13 +43,48 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
     wk_conn_wake(c);
 }
 
+/* Before protocol 5 there is no EVENT, but every SDK passes an unstored command on to its app. */
+static void push_event_as_command(struct wk_conn *c, const struct wk_event *e)
+{
+    struct wk_buf text = WK_BUF_INIT;
+
+    wk_buf_printf(&text, "{\"type\":99,\"cmd\":");
+    wk_json_string(&text, e->type);
+    wk_buf_printf(&text, ",\"param\":");
+    wk_buf_bytes(&text, e->data.p, e->data.n);
+    wk_buf_u8(&text, '}');
+    struct wk_blob *blob = text.oom ? NULL : wk_blob_copy(text.p, text.n);
+    wk_buf_fini(&text);
+    if (!blob)
+        return;
+    const struct wk_record r = { .flags = WKIM_FLAG_NO_PERSIST | WKIM_FLAG_SYNC_ONCE,
+                                 .channel_type = WKIM_CHANNEL_PERSON,
+                                 .message_id = wk_message_next_id(c->node),
+                                 .timestamp_ms = (uint64_t)e->timestamp,
+                                 .payload = wk_blob_slice(blob) };
+    push_one(&c->im, &(struct im_push){ .blob = blob, .record = &r, .flags = r.flags });
+    wk_blob_unref(blob);
+}
+
+static bool push_is_for_all_protocols(const struct wk_event *e)
+{
+    return wk_slice_eq(e->type, WK_LIT("room_left")) ||
+           wk_slice_eq(e->type, WK_LIT("room_updated")) ||
+           wk_slice_eq(e->type, WK_LIT("room_member"));
+}
+
 static void push_event(struct im_conn *ic, const struct wk_event *e)
 {
     struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
-    if (wk_session_event(c->session, e) == WKIM_OK) {
+    const int rc = wk_session_event(c->session, e);
+    if (rc == WKIM_EUNSUPPORTED && push_is_for_all_protocols(e)) {
+        push_event_as_command(c, e);
+        return;
+    }
+    if (rc == WKIM_OK) {
         c->out_packets++;
         wk_count(&wk_conn_per(c)->count.out_packets, 1);
         wk_memory_look(c);

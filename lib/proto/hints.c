@@ -6,7 +6,7 @@
 
 enum { DATA_BYTES_MAX = 256 };
 
-bool wk_hints_parse(const struct wk_event *e, bool *enabled)
+bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted)
 {
     if (!wk_slice_eq(e->type, wk_str(WK_HINTS_ENABLE)) || e->data.n > DATA_BYTES_MAX)
         return false;
@@ -15,15 +15,29 @@ bool wk_hints_parse(const struct wk_event *e, bool *enabled)
     const bool valid = json_is_boolean(value);
 
     if (valid)
-        *enabled = json_is_true(value);
+        *wanted = !json_is_true(value)                            ? WK_HINTS_OFF
+                  : json_is_true(json_object_get(root, "changes")) ? WK_HINTS_WITH_CHANGES
+                                                                   : WK_HINTS_PLAIN;
     json_decref(root);
     return valid;
 }
 
-bool wk_event_is_hint(const struct wk_event *e)
+static bool hints_include(const struct wk_event *e)
 {
     return wk_slice_eq(e->type, wk_str("message_updated")) ||
            wk_slice_eq(e->type, wk_str("channel_updated")) ||
            wk_slice_eq(e->type, wk_str("group_updated")) ||
            wk_slice_eq(e->type, wk_str("conversation_updated"));
+}
+
+bool wk_hints_admit(struct wk_event *e, uint8_t wanted)
+{
+    const bool changes = wk_slice_eq(e->type, wk_str(WK_HINTS_CHANGES));
+
+    if (!changes && !hints_include(e))
+        return true;
+    const bool carried = wk_slice_eq(e->id, wk_str(WK_HINT_CARRIED));
+    if (e->id.n == 0 || carried) /* The Easy SDKs drop events without an id. */
+        e->id = e->type;
+    return wanted == WK_HINTS_WITH_CHANGES ? !carried : wanted == WK_HINTS_PLAIN && !changes;
 }

@@ -5,9 +5,14 @@
 
 #define WK_HINTS_ENABLE "message_updates.enable"
 #define WK_HINTS_READY "message_updates.ready"
+#define WK_HINTS_CHANGES "messages_changed"
+/* Inside the cluster, the id of a hint whose change WK_HINTS_CHANGES carries too. */
+#define WK_HINT_CARRIED "carried"
 
-/* True if `e` is a valid WK_HINTS_ENABLE event; only then is *enabled set. */
-bool wk_hints_parse(const struct wk_event *e, bool *enabled);
-/* True if `e` is sent only to connections that enabled hints. */
-bool wk_event_is_hint(const struct wk_event *e);
+enum wk_hints_wanted { WK_HINTS_OFF, WK_HINTS_PLAIN, WK_HINTS_WITH_CHANGES };
+
+/* True if `e` is a valid WK_HINTS_ENABLE event; only then is *wanted set. */
+bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted);
+/* Whether a connection gets the event.  If so, it has the id with which it is sent. */
+bool wk_hints_admit(struct wk_event *e, uint8_t wanted);
 #endif

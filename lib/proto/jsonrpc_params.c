@@ -275,7 +275,7 @@ void wk_json_params_event(struct wk_json_params *p, struct wk_json_in *out)
 {
     const char *type = json_string_value(params_member(p->object, "type"));
     struct wk_event *e = &out->packet.u.event;
-    bool enabled;
+    uint8_t wanted;
 
     if (!type || strcmp(type, WK_HINTS_ENABLE) != 0)
         return;
@@ -284,7 +284,7 @@ void wk_json_params_event(struct wk_json_params *p, struct wk_json_in *out)
     e->type = params_text(p, "type");
     e->timestamp = params_number(p, "timestamp", INT64_MIN, INT64_MAX);
     e->data = params_text(p, "data");
-    if (!wk_hints_parse(e, &enabled))
+    if (!wk_hints_parse(e, &wanted))
         params_fail_field(p, "data", "not the text of an object with the boolean 'enabled'");
 }
 

@@ -65,7 +65,7 @@ struct wk_session {
     int fed; /* result of the feed in progress */
     uint8_t state, wire, version, version_max;
     bool encrypt, allow_json;
-    bool hints; /* the client enabled message_updates */
+    uint8_t hints; /* enum wk_hints_wanted */
     bool idle; /* the last frame in out was CONNACK or PONG */
     /* paused: by the caller.  full: too many SENDs are unanswered.  busy: inside feed or resume.
      * blanks: blanks came before the first byte.  told: on_close was called. */

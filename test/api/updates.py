@@ -48,8 +48,8 @@ def edit(message_id, text, version=0, **more):
             "request_id": text[:100] or "empty", "payload": b64(text), **more}
 
 
-def enable_hints(client, enabled=True):
-    data = json.dumps({"enabled": enabled}).encode()
+def enable_hints(client, enabled=True, **more):
+    data = json.dumps({"enabled": enabled, **more}).encode()
     client.raw(wkproto.frame(wkproto.EVENT, 0,
                              wkproto.text("") + wkproto.text("message_updates.enable") + bytes(8) + data))
     assert client.wait("EVENT", event="message_updates.ready", data=data)

@@ -91,7 +91,8 @@ def joins(run: Run) -> Figures:
 
 def delivery_rows(name: str, messages_per_s: int) -> dict[str, Row]:
     title, load = f"{VIEWERS:,} viewers, {messages_per_s} messages/s", Deliveries(messages_per_s)
-    return {f"{name}-nats": Row(title, load, "build", "nats", {"us_each": "<= 0.5"}),
+    return {f"{name}-release": Row(title, load, "build", "release", {"us_each": "<= 1.05"}),
+            f"{name}-nats": Row(title, load, "build", "nats", {"us_each": "<= 0.5"}),
             f"{name}-sdk": Row(f"{title}; sdk: stored, encrypted, WebSocket, RECVACK", load, "sdk", "nats"),
             f"{name}-three": Row(title, load, "three", "build", {"us_each": "<= 1.5"}),
             f"{name}-nats3": Row(title, load, "three", "nats3", {"us_each": "<= 0.5"})}

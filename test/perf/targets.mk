@@ -47,11 +47,12 @@ perf-sessions: $(B)/test/perf/sessions ## a million sessions on one embedded nod
 perf-writes: server $(B)/test/fault/shim.so ## bytes written for a stored byte under steady retention, at 1 and 10 GB (ARGS="--help")
 	@sh test/network.sh python3 test/perf/write_amplification.py $(ARGS)
 
-ROOM_ROWS := $(foreach load,room20 room200 joins,$(load)-nats $(load)-three $(load)-nats3) room20-sdk room200-sdk
+ROOM_ROWS := $(foreach load,room20 room200 joins,$(load)-nats $(load)-three $(load)-nats3) \
+  $(foreach load,room20 room200,$(load)-sdk $(load)-release)
 .PHONY: perf-rooms
-perf-rooms: server load ## live rooms beside core NATS: deliveries, joins and memory (ARGS="--rounds 5")
+perf-rooms: server load $(PERF_BASELINE) ## live rooms beside core NATS and the last release: deliveries, joins and memory (ARGS="--rounds 5")
 	$(call install_deps,$(DEPS_PERF) nats-server)
-	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --rounds 2 $(ROOM_ROWS) $(ARGS)
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --baseline $(PERF_BASELINE) --rounds 2 $(ROOM_ROWS) $(ARGS)
 
 .PHONY: room-churn
 room-churn: server load ## 15,000 viewers come and go beside direct chats (idle machine; ARGS="--viewers 1000")

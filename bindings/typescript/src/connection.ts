@@ -13,7 +13,7 @@ const RETRIED_REASONS = [0, AUTH_FAIL, 14, 15, 17, 18, 22];
 // SDK 1.3 cannot encode an EVENT: type and length, an empty id, the name, a zero timestamp and the data.
 function enableHintsFrame(): Uint8Array {
   const name = 'message_updates.enable';
-  const body = `\0\0\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}{"enabled":true}`;
+  const body = `\0\0\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}{"enabled":true,"changes":true}`;
   return Uint8Array.of(0xc0, body.length, ...fromLatin1(body));
 }
 

@@ -1,9 +1,12 @@
 // Tracks what the app has of each channel, and fetches the messages and changes that it lacks.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
+import { RoomChanges } from './changes.js';
 import type { Context, Update } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
-import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
+import { Expiry } from './expiry.js';
+import { type MessageRow, type ReadRow, detailsOf, readPositions, timestampOf, toMessage } from './messages.js';
+import { isStored } from './window.js';
 
 const GAP_MAX = 1000; // A longer gap is not replayed; the app reloads the channel.
 const SEEN_MAX = 10_000;
@@ -34,13 +37,28 @@ interface UpdatePage {
 export class History {
   /** Whether the first list of conversations is complete. What it held is not "missed". */
   started = false;
+  readonly expiry: Expiry;
+  readonly changes: RoomChanges;
   private readonly positions = new Map<string, Position>();
   private readonly seen = new Set<string>();
   /** Apart, so that a busy room does not push out the chats' messages. */
   private readonly seenInRooms = new Set<string>();
 
-  constructor(private readonly context: Context) {
+  /** `missed` is told of a channel that has to catch up. */
+  constructor(private readonly context: Context, missed: (channel: wk.Channel) => void) {
     const { chatManager, config } = context.im;
+    const positionOf = (channel: wk.Channel): Position | undefined => this.positions.get(channel.getChannelKey());
+    this.changes = new RoomChanges(context, {
+      cursor: (channel) => positionOf(channel)?.cursor,
+      advance: (channel, cursor, update) => this.advance(positionOf(channel) as Position, cursor, update),
+      missed,
+    });
+    this.expiry = new Expiry(context);
+    this.expiry.listeners.push(({ channel, messages }) => {
+      const position = positionOf(channel);
+      const deletedSeqs = messages.map(({ messageSeq }) => messageSeq).filter((seq) => seq);
+      if (position && deletedSeqs.length) this.announce(position, { deletedSeqs });
+    });
     const notify = chatManager.notifyMessageListeners.bind(chatManager);
     const notifyCommand = chatManager.notifyCMDListeners.bind(chatManager);
     context.replace(chatManager, 'notifyMessageListeners', (message) => this.note(message) && notify(message));
@@ -54,7 +72,9 @@ export class History {
     const key = message.send && message.clientMsgNo
       ? `${message.channel.getChannelKey()} ${message.clientMsgNo}` : message.messageID;
     if (position && !message.header.syncOnce && message.messageSeq === position.through + 1) position.through++;
-    if (this.seen.has(key) || this.seenInRooms.has(key)) return false;
+    const repeated = this.seen.has(key) || this.seenInRooms.has(key);
+    if (!repeated || message.send) this.given(message);
+    if (repeated) return false;
     const seen = this.context.isRoom(message.channel) ? this.seenInRooms : this.seen;
     if (seen.add(key).size > SEEN_MAX) seen.delete(seen.values().next().value as string);
     return true;
@@ -62,7 +82,11 @@ export class History {
 
   listed(channel: wk.Channel, row: ConversationRow): void {
     const position = this.position(channel, this.started ? row.read_seq ?? 0 : lastSeq(row));
-    const deletedToSeq = row.deleted_to_seq ?? 0;
+    const { last_message: last, deleted_to_seq: deletedToSeq = 0 } = row;
+    if (last) {
+      this.expiry.watch(channel,
+        { messageID: last.message_idstr, messageSeq: lastSeq(row), fromUID: last.from_uid, timestamp: timestampOf(last) }, last.expire);
+    }
     position.newest = row.last_message ? lastSeq(row) : undefined;
     if (position.ahead) position.through = Math.min(position.through, lastSeq(row));
     position.ahead = false;
@@ -98,9 +122,9 @@ export class History {
 
   async page(channel: wk.Channel, range: object): Promise<{ messages: wk.Message[]; more: boolean }> {
     this.context.checkOpen();
-    const page = await this.context.post<{ messages: MessageRow[]; more: number }>(
-      '/channel/messagesync', channel, { ...range, include: ['reactions'] });
-    return { messages: page.messages.map((row) => toMessage(this.context, channel, row)), more: Boolean(page.more) };
+    const page = await this.changes.during(channel, this.context.post<{ messages: MessageRow[]; more: number }>(
+      '/channel/messagesync', channel, { ...range, include: ['reactions'] }));
+    return { messages: this.messagesOf(channel, page.messages), more: Boolean(page.more) };
   }
 
   /** Follows the channel's changes from now on, whichever part of its history is read next. */
@@ -108,6 +132,20 @@ export class History {
     const [cursor, through] = await Promise.all([this.cursor(channel), this.positions.get(channel.getChannelKey())?.through
       ?? this.page(channel, { limit: 1 }).then(({ messages }) => messages[0]?.messageSeq ?? 0)]);
     this.position(channel, through).cursor ||= cursor;
+  }
+
+  /** Takes each message that the app gets. */
+  private given(message: wk.Message): void {
+    const { channel, messageID, messageSeq, fromUID, timestamp } = message;
+    this.changes.given(message);
+    this.expiry.watch(channel, { messageID, messageSeq: isStored(message) ? messageSeq : 0, fromUID, timestamp },
+      detailsOf.get(message)?.expire);
+  }
+
+  private messagesOf(channel: wk.Channel, rows: MessageRow[]): wk.Message[] {
+    const messages = rows.map((row) => toMessage(this.context, channel, row));
+    messages.forEach((message) => this.given(message));
+    return messages;
   }
 
   private async cursor(channel: wk.Channel): Promise<string> {
@@ -127,9 +165,16 @@ export class History {
       { channel, messages: [], deletedSeqs: [], deletedToSeq: 0, reads: new Map(), reset: false, ...update });
   }
 
+  /** Moves the update cursor, and tells the app what lay before it. */
+  private advance(position: Position, cursor: string, update: Partial<Update>): void {
+    const { messages, deletedSeqs, deletedToSeq = 0, reads, reset } = update;
+    position.cursor = cursor;
+    if (reset || messages?.length || deletedSeqs?.length || reads?.size || deletedToSeq > position.deletedTo) this.announce(position, update);
+  }
+
   private updates(channel: wk.Channel, cursor: string | undefined, tries?: number): Promise<UpdatePage> {
-    return this.context.post('/channel/messageupdates', channel,
-      { update_cursor: cursor, include: ['reactions', 'reads', 'deletions', 'streams'] }, tries);
+    return this.changes.during(channel, this.context.post('/channel/messageupdates', channel,
+      { update_cursor: cursor, include: ['reactions', 'reads', 'deletions', 'streams'] }, tries));
   }
 
   // The cursor comes first, so that no change falls between the two. Without one, following starts with a reset.
@@ -167,18 +212,13 @@ export class History {
   /** Reads one page of the update cursor, and returns whether there are more. */
   private async follow(position: Position): Promise<boolean> {
     const page = await this.updates(position.channel, position.cursor, position.cursor ? undefined : 1);
-    const deletedToSeq = Number(page.deleted_to_seq ?? 0);
-    position.cursor = page.next_update_cursor;
-    if (page.reset_required || page.updates.length || page.deleted || page.reads?.length
-      || deletedToSeq > position.deletedTo) {
-      this.announce(position, {
-        messages: page.updates.map((row) => toMessage(this.context, position.channel, row)),
-        deletedSeqs: (page.deleted ?? []).map(Number),
-        deletedToSeq,
-        reads: readPositions(page.reads),
-        reset: page.reset_required,
-      });
-    }
+    this.advance(position, page.next_update_cursor, {
+      messages: this.messagesOf(position.channel, page.updates),
+      deletedSeqs: (page.deleted ?? []).map(Number),
+      deletedToSeq: Number(page.deleted_to_seq ?? 0),
+      reads: readPositions(page.reads),
+      reset: page.reset_required,
+    });
     return page.more;
   }
 }

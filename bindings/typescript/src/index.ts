@@ -203,19 +203,22 @@ class Chat {
       expected_content_epoch: (message as { contentEpoch?: string }).contentEpoch ?? this.api.epoch,
       request_id: requestId(),
       payload,
-    }).finally(() => this.sync.touch(channel));
+    }).finally(() => this.sync.changed(channel));
     this.statuses.refresh(channel); // An edit counts for the slow mode.
     const edited = toMessage(this.context, channel, { ...data, message_idstr: messageID, message_seq: messageSeq,
       client_msg_no: message.clientMsgNo, from_uid: message.fromUID, timestamp: message.timestamp, payload });
     return Object.assign(edited, { header: message.header, setting: message.setting, reactions: message.reactions ?? [] });
   }
 
-  recall(message: wk.Message): Promise<void> {
-    return this.change('/message/revoke', message.channel, { message_id: message.messageID });
+  async recall({ channel, messageID }: wk.Message): Promise<void> {
+    await this.context.post('/message/revoke', channel, { message_id: messageID });
+    this.sync.changed(channel);
   }
 
-  react(message: wk.Message, emoji: string, on: boolean = true): Promise<void> {
-    return this.change('/message/reaction', message.channel, { message_id: message.messageID, emoji, on });
+  async react({ channel, messageID, messageSeq }: wk.Message, emoji: string, on: boolean = true): Promise<void> {
+    await this.context.post('/message/reaction', channel, { message_id: messageID, emoji, on });
+    if (this.context.isRoom(channel)) this.sync.history.changes.receive(channel, { own_reaction: { message_seq: messageSeq, emoji, on } });
+    this.sync.changed(channel);
   }
 
   /** Stops a streamed answer in a direct chat, or in a group as its owner or an admin. The text so far stays. */

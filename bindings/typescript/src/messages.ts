@@ -5,6 +5,12 @@ import { toContent } from './content.js';
 import type { Context } from './context.js';
 import type { StreamRow } from './lanes.js';
 
+export interface ReactionRow {
+  emoji: string;
+  count: number;
+  mine: boolean;
+}
+
 export interface MessageRow extends StreamRow {
   message_idstr: string;
   message_seq: number | string;
@@ -14,11 +20,12 @@ export interface MessageRow extends StreamRow {
   header?: { red_dot: number; sync_once: number };
   setting?: number;
   timestamp?: number;
+  expire?: number;
   server_timestamp_ms?: number;
   version?: string;
   updated_at_ms?: number;
   revoker?: string;
-  reactions?: { emoji: string; count: number; mine: boolean }[];
+  reactions?: ReactionRow[];
 }
 
 export interface ReadRow {
@@ -30,7 +37,19 @@ export function readPositions(rows: ReadRow[] = []): Map<string, number> {
   return new Map(rows.map((row) => [row.uid, Number(row.message_seq)]));
 }
 
-export function toMessage({ sdk, im, api, streams }: Context, channel: wk.Channel, row: MessageRow): wk.Message {
+/** What the SDK's messages have no field for: the seconds until expiry, and at least the size of the payload. */
+export const detailsOf = new WeakMap<wk.Message, { expire?: number; bytes: number }>();
+
+export function timestampOf(row: MessageRow): number {
+  return row.timestamp ?? Math.floor((row.server_timestamp_ms ?? 0) / 1000);
+}
+
+export function toReactions({ sdk, im }: Context, rows: ReactionRow[] = []): wk.Reaction[] {
+  return rows.map((row) => Object.assign(new sdk.Reaction(), row, { users: row.mine ? [im.config.uid] : [] }));
+}
+
+export function toMessage(context: Context, channel: wk.Channel, row: MessageRow): wk.Message {
+  const { sdk, api, streams } = context;
   const content = toContent(sdk, fromBase64(row.payload ?? ''));
   const identity = { channel, messageID: row.message_idstr, messageSeq: Number(row.message_seq) };
   const isEdit = Boolean(row.version) && !row.revoke;
@@ -40,11 +59,10 @@ export function toMessage({ sdk, im, api, streams }: Context, channel: wk.Channe
     contentEpoch: api.epoch,
     clientMsgNo: row.client_msg_no,
     fromUID: row.from_uid,
-    timestamp: row.timestamp ?? Math.floor((row.server_timestamp_ms ?? 0) / 1000),
+    timestamp: timestampOf(row),
     setting: sdk.Setting.fromUint8(row.setting ?? 0),
     status: sdk.MessageStatus.Normal,
-    reactions: (row.reactions ?? []).map((reaction) =>
-      Object.assign(new sdk.Reaction(), reaction, { users: reaction.mine ? [im.config.uid] : [] })),
+    reactions: toReactions(context, row.reactions),
   });
   Object.assign(message.header, { reddot: Boolean(row.header?.red_dot), syncOnce: Boolean(row.header?.sync_once) });
   Object.assign(message.remoteExtra, identity, {
@@ -56,6 +74,7 @@ export function toMessage({ sdk, im, api, streams }: Context, channel: wk.Channe
     extraVersion: Number(row.version ?? 0),
     extra: row,
   });
+  detailsOf.set(message, { expire: row.expire, bytes: row.payload?.length ?? 0 });
   streams.attach(message, row);
   return message;
 }

@@ -4,6 +4,7 @@ import type * as wk from 'wukongimjssdk';
 import { concat, fromLatin1, toLatin1, toText } from './bytes.js';
 import { parseJson, toContent } from './content.js';
 import type { Context } from './context.js';
+import { detailsOf } from './messages.js';
 
 type Decode = (header: wk.Packet, decoder: object) => wk.Packet;
 
@@ -66,7 +67,9 @@ function decrypted({ im }: Context, payload: Uint8Array): Uint8Array {
 function receiveMessage(context: Context, packet: wk.RecvPacket): void {
   const { sdk, im: { chatManager, channelManager } } = context;
   const content = toContent(sdk, decrypted(context, packet.payload));
+  const details = { expire: packet.expire, bytes: packet.payload.length };
   const message = Object.assign(new sdk.Message(Object.assign(packet, { payload: new Uint8Array(0) })), { content });
+  detailsOf.set(message, details);
   chatManager.sendRecvackPacket(packet);
   if (message.contentType === sdk.MessageContentType.cmd) return chatManager.notifyCMDListeners(message);
   context.streams.attach(message);

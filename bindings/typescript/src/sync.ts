@@ -1,5 +1,6 @@
 // Decides when to catch up: after each connect, on hints, and periodically because hints can be lost.
 import type * as wk from 'wukongimjssdk';
+import type { ChangesEvent } from './changes.js';
 import type { ChannelFields, Context } from './context.js';
 import { Conversations } from './conversations.js';
 import type { GroupChange } from './groups.js';
@@ -12,7 +13,7 @@ const CHANGES_MAX = 1000; // With more, the member list is read again.
 const RETRY_MS = 3000;
 const HINT_MS = 200; // Gathers the hints of a busy group, which keeps within the user's rate limit.
 
-type Hint = ChannelFields & Pick<GroupChange, 'members'> & { member_count?: number };
+type Hint = ChannelFields & Pick<GroupChange, 'members'> & ChangesEvent & { member_count?: number; removed?: boolean };
 
 /** Channels that wait for some work. */
 class Pending extends Map<string, wk.Channel> {
@@ -35,7 +36,7 @@ class Pending extends Map<string, wk.Channel> {
 export class Sync {
   readonly history: History;
   readonly conversations: Conversations;
-  /** Joined rooms. They are polled, because no conversation shows what retention has removed. */
+  /** Joined rooms. They are polled, because a leader may die before it has announced a removal. */
   readonly rooms = new Pending();
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
@@ -53,7 +54,10 @@ export class Sync {
   constructor(private readonly context: Context, profiles: Profiles, private readonly commands: boolean) {
     const { config, eventManager } = context.im;
     const hinted = (event: wk.WKEvent): void => this.hinted(event.type, event.dataJson);
-    this.history = new History(context);
+    this.history = new History(context, (channel) => this.catchUp(channel));
+    this.history.expiry.listeners.push(({ channel, messages }) => { // The preview and the unread count may have changed.
+      if (!context.isRoom(channel) && messages.some(({ messageSeq }) => messageSeq)) this.touch(channel);
+    });
     this.conversations = new Conversations(context, profiles, {
       changed: (channel, row) => {
         this.history.listed(channel, row);
@@ -89,6 +93,11 @@ export class Sync {
   touch(channel: wk.Channel): void {
     (this.context.isRoom(channel) ? this.staleHistory : this.staleRows).add(channel);
     this.schedule(HINT_MS);
+  }
+
+  /** Follows the user's own change of a message. In a room, the server's event brings it. */
+  changed(channel: wk.Channel): void {
+    if (!this.rooms.has(channel.getChannelKey())) this.touch(channel);
   }
 
   /** Announces a change of the group soon. */
@@ -131,11 +140,16 @@ export class Sync {
   }
 
   private hinted(type: string, data: Hint): void {
-    if (!/^(message|channel|conversation|group)_updated$/.test(type) || !data?.channel_id) return;
+    if (!/^((message|channel|conversation|group)_updated|messages_changed)$/.test(type) || !data?.channel_id) return;
     const { members, member_count: count } = data;
     const channel = new this.context.sdk.Channel(data.channel_id, data.channel_type);
     if (type === 'group_updated') return this.touchGroup({ channel, members, count, settings: !members?.length });
-    if (type !== 'channel_updated') return this.touch(channel);
+    if (type === 'messages_changed') return this.history.changes.receive(channel, data);
+    if (type !== 'channel_updated' || data.removed) this.touch(channel);
+    if (type === 'channel_updated') this.catchUp(channel);
+  }
+
+  private catchUp(channel: wk.Channel): void {
     this.staleHistory.add(channel);
     this.schedule(HINT_MS);
   }

@@ -4,6 +4,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { type Context, type Update, channelFields } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
+import type { Expired } from './expiry.js';
 import type { Sending } from './sending.js';
 import { type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
@@ -135,11 +136,15 @@ export class Timeline {
     const listed = here(({ extra }: wk.Conversation) => lastSeq(extra) > this.window.high && this.doubt());
     chatManager.addMessageListener(received);
     conversationManager.addConversationListener(listed);
+    const expired = here(({ messages }: Expired) => this.window.drop(messages.map(({ messageID }) => messageID)));
+    const { listeners: expiring } = this.sync.history.expiry;
     context.outbox.push(received);
+    expiring.push(expired);
     this.removers = [
       () => chatManager.removeMessageListener(received),
       () => conversationManager.removeConversationListener(listed),
       () => context.outbox.splice(context.outbox.indexOf(received), 1),
+      () => expiring.splice(expiring.indexOf(expired), 1),
       context.on('update', here((update) => this.updated(update))),
       context.on('answer', here(() => undefined)), // The message has its new text already.
       context.on('members', here(() => this.error && this.doubt())),
@@ -208,6 +213,7 @@ export class Timeline {
 
   private updated(update: Update): void {
     if (update.reset) return this.invalidate();
+    if (!this.load && !this.stale) this.join(); // A message and its change can come in one frame.
     this.changedTo = Math.max(this.changedTo, update.deletedToSeq, ...update.deletedSeqs, ...update.messages.map((m) => m.messageSeq));
     this.apply(update);
     this.load?.updates.push(update);

@@ -69,6 +69,11 @@ export class MessageWindow {
     return true;
   }
 
+  /** For unstored messages, which no update can name. */
+  drop(ids: string[]): void {
+    this.entries = this.entries.filter(({ message }) => isStored(message) || !ids.includes(message.messageID));
+  }
+
   apply({ messages, deletedSeqs, deletedToSeq }: Update): void {
     this.entries = this.entries.filter(({ at }) => at > deletedToSeq && !deletedSeqs.includes(at));
     if (this.low <= deletedToSeq + 1) this.low = 1;

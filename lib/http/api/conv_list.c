@@ -59,6 +59,8 @@ static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_reply *reply,
     wk_jsonbuf_lit(b, ",\"client_msg_no\":");
     wk_jsonbuf_str(b, m->client_msg_no);
     wk_jsonbuf_lit_u64(b, ",\"server_timestamp_ms\":", m->timestamp_ms);
+    if (m->expire_s)
+        wk_jsonbuf_lit_u64(b, ",\"expire\":", m->expire_s);
     wk_jsonbuf_lit(b, ",\"payload\":");
     char *at_payload = wk_jsonbuf_room(b, WK_JSON_BASE64_MAX(m->payload.n));
 

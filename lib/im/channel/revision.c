@@ -96,13 +96,14 @@ int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_
     return rc;
 }
 
-void im_revision_announce(struct im_slot *is, const struct wk_channel_key *ch, uint64_t seq,
-                          enum wkim_change_kind kind)
+void im_revision_announce(struct im_slot *is, struct im_announcement a)
 {
-    const struct im_announcement a = { .key = *ch, .seq = seq, .kind = (uint8_t)kind };
-
-    if (is->announces)
-        im_announcement_encode(&is->announcements, &a);
+    if (!is->announces)
+        return;
+    if (a.key.type != WKIM_CHANNEL_LIVE ||
+        im_revision_current(is, &a.key, &a.revision_before) != WKIM_OK)
+        a.revision_before = IM_REVISION_UNKNOWN;
+    im_announcement_encode(&is->announcements, &a);
 }
 
 int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
@@ -115,7 +116,8 @@ int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_cha
     uint64_t now_ms;
     int rc = im_log_time(is, &now_ms);
 
-    im_revision_announce(is, ch, seq, kind);
+    im_revision_announce(is,
+                         (struct im_announcement){ .key = *ch, .seq = seq, .kind = (uint8_t)kind });
     if (rc != WKIM_OK || !now_ms || im_key_id(ch).command)
         return rc;
     const wkim_slice key = im_key_with_number(&k, ch, entry);

@@ -21,11 +21,19 @@ int im_revision_current(struct im_slot *is, const struct wk_channel_key *ch, uin
 /* Moves the index entry of a message (uid empty) or receipt from *revision to a new revision. */
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
                         uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision);
-#define IM_ANNOUNCEMENT_FIELDS(X) X(key, key) X(u64, seq) X(u8, kind)
+/* kind: a wkim_change_kind, or the following.  message_id, version: of an edit or recall.  uid,
+ * emoji, on: of a reaction.  revision_before: of a live channel; else IM_REVISION_UNKNOWN. */
+#define IM_CHANGE_LANE_ERASED 0x80 /* follows the WKIM_CHANGE_STREAM of an erased lane */
+#define IM_REVISION_UNKNOWN UINT64_MAX
+/* clang-format off */
+#define IM_ANNOUNCEMENT_FIELDS(X) \
+    X(key, key) X(u64, seq) X(u8, kind) X(u64, revision_before) \
+    X(u64, message_id) X(u64, version) X(str, uid) X(str, emoji) X(flag, on)
+/* clang-format on */
 IM_REQUEST(im_announcement, IM_ANNOUNCEMENT_FIELDS)
-/* Notes a change for those whom the leader tells once it is in the store. */
-void im_revision_announce(struct im_slot *is, const struct wk_channel_key *ch, uint64_t seq,
-                          enum wkim_change_kind kind);
+/* Whatever alters or removes a message calls this before it advances the revision, which sets
+ * revision_before.  Once the change is in the store, the leader tells those who watch. */
+void im_revision_announce(struct im_slot *is, struct im_announcement a);
 /* Announces a deletion, expiry, trim or ended lane, and gives it a revision at the time of the log.
  * A removed message must have been forgotten first. */
 int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,

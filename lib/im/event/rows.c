@@ -242,8 +242,12 @@ int im_lane_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         im_stream_remove_lane(st, lane);
         im_cache_recount(is, st);
     }
-    const int rc = rows_delete(is, txn, cmd->in, cmd->in);
-    return rc == WKIM_OK ? rows_report(is, txn, cmd->in, 0) : rc;
+    int rc = rows_delete(is, txn, cmd->in, cmd->in);
+    if (rc == WKIM_OK)
+        rc = rows_report(is, txn, cmd->in, 0);
+    im_revision_announce(is,
+                         (struct im_announcement){ .key = k.key, .kind = IM_CHANGE_LANE_ERASED });
+    return rc;
 }
 
 void im_events_purge_channel(struct im_slot *is, struct wk_txn *txn,

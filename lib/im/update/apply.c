@@ -77,6 +77,12 @@ static int apply_save_row(struct change *x)
     return rc;
 }
 
+static void apply_announce(const struct change *x, struct im_announcement a)
+{
+    a.key = x->u.key;
+    im_revision_announce(x->is, a);
+}
+
 static int apply_save_message(struct change *x)
 {
     struct wk_row_channel *channel = &x->ch->row;
@@ -95,8 +101,12 @@ static int apply_save_message(struct change *x)
         im_channel_save(x->is, x->txn, x->ch);
     }
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_MESSAGE, .channel = x->u.key, .seq = x->u.seq);
-    im_revision_announce(x->is, &x->u.key, x->u.seq,
-                         x->message.revoker.n ? WKIM_CHANGE_RECALLED : WKIM_CHANGE_EDITED);
+    apply_announce(x, (struct im_announcement){
+                          .seq = x->u.seq,
+                          .kind = x->message.revoker.n ? WKIM_CHANGE_RECALLED : WKIM_CHANGE_EDITED,
+                          .message_id = (uint64_t)x->message.message_id,
+                          .version = x->cmd->op == IM_UPDATE_FORGET ? 0 : x->message.version,
+                      });
     return apply_save_row(x);
 }
 
@@ -263,7 +273,11 @@ static int apply_react(struct change *x, bool on)
     x->row.counts = wk_buf_slice(&x->list);
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_REACTION, .channel = x->u.key, .seq = x->u.seq,
                .uid = x->u.uid, .text = x->u.emoji);
-    im_revision_announce(x->is, &x->u.key, x->u.seq, WKIM_CHANGE_REACTION);
+    apply_announce(x, (struct im_announcement){ .seq = x->u.seq,
+                                                .kind = WKIM_CHANGE_REACTION,
+                                                .uid = x->u.uid,
+                                                .emoji = x->u.emoji,
+                                                .on = on });
     return apply_save_row(x);
 }
 
@@ -321,11 +335,11 @@ static int apply_read_mark(struct change *x)
     if (rc < 0 || seq <= wk_cursor_u64(&old))
         return rc < 0 ? rc : WKIM_OK;
     uint64_t revision = wk_cursor_u64(&old);
+    apply_announce(x, (struct im_announcement){ .seq = seq, .kind = WKIM_CHANGE_READ });
     rc = im_revision_advance(x->is, x->txn, &x->u.key, seq, x->u.uid, x->u.now_ms, &revision);
     const uint64_t value[] = { htobe64(seq), htobe64(revision) };
     wk_row_put(x->txn, x->slot, IM_TABLE_RECEIPT, key, wk_slice(value, sizeof(value)));
     x->effective = true;
-    im_revision_announce(x->is, &x->u.key, seq, WKIM_CHANGE_READ);
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_READ, .channel = x->u.key, .uid = x->u.uid);
     return rc;
 }

@@ -36,6 +36,21 @@ int im_update_parse(struct im_update *out, wkim_slice in)
                : WKIM_OK;
 }
 
+bool im_update_cursor_parse(wkim_slice text, uint64_t words[2])
+{
+    static const char digits[] = "0123456789abcdef";
+
+    if (text.n != IM_CURSOR_BYTES)
+        return false;
+    for (size_t i = 0; i < text.n; i++) {
+        const char *digit = memchr(digits, text.p[i], 16);
+        if (!digit)
+            return false;
+        words[i / 16] = words[i / 16] << 4 | (uint64_t)(digit - digits);
+    }
+    return true;
+}
+
 struct im_update_row im_update_row_decode(wkim_slice row)
 {
     struct wk_cursor c = wk_cursor(row);

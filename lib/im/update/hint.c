@@ -1,5 +1,9 @@
-/* Events that tell online members to follow their cursor.  One timer per slot sends the delayed
- * channel_updated events, repeats the hints of earlier leaders and deletes the hint rows. */
+/* Tells those who watch a channel that something in it has changed.  Apply notes every change of a
+ * message as an announcement (im/channel/revision.h), and hint_announce decides who hears of it and
+ * how.  Members get a hint to follow their cursor; viewers can get the change itself (broadcast.c).
+ *
+ * One timer per slot sends the delayed channel_updated events, repeats the hints of earlier leaders
+ * and deletes the hint rows. */
 #include "im/update/update.h"
 #include <inttypes.h>
 #include "im/actor.h"
@@ -7,7 +11,9 @@
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
 #include "im/deliver/live.h"
+#include "im/update/broadcast.h"
 #include "im/user/user.h"
+#include "proto/hints.h"
 #include "proto/jsonrpc.h"
 #include "im/level.h"
 #include "im/state_requests.h"
@@ -20,12 +26,14 @@ struct im_hints {
     struct wk_timer timer;
     struct im_slot *is;
     struct wk_map delayed; /* struct delayed */
-    uint64_t first_own;    /* rows from this id on were sent when they were applied; 0: none yet */
+    struct wk_map broadcasts;
+    uint64_t first_own; /* rows from this id on were sent when they were applied; 0: none yet */
 };
 
 struct delayed {
     struct wk_map_entry entry;
     size_t n;
+    bool removed;
     uint8_t key[];
 };
 
@@ -48,15 +56,16 @@ static void hint_push(struct im_slot *is, const struct im_update *u, wkim_slice 
     struct wk_buf data = WK_BUF_INIT;
 
     hint_begin(&data, name, u->key.type);
-    if (u->version == OF_GROUP)
-        wk_buf_bytes(&data, u->payload.p, u->payload.n);
-    else if (u->version)
+    wk_buf_bytes(&data, u->payload.p, u->payload.n); /* further members */
+    if (u->version && u->version != OF_GROUP)
         wk_buf_printf(&data,
                       ",\"message_id\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64
                       "\",\"version\":\"%" PRIu64 "\"",
                       (int64_t)u->message_id, u->seq, u->version);
     wk_buf_u8(&data, '}');
+    const bool carried = u->version != OF_GROUP && im_broadcast_applies(is, &u->key);
     const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
+                                    .id = carried ? WK_LIT(WK_HINT_CARRIED) : WK_LIT(""),
                                     .type = wk_str(hint_type(u)),
                                     .data = wk_buf_slice(&data) };
     if (!data.oom && u->version)
@@ -83,7 +92,7 @@ static void hint_drain(struct im_hints *h, bool send)
     for (struct wk_map_entry *e = wk_map_next(&h->delayed, NULL); e;) {
         struct delayed *d = WK_CONTAINER(e, struct delayed, entry);
         struct wk_cursor c = wk_cursor(wk_slice(d->key, d->n));
-        struct im_update u = { .version = 0 };
+        struct im_update u = { .payload = wk_str(d->removed ? ",\"removed\":true" : "") };
         e = wk_map_next(&h->delayed, e);
         wk_map_remove(&h->delayed, &d->entry);
         im_channel_key_decode(&c, &u.key);
@@ -116,6 +125,18 @@ static void hint_arm(struct im_hints *h)
         (void)wk_timer_arm(&s->timers, &h->timer, s->now_ms + INTERVAL_MS);
 }
 
+/* The earlier leader may have died before it sent the hint of this row. */
+static void hint_repeat(struct im_hints *h, const struct im_update *u)
+{
+    const struct im_announcement a = { .key = u->key,
+                                       .kind = WKIM_CHANGE_EDITED,
+                                       .revision_before = IM_REVISION_UNKNOWN };
+
+    hint_send(h->is, u);
+    if (u->version != OF_GROUP && im_broadcast_applies(h->is, &u->key))
+        im_broadcast_change(h->is, &h->broadcasts, &a);
+}
+
 static void hint_tick(struct wk_timer *t)
 {
     struct im_hints *h = WK_CONTAINER(t, struct im_hints, timer);
@@ -131,7 +152,7 @@ static void hint_tick(struct wk_timer *t)
         const uint64_t id = wk_cursor_u64(&c);
         if (im_update_decode(&u, wk_cursor_str(&c)) == WKIM_OK &&
             (!h->first_own || id < h->first_own))
-            hint_send(h->is, &u);
+            hint_repeat(h, &u);
         wk_buf_u64(&ids, id);
     }
     im_channel_trim(h->is);
@@ -150,41 +171,60 @@ static struct im_hints *hint_state(struct im_slot *is)
     if (is->hints) {
         *is->hints = (struct im_hints){ .timer.fire = hint_tick, .is = is };
         wk_map_init(&is->hints->delayed, is->channels.seed);
+        wk_map_init(&is->hints->broadcasts, is->channels.seed);
     }
     return is->hints;
 }
 
-static void hint_delay(struct im_hints *h, const struct wk_channel_key *channel)
+static void hint_delay(struct im_hints *h, const struct wk_channel_key *channel, bool removed)
 {
     struct wk_key k;
     const wkim_slice key = im_key_with_name(&k, channel, WK_LIT(""));
-    struct delayed *d = wk_map_get(&h->delayed, key) ? NULL : wk_calloc(1, sizeof(*d) + key.n);
+    struct wk_map_entry *waiting = wk_map_get(&h->delayed, key);
+    struct delayed *d = waiting ? NULL : wk_calloc(1, sizeof(*d) + key.n);
 
+    if (waiting)
+        WK_CONTAINER(waiting, struct delayed, entry)->removed |= removed;
     if (!d)
         return;
     d->n = key.n;
+    d->removed = removed;
     memcpy(d->key, key.p, key.n);
     if (wk_map_put(&h->delayed, &d->entry, wk_slice(d->key, d->n)) != WKIM_OK)
         wk_free(d);
 }
 
-bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
+static void hint_announce(struct im_slot *is, const struct im_announcement *a)
 {
-    struct im_hints *h = cmd->call->stage && (is->leads || is->im->alone) ? hint_state(is) : NULL;
-    struct im_update u;
+    const bool removed = a->kind == WKIM_CHANGE_DELETED || a->kind == WKIM_CHANGE_EXPIRED ||
+                         a->kind == WKIM_CHANGE_TRIMMED;
+    struct im_update u = {
+        .key = a->key, .message_id = a->message_id, .seq = a->seq, .version = a->version
+    };
 
-    if (!h || im_update_decode(&u, wk_blob_slice(cmd->call->in)) != WKIM_OK)
-        return true;
-    u.version = cmd->op == IM_EDIT || cmd->op == IM_REVOKE ? cmd->call->number[0] : 0;
-    if (!h->first_own)
-        h->first_own = cmd->id;
+    /* The cursor has nothing of commands, and no removals below level 3. */
+    if (im_key_id(&a->key).command || (removed && im_level(is->im) < WK_LEVEL_3))
+        return;
+    const bool broadcast = im_broadcast_applies(is, &a->key);
+    const bool hinted = a->kind != WKIM_CHANGE_STREAM; /* the end of a lane is an event itself */
+    struct im_hints *h = broadcast || hinted ? hint_state(is) : NULL;
+    if (h && broadcast)
+        im_broadcast_change(is, &h->broadcasts, a);
+    if (!h || !hinted)
+        return;
     if (u.key.type == WKIM_CHANNEL_LIVE && !im_live_has_budget(is, u.key.id, IM_LIVE_EVENTS))
         u.version = 0;
-    if (u.version || !h->timer.pos)
+    if (u.version || (!h->timer.pos && !removed))
         hint_send(is, &u);
     else
-        hint_delay(h, &u.key);
+        hint_delay(h, &u.key, removed);
     hint_arm(h);
+}
+
+bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
+{
+    if (cmd->call->stage && is->hints && !is->hints->first_own)
+        is->hints->first_own = cmd->id;
     return true;
 }
 
@@ -266,13 +306,10 @@ void im_hints_announce(struct im_slot *is)
     struct im_announcement a;
 
     while (!is->announcements.oom && im_announcement_next(&a, &all)) {
-        if (o->on_changed)
+        if (o->on_changed && a.kind != IM_CHANGE_LANE_ERASED)
             o->on_changed(o->user, &a.key, a.seq, a.kind);
-        if (a.kind == WKIM_CHANGE_DELETED && !im_key_id(&a.key).command &&
-            im_level(is->im) >= WK_LEVEL_3 && (is->leads || is->im->alone) && hint_state(is)) {
-            hint_delay(is->hints, &a.key);
-            hint_arm(is->hints);
-        }
+        if (is->leads || is->im->alone)
+            hint_announce(is, &a);
     }
     wk_buf_fini(&is->announcements);
     all = wk_cursor(wk_buf_slice(&is->departures));
@@ -304,6 +341,7 @@ void im_hints_close(struct im_slot *is)
     wk_timer_disarm(&wk_slot_shard(is->slot)->timers, &is->hints->timer);
     hint_drain(is->hints, false);
     wk_map_fini(&is->hints->delayed);
+    im_broadcasts_close(&is->hints->broadcasts);
     wk_free(is->hints);
     is->hints = NULL;
 }

@@ -10,9 +10,6 @@
 
 #define PAGE_BYTES (8u << 20)
 #define SCAN_ROWS_MAX 10000u
-#define CURSOR_BYTES                                                                               \
-    32 /* hexadecimal: the revision, then a digest of epoch, user and membership                   \
-        */
 
 struct reading {
     struct im_slot *is;
@@ -27,7 +24,7 @@ struct reading {
     struct wk_buf entries; /* of the scan: (str key after the prefix, str value)* */
     struct wk_buf items, row, scratch;
     uint64_t epoch;
-    char cursor[CURSOR_BYTES + 1];
+    char cursor[IM_CURSOR_BYTES + 1];
     bool more, reset;
 };
 
@@ -268,31 +265,18 @@ static int read_scope(struct reading *r, uint64_t *digest)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-static bool read_parse_cursor(wkim_slice text, uint64_t words[2])
-{
-    static const char digits[] = "0123456789abcdef";
-
-    if (text.n != CURSOR_BYTES)
-        return false;
-    for (size_t i = 0; i < text.n; i++) {
-        const char *digit = memchr(digits, text.p[i], 16);
-        if (!digit)
-            return false;
-        words[i / 16] = words[i / 16] << 4 | (uint64_t)(digit - digits);
-    }
-    return true;
-}
-
 /* The revision is read first: an entry that moves past it meanwhile is in the next answer. */
 static int read_updates(struct reading *r, wkim_slice prefix)
 {
+    const bool personal = !(r->u.include & IM_INCLUDE_FOR_VIEWERS);
     uint64_t given[2] = { 0, 0 }, scope = 0, reached = 0, folded = 0;
     struct wk_key k;
     int rc = im_revision_stored(r->is, &r->u.key, &r->last);
 
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && personal)
         rc = read_scope(r, &scope);
-    r->reset = !read_parse_cursor(r->u.cursor, given) || given[1] != scope || given[0] > r->last;
+    r->reset =
+        !im_update_cursor_parse(r->u.cursor, given) || given[1] != scope || given[0] > r->last;
     if (rc == WKIM_OK && !r->reset)
         rc = read_scan(r, IM_TABLE_REVISION_INDEX, prefix,
                        im_key_with_number(&k, &r->u.key, given[0] + 1), read_change, &reached);
@@ -304,7 +288,7 @@ static int read_updates(struct reading *r, wkim_slice prefix)
         r->more = false;
         r->call->out.n = r->items.n = 0;
     }
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && personal)
         rc = im_events_annotate_for(r->is, &r->call->out,
                                     r->u.flags & IM_UPDATE_AS_USER ? r->u.uid : WK_LIT(""), false,
                                     false, IM_PAGE_BYTES_MAX);

@@ -69,7 +69,11 @@ enum im_update_item {
     IM_ITEM_TRIMMED,  /* b: the last seq that is gone */
 };
 
+/* A cursor is hexadecimal: the revision, then a digest of epoch, user and membership. */
+#define IM_CURSOR_BYTES 32
+
 /* codec.c */
+bool im_update_cursor_parse(wkim_slice text, uint64_t words[2]); /* words must be zeros */
 int im_update_parse(struct im_update *out, wkim_slice in); /* decodes and checks lengths */
 struct im_update_row im_update_row_decode(wkim_slice row); /* borrows; empty gives zeros */
 /* The request that recreates a row of IM_TABLE_REACTION or IM_TABLE_RECEIPT; WKIM_ECORRUPT. */
@@ -95,6 +99,7 @@ void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_cha
 /* hint.c */
 /* For a command that starts with a uid and a key, and whose apply sets the call's stage. */
 bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd);
+/* Notes that this leader has announced the command, so that its hint row is not sent again. */
 bool im_update_applied(struct im_slot *is, const struct im_command *cmd);
 /* group_updated, for the command with this id: in apply, and then in applied, where `fields` are
  * further members of its JSON object, each after a comma. */

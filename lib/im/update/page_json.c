@@ -1,0 +1,135 @@
+/* The fields are those of /channel/messageupdates, so that a client needs one decoder.  Every
+ * viewer gets the same bytes, which is why reactions have no `mine` and streams no lanes.  A like
+ * must not send a long message to everybody again, so only a short or a new payload is included. */
+#include "im/update/page_json.h"
+#include <inttypes.h>
+#include "base/json_write.h"
+#include "im/update/update.h"
+
+#define SHORT_PAYLOAD_BYTES 1024
+#define NEW_PAYLOAD_BYTES (32u << 10)
+#define NEW_FOR_MS 5000 /* revisions follow the clock only roughly */
+
+#define ITEM_FIELDS(X) X(str, text) X(u64, kind) X(u64, seq) X(u64, bits)
+IM_REQUEST(page_item, ITEM_FIELDS)
+
+int im_page_decode(struct im_page *out, const struct wk_call *answered)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&answered->out));
+    const wkim_slice records = wk_cursor_bytes(&c, answered->number[0]);
+    uint64_t cursor[2] = { 0, 0 };
+    struct page_item head;
+
+    if (!page_item_next(&head, &c) || head.kind != IM_ITEM_PAGE ||
+        !im_update_cursor_parse(head.text, cursor))
+        return WKIM_EPROTO;
+    *out = (struct im_page){ .records = records,
+                             .items = wk_cursor_rest(&c),
+                             .revision = cursor[0],
+                             .more = head.bits & 1,
+                             .reset = head.bits & 2 };
+    return WKIM_OK;
+}
+
+static void page_put_text(struct wk_buf *out, const char *name, wkim_slice text)
+{
+    wk_buf_printf(out, ",\"%s\":", name);
+    wk_json_quote(out, text, WK_JSON_PLAIN);
+}
+
+static bool page_shows_payload(const struct wk_record *m, uint64_t from)
+{
+    const bool is_new = m->version && m->updated_ms + NEW_FOR_MS > from / 1000;
+
+    return !(m->setting & WKIM_SETTING_STREAM) &&
+           m->payload.n <= (is_new ? NEW_PAYLOAD_BYTES : SHORT_PAYLOAD_BYTES);
+}
+
+static void page_put_content(struct wk_buf *out, const struct wk_record *m)
+{
+    wk_buf_printf(out, ",\"setting\":%u,\"timestamp\":%" PRIu64, m->setting,
+                  m->timestamp_ms / 1000);
+    page_put_text(out, "client_msg_no", m->client_msg_no);
+    page_put_text(out, "from_uid",
+                  wk_slice_eq(m->from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? WK_LIT("") : m->from_uid);
+    if (m->topic.n)
+        page_put_text(out, "topic", m->topic);
+    if (m->expire_s)
+        wk_buf_printf(out, ",\"expire\":%" PRIu32, m->expire_s);
+    wk_buf_printf(out, ",\"payload\":\"");
+    wk_json_base64(out, m->payload);
+    wk_buf_u8(out, '"');
+}
+
+static void page_put_reactions(struct wk_buf *out, wkim_slice items, uint64_t seq)
+{
+    struct wk_cursor c = wk_cursor(items);
+    const char *comma = "";
+
+    wk_buf_printf(out, ",\"reactions\":[");
+    for (struct page_item item; page_item_next(&item, &c);) {
+        if (item.kind != IM_ITEM_REACTION || item.seq != seq)
+            continue;
+        wk_buf_printf(out, "%s{\"count\":%" PRIu64, comma, item.bits >> 1);
+        page_put_text(out, "emoji", item.text);
+        wk_buf_u8(out, '}');
+        comma = ",";
+    }
+    wk_buf_u8(out, ']');
+}
+
+static void page_put_message(struct wk_buf *out, const struct wk_record *m, wkim_slice items,
+                             uint64_t from)
+{
+    wk_buf_printf(out, "{\"message_idstr\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64 "\"",
+                  m->message_id, m->message_seq);
+    if (m->version)
+        wk_buf_printf(out, ",\"version\":\"%" PRIu64 "\",\"updated_at_ms\":%" PRIu64, m->version,
+                      m->updated_ms);
+    if (m->revoker.n) {
+        wk_buf_printf(out, ",\"revoke\":1");
+        page_put_text(out, "revoker", m->revoker);
+    }
+    if (page_shows_payload(m, from))
+        page_put_content(out, m);
+    page_put_reactions(out, items, m->message_seq);
+    wk_buf_u8(out, '}');
+}
+
+static void page_put_removals(struct wk_buf *out, wkim_slice items)
+{
+    struct wk_cursor c = wk_cursor(items);
+    uint64_t through = 0;
+    bool any = false;
+
+    for (struct page_item item; page_item_next(&item, &c);) {
+        if (item.kind == IM_ITEM_TRIMMED && item.seq > through)
+            through = item.seq;
+        if (item.kind != IM_ITEM_DELETED)
+            continue;
+        wk_buf_printf(out, "%s\"%" PRIu64 "\"", any ? "," : ",\"deleted\":[", item.seq);
+        any = true;
+    }
+    if (any)
+        wk_buf_u8(out, ']');
+    if (through)
+        wk_buf_printf(out, ",\"deleted_to_seq\":\"%" PRIu64 "\"", through);
+}
+
+bool im_page_put_json(struct wk_buf *out, const struct im_page *page, uint64_t from, size_t max)
+{
+    struct wk_cursor records = wk_cursor(page->records);
+    struct wk_record m;
+
+    wk_buf_printf(out, ",\"updates\":[");
+    for (size_t i = 0; wk_cursor_left(&records) && out->n <= max; i++) {
+        if (wk_record_decode(&m, wk_cursor_str(&records)) != WKIM_OK)
+            return false;
+        if (i)
+            wk_buf_u8(out, ',');
+        page_put_message(out, &m, page->items, from);
+    }
+    wk_buf_u8(out, ']');
+    page_put_removals(out, page->items);
+    return out->n <= max;
+}

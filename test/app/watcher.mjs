@@ -1,0 +1,45 @@
+// An adapter that counts its requests and does not poll, so that only an event can tell it of a change.
+import { eventually } from '../sdk/suite.mjs';
+import { App, RUNS } from './client.mjs';
+
+export const payloadOf = (content) => Buffer.from(JSON.stringify({ type: 1, content })).toString('base64');
+
+// A message as text, with its reactions. One's own have a "!".
+export function shown({ remoteExtra, streamText, content, reactions = [] }) {
+  return (remoteExtra.revoke ? 'recalled' : streamText || content.text)
+    + reactions.map(({ emoji, count, mine }) => `${emoji}${count}${mine ? '!' : ''}`).join('');
+}
+
+export class Watcher extends App {
+  static async of(server, uid, options = {}) {
+    const w = Object.assign(new Watcher(RUNS.find(({ bare }) => !bare), server), { requests: [], pages: [], open: 0 });
+    w.install(uid, { ...options, async fetch(url, init) {
+      w.requests.push(new URL(url).pathname);
+      w.open++;
+      return fetch(url, init).finally(() => w.open--);
+    } });
+    w.sdk.eventManager.addEventListener(({ type, dataJson }) => type === 'messages_changed' && dataJson.to && w.pages.push(dataJson));
+    await w.synced();
+    Object.defineProperty(w.chat.sync, 'listedAt', { get: () => Date.now(), set() {} });
+    return w;
+  }
+
+  // Calls `changed` with the text of each snapshot.
+  timeline(channel, changed, options = {}) {
+    const timeline = this.chat.timeline(channel, { at: 'newest', ...options });
+    timeline.subscribe(() => changed(timeline.getSnapshot().messages.map(shown).join(' ')));
+    return timeline;
+  }
+
+  // Waits until no request is under way or planned, and then forgets the earlier ones.
+  async idle() {
+    const { sync } = this.chat;
+    await eventually(`${this.uid} is idle`, async () => await sync.queue === undefined && !this.open && !sync.staleHistory.size && !sync.staleRows.size);
+    this.requests.length = 0;
+  }
+
+  // Waits for the empty page that follows a room's last change.
+  quiet() {
+    return eventually(`${this.uid} gets the empty page`, () => this.pages.length && this.pages.at(-1).from === this.pages.at(-1).to);
+  }
+}

@@ -30,6 +30,12 @@ static bool hints_include(const struct wk_event *e)
            wk_slice_eq(e->type, wk_str("conversation_updated"));
 }
 
+bool wk_hints_exclude(const struct wk_event *e, bool visitor)
+{
+    return wk_slice_eq(e->id, wk_str(visitor ? WK_CHANGES_FOR_USERS : WK_CHANGES_FOR_VISITORS)) &&
+           wk_slice_eq(e->type, wk_str(WK_HINTS_CHANGES));
+}
+
 bool wk_hints_admit(struct wk_event *e, uint8_t wanted)
 {
     const bool changes = wk_slice_eq(e->type, wk_str(WK_HINTS_CHANGES));
@@ -37,7 +43,7 @@ bool wk_hints_admit(struct wk_event *e, uint8_t wanted)
     if (!changes && !hints_include(e))
         return true;
     const bool carried = wk_slice_eq(e->id, wk_str(WK_HINT_CARRIED));
-    if (e->id.n == 0 || carried) /* The Easy SDKs drop events without an id. */
+    if (e->id.n == 0 || carried || changes) /* The Easy SDKs drop events without an id. */
         e->id = e->type;
     return wanted == WK_HINTS_WITH_CHANGES ? !carried : wanted == WK_HINTS_PLAIN && !changes;
 }

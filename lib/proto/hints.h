@@ -8,11 +8,16 @@
 #define WK_HINTS_CHANGES "messages_changed"
 /* Inside the cluster, the id of a hint whose change WK_HINTS_CHANGES carries too. */
 #define WK_HINT_CARRIED "carried"
+/* Inside the cluster, the ids of a WK_HINTS_CHANGES that comes in two forms. */
+#define WK_CHANGES_FOR_USERS "users"
+#define WK_CHANGES_FOR_VISITORS "visitors"
 
 enum wk_hints_wanted { WK_HINTS_OFF, WK_HINTS_PLAIN, WK_HINTS_WITH_CHANGES };
 
 /* True if `e` is a valid WK_HINTS_ENABLE event; only then is *wanted set. */
 bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted);
+/* Whether the event is the form for the other class of viewer. */
+bool wk_hints_exclude(const struct wk_event *e, bool visitor);
 /* Whether a connection gets the event.  If so, it has the id with which it is sent. */
 bool wk_hints_admit(struct wk_event *e, uint8_t wanted);
 #endif

@@ -20,8 +20,8 @@ class Announcements(srv.Running, unittest.TestCase):
         self.host = User(self.server, "host", **SHOW)
         self.host.ok("/channel", open=1, subscribers=["listed"])
 
-    def connect(self, uid, join=True, **hints):
-        client = wkproto.login(self.server.tcp, uid)
+    def connect(self, uid, join=True, token="", **hints):
+        client = wkproto.login(self.server.tcp, uid, token=token)
         self.addCleanup(client.close)
         enable_hints(client, **hints)
         if join:
@@ -29,7 +29,7 @@ class Announcements(srv.Running, unittest.TestCase):
         return client
 
     def pages(self, client, until):
-        """The rows of a chain of pages without a gap, by sequence number, once `until` accepts them."""
+        """The rows of a chain of pages without a gap, by sequence number and None if deleted, once `until` accepts them."""
         rows, revision = {}, "0" * 16
         while not until(rows):
             event = client.wait("EVENT", event="messages_changed")
@@ -38,6 +38,7 @@ class Announcements(srv.Running, unittest.TestCase):
             self.assertEqual(revision, page["from"])
             revision = page["to"]
             rows |= {int(row["message_seq"]): row for row in page.get("updates", [])}
+            rows |= {int(seq): None for seq in page.get("deleted", [])}
         return rows
 
     def test_members_are_told_of_every_removal(self):
@@ -97,6 +98,18 @@ class Announcements(srv.Running, unittest.TestCase):
         self.host.ok("/message/reaction", message_id=message, emoji="+", on=True)
         rows = self.pages(ann, lambda rows: rows.get(1, {}).get("reactions"))
         self.assertEqual({"message_idstr": message, "message_seq": "1", "reactions": [{"emoji": "+", "count": 1}]}, rows[1])
+
+    def test_visitors_get_no_message_that_has_left_their_history(self):
+        self.start(tokenAuthOn=True)
+        self.host.ok("/user/token", uid="ann", token="t")
+        ann, guest = self.connect("ann", token="t", changes=True), self.connect("guest___vstr", changes=True)
+        messages = [self.host.send(str(i)) for i in range(202)]
+        self.host.ok("/message/update", **edit(messages[0], "new"))
+        for message in messages[1:3]:
+            self.host.ok("/message/reaction", message_id=message, emoji="+", on=True)
+        self.assertEqual({1, 2, 3}, set(self.pages(ann, lambda rows: 3 in rows)))
+        seen = self.pages(guest, lambda rows: 3 in rows)
+        self.assertEqual(({1, 3}, None), (set(seen), seen[1]))
 
     def test_the_subscribers_of_a_room_that_closes_get_only_a_hint(self):
         self.start()

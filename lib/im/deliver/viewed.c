@@ -1,6 +1,7 @@
 /* The steps of a walk whose parcel came by IM_LIVE_COPY. */
 #include "im/deliver/internal.h"
 #include "im/owner/viewers.h"
+#include "proto/hints.h"
 
 #define LATE_US 5000000 /* an overloaded shard leaves out what has waited so long */
 #define GATHER_MS_MAX 160u
@@ -26,6 +27,14 @@ bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w)
     return im_viewers_take(w->im, s, p->channel.base, &copy);
 }
 
+static void viewed_give_event(const struct im_walk *w, struct im_conn *to)
+{
+    const struct wk_event *e = &w->parcel->event;
+
+    if (!wk_hints_exclude(e, im_is_visitor(w->im, to->uid)))
+        to->ops->event(to, e);
+}
+
 bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint32_t n)
 {
     uint64_t since_us;
@@ -44,7 +53,7 @@ bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint3
         if (w->over || w->parcel->live.came_us < since_us)
             continue;
         if (w->parcel->is_event)
-            to->ops->event(to, &w->parcel->event);
+            viewed_give_event(w, to);
         else if (!im_parcel_skips(w->parcel, to->uid, to->conn, to->device_id))
             to->ops->push(to, &push);
     }

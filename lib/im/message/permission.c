@@ -4,9 +4,9 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/channel/mutes.h"
+#include "im/message/check.h"
 
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
-#define VISITOR_HISTORY 200    /* the newest messages of a room, which anybody at all can read */
 
 /* The members of a list as the data source said it, or as it is stored. */
 static uint64_t permission_members(const struct im_actor *s, uint8_t list)
@@ -228,7 +228,7 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
     if (a->row->open && im_is_visitor(a->is->im, a->uid)) {
         const int rc = im_bounds_get(a->is, &key, &bounds);
 
-        *out = bounds.last > VISITOR_HISTORY ? bounds.last - VISITOR_HISTORY + 1 : 0;
+        *out = im_visitor_first_seq(bounds.last);
         return rc;
     }
     if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)

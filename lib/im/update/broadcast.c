@@ -14,6 +14,7 @@
 #include "im/deliver/deliver.h"
 #include "im/deliver/live.h"
 #include "im/level.h"
+#include "im/message/check.h"
 #include "im/update/page_json.h"
 #include "im/update/update.h"
 #include "proto/hints.h"
@@ -66,10 +67,11 @@ static void broadcast_put_range(struct wk_buf *data, uint64_t from, uint64_t to)
 /* Closes and frees `data`.  A channel that is no longer open would send it to its subscribers, who
  * may not be allowed to read these messages. */
 static void broadcast_send(struct im_slot *is, wkim_slice channel_id, wkim_slice only,
-                           struct wk_buf *data)
+                           const char *form, struct wk_buf *data)
 {
     wk_buf_u8(data, '}');
     const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
+                                    .id = wk_str(form),
                                     .type = WK_LIT(WK_HINTS_CHANGES),
                                     .data = wk_buf_slice(data) };
 
@@ -90,7 +92,7 @@ static void broadcast_send_empty(const struct broadcast *b, bool with_range)
     broadcast_begin(&data, b->entry.key);
     if (with_range)
         broadcast_put_range(&data, b->revision, b->revision);
-    broadcast_send(b->is, b->entry.key, WK_LIT(""), &data);
+    broadcast_send(b->is, b->entry.key, WK_LIT(""), "", &data);
 }
 
 static void broadcast_free(struct broadcast *b)
@@ -114,16 +116,42 @@ static void broadcast_schedule(struct broadcast *b)
     broadcast_arm(b, b->sent_ms + (b->pause_ms == NOTHING_DUE ? QUIET_MS : b->pause_ms));
 }
 
+static bool broadcast_put_page(struct wk_buf *data, wkim_slice channel_id,
+                               const struct im_page *page)
+{
+    broadcast_begin(data, channel_id);
+    broadcast_put_range(data, page->from, page->revision);
+    return im_page_put_json(data, page, PAGE_BYTES);
+}
+
+/* Visitors may read only the newest messages.  If the page has others, this sends them a form of
+ * their own, and returns true. */
+static bool broadcast_to_visitors(const struct broadcast *b, struct im_page page)
+{
+    struct wk_buf data = WK_BUF_INIT;
+    struct im_channel *ch;
+
+    if (im_uid_classes(b->is->im) == 1)
+        return false;
+    page.first_seq = im_channel_get(b->is, WKIM_CHANNEL_LIVE, b->entry.key, &ch) == WKIM_OK
+                         ? im_visitor_first_seq(ch->last_seq)
+                         : UINT64_MAX;
+    if (!im_page_has_message_before(&page, page.first_seq))
+        return false;
+    (void)broadcast_put_page(&data, b->entry.key, &page); /* it is shorter than the whole page */
+    broadcast_send(b->is, b->entry.key, WK_LIT(""), WK_CHANGES_FOR_VISITORS, &data);
+    return true;
+}
+
 /* Sends the page, or has a shorter one read. */
-static void broadcast_page(struct broadcast *b, const struct im_page *page)
+static void broadcast_page(struct broadcast *b, struct im_page *page)
 {
     struct wk_buf data = WK_BUF_INIT;
 
     if (page->revision == b->revision)
         return; /* the previous page had this change already */
-    broadcast_begin(&data, b->entry.key);
-    broadcast_put_range(&data, page->reset ? page->revision : b->revision, page->revision);
-    const bool fits = im_page_put_json(&data, page, b->revision, PAGE_BYTES);
+    page->from = page->reset ? page->revision : b->revision;
+    const bool fits = broadcast_put_page(&data, b->entry.key, page);
 
     if (!fits && b->entries > 1) {
         b->entries /= 2;
@@ -138,7 +166,8 @@ static void broadcast_page(struct broadcast *b, const struct im_page *page)
     if (!page->more || data.n < PAGE_BYTES / 2)
         b->entries = page->more && b->entries < PAGE_ENTRIES ? 2 * b->entries : PAGE_ENTRIES;
     if (fits) {
-        broadcast_send(b->is, b->entry.key, WK_LIT(""), &data);
+        const char *form = broadcast_to_visitors(b, *page) ? WK_CHANGES_FOR_USERS : "";
+        broadcast_send(b->is, b->entry.key, WK_LIT(""), form, &data);
     } else {
         wk_buf_fini(&data);
         broadcast_send_empty(b, false);
@@ -239,7 +268,7 @@ static void broadcast_own_reaction(struct im_slot *is, const struct im_announcem
     wk_buf_printf(&data, ",\"own_reaction\":{\"message_seq\":\"%" PRIu64 "\",\"emoji\":", a->seq);
     wk_json_string(&data, a->emoji);
     wk_buf_printf(&data, ",\"on\":%s}", a->on ? "true" : "false");
-    broadcast_send(is, a->key.id, a->uid, &data);
+    broadcast_send(is, a->key.id, a->uid, "", &data);
 }
 
 void im_broadcast_change(struct im_slot *is, struct wk_map *channels,

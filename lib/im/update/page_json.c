@@ -31,18 +31,37 @@ int im_page_decode(struct im_page *out, const struct wk_call *answered)
     return WKIM_OK;
 }
 
+static bool page_next_message(struct wk_record *m, struct wk_cursor *records)
+{
+    return wk_cursor_left(records) && wk_record_decode(m, wk_cursor_str(records)) == WKIM_OK;
+}
+
+bool im_page_has_message_before(const struct im_page *page, uint64_t seq)
+{
+    struct wk_cursor records = wk_cursor(page->records);
+
+    for (struct wk_record m; page_next_message(&m, &records);) {
+        if (m.message_seq < seq)
+            return true;
+    }
+    return false;
+}
+
 static void page_put_text(struct wk_buf *out, const char *name, wkim_slice text)
 {
     wk_buf_printf(out, ",\"%s\":", name);
     wk_json_quote(out, text, WK_JSON_PLAIN);
 }
 
-static bool page_shows_payload(const struct wk_record *m, uint64_t from)
+static bool page_is_new(const struct im_page *page, const struct wk_record *m)
 {
-    const bool is_new = m->version && m->updated_ms + NEW_FOR_MS > from / 1000;
+    return m->version && m->updated_ms + NEW_FOR_MS > page->from / 1000;
+}
 
+static bool page_shows_payload(const struct im_page *page, const struct wk_record *m)
+{
     return !(m->setting & WKIM_SETTING_STREAM) &&
-           m->payload.n <= (is_new ? NEW_PAYLOAD_BYTES : SHORT_PAYLOAD_BYTES);
+           m->payload.n <= (page_is_new(page, m) ? NEW_PAYLOAD_BYTES : SHORT_PAYLOAD_BYTES);
 }
 
 static void page_put_content(struct wk_buf *out, const struct wk_record *m)
@@ -78,8 +97,8 @@ static void page_put_reactions(struct wk_buf *out, wkim_slice items, uint64_t se
     wk_buf_u8(out, ']');
 }
 
-static void page_put_message(struct wk_buf *out, const struct wk_record *m, wkim_slice items,
-                             uint64_t from)
+static void page_put_message(struct wk_buf *out, const struct im_page *page,
+                             const struct wk_record *m)
 {
     wk_buf_printf(out, "{\"message_idstr\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64 "\"",
                   m->message_id, m->message_seq);
@@ -90,25 +109,35 @@ static void page_put_message(struct wk_buf *out, const struct wk_record *m, wkim
         wk_buf_printf(out, ",\"revoke\":1");
         page_put_text(out, "revoker", m->revoker);
     }
-    if (page_shows_payload(m, from))
+    if (page_shows_payload(page, m))
         page_put_content(out, m);
-    page_put_reactions(out, items, m->message_seq);
+    page_put_reactions(out, page->items, m->message_seq);
     wk_buf_u8(out, '}');
 }
 
-static void page_put_removals(struct wk_buf *out, wkim_slice items)
+static void page_put_deleted(struct wk_buf *out, uint64_t seq, bool *any)
 {
-    struct wk_cursor c = wk_cursor(items);
+    wk_buf_printf(out, "%s\"%" PRIu64 "\"", *any ? "," : ",\"deleted\":[", seq);
+    *any = true;
+}
+
+/* Readers may still show a message that has left their history.  They cannot be given its new text,
+ * so they must drop the old one. */
+static void page_put_removals(struct wk_buf *out, const struct im_page *page)
+{
+    struct wk_cursor items = wk_cursor(page->items), records = wk_cursor(page->records);
     uint64_t through = 0;
     bool any = false;
 
-    for (struct page_item item; page_item_next(&item, &c);) {
+    for (struct page_item item; page_item_next(&item, &items);) {
         if (item.kind == IM_ITEM_TRIMMED && item.seq > through)
             through = item.seq;
-        if (item.kind != IM_ITEM_DELETED)
-            continue;
-        wk_buf_printf(out, "%s\"%" PRIu64 "\"", any ? "," : ",\"deleted\":[", item.seq);
-        any = true;
+        if (item.kind == IM_ITEM_DELETED)
+            page_put_deleted(out, item.seq, &any);
+    }
+    for (struct wk_record m; page->first_seq && page_next_message(&m, &records);) {
+        if (m.message_seq < page->first_seq && (m.revoker.n || page_is_new(page, &m)))
+            page_put_deleted(out, m.message_seq, &any);
     }
     if (any)
         wk_buf_u8(out, ']');
@@ -116,20 +145,21 @@ static void page_put_removals(struct wk_buf *out, wkim_slice items)
         wk_buf_printf(out, ",\"deleted_to_seq\":\"%" PRIu64 "\"", through);
 }
 
-bool im_page_put_json(struct wk_buf *out, const struct im_page *page, uint64_t from, size_t max)
+bool im_page_put_json(struct wk_buf *out, const struct im_page *page, size_t max)
 {
     struct wk_cursor records = wk_cursor(page->records);
-    struct wk_record m;
+    bool any = false;
 
     wk_buf_printf(out, ",\"updates\":[");
-    for (size_t i = 0; wk_cursor_left(&records) && out->n <= max; i++) {
-        if (wk_record_decode(&m, wk_cursor_str(&records)) != WKIM_OK)
-            return false;
-        if (i)
+    for (struct wk_record m; out->n <= max && page_next_message(&m, &records);) {
+        if (m.message_seq < page->first_seq)
+            continue;
+        if (any)
             wk_buf_u8(out, ',');
-        page_put_message(out, &m, page->items, from);
+        page_put_message(out, page, &m);
+        any = true;
     }
     wk_buf_u8(out, ']');
-    page_put_removals(out, page->items);
+    page_put_removals(out, page);
     return out->n <= max;
 }

@@ -6,12 +6,15 @@
 struct im_page {
     wkim_slice records, items; /* as im/update/update.h describes the answer of a read */
     uint64_t revision;         /* where it ends */
+    uint64_t from;             /* set by the caller: where it begins, */
+    uint64_t first_seq;        /* and the first message that its readers may see */
     bool more, reset;
 };
 
 /* Borrows from the answer of IM_UPDATES.  WKIM_EPROTO. */
 int im_page_decode(struct im_page *out, const struct wk_call *answered);
-/* Appends the page, which begins after the revision `from`, as members of an object, each after a
- * comma.  False: `out` would have more than `max` bytes. */
-bool im_page_put_json(struct wk_buf *out, const struct im_page *page, uint64_t from, size_t max);
+bool im_page_has_message_before(const struct im_page *page, uint64_t seq);
+/* Appends the page as members of an object, each after a comma.  False: `out` would have more than
+ * `max` bytes. */
+bool im_page_put_json(struct wk_buf *out, const struct im_page *page, size_t max);
 #endif

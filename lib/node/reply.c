@@ -44,10 +44,11 @@ void wk_reply_result(struct wkim_reply *r, int code, int32_t reason)
     const int32_t failure =
         code == WKIM_EDENIED ? WKIM_REASON_NOT_ALLOW_SEND : WKIM_REASON_SYSTEM_ERROR;
 
-    r->code = code;
+    r->code = wk_err_of_verdict(code, reason);
+    r->unchecked = r->code != code;
     r->reason = reason ? reason : code == WKIM_OK ? WKIM_REASON_SUCCESS : failure;
     if (code != WKIM_OK)
-        snprintf(r->text, sizeof(r->text), "%s", wkim_strerror(code));
+        snprintf(r->text, sizeof(r->text), "%s", wkim_strerror(r->code));
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */

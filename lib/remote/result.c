@@ -184,7 +184,9 @@ int wk_result_read(wkim_reply *reply, wkim_slice bytes)
         rc = c.bad ? WKIM_EPROTO : result_index_recents(reply);
     if (rc != WKIM_OK)
         return rc;
-    reply->code = wk_fail(&r->error, head.code, "%.*s", (int)head.error.n, head.error.p);
+    /* A server of release 0.5 reports a send that it could not check as refused. */
+    reply->code = wk_fail(&r->error, wk_err_of_verdict(head.code, head.reason), "%.*s",
+                          (int)head.error.n, head.error.p);
     reply->reason = head.reason;
     reply->n_items = head.count;
     (void)snprintf(r->refusal, sizeof(r->refusal), "%.*s", (int)head.refusal.n, head.refusal.p);

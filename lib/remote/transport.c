@@ -34,6 +34,7 @@ struct request {
     struct wk_list *source;
     struct wk_buf body;
     size_t node, count;
+    size_t unanswered; /* jobs without a reply in the response */
     bool sent;
 };
 
@@ -90,6 +91,25 @@ static bool transport_body_starts(const struct wk_curl *c, const char *text)
     return c->body.n >= strlen(text) && memcmp(c->body.p, text, strlen(text)) == 0;
 }
 
+static bool transport_is_temporary(const wkim_reply *reply)
+{
+    const int code = wkim_reply_code(reply);
+
+    return wkim_err_retryable(code) ||
+           wkim_err_outcome(code, wkim_reply_reason(reply)) == WKIM_OUTCOME_RETRY;
+}
+
+/* It is the server that stops, not the caller's node, so the call is tried elsewhere.  Only a call
+ * that had been accepted has a reason. */
+static bool transport_is_for_another_node(struct wk_job *job)
+{
+    if (wkim_reply_code(job->reply) != WKIM_ESTOPPED || job->kind == WK_JOB_PROBE)
+        return false;
+    job->maybe_done |= job->kind < WK_JOB_READ && wkim_reply_reason(job->reply);
+    wk_result_fail(job->reply, WKIM_ESTOPPED, ""); /* drops its parts */
+    return true;
+}
+
 /* Finishes the jobs that the response has a reply for. */
 static void transport_read(struct wk_rpc_transport *t, struct request *r)
 {
@@ -109,10 +129,13 @@ static void transport_read(struct wk_rpc_transport *t, struct request *r)
         struct wk_job *job = jobs[i];
         const int rc = wk_result_read(job->reply, bytes);
         jobs[i] = NULL;
+        r->unanswered--;
+        if (rc == WKIM_OK && transport_is_for_another_node(job))
+            continue;
         if (rc != WKIM_OK) {
             job->maybe_done = job->kind < WK_JOB_READ;
             transport_fail(t, job, rc, "the server's response cannot be read");
-        } else if (job->maybe_done && wkim_err_retryable(wkim_reply_code(job->reply))) {
+        } else if (job->maybe_done && transport_is_temporary(job->reply)) {
             transport_fail(t, job, WKIM_EUNKNOWN, wkim_reply_error(job->reply));
         } else {
             transport_finish(t, job);
@@ -124,6 +147,10 @@ static enum failure transport_classify(const struct request *r, const char **why
 {
     const struct wk_curl *c = &r->curl;
 
+    if (!r->unanswered) {
+        *why = "the node is stopping";
+        return NOT_TAKEN;
+    }
     if (c->status < 300 && c->result != CURLE_OK) {
         *why = c->result == CURLE_ABORTED_BY_CALLBACK ? "the connection was closed" : c->error;
         if (r->sent)
@@ -254,6 +281,7 @@ static bool transport_post(struct wk_rpc_transport *t, struct request *r)
     CURL *easy = r->curl.easy;
     r->node = t->node;
     r->sent = false;
+    r->unanswered = r->count;
     r->curl.body_max = RESPONSE_BYTES_MAX;
     r->curl.timeout_ms = (long)(job->kind == WK_JOB_WRITE ? left : MIN(left, share + 1));
     r->curl.resolve_ms = (long)(t->n_urls > 1 ? MIN(share + 1, CONNECT_MS) : left);

@@ -2,6 +2,7 @@
 
 #include "base/error.h"
 #include "base/sized.h"
+#include "node/node.h"
 
 #define STRUCT_BYTES_MAX 512
 
@@ -88,8 +89,8 @@ int wk_wire_put(struct wk_buf *out, const struct wk_wire_type *type, const void 
     if (type->kind == WK_WIRE_NUMBER) {
         wk_buf_varint(out, wire_load(value, type->size));
     } else if (type->kind == WK_WIRE_SLICE) {
-        if (slice->n && !slice->p)
-            return wk_refuse(WKIM_EINVAL, "a slice is NULL, but its length is %zu", slice->n);
+        if (wk_api_check_given("a slice", slice->p, slice->n) != WKIM_OK)
+            return WKIM_EINVAL;
         wk_buf_bytes(out, slice->p, slice->n);
     } else if (type->kind == WK_WIRE_SIZED_STRUCT) {
         WK_ASSERT(type->size <= sizeof(known));

@@ -182,10 +182,17 @@ static int message_answer_waiting(struct wk_req *r, int code, const wkim_reply *
     return 1;
 }
 
+/* The routes report a check that could not be made as a client gets it: with reason 15. */
+static int message_code_of(const wkim_reply *reply)
+{
+    return wk_stages_unchecked(reply) ? WKIM_EDENIED : wkim_reply_code(reply);
+}
+
 static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
 {
     const struct send_state *s = c->req->state;
-    int code = wkim_reply_code(reply);
+    const bool *compat = wk_req_options(c->req)->compat;
+    const int code = message_code_of(reply);
     struct wk_jsonbuf b;
 
     if (s->sends) {
@@ -201,8 +208,8 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
         message_answer_sent(c->req, reply, s);
         return;
     }
-    const bool as_result =
-        code == WKIM_EDENIED && wk_req_options(c->req)->compat[WK_COMPAT_SEND_RESULT];
+    const bool as_result = code == WKIM_EDENIED && compat[WK_COMPAT_SEND_RESULT];
+    const bool outage = wk_stages_unchecked(reply) && compat[WK_COMPAT_UNCHECKED_SEND_503];
     if (s->wait && !as_result && message_answer_waiting(c->req, code, reply))
         return;
     if (code != WKIM_EDENIED) {
@@ -214,9 +221,11 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_cstr(&b, message_reason_text(reply));
     wk_jsonbuf_lit(&b, ",\"reason\":");
     wk_jsonbuf_i64(&b, wkim_reply_reason(reply));
-    wk_jsonbuf_lit(&b, as_result ? ",\"message_id\":0,\"message_seq\":0}" : ",\"status\":400}");
+    wk_jsonbuf_lit(&b, as_result ? ",\"message_id\":0,\"message_seq\":0}"
+                       : outage  ? ",\"status\":503}"
+                                 : ",\"status\":400}");
     c->req->thread->http->failed_sends += as_result;
-    wk_answer_buf(c->req, as_result ? 200 : 400, WK_JSON_TYPE, &b);
+    wk_answer_buf(c->req, as_result ? 200 : outage ? 503 : 400, WK_JSON_TYPE, &b);
 }
 
 static int message_start(struct wk_req *r, const wkim_send *s)
@@ -478,7 +487,7 @@ static void message_on_batch_sent(struct wk_http_call *c, const wkim_reply *repl
 {
     struct batch *s = c->req->state;
     struct batch_item *item = &s->items[c->index];
-    int code = wkim_reply_code(reply);
+    const int code = message_code_of(reply);
 
     item->message_id = wkim_reply_sent(reply)->message_id;
     if (code == WKIM_EDENIED)

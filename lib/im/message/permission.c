@@ -249,7 +249,7 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
 /* A refusal that only says that the lists are not known must not look final. */
 int im_code_of_reason(int reason)
 {
-    if (reason == WKIM_REASON_SYSTEM_ERROR || reason == WKIM_REASON_RATE_LIMIT)
+    if (wkim_err_outcome(WKIM_EDENIED, reason) == WKIM_OUTCOME_RETRY)
         return WKIM_EBUSY;
     return reason == WKIM_REASON_SUCCESS ? WKIM_OK : WKIM_EDENIED;
 }

@@ -219,7 +219,7 @@ void wk_api_done(struct wk_call *c)
         wk_reply_result(r, c->code, c->reason);
         if (c->code == WKIM_OK)
             wk_reply_fill(r, &c->out, a->layout);
-        if ((c->op == IM_READ_AS || c->op == IM_MEMBERS_AS) && c->code == WKIM_EDENIED)
+        if ((c->op == IM_READ_AS || c->op == IM_MEMBERS_AS) && r->code == WKIM_EDENIED)
             r->refusal = "channel_not_accessible";
         if (a->fill)
             a->fill(a, r);

@@ -29,6 +29,8 @@ void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r)
 
     r->refusal = over_budget;
     r->u.retry_s = a->call.number[0];
+    if (!r->u.retry_s) /* no wait would help, as the reason of a rate limit says */
+        r->reason = WKIM_REASON_NOT_ALLOW_SEND;
     if (r->u.retry_s)
         (void)snprintf(r->text, sizeof(r->text), "%s: try again in %" PRIu64 " s", cause,
                        r->u.retry_s);

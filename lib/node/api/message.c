@@ -3,6 +3,7 @@
 #include "im/answer.h"
 #include "im/history_requests.h"
 #include "im/refusal.h"
+#include "im/repeat.h"
 #include "node/admit.h"
 #include "node/message_call.h"
 
@@ -10,13 +11,25 @@
 
 /* ---- send ------------------------------------------------------------------------------------ */
 
+/* Several causes share a reason, so the text names the cause. */
+static void message_name_cause(const struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (a->call.code != WKIM_EDENIED || !a->call.cause || a->call.cause >= IM_REFUSALS)
+        return;
+    (void)snprintf(r->text, sizeof(r->text), "%s (reason %d)",
+                   im_refused_cause(&(struct im_refused){ .why = a->call.cause }), r->reason);
+}
+
 static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
 {
     /* The text of the answer is the id of the message and its client_msg_no, so that even a send
      * that never reached its slot returns them. */
     if (a->call.code != WKIM_OK)
         im_send_call_refused(a->node->im, &a->call);
-    r->refusal = a->refusal;
+    r->cause = a->call.code == WKIM_EDENIED ? a->refusal : NULL;
+    r->refusal = r->code == WKIM_EDENIED ? r->cause : NULL;
+    if (r->unchecked)
+        message_name_cause(a, r);
     wk_buf_fini(&r->bytes);
     r->bytes = a->text;
     a->text = (struct wk_buf)WK_BUF_INIT;
@@ -27,14 +40,27 @@ static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
         .message_seq = a->call.number[1], .client_msg_no = wk_slice(c.p, wk_cursor_left(&c)));
 }
 
-/* Several causes share a reason, so the text names the cause. */
 static void message_fill_enforced(struct wk_api_call *a, struct wkim_reply *r)
 {
+    if (a->call.code == WKIM_EDENIED && a->call.cause && a->call.cause < IM_REFUSALS)
+        a->refusal = im_refused_cause(&(struct im_refused){ .why = a->call.cause });
     message_fill_send(a, r);
-    if (r->code != WKIM_EDENIED || !a->call.cause || a->call.cause >= IM_REFUSALS)
-        return;
-    r->refusal = im_refused_cause(&(struct im_refused){ .why = a->call.cause });
-    (void)snprintf(r->text, sizeof(r->text), "%s (reason %d)", r->refusal, r->reason);
+    message_name_cause(a, r);
+}
+
+/* The end of a send whose client_msg_no the caller chose, so that it may be a repeat. */
+static void message_on_sent(struct wk_call *c)
+{
+    struct wkim_node *n = WK_CONTAINER(c, struct wk_api_call, call)->node;
+
+    if (!im_repeat_is_in_doubt(n->im, c)) {
+        wk_api_done(c);
+    } else if (atomic_load(&n->stopping)) {
+        im_refuse(c, IM_REFUSED_STOPPING);
+        wk_api_done(c);
+    } else {
+        im_repeat_resolve(n->im, c, wk_api_done);
+    }
 }
 
 int64_t wkim_message_id_make(wkim_node *n)
@@ -86,6 +112,8 @@ static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_qu
         return rc;
     }
     a->fill = s.enforce ? message_fill_enforced : message_fill_send;
+    if (s.client_msg_no.n)
+        a->call.done = message_on_sent;
     a->began_us = wk_clock_now_us(n->clock);
     if (s.enforce)
         wk_api_send_enforced(a, s.channel_id);

@@ -31,7 +31,7 @@ static void staged_refuse(struct wk_api_call *a, enum im_refusal why, uint8_t re
     a->refusal = im_refused_cause(&refused);
     a->fill = staged_fill_refusal;
     a->call.reason = im_refused_reason(&refused);
-    a->call.code = a->call.reason == WKIM_REASON_SYSTEM_ERROR ? WKIM_EBUSY : WKIM_EDENIED;
+    a->call.code = WKIM_EDENIED;
     a->call.done(&a->call);
 }
 

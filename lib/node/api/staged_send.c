@@ -38,7 +38,12 @@ struct staged_send {
 
 const char *wk_stages_refusal(const wkim_reply *sent)
 {
-    return sent->refusal;
+    return sent->cause;
+}
+
+bool wk_stages_unchecked(const wkim_reply *sent)
+{
+    return sent->unchecked;
 }
 
 static void staged_refuse(struct wk_api_call *a, enum im_refusal why, uint8_t reason)

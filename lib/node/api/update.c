@@ -108,9 +108,7 @@ static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
     const struct wk_call *c = &a->call;
 
     if (a->refusal) {
-        const bool failed = c->reason == WKIM_REASON_SYSTEM_ERROR;
-        wk_reply_result(r, failed ? WKIM_EBUSY : WKIM_EDENIED, c->reason);
-        r->refusal = failed                                  ? NULL
+        r->refusal = r->code != WKIM_EDENIED                 ? NULL
                      : c->cause == IM_REFUSED_CHANNEL_TYPE   ? "channel_not_accessible"
                      : c->cause == IM_REFUSED_CLIENT_CONTENT ? "content_not_allowed"
                      : c->cause == IM_REFUSED_MENTIONS       ? "content_not_allowed"

@@ -22,9 +22,7 @@ static void user_event_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     const char *text = a->refusal;
 
-    if (r->code == WKIM_EDENIED && r->reason == WKIM_REASON_SYSTEM_ERROR) {
-        r->code = WKIM_EBUSY; /* moderation has failed */
-    } else if (r->code == WKIM_EDENIED) {
+    if (r->code == WKIM_EDENIED) {
         r->refusal = text ? "moderation_refused" : "not_author";
         text = text ? text : "the message or the lane is another user's";
     } else if (r->code == WKIM_ECONFLICT && text) {

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "im/charge.h"
 #include "im/client.h"
+#include "im/repeat.h"
 #include "node/clock.h"
 #include "node/send_rules.h"
 
@@ -178,13 +179,11 @@ static void send_op_known(struct wk_conn *c, struct send_op *op)
     wk_conn_unref(c);
 }
 
-static void send_done(struct wk_call *call)
+static void send_conclude(struct wk_call *call)
 {
     struct send_op *op = WK_CONTAINER(call, struct send_op, call);
     struct wk_conn *c = op->conn;
 
-    if (im_send_goes_on(c->node->cluster, call))
-        return;
     op->reason = call->code == WKIM_OK || call->code == WKIM_EDENIED ? (uint8_t)call->reason
                                                                      : WKIM_REASON_SYSTEM_ERROR;
     op->message_id = (int64_t)call->number[0];
@@ -194,6 +193,28 @@ static void send_done(struct wk_call *call)
     send_op_known(c, op);
 }
 
+static void send_done(struct wk_call *call)
+{
+    const struct wk_conn *c = WK_CONTAINER(call, struct send_op, call)->conn;
+
+    if (im_send_goes_on(c->node->cluster, call))
+        return;
+    if (!c->closed && im_repeat_is_in_doubt(c->node->im, call))
+        im_repeat_resolve(c->node->im, call, send_conclude);
+    else
+        send_conclude(call);
+}
+
+/* Ends op->call, which was not sent.  reason 0: that of `why`. */
+static void send_end_refused(struct send_op *op, enum im_refusal why, uint8_t reason)
+{
+    im_refuse(&op->call, why);
+    op->call.reason = reason ? reason : op->call.reason;
+    op->call.code = WKIM_EDENIED;
+    op->call.number[0] = (uint64_t)op->message_id;
+    send_done(&op->call);
+}
+
 struct send_charge {
     struct wk_call call;
     struct send_op *op;
@@ -201,14 +222,10 @@ struct send_charge {
 
 static void send_go_unless(struct send_op *op, enum im_refusal why)
 {
-    if (why == IM_PERMITTED) {
+    if (why == IM_PERMITTED)
         wk_call_send(op->conn->node->cluster, &op->call);
-        return;
-    }
-    im_refuse(&op->call, why);
-    op->call.code = WKIM_EDENIED;
-    op->call.number[0] = (uint64_t)op->message_id;
-    send_done(&op->call);
+    else
+        send_end_refused(op, why, 0);
 }
 
 static void send_on_charged(struct wk_call *call)
@@ -279,12 +296,19 @@ static struct wk_record send_as_written(const struct wk_conn *c, const struct wk
                                .payload = plain };
 }
 
+/* *banned: only the sender's send_ban is against it.  It passes here, and counts towards the
+ * connection's rate, because it must be looked up (im/repeat.h).  That of a visitor would also take
+ * from its receiver's share, so it is refused at once. */
 static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s, uint8_t flags,
-                                        wkim_slice plain)
+                                        wkim_slice plain, bool *banned)
 {
     const enum im_refusal gate = send_check_sender(c);
     const struct wk_record r = send_as_written(c, s, flags, plain);
 
+    *banned = gate == IM_REFUSED_SENDER_SEND_BAN && !c->quota->shed_first &&
+              wk_send_rules(wk_conn_per(c), &r) == IM_PERMITTED;
+    if (*banned)
+        return IM_PERMITTED;
     return gate == IM_PERMITTED ? wk_send_rules(wk_conn_per(c), &r) : gate;
 }
 
@@ -423,20 +447,26 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
                                .topic = o->shown.topic };
     /* The stop does not wait for calls that begin after it has closed the connections. */
     const bool late = c->closed && atomic_load(&c->node->stopping);
-    enum im_refusal why = late ? IM_REFUSED_STOPPING : o->why;
+    const enum im_refusal verdict = late ? IM_REFUSED_STOPPING : o->why;
+    const uint8_t reason = o->reason;
+    enum im_refusal why = verdict;
 
     op->message_id = wk_node_clock_id(c->node, &wk_conn_per(c)->ids, c->shard->wall_ms);
     op->message_seq = 0;
-    if (why == IM_PERMITTED)
+    if (verdict == IM_PERMITTED)
         why = send_make_call(c, op, &s, o->shown.flags, plain, op->message_id);
-    if (why != IM_PERMITTED)
-        op->reason = send_tell_refused(c, &s, op->message_id, why, o->reason);
+    else if (im_refusal_reason(verdict) != WKIM_REASON_SYSTEM_ERROR) /* it may be a repeat */
+        (void)send_make_call(c, op, &s, o->shown.flags, plain, op->message_id);
+    if (!op->called)
+        op->reason = send_tell_refused(c, &s, op->message_id, why, reason);
     wk_blob_unref(op->stream_no);
     wk_offer_unref(o);
-    if (op->called)
+    if (!op->called)
+        send_op_known(c, op);
+    else if (verdict == IM_PERMITTED)
         send_start(c, op);
     else
-        send_op_known(c, op);
+        send_end_refused(op, verdict, reason);
 }
 
 /* SENDs go on in the order they came, whichever was answered first. */
@@ -499,7 +529,8 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     wk_count(&ns->count.in_payload, plain.n);
     int64_t id = wk_node_clock_id(c->node, &ns->ids, c->shard->wall_ms);
-    enum im_refusal why = wk_limit_send(c, s, plain, send_check_rules(c, s, flags, plain));
+    bool banned;
+    enum im_refusal why = wk_limit_send(c, s, plain, send_check_rules(c, s, flags, plain, &banned));
     struct send_op *op = why == IM_PERMITTED ? send_new(ns) : NULL;
     if (!op) {
         send_refuse(c, s, ack, id, why == IM_PERMITTED ? IM_REFUSED_MEMORY : why);
@@ -510,7 +541,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     op->message_id = id;
     op->read_us = c->last_in_us;
     /* After the last stage was disabled, a SEND still queues behind those that are in a stage. */
-    why = wk_stages_enabled(c->node) || !wk_list_empty(&c->offers)
+    why = !banned && (wk_stages_enabled(c->node) || !wk_list_empty(&c->offers))
               ? send_offer(c, op, s, flags, plain, ack)
               : send_make_call(c, op, s, flags, plain, id);
     if (why != IM_PERMITTED) {
@@ -518,7 +549,10 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
         send_refuse(c, s, ack, id, why);
     } else if (op->called) {
         send_op_put(c, op, ack, op->call.in->n);
-        send_start(c, op);
+        if (banned)
+            send_end_refused(op, IM_REFUSED_SENDER_SEND_BAN, 0);
+        else
+            send_start(c, op);
     }
 }
 

@@ -238,7 +238,8 @@ api: all examples test-deps ## one real server, over its sockets (ONLY="test_wir
 	@python3 test/api/run.py --quick $(ONLY)
 
 references: ## the bindings and the manual cover the whole API
-	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py"
+	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
+	  "python3 docs/reference/calls.py"
 
 sim-short: $(SIMS) ## simulator: named scenarios, seeds that once failed, and seeds 1 to 200
 	@sh test/sim/run.sh $(B) 1 200 200
@@ -356,7 +357,8 @@ bindings: all examples ## the Python, Go and C++ bindings
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
 	@cd test/bindings/writers/go && go mod download
 	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py"
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
+	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py"
 
 readme-commands: all examples web ## the commands of the README and of the examples, in a container (root)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES) nginx prometheus)

@@ -9,7 +9,7 @@ static=$(PKG_CONFIG_PATH=$build/stage/usr/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=$
     pkg-config --static --cflags --libs wkim)
 rm -f "$build/examples/static"
 ${CC:-cc} -static -s examples/embed_node.c $static -o "$build/examples/static" 2>&1 | grep -v 'warning\|in function'
-for e in codec embed_node static feed_session simulate moderate store; do
+for e in codec embed_node static feed_session simulate moderate as_user store; do
     dir=$(mktemp -d)
     if LD_LIBRARY_PATH="$build/stage/usr/lib" timeout 60 "$build/examples/$e" "$dir/data"; then
         echo "ok     examples/$e"

@@ -44,6 +44,17 @@ def check_people(test, server):
                             payload=b64(TEXT), enforce=enforce)["fail_uids"], failed)
 
 
+def repeat(server, way, uid, channel, number, text):
+    """Returns the reason, and the id and seq of a stored message.  A client logs in anew, as after a lost SENDACK."""
+    if way == "client":
+        with contextlib.closing(wkproto.login(server.tcp, uid)) as client:
+            ack = client.say(*channel, text, number=number)
+        return (SENT, ack["messageId"], ack["messageSeq"]) if ack["reasonCode"] == SENT else (ack["reasonCode"],)
+    status, answer = server.post("/message/send", {**named(channel), "from_uid": uid, "payload": b64(text), "wait": 1,
+                                                   "client_msg_no": number, "enforce": way == "enforced"})
+    return (SENT, answer["message_id"], answer["message_seq"]) if status == 200 else (answer["reason"],)
+
+
 class EnforcedSends:
     """Mix-in for a TestCase whose `start(**options)` sets self.server."""
 
@@ -79,3 +90,34 @@ class EnforcedSends:
                       {"channel_id": "", "subscribers": ["ben"], "sync_once": 1}):
             status, answer = server.post("/message/send", {**body, **named(BEN), **wrong})
             self.assertEqual((status, "enforce" in str(answer)), (400, True), answer)
+
+    def test_the_repeat_of_a_stored_message_gets_its_result_whatever_forbids_it_now(self):
+        silenced = set()
+        moderator = Endpoint(lambda _path, _headers, body: (
+            200, {}, json.dumps({"allow": json.loads(body)["from_uid"] not in silenced, "reason_code": 200}).encode()))
+        self.addCleanup(moderator.close)
+        self.start(webhook={"before_send": {"enabled": True, "http_addr": moderator.url, "timeout": "60s"}})
+        server, users = self.server, ("client", "enforced")
+        cases = [  # in a group, what happens, the reason for a new message, who is refused
+            (False, lambda uid, to: ok(server, "/user/block", login_uid=to[0], uids=[uid]), DENIED, users),
+            (False, lambda uid, to: ok(server, "/user/privacy", login_uid=to[0], who_may_write="known"), NOT_LISTED, users),
+            (False, lambda uid, to: ok(server, "/channel/info", **named((uid, 1)), send_ban=1), SEND_BAN, users),
+            (False, lambda uid, to: ok(server, "/channel/info", **named((uid, 1)), ban=1), BAN, ["enforced"]),
+            (False, lambda uid, to: silenced.add(uid), 200, [*users, "plain"]),
+            (True, lambda uid, to: ok(server, "/group/member", channel_id=to[0], member=uid, mute_until=-1), SEND_BAN, users),
+            (True, lambda uid, to: ok(server, "/group/remove", channel_id=to[0], uids=[uid]), NO_MEMBER, users),
+            (True, lambda uid, to: ok(server, "/channel/info", **named(to), ban=1), BAN, [*users, "plain"]),
+        ]
+        for i, (in_group, forbid, reason, ways) in enumerate(cases):
+            for way in ways:
+                with self.subTest(case=i, way=way):
+                    uid, to = f"{way}{i}", (f"peer-{way}{i}", 1)
+                    if in_group:
+                        to = (ok(server, "/group/create", login_uid=to[0], name="team", uids=[uid])["channel_id"], 2)
+                    first = repeat(server, way, uid, to, "n1", TEXT)
+                    self.assertEqual(first[0], SENT)
+                    forbid(uid, to)
+                    self.assertEqual([repeat(server, way, uid, to, *message) for message in (("n1", TEXT), ("n2", TEXT), ("n1", "x"))],
+                                     [first, (reason,), (reason,)])
+                    stored = ok(server, "/channel/messagesync", login_uid=uid, **named(to))["messages"]
+                    self.assertEqual([m["message_seq"] for m in stored if m["from_uid"] == uid], [first[2]])

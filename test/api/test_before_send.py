@@ -50,7 +50,7 @@ class Request(http.server.BaseHTTPRequestHandler):
 
 
 class BeforeSend(srv.Running, unittest.TestCase):
-    def start(self, **settings):
+    def start(self, compat=(), **settings):
         self.endpoint = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Request)
         self.endpoint.requests = queue.Queue()
         threading.Thread(target=self.endpoint.serve_forever, args=(0.02,), daemon=True).start()
@@ -58,7 +58,8 @@ class BeforeSend(srv.Running, unittest.TestCase):
         self.addCleanup(self.endpoint.shutdown)
         url = f"http://127.0.0.1:{self.endpoint.server_port}/check?app=1"
         settings = {"enabled": True, "http_addr": url, "timeout": "60s", **settings}
-        self.node = self.serve({"api": {"metrics": True}, "webhook": {"secret": "key", "before_send": settings}})
+        self.node = self.serve({"api": {"metrics": True}, "compat": compat,
+                                "webhook": {"secret": "key", "before_send": settings}})
         self.ann, self.bob = self.login("ann"), self.login("bob")
 
     def login(self, uid):
@@ -235,6 +236,14 @@ class BeforeSend(srv.Running, unittest.TestCase):
                 self.check_default(key == "on_error", "unreachable")
                 self.assert_counted("error", 2)
                 self.assert_logged("before_send_failed")
+
+    def test_a_switch_gives_a_failed_check_the_status_of_an_outage(self):
+        self.start(compat=["uncheckedSend503"])
+        for answer, expected in (response(b"", 500), (503, SYSTEM_ERROR)), (response(b'{"allow":false}'), (400, NOT_ALLOWED)):
+            result = self.post(b"http")
+            self.request().write(answer)
+            status, body = result()
+            self.assertEqual((status, body["reason"]), expected)
 
     def test_malformed_response_follows_on_error(self):
         allow = b'{"allow":true}'

@@ -1,9 +1,10 @@
 .PHONY: docs config-docs docs-test guides
 config-docs:
 	@python3 test/guides/config_reference.py
+	@python3 docs/reference/calls.py --write
 
 DEPS_DOCS := doxygen python3-sphinx
-docs: config-docs api-docs ## generate docs/configuration.md, and the API reference for C and Python (build/docs)
+docs: config-docs api-docs ## generate docs/configuration.md, docs/calls.md and the API reference for C and Python (build/docs)
 
 # Sphinx imports the package, which loads the library.
 .PHONY: api-docs

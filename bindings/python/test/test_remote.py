@@ -54,11 +54,12 @@ class RemoteCalls(Served, test_application.Calls):
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Serves a server's API under /im, and loses the next `lose` responses."""
+    """Serves a server's API under /im, and loses the next `lose` responses.  It gives the `canned` ones first."""
 
     def __init__(self, upstream, certificate=None):
         super().__init__(("127.0.0.1", 0), Forward)
         self.upstream, self.lose, self.calls = upstream.removeprefix("http://"), 0, []
+        self.canned = []
         self.url = "http%s://localhost:%d/im/" % ("s" if certificate else "", self.server_port)
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -76,6 +77,11 @@ class Forward(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         self.server.calls.append(self.path.rpartition("/")[2])
+        if self.server.canned:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            body = self.server.canned.pop(0)
+            self.wfile.write(b"HTTP/1.1 200 -\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+            return
         with contextlib.closing(http.client.HTTPConnection(self.server.upstream)) as upstream:
             upstream.request("POST", self.path[len("/im"):], self.rfile.read(int(self.headers["Content-Length"])),
                              {"token": self.headers["token"] or "", "X-Forwarded-For": "192.0.2.1"})
@@ -86,6 +92,16 @@ class Forward(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
         else:
             self.wfile.write(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s" % (response.status, len(body), body))
+
+
+def failure(code, reason):
+    """A server's response to one call that failed (lib/remote/README)."""
+    def block(data):
+        return len(data).to_bytes(4, "big") + data
+
+    number = code % 2**32
+    varint = bytes(number >> shift & 0x7F | (0x80 if shift < 28 else 0) for shift in range(0, 35, 7))
+    return b"WKR1" + bytes(4) + block(block(b"\4code" + block(varint) + b"\6reason" + block(bytes([reason]))))
 
 
 def methods(node):
@@ -221,6 +237,22 @@ class Remote(Served):
         self.assertEqual([node.send("bob", "hi").message_seq for _ in range(2)], [1, 2])
         proxy.lose = 1
         self.assertRaisesRegex(wkim.Error, "EUNKNOWN", node.send, "bob", "typing", flags=wkim.Flag.NO_PERSIST)
+
+    def test_a_server_that_stops_or_cannot_check_refuses_nothing(self):
+        self.serve()
+        proxy = self.enter(Proxy(self.url))
+        node = self.connect(proxy.url)
+        not_begun, under_way = failure(wkim.ErrorCode.ESTOPPED, 0), failure(wkim.ErrorCode.ESTOPPED, 15)
+        proxy.canned = [not_begun, under_way]
+        self.assertEqual(node.send("ben", "hello").message_seq, 1)
+        proxy.canned = [not_begun]
+        node.store.put("a", "b", b"c")
+        proxy.canned = [under_way]
+        self.assertRaisesRegex(wkim.Error, "EUNKNOWN.*stopping", node.store.put, "a", "b", b"d")
+        proxy.canned = [under_way]
+        self.assertEqual(node.store.get("a", "b").value, b"c")
+        proxy.canned = [failure(wkim.ErrorCode.EDENIED, 15)]  # as from release 0.5
+        self.assertRaisesRegex(wkim.Error, "EBUSY", node.send, "ben", "hello")
 
     def test_a_server_without_deduplication_or_token_refuses_what_needs_them(self):
         self.serve({"message.idempotent": False, "managerToken": ""})

@@ -72,9 +72,9 @@ class Error(Exception):
         """Whether the call was refused for good, should be repeated, or may have been done."""
         if self.code in RETRY_CODES or isinstance(self, Refused) and self.reason in RETRY_REASONS:
             return Outcome.RETRY
-        if self.code in UNKNOWN_CODES or not isinstance(self.code, Err):
-            return Outcome.UNKNOWN
-        return Outcome.DONE if self.code == Err.OK else Outcome.REFUSED
+        if self.code >= 0:
+            return Outcome.DONE
+        return Outcome.UNKNOWN if self.code in UNKNOWN_CODES or not isinstance(self.code, Err) else Outcome.REFUSED
 
     @property
     def retryable(self) -> bool:

@@ -319,6 +319,7 @@ static void http_sends_pass_only_the_webhook_and_end_with_the_node(void **state)
     (void)wkim_node_stop(t.n, 1000);
     assert_true(wk_stage_expired(held));
     wkim_reply *sent = take_reply(offers);
+    assert_int_equal(wkim_reply_code(sent), WKIM_EBUSY);
     assert_int_equal(wkim_reply_reason(sent), WKIM_REASON_SYSTEM_ERROR);
     assert_non_null(strstr(wk_stages_refusal(sent), "stopped"));
     wkim_reply_free(sent);

@@ -150,6 +150,8 @@ class Scene:
                       setting=wkim.Setting.STREAM if i >= 3 else 0, **group)
         node.send_command([user], "text")
         node.live_rooms.configure(user, open=True)
+        node.live_rooms.set_role(user, user, wkim.Role.ADMIN)
+        node.live_rooms.mute(user, spare)
         node.token_set(user, "text")
         node.push.register(user, "phone", "fcm", user + "phone")
         node.store.put(user, user, b"text")

@@ -159,7 +159,9 @@ static void read_the_rest(void)
     CALL(channels, "", none, 0);
     CALL(users, "", none, 0);
     CALL(group_get, "/user", actor, group);
+    CALL(group_mutes, "/user", actor, user, WKIM_CHANNEL_LIVE, none, 0);
     CALL(room_get, "/user", actor, user);
+    CALL(room_state_get, "/user", actor, user);
     CALL(conversation_sync, "/user", SIZED(wkim_conversation_query, .uid = actor, .enforce = 1));
     CALL(conversation_sync_channels, "", user, &position, 1, 1);
     CALL(conversation_list, "/user", SIZED(wkim_conversation_page, .uid = actor, .enforce = 1));

@@ -41,6 +41,7 @@ SUITES = [
     ("test_fair_use", None, [], 600),
     ("test_people", None, [], 300),
     ("test_stream_model", None, [], 300),
+    ("test_publishing", ["Coverage", "Rooms"], [], 300),
     ("test_stream_life", ["Text"], [], 300),
     ("test_wire", [], [], 300),
     ("test_kill", ["--rounds", "5"], ["--rounds", "100"], 1200),

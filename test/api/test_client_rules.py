@@ -22,7 +22,7 @@ class Table(srv.Running, unittest.TestCase):
     maxDiff = None
 
     def test_a_node_from_init(self):
-        self.assertEqual(rules.from_init()["clients"], {**CLOSED, "newChatsPerHour": 30, "groupAddsPerHour": 400,
+        self.assertEqual(rules.from_init()["clients"], {**CLOSED, "channelTypes": [1, 2, 9], "newChatsPerHour": 30, "groupAddsPerHour": 400,
                                                         "emptyChatsPerHour": 100, "reportsPerHour": 60, "adminsModerate": True})
         rules.check_table(self, {})
 

@@ -99,7 +99,8 @@ struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid)
     const bool system = wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID));
     uint8_t flags = r->flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE);
 
-    if (wk_slice_eq(uid, r->from_uid))
+    /* The SDKs count each red_dot as unread, and a room has no unread counts. */
+    if (p->is_live || wk_slice_eq(uid, r->from_uid))
         flags &= (uint8_t)~WKIM_FLAG_RED_DOT;
     return (struct im_push){ .blob = p->blob,
                              .record = r,

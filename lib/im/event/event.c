@@ -129,11 +129,15 @@ static enum wk_call_result event_finish(struct im_slot *is, struct wk_call *c, s
     if (im_stream_lane(st, finish) || (l ? im_lane_terminal(l) || !im_lane_takes(l, e) : !text))
         return event_store(is, c, st, e, IM_EVENT_FINISH);
     last.key = key;
+    int rc = im_event_pass_gate(is, c, st, &last, IM_EVENT_FINISH); /* with its whole payload */
+    if (rc != WKIM_OK)
+        return im_event_result(c, rc);
+    e->gated = last.gated = true;
     last.bits = text ? IM_EVENT_TEXT_WHOLE | IM_EVENT_SNAPSHOT_TEXT : 0;
     last.delta = last.payload = e->snapshot;
     if (l && im_lane_private(l)) /* the end of the message publishes nothing */
         last.visibility.n = 0;
-    int rc = im_event_admit(is, c, st, &last, IM_EVENT_FINISH);
+    rc = im_event_admit(is, c, st, &last, IM_EVENT_FINISH);
     if (rc == WKIM_OK)
         rc = (l = im_event_lane_for(st, key)) ? event_write(is, st, l, &last) : WKIM_ENOMEM;
     if (rc != WKIM_OK)

@@ -131,7 +131,7 @@ enum wk_call_result im_event_answer(struct wk_call *c, const struct im_event *e,
 /* Returns code.  The node that asks shows the cause to the caller. */
 int im_event_name_cause(struct wk_call *c, int code, const char *cause);
 void im_event_puts_stop(struct im_events *ev); /* the commands under way end without effect here */
-/* Whether the event fits and can be saved.  A limit leaves its name in c->out. */
+/* Whether the event fits, can be saved and passes the gate.  A limit leaves its name in c->out. */
 int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
                    const struct im_event *e, enum im_event_kind kind);
 /* Stores an event that is no delta, and tells the readers.  Its slices borrow from c->in, from st
@@ -151,6 +151,9 @@ int im_event_authorize(struct im_slot *is, const struct im_stream *st, struct im
 /* The limit of users that the event exceeds, or NULL. */
 const char *im_event_exceeds(const struct im_stream *st, const struct im_event *e,
                              enum im_event_kind kind);
+/* Takes the event through the gate of a room (message/gate.h), unless it is a back-end's. */
+int im_event_pass_gate(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
+                       const struct im_event *e, enum im_event_kind kind);
 
 /* life.c */
 enum im_life {

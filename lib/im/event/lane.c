@@ -11,6 +11,13 @@
 
 /* ---- the event ------------------------------------------------------------------------------- */
 
+/* The length of a delta leaves room for blanks, but not for another member. */
+bool im_event_is_empty(const struct im_event *e)
+{
+    return !e->payload.n || (e->bits & IM_EVENT_TEXT && !e->delta.n &&
+                             e->payload.n <= strlen("{\"kind\": \"text\", \"delta\": \"\"}"));
+}
+
 void im_event_encode(struct wk_buf *out, const struct im_event *e)
 {
     const wkim_slice texts[] = { e->stored_id, e->channel_id, e->from_uid, e->client_msg_no,

@@ -56,11 +56,14 @@ struct im_event {
     bool opens;        /* as a snapshot, it opens its lane */
     bool spares_text;  /* as a delta of another kind, it does not replace text */
     bool seals;        /* it ends the whole stream */
+    bool gated;        /* it has passed the gate of a room already */
     const char *state; /* of the stream, for the answer and the push; NULL: not shown */
 };
 void im_event_encode(struct wk_buf *out, const struct im_event *e);
 int im_event_decode(struct im_event *out, wkim_slice in); /* WKIM_EPROTO */
 enum im_event_kind im_event_kind_of(wkim_slice type);     /* lower case, trimmed */
+/* Whether it has no content.  Writers post an empty delta to show that they are alive. */
+bool im_event_is_empty(const struct im_event *e);
 
 struct im_lane {
     struct wk_buf key, event_id, type, visibility, error, from_uid;

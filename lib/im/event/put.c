@@ -133,8 +133,8 @@ static int put_check_saving(const struct im_slot *is)
     return rc == WKIM_EBUSY ? WKIM_OK : rc;
 }
 
-int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
-                   const struct im_event *e, enum im_event_kind kind)
+static int put_check_fit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                         const struct im_event *e, enum im_event_kind kind)
 {
     const size_t more = put_kept_of(im_stream_lane(st, e->key), e, kind);
     const char *limit = put_exceeds(is, st, e, kind);
@@ -149,6 +149,14 @@ int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
     st->in_flight--;
     return im_cache_room(is) || is->events->streams.count <= IM_STREAMS_ALWAYS ? WKIM_OK
                                                                                : WKIM_EBUSY;
+}
+
+int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                   const struct im_event *e, enum im_event_kind kind)
+{
+    const int rc = put_check_fit(is, c, st, e, kind);
+
+    return rc == WKIM_OK ? im_event_pass_gate(is, c, st, e, kind) : rc;
 }
 
 /* A stored event on its way through the log. */

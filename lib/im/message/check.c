@@ -58,8 +58,8 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
         rc = im_may_from(&actor, x->check.action, &v->first_seq);
     if (rc == WKIM_OK && x->if_known)
         rc = im_code_of_reason(im_refusal_reason(im_privacy_check(x->is, &id, actor.uid)));
-    v->forbidden = rc == WKIM_EDENIED && x->check.action == IM_ACTION_ADMINISTER &&
-                   im_may(&actor, WKIM_ACTION_READ) == IM_PERMITTED;
+    if (rc == WKIM_EDENIED && im_action_writes(x->check.action))
+        v->why = (uint16_t)im_may(&actor, x->check.action);
     if (v->first_seq <= x->deleted_seq)
         v->first_seq = x->deleted_seq + 1;
     v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];

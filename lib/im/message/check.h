@@ -16,7 +16,7 @@ enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slic
 
 struct im_verdict {
     int code;           /* WKIM_OK, WKIM_EDENIED, or why it is not known */
-    bool forbidden;     /* IM_ACTION_ADMINISTER is denied to a user who may read */
+    uint16_t why;       /* enum im_refusal, if the rule of the channel denies a write */
     bool open;          /* a live channel that anybody may read: it shows no list of people */
     uint64_t first_seq; /* earlier messages are hidden */
     uint64_t members;

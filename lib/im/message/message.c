@@ -6,14 +6,13 @@
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
-#include "im/channel/roles.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
-#include "im/deliver/live.h"
 #include "im/deliver/pace.h"
 #include "im/level.h"
 #include "im/stream_requests.h"
+#include "im/message/gate.h"
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
@@ -211,14 +210,16 @@ static enum wk_call_result message_refuse(struct wk_call *c, enum im_refusal why
     return WK_CALL_DONE;
 }
 
-/* Below level 4 the sender's node may run release 0.3, which must not be told a cause that it has
- * no row for.  Such a refusal is recorded here instead. */
+/* The sender's node may run release 0.3 below level 4, and 0.5 below level 6.  It must not be told
+ * a cause that it has no row for.  Such a refusal is recorded here instead. */
 static enum wk_call_result message_refuse_sender(struct im_slot *is, struct wk_call *c,
                                                  const struct im_send_head *h, enum im_refusal why,
                                                  int64_t message_id)
 {
+    const uint32_t known_from = why > IM_REFUSED_LIVE_LONG ? WK_LEVEL_6 : WK_LEVEL_4;
+
     (void)message_refuse(c, why, message_id);
-    if (why > IM_REFUSED_JWT_PROVIDER && im_level(is->im) < WK_LEVEL_4 &&
+    if (why > IM_REFUSED_JWT_PROVIDER && im_level(is->im) < known_from &&
         im_conn_node(h->conn) != is->im->opt.node_id) {
         im_send_call_refused(is->im, c);
         c->cause = 0;
@@ -438,35 +439,18 @@ enum wk_call_result im_send_find_handle(struct im_slot *is, struct wk_call *c)
     return WK_CALL_DONE;
 }
 
-/* Charges a permitted SEND to a live channel.  The repeat of a stored message is free. */
+/* Takes a permitted SEND through the gate of a room.  The repeat of a stored message is free. */
 static enum im_refusal message_pay_live(struct im_slot *is, struct im_channel *ch,
                                         const struct wk_record *r, bool api)
 {
-    const struct wk_shard *s = wk_slot_shard(is->slot);
-    const bool staff = api || im_is_system(is->im, s->index, r->from_uid) ||
-                       im_roles_find(im_roles_of(ch), r->from_uid).role >= WKIM_ROLE_ADMIN;
-    const enum im_live_traffic traffic = staff ? IM_LIVE_STAFF : IM_LIVE_USERS;
-    const struct wk_rate_limit slow = { !staff && ch->row.slow_mode_s,
-                                        ch->row.slow_mode_s * UINT64_C(1000000) };
     const struct wk_channel_key key = im_channel_key(ch);
     struct known known = { .is = is, .r = r };
-    struct wk_key k;
 
     if (wk_slice_eq(r->channel_id, key.id) && message_find_repeated(&known, ch) == WKIM_OK &&
         known.duplicate)
         return IM_PERMITTED;
-    if (!staff && im_live_is_too_long(is, key.id, im_copy_bytes(r)))
-        return IM_REFUSED_LIVE_LONG;
-    if (!im_live_has_budget(is, key.id, traffic))
-        return IM_REFUSED_LIVE_COPIES;
-    /* With the setting in the key, a shorter pause applies at once. */
-    const wkim_slice sender = im_key_with_name(&k, &key, r->from_uid);
-    const uint64_t bucket = wk_hash64(sender.p, sender.n, is->im->slow_mode.seed + slow.period_us);
-    if (wk_rates_take(&is->im->slow_mode, wk_slice(&bucket, sizeof(bucket)), slow, 1, s->now_us,
-                      &(uint64_t){ 0 }) != WKIM_OK)
-        return IM_REFUSED_SLOW_MODE;
-    im_live_charge(is, key.id, traffic, im_copy_bytes(r));
-    return IM_PERMITTED;
+    const size_t bytes = im_copy_bytes(r);
+    return im_gate_pass(is, ch, &(struct im_content){ r->from_uid, bytes, bytes, .backend = api });
 }
 
 /* Delivers an unstored message. */

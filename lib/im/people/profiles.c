@@ -16,6 +16,37 @@ struct admission {
     struct im_slot *is;
 };
 
+static void profiles_may_publish(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                                 size_t n)
+{
+    (void)n;
+    c->code = v->code;
+    c->number[0] = v->why ? v->why : IM_REFUSED_NO_SUBSCRIBER;
+    if (c->code == WKIM_OK)
+        wk_slot_propose(is->slot, c);
+    else
+        wk_call_finish(c);
+}
+
+/* With uniformRules, only somebody who may write in a channel gives it a name or a notice.  That
+ * depends on the clock and on the configuration, so the leader decides it and apply does not. */
+static void profiles_propose(struct im_slot *is, struct wk_call *c)
+{
+    struct im_profile_change change;
+
+    (void)im_profile_change_decode(&change, wk_blob_slice(c->in));
+    const struct im_check check = { .uid = change.actor,
+                                    .keys = wk_blob_slice(c->in),
+                                    .n_keys = 1,
+                                    .action = WKIM_ACTION_UPDATE,
+                                    .then = profiles_may_publish };
+    if (!is->im->opt.clients.uniform || change.key.type == WKIM_CHANNEL_PERSON ||
+        !im_profile_has_text(&change.to))
+        wk_slot_propose(is->slot, c);
+    else if (im_check_start(is, c, &check) == WK_CALL_DONE)
+        wk_call_finish(c);
+}
+
 static void profiles_got_actor(struct wk_call *question)
 {
     struct admission *a = WK_CONTAINER(question, struct admission, question);
@@ -23,7 +54,7 @@ static void profiles_got_actor(struct wk_call *question)
     a->call->code = im_actor_verdict(question);
     a->call->number[0] = question->cause;
     if (a->call->code == WKIM_OK)
-        wk_slot_propose(a->is->slot, a->call);
+        profiles_propose(a->is, a->call);
     else
         wk_call_finish(a->call);
     wk_free(a);

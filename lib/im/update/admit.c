@@ -7,12 +7,15 @@
 #include "im/level.h"
 #include "im/event/event.h"
 #include "im/message/check.h"
+#include "im/message/gate.h"
 #include "im/history_requests.h"
 #include "im/relation.h"
+#include "im/update/spelling.h"
 
+/* A refusal of the gate has its own cause. */
 static void admit_refuse(struct wk_call *c, int result)
 {
-    im_update_result(c, result == WKIM_EDENIED ? IM_UPDATE_NO_ACCESS : result);
+    im_update_result(c, result == WKIM_EDENIED && !c->cause ? IM_UPDATE_NO_ACCESS : result);
     wk_call_finish(c);
 }
 
@@ -74,6 +77,36 @@ static void admit_got_actor(struct wk_call *c)
     admit_end(WK_CONTAINER(c, struct lookup, call), rc == WKIM_EDENIED ? IM_UPDATE_NOT_AUTHOR : rc);
 }
 
+/* False only if apply is sure to refuse the edit, or to answer it as a repeat. */
+static bool admit_may_edit(const struct im_update *u, const struct wk_record *r)
+{
+    return wk_slice_eq(r->from_uid, u->uid) && !r->revoker.n &&
+           !(r->setting & WKIM_SETTING_STREAM) && r->version <= u->version &&
+           !im_update_is_late(u, r);
+}
+
+/* Takes a user's new text through the gate of a room.  An emoji is no text: viewers can like a
+ * message while they wait for their turn. */
+static int admit_pass_gate(struct lookup *l, struct wk_record r)
+{
+    const struct im_update *u = &l->u;
+    struct im_content content = { .uid = u->uid, .follows = true };
+
+    if (l->waiting->op == IM_EDIT && u->flags & IM_UPDATE_ENFORCE && admit_may_edit(u, &r)) {
+        r.payload = u->payload;
+        content.size = content.copy_bytes = im_copy_bytes(&r);
+    } else if (l->waiting->op == IM_REACT && l->is->im->opt.clients.uniform &&
+               u->flags & IM_UPDATE_AS_USER && u->flags & IM_UPDATE_ON && !r.revoker.n &&
+               im_spelling_is_words(u->emoji)) {
+        content.size = content.copy_bytes = u->emoji.n;
+    } else {
+        return WKIM_OK;
+    }
+    const int rc = im_gate_admit(l->is, l->waiting, &u->key, &content);
+    im_channel_trim(l->is);
+    return rc;
+}
+
 /* WKIM_OK: it has taken l. */
 static int admit_found(struct lookup *l)
 {
@@ -106,7 +139,7 @@ static int admit_found(struct lookup *l)
         wk_call_fini(&l->call);
         im_actor_ask(l->is->im, wk_slot_shard(l->is->slot), &l->call, l->u.uid, admit_got_actor);
     } else {
-        admit_end(l, WKIM_OK);
+        admit_end(l, admit_pass_gate(l, r));
     }
     return WKIM_OK;
 }

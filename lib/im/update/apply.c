@@ -136,14 +136,6 @@ static int apply_replace(struct change *x)
     return rc == WKIM_OK ? apply_save_message(x) : rc;
 }
 
-static bool apply_too_late(const struct change *x)
-{
-    const uint64_t sent_ms = x->message.timestamp_ms;
-
-    return x->u.flags & IM_UPDATE_ENFORCE && x->u.window_ms && x->u.now_ms > sent_ms &&
-           x->u.now_ms - sent_ms > x->u.window_ms;
-}
-
 static int apply_edit(struct change *x)
 {
     const uint64_t version = htobe64(x->u.version);
@@ -169,7 +161,7 @@ static int apply_edit(struct change *x)
     }
     if (m->revoker.n || m->setting & WKIM_SETTING_STREAM)
         return IM_UPDATE_NOT_UPDATABLE;
-    if (apply_too_late(x))
+    if (im_update_is_late(&x->u, m))
         return IM_UPDATE_WINDOW_OVER;
     if (m->version != x->u.version)
         return IM_UPDATE_OTHER_VERSION;
@@ -189,7 +181,7 @@ static int apply_revoke(struct change *x)
 
     if (m->revoker.n)
         return WKIM_OK;
-    if (apply_too_late(x))
+    if (im_update_is_late(&x->u, m))
         return IM_UPDATE_WINDOW_OVER;
     if (x->row.counts.n)
         wk_row_delete_prefix(x->txn, x->slot, IM_TABLE_REACTION,

@@ -51,6 +51,12 @@ bool im_update_cursor_parse(wkim_slice text, uint64_t words[2])
     return true;
 }
 
+bool im_update_is_late(const struct im_update *u, const struct wk_record *message)
+{
+    return u->flags & IM_UPDATE_ENFORCE && u->window_ms && u->now_ms > message->timestamp_ms &&
+           u->now_ms - message->timestamp_ms > u->window_ms;
+}
+
 struct im_update_row im_update_row_decode(wkim_slice row)
 {
     struct wk_cursor c = wk_cursor(row);

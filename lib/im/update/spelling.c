@@ -37,6 +37,38 @@ wkim_slice im_spelling_next(struct wk_cursor *counts, wkim_slice emoji)
     return wk_slice(NULL, 0);
 }
 
+/* The blocks of emoji and of what joins them.  Letters in circles and squares are left out. */
+static bool spelling_is_emoji(uint32_t code_point)
+{
+    static const uint32_t blocks[][2] = { { 0x200d, 0x200d },  { 0x20e3, 0x20e3 },
+                                          { 0x2190, 0x21ff },  { 0x2300, 0x23ff },
+                                          { 0x25a0, 0x27bf },  { 0x2b00, 0x2bff },
+                                          { 0xfe0e, 0xfe0f },  { 0x1f300, 0x1faff },
+                                          { 0xe0020, 0xe007f } };
+
+    for (size_t i = 0; i < sizeof(blocks) / sizeof(blocks[0]); i++) {
+        if (code_point >= blocks[i][0] && code_point <= blocks[i][1])
+            return true;
+    }
+    return false;
+}
+
+bool im_spelling_is_words(wkim_slice reaction)
+{
+    size_t others = 0;
+
+    for (size_t at = 0; at < reaction.n;) {
+        const size_t length = wk_utf8_length(reaction.p + at, reaction.n - at);
+        uint32_t code_point = length > 1 ? reaction.p[at] & (0x7fu >> length) : 0;
+
+        for (size_t i = 1; i < length; i++)
+            code_point = code_point << 6 | (reaction.p[at + i] & 0x3fu);
+        others += !spelling_is_emoji(code_point);
+        at += length ? length : 1;
+    }
+    return others > 2;
+}
+
 static int spelling_collect(void *arg, wkim_slice key, wkim_slice value)
 {
     struct im_reactors *r = arg;

@@ -7,6 +7,10 @@
 /* Reads a message's counts up to the next spelling of the emoji; empty at their end. */
 wkim_slice im_spelling_next(struct wk_cursor *counts, wkim_slice emoji);
 
+/* Whether a reaction has more than two characters beside emoji, and so can carry a text.  "+1" and
+ * a flag cannot.  Not for apply: the list of emoji may grow. */
+bool im_spelling_is_words(wkim_slice reaction);
+
 /* Start with the first two set and the rest zeroed. */
 struct im_reactors {
     wkim_slice from;     /* the first uid that is wanted */

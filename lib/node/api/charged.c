@@ -38,6 +38,23 @@ void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r)
         (void)snprintf(r->text, sizeof(r->text), "%s with this request alone", cause);
 }
 
+bool wk_api_fill_gate_refusal(struct wk_api_call *a, struct wkim_reply *r)
+{
+    const enum im_refusal why = a->call.code == WKIM_EDENIED ? a->call.cause : IM_PERMITTED;
+
+    if (why == IM_REFUSED_SLOW_MODE || why == IM_REFUSED_LIVE_COPIES) {
+        wk_api_fill_over_budget(a, r);
+        return true;
+    }
+    if (why != IM_REFUSED_ROOM_LONG && why != IM_REFUSED_LIVE_LONG &&
+        why != IM_REFUSED_PAYLOAD_LONG && why != IM_REFUSED_VISITOR_PAYLOAD_LONG)
+        return false;
+    r->refusal = "content_not_allowed";
+    (void)snprintf(r->text, sizeof(r->text), "%s",
+                   im_refused_cause(&(struct im_refused){ .why = why }));
+    return true;
+}
+
 static void charged_end(struct charged *x)
 {
     struct wk_call *answer = &x->api->call;

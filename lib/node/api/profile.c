@@ -95,6 +95,11 @@ static void profile_fill_set(struct wk_api_call *a, struct wkim_reply *r)
     if (a->refusal || a->call.number[0] == IM_REFUSED_ROLE) {
         r->refusal = "forbidden";
         text = a->refusal ? a->refusal : "only an admin may change the group's profile";
+    } else if (a->call.number[0] == IM_REFUSED_MUTED ||
+               a->call.number[0] == IM_REFUSED_CHANNEL_SEND_BAN ||
+               a->call.number[0] == IM_REFUSED_NOT_ALLOWED) {
+        r->refusal = "forbidden";
+        text = im_refused_cause(&(struct im_refused){ .why = (enum im_refusal)a->call.number[0] });
     } else if (a->call.number[0] == IM_PERMITTED) {
         r->refusal = "name_locked";
         text = "name is locked by the back-end";

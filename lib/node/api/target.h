@@ -25,6 +25,8 @@ int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
 
 /* charged.c: the reply to a call that has the cause and number[0] of a refused charge. */
 void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r);
+/* The reply to an edit, event or reaction that came too soon or is too long.  False: it did not. */
+bool wk_api_fill_gate_refusal(struct wk_api_call *a, struct wkim_reply *r);
 /* conversation_state.c: a mute_until in seconds, whichever unit it was given in. */
 int64_t wk_api_seconds(int64_t time);
 int wk_api_check_mute(int64_t until);

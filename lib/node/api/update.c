@@ -107,6 +107,8 @@ static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     const struct wk_call *c = &a->call;
 
+    if (wk_api_fill_gate_refusal(a, r))
+        return;
     if (a->refusal) {
         r->refusal = r->code != WKIM_EDENIED                 ? NULL
                      : c->cause == IM_REFUSED_CHANNEL_TYPE   ? "channel_not_accessible"
@@ -165,6 +167,17 @@ static int update_submit(struct wk_api_target *t, uint16_t op, bool staged, stru
     return WKIM_OK;
 }
 
+/* Whether it is a user's content, and this node has rules or stages for it. */
+static bool update_is_staged(const wkim_node *n, uint16_t op, const struct im_update *u)
+{
+    const bool uniform = im_client_is_uniform(n->im);
+
+    if (op == IM_REACT)
+        return uniform && u->flags & IM_UPDATE_AS_USER && u->flags & IM_UPDATE_ON;
+    return op == IM_EDIT && u->flags & IM_UPDATE_ENFORCE &&
+           (uniform || wk_stages_enabled(n) || im_client_is_restricted(n->im));
+}
+
 /* u.key has the channel's name as the user gives it. */
 static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool notify_cmd,
                         wkim_queue *q, uint64_t tag)
@@ -189,11 +202,10 @@ static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool noti
     u.key = t.key;
     u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
     u.now_ms = wk_clock_wall_ms(n->clock);
+    const bool staged = update_is_staged(n, op, &u);
     if (wkim_node_level(n) < WK_LEVEL_3) /* release 0.2.0 accepts `enforce` on these routes */
         u.flags &= (uint8_t)~IM_UPDATE_AS_USER;
     im_update_encode(&t.request, &u);
-    const bool staged = op == IM_EDIT && u.flags & IM_UPDATE_ENFORCE &&
-                        (wk_stages_enabled(n) || im_client_is_restricted(n->im));
     return update_submit(&t, op, staged, &command, q, tag);
 }
 

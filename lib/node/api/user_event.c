@@ -22,6 +22,8 @@ static void user_event_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     const char *text = a->refusal;
 
+    if (wk_api_fill_gate_refusal(a, r))
+        return;
     if (r->code == WKIM_EDENIED) {
         r->refusal = text ? "moderation_refused" : "not_author";
         text = text ? text : "the message or the lane is another user's";
@@ -33,14 +35,6 @@ static void user_event_fill(struct wk_api_call *a, struct wkim_reply *r)
     wk_event_fill_cause(a, r);
     if (text)
         (void)snprintf(r->text, sizeof(r->text), "%s", text);
-}
-
-/* Whether moderation has nothing to see.  Writers post an empty delta to show that they are alive;
- * it leaves room for blanks, but not for another member. */
-static bool user_event_is_empty(const struct im_event *e)
-{
-    return !e->payload.n || (e->bits & IM_EVENT_TEXT && !e->delta.n &&
-                             e->payload.n <= strlen("{\"kind\": \"text\", \"delta\": \"\"}"));
 }
 
 /* Makes the call that of the event, and sends it unless that returns an error. */
@@ -56,7 +50,7 @@ static int user_event_put(struct wk_api_call *a)
     a->fill = user_event_fill;
     if (!a->call.in || im_event_decode(&e, wk_blob_slice(a->call.in)) != WKIM_OK)
         return WKIM_ENOMEM;
-    if (user_event_is_empty(&e) || !wk_stages_enabled(a->node)) {
+    if (im_event_is_empty(&e) || !wk_stages_enabled(a->node)) {
         wk_call_send(a->node->cluster, &a->call);
         return WKIM_OK;
     }

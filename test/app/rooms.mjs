@@ -94,6 +94,16 @@ export async function rooms(run, server) {
       chat.sync.schedule(0);
       await eventually('removed', () => shown().every((m) => m.messageSeq !== messageSeq));
     });
+    await check('a lost message that no other follows shows at the next poll', async () => {
+      let lost = 0;
+      const restore = intercept(c, 'onPacket', RECV, () => void lost++);
+      await say('last');
+      await eventually('the message is lost', () => lost);
+      restore();
+      timeline.arrivedAt = chat.sync.listedAt = Date.now() - 60_000;
+      chat.sync.schedule(0);
+      await eventually('it is shown', () => shown().at(-1).content.text === 'last', 30_000);
+    });
   }
   await check('leaving, a removal and a refused rejoin end it', async () => {
     chat.rooms.leave(id);

@@ -8,6 +8,8 @@ import type { GroupSettings, Role } from './groups.js';
 import type { ProfileRow, Profiles } from './profiles.js';
 import type { Sync } from './sync.js';
 
+const MUTED_MS = 60_000;
+
 export interface RoomStatus extends ProfileRow, Pick<GroupSettings, 'who_sends'> {
   /** The room's notice. Admins choose it, so show it as text. */
   extra: string;
@@ -99,10 +101,15 @@ export class RoomStatuses {
     } catch (error) {
       if (!current()) return;
       watch.meanwhile = undefined;
-      if (error instanceof ApiError && error.temporary) watch.timer = setTimeout(() => this.read(watch, failures + 1), backoffMs(failures));
+      if (error instanceof ApiError && error.temporary) this.readLater(watch, backoffMs(failures), failures + 1);
       // A viewer who may no longer read the room hears of that through the event `room`.
       if (!failures && (error as ApiError).code !== 'channel_not_accessible') context.emit('error', error);
     }
+  }
+
+  private readLater(watch: Watch, ms: number, failures: number): void {
+    clearTimeout(watch.timer);
+    watch.timer = setTimeout(() => this.read(watch, failures), ms);
   }
 
   private told(type: string, data?: Settings & Standing & { channel_id?: string }): void {
@@ -134,6 +141,8 @@ export class RoomStatuses {
 
   private publish(watch: Watch, next: RoomStatus): void {
     const status = { ...next, nextSendAt: next.slow_mode && next.role === 'member' ? next.nextSendAt : 0 };
+    // The event that ends a mute can be lost, and a muted user sends nothing whose refusal would show that.
+    if (status.mute_until < 0 || status.mute_until * 1000 > Date.now() + MUTED_MS) this.readLater(watch, MUTED_MS, 0);
     if (JSON.stringify(status) === JSON.stringify(watch.status)) return;
     watch.status = Object.freeze(status);
     this.context.notify(watch.listeners, watch.status);

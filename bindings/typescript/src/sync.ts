@@ -38,6 +38,8 @@ export class Sync {
   readonly conversations: Conversations;
   /** Joined rooms. They are polled, because a leader may die before it has announced a removal. */
   readonly rooms = new Pending();
+  /** Told at each periodic catch-up. */
+  readonly pollListeners: (() => void)[] = [];
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
   private readonly staleGroups = new Map<string, GroupChange>();
@@ -191,7 +193,10 @@ export class Sync {
     }
     const rows = [...this.staleRows.values()];
     const polls = Date.now() - this.listedAt >= POLL_MS;
-    if (polls) this.rooms.forEach((channel) => this.staleHistory.add(channel));
+    if (polls) {
+      this.rooms.forEach((channel) => this.staleHistory.add(channel));
+      context.notify(this.pollListeners);
+    }
     if (reconnected || polls) await this.list();
     if (!context.visitor) await this.staleRows.process(rows, () => this.conversations.refresh(rows));
     if (reconnected) this.history.unlisted().forEach((channel) => this.staleHistory.add(channel));

@@ -13,6 +13,7 @@ import { MessageWindow, type Page, isStored } from './window.js';
 const PAGE_MAX = 200; // of the client API
 const READ_MS = 500;
 const RETRY_MS = 3000;
+const QUIET_MS = 10_000;
 
 /** The first unread message (or the newest if all are read), the newest, or a sequence number. */
 type Place = 'unread' | 'newest' | number;
@@ -63,6 +64,7 @@ export class Timeline {
   private error?: unknown;
   /** Live messages that have not joined the window yet. */
   private arrived: wk.Message[] = [];
+  private arrivedAt = 0;
   /** A live message up to this one may have been overtaken by its own edit or deletion. */
   private changedTo = 0;
   /** Counts the signs of missed messages, and those that a page has answered. */
@@ -134,6 +136,11 @@ export class Timeline {
     };
     const received = here((message: wk.Message) => this.received(message));
     const listed = here(({ extra }: wk.Conversation) => lastSeq(extra) > this.window.high && this.doubt());
+    // A room delivers at most once, and in a quiet one no later message reveals that the last was lost.
+    const polled = (): void => {
+      if (this.sync.rooms.has(this.channel.getChannelKey()) && Math.abs(Date.now() - this.arrivedAt) > QUIET_MS) this.doubt();
+    };
+    this.sync.pollListeners.push(polled);
     chatManager.addMessageListener(received);
     conversationManager.addConversationListener(listed);
     const expired = here(({ messages }: Expired) => this.window.drop(messages.map(({ messageID }) => messageID)));
@@ -143,6 +150,7 @@ export class Timeline {
     this.removers = [
       () => chatManager.removeMessageListener(received),
       () => conversationManager.removeConversationListener(listed),
+      () => this.sync.pollListeners.splice(this.sync.pollListeners.indexOf(polled), 1),
       () => context.outbox.splice(context.outbox.indexOf(received), 1),
       () => expiring.splice(expiring.indexOf(expired), 1),
       context.on('update', here((update) => this.updated(update))),
@@ -207,6 +215,7 @@ export class Timeline {
 
   private received(message: wk.Message): void {
     if (message.status !== this.context.sdk.MessageStatus.Normal || this.arrived.includes(message)) return;
+    this.arrivedAt = Date.now();
     if (this.arrived.push(message) > this.size) this.arrived.shift();
     if (this.error) this.doubt();
   }

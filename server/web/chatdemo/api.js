@@ -48,7 +48,7 @@ async function call(base, path, body, refused, headers = {}) {
   if (answer.status === 401) throw new Error(t(refused));
   const data = await answer.json().catch(() => null);
   if (data?.code === 'user_banned') throw new Error(t('accountBanned'));
-  if (!answer.ok) throw new Error(t('httpError', { why: data?.msg ?? answer.status }));
+  if (!answer.ok) throw Object.assign(new Error(t('httpError', { why: data?.msg ?? answer.status })), { status: answer.status });
   return data;
 }
 
@@ -136,7 +136,9 @@ class OpenApi {
   // Whoever names a room that is not open opens it, and becomes its admin.
   async openRoom(id, uid) {
     const room = { channel_id: id, channel_type: ROOM };
-    if ((await this.call(`/room/info?${new URLSearchParams({ channel_id: id })}`)).open) return;
+    const info = await this.call(`/room/info?${new URLSearchParams({ channel_id: id })}`)
+      .catch((error) => (error.status === 404 ? {} : Promise.reject(error)));
+    if (info.open) return;
     await this.call('/channel', { ...room, open: 1 });
     await this.call('/group/member', { ...room, member: uid, role: 'admin' });
   }

@@ -25,15 +25,34 @@ static void check_modules(const wkim_config *cfg, struct wk_problems *p)
             wk_problems_add(p, 1, "config: %s", wkim_last_error()->text);
 }
 
-/* These keys send events to the callbacks of an embedding program, and the server has none. */
+/* These keys send events to the callbacks of an embedding program.  The server has none, but such
+ * programs check their files with it, so the warning is advice on compat, which --strict-config
+ * lets pass.  `address`: a key beside which no program can start, or NULL. */
+static void check_callback(const wkim_config *cfg, const char *key, const char *address,
+                           struct wk_problems *p)
+{
+    if (!wkim_config_int(cfg, key) && !wkim_config_list(cfg, key, 0, NULL))
+        return;
+    if (address && !wk_slice_blank(wk_str(wkim_config_get(cfg, address))))
+        wk_problems_add(p, 1, "config: %s: cannot be combined with %s", key, address);
+    else
+        wk_problems_add(p, 0,
+                        "config: compat: %s is for a program that embeds a node; wkim-server "
+                        "does not start with it",
+                        key);
+}
+
 static void check_callbacks(const wkim_config *cfg, struct wk_problems *p)
 {
-    static const char *const keys[] = { "webhook.inProcess", "webhook.inProcessEvents",
-                                        "push.inProcess", "datasource.inProcess" };
+    const bool listed = wkim_config_list(cfg, "webhook.inProcessEvents", 0, NULL) != 0;
+    const char *webhook = wk_slice_blank(wk_str(wkim_config_get(cfg, "webhook.grpcAddr")))
+                              ? "webhook.httpAddr"
+                              : "webhook.grpcAddr";
 
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-        if (wkim_config_int(cfg, keys[i]) || wkim_config_list(cfg, keys[i], 0, NULL))
-            wk_problems_add(p, 1, "config: %s: only for programs that embed a node", keys[i]);
+    check_callback(cfg, "webhook.inProcess", listed ? NULL : webhook, p);
+    check_callback(cfg, "webhook.inProcessEvents", NULL, p);
+    check_callback(cfg, "push.inProcess", "push.httpAddr", p);
+    check_callback(cfg, "datasource.inProcess", "datasource.addr", p);
 }
 
 /* Names the uids that get past tokenAuthOn; a running node logs them as `unprotected`.  These

@@ -76,7 +76,9 @@ class Forms(unittest.TestCase):
                 ["cluster.discovery.kubernetes.service=Not_A_Name", "cluster.discovery.kubernetes.namespace=im",
                  "cluster.discovery.kubernetes.apiUrl=https://127.0.0.1:1"],
                 [f"cluster.seed={many}"], [f"search.fields={many}"], [f"plugin.required={many}"],
-                ["webhook.inProcess=true"], ["push.inProcess=true"], ["datasource.inProcess=true"],
+                ["webhook.inProcess=true", "webhook.httpAddr=http://127.0.0.1:1"],
+                ["push.inProcess=true", "push.httpAddr=http://127.0.0.1:1"],
+                ["datasource.inProcess=true", "datasource.addr=http://127.0.0.1:1"],
                 ["logger.dir=/dev/null/logs"]):
             with self.subTest(setting[:50]):
                 words = [word for one in (setting, *more, "cluster.joinToken=0123456789abcdef") for word in ("--set", one)]
@@ -88,6 +90,14 @@ class Forms(unittest.TestCase):
                                        timeout=60, check=False)
                 self.assertNotEqual(start.returncode, 0)
                 self.assertIn(named, start.stdout + start.stderr)
+
+    def test_the_file_of_an_embedding_program_passes_with_a_warning(self):
+        for key, text in (("webhook.inProcess", "webhook: {inProcess: true}"), ("push.inProcess", "push: {inProcess: true}"),
+                          ("datasource.inProcess", "datasource: {inProcess: true}"),
+                          ("webhook.inProcessEvents",
+                           "webhook: {inProcess: true, inProcessEvents: [msg.report], httpAddr: 'http://127.0.0.1:1'}")):
+            said = self.check(text, "--strict-config", WK_HTTPADDR="127.0.0.1:5001", WK_PROXYPROTOCOL_TRUSTED="127.0.0.1")
+            self.assertRegex(said, f"warning: .*{key} is for a program that embeds a node")
 
     def test_aliases_of_mappings_values_and_lists(self):
         self.expect("demo: &off\n  on: false\nmanager: *off", "manager.on: false")

@@ -134,6 +134,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
             overview_judge_answer(json_array_get(answers, i), all);
     }
     wk_check_tokens(answers, all);
+    wk_check_behaviour(answers, all);
     return all;
 }
 
@@ -354,8 +355,10 @@ void wk_operator_overview_node(struct wk_req *r)
         return;
     json_t *report = wk_monitor_report(wk_operator_of(r)->monitor, r->cluster, FRESH_MS);
 
-    if (r->relayed)
+    if (r->relayed) {
         json_object_set_new(report, "link_digests", wk_report_tokens(wk_req_node(r), r->cluster));
+        json_object_set_new(report, "behaviour", wk_report_behaviour(wk_req_node(r)->cfg));
+    }
     wk_respond(r, 200, report);
 }
 

@@ -52,6 +52,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   data_cleared: (r) => `所有节点都有响应，但 ${r.n ?? 0} 个槽的多数副本在复制完成之前就被清空了`,
   no_cluster: () => '本节点尚未加入集群',
   upgrade_available: () => '所有节点都支持更高的功能级别，可以升级',
+  behaviour_differs: (r) => `节点 ${r.node} 与节点 ${r.n} 的 compat 或 defaults 不同：${r.subject}`,
   mixed_versions: () => '各节点运行的版本不一致',
   founding_waits_for_nodes: (r) =>
     `创建集群还需要 cluster.initNodes 中的节点 ${r.nodes?.join('、')} 再有 ${r.n ?? 0} 个响应`,

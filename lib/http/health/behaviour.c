@@ -1,0 +1,102 @@
+/* Nodes whose `compat` or `defaults` differ treat the same request differently, depending on which
+ * of them a proxy picks.  So each node reports what these keys select, and the overview names those
+ * that differ from the largest group.  Only effects are compared: a preset equals the list of its
+ * switches, and a switch that one of two releases lacks is no difference.  Nodes of 0.5.0 and
+ * earlier report nothing and are left out. */
+#include "http/health/monitor.h"
+
+#include <string.h>
+
+#include "config/compat.h"
+#include "http/manager/respond.h"
+
+json_t *wk_report_behaviour(const wkim_config *cfg)
+{
+    json_t *switches = json_object();
+
+    for (enum wk_compat i = 0; i < WK_COMPAT_SWITCHES; i++)
+        json_object_set_new(switches, wk_compat_name(i), json_boolean(wk_compat(cfg, i)));
+    return json_pack("{s:s, s:o}", "defaults", wkim_config_get(cfg, "defaults"), "switches",
+                     switches);
+}
+
+/* NULL if that node has reported none. */
+static const json_t *behaviour_of(const json_t *answers, size_t i)
+{
+    return json_object_get(json_object_get(json_array_get(answers, i), "body"), "behaviour");
+}
+
+static bool behaviour_same_defaults(const json_t *a, const json_t *b)
+{
+    return strcmp(wk_doc_str(a, "defaults"), wk_doc_str(b, "defaults")) == 0;
+}
+
+/* The first switch that both know and only one has on, or NULL. */
+static const char *behaviour_other_switch(const json_t *a, const json_t *b)
+{
+    const char *name;
+    json_t *on;
+
+    json_object_foreach(json_object_get(a, "switches"), name, on)
+    {
+        const json_t *other = json_object_get(json_object_get(b, "switches"), name);
+
+        if (other && !json_equal(on, other))
+            return name;
+    }
+    return NULL;
+}
+
+/* The index of the first answer with which the most nodes agree. */
+static size_t behaviour_usual(const json_t *answers)
+{
+    const size_t n = json_array_size(answers);
+    size_t usual = 0, most = 0;
+
+    for (size_t i = 0; i < n && 2 * most <= n; i++) {
+        const json_t *a = behaviour_of(answers, i);
+        size_t agreeing = 0;
+
+        for (size_t k = 0; a && k < n; k++) {
+            const json_t *b = behaviour_of(answers, k);
+
+            agreeing += b && behaviour_same_defaults(a, b) && !behaviour_other_switch(a, b);
+        }
+        if (agreeing > most) {
+            most = agreeing;
+            usual = i;
+        }
+    }
+    return usual;
+}
+
+void wk_check_behaviour(const json_t *answers, json_t *list)
+{
+    const size_t index = behaviour_usual(answers);
+    const json_t *usual = behaviour_of(answers, index);
+    const long long usual_id = wk_doc_int(json_array_get(answers, index), "node_id");
+
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        const long long id = wk_doc_int(json_array_get(answers, i), "node_id");
+        const json_t *own = behaviour_of(answers, i);
+        const char *name = behaviour_other_switch(own, usual);
+        const bool on =
+            name && json_is_true(json_object_get(json_object_get(own, "switches"), name));
+        json_t *problem = NULL;
+
+        if (own && !behaviour_same_defaults(own, usual)) {
+            name = "defaults";
+            problem = wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, usual_id,
+                                     "the key defaults differs: node %lld has %s, and node %lld "
+                                     "has %s",
+                                     id, wk_doc_str(own, name), usual_id, wk_doc_str(usual, name));
+        } else if (name) {
+            problem = wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, usual_id,
+                                     "the key compat differs: node %lld has %s %s, and node %lld "
+                                     "has it %s",
+                                     id, name, on ? "on" : "off", usual_id, on ? "off" : "on");
+        }
+        if (problem)
+            json_object_set_new(problem, "subject", json_string(name));
+    }
+}

@@ -44,7 +44,7 @@ class State(srv.Running, unittest.TestCase):
         for change, expected, totals in [
             ({"pinned": True, "extra": long}, [0, True, long], (3, 0)),
             ({"mute_until": -1}, [-1, True, long], (0, 3)),
-            ({"mute_until": 1, "extra": ""}, [1, True, ""], (3, 0)),
+            ({"mute_until": 1000, "extra": ""}, [1000, True, ""], (3, 0)),
             ({"mute_until": soon, "pinned": False}, [soon, False, ""], (0, 3)),
             ({"extra": "draft", "mute_until": None}, [soon, False, "draft"], (0, 3)),
         ]:

@@ -325,11 +325,16 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.cat.refusal("/group/member", member="bob", mute_until=-1, **g), FORBIDDEN)
         self.assertEqual(self.ann.refusal("/group/remove", uids=["bob"], **g), FORBIDDEN)
         self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
-        for path in "/group/member", "/conversations/settings":
-            for duration in 60, 3600, 7 * 86_400_000:
-                status, answer = self.ann.call(path, {**g, "member": "bob", "mute_until": duration})
-                self.assertEqual((status, "not a duration" in answer["msg"]), (400, True))
         self.assertEqual(self.say(self.connect(self.bob)), MUTED)
+
+    def test_any_time_in_the_past_unmutes(self):
+        self.start()
+        g, bob = self.create("bob"), self.connect(self.bob)
+        for past in 1, 3600, 1_000_000_000, 1_600_000_000_000:
+            for until, reason in (-1, MUTED), (past, SENT):
+                self.ann.ok("/group/member", member="bob", mute_until=until, **g)
+                self.assertEqual(self.say(bob), reason, until)
+            self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], 0)
 
     def test_adding_a_stranger_does_not_reveal_their_presence(self):
         def online():

@@ -21,7 +21,9 @@ MEMBERS = ADMINS | {"member", "muted"}
 ACTORS = MEMBERS | {"outsider", "removed"}
 # Each row is also tried by an owner with `send_ban` or `ban`, and by a back-end that fails to name its user.
 NAMELESS = [{"login_uid": ""}, {"login_uid": None}, {"login_uid": " "}, {"LOGIN_UID": ""}, {"uid": ""}, {"uid": None},
-            {"loginUid": "member"}, {"LoginUID": "member"}, {"login-uid": "member"}, {"login_id": "member"}, {"logn_uid": "member"}]
+            {"loginUid": "member"}, {"LoginUID": "member"}, {"login-uid": "member"}, {"login_id": "member"}, {"logn_uid": "member"},
+            {"login_udi": "member"}, {"login_uids": ["member"]}, {"loginUserId": "member"}]
+OWN_FIELDS = ["login_ip", "log_uuid", "login_time", "login_type", "loginAt", "last_uid", "operator_uid", "login", "l" * 99]
 PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report", "/group/leave"}
 OWNER, NOBODY = {"owner"}, set()
 USERS = sorted(ACTORS | {"target", "deputy", "guest"})
@@ -232,6 +234,14 @@ class Table(srv.Running, unittest.TestCase):
         self.assertEqual(self.server.post("/group/disband?login_uid=member", self.group)[0], 400)
         self.assertEqual(self.server.post("/profile/set", {"login_uid": None, "uid": "target", "name": "x"})[0], 400)
         self.assertEqual((self.group_state(), self.user_state()), before)
+
+    def test_the_back_ends_own_fields_are_ignored(self):
+        self.start(True)
+        self.owned_group()
+        for name, (path, body) in itertools.product(OWN_FIELDS, (
+                ("/group/settings", {**self.group, "max_members": 50}), ("/group/info", self.group),
+                ("/profile/set", {"uid": "target", "name": "x"}), ("/profiles", {"uids": ["target"]}))):
+            self.ok(path, {**body, name: "outsider"})
 
     def test_without_self_service_no_route_writes(self):
         self.start(False)

@@ -4,8 +4,9 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 
-from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, Case, go, run, srv, start, wkproto
+from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, V0_4, Case, go, run, srv, start, wkproto
 
 # isort: split
 import client_api
@@ -142,3 +143,46 @@ class ProgramsOfLevel1(Programs):
             f'module examples\ngo 1.19\nrequire wkim v0.0.0\nreplace wkim => "{ROOT}/bindings/go"\n')
         output = go(self.folder, "test", "-mod=mod", "-vet=off", "-count=1", "-v")
         self.assertEqual(output.count("--- PASS: Example"), 10, output)
+
+
+class ProgramsOfLevel4(Case):
+    old = V0_4
+    test_c_binaries = Programs.test_c_binaries
+    test_exported_symbols = Programs.test_exported_symbols
+    test_cpp_sources = ProgramsOfLevel2.test_cpp_sources
+    test_go_examples = ProgramsOfLevel1.test_go_examples
+
+    def test_a_c_binary_that_takes_offers_on_a_pool_blocks_on_its_edits(self):
+        run("cc", ROOT / "test/compat/pool_edits.c", "-pthread", "-I", self.old.tree / "include", "-o", self.folder / "pool",
+            "-L", self.old.tree / "build", "-lwkim")
+
+        def edits(library, compat, timeout_ms=30000):
+            output = run(self.folder / "pool", tempfile.mkdtemp(dir=self.folder), compat, str(timeout_ms),
+                         env=dict(os.environ, LD_LIBRARY_PATH=str(library)))
+            return re.findall(r"^edit (\w+)", output, re.M), output
+
+        self.assertEqual(edits(self.old.tree / "build", "")[0], ["stored"] * 3)
+        for compat in "0.4", "0.3", "uncheckedOwnCalls":
+            results, output = edits(BUILD, compat)
+            self.assertEqual(results, ["stored"] * 3, output)
+            self.assertRegex(output, "admission_bypassed .*uncheckedOwnCalls")
+        results, output = edits(BUILD, "", timeout_ms=300)
+        self.assertEqual(results[1:], ["failed"] * 2, output)
+        self.assertRegex(output, r"admission_behind .*own_calls.*compat: \[0.4\].*uncheckedOwnCalls")
+
+    def test_a_rebuilt_cpp_program_gets_no_callback_while_it_blocks(self):
+        (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")
+        run("c++", "-std=c++20", "-pthread", "-I", self.folder, "-I", ROOT / "include",
+            ROOT / "test/compat/cpp/blocking_edit.cpp", "-o", self.folder / "edit", "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
+        for compat, places in ("0.4", ["poll"]), ("0.3", ["poll"]), ("", ["get", "poll"]):
+            output = run(self.folder / "edit", self.folder / f"data{compat}", compat)
+            self.assertEqual(re.findall(r"on_send in (\w+)", output), places, compat)
+
+    def test_python_calls(self):
+        tests = self.old.tree / "bindings/python/test"
+        calls = re.findall(r"(?ms)^class Calls\b.*?^class ", (tests / "test_application.py").read_text())[0]
+        names = re.findall(r"def (test_\w+)", calls)
+        names.remove("test_conversations_differ_if_their_recents_do")  # corrected: equal values had different hashes
+        output = run(sys.executable, "-m", "unittest", *(f"test_application.Calls.{name}" for name in names),
+                     cwd=tests, env=self.python_environment())
+        self.assertIn("Ran 14 tests", output)

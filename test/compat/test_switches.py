@@ -1,6 +1,7 @@
-"""The key `compat`: with 0.3 this build acts as 0.3.0 does, and without the key as 0.4.0 does.
+"""The key `compat`: with a release's preset this build acts as that release does, and without the key as the next one.
 
-Each probe is what a program of 0.3.0 does, and returns whether it gets what it expects.
+Each probe is what a program of that release does, and returns whether it gets what it expects.
+test_programs.py has those for uncheckedOwnCalls.
 """
 import http.server
 import json
@@ -12,7 +13,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from releases import NEW, ROOT, V0_3, V0_4, Case, command, run, srv, start, wkproto
+from releases import NEW, ROOT, V0_3, V0_4, V0_5, Case, command, run, srv, start, wkproto
 
 # isort: split
 import client_api
@@ -128,3 +129,62 @@ class Switches(Case):
             command(NEW, start(NEW, node), "upgrade")
             start(NEW, node).stop()
             self.assertEqual(len(re.findall(r"earlier_release.*0\.3\.0; set compat", (node.root / "out.log").read_text())), 1)
+
+
+class NullLoginUid(Case):
+    old = V0_4
+
+    def statuses(self, program: Path, **options: Any) -> list[int]:
+        """The back-end sets and reads a profile with nulls, and then names nobody in a group's route."""
+        node = start(program, self.node(**options))
+        group = {"channel_id": User(node, "ann").ok("/group/create", login_uid="ann")["channel_id"]}
+        found = [node.post(path, body)[0] for path, body in (
+            ("/profile/set", {"uid": "ann", "login_uid": None, "channel_id": None, "name": "Ann"}),
+            ("/profile/set", {**group, "uid": None, "login_uid": None, "name": "Hiking"}),
+            ("/profiles", {"uids": ["ann"], "login_uid": None, "channels": None}),
+            ("/profile/set", {**group, "login_uid": None, "enforce": True, "name": "Nobody's"}),
+            ("/group/disband", {**group, "login_uid": None}))]
+        self.assertEqual("Ann" in str(node.post("/profiles", {"uids": ["ann"]})), found[0] == 200)
+        if program == NEW:
+            for nameless in {"login_uid": ""}, {"loginUid": "eve"}:
+                self.assertEqual(node.post("/profile/set", {**group, **nameless, "name": "Eve's"})[0], 400)
+        return found
+
+    def test_null_is_the_back_end_where_it_was_in_0_4(self) -> None:
+        lenient, strict = [200, 200, 200, 400, 400], [400] * 5
+        self.assertEqual((self.statuses(V0_4.server), self.statuses(V0_5.server)), (lenient, strict))
+        for compat, expected in (([], strict), ([0.4], lenient), ([0.3], lenient), (["nullLoginUid"], lenient),
+                                 ([0.4, "-nullLoginUid"], strict)):
+            self.assertEqual(self.statuses(NEW, compat=compat), expected, compat)
+
+
+class DifferentNodes(Case):
+    def expect(self, asked: srv.Server, *expected: str) -> None:
+        empty = self.folder / "empty.yaml"
+        empty.write_text(json.dumps({"rootDir": str(self.folder)}))
+
+        def check() -> None:
+            health = asked.call("GET", "/cluster/health")[1]
+            self.assertEqual([r["text"] for r in health["reasons"] if r["key"] == "behaviour_differs"], list(expected))
+            self.assertEqual(health["verdict"], "healthy", health)
+            self.assertNotIn("figures_missing", [r["key"] for r in health["reasons"]])
+            for program in NEW, self.old.server:  # the older one does not know the keys in the node's file
+                said = run(program, "status", "-c", empty, "--set", f"httpAddr=127.0.0.1:{asked.ports['http']}")
+                self.assertEqual([text for text in expected if text not in said], [])
+        srv.eventually(check, 90)
+
+    def restart(self, node: srv.Server, **options: Any) -> None:
+        node.options.update(options)
+        node.write_config()
+        start(NEW, node)
+
+    def test_the_verdict_names_them_and_status_still_exits_with_0(self) -> None:
+        first, second, third = self.cluster(NEW, NEW, self.old.server, options={**self.old.options, "compat": [0.4]}).nodes
+        self.restart(second, compat=["nullLoginUid", "uncheckedOwnCalls"])
+        self.expect(first)
+        self.restart(first, compat=[0.4, "-nullLoginUid"])
+        self.expect(first, "the key compat differs: node 1002 has nullLoginUid on, and node 1001 has it off")
+        self.expect(third)
+        self.restart(third, compat=[0.4, "-nullLoginUid"], defaults="0.6")
+        self.restart(second, compat=["uncheckedOwnCalls"], defaults="0.6")
+        self.expect(third, "the key defaults differs: node 1001 has 0.5, and node 1002 has 0.6")

@@ -33,7 +33,8 @@ Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, 
 `1048576`, `64KB` or `16MiB`. Outside the file, separate list items with spaces or commas.
 
 `wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source. It refuses what the
-start would refuse, and loads every certificate file. They must be PEM, and keys must have no passphrase.
+start would refuse, and loads every certificate file. They must be PEM, and keys must have no passphrase. The `inProcess`
+keys get only a warning, so that it can also check the file of a program that embeds a node.
 Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-the-configuration).
 
 - `_FILE` works after the variable of any key, and is meant for secrets. The file holds the value on one line, or a list's
@@ -59,7 +60,8 @@ A key that you set wins, even if you set it to 0 or to an empty list. To turn of
 COMPATIBILITY = """\
 `compat` selects behaviours that cannot hold together with the default ones. It lists presets and switches. A `-` before
 a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_COMPAT=0.3,-plainSync`. Give all nodes the
-same list. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
+same list: the [verdict](operations.md#check-the-cluster) has the notice `behaviour_differs` for a node whose switches or `defaults`
+differ from the others'. Nodes of 0.5.0 and earlier are not compared. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
 """
 
 

@@ -1,5 +1,6 @@
 #include "http/api/enforce.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -43,15 +44,35 @@ bool wk_enforce_query(struct wk_req *r, bool *enforce)
     return false;
 }
 
-/* A back-end's own fields, such as operator_uid, stay ignored. */
+/* Whether a is b, but for at most one wrong, missing or extra letter, or one swapped pair. */
+static bool enforce_is_near(const char *a, const char *b)
+{
+    for (; *a && *a == *b; a++)
+        b++;
+    if (!*a || !*b)
+        return strlen(a) + strlen(b) <= 1;
+    return strcmp(a + 1, b + 1) == 0 || strcmp(a + 1, b) == 0 || strcmp(a, b + 1) == 0 ||
+           (a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0);
+}
+
+/* Whether the key is a spelling of login_uid or uid.  Case and punctuation do not count.  A
+ * back-end's own fields, such as login_ip, log_uuid and operator_uid, stay ignored. */
 static bool enforce_means_actor(const char *key)
 {
-    return strncasecmp(key, "login", 5) == 0 || strcasecmp(key, "uid") == 0 ||
-           (strncasecmp(key, "l", 1) == 0 && strlen(key) <= 10 && strcasestr(key, "uid"));
+    char word[16] = "";
+    size_t n = 0;
+
+    for (const char *at = key; *at && n + 1 < sizeof(word); at++)
+        if (isalnum((unsigned char)*at))
+            word[n++] = (char)tolower((unsigned char)*at);
+    return strcasecmp(key, "uid") == 0 || enforce_is_near(word, "loginuid") ||
+           strcmp(word, "loginuser") == 0 || strcmp(word, "loginuserid") == 0;
 }
 
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
 {
+    /* 0.4.0 took a null for an absent field on these routes, and refused it on those of groups. */
+    const bool skips_null = takes_uid && wk_req_options(r)->compat[WK_COMPAT_NULL_LOGIN_UID];
     bool named = false, unclear = wk_req_query(r, "login_uid").n;
     const char *key;
     json_t *v;
@@ -60,6 +81,8 @@ bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
         return false;
     json_object_foreach(r->root, key, v)
     {
+        if (skips_null && json_is_null(v))
+            continue;
         if (strcasecmp(key, "login_uid") == 0)
             named = json_string_length(v);
         if (takes_uid && strcasecmp(key, "uid") == 0)

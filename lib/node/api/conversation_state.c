@@ -37,10 +37,9 @@ static int state_ready(const wkim_node *n, wkim_slice uid)
 /* A time before 2017 was meant as a duration.  1 is the customary "long ago". */
 int wk_api_check_mute(int64_t until)
 {
-    if (until >= WKIM_MUTE_ALWAYS && (until <= 1 || until >= YEAR_2017_S))
+    if (until >= WKIM_MUTE_ALWAYS)
         return WKIM_OK;
-    return wk_refuse(WKIM_EINVAL,
-                     "mute_until must be a Unix time, 0 (off) or -1 (always), not a duration");
+    return wk_refuse(WKIM_EINVAL, "mute_until must be a Unix time, 0 (off) or -1 (always)");
 }
 
 static int state_check_settings(const wkim_conversation_change *c)

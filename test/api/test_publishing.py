@@ -315,7 +315,7 @@ class Rooms(Servers):
     def test_only_a_reaction_in_words_takes_a_turn(self) -> None:
         self.open({}, slow_mode=3600)
         message = self.message("m")
-        self.assertEqual(self.post("/message/reaction", message_id=message, emoji="bravo", on=True), 200)
+        self.assertEqual([self.post("/message/reaction", message_id=message, emoji="bravo", on=True) for _ in "12"], [200, 200])
         free = ["+1", "赞", "❤️", "👍🏽", "👨‍👩‍👧‍👦", "🇩🇪", "1️⃣"]
         for emoji in *free, "buy", "加微信", "🅑🅤🅨", "👍 buy":
             self.assertEqual(self.post("/message/reaction", message_id=message, emoji=emoji, on=True), 200 if emoji in free else 429, emoji)

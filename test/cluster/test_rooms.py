@@ -9,6 +9,7 @@ import room_moderation
 import wkproto
 from test_monitoring import values
 from three import srv
+from updates import User, edit
 
 ROOM = {"channel_id": "stage", "channel_type": 9}
 EACH = 8  # viewers on a node
@@ -27,7 +28,21 @@ class Rooms(three.Running, unittest.TestCase):
         self.check_one_copy_for_each_node()
         self.check_http_join()
         self.check_denial()
+        self.check_slow_mode()
         self.check_join_during_election()
+
+    def check_slow_mode(self) -> None:
+        """A user has one turn, whichever node and way is used, and each node can say why."""
+        talk = {**ROOM, "channel_id": "talk"}
+        users = [User(node, "fan", **talk) for node in self.cluster.nodes]
+        users[0].ok("/channel", open=1, slow_mode=3600)
+        message = users[0].send("by the back-end")
+        users[0].send("{}", client_msg_no="s", is_stream=1, enforce=True)
+        delta = {"client_msg_no": "s", "event_id": "1", "event_type": "stream.delta", "payload": {"kind": "text", "delta": "a"}}
+        for user in users:
+            for path, body in ("/message/update", edit(message, "new")), ("/message/event", delta):
+                status, answer = user.post(path, **body, enforce=True)
+                self.assertEqual((status, "slow_mode: try again in 3" in answer.get("msg", "")), (429, True), answer)
 
     def test_a_moderated_show_outlasts_its_leader(self) -> None:
         cluster = client_api.serve(self, room_moderation.OPTIONS).settle()

@@ -3,6 +3,7 @@
 #include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
+#include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
 #include "im/level.h"
 #include "im/event/event.h"
@@ -51,6 +52,7 @@ struct lookup {
     struct im_slot *is;
     struct im_update u;
     uint64_t first_seq;
+    bool repeats; /* the user has this reaction already */
 };
 
 /* Frees l. */
@@ -85,26 +87,65 @@ static bool admit_may_edit(const struct im_update *u, const struct wk_record *r)
            !im_update_is_late(u, r);
 }
 
-/* Takes a user's new text through the gate of a room.  An emoji is no text: viewers can like a
- * message while they wait for their turn. */
-static int admit_pass_gate(struct lookup *l, struct wk_record r)
+static int admit_pass_gate(const struct lookup *l, size_t bytes)
 {
-    const struct im_update *u = &l->u;
-    struct im_content content = { .uid = u->uid, .follows = true };
+    const struct im_content content = { l->u.uid, bytes, bytes, .follows = true };
+    const int rc = im_gate_admit(l->is, l->waiting, &l->u.key, &content);
 
-    if (l->waiting->op == IM_EDIT && u->flags & IM_UPDATE_ENFORCE && admit_may_edit(u, &r)) {
-        r.payload = u->payload;
-        content.size = content.copy_bytes = im_copy_bytes(&r);
-    } else if (l->waiting->op == IM_REACT && l->is->im->opt.clients.uniform &&
-               u->flags & IM_UPDATE_AS_USER && u->flags & IM_UPDATE_ON && !r.revoker.n &&
-               im_spelling_is_words(u->emoji)) {
-        content.size = content.copy_bytes = u->emoji.n;
-    } else {
-        return WKIM_OK;
-    }
-    const int rc = im_gate_admit(l->is, l->waiting, &u->key, &content);
     im_channel_trim(l->is);
     return rc;
+}
+
+/* Whether a reaction puts a user's text before a room.  An emoji is no text: viewers can like a
+ * message while they wait for their turn. */
+static bool admit_adds_words(const struct lookup *l)
+{
+    const struct im_update *u = &l->u;
+
+    return l->waiting->op == IM_REACT && u->key.type == WKIM_CHANNEL_LIVE &&
+           l->is->im->opt.clients.uniform && u->flags & IM_UPDATE_AS_USER &&
+           u->flags & IM_UPDATE_ON && im_spelling_is_words(u->emoji);
+}
+
+static void admit_find_reaction(struct im_slot *is, struct wk_call *c)
+{
+    struct lookup *l = c->mark;
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    const int rc =
+        wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_REACTION,
+                   im_key_of_reaction(&k, &l->u.key, l->u.seq, l->u.emoji, l->u.uid), &row);
+
+    wk_buf_fini(&row);
+    l->repeats = rc == WKIM_OK;
+    c->code = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static void admit_found_reaction(struct im_slot *is, struct wk_call *c)
+{
+    struct lookup *l = c->mark;
+    (void)is;
+
+    admit_end(l, c->code != WKIM_OK || l->repeats ? c->code : admit_pass_gate(l, l->u.emoji.n));
+}
+
+/* Takes l through the gate of a room, if it brings new text of a user's.  r is its message. */
+static void admit_publish(struct lookup *l, struct wk_record r)
+{
+    struct im_slot *is = l->is;
+    struct wk_call *c = l->waiting;
+
+    if (c->op == IM_EDIT && l->u.flags & IM_UPDATE_ENFORCE && admit_may_edit(&l->u, &r)) {
+        r.payload = l->u.payload;
+        admit_end(l, admit_pass_gate(l, im_copy_bytes(&r)));
+    } else if (admit_adds_words(l) && !r.revoker.n) {
+        c->mark = l;
+        if (im_read_small(is, c, WK_LIT(""), admit_find_reaction, admit_found_reaction) ==
+            WK_CALL_DONE)
+            admit_found_reaction(is, c);
+    } else {
+        admit_end(l, WKIM_OK);
+    }
 }
 
 /* WKIM_OK: it has taken l. */
@@ -139,7 +180,7 @@ static int admit_found(struct lookup *l)
         wk_call_fini(&l->call);
         im_actor_ask(l->is->im, wk_slot_shard(l->is->slot), &l->call, l->u.uid, admit_got_actor);
     } else {
-        admit_end(l, admit_pass_gate(l, r));
+        admit_publish(l, r);
     }
     return WKIM_OK;
 }

@@ -3,6 +3,7 @@
 #define WK_IM_EVENT_INTERNAL_H
 #include "im/event/event.h"
 #include "im/event/lane.h"
+#include "im/message/gate.h"
 #include "store/key.h"
 
 /* The events on one message.  In memory while it is written to; everything but the newest deltas
@@ -131,6 +132,9 @@ enum wk_call_result im_event_answer(struct wk_call *c, const struct im_event *e,
 /* Returns code.  The node that asks shows the cause to the caller. */
 int im_event_name_cause(struct wk_call *c, int code, const char *cause);
 void im_event_puts_stop(struct im_events *ev); /* the commands under way end without effect here */
+/* Takes the event through the gate of a room (message/gate.h), unless it is a back-end's. */
+int im_event_pass_gate(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
+                       const struct im_event *e, enum im_event_kind kind);
 /* Whether the event fits, can be saved and passes the gate.  A limit leaves its name in c->out. */
 int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
                    const struct im_event *e, enum im_event_kind kind);
@@ -151,9 +155,9 @@ int im_event_authorize(struct im_slot *is, const struct im_stream *st, struct im
 /* The limit of users that the event exceeds, or NULL. */
 const char *im_event_exceeds(const struct im_stream *st, const struct im_event *e,
                              enum im_event_kind kind);
-/* Takes the event through the gate of a room (message/gate.h), unless it is a back-end's. */
-int im_event_pass_gate(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
-                       const struct im_event *e, enum im_event_kind kind);
+/* A user's event as the gate of a room sees it. */
+struct im_content im_event_content(const struct im_stream *st, const struct im_event *e,
+                                   enum im_event_kind kind);
 
 /* life.c */
 enum im_life {

@@ -151,6 +151,22 @@ static int put_check_fit(struct im_slot *is, struct wk_call *c, struct im_stream
                                                                                : WKIM_EBUSY;
 }
 
+/* A stream can always be ended without a payload. */
+int im_event_pass_gate(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
+                       const struct im_event *e, enum im_event_kind kind)
+{
+    if (!e->actor.n || e->gated || (kind >= IM_EVENT_CLOSE && !e->payload.n))
+        return WKIM_OK;
+    const struct wk_channel_key key = { e->channel_type, e->stored_id };
+    const struct im_content content = im_event_content(st, e, kind);
+    const int rc = im_gate_admit(is, c, &key, &content);
+
+    if (rc != WKIM_EDENIED || c->number[0])
+        return rc;
+    const struct im_refused for_good = { .why = c->cause };
+    return im_event_name_cause(c, WKIM_ETOOBIG, im_refused_cause(&for_good));
+}
+
 int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
                    const struct im_event *e, enum im_event_kind kind)
 {

@@ -2,7 +2,6 @@
 #include "im/event/internal.h"
 #include "im/channel/channel.h"
 #include "im/channel/roles.h"
-#include "im/message/gate.h"
 
 #define LANES_MAX 32
 /* Once for the answer and once for all other lanes, so that reasoning cannot crowd it out. */
@@ -67,25 +66,17 @@ static bool user_says_nothing(const struct im_lane *lane, const struct im_event 
            (!e->snapshot.n || (lane && wk_slice_eq(e->snapshot, wk_buf_slice(&lane->snapshot))));
 }
 
-int im_event_pass_gate(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
-                       const struct im_event *e, enum im_event_kind kind)
+struct im_content im_event_content(const struct im_stream *st, const struct im_event *e,
+                                   enum im_event_kind kind)
 {
-    if (!e->actor.n || e->gated || (kind >= IM_EVENT_CLOSE && !e->payload.n))
-        return WKIM_OK;
     const bool whole = kind == IM_EVENT_FINISH && wk_slice_eq(e->key, WK_LIT(IM_LANE_FINISH));
     const struct im_lane *lane = im_stream_lane(st, whole ? WK_LIT("main") : e->key);
-    const struct im_content content = { .uid = e->actor,
-                                        .size = user_size_after(lane, e, kind),
-                                        .copy_bytes = e->payload.n,
-                                        .follows = true,
-                                        .says_nothing = user_says_nothing(lane, e, kind) };
-    const int rc =
-        im_gate_admit(is, c, &(struct wk_channel_key){ e->channel_type, e->stored_id }, &content);
 
-    if (rc != WKIM_EDENIED || c->number[0])
-        return rc;
-    const struct im_refused never = { .why = c->cause };
-    return im_event_name_cause(c, WKIM_ETOOBIG, im_refused_cause(&never));
+    return (struct im_content){ .uid = e->actor,
+                                .size = user_size_after(lane, e, kind),
+                                .copy_bytes = e->payload.n,
+                                .follows = true,
+                                .says_nothing = user_says_nothing(lane, e, kind) };
 }
 
 /* Whether the actor may stop what somebody else writes in this channel.  1, 0, or an error. */

@@ -278,7 +278,8 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
         im_update_result(c, rc);
         return WK_CALL_DONE;
     }
-    if (c->op == IM_REACTION_COUNTS || (c->op == IM_UPDATES && u.include & IM_INCLUDE_FOR_VIEWERS) ||
+    if (c->op == IM_REACTION_COUNTS ||
+        (c->op == IM_UPDATES && u.include & IM_INCLUDE_FOR_VIEWERS) ||
         ((c->op == IM_EDIT || c->op == IM_REVOKE) && !(u.flags & IM_UPDATE_ENFORCE))) {
         admit_checked(is, c, &(struct im_verdict){ .code = admit_backend(is, c->op, &u) }, 1);
         return WK_CALL_PENDING;

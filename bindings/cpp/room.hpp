@@ -30,8 +30,14 @@ struct LiveRoomState : detail::Growing {
     static LiveRoomState from_reply(const wkim_reply *r)
     {
         const wkim_room_state &s = *wkim_reply_room_state(r);
-        return {{},          detail::text(s.name), detail::text(s.avatar), detail::text(s.extra),
-                s.slow_mode, s.who_sends,          s.role,                 s.mute_until,
+        return {{},
+                detail::text(s.name),
+                detail::text(s.avatar),
+                detail::text(s.extra),
+                s.slow_mode,
+                s.who_sends,
+                s.role,
+                s.mute_until,
                 s.slow_mode_left_ms};
     }
 };

@@ -33,7 +33,7 @@ enum wkim_group_action {
     WKIM_GROUP_SETTINGS = 7, /* who_adds, who_sends, max_members; 0 keeps the value */
     WKIM_GROUP_DISBAND = 8,
     /* From feature level 5: */
-    WKIM_GROUP_UNBAN = 9,    /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
+    WKIM_GROUP_UNBAN = 9,     /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
     WKIM_GROUP_STAY_OUT = 10, /* as LEAVE.  With ban, no user can add login_uid again, until it is
                                * repeated without */
     /* From feature level 6: */

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 #include "commands.h"
-#include "im/channel/roles.h"
+#include "im/channel/mutes.h"
 #include "im/import/import.h"
 #include "replica.h"
 #include "tmpdir.h"
@@ -275,6 +275,91 @@ static void a_group_with_members_has_one_owner(void **state)
     wk_buf_fini(&row);
 }
 
+#define ROOM ((struct wk_channel_key){ WKIM_CHANNEL_LIVE, WK_LIT("room") })
+#define VIEWERS 600 /* so that many share a bucket */
+
+static wkim_slice viewer_uid(char text[static 8], uint64_t viewer)
+{
+    return wk_slice(text, (size_t)snprintf(text, 8, "v%u", (unsigned)(viewer % VIEWERS)));
+}
+
+/* Purges the room, which also closes it, and opens it. */
+static void room_begin(struct run *x)
+{
+    struct wk_buf body = WK_BUF_INIT;
+
+    im_channel_key_encode(&body, ROOM.type, ROOM.id);
+    wk_buf_u8(&body, true);
+    wk_buf_u64(&body, 1000);
+    apply_everywhere(x, IM_CHANNEL_DELETE, wk_buf_slice(&body));
+    wk_buf_clear(&body);
+    im_flags_set_encode(&body, &(struct im_flags_set){ .key = ROOM, .now_ms = 1000, .open = 2 });
+    apply_everywhere(x, IM_CHANNEL_SET, wk_buf_slice(&body));
+    wk_buf_fini(&body);
+}
+
+static void room_change(struct run *x, struct im_group_change r, wkim_slice uid, bool level_6)
+{
+    struct wk_buf uids = WK_BUF_INIT, body = WK_BUF_INIT;
+
+    wk_buf_str(&uids, uid);
+    r.key = ROOM;
+    r.now_ms = 1000;
+    r.uids = wk_buf_slice(&uids);
+    im_group_change_encode(&body, &r);
+    im_group_rules_encode(&body, &(struct im_group_rules){ .current = true, .buckets = level_6 });
+    apply_everywhere(x, IM_GROUP_CHANGE, wk_buf_slice(&body));
+    wk_buf_fini(&uids);
+    wk_buf_fini(&body);
+}
+
+static void room_check_mutes(struct replica *r, const uint64_t until[VIEWERS])
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_standing s;
+    char uid[8];
+
+    assert_int_equal(im_roles_read(r->store, 0, &ROOM, &row), WKIM_OK);
+    const struct im_roles roles = im_roles_from(wk_buf_slice(&row));
+    for (uint64_t i = 0; i < VIEWERS; i++) {
+        assert_int_equal(im_standing_get(r->store, 0, &ROOM, roles, viewer_uid(uid, i), &s),
+                         WKIM_OK);
+        assert_int_equal(s.mute_until, until[i]);
+    }
+    wk_buf_fini(&row);
+}
+
+/* Commands of level 5 come first, and later from a leader that has not yet heard of level 6. */
+static void a_room_has_the_mutes_that_were_set_last(void **state)
+{
+    static struct run x;
+    struct wk_rng rng;
+    char uid[8];
+    (void)state;
+
+    run_new(&x, 1);
+    wk_rng_seed(&rng, 1);
+    for (int show = 0; show < 3; show++) {
+        uint64_t until[VIEWERS] = { 0 };
+
+        room_begin(&x);
+        for (int i = 0; i < 2000; i++) {
+            const uint64_t viewer = wk_rng_below(&rng, VIEWERS);
+            struct im_group_change r = { .action = WKIM_GROUP_ROLE,
+                                         .role = (uint8_t)(1 + wk_rng_below(&rng, 2)) };
+
+            if (wk_rng_below(&rng, 20)) {
+                r.action = WKIM_GROUP_MUTE;
+                r.mute_until = until[viewer] = 100 * wk_rng_below(&rng, 3);
+            }
+            room_change(&x, r, viewer_uid(uid, viewer), i >= 100 * show && wk_rng_below(&rng, 4));
+        }
+        room_check_mutes(&x.r[0], until);
+    }
+    assert_false(rows_differ(&x));
+    run_free(&x);
+}
+
 static void every_operation_of_the_log_is_drawn(void **state)
 {
     static struct replica r;
@@ -298,6 +383,7 @@ int main(void)
         cmocka_unit_test(the_same_commands_leave_the_same_rows),
         cmocka_unit_test(an_import_that_leaves_out_numbers_is_one_of_them),
         cmocka_unit_test(a_group_with_members_has_one_owner),
+        cmocka_unit_test(a_room_has_the_mutes_that_were_set_last),
         cmocka_unit_test(the_store_on_disk_has_the_same_rows),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

@@ -472,7 +472,8 @@ static void live_rooms()
     ann.slow_down("stage", 0).get();
     ann.set_who_sends("stage", WKIM_GROUP_ADMINS).get();
     const LiveRoomState state = ann.state("stage").get();
-    CHECK(!state.slow_mode && state.who_sends == WKIM_GROUP_ADMINS && state.role == WKIM_ROLE_ADMIN);
+    CHECK(!state.slow_mode && state.who_sends == WKIM_GROUP_ADMINS &&
+          state.role == WKIM_ROLE_ADMIN);
     LiveRooms eve(node, "eve");
     ann.ban("stage", "eve").get();
     CHECK(eve.clear("stage", 1).result().error().refusal == "channel_not_accessible");

@@ -151,7 +151,9 @@ void wk_api_group_change(struct wk_req *r)
         .who_sends = group_choice(whos, b.who_sends),
         .max_members = limits ? (uint32_t)b.max_members : 0,
         .ban = json_is_true(b.ban) || json_is_true(b.stay_out),
-        .slow_mode = !slows ? 0 : b.slow_mode ? b.slow_mode : -1,
+        .slow_mode = !slows        ? 0
+                     : b.slow_mode ? b.slow_mode
+                                   : -1,
     };
 
     group_call(r, adds ? group_on_added : wk_coded_then_ok,

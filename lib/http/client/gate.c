@@ -166,9 +166,9 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
                                       UINT64_C(1000000) * user->request_burst_s };
     wk_rates_init(&c->visitors.each, RATED_USERS, seed);
     wk_rates_init(&c->visitors.all, WK_RATES_WAYS, seed);
-    c->visitors.rate = (struct wk_rate_limit){
-        quotas[WK_CLASS_VISITOR].sends_per_s * user->request_burst_s, c->rate.period_us
-    };
+    c->visitors.rate =
+        (struct wk_rate_limit){ quotas[WK_CLASS_VISITOR].sends_per_s * user->request_burst_s,
+                                c->rate.period_us };
     if (wkim_config_int(cfg, "customerService.visitorsOn"))
         c->visitors.suffix = wk_str(wkim_config_get(c->config, "customerService.visitorsSuffix"));
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");

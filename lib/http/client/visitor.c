@@ -111,10 +111,10 @@ static void visitor_check_room(struct wk_req *r, wkim_slice channel_id, const js
     for (size_t i = 0; i < json_array_size(uids); i++)
         wk_buf_str(&list, visitor_text(json_array_get(uids, i)));
     wk_coded_call(r, visitor_on_room,
-                  list.oom ? WKIM_ENOMEM
-                           : wk_room_senders(wk_req_node(r), r->user, channel_id,
-                                             wk_buf_slice(&list), wk_req_queue(r),
-                                             WKIM_TAG(&r->call)));
+                  list.oom
+                      ? WKIM_ENOMEM
+                      : wk_room_senders(wk_req_node(r), r->user, channel_id, wk_buf_slice(&list),
+                                        wk_req_queue(r), WKIM_TAG(&r->call)));
     wk_buf_fini(&list);
 }
 

@@ -1,8 +1,8 @@
 #include "im/channel/mutes.h"
 #include "store/uncommitted.h"
 
-int im_standing_get(struct wk_slot *slot, const struct wk_channel_key *key, struct im_roles roles,
-                    wkim_slice uid, struct im_standing *out)
+int im_standing_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                    struct im_roles roles, wkim_slice uid, struct im_standing *out)
 {
     struct wk_buf row = WK_BUF_INIT;
     struct wk_key k;
@@ -10,7 +10,7 @@ int im_standing_get(struct wk_slot *slot, const struct wk_channel_key *key, stru
     *out = im_roles_find(roles, uid);
     if (out->mute_until || roles.part != IM_ROLES_SPLIT)
         return WKIM_OK;
-    const int rc = wk_row_get(wk_slot_store(slot), wk_slot_id(slot), IM_TABLE_GROUP,
+    const int rc = wk_row_get(store, slot, IM_TABLE_GROUP,
                               im_roles_key(&k, key, im_roles_bucket_of(uid)), &row);
     if (rc == WKIM_OK)
         out->mute_until = im_roles_find(im_roles_from(wk_buf_slice(&row)), uid).mute_until;

@@ -12,12 +12,13 @@
 #include "im/channel/roles.h"
 
 /* The user's role and mute.  `roles` is the channel's main row.  Any thread; may read the disk. */
-int im_standing_get(struct wk_slot *slot, const struct wk_channel_key *key, struct im_roles roles,
-                    wkim_slice uid, struct im_standing *out);
+int im_standing_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                    struct im_roles roles, wkim_slice uid, struct im_standing *out);
 
 /* The rest is for apply. */
 /* Sets the mute, or with 0 lifts it, and drops those of the bucket that have ended by e->now_ms.
- * 1: it has changed; 0: it was so already; WKIM_ETOOBIG: the bucket is full, and nothing changes. */
+ * 1: it has changed; 0: it was so already; WKIM_ETOOBIG: the bucket is full, and nothing changes.
+ */
 int im_mute_store(const struct im_roles_edit *e, wkim_slice uid, uint64_t until);
 /* Replaces a bucket with a row that im_roles_valid has accepted. */
 int im_mutes_import(const struct im_roles_edit *e, struct im_roles bucket);

@@ -60,8 +60,10 @@ static int find_mute(struct finding *f, const struct wk_browse_row *row)
     const struct im_roles roles = im_roles_from(row->u.record);
     struct im_standing s = im_roles_find(roles, f->uid);
     /* The command that takes a role also sets the mute, which may be in another row. */
-    const int rc =
-        s.role > WKIM_ROLE_MEMBER ? im_standing_get(f->is->slot, &r.key, roles, f->uid, &s) : 0;
+    const int rc = s.role > WKIM_ROLE_MEMBER
+                       ? im_standing_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
+                                         &r.key, roles, f->uid, &s)
+                       : WKIM_OK;
     if (rc != WKIM_OK)
         return rc;
     r.mute_until = f->keeps_record && im_is_muted(s, im_wall_ms(f->is->im)) ? s.mute_until : 0;

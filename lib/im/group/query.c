@@ -22,7 +22,8 @@ static int query_state(struct im_slot *is, struct wk_call *c, const struct query
     int rc = im_profile_get(wk_slot_store(is->slot), c->slot, &q->request.key, &row, &profile);
 
     if (rc == WKIM_OK && q->request.uid.n)
-        rc = im_standing_get(is->slot, &q->request.key, q->roles, q->request.uid, &own);
+        rc = im_standing_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &q->request.key,
+                             q->roles, q->request.uid, &own);
     state.role = own.role;
     state.mute_until = im_is_muted(own, im_wall_ms(is->im)) ? own.mute_until : 0;
     state.name = profile.name;

@@ -19,9 +19,9 @@ static int live_put_settings(struct im_slot *is, const struct im_channel *ch, st
     if (rc == WKIM_OK) {
         wk_buf_printf(out, "{\"channel_id\":");
         wk_json_string(out, key.id);
-        wk_buf_printf(out, ",\"channel_type\":%u,\"slow_mode\":%u,\"who_sends\":\"%s\",\"name\":",
-                      key.type, ch->row.slow_mode_s,
-                      im_roles_of(ch).admins_send ? "admins" : "all");
+        wk_buf_printf(
+            out, ",\"channel_type\":%u,\"slow_mode\":%u,\"who_sends\":\"%s\",\"name\":", key.type,
+            ch->row.slow_mode_s, im_roles_of(ch).admins_send ? "admins" : "all");
         wk_json_string(out, p.name);
         wk_buf_printf(out, ",\"avatar\":");
         wk_json_string(out, p.avatar);

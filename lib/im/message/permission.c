@@ -160,7 +160,8 @@ static enum im_refusal permission_of_role(const struct im_actor *a, struct im_ro
         return (roles.owned || a->row->open) && im_roles_find(roles, a->uid).role >= WKIM_ROLE_ADMIN
                    ? IM_PERMITTED
                    : IM_REFUSED_ROLE;
-    if (im_standing_get(a->is->slot, &key, roles, a->uid, &s) != WKIM_OK)
+    if (im_standing_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), &key, roles, a->uid,
+                        &s) != WKIM_OK)
         return IM_REFUSED_LIST_UNREADABLE;
     if (s.mute_until && im_is_muted(s, im_wall_ms(a->is->im)))
         return IM_REFUSED_MUTED;

@@ -39,7 +39,7 @@ IM_REQUEST(im_group_query, IM_GROUP_QUERY_FIELDS)
 IM_REQUEST(im_room_state, IM_ROOM_STATE_FIELDS)
 
 /* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members.
- * part: 0, or for a room from level 6 IM_ROLES_SPLIT or the number of a bucket (channel/mutes.h). */
+ * part: 0, or for a room from level 6 IM_ROLES_SPLIT or a bucket's number (channel/mutes.h). */
 #define IM_ROLES_SPLIT 1
 #define IM_ROLES_FIRST_BUCKET 2
 #define IM_ROLES_BUCKETS 256

@@ -83,6 +83,7 @@ class Show:
               {"owner": "", "who_adds": "admins", "max_members": 0, "member_count": 0, "role": "member", "mute_until": 0,
                "slow_mode_left_ms": 0, **settings})
         equal([self.say(fan), self.say(fan)], [SENT, TOO_FAST])
+        self.test.assertIn(self.fan.ok("/group/info", **STAGE)["slow_mode_left_ms"], range(3_000_000, 3_600_001))
 
         mod.ok("/group/settings", **STAGE, slow_mode=0, who_sends="admins")
         event(guest, "room_updated", slow_mode=0, who_sends="admins")

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include "im/channel/mutes.h"
 #include "im/message/check.h"
+#include "im/message/gate.h"
 #include "im/profile.h"
 
 struct query {
@@ -130,9 +131,19 @@ static void query_read(struct im_slot *is, struct wk_call *c)
     wk_buf_fini(&row);
 }
 
+/* The slow mode is in the leader's memory, so it is read on the shard. */
 static void query_end(struct im_slot *is, struct wk_call *c)
 {
-    (void)is;
+    struct im_group_query r;
+    struct im_channel *ch;
+
+    (void)im_group_query_decode(&r, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK && c->op == IM_LIVE_STATE && r.uid.n) {
+        c->code = im_channel_get(is, r.key.type, r.key.id, &ch);
+        if (c->code == WKIM_OK)
+            c->number[0] = (im_slow_mode_left_us(is, ch, r.uid) + 999) / 1000;
+        im_channel_trim(is);
+    }
     wk_call_finish(c);
 }
 

@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <climits>
@@ -387,14 +388,22 @@ struct End {
     std::recursive_mutex handling; // for a Caller on a thread that the Node has just left
 };
 
+using Clock = std::chrono::steady_clock;
+inline constexpr int stop_ms = 10000;
+inline constexpr Milliseconds stop_reserve{stop_ms * 15 / 100}; // after the last events
+inline constexpr Milliseconds answer_time{2000}; // for calls that follow from the last event
+
 // Answers and events have a queue each, so that waiting for an answer leaves events where the
 // library bounds them.
 struct Loop {
     static constexpr size_t turn = 512; // replies taken at once
 
     std::shared_ptr<wkim_node> node;    // null: closed
-    std::function<Result<>()> stop_node; // set for a Node, not for its other Callers
-    bool in_handler = false;
+    std::function<Result<>(int)> stop_node;   // set for a Node, not for its other Callers
+    std::function<wkim_ssize()> prepare_stop; // likewise, until close() begins
+    bool in_handler = false, subscribed = false;
+    uint64_t events_handled = 0; // without lines of the log
+    Clock::time_point handled_at{}, stop_by = Clock::time_point::max();
     Queue answers, events;
     Queue offers;                       // and hooks, or null; they wait behind no event
     std::shared_ptr<End> end = std::make_shared<End>();
@@ -517,6 +526,10 @@ struct Loop {
         if (!queue || wkim_queue_next(queue.get(), &r, 0) != WKIM_OK)
             return false;
         Reply event(r);
+        if (&queue == &events && wkim_reply_kind(r) != WKIM_EVENT_LOG) {
+            events_handled++;
+            handled_at = Clock::now();
+        }
         struct Restore {
             bool &flag, before;
             ~Restore() { flag = before; }
@@ -568,7 +581,7 @@ struct Loop {
         for (size_t n = turn, credit = turn; n; n--, credit++, ran++) {
             for (; credit && node && handle_next(offers); credit--)
                 ran++;
-            if (!node || !handle_next(events))
+            if (!node || !handle_next(events) || handled_at > stop_by - stop_reserve)
                 break;
         }
         if (!node)
@@ -577,12 +590,30 @@ struct Loop {
             wkim_queue_wake(events.get());
         return ran;
     }
+    // Handles `count` more events, and what follows from them, while calls still work.  The
+    // program's own sends may cause events without end, so later ones are not waited for.
+    void answer_last_events(wkim_ssize count)
+    {
+        const uint64_t last = events_handled + static_cast<uint64_t>(count);
+        Clock::time_point until = stop_by - stop_reserve;
+        while (node && events_handled < last && Clock::now() < until && poll(0)) {}
+        until = std::min(until, Clock::now() + answer_time);
+        const Clock::time_point others_until = handled_at + answer_time / 2;
+        const auto busy = [&] { // a handler may have passed its event to another Caller's thread
+            return poll(0) || !waiting.empty() ||
+                   (end.use_count() > 1 && Clock::now() < others_until);
+        };
+        while (node && Clock::now() < until && busy())
+            poll(2);
+    }
     Result<> stop()
     {
         const std::shared_ptr<wkim_node> last = std::move(node);
         if (!last)
             return Done{};
-        Result<> stopped = stop_node ? stop_node() : Done{};
+        const auto left = std::chrono::duration_cast<Milliseconds>(stop_by - Clock::now());
+        const int left_ms = milliseconds(std::clamp(left, stop_reserve, Milliseconds(stop_ms)));
+        Result<> stopped = stop_node ? stop_node(left_ms) : Done{};
         epoll_ctl(fd, EPOLL_CTL_DEL, wkim_queue_fd(end->bell.get()), nullptr);
         if (stop_node) {
             end->came = true;
@@ -607,6 +638,17 @@ struct Loop {
                 (void)offer.release();
             node.reset();
             due.clear();
+        }
+        struct StopAnyway { // if a handler throws
+            Loop &loop;
+            ~StopAnyway() { (void)loop.stop(); }
+        } anyway{*this};
+        const auto prepare = std::exchange(prepare_stop, nullptr);
+        if (prepare && node && subscribed) {
+            stop_by = Clock::now() + Milliseconds(stop_ms);
+            const wkim_ssize count = prepare();
+            if (with_events && !in_handler)
+                answer_last_events(count);
         }
         Result<> stopped = stop();
         if (!with_events)
@@ -727,8 +769,8 @@ public:
     }
     // Stops the node if this is a Node.  Calls under way get their answer, or WKIM_EUNKNOWN; later
     // ones WKIM_ESTOPPED.  The data directory is free when all Callers are closed, too, which
-    // their next poll() does.  Handlers get all events that wait; if one of them is who closes,
-    // after it has returned.
+    // their next poll() does.  Handlers first get the last events, and their calls still work.  If
+    // a handler is who closes, they get them after it has returned, and calls fail.
     Result<> close() { return finish(true); }
 
     // Waits until there is something to do, at most `timeout`, and runs callbacks and coroutines.

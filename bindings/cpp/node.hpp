@@ -59,8 +59,6 @@ inline Result<Config> make_config(const Options &o)
 
 // Owns a plain node or a service, and what has to live as long. All Callers share it.
 struct Runtime {
-    static constexpr int stop_ms = 10000;
-
     wkim_node *node = nullptr;
     wkim_service *service = nullptr;
     std::function<int(wkim_node *)> prepare; // set while a service starts
@@ -78,10 +76,15 @@ struct Runtime {
         wkim_service_free(service);
         wkim_node_free(node);
     }
-    Result<> stop()
+    wkim_ssize prepare_stop() const
+    {
+        return service ? wkim_service_prepare_stop(service, stop_ms)
+                       : wkim_node_prepare_stop(node, stop_ms);
+    }
+    Result<> stop(int left_ms)
     {
         Result<> stopped =
-            check(service ? wkim_service_stop(service, stop_ms) : wkim_node_stop(node, stop_ms));
+            check(service ? wkim_service_stop(service, left_ms) : wkim_node_stop(node, left_ms));
         release();
         return stopped;
     }
@@ -218,8 +221,10 @@ private:
     }
     void subscribe(int kind, std::function<void(Reply)> f)
     {
-        if (now(wkim_node_events, loop_->events.get(), event_mask_ |= 1u << kind, events_max))
+        if (now(wkim_node_events, loop_->events.get(), event_mask_ |= 1u << kind, events_max)) {
             handle(kind, std::move(f));
+            loop_->subscribed = true;
+        }
     }
     int set_log(const Options &o)
     {
@@ -290,7 +295,8 @@ private:
     int prepare(const std::shared_ptr<detail::Runtime> &runtime, wkim_node *n, const Options &o)
     {
         loop_->node = std::shared_ptr<wkim_node>(runtime, n);
-        loop_->stop_node = [owner = runtime.get()] { return owner->stop(); };
+        loop_->stop_node = [owner = runtime.get()](int left_ms) { return owner->stop(left_ms); };
+        loop_->prepare_stop = [owner = runtime.get()] { return owner->prepare_stop(); };
         int code = set_log(o);
         code = code ? code : set_admission(o);
         code = code ? code : set_hooks(*runtime, o);

@@ -32,6 +32,8 @@ type events struct {
 	quiet   chan struct{} // closed when the node has stopped: no more come
 	done    chan struct{} // closed when the queue is empty, too
 	unread  atomic.Int64  // made for readers whose context then ended
+
+	progress progress
 }
 
 type reader struct {
@@ -79,6 +81,7 @@ func (e *events) run() {
 }
 
 func (e *events) give(replies []C.native_reply) (some bool) {
+	e.progress.taken.Add(int64(len(replies)))
 	readers := e.current()
 	for _, r := range replies {
 		event := readEvent(r)
@@ -90,6 +93,7 @@ func (e *events) give(replies []C.native_reply) (some bool) {
 		if !taken {
 			e.unread.Add(1)
 		}
+		e.progress.passed.Add(1)
 	}
 	return len(replies) > 0
 }
@@ -175,7 +179,7 @@ func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan 
 		return out
 	}
 	go func() {
-		rest := pass(ctx, r.in, n.events.done, out, keep)
+		rest := pass(ctx, r.in, &n.events, out, keep)
 		if n.events.change(n, r, false) { // ctx has ended, and the node goes on
 			n.events.unread.Add(int64(len(rest)))
 			close(gone)
@@ -199,23 +203,25 @@ func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan 
 	return out
 }
 
-// pass hands events on until ctx or done ends it, and returns the one that it then holds.
-func pass[T any](ctx context.Context, in <-chan any, done <-chan struct{}, out chan<- T, keep func(any) (T, bool)) []T {
+// pass hands events on until ctx or the node ends, and returns the one that it then holds.
+func pass[T any](ctx context.Context, in <-chan any, e *events, out chan<- T, keep func(any) (T, bool)) []T {
 	for {
 		select {
 		case event := <-in:
 			if found, ok := keep(event); ok {
+				offered := e.progress.touch()
 				select {
 				case out <- found:
+					e.progress.waited(e.progress.touch() - offered)
 				case <-ctx.Done():
 					return []T{found}
-				case <-done:
+				case <-e.done:
 					return []T{found}
 				}
 			}
 		case <-ctx.Done():
 			return nil
-		case <-done:
+		case <-e.done:
 			return nil
 		}
 	}

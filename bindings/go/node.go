@@ -207,9 +207,11 @@ func (n *Node) enter(ctx context.Context) error {
 
 func (n *Node) leave() { n.life.RUnlock() }
 
-// Close ends the node and everything that waits for it.  What was acknowledged is on disk.  Later
-// calls fail with ErrStopped; Close itself may be called again.  It waits for no reader of events: their
-// channels still give what is left.
+// Close ends the node and everything that waits for it, within about ten seconds.  What was acknowledged
+// is on disk.  Later calls fail with ErrStopped; Close itself may be called again.
+//
+// Readers of events get the last ones first, and calls work until two seconds after that, so that they
+// can answer.  If a reader takes none for so long, the node ends, and its channel still gives what is left.
 func (n *Node) Close() error {
 	if n.owner != nil {
 		return n.owner.Close()
@@ -218,8 +220,9 @@ func (n *Node) Close() error {
 		if n.remote {
 			C.wkim_node_stop(n.c, stopMs) // ends the queries that refuseCalls would wait for
 		}
+		leftMs := n.finishEvents(func() C.wkim_ssize { return C.wkim_node_prepare_stop(n.c, stopMs) })
 		n.refuseCalls()
-		if code := C.wkim_node_stop(n.c, stopMs); code < 0 {
+		if code := C.wkim_node_stop(n.c, leftMs); code < 0 {
 			n.err = &Error{Code: Code(code), Text: "the node did not stop in time"}
 		}
 		n.detach()

@@ -389,6 +389,8 @@ static void *maintain_loop(void *arg)
         pthread_mutex_unlock(&c->lock);
         if (hurry || wk_now_ms() >= run_ms) {
             wk_maintain_run(c, wk_now_ms());
+            if (c->opt.on_maintain)
+                c->opt.on_maintain(c->opt.maintain_user);
             run_ms = wk_now_ms() + WK_MAINTAIN_MS;
         }
         const uint64_t began_us = wk_now_us();

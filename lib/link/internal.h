@@ -74,6 +74,7 @@ struct wk_link_node {
     uint64_t in_bytes, out_bytes, failures; /* wk_count: any thread may look */
     uint64_t said_ms; /* since when `said` counts */
     uint64_t said;    /* reasons that the log has: 1 << -code */
+    bool said_early;  /* those lines were no warnings, as this node had just started */
     /* Under the lock of the links: */
     char *names; /* as wk_links_peer told; NULL: it was not named */
     struct wk_link_status status;
@@ -101,6 +102,7 @@ struct wk_links {
     const struct wk_link_events *events;
     void *user;
     const struct wk_log *log;
+    uint64_t made_ms;
     uint32_t n_shards;
     struct wk_link_shard *shards;
     _Atomic(struct wk_link_node *) nodes[WK_NODES_MAX];

@@ -266,6 +266,7 @@ int wk_links_new(struct wk_links **out, const struct wk_link_options *opt, struc
     l->events = opt->events;
     l->user = opt->user;
     l->log = opt->log;
+    l->made_ms = wk_now_ms();
     l->fd = -1;
     l->id = opt->hello->node;
     wk_pool_init(&l->strangers[0]);

@@ -5,6 +5,7 @@
 #include "base/metric.h"
 
 #define NODE_SAY_MS 60000u /* until the log names the same reason again */
+#define NODE_START_MS 10000u /* in which a missing link is no reason for a warning */
 #define NODE_SEEDS_AGAIN_MS 1000u
 #define NODE_SEED_BYTES_MAX WK_PEER_WAITING_BYTES_MAX
 
@@ -61,36 +62,42 @@ void wk_link_node_measure(struct wk_link_node *n)
 }
 
 static void node_log(const struct wk_link_node *n, const struct wk_peer_address *a,
-                     const struct wkim_error *why, const char *event)
+                     const struct wkim_error *why, const char *event, int level)
 {
     const struct wk_log *log = n->at->links->log;
     char address[WK_LINK_ADDRESS_TEXT];
 
     wk_link_address_text(a, address);
     if (n->id)
-        wk_log(log, WK_LOG_WARN, "link", event, "node=%u address=%s reason=\"%s\"", n->id, address,
+        wk_log(log, level, "link", event, "node=%u address=%s reason=\"%s\"", n->id, address,
                why->text);
     else
-        wk_log(log, WK_LOG_WARN, "link", event, "seed=%s address=%s reason=\"%s\"", n->names,
+        wk_log(log, level, "link", event, "seed=%s address=%s reason=\"%s\"", n->names,
                address, why->text);
 }
 
-/* The node could not be reached, or went away.  Each kind of reason is in the log once a minute. */
+/* The node could not be reached, or went away.  Each kind of reason is in the log once a minute.
+ * Nodes never start at the same moment, and they renew their links when they found a cluster.  So
+ * at first only a refusal is a warning. */
 static void node_explain(struct wk_link_node *n, const struct wk_peer_address *a,
                          const struct wkim_error *why, const char *event)
 {
     const uint64_t now_ms = n->at->shard->now_ms, bit = 1ull << (-why->code & 63);
+    const bool early = wk_now_ms() < n->at->links->made_ms + NODE_START_MS;
+    const bool expected = early && (why->code == WKIM_EIO || why->code == WKIM_ENOMEM);
 
     node_note(n, a, why);
     wk_count(&n->failures, 1);
-    if (now_ms >= n->said_ms + NODE_SAY_MS) {
+    if (now_ms >= n->said_ms + NODE_SAY_MS || (n->said_early && !early)) {
         n->said_ms = now_ms;
         n->said = 0;
+        n->said_early = false;
     }
     if (n->said & bit)
         return;
     n->said |= bit;
-    node_log(n, a, why, event);
+    n->said_early |= expected;
+    node_log(n, a, why, event, expected ? WK_LOG_INFO : WK_LOG_WARN);
 }
 
 /* ---- dialling -------------------------------------------------------------------------------- */

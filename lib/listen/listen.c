@@ -250,7 +250,7 @@ static int listen_lock(struct wkim_node *n)
     if (!n)
         return wk_refuse(WKIM_EINVAL, "node is NULL");
     pthread_mutex_lock(&n->listen->lock);
-    if (!atomic_load(&n->stopping))
+    if (!atomic_load(&n->closing))
         return WKIM_OK;
     pthread_mutex_unlock(&n->listen->lock);
     return wk_refuse(WKIM_ESTOPPED, "listen: the node is stopping");
@@ -341,7 +341,7 @@ int wk_listen_new(struct wkim_node *n)
     return wk_trust_init(&l->trust, n->cfg, wk_calloc);
 }
 
-/* n->stopping is set, so that no other thread uses `streams` after this. */
+/* n->closing is set, so that no other thread uses `streams` after this. */
 void wk_listen_stopping(struct wkim_node *n)
 {
     wkim_node_listen_close(n);

@@ -6,11 +6,15 @@
 #include "node/task.h"
 #include <stdio.h>
 
-#define POLL_MS 500
+#define RETRY_MS 500
 #define WARN_MS 60000
 #define CALLS_AT_ONCE 256
 
 struct wk_eraser {
+    wkim_node *node;
+    pthread_mutex_t lock; /* for `stopped`, and to start or join the thread */
+    bool stopped;
+    _Atomic bool working;
     struct wk_task task;
     struct wk_buf uid, answer;
     struct im_erasure state; /* its position is borrowed from `answer` */
@@ -243,7 +247,8 @@ static void *eraser_run(void *arg)
     uint64_t warn_at_ms = 0;
 
     (void)pthread_setname_np(pthread_self(), "wk-erase");
-    for (int rc = WKIM_ENOTFOUND; wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : POLL_MS);) {
+    for (int rc = WKIM_OK;
+         rc != WKIM_ENOTFOUND && wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : RETRY_MS);) {
         rc = eraser_resume(e);
         if (rc == WKIM_OK) {
             wk_log(log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",
@@ -254,24 +259,66 @@ static void *eraser_run(void *arg)
             warn_at_ms = wk_now_ms() + WARN_MS;
         }
     }
+    e->working = false;
     return NULL;
+}
+
+static bool eraser_has_work(const wkim_node *n)
+{
+    struct wk_buf uid = WK_BUF_INIT;
+
+    if (!n->started || !eraser_is_in_charge(n))
+        return false;
+    const int rc = im_erasure_next(n->store, &uid);
+    const bool has_work = rc == WKIM_OK ? uid.n > 0 : rc != WKIM_ENOTFOUND;
+
+    wk_buf_fini(&uid);
+    return has_work;
+}
+
+void wk_eraser_look(void *eraser)
+{
+    struct wk_eraser *e = eraser;
+
+    if (e->working || !eraser_has_work(e->node))
+        return;
+    pthread_mutex_lock(&e->lock);
+    if (!e->stopped) {
+        wk_task_stop(&e->task);
+        e->working = true;
+        if (wk_task_start(&e->task, e->node, eraser_run, e) != WKIM_OK)
+            e->working = false; /* the next look tries again */
+    }
+    pthread_mutex_unlock(&e->lock);
 }
 
 struct wk_eraser *wk_eraser_new(wkim_node *n)
 {
     struct wk_eraser *e = wk_calloc(1, sizeof(*e));
 
-    if (e && wk_task_start(&e->task, n, eraser_run, e) == WKIM_OK)
-        return e;
-    wk_free(e);
-    return NULL;
+    if (e) {
+        e->node = n;
+        pthread_mutex_init(&e->lock, NULL);
+    }
+    return e;
+}
+
+void wk_eraser_stop(struct wk_eraser *e)
+{
+    if (!e)
+        return;
+    pthread_mutex_lock(&e->lock);
+    e->stopped = true;
+    wk_task_stop(&e->task);
+    pthread_mutex_unlock(&e->lock);
 }
 
 void wk_eraser_free(struct wk_eraser *e)
 {
     if (!e)
         return;
-    wk_task_stop(&e->task);
+    wk_eraser_stop(e);
+    pthread_mutex_destroy(&e->lock);
     wk_buf_fini(&e->uid);
     wk_buf_fini(&e->answer);
     wk_free(e);

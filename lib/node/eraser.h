@@ -6,7 +6,10 @@
 struct wk_eraser;
 
 struct wk_eraser *wk_eraser_new(wkim_node *n); /* NULL: no memory */
-void wk_eraser_free(struct wk_eraser *e);      /* before the node stops; NULL is allowed */
+/* Starts the eraser's thread if an erasure waits for this node.  The thread ends with that work. */
+void wk_eraser_look(void *eraser);
+void wk_eraser_stop(struct wk_eraser *e); /* before the node refuses calls; NULL is allowed */
+void wk_eraser_free(struct wk_eraser *e); /* once nobody looks any more; NULL is allowed */
 
 /* wkim_user_erase, recorded in the audit log with this actor and address.  A NULL actor records
  * nothing: the caller has its own entry. */

@@ -1,4 +1,4 @@
-/* Building, starting and stopping a node. */
+/* Building, starting and freeing a node.  stop.c stops it. */
 #include "node/node.h"
 #include "cluster/verify.h"
 #include "im/restored.h"
@@ -28,6 +28,7 @@
 #include "node/reply.h"
 #include "node/source.h"
 #include "node/start.h"
+#include "node/stop.h"
 #include "store/convert.h"
 
 /* Unanswered input may take this share of the memory in the shards, and as much again in the queues
@@ -422,6 +423,8 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .disk_files = !n->world,
                                     .probes = !n->world,
                                     .data_dir = n->data_dir,
+                                    .on_maintain = n->eraser ? wk_eraser_look : NULL,
+                                    .maintain_user = n->eraser,
                                     .sync = wkim_config_int(n->cfg, "storage.sync") };
     int rc = n->world ? WKIM_OK : wk_node_links_new(n, &o, err);
 
@@ -477,7 +480,7 @@ static int node_start(wkim_node *n, const struct wk_start_watch *watch, wkim_err
 {
     if (!n || n->started)
         return wk_fail(err, WKIM_EINVAL, "the node is started already");
-    if (atomic_load(&n->stopping))
+    if (atomic_load(&n->closing))
         return wk_fail(err, WKIM_ESTOPPED, "the node was stopped: free it and make a new one");
     n->start_unix_ms = wk_clock_wall_ms(n->clock);
     for (uint32_t i = 0; i < n->n_shards; i++)
@@ -527,28 +530,12 @@ uint32_t wkim_node_slots_ready(const wkim_node *n, uint32_t *total)
     return n && n->cluster ? wk_cluster_ready(n->cluster) : 0;
 }
 
-static int node_wait_until(const wkim_node *n, int (*cond)(const wkim_node *n), int timeout_ms)
-{
-    uint64_t until = wk_node_now_ms(n) + (uint64_t)(timeout_ms > 0 ? timeout_ms : 0);
-    struct timespec pause = { 0, 2000000 };
-
-    while (!cond(n)) {
-        if (timeout_ms >= 0 && wk_node_now_ms(n) >= until)
-            return WKIM_ETIMEOUT;
-        if (n->world)
-            n->world->sleep(n->world->user, 2);
-        else
-            nanosleep(&pause, NULL);
-    }
-    return WKIM_OK;
-}
-
 /* It serves, or never will. */
 static int node_is_settled(const wkim_node *n)
 {
     const int seeds = wk_node_links_seeds(n);
 
-    return atomic_load(&n->stopping) || wk_node_links_want_restart(n) || seeds == WKIM_EDENIED ||
+    return atomic_load(&n->closing) || wk_node_links_want_restart(n) || seeds == WKIM_EDENIED ||
            (seeds == WKIM_OK && wkim_node_ready(n));
 }
 
@@ -556,9 +543,9 @@ int wkim_node_wait_ready(wkim_node *n, int timeout_ms)
 {
     if (!n)
         return wk_refuse(WKIM_EINVAL, "node is NULL");
-    const int rc = node_wait_until(n, node_is_settled, timeout_ms);
+    const int rc = wk_node_wait_until(n, node_is_settled, timeout_ms);
 
-    if (atomic_load(&n->stopping))
+    if (atomic_load(&n->closing))
         return wk_refuse(WKIM_ESTOPPED, "the node was stopped: free it and make a new one");
     if (rc != WKIM_OK)
         return wk_refuse(rc, "after %d ms %u slots serve; wkim_node_slot says what the others lack",
@@ -572,119 +559,9 @@ int wkim_node_wait_ready(wkim_node *n, int timeout_ms)
                : WKIM_OK;
 }
 
-/* ---- stop ------------------------------------------------------------------------------------ */
-
-static int node_idle(const wkim_node *n)
-{
-    return wk_cluster_calls(n->cluster) == 0;
-}
-
-static int node_no_connections(const wkim_node *n)
-{
-    return atomic_load(&n->connections) == 0;
-}
-
-static void node_close_all(struct wk_shard *s, struct wk_post *p)
-{
-    struct wk_node_shard *ns = WK_CONTAINER(p, struct wk_node_shard, close_all);
-
-    (void)s;
-    wk_conn_close_all(ns);
-    wk_admit_stop(ns);
-}
-
-/* The threads have ended: run the work that is still queued on their shards here.  Their time
- * stands still, so that no timer begins anything, such as a call to a cluster that is gone. */
-static void node_drain_shards(struct wkim_node *n)
-{
-    for (int round = 0; round < 64; round++) {
-        for (uint32_t i = 0; i < n->n_shards; i++) {
-            struct wk_shard *s = &n->shards[i];
-            wk_shard_own(s);
-            wk_shard_poll(s, s->now_ms, s->wall_ms);
-        }
-    }
-}
-
-static int node_events_saved(const wkim_node *n)
-{
-    return im_events_saved(n->im);
-}
-
-static int node_leads_nothing(const wkim_node *n)
-{
-    return wk_cluster_leave(n->cluster, 0) == 0;
-}
-
-static int node_slots_settled(const wkim_node *n)
-{
-    return wk_cluster_is_settled(n->cluster);
-}
-
-/* A forked child has none of the threads, and shares the descriptors with its parent. */
-static bool node_inherited(const wkim_node *n)
-{
-    return n->lock_fd >= 0 && n->owner != getpid();
-}
-
-int wkim_node_stop(wkim_node *n, int timeout_ms)
-{
-    if (n && n->remote)
-        return n->remote->stop(n->remote, timeout_ms);
-    wkim_error err = { 0 };
-
-    if (!n || !n->started || node_inherited(n))
-        return WKIM_OK;
-    wk_eraser_free(n->eraser);
-    n->eraser = NULL;
-    wk_scrub_stop(n);
-    wk_verify_stop(n->cluster);
-    atomic_store(&n->stopping, true);
-    wk_listen_stopping(n);
-    im_keep_stop(n->im);
-    wk_cluster_end_rides(n->cluster);
-    wk_node_backup_stop(n);
-    int rc = node_wait_until(n, node_idle, timeout_ms / 2);
-    wk_node_hook_drain(n);
-    (void)node_wait_until(n, node_events_saved, timeout_ms / 5); /* by their timers */
-    for (uint32_t i = 0; i < n->n_shards; i++) {
-        n->per[i].close_all.run = node_close_all;
-        wk_shard_post(&n->shards[i], &n->per[i].close_all);
-    }
-    if (node_wait_until(n, node_no_connections, timeout_ms / 4) != WKIM_OK)
-        rc = WKIM_ETIMEOUT;
-    (void)node_wait_until(n, node_idle, timeout_ms / 5); /* the rows of the closed connections */
-    (void)node_wait_until(n, wk_node_hook_idle, timeout_ms / 5); /* later ones stay in the store */
-    (void)wk_cluster_leave(n->cluster, timeout_ms > 0 ? (uint64_t)timeout_ms / 8 : 0);
-    (void)node_wait_until(n, node_leads_nothing, timeout_ms / 5); /* others lead our slots now */
-    wk_cluster_refuse(n->cluster);
-    if (node_wait_until(n, node_idle, timeout_ms / 4) != WKIM_OK)
-        rc = WKIM_ETIMEOUT;
-    (void)node_wait_until(n, node_slots_settled, timeout_ms / 8); /* or the start closes clients */
-    wk_node_links_stop(n);
-    if (n->world)
-        n->world->stopped(n->world->user);
-    for (uint32_t i = 0; i < n->n_shards; i++)
-        wk_loop_stop(n->per[i].loop);
-    wk_readers_stop(n->readers); /* not freed yet: what is drained below may still ask them */
-    wk_readers_stop(n->background);
-    wk_readers_stop(n->loaders);
-    wk_listen_stop(n);
-    node_drain_shards(n);
-    im_deliveries_stop(n->im);
-    node_drain_shards(n);
-    wk_node_events_stop(n);
-    wk_plain_stop(n);
-    wk_node_clock_close(n);
-    n->started = false;
-    if (wk_store_flush(n->store, &err) != WKIM_OK)
-        wk_log(&n->log, WK_LOG_WARN, "node", "flush_at_stop_failed", "reason=\"%s\"", err.text);
-    return rc == WKIM_OK ? rc : wk_refuse(rc, "not all was done within %d ms", timeout_ms);
-}
-
 void wkim_node_free(wkim_node *n)
 {
-    if (!n || node_inherited(n))
+    if (!n || wk_node_is_inherited(n))
         return;
     if (n->remote)
         n->remote->destroy(n->remote);
@@ -697,8 +574,9 @@ void wkim_node_free(wkim_node *n)
     if (n->cluster) {
         wk_node_links_end(n);
         wk_cluster_free(n->cluster);
-        node_drain_shards(n);
+        wk_node_drain_shards(n);
     }
+    wk_eraser_free(n->eraser);
     wk_listen_free(n);
     wk_node_links_free(n);
     wk_node_hook_free(n);
@@ -778,10 +656,10 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_mark_check_import(n->data_dir, err);
     if (rc == WKIM_OK)
         rc = wk_plain_start(n, err);
+    if (rc == WKIM_OK && !n->world && !n->eraser && !(n->eraser = wk_eraser_new(n)))
+        rc = wk_fail(err, WKIM_ENOMEM, "eraser: out of memory");
     if (rc == WKIM_OK)
         rc = node_start(n, watch, err);
-    if (rc == WKIM_OK && !n->world && !(n->eraser = wk_eraser_new(n)))
-        rc = wk_fail(err, WKIM_ENOMEM, "eraser: no memory or no thread");
     return (int)wk_error_end(rc);
 }
 

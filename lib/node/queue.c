@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "node/backlog.h"
 #include "node/node.h"
 
 #define LOOK_MS 2 /* between looks for offers that their own taker waits for */
@@ -14,6 +15,8 @@ struct wkim_queue {
     pthread_mutex_t lock;
     struct wkim_reply *head, **tail;
     size_t n, event_bytes;
+    struct wk_backlog events; /* but for `freed` and `other_reader` */
+    _Atomic uint64_t events_freed;
     _Atomic size_t bytes; /* of the answers in the list */
     int fd;
     bool closed, woken, signalled;
@@ -77,6 +80,7 @@ void wkim_queue_free(wkim_queue *q)
     q->closed = true;
     r = q->head;
     q->head = NULL;
+    q->events.queued = 0;
     pthread_mutex_unlock(&q->lock);
     while (r) {
         struct wkim_reply *next = r->next;
@@ -144,6 +148,7 @@ static struct wkim_reply *queue_take_oldest_event(struct wkim_queue *q)
         if (q->tail == &r->next)
             q->tail = at;
         q->n--;
+        q->events.queued--;
         q->event_bytes -= r->bytes.n;
         atomic_fetch_sub(&q->bytes, r->bytes.n);
         return r;
@@ -188,6 +193,7 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, 
         *q->tail = r;
         q->tail = &r->next;
         q->n++;
+        q->events.queued += queue_may_drop(r);
         q->event_bytes += queue_event_bytes(r);
         atomic_fetch_add(&q->bytes, r->bytes.n);
         if (!first)
@@ -384,6 +390,35 @@ static void queue_claim(struct wkim_queue *q)
     pthread_mutex_unlock(&q->lock);
 }
 
+static void queue_event_freed(struct wkim_reply *r)
+{
+    struct wkim_queue *q = r->request;
+
+    r->give_back = NULL;
+    wkim_reply_free(r);
+    atomic_fetch_add(&q->events_freed, 1);
+    wk_queue_unref(q);
+}
+
+/* The program takes an event, and is busy with it until it frees it.  Under the lock. */
+static void queue_lend_event(struct wkim_queue *q, struct wkim_reply *r)
+{
+    q->events.queued--;
+    q->events.taken++;
+    r->request = wk_queue_ref(q);
+    r->give_back = queue_event_freed;
+}
+
+struct wk_backlog wk_queue_backlog(wkim_queue *q)
+{
+    pthread_mutex_lock(&q->lock);
+    struct wk_backlog backlog = q->events;
+    backlog.freed = atomic_load(&q->events_freed);
+    backlog.other_reader = q->has_taker && !q->closed && !queue_is_mine(q);
+    pthread_mutex_unlock(&q->lock);
+    return backlog;
+}
+
 /* woken: somebody ended the wait, and there is no answer. */
 static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t max, bool *woken)
 {
@@ -395,11 +430,16 @@ static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t m
     q->alone = q->alone && queue_is_mine(q);
     q->has_taker = true;
     q->taker = pthread_self();
+    const uint64_t events_before = q->events.taken;
     for (*out = NULL; n < max && q->head; q->head = out[n++]->next) {
         out[n] = q->head;
+        if (queue_may_drop(q->head))
+            queue_lend_event(q, q->head);
         q->event_bytes -= queue_event_bytes(q->head);
         atomic_fetch_sub(&q->bytes, q->head->bytes.n);
     }
+    if (q->events.taken != events_before)
+        q->events.taken_ms = wk_now_ms();
     q->n -= n;
     *woken = !n && q->woken;
     if (!n)

@@ -165,7 +165,7 @@ const char *wk_node_unready(wkim_node *n)
 {
     const enum wk_node_phase phase = atomic_load(&n->phase);
 
-    if (phase == WK_NODE_CLOSING || atomic_load(&n->stopping))
+    if (phase == WK_NODE_CLOSING || atomic_load(&n->closing))
         return "is stopping";
     if (!n->cluster)
         return "is starting";

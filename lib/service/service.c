@@ -208,16 +208,22 @@ static int service_open(wkim_service *s)
     return rc;
 }
 
-/* Client connections end last, when none of their requests is under way any more. */
-static int service_close(wkim_service *s, int timeout_ms)
+static void service_close_ports(wkim_service *s)
 {
-    if (!s->node)
-        return WKIM_OK;
     if (s->serving)
         wk_node_set_phase(s->node, WK_NODE_CLOSING);
     wkim_node_listen_close(s->node);
     wk_signin_stop(s);
     wk_http_stop(s->http);
+    s->http = NULL;
+}
+
+/* Client connections end last, when none of their requests is under way any more. */
+static int service_close(wkim_service *s, int timeout_ms)
+{
+    if (!s->node)
+        return WKIM_OK;
+    service_close_ports(s);
     wk_scrub_stop(s->node);
     wk_fulltext_free(s->fulltext);
     s->fulltext = NULL;
@@ -230,7 +236,6 @@ static int service_close(wkim_service *s, int timeout_ms)
     wk_out_stop(s->webhooks);
     wk_before_send_stop(s->before_send);
     wk_out_source_stop(s->source);
-    s->http = NULL;
     s->plugins = NULL;
     s->webhooks = NULL;
     s->before_send = NULL;
@@ -279,7 +284,8 @@ static int service_refuse_with_waits(wkim_service *s, int code, const char *pref
     return wk_refuse(code, "%s%s", prefix, *text ? text : "the slots are starting");
 }
 
-/* Logs what the node waits for: after 1, 5 and 15 seconds, then every minute. */
+/* Logs what the node waits for: after 1, 5 and 15 seconds, then every minute.  A healthy
+ * cluster takes a few seconds, so the first line is no warning. */
 static void service_log_waiting(wkim_service *s)
 {
     const uint64_t waited = (wk_now_ms() - s->started_ms) / 1000, last = s->reported_s;
@@ -292,8 +298,8 @@ static void service_log_waiting(wkim_service *s)
     s->reported_s = next;
     const uint32_t ready = wkim_node_slots_ready(s->node, &total);
     service_describe_waits(s->node, text, sizeof(text));
-    wk_service_logf(s->log, WKIM_LOG_WARN, "not_ready", "seconds=%llu slots=%u/%u text=%s",
-                    (unsigned long long)waited, ready, total,
+    wk_service_logf(s->log, waited < 5 ? WKIM_LOG_INFO : WKIM_LOG_WARN, "not_ready",
+                    "seconds=%llu slots=%u/%u text=%s", (unsigned long long)waited, ready, total,
                     wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));
 }
 
@@ -362,7 +368,7 @@ int wkim_service_start(wkim_service *s, int timeout_ms)
     if (s->ended.code != WKIM_OK)
         return wk_refuse(s->ended.code, "%s", s->ended.text);
     int rc = s->node ? WKIM_OK : service_begin(s);
-    if (rc == WKIM_OK && !s->http) {
+    if (rc == WKIM_OK && !s->http && !s->serving) {
         /* The lock comes first, because the process that holds it also holds the ports. */
         if ((rc = wkim_node_wait_lock(s->node, timeout_ms)) == WKIM_EAGAIN)
             return rc;
@@ -402,6 +408,14 @@ int wkim_service_search(wkim_service *s, int scope, const char *request, char **
     if (!s->serving || s->ended.code != WKIM_OK || service_is_inherited(s))
         return wk_refuse(WKIM_ESTOPPED, "the service is not running");
     return wk_fulltext_search(s->fulltext, scope, wk_str(request), out);
+}
+
+wkim_ssize wkim_service_prepare_stop(wkim_service *s, int timeout_ms)
+{
+    if (!s || !s->serving || s->ended.code != WKIM_OK || service_is_inherited(s))
+        return 0;
+    service_close_ports(s);
+    return wkim_node_prepare_stop(s->node, timeout_ms);
 }
 
 int wkim_service_stop(wkim_service *s, int timeout_ms)

@@ -3,7 +3,7 @@
 #include <sys/resource.h>
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/worker.h"
 
 #define OWNER_SHARE 16 /* of queue_max: so much an owner may always have waiting */
 #define TURN_DECAY 64  /* each job shortens turns by this part */
@@ -27,6 +27,11 @@ struct line {
 
 enum { SLOW, QUICK, QUICK_OWNED, LINES };
 
+struct reader {
+    struct wk_worker worker;
+    struct wk_readers *pool;
+};
+
 struct wk_readers {
     pthread_mutex_t lock;
     pthread_cond_t work;
@@ -38,8 +43,9 @@ struct wk_readers {
     uint64_t rejected, running;  /* running: slow jobs included */
     uint64_t epoch, overdue;     /* quick jobs that run since an earlier epoch */
     bool stopping;
-    int n_threads;
-    pthread_t threads[];
+    int n_threads;               /* that run; they start with their jobs */
+    uint64_t needed_ms;          /* when all of them last had a job */
+    struct reader threads[];     /* width_max */
 };
 
 /* The lines take turns; slow jobs have all threads but one. */
@@ -188,32 +194,57 @@ static bool reader_may_run(const struct wk_readers *r)
 
 static void *reader_main(void *arg);
 
+/* With the lock: starts one more thread if the jobs need it.  False: there is none to run them. */
+static bool reader_add_thread(struct wk_readers *r, size_t queued)
+{
+    struct reader *t = r->threads;
+
+    if (r->stopping || r->n_threads >= r->width || (uint64_t)r->n_threads >= r->running + queued)
+        return true;
+    while (t->worker.running)
+        t++;
+    t->pool = r;
+    r->n_threads += wk_worker_start(&t->worker, reader_main, t);
+    return r->n_threads > 0;
+}
+
 /* With the lock, before a job: sees to it that a thread is there for the next one. */
 static void reader_call_another(struct wk_readers *r)
 {
-    if (!reader_may_run(r) || r->stopping)
-        return;
     if (r->running == (uint64_t)r->n_threads)
-        r->n_threads += wk_thread_create(&r->threads[r->n_threads], NULL, reader_main, r) == 0;
-    else if (r->queued)
-        pthread_cond_signal(&r->work);
+        r->needed_ms = wk_now_ms();
+    if (!reader_may_run(r) || !r->queued)
+        return;
+    (void)reader_add_thread(r, r->queued);
+    pthread_cond_signal(&r->work);
 }
 
+/* Threads take jobs in turn, so none may be idle for long although fewer would do.  They therefore
+ * end when the pool has not needed them all for a while, and later jobs start what they need. */
 static void *reader_main(void *arg)
 {
-    struct wk_readers *r = arg;
-    struct wk_read_job *j;
+    struct reader *t = arg;
+    struct wk_readers *r = t->pool;
+    bool in_time = true;
 
     pthread_setname_np(pthread_self(), "wk-read");
     pthread_mutex_lock(&r->lock);
-    while ((j = reader_may_run(r) ? reader_take(r) : NULL) || !r->stopping) {
+    for (;;) {
+        struct wk_read_job *j = reader_may_run(r) ? reader_take(r) : NULL;
+        const uint64_t until_ms = r->needed_ms + WK_WORKER_IDLE_MS;
+
         if (j) {
             reader_call_another(r);
             reader_do(r, j, true);
+            in_time = true;
+        } else if (r->stopping || (!in_time && wk_now_ms() >= until_ms)) {
+            break;
         } else {
-            pthread_cond_wait(&r->work, &r->lock);
+            in_time = wk_cond_wait_until(&r->work, &r->lock, until_ms);
         }
     }
+    t->worker.running = false;
+    r->n_threads--;
     pthread_mutex_unlock(&r->lock);
     return NULL;
 }
@@ -237,14 +268,7 @@ int wk_readers_new_elastic(struct wk_readers **out, int threads, int threads_max
         r->lines[i].tail = &r->lines[i].head;
     r->slow_max = threads > 1 ? threads - 1 : 1;
     pthread_mutex_init(&r->lock, NULL);
-    pthread_cond_init(&r->work, NULL);
-    while (r->n_threads < threads) {
-        if (wk_thread_create(&r->threads[r->n_threads], NULL, reader_main, r) != 0) {
-            wk_readers_free(r);
-            return WKIM_ENOMEM;
-        }
-        r->n_threads++;
-    }
+    wk_cond_init(&r->work);
     *out = r;
     return WKIM_OK;
 }
@@ -257,9 +281,8 @@ void wk_readers_stop(struct wk_readers *r)
     r->stopping = true;
     pthread_cond_broadcast(&r->work);
     pthread_mutex_unlock(&r->lock);
-    for (int i = 0; i < r->n_threads; i++)
-        pthread_join(r->threads[i], NULL);
-    r->n_threads = 0;
+    for (int i = 0; i < r->width_max; i++)
+        wk_worker_join(&r->threads[i].worker);
     while (wk_readers_run(r))
         ;
 }
@@ -292,7 +315,7 @@ int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j)
 
     WK_ASSERT(j->owner < WK_READ_OWNERS);
     pthread_mutex_lock(&r->lock);
-    if (reader_has_room(r, line, j)) {
+    if (reader_has_room(r, line, j) && reader_add_thread(r, r->queued + 1)) {
         reader_put(line, j);
         r->queued++;
         wake = reader_may_run(r);

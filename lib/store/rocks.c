@@ -5,10 +5,12 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "base/worker.h"
 #include "store/inventory.h"
 #include "store/rocks_compactor.h"
 #include "store/rocks_convert.h"
@@ -43,12 +45,12 @@ struct rocks {
     uint64_t memtable_bytes;
     _Atomic uint64_t unflushed; /* estimated bytes in memtables since the last flush began */
     _Atomic uint64_t flushing;  /* those that the running flush writes */
-    /* The thread that flushes when they are many. */
-    pthread_t flusher;
+    /* The thread that flushes when they are many.  It exists only meanwhile. */
+    struct wk_worker flusher;
     pthread_mutex_t turn_lock;
     pthread_cond_t turn;
     uint64_t turns; /* flushes that ended, well or not */
-    bool flusher_runs, stop;
+    bool opened, stop;
     _Atomic bool flusher_late; /* a writer waited in vain; changed under turn_lock */
     _Atomic int *fault; /* of the store; ended by the flusher */
     struct wk_damage damage;
@@ -217,6 +219,20 @@ static int rock_batch_fill(struct batch *batch)
     return rc;
 }
 
+static void *rock_flusher_main(void *arg);
+
+static bool rock_flush_is_due(const struct rocks *r)
+{
+    return atomic_load(r->fault) || atomic_load(&r->unflushed) >= r->memtable_bytes;
+}
+
+/* Under turn_lock.  If there is no thread to be had, the compactor's next look tries again. */
+static void rock_call_flusher(struct rocks *r)
+{
+    if (r->opened && !r->stop && rock_flush_is_due(r))
+        (void)wk_worker_start(&r->flusher, rock_flusher_main, r);
+}
+
 /* Any thread, RocksDB's own too.  The first reason stays. */
 static void rock_fault_begin(struct rocks *r, int code)
 {
@@ -225,7 +241,7 @@ static void rock_fault_begin(struct rocks *r, int code)
     if (!atomic_compare_exchange_strong(r->fault, &none, code))
         return;
     pthread_mutex_lock(&r->turn_lock);
-    pthread_cond_broadcast(&r->turn);
+    rock_call_flusher(r);
     pthread_mutex_unlock(&r->turn_lock);
 }
 
@@ -245,8 +261,11 @@ static void rock_on_damage(void *user, const char *text)
 /* A file system that tells no size counts as large and empty. */
 static bool rock_space(void *user, struct wk_compactor_disk *out)
 {
-    const struct rocks *r = user;
+    struct rocks *r = user;
 
+    pthread_mutex_lock(&r->turn_lock);
+    rock_call_flusher(r);
+    pthread_mutex_unlock(&r->turn_lock);
     out->unflushed = r->unflushed;
     out->flushing = r->flushing;
     out->free = out->size = UINT64_C(1) << 40;
@@ -288,16 +307,13 @@ static void rock_await_flusher(struct rocks *r)
         pthread_cond_wait(&r->turn, &r->turn_lock);
 }
 
-/* Wakes the flusher; who is far ahead of it waits. */
+/* Starts the flusher; who is far ahead of it waits. */
 static void rock_count_unflushed(struct rocks *r, uint64_t bytes)
 {
-    const uint64_t before = atomic_fetch_add(&r->unflushed, bytes), now = before + bytes;
-
-    if (now < r->memtable_bytes)
+    if (atomic_fetch_add(&r->unflushed, bytes) + bytes < r->memtable_bytes)
         return;
     pthread_mutex_lock(&r->turn_lock);
-    if (before < r->memtable_bytes)
-        pthread_cond_broadcast(&r->turn);
+    rock_call_flusher(r);
     rock_await_flusher(r);
     pthread_mutex_unlock(&r->turn_lock);
 }
@@ -496,16 +512,12 @@ static void *rock_flusher_main(void *arg)
 
     pthread_setname_np(pthread_self(), "wk-flush");
     pthread_mutex_lock(&r->turn_lock);
-    while (!r->stop) {
+    while (!r->stop && rock_flush_is_due(r)) {
         if (atomic_load(r->fault)) {
             rock_rest(r, pause);
             pause = pause < HEAL_MAX_MS ? pause * 2 : pause;
         } else {
             pause = HEAL_MS;
-            if (atomic_load(&r->unflushed) < r->memtable_bytes) {
-                pthread_cond_wait(&r->turn, &r->turn_lock);
-                continue;
-            }
         }
         if (r->stop)
             break;
@@ -513,20 +525,18 @@ static void *rock_flusher_main(void *arg)
         (void)rocks_flush(r, NULL);
         pthread_mutex_lock(&r->turn_lock);
     }
+    r->flusher.running = false;
     pthread_mutex_unlock(&r->turn_lock);
     return NULL;
 }
 
 static void rock_flusher_stop(struct rocks *r)
 {
-    if (!r->flusher_runs)
-        return;
     pthread_mutex_lock(&r->turn_lock);
     r->stop = true;
     pthread_cond_broadcast(&r->turn);
     pthread_mutex_unlock(&r->turn_lock);
-    pthread_join(r->flusher, NULL);
-    r->flusher_runs = false;
+    wk_worker_join(&r->flusher);
 }
 
 static int rocks_checkpoint(void *self, const char *dir, struct wkim_error *err)
@@ -651,6 +661,8 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
         wk_rocks_options_fini(o);
         wk_rocks_options_init(o, opt, compressions[i]);
         wk_rocks_options_for_disk(o, disk.size);
+        if (access(path, F_OK) != 0) /* RocksDB would start 15 threads to open no table */
+            rocksdb_options_set_max_file_opening_threads(o->db, 1);
         wk_rocks_watch(o->db, &(struct wk_rocks_watcher){ rock_on_background_error, r });
         for (int f = 0; f < WK_ROCKS_FAMILIES; f++)
             wk_compactor_prepare(r->compactor, o->family[f]);
@@ -708,9 +720,10 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     int rc = rock_open_converted(r, s, opt, err);
     if (rc == WKIM_OK && !(s->cached = r->cached = wk_rocks_cached(r->db, r->family)))
         rc = wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
-    if (rc == WKIM_OK && wk_thread_create(&r->flusher, NULL, rock_flusher_main, r) != 0)
-        rc = wk_fail(err, WKIM_EAGAIN, "store %s: cannot start a thread", dir);
-    r->flusher_runs = rc == WKIM_OK;
+    pthread_mutex_lock(&r->turn_lock);
+    r->opened = rc == WKIM_OK;
+    rock_call_flusher(r);
+    pthread_mutex_unlock(&r->turn_lock);
     if (rc == WKIM_OK && !(opt && opt->no_compaction)) {
         wk_compactor_flushed(r->compactor);
         r->compactor_runs = !wk_thread_create(&r->compactor_thread, NULL, rock_compactor_main, r);

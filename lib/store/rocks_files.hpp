@@ -7,6 +7,9 @@
 // The default file system, with what wk_gaps_skip and wk_table_pace need (rocks_damage.cc).
 std::shared_ptr<rocksdb::FileSystem> wk_rocks_table_files();
 
+// rocks_env.cc: an Env with these files and threads of its own.  It must outlive its database.
+std::unique_ptr<rocksdb::Env> wk_rocks_env(const std::shared_ptr<rocksdb::FileSystem> &files);
+
 // rocks_iterator.cc
 void wk_rocks_note_read(uint64_t table, bool ok);
 rocksdb::Iterator *wk_rocks_new_iterator(rocksdb::DB *db, rocksdb::ReadOptions options,

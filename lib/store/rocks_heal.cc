@@ -45,6 +45,10 @@ thread_local bool flushes; // this thread is RocksDB's for flushes
 // files that a failed MANIFEST may name.  Older versions need the error for that (see wk_rocks_resume).
 constexpr bool HIDE_MERGE_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 809;
 
+// Nothing reads the file of options, and older versions write, sync and parse it again for each
+// family that they create: a third of a first start.  They can be told to do without it.
+constexpr bool SKIP_OPTIONS_FILES = ROCKSDB_MAJOR < 9;
+
 // A flush (7.8 to 9.10) may fail while it writes its tables, or while it writes the MANIFEST.  If it
 // hears of an error between the two, its memtables stay marked as being flushed, and every later
 // flush waits for them.  The classes below keep errors out of that gap.
@@ -160,8 +164,10 @@ class Files : public rocksdb::FileSystemWrapper {
         if (name.find(".sst", name.rfind('/')) != name.npos &&
             (flushes ? !guard_.begin_table() : guard_.stopped.load()))
             return IOStatus::IOError("an earlier write has failed", name);
-        IOStatus s = FileSystemWrapper::NewWritableFile(name, options, out, debug);
         const std::string base = name.substr(name.rfind('/') + 1);
+        if (SKIP_OPTIONS_FILES && base.starts_with("OPTIONS"))
+            return IOStatus::NotSupported("no file of options is kept");
+        IOStatus s = FileSystemWrapper::NewWritableFile(name, options, out, debug);
         const bool current = base.ends_with(".dbtmp") && !base.starts_with("OPTIONS");
         if (!current && !base.starts_with("MANIFEST-"))
             return s;
@@ -177,7 +183,7 @@ class Files : public rocksdb::FileSystemWrapper {
 class Listener : public rocksdb::EventListener {
   public:
     explicit Listener(const wk_rocks_watcher &w)
-        : guard(w), env(rocksdb::NewCompositeEnv(std::make_shared<Files>(guard))) {}
+        : guard(w), env(wk_rocks_env(std::make_shared<Files>(guard))) {}
 
     Guard guard;
     const std::unique_ptr<rocksdb::Env> env; // options do not own theirs, but own a listener

@@ -72,7 +72,7 @@ struct ScanResistant : Cache {
 #endif
 
 struct MissCounter : Statistics {
-    const std::unique_ptr<Env> env = NewCompositeEnv(wk_rocks_table_files());
+    const std::unique_ptr<Env> env = wk_rocks_env(wk_rocks_table_files());
 
     void recordTick(uint32_t ticker, uint64_t count) override
     {

@@ -155,10 +155,6 @@ static void rocks_database(struct wk_rocks_options *o, int threads)
 {
     rocksdb_options_t *d = o->db;
 
-    rocksdb_env_set_background_threads(o->env, threads);
-    rocksdb_env_set_high_priority_background_threads(o->env, 1);
-    rocksdb_env_lower_thread_pool_io_priority(o->env);
-    rocksdb_options_set_env(d, o->env);
     rocksdb_options_set_create_if_missing(d, 1);
     rocksdb_options_set_create_missing_column_families(d, 1);
     rocksdb_options_set_atomic_flush(d, 1);
@@ -212,7 +208,6 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
 
     o->no_filters = opt && opt->no_filters;
     o->cache = wk_rocks_block_cache(cache);
-    o->env = rocksdb_create_default_env();
     o->db = rocksdb_options_create();
     rocksdb_options_set_allow_concurrent_memtable_write(o->db, concurrent);
     if (concurrent) { /* all waiting writers join the next group, and sleep until then */
@@ -260,7 +255,6 @@ void wk_rocks_options_fini(struct wk_rocks_options *o)
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++)
         rocksdb_options_destroy(o->family[i]);
     rocksdb_options_destroy(o->db);
-    rocksdb_env_destroy(o->env);
     rocksdb_cache_destroy(o->cache);
     o->db = NULL;
 }

@@ -15,7 +15,6 @@ struct wk_rocks_options {
     rocksdb_options_t *family[WK_ROCKS_FAMILIES]; /* order of enum wk_column, default last */
     const char *name[WK_ROCKS_FAMILIES];          /* constant texts */
     rocksdb_cache_t *cache;
-    rocksdb_env_t *env;
     bool no_filters;
 };
 uint64_t wk_rocks_memtable_bytes(const struct wk_store_options *opt); /* flush after so many */

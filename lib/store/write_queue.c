@@ -7,10 +7,11 @@
  * reads merge the queue with the stored rows. */
 #include "store/write_queue.h"
 #include <pthread.h>
+#include "base/clock.h"
 #include "base/cores.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/worker.h"
 #include "store/key.h"
 #include "store/overlay.h"
 #include "store/small_read.h"
@@ -19,6 +20,8 @@
 /* When a flush is late, new writes are refused and one memtable is left for those under way.  If
  * the queue used that up, its thread would wait for the flush, and reads for the thread. */
 #define MEMTABLE_SHARE 16
+/* A lane's thread starts at the open, for the replay of the log, and again with a full batch. */
+#define IDLE_MS 40000
 
 struct lane {
     struct write_queue *queue;
@@ -30,7 +33,7 @@ struct lane {
     struct wk_buf filling; /* the batch with the number `newest`, unless it is empty */
     struct wk_buf taken;   /* the batch after `written`; changed under both locks */
     bool wanted, stop;
-    pthread_t thread;
+    struct wk_worker worker;
 
     /* Batch numbers. */
     _Atomic uint64_t newest, written;
@@ -144,7 +147,8 @@ static void *queue_main(void *arg)
     pthread_mutex_lock(&l->lock);
     while (!l->stop) {
         if (!l->wanted) {
-            pthread_cond_wait(&l->wake, &l->lock);
+            if (!wk_cond_wait_until(&l->wake, &l->lock, wk_now_ms() + IDLE_MS) && !l->wanted)
+                break;
             continue;
         }
         l->wanted = false;
@@ -152,6 +156,7 @@ static void *queue_main(void *arg)
         (void)queue_drain(l, l->newest, NULL); /* the next commit reports a failure */
         pthread_mutex_lock(&l->lock);
     }
+    l->worker.running = false;
     pthread_mutex_unlock(&l->lock);
     return NULL;
 }
@@ -193,7 +198,9 @@ static bool queue_add(struct lane *l, wkim_slice ops)
     wk_buf_bytes(&l->filling, ops.p, ops.n);
     while (wk_op_next(&ops, &op, &key, &value))
         atomic_store_explicit(queue_cell(l, op.column, key), number, memory_order_release);
-    const bool wakes = l->filling.n >= l->queue->wake_bytes && !l->wanted;
+    /* Without a thread, commits write the queue themselves once it is full. */
+    const bool wakes = l->filling.n >= l->queue->wake_bytes && !l->wanted &&
+                       wk_worker_start(&l->worker, queue_main, l);
     l->wanted |= wakes;
     pthread_mutex_unlock(&l->lock);
     if (wakes)
@@ -357,8 +364,11 @@ static int queue_add_lane(struct write_queue *q, struct wkim_error *err)
     l->queue = q;
     pthread_mutex_init(&l->writing, NULL);
     pthread_mutex_init(&l->lock, NULL);
-    pthread_cond_init(&l->wake, NULL);
-    if (wk_thread_create(&l->thread, NULL, queue_main, l) != 0) {
+    wk_cond_init(&l->wake);
+    pthread_mutex_lock(&l->lock);
+    const bool started = wk_worker_start(&l->worker, queue_main, l);
+    pthread_mutex_unlock(&l->lock);
+    if (!started) {
         queue_lane_fini(l);
         return wk_fail(err, WKIM_EAGAIN, "store: cannot start a thread");
     }
@@ -373,7 +383,7 @@ static void queue_free(struct write_queue *q)
         l->stop = true;
         pthread_cond_signal(&l->wake);
         pthread_mutex_unlock(&l->lock);
-        pthread_join(l->thread, NULL);
+        wk_worker_join(&l->worker);
         (void)queue_empty(q, l, NULL); /* what is refused comes back from the log */
         queue_lane_fini(l);
     }

@@ -54,6 +54,12 @@ perf-rooms: server load $(PERF_BASELINE) ## live rooms beside core NATS and the 
 	$(call install_deps,$(DEPS_PERF) nats-server)
 	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --baseline $(PERF_BASELINE) --rounds 2 $(ROOM_ROWS) $(ARGS)
 
+.PHONY: perf-open
+perf-open: lib ## an empty node beside NATS: time to open and close it, and idle threads (ARGS="--idle 0")
+	$(call install_deps,python3 nats-server)
+	@$(CC) -O2 -Iinclude test/perf/empty_node.c -o $(B)/empty_node -L$(B) -lwkim-node -Wl,-rpath,$(abspath $(B))
+	@sh test/network.sh python3 test/perf/open_close.py $(B)/empty_node $(ARGS)
+
 .PHONY: room-churn
 room-churn: server load ## 15,000 viewers come and go beside direct chats (idle machine; ARGS="--viewers 1000")
 	$(call install_deps,$(DEPS_TEST))

@@ -191,6 +191,22 @@ static void close_delivers_the_events_that_wait()
     }
 }
 
+static void close_lets_handlers_answer()
+{
+    Node node = Node::start({.data_dir = "answers"}).value();
+    int answered = 0;
+    node.on_message([&](const Message &m) {
+        if (m.from != "robot")
+            node.history(m.to, {.as = m.from}).then([&, to = m.from](auto) {
+                node.send({.from = "robot", .to = {to}, .payload = "yes"})
+                    .then([&](const Result<Sent> &sent) { answered += sent ? 1 : 0; });
+            });
+    });
+    const std::vector<Outgoing> questions(20, {.from = "ann", .to = {"robot"}, .payload = "?"});
+    node.send_many(questions).back().get();
+    CHECK(node.close() && answered == 20);
+}
+
 static void offers_go_before_events()
 {
     int seen = 0, seen_at_login = -1;
@@ -239,6 +255,7 @@ int main()
 
     CHECK(!node.backup("data/LOCK/x").result() && !logged && node.poll() && logged);
     close_delivers_the_events_that_wait();
+    close_lets_handlers_answer();
     offers_go_before_events();
     type_zero_is_a_person_in_all_calls();
     errors_are_values_or_exceptions(node);

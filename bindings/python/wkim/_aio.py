@@ -7,7 +7,7 @@ import functools
 import inspect
 from typing import Any, AsyncIterator, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
-from . import _native
+from . import _closing, _native
 from ._abi import Err, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
@@ -49,6 +49,7 @@ class Caller:
         self._streams: list[Events] = []
         self._deciding: set[asyncio.Task[None]] = set()
         self._ending: Optional[asyncio.Future[None]] = None
+        self.__closing: Optional[Native] = None  # it still takes calls
         _native.OF_PROCESS.add(self)
 
     def _new_native(self) -> Native:
@@ -64,8 +65,7 @@ class Caller:
             return loop.run_in_executor(None, function, *arguments)
         except RuntimeError:  # executors take no work once the main thread has returned
             done = loop.create_future()
-        function(*arguments)
-        done.set_result(None)
+        done.set_result(function(*arguments))
         return done
 
     async def _start(self, timeout: float) -> None:
@@ -111,11 +111,15 @@ class Caller:
     async def _stop(self) -> None:
         if self._native is not None and not self._native.embedded:
             self.__own_loop()
-        native, self._native = self._native, None
-        if native is not None:
-            self._loop.remove_reader(self._offers.fd)
-            self._ending = ending = self._loop.create_future()
-            self._aside(native.close).add_done_callback(lambda _: self._end(ending))
+        _closing.mark_closer(self._streams, asyncio.current_task())
+        native = self._native
+        if native is not None and native is not self.__closing:
+            self.__closing, self._ending = native, self._loop.create_future()
+            if self._streams or self.__hooks.events or self.__hooks.pushes:
+                self._aside(native.prepare_stop).add_done_callback(
+                    lambda count: self.__linger(native, _closing.LastEvents(native, self._streams, count.result())))
+            else:
+                self.__close(native)
         end, cancelled = self._ending, None
         while end is not None and not end.done():
             try:
@@ -124,6 +128,19 @@ class Caller:
                 cancelled = error
         if cancelled is not None:
             raise cancelled
+
+    def __linger(self, native: Native, last_events: _closing.LastEvents) -> None:
+        """Callbacks and no task, which the end of asyncio.run would cancel."""
+        if last_events.pending():
+            self._loop.call_later(_closing.PAUSE_S, self.__linger, native, last_events)
+        else:
+            self.__close(native)
+
+    def __close(self, native: Native) -> None:
+        self._native, self.__closing, ending = None, None, self._ending
+        if ending is not None:  # else this is a forked child
+            self._loop.remove_reader(self._offers.fd)
+            self._aside(native.close).add_done_callback(lambda _: self._end(ending))
 
     def _end(self, ending: asyncio.Future[None]) -> None:
         for task in self._deciding:
@@ -258,7 +275,7 @@ class Events(Backlog):
         if caller._streams:
             raise Error(Err.EEXIST, "events of this node are being read already: close() the first reader")
         self._queue = events = Queue()
-        self._taken = 0
+        self._turns = 0
         self._ready: Optional[asyncio.Future[None]] = None
         with self._node:
             check(LIB.wkim_node_events(self._node.address, events.address, mask, limit))
@@ -266,19 +283,18 @@ class Events(Backlog):
 
     async def _next(self) -> Optional[Event]:
         """None: there are no more."""
+        self._asked_by(asyncio.current_task())
         while (events := self._queue) is not None and events.address:
-            self._taken += 1
-            if self._taken % TURN == 0:
+            self._turns += 1
+            if self._turns % TURN == 0:
                 await asyncio.sleep(0)  # with no event in hand, so that a cancellation loses none
                 continue
-            reply = events.take()
-            if reply is not None:
-                found = _native.event(reply)
-                if self._keep(found):
-                    return found
-            elif self._complete:
+            taken, found = self._take(events)
+            if found is not None:
+                return found
+            if not taken and self._complete:
                 self._queue = None
-            else:
+            elif not taken:
                 await self._readable(events)
         return None
 

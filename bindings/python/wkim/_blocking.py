@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Any, Callable, Iterator, Mapping, Optional, Sequence, TypeVar, Union
 
-from . import _native
+from . import _closing, _native
 from ._abi import AdmitKind, Err, HookTarget, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
@@ -71,7 +71,20 @@ class Caller:
 
     def _stop(self) -> None:
         native, streams = self._last, self._streams
-        self._native, self._idle = None, []
+        if native is not None and (streams or self.__hooks.events or self.__hooks.pushes):
+            _closing.mark_closer(streams, threading.current_thread())
+            try:
+                last_events = _closing.LastEvents(native, streams, native.prepare_stop())
+                while last_events.pending():
+                    time.sleep(_closing.PAUSE_S)
+            finally:  # also after Ctrl-C
+                self.__close(native, streams)
+        else:
+            self.__close(native, streams)
+
+    def __close(self, native: Optional[Native], streams: list[Events]) -> None:
+        if native is self._last:  # else another thread has closed it and started the next one
+            self._native, self._idle = None, []
         if native is not None:
             native.close()
             if native.quiet:  # else this has interrupted another close, which goes on
@@ -235,15 +248,16 @@ class Events(Backlog):
 
     def _next(self) -> Optional[Event]:
         """None: there are no more."""
+        self._asked_by(threading.current_thread())
         while self._queue is not None:
             with self._reading:
                 events, complete = self._queue, self._complete
-                reply = None if events is None else events.take() if complete else events.wait()
-            if reply is not None:
-                found = _native.event(reply)
-                if self._keep(found):
-                    return found
-            elif complete:
+                if events is not None and not complete:
+                    events.ready()
+                taken, found = (False, None) if events is None else self._take(events)
+            if found is not None:
+                return found
+            if complete and not taken:
                 self._queue = None
         return None
 

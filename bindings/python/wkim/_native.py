@@ -4,6 +4,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import logging
+import math
 import os
 import select
 import threading
@@ -151,6 +152,34 @@ class Backlog:
         self._queue: Optional[Queue] = None  # None: closed, or read to its end
         self._complete = False  # the node has stopped, so no more come
         self._forsaken = False
+        # How far the reader has come, for _closing.py.
+        self._reader: Optional[weakref.ref[Any]] = None  # the thread or task that last asked for an event
+        self._closes = False  # it has called close()
+        self._busy = False  # it is taking an event, or has one and has not asked for the next
+        self._taken = 0
+        self._given_at = -math.inf
+
+    def _asked_by(self, reader: Any) -> None:
+        self._reader, self._busy = None if reader is None else weakref.ref(reader), False
+
+    def _reader_lives(self) -> bool:
+        reader = self._reader() if self._reader else None
+        if isinstance(reader, threading.Thread):
+            return reader.is_alive()
+        return reader is not None and not reader.done()
+
+    def _take(self, events: Queue) -> tuple[bool, Optional[Event]]:
+        """Whether there was an event, and the event if the reader wants it."""
+        self._busy = True
+        reply = events.take()
+        if reply is not None:
+            self._taken += 1
+            found = event(reply)
+            if self._keep(found):
+                self._given_at = time.monotonic()
+                return True, found
+        self._busy = False
+        return reply is not None, None
 
     def _read_by(self, reader: object) -> None:
         weakref.finalize(reader, self._forsake).atexit = False  # an exit handler may close the node and read
@@ -219,6 +248,9 @@ class Native:
             self.hook_timeout: float = LIB.wkim_config_int(config, b"webhook.requestTimeout") / 1000
         Native.ever |= self.embedded
         self.lock = threading.RLock()
+        self.serves = False  # its start has succeeded
+        self.stop_deadline = math.inf
+        self._preparing = threading.RLock()
         self.closed = False
         self.quiet = False  # it has stopped: no more events come
         self._inside: list[int] = []  # threads, once for each `with`
@@ -238,9 +270,24 @@ class Native:
         for prepare in self.on_prepare:
             prepare(address)
 
+    def _prepare_stop(self) -> int:
+        return int(LIB.wkim_node_prepare_stop(self.address, STOP_MS))
+
+    def prepare_stop(self) -> int:
+        """The first half of close, after which calls still work.  Returns how many events wait."""
+        with contextlib.suppress(Error), self, self._preparing:
+            if self.serves and not self.closed:
+                self.stop_deadline = min(self.stop_deadline, time.monotonic() + STOP_MS / 1000)
+                return self._prepare_stop()
+        return 0
+
+    def _stop_ms(self) -> int:
+        """What is left of the time limit."""
+        return int(min(STOP_MS, max(STOP_MS / 10, 1000 * (self.stop_deadline - time.monotonic()))))
+
     def _halt(self) -> None:
         with self.lock:
-            LIB.wkim_node_stop(self.address, STOP_MS)
+            LIB.wkim_node_stop(self.address, self._stop_ms())
             self.quiet = True
 
     def _destroy(self, address: Optional[int]) -> None:
@@ -255,6 +302,7 @@ class Native:
     def _disown(self) -> None:
         self.address, self.closed, self.lock = None, True, threading.RLock()
         self._inside = [thread for thread in self._inside if thread == threading.get_ident()]
+        self._preparing = threading.RLock()
         self._unfreed.clear()
 
     def __enter__(self) -> Native:
@@ -290,6 +338,7 @@ class Native:
             with self, self.lock:
                 code = LIB.wkim_node_wait_ready(self.address, LOOK_MS)
             if code == 0:
+                self.serves = True
                 return
             if code != Err.ETIMEOUT:
                 raise Error(code, "the node will not be ready: " + LIB.wkim_strerror(code).decode())
@@ -306,7 +355,8 @@ class Native:
     def close(self) -> None:
         """Calls under way are answered; new ones fail.  Any thread, any number of times."""
         with contextlib.suppress(Error), self:
-            self.closed = True
+            with self._preparing:  # and not while it halts: a signal handler may hold the other lock
+                self.closed = True
             self._halt()
         if threading.get_ident() not in self._inside:
             while self._inside and not self.freed:

@@ -85,6 +85,7 @@ class NativeService(Native):
         while True:
             with self, self._control():
                 if LIB.wkim_service_start(self._service, LOOK_MS) == 0:
+                    self.serves = True
                     return
                 error = last_error()
             if error.code != Err.EAGAIN:
@@ -119,11 +120,18 @@ class NativeService(Native):
         finally:
             LIB.wkim_text_free(text)
 
+    def _prepare_stop(self) -> int:
+        with self._control():
+            return int(LIB.wkim_service_prepare_stop(self._service, STOP_MS))
+
+    def prepare_stop(self) -> int:
+        return 0 if threading.get_ident() in self._controllers else super().prepare_stop()
+
     def _halt(self) -> None:
         if threading.get_ident() in self._controllers:
             return  # a signal handler has interrupted a call of the service, which is freed when that returns
         with self._control(), self.lock:
-            LIB.wkim_service_stop(self._service, STOP_MS)
+            LIB.wkim_service_stop(self._service, self._stop_ms())
             self.quiet = True
 
     def _destroy(self, address: Optional[int]) -> None:

@@ -168,7 +168,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
         return Cluster(self)
 
     async def __aenter__(self: N) -> N:
-        if self._native is not None:
+        if self._native is not None and not self._closed:
             raise Error(Err.EEXIST, "the node runs already")
         await self._stop()  # an earlier run may still be ending
         self.addresses = []
@@ -196,7 +196,9 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
         await self.close()
 
     async def close(self) -> None:
-        """Ends the node; what was acknowledged is on disk.  Later calls raise Error with ESTOPPED."""
+        """Ends the node within about ten seconds; what was acknowledged is on disk.  Later calls raise Error with ESTOPPED.
+
+        A loop over events that runs elsewhere gets the last ones first, and its calls still work."""
         self._closed = True
         await self._stop()
 

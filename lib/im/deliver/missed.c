@@ -3,6 +3,8 @@
 #include "im/deliver/window.h"
 #include "im/cutoff.h"
 
+#define START_US 10000000 /* a node that has just started remembers no messages: no warning */
+
 void im_missed_note(struct im_window *w, uint32_t slot, uint64_t cutoff)
 {
     struct reach *r = &w->reach[slot];
@@ -18,9 +20,11 @@ void im_missed_note(struct im_window *w, uint32_t slot, uint64_t cutoff)
 void im_window_missed(struct im_slot *is, uint64_t cutoff)
 {
     struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
+    const bool expected =
+        w && cutoff != IM_CUTOFF_ALL && im_cutoff_now(is->im) < w->made_us + START_US;
 
     if (w && !w->n_missed)
-        wk_log(is->im->opt.log, WK_LOG_WARN, "im", "clients_have_to_sync",
+        wk_log(is->im->opt.log, expected ? WK_LOG_INFO : WK_LOG_WARN, "im", "clients_have_to_sync",
                "slot=%u text=\"its leader cannot deliver again what clients may lack: they are "
                "closed, and fetch it when they are back\"", wk_slot_id(is->slot));
     for (uint32_t i = 0; w && i < is->im->n_owners; i++)

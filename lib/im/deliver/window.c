@@ -736,6 +736,7 @@ int im_windows_new(struct im *im)
             return WKIM_ENOMEM;
         im->shards[i].window = w;
         w->im = im;
+        w->made_us = wk_clock_now_us(im->opt.clock);
         w->shard = &im->opt.shards[i];
         w->look.fire = window_look;
         w->sweep.run = window_sweep;

@@ -88,6 +88,7 @@ struct reach {
 /* Of a shard. */
 struct im_window {
     struct im *im;
+    uint64_t made_us;
     struct wk_shard *shard;
     struct wk_list slots;   /* struct im_slot with messages */
     struct wk_list ended;   /* struct part */

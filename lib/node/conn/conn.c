@@ -431,10 +431,10 @@ void wk_conn_begin(struct wk_conn *c)
                                      .crypto = ns->crypto,
                                      .sealer = ns->sealer };
 
-    if (atomic_load(&c->node->stopping) ||
+    if (atomic_load(&c->node->closing) ||
         wk_session_new(&c->session, &so, &session_events, c) != WKIM_OK ||
         c->tr->attach(c) != WKIM_OK) {
-        wk_conn_why(c, atomic_load(&c->node->stopping) ? WK_CLOSE_STOP : WK_CLOSE_ERROR);
+        wk_conn_why(c, atomic_load(&c->node->closing) ? WK_CLOSE_STOP : WK_CLOSE_ERROR);
         wk_conn_destroy(c);
         return;
     }

@@ -38,7 +38,7 @@ static void fence_look(struct wk_timer *t)
     const struct wkim_node *n = ns->node;
     const uint64_t now_ms = ns->shard->now_ms;
 
-    if (atomic_load(&n->stopping) || !n->cluster)
+    if (atomic_load(&n->closing) || !n->cluster)
         return;
     if (wk_node_links_is_out(n))
         fence_close_clients(ns);

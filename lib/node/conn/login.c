@@ -226,8 +226,8 @@ static void login_arrive(struct wk_shard *s, struct wk_post *p)
     wk_list_push(&ns->conns, &c->link);
     wk_count(&ns->count.connections, 1);
     wk_session_count_into(c->session, &ns->count.frames);
-    if (atomic_load(&c->node->stopping) || c->tr->attach(c) != WKIM_OK) {
-        wk_conn_why(c, atomic_load(&c->node->stopping) ? WK_CLOSE_STOP : WK_CLOSE_ERROR);
+    if (atomic_load(&c->node->closing) || c->tr->attach(c) != WKIM_OK) {
+        wk_conn_why(c, atomic_load(&c->node->closing) ? WK_CLOSE_STOP : WK_CLOSE_ERROR);
         wk_conn_destroy(c);
         return;
     }

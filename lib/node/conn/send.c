@@ -233,7 +233,7 @@ static void send_on_charged(struct wk_call *call)
     struct send_charge *charge = WK_CONTAINER(call, struct send_charge, call);
     struct send_op *op = charge->op;
     struct wkim_node *n = op->conn->node;
-    const bool late = op->conn->closed && atomic_load(&n->stopping);
+    const bool late = op->conn->closed && atomic_load(&n->closing);
     const enum im_refusal why = im_charge_verdict(n->im, WK_BUDGET_SENDS, call->code);
 
     wk_call_fini(call);
@@ -446,7 +446,7 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
                                .channel_id = o->shown.channel_id,
                                .topic = o->shown.topic };
     /* The stop does not wait for calls that begin after it has closed the connections. */
-    const bool late = c->closed && atomic_load(&c->node->stopping);
+    const bool late = c->closed && atomic_load(&c->node->closing);
     const enum im_refusal verdict = late ? IM_REFUSED_STOPPING : o->why;
     const uint8_t reason = o->reason;
     enum im_refusal why = verdict;

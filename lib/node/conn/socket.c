@@ -175,6 +175,8 @@ int wk_conn_room(struct wkim_node *n)
 {
     const int rc = wk_api_started(n);
 
+    if (rc == WKIM_OK && atomic_load(&n->closing))
+        return wk_refuse(WKIM_ESTOPPED, "the node is stopping");
     if (rc != WKIM_OK || !wk_limit_full(n))
         return rc;
     atomic_fetch_add(&n->refused_full, 1);

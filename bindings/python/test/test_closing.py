@@ -1,0 +1,118 @@
+"""A node is started without warnings, and its program answers the last events while it is closed."""
+import asyncio
+import contextlib
+import logging
+import tempfile
+import threading
+import time
+import unittest
+
+import wkim
+import wkim.sync
+
+LIMIT, QUESTIONS = 60, 20
+SMALL = {"cluster.slotCount": 4}
+ASKED = [wkim.Outgoing("robot", str(i), "ann") for i in range(QUESTIONS)]
+SERVICE = {**SMALL, "addr": "tcp://127.0.0.1:0", "wsAddr": "ws://127.0.0.1:0", "httpAddr": "127.0.0.1:0", "manager.on": False}
+
+
+def is_closing(node):
+    try:
+        node.check_ready()
+    except wkim.Error as error:
+        return "stopping" in error.text
+    return False
+
+
+class Closing(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.data = folder.name
+
+    def answers(self):
+        with wkim.sync.Node(self.data, SMALL) as node:
+            return sorted(int(m.text) for m in node.history("robot", login_uid="ann") if m.from_uid == "robot")
+
+    def test_a_task_answers_as_a_user_past_moderation_while_a_service_closes(self):
+        async def bot(node, questions):
+            async for message in questions:
+                while not is_closing(node):
+                    await asyncio.sleep(0.01)
+                await node.send("ann", message.text, from_uid="robot", enforce=True)
+
+        async def main():
+            config = {**SERVICE, "rootDir": self.data, "dataDir": self.data}
+            async with wkim.Service(None, config, env=False, on_send=lambda _: True) as node:
+                answering = asyncio.ensure_future(bot(node, node.messages(to="robot")))
+                await node.send_many(ASKED)
+                await asyncio.gather(node.close(), node.close(), answering)
+        asyncio.run(main())
+        self.assertEqual(self.answers(), list(range(QUESTIONS)))
+
+    def test_a_thread_answers_also_if_the_program_never_stops_sending(self):
+        def bot(questions):
+            for message in questions:
+                while not is_closing(node):
+                    time.sleep(0.01)
+                node.reply(message, message.text)
+
+        def chatter():
+            with contextlib.suppress(wkim.Error):
+                while True:
+                    node.send("bob", "x")
+
+        with wkim.sync.Node(self.data, SMALL) as node:
+            threads = [threading.Thread(target=bot, args=[node.messages(to="robot")]), threading.Thread(target=chatter)]
+            for thread in threads:
+                thread.start()
+            node.send_many(ASKED)
+        for thread in threads:
+            thread.join(LIMIT)
+        self.assertEqual(self.answers(), list(range(QUESTIONS)))
+
+    def test_a_hook_that_runs_may_answer(self):
+        entered = threading.Event()
+
+        def notify(messages):
+            entered.set()
+            while not is_closing(node):
+                time.sleep(0.01)
+            if messages[0].from_uid == "ann":
+                node.reply(messages[0], "0")
+
+        with wkim.sync.Node(self.data, SMALL, on_notify=notify) as node:
+            node.send_many(ASKED[:1])
+            self.assertTrue(entered.wait(LIMIT))
+        self.assertEqual(self.answers(), [0])
+
+    def test_a_reader_that_hangs_does_not_prevent_the_end(self):
+        async def main():
+            async def hang(questions):
+                async for _ in questions:
+                    await asyncio.Event().wait()
+
+            async with wkim.Node(self.data, SMALL) as node:
+                hanging = asyncio.ensure_future(hang(node.messages()))
+                await node.send_many(ASKED[:1])
+            self.assertFalse(hanging.done())
+        asyncio.run(main())
+        self.assertEqual(self.answers(), [])
+
+    def test_a_cluster_is_founded_and_started_again_without_a_warning(self):
+        members = ",".join(f"{i}@127.0.0.1:{7100 + i}" for i in (1, 2, 3))
+        nodes = [wkim.Node(f"{self.data}/{i}", {
+            **SMALL, "cluster.nodeId": i, "cluster.initNodes": members, "cluster.joinToken": "test-join-token",
+            "cluster.addr": f"tcp://127.0.0.1:{7100 + i}", "cluster.serverAddr": f"127.0.0.1:{7100 + i}"}) for i in (1, 2, 3)]
+
+        async def main():
+            try:
+                with self.assertLogs("wkim", logging.INFO) as logs:
+                    await asyncio.gather(*(node.__aenter__() for node in nodes))
+                    await nodes[0].send("bob", "hello")
+            finally:
+                await asyncio.gather(*(node.close() for node in nodes))
+            return [record.getMessage() for record in logs.records
+                    if record.levelno >= logging.WARNING and record.created < logs.records[0].created + 5]  # later, it is slow
+        for _ in range(2):
+            self.assertEqual(asyncio.run(main()), [])

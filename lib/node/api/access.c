@@ -23,8 +23,8 @@ int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int act
 
 wkim_slice wkim_as_user(wkim_slice uid)
 {
-    const bool user = uid.p && wkim_uid_check(uid) == WKIM_ID_FINE &&
-                      !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID));
+    const bool user =
+        uid.p && wkim_uid_check(uid) == WKIM_ID_FINE && !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID));
 
     return user ? uid : wk_api_nobody;
 }

@@ -5,6 +5,7 @@ import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { behindProxy } from './bucket.mjs';
 import { App, RUNS, same } from './client.mjs';
+import { moderation } from './moderation.mjs';
 import { rooms } from './rooms.mjs';
 import { Site } from './site.mjs';
 import { social } from './social.mjs';
@@ -147,11 +148,12 @@ try {
     dan.chat.close();
   });
   await server.stop();
-  Object.assign(server.options, { clients: { systemContent: false } }).clientApi.selfService = true;
+  Object.assign(server.options, { clients: { systemContent: false, adminsModerate: true } }).clientApi.selfService = true;
   await server.configure();
   await server.start();
   for (const run of RUNS) await social(run, server);
   await Promise.all(RUNS.map((run) => rooms(run, server)));
+  await Promise.all(RUNS.map((run) => moderation(run, server)));
 } finally {
   await Promise.all([server.end(), site.end()]);
 }

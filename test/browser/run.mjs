@@ -10,6 +10,7 @@ import { compression } from './compression.mjs';
 import { operator } from './console.mjs';
 import { docs } from './docs.mjs';
 import { demoServer } from './server.mjs';
+import { show } from './show.mjs';
 import { updates } from './updates.mjs';
 
 const pictures = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'build', 'test', 'browser');
@@ -26,7 +27,7 @@ function limited(promise) {
 
 async function story(server, context, counts) {
   const world = { server, context, pictures, pages: {} };
-  for (const [name, test] of Object.entries({ ...chatdemo, ...backend, ...docs, ...operator, ...updates, ...compression })) {
+  for (const [name, test] of Object.entries({ ...chatdemo, ...backend, ...docs, ...operator, ...updates, ...show, ...compression })) {
     // They build on each other: after some failures the rest would only wait for nothing.
     if (counts.failed >= FAILURES_MAX) {
       counts.failed++;

@@ -164,7 +164,7 @@ export class Server {
 }
 
 // A port behind which each new connection goes to the next node that takes it.
-class Front {
+export class Front {
   constructor(targets) {
     this.targets = targets;
     this.turn = 0;
@@ -199,7 +199,7 @@ class Front {
 
 // Several nodes that look like one server: WKIM_NODES says how many.  Clients over plain TCP are all on
 // the first one, because a front may join frames that were written one by one.
-class Cluster extends Server {
+export class Cluster extends Server {
   static async of(count, options) {
     const c = new Cluster();
     c.nodes = [];

@@ -109,7 +109,9 @@ await test(`with ${VIEWERS} viewers, 100 recalls and 1,000 likes cause no reques
   await few.shows('m198♥10 m199♥10');
   await Promise.all([all.quiet(), few.quiet()]);
   await eventually('everybody has the last page', () => crowd.every(({ revision }) => revision === all.pages.at(-1).to));
-  assert.deepEqual([all.requests, few.requests, crowd.filter(({ requests }) => requests).length], [[], [], 0]);
+  const [skipped] = /^wkim_room_skipped_total.*$/m.exec(await (await fetch(`http://${server.options.manager.addr}/metrics`)).text());
+  const requests = [all.requests, few.requests, crowd.filter((one) => one.requests).length];
+  assert.deepEqual({ requests, skipped: Number(skipped.split(' ').at(-1)) }, { requests: [[], [], 0], skipped: 0 });
   crowd.forEach(({ socket }) => socket.destroy());
   return `${all.pages.length} events for each viewer`;
 });

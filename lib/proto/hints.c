@@ -15,7 +15,7 @@ bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted)
     const bool valid = json_is_boolean(value);
 
     if (valid)
-        *wanted = !json_is_true(value)                            ? WK_HINTS_OFF
+        *wanted = !json_is_true(value)                             ? WK_HINTS_OFF
                   : json_is_true(json_object_get(root, "changes")) ? WK_HINTS_WITH_CHANGES
                                                                    : WK_HINTS_PLAIN;
     json_decref(root);

@@ -74,7 +74,7 @@ enum im_update_item {
 
 /* codec.c */
 bool im_update_cursor_parse(wkim_slice text, uint64_t words[2]); /* words must be zeros */
-int im_update_parse(struct im_update *out, wkim_slice in); /* decodes and checks lengths */
+int im_update_parse(struct im_update *out, wkim_slice in);       /* decodes and checks lengths */
 bool im_update_is_late(const struct im_update *u, const struct wk_record *message); /* window_ms */
 struct im_update_row im_update_row_decode(wkim_slice row); /* borrows; empty gives zeros */
 /* The request that recreates a row of IM_TABLE_REACTION or IM_TABLE_RECEIPT; WKIM_ECORRUPT. */

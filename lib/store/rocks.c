@@ -5,9 +5,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <unistd.h>
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/folder.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/worker.h"
@@ -661,7 +661,7 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
         wk_rocks_options_fini(o);
         wk_rocks_options_init(o, opt, compressions[i]);
         wk_rocks_options_for_disk(o, disk.size);
-        if (access(path, F_OK) != 0) /* RocksDB would start 15 threads to open no table */
+        if (wk_folder_has(path) == 0) /* RocksDB would start 15 threads to open no table */
             rocksdb_options_set_max_file_opening_threads(o->db, 1);
         wk_rocks_watch(o->db, &(struct wk_rocks_watcher){ rock_on_background_error, r });
         for (int f = 0; f < WK_ROCKS_FAMILIES; f++)

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 import wkim.sync
@@ -38,7 +39,9 @@ def settings(node):
 
 
 class User(threading.Thread):
-    """Asks without waiting for answers.  Like an SDK, it takes a question without a SENDACK to another node."""
+    """Keeps two questions open, so that the bots are always behind, but on no machine further than a stop can make up.
+
+    Like an SDK, it takes a question without a SENDACK to another node."""
 
     def __init__(self, uid, over):
         super().__init__(daemon=True)
@@ -46,6 +49,8 @@ class User(threading.Thread):
         self.node = USERS.index(uid)
 
     def ask(self):
+        if self.client and self.client.closed.is_set():
+            self.leave()
         with contextlib.suppress(OSError, RuntimeError):
             self.client = self.client or wkproto.login(("127.0.0.1", CLIENT_PORT + NODES[self.node % 3]), self.uid)
             ack = self.client.say("robot", 1, str(self.asked), number=str(self.asked))
@@ -61,8 +66,9 @@ class User(threading.Thread):
         self.client, self.node = None, self.node + 1
 
     def run(self):
-        while not self.over.wait(0.15):
-            self.ask()
+        while not self.over.wait(0.1):
+            if self.ask():  # an answer that came between two connections is only in the history
+                self.client.wait("RECV", 2, plain=b"%d" % (self.asked - 2))
 
 
 class Restarts(unittest.TestCase):
@@ -79,8 +85,9 @@ class Restarts(unittest.TestCase):
         return bot
 
     def stop(self, bot):
+        began = time.monotonic()
         bot.terminate()
-        self.assertEqual(bot.wait(LIMIT), 0)
+        self.assertEqual(bot.wait(LIMIT), 0, f"after {time.monotonic() - began:.1f} s")
 
     @staticmethod
     def let_them_ask(users, more):
@@ -114,7 +121,7 @@ class Restarts(unittest.TestCase):
             self.addCleanup(user.leave)
         self.addCleanup(over.set)
         for turn in range(RESTARTS):
-            self.let_them_ask(users, 8)
+            self.let_them_ask(users, 5)
             self.stop(bots[turn % 3])
             bots[turn % 3] = self.await_ready(self.launch(NODES[turn % 3]))
         over.set()

@@ -118,7 +118,7 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
     return WKIM_OK;
 }
 
-static int group_fill_mutes(const struct wk_api_call *a, struct wkim_reply *r)
+static int group_read_mutes(const struct wk_api_call *a, struct wkim_reply *r)
 {
     struct wk_buf members = WK_BUF_INIT;
     wkim_slice last = WK_LIT("");
@@ -140,7 +140,7 @@ static int group_fill_mutes(const struct wk_api_call *a, struct wkim_reply *r)
     return WKIM_OK;
 }
 
-static int group_fill_room(const struct wk_api_call *a, struct wkim_reply *r)
+static int group_read_room(const struct wk_api_call *a, struct wkim_reply *r)
 {
     struct im_room_state s;
 
@@ -153,30 +153,42 @@ static int group_fill_room(const struct wk_api_call *a, struct wkim_reply *r)
     return WKIM_OK;
 }
 
-static int group_fill_answer(const struct wk_api_call *a, struct wkim_reply *r)
-{
-    switch (a->call.op) {
-    case IM_GROUP_GET: return group_fill_info(a, r);
-    case IM_GROUP_MUTES: return group_fill_mutes(a, r);
-    case IM_LIVE_STATE: return group_fill_room(a, r);
-    case IM_LIVE_SENDERS: return WKIM_OK;
-    default: return group_fill_result(r);
-    }
-}
-
-static void group_fill(struct wk_api_call *a, struct wkim_reply *r)
+static void group_fill_refusal(struct wk_api_call *a, struct wkim_reply *r)
 {
     const uint64_t why = r->code == WKIM_EDENIED ? a->call.number[1] : 0;
 
-    if (r->code == WKIM_OK) {
-        wk_reply_result(r, group_fill_answer(a, r), 0);
-    } else if (why == IM_GROUP_OVER_BUDGET) {
+    if (why == IM_GROUP_OVER_BUDGET) {
         wk_api_fill_over_budget(a, r);
     } else if (why && why < IM_GROUP_REFUSALS) {
         wk_reply_result(r, refusals[why].code, 0);
         r->refusal = refusals[why].name;
         (void)snprintf(r->text, sizeof(r->text), "%s", refusals[why].text);
     }
+}
+
+static void group_fill(struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (r->code == WKIM_OK)
+        wk_reply_result(
+            r, a->call.op == IM_GROUP_GET ? group_fill_info(a, r) : group_fill_result(r), 0);
+    else
+        group_fill_refusal(a, r);
+}
+
+static void group_fill_mutes(struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (r->code == WKIM_OK)
+        wk_reply_result(r, group_read_mutes(a, r), 0);
+    else
+        group_fill_refusal(a, r);
+}
+
+static void group_fill_room(struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (r->code == WKIM_OK)
+        wk_reply_result(r, group_read_room(a, r), 0);
+    else
+        group_fill_refusal(a, r);
 }
 
 /* ---- arguments ------------------------------------------------------------------------------- */
@@ -429,7 +441,8 @@ int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wk
 }
 
 /* `query` has the channel and the user as the caller named them. */
-static int group_ask(wkim_node *n, uint16_t op, struct im_group_query query, wkim_queue *q,
+static int group_ask(wkim_node *n, uint16_t op, struct im_group_query query,
+                     void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,
                      uint64_t tag)
 {
     struct wk_api_target t;
@@ -443,8 +456,8 @@ static int group_ask(wkim_node *n, uint16_t op, struct im_group_query query, wki
         return rc;
     query.key = t.key;
     im_group_query_encode(&t.request, &query);
-    return wk_api_target_send(&t, op, op == IM_LIVE_SENDERS ? WK_REPLY_NAMES : WK_REPLY_NONE,
-                              group_fill, q, tag);
+    return wk_api_target_send(&t, op, op == IM_LIVE_SENDERS ? WK_REPLY_NAMES : WK_REPLY_NONE, fill,
+                              q, tag);
 }
 
 int wkim_group_mutes(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
@@ -462,7 +475,7 @@ int wkim_group_mutes(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
         rc = wk_refuse(WKIM_EINVAL, "limit is at most %d", WKIM_GROUP_UIDS_MAX);
     if (rc == WKIM_OK && channel_type != WKIM_CHANNEL_GROUP && channel_type != WKIM_CHANNEL_LIVE)
         rc = wk_refuse(WKIM_EINVAL, "channel_type must be 2 or 9");
-    return rc == WKIM_OK ? group_ask(n, IM_GROUP_MUTES, query, q, tag) : rc;
+    return rc == WKIM_OK ? group_ask(n, IM_GROUP_MUTES, query, group_fill_mutes, q, tag) : rc;
 }
 
 int wkim_room_state_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
@@ -472,7 +485,7 @@ int wkim_room_state_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_i
     const struct im_group_query query = { .key = { WKIM_CHANNEL_LIVE, channel_id },
                                           .uid = login_uid };
 
-    return group_ask(n, IM_LIVE_STATE, query, q, tag);
+    return group_ask(n, IM_LIVE_STATE, query, group_fill_room, q, tag);
 }
 
 int wk_room_senders(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_slice uids,
@@ -482,5 +495,5 @@ int wk_room_senders(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, w
                                           .uid = login_uid,
                                           .uids = uids };
 
-    return group_ask(n, IM_LIVE_SENDERS, query, q, tag);
+    return group_ask(n, IM_LIVE_SENDERS, query, group_fill_refusal, q, tag);
 }

@@ -31,8 +31,9 @@ static const char *demo_setting(const struct wk_req *r, const char *key)
 void wk_demo_config(struct wk_req *r)
 {
     const char *port = strrchr(demo_setting(r, "clientApi.addr"), ':');
-    bool visitors =
-        wkim_config_int(r->thread->http->client_api->config, "customerService.visitorsOn") != 0;
+    const struct wk_client_api *api = r->thread->http->client_api;
+    const bool visitors = port ? api->visitors.suffix.n > 0
+                               : wkim_config_int(api->config, "customerService.visitorsOn") != 0;
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);

@@ -195,6 +195,7 @@ class Moderation(srv.Running, unittest.TestCase):
 
     def test_visitors_need_the_operators_consent_and_share_one_rate(self) -> None:
         self.assertEqual(self.start(customerService={"visitorsOn": False}).guest.refusal("/group/info", **STAGE), NO_TOKEN)
+        self.assertEqual(self.start(compat=[]).guest.refusal("/group/info", **STAGE), NO_TOKEN)
         show = self.start(customerService={"visitorsSendPerSecond": 1})
         srv.wait_for(lambda: Caller(self.server, f"{time.time_ns()}___vstr", "").call("/group/info", STAGE)[0] == 429)
         show.fan.ok("/group/info", **STAGE)

@@ -15,7 +15,7 @@ struct wk_client_api {
     struct wk_rates rates;
     struct wk_rate_limit rate;
     struct {
-        wkim_slice suffix; /* borrows from config; empty: there are no visitors */
+        wkim_slice suffix; /* borrows from config; empty: visitors may not read */
         struct wk_rates each, all;
         struct wk_rate_limit rate; /* of all together */
     } visitors;

@@ -66,7 +66,9 @@ const all = (pages, read, expected) => Promise.all(pages.map((page) => eventuall
 const lock = (page) => page.textContent('#locked');
 const confirm = (page) => page.click('dialog .primary').then(() => page.waitForSelector('dialog', { state: 'detached' }));
 
+// A page behind the others draws one frame a second, so each click there would take two.
 async function act(page, text, choice) {
+  await page.bringToFront();
   await page.locator('.message', { hasText: text }).locator('.actions').click();
   await page.click(`#${choice}`);
   await confirm(page);
@@ -86,12 +88,14 @@ async function setNotice(mod, text) {
 }
 
 async function slowMode(mod, seconds) {
+  await mod.bringToFront();
   await mod.click('#slow-mode');
   await mod.check(`dialog [value="${seconds}"]`);
   await confirm(mod);
 }
 
 async function opening({ mod, vera, anon, shot }) {
+  await mod.bringToFront();
   await mod.click('#room-info');
   await mod.click('#edit-group');
   await mod.fill('#profile-name', 'Launch night');
@@ -138,7 +142,9 @@ async function moderating({ mod, vera, anon, shot }) {
   await act(mod, 'When does it ship?', 'ban-viewer');
   await eventually(async () => [await lock(vera), await texts(vera)], [en.youBanned, []]);
   await shot(vera, 'room-banned-phone');
+  await mod.bringToFront();
   await lift(mod, '#banned');
+  await vera.bringToFront();
   await vera.click('#rejoin');
   await act(vera, 'Welcome', 'block');
   await eventually(async () => [await lock(vera), await texts(vera)], ['', TRANSCRIPT.slice(1)]);
@@ -173,6 +179,7 @@ async function story(world, cluster) {
   console.log(`        the silent socket was given up after ${((silenced.closedAt - silenced.silent) / 1000).toFixed(1)} s`);
   await comingOnline(commuter);
 
+  await mod.bringToFront();
   await mod.click('#clear-room');
   await confirm(mod);
   await all([mod, vera, anon], (page) => page.locator('.message, .system').count(), 0);
@@ -189,6 +196,7 @@ async function story(world, cluster) {
 export const show = {
   async without_the_client_api_a_user_opens_a_room_and_moderates_it({ context, server }) {
     const [host, anon] = [await context.newPage(), await context.newPage()];
+    await host.bringToFront();
     await host.goto(server.demo);
     await signIn(host, 'hana');
     await startChat(host, 'room', 'studio');
@@ -196,11 +204,14 @@ export const show = {
     await host.click('#room-info');
     await setNotice(host, NOTICE);
     await anon.goto(await host.$eval('.panel .other-tab', (link) => link.href));
+    await anon.bringToFront();
     await anon.click('#watch');
     await eventually(async () => [await texts(anon), await anon.textContent('#notice')], [['On air'], NOTICE]);
+    await host.bringToFront();
     await host.click('#clear-room');
     await confirm(host);
     await all([host, anon], texts, []);
+    await anon.bringToFront();
     await anon.click('#sign-in');
     await signIn(anon, 'ivo');
     await say(anon, 'Hello');

@@ -49,6 +49,21 @@ export async function moderation(run, server) {
     await assert.rejects(fan.chat.groups.settings(fan.room, { slow_mode: 0 }), { code: 'forbidden' });
     await groups.settings(room, { who_sends: 'all' });
   });
+  await check('an event makes up for a state that could not be read', async () => {
+    const late = new App(run, server).install(`late-${run.name}`);
+    const { api } = late.chat;
+    const post = api.post.bind(api);
+    let refusal;
+    api.post = (path, body, ...rest) => (path === '/group/info' && !refusal
+      ? post(path, { ...body, channel_type: 1 }, ...rest) : post(path, body, ...rest));
+    late.chat.on('error', (error) => { refusal = error; });
+    late.chat.rooms.watch(id, (status) => { late.status = status; });
+    await late.chat.rooms.join(id);
+    await eventually('a refusal', () => refusal?.status === 400);
+    await set({ extra: 'Be very kind' }, '/profile/set');
+    await eventually('the state', () => late.status?.extra === 'Be very kind');
+    late.chat.close();
+  });
   await check("the slow mode's wait is known, also on another device, and ends with it", async () => {
     const waits = (c) => eventually('a wait', () => c.status?.nextSendAt > Date.now() + 400_000 && c.status.nextSendAt <= Date.now() + 601_000);
     await Promise.all([mod, fan].map((c) => c.told({ who_sends: 'all' })));

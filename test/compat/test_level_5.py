@@ -2,6 +2,7 @@
 import base64
 
 from releases import NEW, V0_5, Case, command, srv, start, wkproto
+from room_moderation import event
 
 ROOM = {"channel_id": "show", "channel_type": 9}
 ANSWER = {"channel_id": "class", "channel_type": 2, "client_msg_no": "answer"}
@@ -51,7 +52,10 @@ class Level5(Case):
         self.begin(node)
         for stage, program in enumerate((self.old.server, NEW, self.old.server, NEW), 1):
             self.step(start(program, node), node, stage)
+        viewer = self.viewer(node, "patient")
         command(NEW, node, "upgrade")
+        self.ok(node, "/profile/set", **ROOM, extra="Upgraded")     # before the viewer's node has heard any settings
+        event(viewer, "room_updated", extra="Upgraded")
         self.step(node, node, 5)
         self.ok(node, "/group/member", **ROOM, member="new", mute_until=-1)     # this one is stored in the new way
         for muted in ["new", "troll"], ["new"]:

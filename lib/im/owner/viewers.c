@@ -125,7 +125,8 @@ static void viewers_tell_settings(struct watched *w, wkim_slice data)
     const uint64_t known = w->settings;
 
     w->settings = wk_hash64(data.p, data.n, 0) | 1;
-    if (!known || known == w->settings)
+    /* The first settings find viewers only if those have watched since before level 6. */
+    if (known == w->settings)
         return;
     for (w->untold = w->viewers.next; w->untold != &w->viewers;) {
         struct im_conn *c = WK_CONTAINER(w->untold, struct im_subscription, link)->conn;

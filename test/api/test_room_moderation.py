@@ -1,5 +1,6 @@
 """A room is moderated through the routes of groups, and visitors watch it without a token."""
 import pathlib
+import shutil
 import subprocess
 import time
 import unittest
@@ -11,7 +12,7 @@ import wkproto
 from access import data_source
 from client_api import Caller
 from room_moderation import FORBIDDEN, GUEST, MODERATION, MUTED, NO_ACCESS, NO_TOKEN, OPTIONS, SENT, STAGE, Show, event
-from updates import ROOM, User
+from updates import ROOM, User, enable_hints
 
 INVALID = (400, "invalid_request")
 WATCHING = {"/route", "/room/info", "/room/join", "/room/leave", "/group/info", "/channel/messagesync",
@@ -192,6 +193,25 @@ class Moderation(srv.Running, unittest.TestCase):
         self.assertEqual(guest.call("/profiles", {**STAGE, "uids": [], "UIDS": ["fan"]})[0], 400)
         show.mod.ok("/group/remove", **STAGE, uids=[GUEST], ban=True)
         self.assertEqual(guest.refusal("/channel/messagesync", **STAGE), NO_ACCESS)
+
+    def test_numbers_skipped_by_a_restore_do_not_shorten_a_visitors_history(self) -> None:
+        self.start()
+        ids = [self.host.send(str(i)) for i in range(201)]
+        self.server.stop()
+        old, self.server = self.server, client_api.serve(self, OPTIONS)
+        self.server.stop()
+        shutil.rmtree(self.server.root / "data")
+        for server, words in (old, ["export", "--out"]), (self.server, ["import", "--skip-seq", "1000"]):
+            subprocess.run([srv.PROGRAM, *words, old.root / "bundle", "--config", server.config], check=True, capture_output=True, timeout=120)
+        show = Show(self, [self.server.start()])
+        User(self.server, "host", **STAGE).send("after")
+        guest = show.guest
+        page = guest.ok("/channel/messagesync", **STAGE, start_message_seq=1, pull_mode=1, limit=200)
+        self.assertEqual([m["message_seq"] for m in page["messages"]], [*range(3, 202), 1202])
+        viewer = show.watch(guest)
+        enable_hints(viewer, changes=True)
+        show.mod.ok("/message/revoke", **STAGE, message_id=ids[2])
+        self.assertEqual([row["message_seq"] for row in event(viewer, "messages_changed")["updates"]], ["3"])
 
     def test_visitors_need_the_operators_consent_and_share_one_rate(self) -> None:
         self.assertEqual(self.start(customerService={"visitorsOn": False}).guest.refusal("/group/info", **STAGE), NO_TOKEN)

@@ -46,9 +46,7 @@ int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_s
 /* Whether the row neither denies reading nor hides history.  Any thread. */
 bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *row);
 
-#define IM_VISITOR_HISTORY 200 /* the newest messages of a room, which anybody at all can read */
-static inline uint64_t im_visitor_first_seq(uint64_t last_seq)
-{
-    return last_seq > IM_VISITOR_HISTORY ? last_seq - IM_VISITOR_HISTORY + 1 : 0;
-}
+/* The oldest message of a room that visitors may read.  On failure, *out hides them all. */
+int im_visitor_first_seq(struct im_slot *is, const struct wk_channel_key *key, uint64_t last_seq,
+                         uint64_t *out);
 #endif

@@ -5,8 +5,10 @@
 #include "im/channel/msgno.h"
 #include "im/channel/mutes.h"
 #include "im/message/check.h"
+#include "im/skipped.h"
 
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
+#define VISITOR_HISTORY 200    /* the newest messages of a room, which anybody at all can read */
 
 /* The members of a list as the data source said it, or as it is stored. */
 static uint64_t permission_members(const struct im_actor *s, uint8_t list)
@@ -217,6 +219,20 @@ enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slic
     return im_may(&(struct im_actor){ is, ch, &id, &ch->row, NULL, uid, false }, action);
 }
 
+int im_visitor_first_seq(struct im_slot *is, const struct wk_channel_key *key, uint64_t last_seq,
+                         uint64_t *out)
+{
+    struct im_skips skips;
+    const int rc = im_skips_get(is->slot, key, &skips);
+
+    *out = UINT64_MAX;
+    if (rc != WKIM_OK)
+        return rc;
+    const uint64_t hidden = im_skips_back(&skips, last_seq, VISITOR_HISTORY);
+    *out = hidden ? hidden + 1 : 0;
+    return WKIM_OK;
+}
+
 static int permission_first_seq(const struct im_actor *a, enum wkim_action action, uint64_t *out)
 {
     const struct wk_channel_key key = { a->id->channel_type, a->id->base };
@@ -229,8 +245,7 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
     if (a->row->open && im_is_visitor(a->is->im, a->uid)) {
         const int rc = im_bounds_get(a->is, &key, &bounds);
 
-        *out = im_visitor_first_seq(bounds.last);
-        return rc;
+        return rc == WKIM_OK ? im_visitor_first_seq(a->is, &key, bounds.last, out) : rc;
     }
     if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)
         return WKIM_OK;

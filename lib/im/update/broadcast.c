@@ -128,14 +128,15 @@ static bool broadcast_put_page(struct wk_buf *data, wkim_slice channel_id,
  * their own, and returns true. */
 static bool broadcast_to_visitors(const struct broadcast *b, struct im_page page)
 {
+    const struct wk_channel_key key = { WKIM_CHANNEL_LIVE, b->entry.key };
     struct wk_buf data = WK_BUF_INIT;
     struct im_channel *ch;
 
     if (im_uid_classes(b->is->im) == 1)
         return false;
-    page.first_seq = im_channel_get(b->is, WKIM_CHANNEL_LIVE, b->entry.key, &ch) == WKIM_OK
-                         ? im_visitor_first_seq(ch->last_seq)
-                         : UINT64_MAX;
+    page.first_seq = UINT64_MAX;
+    if (im_channel_get(b->is, key.type, key.id, &ch) == WKIM_OK)
+        (void)im_visitor_first_seq(b->is, &key, ch->last_seq, &page.first_seq);
     if (!im_page_has_message_before(&page, page.first_seq))
         return false;
     (void)broadcast_put_page(&data, b->entry.key, &page); /* it is shorter than the whole page */

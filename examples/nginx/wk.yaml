@@ -13,7 +13,7 @@ tokenAuthOn: true                 # clients need a token from your back-end
 customerService:
   visitorsOn: false               # visitors would need no token
 clients:
-  channelTypes: [1, 2]            # they write only to people and groups
+  channelTypes: [1, 2]            # they write only to people and groups; add 9 for live rooms
   systemContent: false            # and send no commands or notices
   newChatsPerHour: 30
   groupAddsPerHour: 400

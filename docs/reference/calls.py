@@ -35,6 +35,10 @@ INTRODUCTION = ("Each call below answers once through its queue. Check `wkim_rep
                 "accessors in its row. One with `i` reads a list, up to `wkim_reply_count` or until it returns nothing.")
 OUTCOME_TEXT = ("`wkim_err_outcome` gives one of these for a reply's code and reason, or `WKIM_OUTCOME_DONE`. "
                 "An outage is never `REFUSED`.")
+LIMITS_TEXT = ("Two limits differ from the table's advice. Beyond `clients.newChatsPerHour`, a first message or a new group is "
+               "`REFUSED` with reason 11, although it succeeds once the budget has refilled. Without `defaults: 0.6` or the switch "
+               "`shortRoomMessages`, a send that alone exceeds `limits.roomCopiesPerSecond` is `RETRY` with reason 22, although it "
+               "fails until the room has fewer viewers. So limit your retries.")
 COMMON_TEXT = ("Every call can fail with the codes of `RETRY` and `UNKNOWN`. It can also fail with `EINVAL` or `ETOOBIG` for an "
                "argument, and with `EUNSUPPORTED` below its feature level. The last column lists its other errors, "
                "with the names that `wkim_reply_refusal` gives. A local call does not work on a remote node.")
@@ -97,7 +101,7 @@ def call_row(name: str, call: Call) -> list[str]:
 
 def sections(calls: dict[str, Call]) -> Iterator[tuple[str, list[str], Table]]:
     """The title, paragraphs and table of each."""
-    yield "Outcomes", [OUTCOME_TEXT, COMMON_TEXT], outcome_table()
+    yield "Outcomes", [OUTCOME_TEXT, COMMON_TEXT, LIMITS_TEXT], outcome_table()
     for header, text in HEADERS.items():
         if rows := [call_row(name, calls[name]) for name in re.findall(CALL, text)]:
             yield header, [], [["Call", "Kind", "Reply", "Next page", "Its own errors"], *rows]

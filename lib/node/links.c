@@ -387,14 +387,16 @@ static bool links_is_loopback(const char *address)
 }
 
 /* Where tools reach the HTTP API of this node, whose address is `self`.  Empty if it listens on
- * loopback and the cluster does not: on another machine that address leads to another node. */
+ * loopback and the cluster does not: on another machine that address leads to another node.  Also
+ * empty for a plain node, which has no HTTP API. */
 static void links_api(const struct wkim_node *n, const char *self, char *out, size_t max)
 {
     const char *url = wkim_config_get(n->cfg, "cluster.apiUrl"), *end = strrchr(self, ':');
     const char *http = wkim_config_get(n->cfg, "httpAddr"), *port = strrchr(http, ':');
     const char *scheme = strstr(http, "://"), *host = scheme ? scheme + 3 : http;
 
-    if (*url || !end || !port || (links_is_loopback(host) && !links_is_loopback(self)))
+    if (*url || !n->in_service || !end || !port ||
+        (links_is_loopback(host) && !links_is_loopback(self)))
         snprintf(out, max, "%s", url);
     else if (host + strspn(host, "0.:[]*") < port) /* not a wildcard */
         snprintf(out, max, "http://%s", host);

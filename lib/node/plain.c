@@ -1,11 +1,14 @@
 #include "node/plain.h"
 
 #include "config/config.h"
+#include "node/behaviour.h"
 #include "node/node.h"
 
 /* These references must not pull libcurl into a program that has no service. */
 #pragma weak wk_moderator_start
 #pragma weak wk_moderator_stop
+
+#define ANSWER_BYTES 8192
 
 enum need { NEED_NODE, NEED_MODERATION, NEED_SERVICE };
 
@@ -74,15 +77,40 @@ static int plain_moderate(wkim_node *n, wkim_error *err)
     return rc;
 }
 
+/* Answers the HTTP requests that services pass on.  The verdict reads `behaviour` from it. */
+static int plain_answer_http(void *user, wkim_slice request, struct wk_relayed *handle)
+{
+    const wkim_node *n = user;
+    json_t *body =
+        json_pack("{s:{s:s, s:o}, s:o}", "error", "code", "node_unreachable", "message",
+                  json_sprintf("node %u is embedded without a service", (unsigned)n->set.node_id),
+                  "behaviour", wk_report_behaviour(n->cfg));
+    struct wk_buf out = WK_BUF_INIT;
+    char text[ANSWER_BYTES];
+    const size_t bytes = json_dumpb(body, text, sizeof(text), JSON_COMPACT);
+
+    (void)request;
+    json_decref(body);
+    if (!bytes || bytes > sizeof(text))
+        return WKIM_ENOMEM;
+    wk_buf_u16(&out, 503);
+    wk_buf_bytes(&out, text, bytes);
+    wk_node_relay_answer(handle, out.oom ? WKIM_ENOMEM : WKIM_OK, wk_buf_slice(&out));
+    wk_buf_fini(&out);
+    return WKIM_OK;
+}
+
 int wk_plain_start(wkim_node *n, wkim_error *err)
 {
     if (n->in_service || n->started || atomic_load(&n->stopping))
         return WKIM_OK;
     const int rc = plain_moderate(n, err);
 
-    if (rc == WKIM_OK)
-        plain_warn(n);
-    return rc;
+    if (rc != WKIM_OK)
+        return rc;
+    plain_warn(n);
+    wk_node_relay_serve(n, WK_RELAY_HTTP, plain_answer_http, n);
+    return WKIM_OK;
 }
 
 void wk_plain_stop(wkim_node *n)

@@ -329,6 +329,17 @@ class Rooms(Servers):
         self.assertEqual([self.say("x" * 32000), self.say("x" * 32000, number="n" * 1000)], [1, 11])
         self.s.call("/message/send", **self.s.channel, from_uid=self.s.user, payload=b64("x" * 40000))
 
+    def test_text_that_alone_exceeds_the_copy_budget_is_refused_for_good(self) -> None:
+        self.open({"limits": {"roomCopiesPerSecond": 1}})
+        wkim, long, own = binding(), "x" * 20000, self.message("own")
+        self.assertEqual(self.say(long), 11)
+        with wkim.sync.RemoteNode(self.server.base, token="manager") as node:
+            for call in (lambda: node.send(payload=long, **self.s.channel, from_uid=self.s.user, enforce=True),
+                         lambda: node.updates(**self.s.channel, login_uid=self.s.user).edit(int(own), long, enforce=True)):
+                with self.assertRaisesRegex(wkim.Refused, "too long for limits.roomCopiesPerSecond") as refused:
+                    call()
+                self.assertEqual(refused.exception.outcome, wkim.Outcome.REFUSED)
+
     def test_viewers_get_no_red_dot(self) -> None:
         self.open({"defaults": "0.5", "tokenAuthOn": True})
         self.assertEqual([self.say("hi", flags=wkproto.RED_DOT | more) for more in (0, wkproto.NO_PERSIST)], [1, 1])

@@ -118,3 +118,25 @@ class Closing(unittest.TestCase):
             return [text for text in warnings if not text.startswith("cluster ")]
         for _ in range(2):
             self.assertEqual(asyncio.run(main()), [])
+
+    def test_the_verdict_knows_a_plain_node_and_compares_its_switches(self):
+        def member(i):
+            return {**SMALL, "cluster.nodeId": i, "cluster.initNodes": "1@127.0.0.1:7101,2@127.0.0.1:7102",
+                    "cluster.joinToken": "test-join-token", "cluster.addr": f"tcp://127.0.0.1:{7100 + i}",
+                    "cluster.serverAddr": f"127.0.0.1:{7100 + i}"}
+        service = wkim.Service(config={**SERVICE, **member(1), "rootDir": f"{self.data}/1"}, env=False)
+        plain = wkim.Node(f"{self.data}/2", {**member(2), "compat": "uncheckedOwnCalls"})
+
+        async def main():
+            try:
+                await asyncio.gather(service.__aenter__(), plain.__aenter__())
+                deadline = time.monotonic() + LIMIT
+                while "behaviour_differs" not in (said := str(await service.health())) and time.monotonic() < deadline:
+                    await asyncio.sleep(0.2)
+                return said, [node.api for node in plain.cluster.status().nodes if node.id == 2]
+            finally:
+                await asyncio.gather(service.close(), plain.close())
+        said, api = asyncio.run(main())
+        self.assertIn("node 2 has uncheckedOwnCalls on", said)
+        self.assertIn("node 2 is embedded without a service", said)
+        self.assertEqual(api, [""])

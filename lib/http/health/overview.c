@@ -11,6 +11,7 @@
 #include "http/manager/relay.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
+#include "node/behaviour.h"
 #include "node/node.h"
 #include "node/replication.h"
 

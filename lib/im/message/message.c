@@ -219,6 +219,9 @@ static enum wk_call_result message_refuse_sender(struct im_slot *is, struct wk_c
     const uint32_t known_from = why > IM_REFUSED_LIVE_LONG ? WK_LEVEL_6 : WK_LEVEL_4;
 
     (void)message_refuse(c, why, message_id);
+    /* No wait helps, but release 0.5 answered with the reason of a rate limit. */
+    if (why == IM_REFUSED_LIVE_LONG && is->im->opt.clients.short_in_rooms)
+        c->reason = WKIM_REASON_NOT_ALLOW_SEND;
     if (why > IM_REFUSED_JWT_PROVIDER && im_level(is->im) < known_from &&
         im_conn_node(h->conn) != is->im->opt.node_id) {
         im_send_call_refused(is->im, c);

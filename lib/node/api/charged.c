@@ -50,6 +50,8 @@ bool wk_api_fill_gate_refusal(struct wk_api_call *a, struct wkim_reply *r)
         why != IM_REFUSED_PAYLOAD_LONG && why != IM_REFUSED_VISITOR_PAYLOAD_LONG)
         return false;
     r->refusal = "content_not_allowed";
+    if (why == IM_REFUSED_LIVE_LONG) /* no wait would help */
+        r->reason = WKIM_REASON_NOT_ALLOW_SEND;
     (void)snprintf(r->text, sizeof(r->text), "%s",
                    im_refused_cause(&(struct im_refused){ .why = why }));
     return true;

@@ -1,4 +1,6 @@
 /* Events on messages in their slot: what is pushed, what reaches the log when, what survives. */
+#include "im/refusal.h" /* before the global of im_test.h, which its parameters would shadow */
+
 #include "../im_test.h"
 #include "im/channel/msgno.h"
 #include "im/event/internal.h"

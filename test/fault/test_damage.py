@@ -268,6 +268,8 @@ class Damage(srv.Running, unittest.TestCase):
             with self.subTest(pattern=pattern, change=change, table=table):
                 root, data = self.copy()
                 server, _ = self.start(root)    # the kill may have come before the list was written
+                # A whole log would make up for any table.
+                srv.wait_for(lambda log=data / "log": not (log / "0000000001.seg").exists(), 30)
                 self.assertEqual(server.stop(), 0)
                 for path in (data / "state/rows").glob(pattern):
                     change(path)

@@ -80,6 +80,7 @@ class Moderation(srv.Running, unittest.TestCase):
         for path, body, cause in cases:
             status, answer = show.mod.call(path, {**STAGE, **body})
             self.assertEqual((status, cause in answer.get("msg", "")), (400, True), (path, body, answer))
+        self.assertRegex(show.mod.call("/group/remove", {**STAGE, "uids": ["fan"]})[1]["msg"], "^a room needs ban")
         for path, body in [*MODERATION, ("/group/info", {})]:
             self.assertEqual(show.mod.refusal(path, channel_id="none", channel_type=9, **body)[0] // 100, 4, path)
 

@@ -287,9 +287,11 @@ static int group_check_action(const wkim_node *n, const struct im_group_change *
 
     if (!live && r->action == WKIM_GROUP_CLEAR)
         return wk_refuse(WKIM_EINVAL, "channel_type must be 9: only a room can be cleared");
+    if (live && r->action == WKIM_GROUP_REMOVE && !r->ban)
+        return wk_refuse(WKIM_EINVAL,
+                         "a room needs ban to remove a user, who could otherwise join again");
     if (!im_group_type_fits(r))
-        return wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has no owner or member list, "
-                                      "and a removal from it needs ban");
+        return wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has no owner or member list");
     if (!live && r->action > WKIM_GROUP_DISBAND)
         return wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
     if (!live || r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)

@@ -85,7 +85,7 @@ const CHANGES = {
     passes: '👍', timeline: 'a b c', list: 'c 3', viewer: 'a b c',
   },
   'the end of a stream': {
-    kind: 'STREAM', routes: ['API /message/event', 'CLIENT /message/event'], viewerReads: true,
+    kind: 'STREAM', routes: ['API /message/event', 'CLIENT /message/event'],
     async act(s) {
       const event = { from_uid: s.author, client_msg_no: 'answer' };
       await s.say(s.author, '', { is_stream: 1, client_msg_no: 'answer' });

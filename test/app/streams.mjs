@@ -7,8 +7,8 @@ const server = await Server.one({ tokenAuthOn: true, search: { on: true }, clust
   clientApi: { addr: '127.0.0.1:5400', streams: true, requestsPerSecond: 0 } });
 let ids = 0;
 
-async function answer(uid) {
-  const about = { from_uid: 'bot', channel_id: uid, channel_type: 1, client_msg_no: `n${++ids}` };
+async function answer(id, type = 1) {
+  const about = { from_uid: 'bot', channel_id: id, channel_type: type, client_msg_no: `n${++ids}` };
   const post = (kind, payload, more) =>
     server.post('/message/event', { ...about, event_id: `e${++ids}`, event_type: `stream.${kind}`, payload, ...more });
   await server.post('/message/send', { ...about, is_stream: 1, payload: btoa('{"type":1,"content":""}') });
@@ -130,6 +130,95 @@ async function streams(run) {
   ann.chat.close();
 }
 
+async function timelineOf(app, channel) {
+  const timeline = app.chat.timeline(channel, { at: 'newest' });
+  timeline.subscribe(() => {});
+  await eventually('the timeline', () => !timeline.getSnapshot().loading);
+  return (text, state) => eventually(`${app.uid} shows "${text}", ${state}`, () => {
+    const last = timeline.getSnapshot().messages.slice(-1)[0];
+    return last?.streamText === text && last.streamState === state && last;
+  }, 20000);
+}
+
+async function ownStreams(run) {
+  const uid = `writer-${run.name}`;
+  const app = await new App(run, server).install(uid).synced();
+  for (const [kind, type] of [['direct chat', 1], ['group', 2], ['room', 9]]) {
+    await test(`${run.name}: a page shows the stream that it has sent to a ${kind}`, async () => {
+      const id = `own-${type}-${run.name}`;
+      if (type !== 1) await server.post('/channel', { channel_id: id, channel_type: type, ...type === 9 ? { open: 1 } : { subscribers: [uid] } });
+      const channel = type === 9 ? await app.chat.rooms.join(id) : app.channel(id, type);
+      const shows = await timelineOf(app, channel);
+      const message = await app.sdk.chatManager.send(new app.names.MessageText(''), channel, app.names.Setting.fromUint8(2));
+      const post = (name, payload) => app.chat.api.post('/message/event', { channel_id: id, channel_type: type, from_uid: uid,
+        client_msg_no: message.clientMsgNo, event_id: `e${++ids}`, event_type: `stream.${name}`, payload });
+      same((await app.acked(message)).reasonCode, 1);
+      await post('delta', { kind: 'text', delta: 'My ' });
+      await shows('My ', 'open');
+      await post('delta', { kind: 'text', delta: 'words' });
+      await post('finish');
+      await shows('My words', 'finished');
+      same([message.streamText, app.errors], ['My words', []]);
+    });
+  }
+  app.chat.close();
+}
+
+const whole = (text) => ({ kind: 'text', text });
+const ASIDE = { event_key: 'aside' };
+// After "你好🙂" in main: the next event, the finish, and the texts of main and of the other lane at the end.
+const ENDINGS = {
+  'a delta': { next: ['delta', { kind: 'text', delta: '!' }], texts: ['你好🙂!', undefined] },
+  'a snapshot of the same length': { next: ['snapshot', whole('再见🙂')], texts: ['再见🙂', undefined] },
+  'another lane and a final snapshot': {
+    next: ['delta', { kind: 'text', delta: 'hm' }, ASIDE], finish: [{ snapshot: whole('Bye') }], texts: ['Bye', 'hm'] },
+  "a delta and another lane's final snapshot": {
+    next: ['delta', { kind: 'text', delta: '!' }], finish: [{ snapshot: whole('hm') }, ASIDE], texts: ['你好🙂!', 'hm'] },
+  'an error': { next: ['error', { snapshot: whole('你好🙂') }], texts: ['你好🙂', undefined], state: 'failed' },
+};
+
+async function finishesInRooms(run) {
+  const id = `finishes-${run.name}`;
+  await server.post('/channel', { channel_id: id, channel_type: 9, open: 1 });
+  const app = await new App(run, server).install(`viewer-${run.name}`).synced();
+  const shows = await timelineOf(app, await app.chat.rooms.join(id));
+  const { api, im: { chatManager } } = app.chat;
+  const [{ onPacket }, post] = [chatManager, api.post.bind(api)];
+  let [reads, lost, finish] = [0];
+  api.post = (path, body, ...rest) => {
+    reads += path === '/channel/messagesync' && body.limit === 1;
+    return post(path, body, ...rest);
+  };
+  chatManager.onPacket = (packet) => (lost && packet.id === lost ? undefined : onPacket(packet));
+  app.sdk.eventManager.addEventListener(({ type, dataJson }) => { if (type === 'stream.finish') finish = dataJson; });
+  const finished = async (bot, ...rest) => {
+    await bot.post('finish', ...rest);
+    await eventually('the finish', () => finish?.client_msg_no === bot.number);
+  };
+  for (const [name, ending] of Object.entries(ENDINGS)) {
+    for (const loses of [false, true]) {
+      await test(`${run.name}: after ${name}, a room's viewer ${loses ? 'reads what it has missed' : 'reads nothing'}`, async () => {
+        const [bot, [kind, payload, more], eventId] = [await answer(id, 9), ending.next, `e${++ids}`];
+        await shows('', 'open');
+        await bot.write('你好🙂');
+        await shows('你好🙂', 'open');
+        [reads, lost] = [0, loses && eventId];
+        await bot.post(kind, payload, { ...more, event_id: eventId });
+        await finished(bot, ...ending.finish ?? []);
+        await eventually('the other lane', async () => (await shows(ending.texts[0], ending.state ?? 'finished')).streamLanes.aside === ending.texts[1]);
+        same(reads, Number(loses));
+      });
+    }
+  }
+  await test(`${run.name}: a finish says nothing of a private lane`, async () => {
+    const bot = await answer(id, 9);
+    await bot.write('a secret', { ...ASIDE, visibility: 'private' });
+    await finished(bot, { snapshot: whole('Public') });
+    same([finish.lanes, (await shows('Public', 'finished')).streamLanes.aside, app.errors], [undefined, undefined, []]);
+  });
+  app.chat.close();
+}
+
 // Encoding is the work that grew with the square of the length, and unlike time it can be counted.
 async function encodingIsLinear() {
   const ann = await new App(RUNS.find((run) => !run.bare), server).install('reader').synced();
@@ -147,7 +236,11 @@ async function encodingIsLinear() {
 try {
   await server.start();
   await test('a delta costs the same, however long its answer is', encodingIsLinear);
-  for (const run of RUNS) await streams(run);
+  for (const run of RUNS) {
+    await streams(run);
+    await ownStreams(run);
+    await finishesInRooms(run);
+  }
 } finally {
   await server.end();
 }

@@ -54,3 +54,13 @@ export function concat(first: ArrayLike<number>, second: ArrayLike<number>): Uin
   both.set(second, first.length);
   return both;
 }
+
+/** The CRC-32 of zlib, of a string with one character for each byte. */
+export function crc32(latin1: string): number {
+  let crc = -1;
+  for (let at = 0; at < latin1.length; at++) {
+    crc ^= latin1.charCodeAt(at);
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (0xedb88320 & -(crc & 1));
+  }
+  return ~crc >>> 0;
+}

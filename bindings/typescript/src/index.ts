@@ -110,6 +110,7 @@ class Chat {
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
     this.sending = new Sending(this.context, (message) => {
+      this.context.streams.attachSent(message);
       this.sync.history.note(message);
       this.sync.conversations.stored(message);
     }, options.store && new Saved(this.context, options.store, options.url, options.uid));

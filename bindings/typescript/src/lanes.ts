@@ -1,6 +1,6 @@
 // The lanes of one streamed answer, from a row of history and from events. Applying a delta takes time for the delta
 // alone, however long its lane is.
-import { fromBase64, toText } from './bytes.js';
+import { crc32, fromBase64, toText } from './bytes.js';
 
 export type StreamStatus = 'open' | 'closed' | 'error' | 'cancelled';
 export type StreamState = 'open' | 'finished' | 'cancelled' | 'failed' | 'abandoned';
@@ -27,6 +27,8 @@ export interface StreamEvent {
   event_key: string;
   stream_state?: StreamState;
   text_offset?: number;
+  /** All lanes, with the finish in a room. */
+  lanes?: { event_key: string; status: StreamStatus | ''; text_crc32: number }[];
   payload?: Text;
 }
 
@@ -75,10 +77,20 @@ export function answerOf({ stream_data: data, event_meta: meta, revoke }: Stream
   return { lanes, end: meta?.state === 'open' ? undefined : meta?.state };
 }
 
-function applyFinish(answer: Answer): boolean {
-  const certain = !isOpen(answer); // Its snapshot may be for any lane.
-  answer.lanes.forEach((lane, key) => lane.status === 'open' && answer.lanes.set(key, { ...lane, status: 'closed' }));
-  return certain;
+/** The event does not name the lane of its snapshot, and only its checksums show that no event was lost before it. */
+function applyFinish(answer: Answer, { lanes: listed, payload }: StreamEvent): boolean {
+  const { lanes } = answer;
+  const wasOpen = isOpen(answer);
+  lanes.forEach((lane, key) => lane.status === 'open' && lanes.set(key, { ...lane, status: 'closed' }));
+  if (!listed) return !wasOpen;
+  const unlisted = new Map(lanes);
+  for (const { event_key: key, status, text_crc32: sum } of listed) {
+    const text = [lanes.get(key)?.text ?? '', wholeText(payload?.snapshot) ?? ''].find((one) => crc32(utf8(one)) === sum);
+    if (text === undefined) return false;
+    lanes.set(key, laneOf(text, status || 'closed'));
+    unlisted.delete(key);
+  }
+  return [...unlisted.values()].every(({ text }) => !text);
 }
 
 function applyDelta({ lanes }: Answer, lane: Lane, event: StreamEvent, held: boolean): boolean {
@@ -98,7 +110,7 @@ export function apply(answer: Answer, event: StreamEvent, held: boolean): boolea
   const lane = answer.lanes.get(key) ?? laneOf('', 'open');
   const end = ENDS.get(type);
   if (state && state !== 'open' && (key === 'main' || type === 'stream.finish')) answer.end ??= state;
-  if (type === 'stream.finish') return applyFinish(answer);
+  if (type === 'stream.finish') return applyFinish(answer, event);
   if (lane.status !== 'open' || !(end || type === 'stream.delta' || type === 'stream.snapshot')) return true;
   const text = wholeText(end ? payload?.snapshot : payload);
   if (type === 'stream.delta' && text === undefined) return applyDelta(answer, lane, event, held);

@@ -110,6 +110,14 @@ export class Streams {
     expose(message, 'streamState', () => stream.state);
   }
 
+  /** The connection that has sent a message gets no copy of it. After a repeated SEND, its events may be long past. */
+  attachSent(message: wk.Message): void {
+    const known = this.followed.has(message.messageID);
+    this.attach(message);
+    const stream = this.followed.get(message.messageID);
+    if (stream && !known) this.readLater(stream, SILENCE_MS);
+  }
+
   /** Call it after the app's listeners, which may append the delta themselves. */
   receive({ type, data, dataJson: json }: wk.WKEvent): void {
     const event: StreamEvent = { ...json, type: type.trim().toLowerCase() };

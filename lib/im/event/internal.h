@@ -206,9 +206,9 @@ void im_timeout_adopt(struct im_slot *is, const struct wk_record *r, const struc
 
 /* view.c: JSON */
 void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status);
-/* quoted: the stream, if the ids are wanted as strings; else NULL. */
+/* quoted: the ids are wanted as strings. */
 void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
-                  const struct im_stream *quoted);
+                  const struct im_stream *st, bool quoted);
 /* Members of a message object, without braces; nothing when no event came.  Here and below,
  * state is that of the stream, or NULL. */
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,

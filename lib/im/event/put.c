@@ -12,7 +12,7 @@ static void put_push_to(struct im_slot *is, const struct im_stream *st, const st
 {
     struct wk_buf data = WK_BUF_INIT;
 
-    im_view_push(&data, e, l->seq, l->status, is->im->opt.event_quotes_id ? st : NULL);
+    im_view_push(&data, e, l->seq, l->status, st, is->im->opt.event_quotes_id);
     if (!data.oom)
         im_fanout_event(is, e->channel_type, e->stored_id, only,
                         &(struct wk_event){ .timestamp = (int64_t)e->occurred_ms,

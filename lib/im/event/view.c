@@ -1,7 +1,10 @@
 /* Events as JSON: answers, pushes, and what a message shows of its events. */
 #include "im/event/internal.h"
 #include <stdlib.h>
+#include "base/hash.h"
 #include "proto/jsonrpc.h"
+
+#define CHECKSUMS_BYTES_MAX 4096 /* every viewer of a room gets them */
 
 static void view_member(struct wk_buf *out, const char *name, wkim_slice s)
 {
@@ -40,8 +43,40 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
     wk_buf_lit(out, "}");
 }
 
+static bool view_is_finish(const struct im_lane *l)
+{
+    return wk_slice_eq(wk_buf_slice(&l->key), WK_LIT(IM_LANE_FINISH));
+}
+
+/* Events can be lost, so without these checksums every viewer would read a finished message again.
+ * All viewers get the same bytes, and a list must be complete: a private lane leaves none. */
+static void view_checksums(struct wk_buf *out, const struct im_stream *st)
+{
+    const size_t start = out->n;
+    const char *comma = "";
+
+    wk_buf_lit(out, ",\"lanes\":[");
+    for (size_t i = 0; i < st->n_lanes; i++) {
+        const struct im_lane *l = st->lanes[i];
+        if (view_is_finish(l))
+            continue;
+        wk_buf_printf(out, "%s{", comma);
+        comma = ",";
+        view_member(out, "\"event_key\":", wk_buf_slice(&l->key));
+        view_member(out, ",\"status\":", wk_str(im_lane_status_name(l->status)));
+        view_number(out, ",\"text_crc32\":",
+                    l->text && l->snapshot.n ? wk_crc32_ieee(wk_buf_slice(&l->snapshot)) : 0);
+        wk_buf_lit(out, "}");
+        if (im_lane_private(l) || out->n - start > CHECKSUMS_BYTES_MAX) {
+            out->n = start;
+            return;
+        }
+    }
+    wk_buf_lit(out, "]");
+}
+
 void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
-                  const struct im_stream *quoted)
+                  const struct im_stream *st, bool quoted)
 {
     view_member(out, "{\"client_msg_no\":", e->client_msg_no);
     view_member(out, ",\"channel_id\":", e->channel_id);
@@ -49,8 +84,8 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
     view_member(out, ",\"from_uid\":", e->from_uid);
     if (quoted) {
         wk_buf_printf(out, ",\"message_id\":\"%lld\",\"message_seq\":\"%llu\"",
-                      (long long)(e->message_id ? e->message_id : quoted->message_id),
-                      (unsigned long long)quoted->message_seq);
+                      (long long)(e->message_id ? e->message_id : st->message_id),
+                      (unsigned long long)st->message_seq);
         view_member(out, ",\"event_id\":", e->event_id);
     } else {
         wk_buf_printf(out, ",\"message_id\":%lld", (long long)e->message_id);
@@ -61,6 +96,8 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
     view_state(out, ",\"stream_state\":", e->state);
     if (e->bits & IM_EVENT_OFFSET)
         view_number(out, ",\"text_offset\":", e->text_offset);
+    if (e->channel_type == WKIM_CHANNEL_LIVE && im_event_kind_of(e->type) == IM_EVENT_FINISH)
+        view_checksums(out, st);
     if (e->visibility.n)
         view_member(out, ",\"visibility\":", e->visibility);
     if (e->payload.n) {
@@ -111,11 +148,6 @@ static int view_by_number(const void *a, const void *b)
         return sx < sy ? -1 : 1;
     int d = n ? memcmp(x->key.p, y->key.p, n) : 0;
     return d ? d : x->key.n < y->key.n ? -1 : x->key.n > y->key.n;
-}
-
-static bool view_is_finish(const struct im_lane *l)
-{
-    return wk_slice_eq(wk_buf_slice(&l->key), WK_LIT(IM_LANE_FINISH));
 }
 
 /* What older clients read: the text and the end of the lane "main". */

@@ -30,9 +30,11 @@ def clear(*nodes):
 
 def get(node, path):
     try:
-        return node.call("GET", path)[1]
+        answer = node.call("GET", path)[1]
     except OSError as error:
         raise AssertionError(node.tail(8)) from error
+    assert isinstance(answer, dict), answer  # a node that is starting answers in text
+    return answer
 
 
 class Members(three.Running, unittest.TestCase):

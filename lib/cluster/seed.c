@@ -235,7 +235,8 @@ static void seed_pulled(struct wk_seed *x)
 static void seed_logged(struct wk_seed *x)
 {
     x->slot->standing.lossy = x->lossy;
-    x->slot->standing.invalid = x->slot->standing.no_space = false;
+    x->slot->standing.invalid = false;
+    x->slot->standing.no_space = false;
     if (x->req.index)
         seed_pulled(x);
     else

@@ -103,7 +103,7 @@ static bool inventory_open(const char *dir, const struct wk_buf *b, struct wk_cu
 int wk_inventory_check(const char *dir, bool whole[WK_INVENTORY_REST + 1], struct wkim_error *err)
 {
     struct wk_buf b = WK_BUF_INIT;
-    struct wk_cursor tables;
+    struct wk_cursor tables = { 0 };
     const bool found = wk_folder_get(dir, NAME, &b);
     int rc = found || errno == ENOENT || errno == ENOTDIR
                  ? WKIM_OK

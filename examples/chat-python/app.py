@@ -111,7 +111,7 @@ User = Annotated[str, Depends(current_user)]
 async def node_error(_: Request, error: wkim.Error) -> JSONResponse:
     statuses: dict[int, int] = {wkim.ErrorCode.EINVAL: 400, wkim.ErrorCode.ETOOBIG: 400, wkim.ErrorCode.EDENIED: 403,
                                 wkim.ErrorCode.ENOTFOUND: 404}
-    refused = error.outcome == wkim.Outcome.REFUSED
+    refused = error.outcome() == wkim.Outcome.REFUSED
     return JSONResponse({"detail": error.text}, statuses.get(error.code, 500) if refused else 503)
 
 

@@ -338,7 +338,7 @@ class Rooms(Servers):
                          lambda: node.updates(**self.s.channel, login_uid=self.s.user).edit(int(own), long, enforce=True)):
                 with self.assertRaisesRegex(wkim.Refused, "too long for limits.roomCopiesPerSecond") as refused:
                     call()
-                self.assertEqual(refused.exception.outcome, wkim.Outcome.REFUSED)
+                self.assertEqual(refused.exception.outcome(), wkim.Outcome.REFUSED)
 
     def test_viewers_get_no_red_dot(self) -> None:
         self.open({"defaults": "0.5", "tokenAuthOn": True})

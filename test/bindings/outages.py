@@ -163,7 +163,7 @@ class Scene:
             try:
                 return self.fixture()
             except wkim.Error as error:
-                assert error.outcome == Outcome.REFUSED, error
+                assert error.outcome() == Outcome.REFUSED, error
                 raise
         return [eventually(attempt, 60) for _ in self.programs]
 

@@ -58,10 +58,10 @@ class Clients(Served):
             error = wkim.Error(code, "x")
             self.assertEqual((str(error), error.retryable),
                              (wkim.LIB.wkim_err_name(code).decode() + ": x", wkim.LIB.wkim_err_retryable(code)))
-            self.assertEqual(error.outcome, wkim.LIB.wkim_err_outcome(code, 0))
+            self.assertEqual(error.outcome(), wkim.LIB.wkim_err_outcome(code, 0))
         for reason in range(256):
             error, outcome = wkim.Refused(wkim.ErrorCode.EDENIED, "x", reason), wkim.LIB.wkim_err_outcome(wkim.ErrorCode.EDENIED, reason)
-            self.assertEqual((error.outcome, error.retryable), (outcome, outcome == wkim.Outcome.RETRY))
+            self.assertEqual((error.outcome(), error.retryable), (outcome, outcome == wkim.Outcome.RETRY))
 
     def test_it_reads_the_recorded_messages(self):
         vectors = json.loads(pathlib.Path(TESTS, "vectors/jsonrpc.json").read_text())["serverToClient"]

@@ -67,7 +67,6 @@ class Error(Exception):
     def __str__(self) -> str:
         return "%s: %s" % (next((e.name for e in Err if e == self.code), "UNNAMED"), self.text)
 
-    @property
     def outcome(self) -> Outcome:
         """Whether the call was refused for good, should be repeated, or may have been done."""
         if self.code in RETRY_CODES or isinstance(self, Refused) and self.reason in RETRY_REASONS:
@@ -78,8 +77,8 @@ class Error(Exception):
 
     @property
     def retryable(self) -> bool:
-        """The same call may succeed later.  False alone does not mean that it was refused: `outcome` tells."""
-        return self.code == Err.ETIMEOUT or self.outcome == Outcome.RETRY
+        """The same call may succeed later.  False alone does not mean that it was refused: `outcome()` tells."""
+        return self.code == Err.ETIMEOUT or Error.outcome(self) == Outcome.RETRY  # a subclass may use the name
 
 
 def _custom_reason(number: int) -> _abi.Reason:

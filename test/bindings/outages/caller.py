@@ -81,7 +81,7 @@ async def report(row, call):
         await call
         print(row, 0, 1, int(wkim.Outcome.DONE))
     except wkim.Error as error:
-        print(row, int(error.code), int(getattr(error, "reason", 0)), int(error.outcome))
+        print(row, int(error.code), int(getattr(error, "reason", 0)), int(error.outcome()))
 
 
 async def main(*arguments):

@@ -61,7 +61,7 @@ void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list);
 void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
 json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
 void wk_check_tokens(const json_t *answers, json_t *list);
-/* behaviour.c: what `compat` and `defaults` select here, owned; the nodes where that differs */
+/* behaviour.c: reports the nodes whose `compat` or `defaults` differ from those of most others */
 void wk_check_behaviour(const json_t *answers, json_t *list);
 /* verify.c: the body of GET /cluster/verify; owned */
 json_t *wk_report_verification(wkim_node *n);

@@ -154,6 +154,7 @@ struct im_options {
     bool conversations_off;     /* none are kept, none are shown */
     bool quiet_uncounted;       /* conversation.countQuiet is off */
     uint64_t summary_bytes;     /* the cache of im/channel/summary.h, all shards together */
+    bool eager_dormancy;        /* for tests: every account counts as large, every row as idle */
     uint64_t conversations_max; /* rows of a user a sync looks at */
     uint64_t tag_expire_ms;     /* a receiver list that was not sent to for this long is freed */
     wkim_slice manager_uid, visitor_suffix; /* borrowed for the life of im */

@@ -377,6 +377,7 @@ struct im {
     struct im_shard *shards;
     struct im_paces *paces;       /* deliver/pace.c */
     struct im_cache *zones, *gaps; /* history/by_id.c, channel/gaps.c */
+    struct im_cache *bookmarks;    /* conversation/bookmark.c */
     struct im_expiring *expiring; /* channel/expiring.c */
     struct im_tap *_Atomic tap;   /* deliver/tap.h; NULL: none */
     struct im_owner *owners;      /* by slot: the clients of this node (owner/) */

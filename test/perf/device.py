@@ -145,7 +145,7 @@ class Device:
         with self.times.of("send" if kind == 1 else "group_send"):
             await self.ask(wkproto.frame(wkproto.SEND, wkproto.RED_DOT, body))
 
-    async def call(self, kind: str, path: str, body: Json) -> Json:
+    async def post(self, kind: str, path: str, body: Json) -> Any:
         reader, writer = self.api
         text = json.dumps(body)
         with self.times.of(kind):
@@ -157,7 +157,11 @@ class Device:
             status = int(head.split()[1])
             if status != 200:
                 raise (Unavailable if status in (429, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
-        return dict(json.loads(answer))
+        return json.loads(answer)
+
+    async def call(self, kind: str, path: str, body: Json) -> Json:
+        """For a route that answers with an object."""
+        return dict(await self.post(kind, path, body))
 
     async def list_changes(self) -> list[Json]:
         """The conversations that have changed since the last call; all of them the first time."""

@@ -6,6 +6,7 @@
 #define SHARD_HOST_BYTES (128ULL << 20)
 /* Concurrent inserts cost more CPU time, and one writer keeps up with fewer cores than this. */
 #define PARALLEL_STORE_CORES 8
+#define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
 static uint32_t cores_clamp(uint64_t n, uint32_t least, uint32_t most)
 {
@@ -23,4 +24,11 @@ struct wk_thread_counts wk_thread_counts(struct wk_host host)
         .store_writers = cores < PARALLEL_STORE_CORES ? 1 : cores_clamp(cores - 1, 1, 16),
         .compactions = cores_clamp(cores / 4, 2, 4),
     };
+}
+
+uint64_t wk_host_budget(uint64_t bytes)
+{
+    const uint64_t mib = wk_host_limits().memory >> 20;
+
+    return mib >= BUDGETS_FOR_MIB ? bytes : bytes / BUDGETS_FOR_MIB * mib;
 }

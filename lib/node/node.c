@@ -34,7 +34,6 @@
 /* Unanswered input may take this share of the memory in the shards, and as much again in the queues
  * of the transports.  The log, replication and the store each copy a message on its way. */
 #define INPUT_SHARE 32
-#define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
 static char *node_copy_text(const wkim_config *cfg, const char *key)
 {
@@ -51,11 +50,9 @@ static uint64_t node_number(const wkim_config *cfg, const char *key)
 /* A memory budget.  Its default shrinks in proportion on a small host or in a small container. */
 static uint64_t node_budget(const wkim_config *cfg, const char *key)
 {
-    const uint64_t bytes = node_number(cfg, key), mib = wk_host_limits().memory >> 20;
+    const uint64_t bytes = node_number(cfg, key);
 
-    if (wkim_config_is_set(cfg, key) || mib >= BUDGETS_FOR_MIB)
-        return bytes;
-    return bytes / BUDGETS_FOR_MIB * mib;
+    return wkim_config_is_set(cfg, key) ? bytes : wk_host_budget(bytes);
 }
 
 static uint64_t node_client_memory(const wkim_config *cfg)
@@ -348,7 +345,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .conversations_off = !wkim_config_int(n->cfg, "conversation.on"),
         .tag_expire_ms = (uint64_t)wkim_config_int(n->cfg, "tag.expire"),
         .quiet_uncounted = !wkim_config_int(n->cfg, "conversation.countQuiet"),
-        .summary_bytes = node_number(n->cfg, "conversation.cacheSize"),
+        .summary_bytes = node_budget(n->cfg, "conversation.cacheSize"),
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
         .manager_token = &n->manager_token,

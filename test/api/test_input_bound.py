@@ -6,9 +6,11 @@ With --long, the limit is 512 MiB and there are 2,000 senders.
 """
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import unittest
+import urllib.request
 
 import server as srv
 import wkproto
@@ -36,8 +38,8 @@ class SmallNode(unittest.TestCase):
         self.addCleanup(group.rmdir)
         (group / limit).write_text(str(MEMORY_MIB << 20))
         enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(group)]
-        self.server = srv.Server({"cluster": {"slotCount": 8 * SHARDS}, "limits": {"shards": SHARDS}},
-                                 prefix=enter, files=16384)
+        config = {"cluster": {"slotCount": 8 * SHARDS}, "limits": {"shards": SHARDS}, "api": {"metrics": True}}
+        self.server = srv.Server(config, prefix=enter, files=16384)
         self.addCleanup(self.server.close)
         self.server.start()
 
@@ -48,6 +50,11 @@ class SmallNode(unittest.TestCase):
             capture_output=True, text=True, timeout=900, check=False)
         self.assertTrue(self.server.alive(), "the kernel has killed the node")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertLessEqual(self.log_cache_bytes(), (MEMORY_MIB << 20) // 16)
+
+    def log_cache_bytes(self):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.server.ports['http']}/metrics", timeout=60) as answer:
+            return float(re.search(r'^wkim_memory_bytes{.*area="log_cache"} (\S+)', answer.read().decode(), re.M)[1])
 
     def test_a_burst_over_tcp(self):
         self.burst("tcp", SENDERS, 64, 4096)

@@ -2,6 +2,7 @@
 #include "im/machine/internal.h"
 #include "im/cutoff.h"
 #include "base/clock.h"
+#include "base/cores.h"
 #include "cluster/prefetch.h"
 #include "im/channel/cache.h"
 #include "im/channel/channel.h"
@@ -566,8 +567,8 @@ int im_new(struct im **out, const struct im_options *opt)
         return WKIM_ENOMEM;
     }
     if (im_keep_new(im) != WKIM_OK || im_expiring_new(im, seed) != WKIM_OK ||
-        im_cache_new(&im->zones, seed, IM_ZONES_CACHE_BYTES) != WKIM_OK ||
-        im_cache_new(&im->gaps, seed, IM_GAPS_CACHE_BYTES) != WKIM_OK ||
+        im_cache_new(&im->zones, seed, wk_host_budget(IM_ZONES_CACHE_BYTES)) != WKIM_OK ||
+        im_cache_new(&im->gaps, seed, wk_host_budget(IM_GAPS_CACHE_BYTES)) != WKIM_OK ||
         im_paces_new(im, seed, im_send_handle) != WKIM_OK) {
         im_free(im);
         return WKIM_ENOMEM;

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "listen/certificate.h"
@@ -60,8 +59,17 @@ static void conn_session_close(struct wk_stream *c)
     wk_ready_remove(&c->thread->ready, &c->link);
 }
 
+/* Input that a busy session has not taken counts like the input in the session's own queue. */
+static void conn_count_queued(struct wk_stream *c, size_t bytes)
+{
+    if (bytes != c->queued)
+        atomic_fetch_add(&c->thread->owner->node->limits.queued, (uint64_t)bytes - c->queued);
+    c->queued = bytes;
+}
+
 void wk_stream_free(struct wk_stream *c)
 {
+    conn_count_queued(c, 0);
     conn_session_close(c);
     conn_leave_list(c);
     wk_list_remove(&c->turn);
@@ -106,6 +114,7 @@ static void conn_count(struct wk_stream *c)
     int64_t more = (int64_t)n - (int64_t)c->held;
 
     c->held = n;
+    conn_count_queued(c, !c->quota->slice_us && c->in.n > WK_INPUT_PIECE ? c->in.n : 0);
     if (!stranger) {
         if (more)
             (void)wkim_session_reserve(t->owner->node, more);
@@ -726,20 +735,6 @@ static void conn_take_turn(struct wk_stream *c)
         conn_serve(c, EV_READ | EV_WRITE);
 }
 
-/* A timer of our own: those of libevent follow the kernel's tick, which may be 10 ms. */
-static void conn_give_turns_at(struct wk_stream_thread *t, uint64_t at_us)
-{
-    const uint64_t now = wk_now_us();
-    struct itimerspec in = { 0 };
-
-    if (at_us > now)
-        in.it_value.tv_nsec = (long)(at_us - now) * 1000;
-    if (at_us <= now || timerfd_settime(t->rest_fd, 0, &in, NULL) != 0) {
-        t->rest_ends_us = 0; /* no timer would end the rest */
-        wk_stream_wake(t);
-    }
-}
-
 /* Whether some are left. */
 static int conn_give_turns(struct wk_stream_thread *t, enum wk_class cls)
 {
@@ -781,9 +776,9 @@ void wk_stream_give_turns(struct wk_stream_thread *t)
 
     if (conn_begin_accepted(t) || strangers) {
         t->rest_ends_us = wk_now_us() + (t->handshakes ? 0 : REST_US);
-        conn_give_turns_at(t, t->rest_ends_us);
+        wk_stream_wake_at(t, t->rest_ends_us);
     } else if (visitors) {
-        conn_give_turns_at(t, (t->turns[WK_CLASS_VISITOR].round + 1) * PERIOD_US);
+        wk_stream_wake_at(t, (t->turns[WK_CLASS_VISITOR].round + 1) * PERIOD_US);
     }
 }
 

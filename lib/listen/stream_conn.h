@@ -49,6 +49,7 @@ struct wk_stream {
     struct wk_ws_inflater *inflater; /* while a compressed message of the client is read */
     uint64_t accepted_ms;
     size_t held; /* bytes that count towards limits.loginMemory here, not in its session */
+    size_t queued; /* bytes of `in` that count towards the bound on unanswered input */
     int fd;
     short want;
     struct wk_ws_compression compression;
@@ -122,6 +123,7 @@ void wk_stream_free(struct wk_stream *c);
 /* stream_queue.c: connections on their way to a thread.  By any thread; of more than fit the oldest
  * ends. */
 void wk_stream_wake(void *thread);
+void wk_stream_wake_at(struct wk_stream_thread *t, uint64_t at_us); /* by that thread only */
 void wk_stream_enqueue(struct wk_stream_thread *t, struct wk_stream *c);
 void wk_stream_enqueue_next(struct wk_stream *c); /* each thread that serves clients in turn */
 struct wk_stream *wk_stream_take_accepted(struct wk_stream_thread *t); /* NULL: none */

@@ -1,6 +1,7 @@
 #include "listen/stream_conn.h"
 
 #include <stdlib.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #define ACCEPTED_MAX 256 /* per thread */
@@ -12,6 +13,20 @@ void wk_stream_wake(void *user)
 
     if (write(t->wake_fd, &one, sizeof(one)) < 0)
         return; /* the counter is full: a wake-up is under way anyway */
+}
+
+/* A timer of our own: those of libevent follow the kernel's tick, which may be 10 ms. */
+void wk_stream_wake_at(struct wk_stream_thread *t, uint64_t at_us)
+{
+    const uint64_t now = wk_now_us();
+    struct itimerspec in = { 0 };
+
+    if (at_us > now)
+        in.it_value.tv_nsec = (long)(at_us - now) * 1000;
+    if (at_us <= now || timerfd_settime(t->rest_fd, 0, &in, NULL) != 0) {
+        t->rest_ends_us = 0; /* no timer would end the rest */
+        wk_stream_wake(t);
+    }
 }
 
 /* Under the lock. */

@@ -346,6 +346,7 @@ struct im_shard {
     struct im_cache *summaries; /* channel/summary.c */
     uint64_t summary_serial;
     bool tidying;               /* conversation/account.c */
+    struct im_count_round *badges; /* conversation/counts.c: the round that totals may still join */
     struct im_recent recent;
 };
 

@@ -1,6 +1,7 @@
 /* Answers that rest on what is stored or in memory.  Another node may lead by now and have taken
  * writes that are missing here.  So such an answer leaves only when a majority has said, after the
- * answer was made, that it knows no later leader.  That holds for reads on other threads, too.
+ * slot was read, that it knows no later leader.  That holds for reads on other threads, too.  A
+ * handler that goes on to ask other slots starts that round early, so that the two waits overlap.
  *
  * Nobody is asked with one voter, for what ends in the log of the slot, and for what a handler
  * marks as confirmed.  Otherwise there are three ways, the first two from feature level 5:
@@ -9,10 +10,11 @@
  *   - The leader asks its voters.  One frame to a node has the questions of all slots of a shard's
  *     round.  The shard that casts a slot's votes answers, and the group stays quiet.
  *   - A heartbeat round, if that has brought no quorum.  It is repeated, or ends the leadership. */
-#include "cluster/internal.h"
+#include "cluster/confirm.h"
 #include "base/cursor.h"
 #include "base/level.h"
-#include "cluster/cluster.h"
+#include "base/mem.h"
+#include "cluster/internal.h"
 
 /* The controller's group decides for itself whom it hears (machine.admits). */
 static bool confirm_has_witnesses(const struct wk_slot *s)
@@ -117,6 +119,57 @@ static void confirm_fails(struct wk_call *c)
     wk_call_answer(c);
 }
 
+static bool confirm_is_needed(const struct wk_slot *s, const struct wk_call *c)
+{
+    return !wk_replica_sole(s) && !c->nested &&
+           !(confirm_is_member(s, c->node, c->witness) && confirm_has_witnesses(s) &&
+             wk_raft_witness_suffices(s->raft, c->witness));
+}
+
+static void confirm_in_next_round(struct wk_slot *s, struct wk_call *c)
+{
+    wk_list_push(&s->unconfirmed, &c->link);
+    wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->confirm);
+}
+
+/* An empty call stands in for c, so the round is repeated and ended like any other.  Without memory
+ * for it, c is confirmed at its end. */
+void wk_call_confirm_early(struct wk_call *c)
+{
+    struct wk_slot *s = wk_slot_at(c->cluster, c->slot);
+
+    c->round = 0;
+    if (!s->cluster->wire || s->cluster->ending || !c->term || c->term != s->lead_term ||
+        !confirm_is_needed(s, c))
+        return;
+    WK_ASSERT_SHARD(s->shard);
+    if (wk_list_empty(&s->unconfirmed)) {
+        struct wk_call *stand_in = wk_malloc(sizeof(*stand_in));
+        if (!stand_in)
+            return;
+        wk_call_init(stand_in, c->op, NULL, wk_call_free);
+        stand_in->cluster = c->cluster;
+        stand_in->slot = c->slot;
+        wk_call_count(stand_in, 1);
+        confirm_in_next_round(s, stand_in);
+    }
+    c->round = s->rounds + 1;
+}
+
+/* Joins the first round under way that began after wk_call_confirm_early.  False: there is none. */
+static bool confirm_join(struct wk_slot *s, struct wk_call *c)
+{
+    for (struct wk_list *n = s->confirming.next; n != &s->confirming; n = n->next) {
+        const uint64_t round = WK_CONTAINER(n, struct wk_call, link)->round;
+        if (round >= c->round) {
+            c->round = round;
+            wk_list_add_before(n, &c->link);
+            return true;
+        }
+    }
+    return false;
+}
+
 bool wk_confirm_first(struct wk_call *c)
 {
     struct wk_slot *s = wk_slot_at(c->cluster, c->slot);
@@ -128,13 +181,10 @@ bool wk_confirm_first(struct wk_call *c)
         confirm_fails(c);
         return true;
     }
-    if (wk_replica_sole(s))
+    if (!confirm_is_needed(s, c) || (c->round && c->round <= s->confirmed_round))
         return false;
-    if (c->nested || (confirm_is_member(s, c->node, c->witness) && confirm_has_witnesses(s) &&
-                      wk_raft_witness_suffices(s->raft, c->witness)))
-        return false;
-    wk_list_push(&s->unconfirmed, &c->link);
-    wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->confirm);
+    if (!c->round || !confirm_join(s, c))
+        confirm_in_next_round(s, c);
     return true;
 }
 
@@ -186,6 +236,8 @@ void wk_confirm_heard(struct wk_slot *s, const struct wk_raft_read_state *reads,
                WK_CONTAINER(s->confirming.next, struct wk_call, link)->round <= reads[i].tag)
             wk_list_push(reads[i].code == WKIM_OK ? &good : &bad, wk_list_pop(&s->confirming));
     }
+    if (!wk_list_empty(&good))
+        s->confirmed_round = WK_CONTAINER(good.prev, struct wk_call, link)->round;
     while ((c = wk_list_pop(&good)))
         wk_call_answer(WK_CONTAINER(c, struct wk_call, link));
     while ((c = wk_list_pop(&bad)))

@@ -160,6 +160,7 @@ struct wk_slot {
     void (*then)(struct wk_slot *s); /* wk_confirm_then */
     uint64_t then_round;
     uint64_t rounds;            /* numbers of them */
+    uint64_t confirmed_round;   /* the latest that a call has waited for with success */
     uint64_t looked_round, beat_round; /* the latest at the last look; the latest with heartbeats */
     struct wk_handover handover;
     struct wk_prefetch prefetch;

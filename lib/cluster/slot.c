@@ -315,6 +315,7 @@ void wk_slot_run(struct wk_slot *s, struct wk_call *c)
         return;
     }
     c->term = s->lead_term;
+    c->round = 0;
     c->confirmed = false;
     switch (m->handle(m->user, s, c)) {
     case WK_CALL_DONE:

@@ -1,6 +1,7 @@
 /* Reads are confirmed by witnesses: with few messages, and never for a leader that was replaced. */
 #include "three.h"
 #include "base/level.h"
+#include "cluster/confirm.h"
 
 #define SLOTS 12
 #define QUIET_MS 2500
@@ -11,6 +12,22 @@ static enum wk_call_kind kind_of(void *user, uint16_t op, wkim_slice in)
     return op == OP_GET ? WK_CALL_READS : WK_CALL_CHANGES;
 }
 
+static bool keeps_next;
+static struct wk_call *kept;
+
+/* With keeps_next, a read goes on like one that asks other slots, until finish_kept. */
+static enum wk_call_result handle_or_keep(void *user, struct wk_slot *slot, struct wk_call *call)
+{
+    const enum wk_call_result result = machine.handle(user, slot, call);
+
+    if (!keeps_next || call->op != OP_GET)
+        return result;
+    keeps_next = false;
+    kept = call;
+    wk_call_confirm_early(call);
+    return WK_CALL_PENDING;
+}
+
 /* Returns the leader of slot 0, whose counter is 1. */
 static unsigned start(unsigned count)
 {
@@ -18,6 +35,7 @@ static unsigned start(unsigned count)
 
     reading = machine;
     reading.kind = kind_of;
+    reading.handle = handle_or_keep;
     nodes_new(&n, count, &(struct cl_options){ .shards = 1, .slots = SLOTS, .machine = &reading },
               1);
     assert_int_equal(add(0, 1), 1);
@@ -206,6 +224,102 @@ static void a_transfer_that_overtakes_an_answer_fails_no_read(void **state)
     assert_int_equal(counters().calls_again, 1);
 }
 
+static void kept_read_begin(struct cl_call *call, unsigned leader)
+{
+    keeps_next = true;
+    read_begin(call, leader, 0);
+    nodes_rest(&n);
+    assert_false(keeps_next);
+}
+
+static void finish_kept(unsigned leader)
+{
+    wk_shard_own(&n.node[leader].shards[0]);
+    wk_call_finish(kept);
+    nodes_rest(&n);
+}
+
+static void a_read_that_was_confirmed_early_asks_nobody_at_its_end(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+    struct cl_call call;
+
+    kept_read_begin(&call, leader);
+    nodes_hold(&n, leader, true);
+    finish_kept(leader);
+    assert_read(&call, 1);
+    nodes_hold(&n, leader, false);
+}
+
+static void a_read_waits_for_its_early_round_and_starts_no_other(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+    const uint64_t before = counters().raft_messages;
+    struct cl_call call;
+
+    nodes_hold(&n, leader, true);
+    kept_read_begin(&call, leader);
+    finish_kept(leader);
+    assert_false(call.done);
+    nodes_hold(&n, leader, false);
+    nodes_rest(&n);
+    assert_read(&call, 1);
+    assert_int_equal(counters().raft_messages - before, 2 * 2);
+}
+
+static void an_early_confirmation_starts_over_after_another_read(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+    struct cl_call call;
+
+    kept_read_begin(&call, leader);
+    nodes_hold(&n, leader, true);
+    wk_shard_own(&n.node[leader].shards[0]);
+    wk_call_confirm_early(kept);
+    finish_kept(leader);
+    assert_false(call.done);
+    nodes_hold(&n, leader, false);
+    nodes_rest(&n);
+    assert_read(&call, 1);
+}
+
+static void heartbeats_replace_lost_early_questions(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+    struct cl_call call;
+
+    n.mute[leader] = true;
+    kept_read_begin(&call, leader);
+    n.mute[leader] = false;
+    finish_kept(leader);
+    assert_false(call.done);
+    nodes_until(&n, is_done, &call);
+    assert_read(&call, 1);
+}
+
+static void a_replaced_leader_confirms_nothing_early(void **state)
+{
+    (void)state;
+    unsigned old = start(3);
+    struct cl_call call;
+
+    (void)cost_of_reads(old, 1); /* an earlier round was confirmed */
+    n.slow[old] = 1000;
+    nodes_hold(&n, old, true);
+    nodes_until(&n, another_leads, &old);
+    kept_read_begin(&call, old);
+    finish_kept(old);
+    assert_false(call.done);
+    n.slow[old] = 0;
+    nodes_until(&n, is_done, &call);
+    assert_int_not_equal(call.call.code, WKIM_OK);
+    wk_call_fini(&call.call);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +332,11 @@ int main(void)
         cmocka_unit_test_teardown(two_of_five_confirm_nothing, gone),
         cmocka_unit_test_teardown(an_answer_to_an_earlier_round_confirms_no_later_read, gone),
         cmocka_unit_test_teardown(a_transfer_that_overtakes_an_answer_fails_no_read, gone),
+        cmocka_unit_test_teardown(a_read_that_was_confirmed_early_asks_nobody_at_its_end, gone),
+        cmocka_unit_test_teardown(a_read_waits_for_its_early_round_and_starts_no_other, gone),
+        cmocka_unit_test_teardown(an_early_confirmation_starts_over_after_another_read, gone),
+        cmocka_unit_test_teardown(heartbeats_replace_lost_early_questions, gone),
+        cmocka_unit_test_teardown(a_replaced_leader_confirms_nothing_early, gone),
     };
     return cmocka_run_group_tests_name("confirm", tests, NULL, NULL);
 }

@@ -15,11 +15,34 @@ struct absent {
     size_t left;  /* the end of those that come from tombstones */
 };
 
+/* Most conversations that a client names are among the rows just read, which are in key order. */
+static bool catch_up_has_read(const struct absent *a, const struct wk_channel_key *key)
+{
+    struct wk_key wanted_key, k;
+    const wkim_slice wanted = im_conv_name(&wanted_key, key);
+
+    for (size_t low = 0, high = a->first; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        const struct im_conv_item *it = &a->view->items[middle];
+        const struct wk_channel_key read = { it->type, im_conv_view_id(a->view, it) };
+        const int order = wk_slice_cmp(im_conv_name(&k, &read), wanted);
+        if (!order)
+            return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
 static int catch_up_add(const struct absent *a, const struct wk_channel_key *key)
 {
     struct im_conv_view *v = a->view;
     struct wk_row_conversation row;
 
+    if (catch_up_has_read(a, key))
+        return WKIM_OK;
     for (size_t i = a->first; i < a->left; i++) {
         if (v->items[i].type == key->type && wk_slice_eq(im_conv_view_id(v, &v->items[i]), key->id))
             return WKIM_OK;
@@ -79,13 +102,12 @@ void im_conv_catch_up_choose(const struct im_conv_view *v, struct im_conv_item *
     } else if (it->denied || (!newest && (!it->row.activated || it->row.deleted))) {
         it->removed = catch_up_tells_removal(v, it);
         it->omit = true;
+        im_conv_item_drop_head(it);
     } else if (it->absent) { /* readable without a row, such as a large or an info channel */
         it->omit = true;
     } else {
         it->omit = newest <= (known ? known : it->row.read_seq) && !im_conv_view_changed(v, it);
         it->news |= (known && newest > known) || (v->since_ms && im_conv_view_changed(v, it));
-        /* The last message always comes.  After a revision, so do those that the client has. */
-        const uint64_t from = it->revised ? 1 : known < newest ? known + 1 : newest;
-        it->from = from > it->from ? from : it->from;
+        it->from = im_state_catch_up_from(it->from, known, newest, it->revised);
     }
 }

@@ -2,6 +2,7 @@
  * page boundary stays where it is whatever is sent meanwhile.  With `since` only what changed. */
 #include "im/conversation/view.h"
 #include <wkim/conversation.h>
+#include "cluster/confirm.h"
 
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX WKIM_CONVERSATION_PAGE_MAX
@@ -33,6 +34,7 @@ static int list_read_page(struct list *l)
         a->from[IM_ORDER_CHANGED] = l->view.since_ms;
     else
         a->from[IM_ORDER_LISTED] = IM_FRONT;
+    wk_buf_clear(&a->after);
     if (l->after.id.n)
         im_account_seek(a, &l->after);
     const int rc = im_conv_view_next(&l->view);
@@ -79,12 +81,13 @@ static int list_read_named(struct list *l)
     return cur.bad ? WKIM_EPROTO : rc;
 }
 
-/* Reader thread. */
+/* Reader thread, or a small read. */
 static void list_read_rows(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
     int rc = WKIM_OK;
 
+    wk_buf_clear(&l->gone);
     if (l->n_named)
         rc = list_read_named(l);
     else if (!is->im->opt.conversations_off)
@@ -205,16 +208,6 @@ static void list_asked(struct im_conv_view *v)
     im_conv_view_answer(v, list_encode, list_done);
 }
 
-static void list_checked(struct im_conv_view *v)
-{
-    im_conv_view_ask(v, list_asked);
-}
-
-static void list_check(struct im_conv_view *v)
-{
-    im_conv_view_check(v, list_checked);
-}
-
 static void list_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
@@ -224,15 +217,18 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
         l->view.rc = c->code;
     for (size_t i = 0; i < l->view.n; i++)
         list_choose(&l->view.items[i], &l->view);
-    im_conv_view_revise(&l->view, list_check);
+    wk_call_confirm_early(c);
+    im_conv_view_read(&l->view,
+                      IM_STATE_CHANGED | IM_STATE_REVISED | IM_STATE_ACCESS | IM_STATE_HEAD,
+                      list_asked);
 }
 
 static void list_opened(struct im_slot *is, struct wk_call *c)
 {
-    const struct list *l = c->mark;
+    struct list *l = c->mark;
     (void)is;
 
-    im_account_read(&l->view.account, c, true, list_read_rows, list_rows_read);
+    im_conv_view_load(&l->view, list_read_rows, list_rows_read);
 }
 
 static int list_decode(struct list *l, wkim_slice in)

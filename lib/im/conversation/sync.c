@@ -9,6 +9,7 @@
 #include "im/conversation/choice.h"
 #include <stdlib.h>
 #include <wkim/conversation.h>
+#include "cluster/confirm.h"
 
 #define ROWS_MAX 20000 /* that a request names, or that a catch-up without pages answers */
 #define SPARE_ROWS 8   /* ranked beyond the page, for those that go before they are read */
@@ -18,6 +19,7 @@
 /* Ranking channels that are not in memory costs over half as much as reading their messages. */
 #define RANK_FROM_PAGES 3
 #define RANK_FROM_ROWS 64
+#define HEADS_AHEAD_SPARE 4 /* for a slot that has more than its part of a page */
 #define NS_PER_MS 1000000u
 
 struct sync {
@@ -106,6 +108,8 @@ static int sync_read_chunk(struct sync *s)
     struct im_account *a = &v->account;
     int rc = s->top ? WKIM_OK : sync_select(s);
 
+    if (rc != WKIM_OK)
+        s->top = 0; /* after a small read, a reader selects again */
     if (rc == WKIM_OK && !a->after.n)
         rc = im_account_top(a, s->order, s->top);
     v->max = IM_ACCOUNT_CHUNK;
@@ -116,7 +120,7 @@ static int sync_read_chunk(struct sync *s)
     return rc == WKIM_OK && v->followed && !a->after.n ? im_conv_catch_up_rows(v, s->listed) : rc;
 }
 
-/* Reader thread: the rows. */
+/* Reader thread, or a small read: the rows. */
 static void sync_read_rows(struct im_slot *is, struct wk_call *c)
 {
     struct sync *s = c->mark;
@@ -371,7 +375,7 @@ static void sync_page_read(struct im_conv_view *v)
     for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
         if (!sync_shows(s, &v->items[i])) {
             v->n = s->n_shown;
-            im_conv_view_ask(v, sync_all_read);
+            im_conv_view_read(v, IM_STATE_HEAD, sync_all_read);
             return;
         }
     }
@@ -410,6 +414,17 @@ static bool sync_merge(struct sync *s)
     return v->rc == WKIM_OK;
 }
 
+/* Whether the round that ranked the page has also brought all its messages. */
+static bool sync_page_is_read(const struct sync *s)
+{
+    for (size_t i = 0; i < s->view.n; i++) {
+        const struct im_conv_item *it = &s->view.items[i];
+        if (!it->omit && (!it->has_head || it->head.cut))
+            return false;
+    }
+    return !s->chunked;
+}
+
 static void sync_chosen(struct im_conv_view *v)
 {
     struct sync *s = WK_CONTAINER(v, struct sync, view);
@@ -421,17 +436,10 @@ static void sync_chosen(struct im_conv_view *v)
         return;
     }
     sync_choose_page(s);
-    im_conv_view_ask(v, sync_page_read);
-}
-
-static void sync_ranked(struct im_conv_view *v)
-{
-    const struct sync *s = WK_CONTAINER(v, struct sync, view);
-
-    if (sync_needs_unread(s) && (s->chunked || v->n > sync_cap(s)))
-        im_conv_view_find_unread(v, sync_chosen);
+    if (sync_page_is_read(s))
+        sync_page_read(v);
     else
-        sync_chosen(v);
+        im_conv_view_read(v, IM_STATE_HEAD, sync_page_read);
 }
 
 /* A row that is asked for the messages after some position usually has none to show. */
@@ -446,40 +454,52 @@ static bool sync_ranking_pays(const struct sync *s)
            n > RANK_FROM_PAGES * sync_window(s, n, &first);
 }
 
-static void sync_checked(struct im_conv_view *v)
+/* How many heads a slot may send along with the ranking.  They save a round if they cover the page,
+ * which is likely if it has room for most rows, or if it is the first page of a few changes. */
+static uint32_t sync_heads_ahead(const struct sync *s)
 {
-    const struct sync *s = WK_CONTAINER(v, struct sync, view);
+    const struct im_conv_view *v = &s->view;
+    size_t first;
+    const size_t window = sync_window(s, v->n, &first);
+    const bool few = v->followed ? v->since_ms : s->version || s->only_unread || s->n_listed;
 
-    if (v->followed || (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s)))
-        im_conv_view_rank(v, sync_ranked);
-    else
-        im_conv_view_ask(v, s->chunked ? sync_ranked : sync_all_read);
-}
-
-static void sync_revised(struct im_conv_view *v)
-{
-    im_conv_view_check(v, sync_checked);
+    if (s->chunked || first)
+        return 0;
+    if (v->n <= sync_cap(s) && v->n <= window + window / 2)
+        return UINT32_MAX;
+    const size_t slots = wk_cluster_slot_count(wk_slot_cluster(v->is->slot));
+    return few ? (uint32_t)(MIN(window, sync_cap(s)) / slots) + HEADS_AHEAD_SPARE : 0;
 }
 
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct sync *s = c->mark;
     struct im_conv_view *v = &s->view;
+    uint8_t parts = IM_STATE_CHANGED | IM_STATE_REVISED | IM_STATE_ACCESS | IM_STATE_HEAD;
     (void)is;
 
     if (v->rc == WKIM_OK)
         v->rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
-    im_conv_view_revise(v, sync_revised);
+    if (v->followed || (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s)))
+        parts |= IM_STATE_NEWEST;
+    if (sync_needs_unread(s) && (s->chunked || v->n > sync_cap(s)))
+        parts |= IM_STATE_UNREAD;
+    v->heads_ahead = sync_heads_ahead(s);
+    wk_call_confirm_early(c);
+    im_conv_view_read(v, parts,
+                      (parts & IM_STATE_NEWEST) || s->chunked ? sync_chosen : sync_all_read);
 }
 
 static void sync_read_on(struct im_slot *is, struct wk_call *c)
 {
-    const struct sync *s = c->mark;
+    struct sync *s = c->mark;
     const struct im_account *a = &s->view.account;
     (void)is;
 
-    im_account_read(a, c, s->view.followed || a->has_extra || a->indexed, sync_read_rows,
-                    sync_rows_read);
+    if (s->view.followed || a->has_extra || a->indexed)
+        im_conv_view_load(&s->view, sync_read_rows, sync_rows_read);
+    else
+        im_account_read(a, c, false, sync_read_rows, sync_rows_read);
 }
 
 static int sync_decode(struct sync *s, wkim_slice in)

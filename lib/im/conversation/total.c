@@ -2,6 +2,7 @@
  * Below that, or if the data source has to be asked, the first user gets a view of all
  * conversations that reads no messages. */
 #include "im/conversation/state.h"
+#include "cluster/confirm.h"
 #include "im/conversation/view.h"
 #include "im/history_requests.h"
 #include "im/level.h"
@@ -151,11 +152,6 @@ static void total_viewed(struct im_conv_view *v)
     total_continue(t, v->rc);
 }
 
-static void total_checked(struct im_conv_view *v)
-{
-    im_conv_view_ask(v, total_viewed);
-}
-
 /* The answer ends in front of the first user who has an undecided conversation. */
 static void total_counted(struct wk_scatter *answers)
 {
@@ -185,10 +181,11 @@ static void total_ask(struct im_slot *is, struct wk_call *c)
     struct total *t = c->mark;
     (void)is;
 
+    wk_call_confirm_early(c);
     if (c->code != WKIM_OK)
         total_finish(t, c->code);
     else if (t->by_view)
-        im_conv_view_check(&t->view, total_checked);
+        im_conv_view_read(&t->view, IM_STATE_ACCESS | IM_STATE_HEAD, total_viewed);
     else
         wk_scatter_send(t->view.heads, IM_UNREAD, total_counted, t);
 }

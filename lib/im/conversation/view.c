@@ -1,8 +1,5 @@
 #include "im/conversation/view.h"
 #include "im/conversation/state.h"
-#include "im/level.h"
-#include "im/channel/bounds.h"
-#include "im/history_requests.h"
 
 #define LONG_BYTES (1u << 20) /* encoding more would hold up the slots of the shard */
 
@@ -64,6 +61,14 @@ void im_conv_view_open(struct im_conv_view *v, im_read_fn opened)
     im_accounts_open(v->is, v->call, &v->account, &v->n_accounts, v->partial, opened);
 }
 
+void im_conv_view_load(struct im_conv_view *v, im_read_fn read, im_read_fn after)
+{
+    if (v->call->code != WKIM_OK || !v->account.whole || v->account.indexed)
+        im_account_read(&v->account, v->call, true, read, after);
+    else if (im_read_small(v->is, v->call, v->uid, read, after) == WK_CALL_DONE)
+        after(v->is, v->call);
+}
+
 static int view_row_found(void *v, const struct wk_channel_key *key,
                           const struct wk_row_conversation *row)
 {
@@ -121,173 +126,6 @@ bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_ke
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it)
 {
     return im_conv_key_hidden(v, &(struct wk_channel_key){ it->type, im_conv_view_id(v, it) });
-}
-
-static void view_request(const struct im_conv_view *v, const struct im_conv_item *it,
-                         struct wk_scatter *to, size_t spare, size_t share)
-{
-    struct wk_buf *b = wk_scatter_request(to, it->slot);
-    const struct im_heads_item item = { .key = { it->type, im_conv_view_id(v, it) },
-                                        .from = it->from, .count = v->count,
-                                        .read = it->row.read_seq,
-                                        .forced = im_conv_forced(&it->row),
-                                        .hidden = it->row.deleted_seq, .share = (uint32_t)share };
-
-    if (!b->n)
-        im_heads_encode(b, &(struct im_heads){ .uid = v->uid, .spare = (uint32_t)spare });
-    im_heads_item_encode(b, &item);
-}
-
-static void view_asked(struct wk_scatter *heads)
-{
-    struct im_conv_view *v = wk_scatter_user(heads);
-
-    v->rc = v->partial ? WKIM_OK : wk_scatter_code(heads);
-    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        it->unresolved |= !it->omit && wk_scatter_code_of(heads, it->slot) != WKIM_OK;
-        if (it->omit || it->unresolved)
-            continue;
-        if (!im_head_take(&it->head, wk_scatter_answer(heads, it->slot)))
-            v->rc = WKIM_EPROTO;
-    }
-    v->done(v);
-}
-
-/* Prepares v->heads for a round of requests.  On failure done() has run. */
-static bool view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
-{
-    v->done = done;
-    if (v->rc == WKIM_OK) {
-        wk_scatter_free(v->heads);
-        v->rc = wk_scatter_new(&v->heads, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
-    }
-    if (v->rc == WKIM_OK)
-        return true;
-    done(v);
-    return false;
-}
-
-void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
-{
-    struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
-    const size_t half = im_page_bytes(v->enforce) / 2; /* one for the slots, one for the items */
-
-    if (!view_begin(v, done))
-        return;
-    for (size_t i = 0; i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        if (it->omit)
-            continue;
-        it->slot = im_channel_slot(cl, it->type, im_conv_view_id(v, it));
-        view_request(v, it, v->heads, half / wk_cluster_slot_count(cl), half / v->n);
-    }
-    wk_scatter_send(v->heads, v->enforce ? IM_HEADS_AS : IM_HEADS, view_asked, v);
-}
-
-void im_conv_view_ask_keys(struct im_conv_view *v, uint16_t op, struct wk_buf *head,
-                           void (*answered)(struct wk_scatter *answers),
-                           void (*done)(struct im_conv_view *v))
-{
-    if (head->oom)
-        v->rc = WKIM_ENOMEM;
-    const bool begun = view_begin(v, done);
-    for (size_t i = 0; begun && i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        if (it->omit)
-            continue;
-        it->slot = im_channel_slot(wk_slot_cluster(v->is->slot), it->type, im_conv_view_id(v, it));
-        struct wk_buf *request = wk_scatter_request(v->heads, it->slot);
-        if (!request->n)
-            wk_buf_bytes(request, head->p, head->n);
-        im_channel_key_encode(request, it->type, im_conv_view_id(v, it));
-    }
-    wk_buf_fini(head);
-    if (begun)
-        wk_scatter_send(v->heads, op, answered, v);
-}
-
-static void view_ranked(struct wk_scatter *newest)
-{
-    struct im_conv_view *v = wk_scatter_user(newest);
-
-    v->rc = wk_scatter_code(newest);
-    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        if (it->omit)
-            continue;
-        struct wk_cursor *cur = wk_scatter_answer(newest, it->slot);
-        it->head.newest_seq = wk_cursor_u64(cur);
-        it->head.newest_ms = wk_cursor_u64(cur);
-        if (cur->bad)
-            v->rc = WKIM_EPROTO;
-    }
-    v->done(v);
-}
-
-bool im_conv_view_can_rank(const struct im_conv_view *v)
-{
-    const struct im *im = v->is->im;
-
-    return im->alone || im_level(im) >= WK_LEVEL_2;
-}
-
-void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
-{
-    struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
-
-    if (!view_begin(v, done))
-        return;
-    for (size_t i = 0; i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        if (it->omit)
-            continue;
-        it->slot = im_channel_slot(cl, it->type, im_conv_view_id(v, it));
-        struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
-        if (!b->n)
-            wk_buf_str(b, v->uid);
-        const struct im_newest_item item = { .key = { it->type, im_conv_view_id(v, it) },
-                                             .from = it->from, .hidden = it->row.deleted_seq };
-        im_newest_item_encode(b, &item);
-    }
-    wk_scatter_send(v->heads, IM_NEWEST, view_ranked, v);
-}
-
-static void view_unread_found(struct wk_scatter *unread)
-{
-    struct im_conv_view *v = wk_scatter_user(unread);
-
-    v->rc = wk_scatter_code(unread);
-    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        it->news = !it->omit && wk_cursor_u64(wk_scatter_answer(unread, it->slot));
-    }
-    v->done(v);
-}
-
-void im_conv_view_find_unread(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
-{
-    struct wk_buf uid = WK_BUF_INIT;
-
-    if (!view_begin(v, done))
-        return;
-    wk_buf_str(&uid, v->uid);
-    for (size_t i = 0; i < v->n; i++) {
-        const struct im_conv_item *it = &v->items[i];
-        const struct im_unread_item item = { .key = { it->type, im_conv_view_id(v, it) },
-                                             .read = it->row.read_seq,
-                                             .forced = im_conv_forced(&it->row),
-                                             .hidden = it->row.deleted_seq };
-        if (it->omit)
-            continue;
-        struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
-        if (!b->n)
-            im_unread_encode(b, &(struct im_unread){ .uids = wk_buf_slice(&uid) });
-        im_unread_item_encode(b, &item);
-        b->oom |= uid.oom;
-    }
-    wk_buf_fini(&uid);
-    wk_scatter_send(v->heads, IM_UNREAD, view_unread_found, v);
 }
 
 static size_t view_bytes_of(const struct im_conv_item *it)
@@ -367,7 +205,7 @@ void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_v
     for (size_t i = 0; i < v->n; i++) {
         const struct im_conv_item *it = &v->items[i];
         if (it->head.cut)
-            view_request(v, it, v->again, 0, view_bytes_of(it) + (page - used) / cut);
+            im_conv_view_ask_again(v, it, view_bytes_of(it) + (page - used) / cut);
     }
     wk_scatter_send(v->again, v->enforce ? IM_HEADS_AS : IM_HEADS, view_filled, v);
 }
@@ -376,19 +214,21 @@ void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *i
                       struct im_conv_row *out)
 {
     wkim_slice id = im_conv_view_id(v, it);
-    uint64_t read = im_read_to(it->row.read_seq, im_conv_forced(&it->row), it->head.own);
-
-    if (read > it->head.last)
-        read = it->head.last;
-    /* hidden or deleted is not unread */
-    uint64_t floor = it->row.deleted_seq > read ? it->row.deleted_seq : read;
-    floor = (it->head.floor > floor ? it->head.floor : floor) + it->head.holes;
+    const struct im_unread_terms terms = { .read = it->row.read_seq,
+                                           .forced = im_conv_forced(&it->row),
+                                           .own = it->head.own,
+                                           .hidden = it->row.deleted_seq,
+                                           .floor = it->head.floor,
+                                           .last = it->head.last,
+                                           .gaps = it->head.holes };
+    const uint64_t read = im_read_to(terms.read, terms.forced, terms.own);
     const struct wk_channel_key key = { it->type, id };
+
     *out = (struct im_conv_row){ .type = it->type, .stored_id = id };
     out->channel_id = im_conv_shown_id(v, &key);
-    out->unread = it->head.last > floor ? it->head.last - floor : 0;
+    out->unread = im_unread_count(&terms);
     out->mention_seq = it->head.mention_seq;
-    out->read_seq = read;
+    out->read_seq = MIN(read, terms.last);
     out->deleted_seq = it->row.deleted_seq;
     out->timestamp_ms = it->head.newest_ms;
     out->last_seq = it->head.newest_seq;

@@ -4,6 +4,7 @@
 #define WK_IM_CONVERSATION_VIEW_H
 #include "im/conversation/account.h"
 #include "im/conversation/conversation.h"
+#include "im/history/state.h"
 #include "im/state_requests.h"
 
 struct im_conv_item {
@@ -18,6 +19,7 @@ struct im_conv_item {
     bool absent;               /* the user has no row */
     bool removed;              /* a sync tells that the conversation is gone */
     bool news;                 /* a catch-up tells it also beyond conversation.userMaxCount */
+    bool has_head;             /* `head` has more than newest_seq and newest_ms */
     size_t number;             /* in the order of the rows */
     struct wk_row_conversation row;
     uint64_t known;            /* the last message that the client has; 0: none */
@@ -25,6 +27,13 @@ struct im_conv_item {
     uint64_t rank_ms;          /* a sync sorts by it */
     struct im_head head;       /* borrows from im_conv_view.heads or .again */
 };
+
+static inline void im_conv_item_drop_head(struct im_conv_item *it)
+{
+    it->head =
+        (struct im_head){ .newest_seq = it->head.newest_seq, .newest_ms = it->head.newest_ms };
+    it->has_head = false;
+}
 
 struct im_conv_view {
     struct im_slot *is;
@@ -44,6 +53,10 @@ struct im_conv_view {
     struct im_conv_item *items;
     size_t n, cap, added;
     int rc;
+    uint32_t heads_ahead;      /* how many heads a slot may add to IM_STATE_NEWEST */
+    uint8_t wanted, asked;     /* parts that are still to come, and those of this round */
+    bool access_apart;         /* IM_STATE_ACCESS takes a round of its own */
+    bool records_access;       /* withheld.c comes after the last round */
     struct wk_scatter *heads, *again;
     void (*done)(struct im_conv_view *v);
     void (*encode)(struct im_conv_view *v); /* of im_conv_view_answer */
@@ -52,6 +65,9 @@ struct im_conv_view {
 void im_conv_view_fini(struct im_conv_view *v);
 /* im_accounts_open for v->uid. */
 void im_conv_view_open(struct im_conv_view *v, im_read_fn opened);
+/* im_account_read for a read() that needs the store.  If the rows are cached, it is first tried on
+ * the shard (im_read_small), so it must be able to start over. */
+void im_conv_view_load(struct im_conv_view *v, im_read_fn read, im_read_fn after);
 /* Within im_account_read: replaces the items with the account's next v->max rows. */
 int im_conv_view_next(struct im_conv_view *v);
 /* Appends the items of `from` to `to`, and empties it. */
@@ -68,20 +84,6 @@ wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channe
 /* The pair with the system account is never shown. */
 bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_key *key);
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
-/* Sends `op` to the slots of the items that are not omitted: *head, which it frees, then their
- * keys.  answered() reads v->heads and calls v->done. */
-void im_conv_view_ask_keys(struct im_conv_view *v, uint16_t op, struct wk_buf *head,
-                           void (*answered)(struct wk_scatter *answers),
-                           void (*done)(struct im_conv_view *v));
-/* With `enforce`, omits the items that the user may not read and raises the positions of the
- * others.  done() as for im_conv_view_ask. */
-void im_conv_view_check(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
-/* Whether every node knows what im_conv_view_rank asks. */
-bool im_conv_view_can_rank(const struct im_conv_view *v);
-/* Like im_conv_view_ask, but much cheaper: of each head it sets newest_seq and newest_ms only. */
-void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
-/* Ask the channels' slots; done() with rc set, at the earliest before this returns.  @shard */
-void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* When the items are those of the answer: ask once more for the ones that were cut, which share the
  * room that is left.  Then encode() writes the answer, a long one on a reader thread; done() frees
  * v, and the call is finished.  @shard */
@@ -94,20 +96,29 @@ void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *i
 void im_conv_view_put(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row row, struct wk_buf *out);
 
+/* rounds.c */
+/* Asks the channels' slots for these parts (enum im_state_part) of the items that are not omitted,
+ * as far as they apply to the view.  done() has rc set, and may run before this returns.  @shard
+ *   CHANGED  omits the items that have no news
+ *   REVISED  sets `revised`
+ *   ACCESS   omits the items that the user may not read, and raises the positions of the others
+ *   NEWEST   sets newest_seq and newest_ms of the heads, which is much cheaper than HEAD
+ *   UNREAD   sets `news` of the items that have unread messages
+ *   HEAD     sets the heads; together with NEWEST only some or none, as `has_head` tells */
+void im_conv_view_read(struct im_conv_view *v, uint8_t parts, void (*done)(struct im_conv_view *v));
+/* Whether every node knows IM_STATE_NEWEST. */
+bool im_conv_view_can_rank(const struct im_conv_view *v);
+/* Adds the item to v->again, a round of IM_HEADS, with so many bytes for its messages. */
+void im_conv_view_ask_again(struct im_conv_view *v, const struct im_conv_item *it, size_t share);
 /* since.c */
 /* Reader thread.  Fits start_ms, the wall time, to the content epoch, and sets `stale`. */
 int im_conv_view_date(struct im_conv_view *v);
-/* Omits items that have no news, and sets `revised` of the others.  done() as for
- * im_conv_view_ask. */
-void im_conv_view_revise(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
-/* After the item is revised, checked, and ranked or asked for. */
+/* After im_conv_view_read. */
 bool im_conv_view_changed(const struct im_conv_view *v, const struct im_conv_item *it);
 /* catch_up.c.  version_ms: the start_ms of the client's last answer, or 0. */
 void im_conv_catch_up_begin(struct im_conv_view *v, uint64_t version_ms);
 /* Reader thread.  Adds absent items for what the client may still show.  named: (key, u64)*. */
 int im_conv_catch_up_rows(struct im_conv_view *v, wkim_slice named);
-/* Sets `news` of ranked items that have unread messages.  done() as for im_conv_view_ask. */
-void im_conv_view_find_unread(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* Of a ranked item: omits it, marks it as removed, or sets the messages to read. */
 void im_conv_catch_up_choose(const struct im_conv_view *v, struct im_conv_item *it);
 /* bookmark.c, for the sorted items of a catch-up.  Lowers *first if conversations have moved up
@@ -119,6 +130,6 @@ struct im_conv_page {
     size_t size;
 };
 bool im_conv_page_place(struct im_conv_view *v, const struct im_conv_page *p, size_t *first);
-/* withheld.c: the end of im_conv_view_check, if the view is followed.  Calls v->done. */
+/* withheld.c: the end of a read of IM_STATE_ACCESS, if the view is followed.  Calls v->done. */
 void im_conv_view_mark_withheld(struct im_conv_view *v);
 #endif

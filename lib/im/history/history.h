@@ -6,11 +6,6 @@
 
 /* history.c */
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c);
-enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c); /* heads.c */
-enum wk_call_result im_newest_handle(struct im_slot *is, struct wk_call *c); /* newest.c */
-enum wk_call_result im_revised_handle(struct im_slot *is, struct wk_call *c); /* revised.c */
-/* Appends the answer of IM_REVISED.  Reader thread. */
-int im_revised_read(struct im_slot *is, const struct im_revised *r, struct wk_buf *out);
 enum wk_call_result im_summaries_handle(struct im_slot *is, struct wk_call *c); /* summaries.c */
 enum wk_call_result im_trace_handle(struct im_slot *is, struct wk_call *c); /* trace.c */
 enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c);      /* recall.c */

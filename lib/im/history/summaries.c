@@ -1,122 +1,233 @@
-/* IM_UNREAD and IM_UNCHANGED answer for many channels on the shard, from their summaries
- * (channel/summary.h).  What a summary lacks is read from the store, and cached unless the
- * channel has changed meanwhile. */
-#include "im/history/history.h"
-#include <sys/param.h>
+/* The reader of channel state.  Lists, syncs and totals ask about many channels of a slot at once,
+ * and name the parts that they want (state.h); state_codec.c has the bytes of their operations.
+ *
+ * A walk on the shard answers what it can from cached summaries (channel/summary.h) and from the
+ * channels in memory.  The other channels are its misses, which jobs of bounded size read from the
+ * store.  What a job has read is cached unless the channel has changed meanwhile.  The answer keeps
+ * the order of the request, and does not depend on what was cached. */
+#include "im/history/summaries.h"
 #include "im/channel/channel.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
 #include "im/channel/summary.h"
 #include "im/deliver/deliver.h"
+#include "im/event/event.h"
+#include "im/history/history.h"
 #include "im/history/shown.h"
 #include "im/message/check.h"
 #include "im/message/message.h"
-#include "im/access_requests.h"
 
-#define MISSES_QUICK 32 /* reading more of them is a slow job */
-#define MISSES_JOB 256  /* a job ends after these, and the rest is another */
+/* A sync asks all slots at once.  Reading more than these for one of them is a slow job. */
+#define MISSES_QUICK 32
+#define MESSAGES_QUICK 512
+/* A job ends after these, and the rest is another: strangers can aim all their names at a slot. */
+#define MISSES_JOB 256
 #define MESSAGES_JOB 4096
 
-enum need { NEED_NOTHING, NEED_ROW, NEED_NEWEST, NEED_REVISION, NEED_ACCESS, NEED_OWN, NEED_COUNT };
+#define SUMMARY_PARTS (IM_STATE_CHANGED | IM_STATE_ACCESS | IM_STATE_UNREAD)
+
+/* What has to be read next. */
+enum need {
+    NEED_NOTHING,
+    NEED_HEAD,
+    NEED_SHOWN, /* the newest message that this user is shown */
+    NEED_REVISED,
+    NEED_ROW, /* this one and the rest go into the summaries */
+    NEED_NEWEST,
+    NEED_REVISION,
+    NEED_ACCESS,
+    NEED_OWN,
+    NEED_COUNT
+};
 
 /* One channel of the request, with copies of its summaries. */
 struct lookup {
-    struct im_unread_item item;
+    struct im_state_entry entry;
+    uint8_t parts; /* that are still to be found */
     struct im_summary channel;
     struct im_user_summary user;
+    bool learned;      /* the copies have more than the summaries had */
     bool of_source;    /* the data source decides about access ... */
     int source_access; /* ... as im_check_cached says */
     bool counted;      /* just now, so the count holds whatever until_ms says */
     uint64_t seen;     /* for NEED_COUNT */
-    uint64_t answer;
-    size_t at; /* its offset in the call's answer */
+    bool in_memory;    /* the channel was, with the next two */
+    struct im_bounds bounds;
+    struct im_newest newest;
+    size_t hits_before; /* bytes of request.hits that precede its answer */
+};
+
+/* How far the answer has got.  A job works on a copy, because a small read may be run again. */
+struct progress {
+    size_t misses, hits; /* that are in the call's answer; hits in bytes */
+    size_t room;         /* for messages */
+    uint32_t heads_left;
 };
 
 struct request {
     struct wk_list link; /* im_summaries.waiting */
     struct im_slot *is;
     struct wk_call *call;
-    struct wk_cursor items;
-    uint64_t since_ms; /* of IM_UNCHANGED, otherwise 0 */
-    uint64_t now_ms;   /* of the walk or the job under way */
-    bool enforce, background;
-    uint64_t scanned; /* messages, in the job under way */
+    uint64_t now_ms;    /* of the last walk */
+    bool slow;          /* once a job was, all are */
+    struct wk_buf hits; /* answers of the walk that come after its first miss */
     struct lookup *misses;
-    size_t n_misses, cap, n_read;
-    size_t n_uids;
-    wkim_slice uids[IM_UNREAD_USERS_MAX];
+    size_t n_misses, cap;
+    struct progress done, after_job;
+    struct im_state_query query;
 };
 
-/* ---- what the summaries say; any thread ------------------------------------------------------ */
+/* What the misses of one job share. */
+struct job {
+    struct im_heads_scan heads;
+    struct im_revised_scan revised;
+    uint64_t expiry_ms; /* the slot's next one; 0 until it is read */
+    uint64_t scanned;   /* messages, for counts */
+};
+
+/* ---- what is known without the store; any thread --------------------------------------------- */
 
 /* Sets the user's `denied` and `first_seq` in *access.  False: they are not known. */
-static bool summaries_access(const struct request *r, const struct lookup *l,
-                             struct im_user_summary *access)
+static bool summaries_access(const struct lookup *l, bool enforce, struct im_user_summary *access)
 {
-    *access = r->enforce && !l->of_source ? l->user : (struct im_user_summary){ 0 };
-    if (!l->of_source)
-        return !r->enforce || l->user.has_access;
+    *access = enforce && !l->of_source ? l->user : (struct im_user_summary){ 0 };
+    if (!enforce || !l->of_source)
+        return !enforce || l->user.has_access;
     access->denied = l->source_access == WKIM_EDENIED;
     return access->denied || (l->source_access == WKIM_OK && l->channel.neutral);
 }
 
-static enum need summaries_unchanged(const struct request *r, struct lookup *l)
+static enum need summaries_find_changed(const struct request *r, struct lookup *l)
 {
+    const struct im_state_query *q = &r->query;
     const struct im_summary *s = &l->channel;
+    struct im_state_entry *e = &l->entry;
     struct im_user_summary access;
 
-    if (s->changed_ms >= r->since_ms)
+    e->unchanged = IM_UNDECIDED;
+    if (e->item.changed || s->changed_ms >= q->since_ms)
         return NEED_NOTHING;
-    if (!s->checked_ms || s->checked_ms > r->since_ms)
+    if (!s->checked_ms || s->checked_ms > q->since_ms)
         return NEED_REVISION;
     if (!s->has_row)
         return NEED_ROW;
     if (!s->has_newest)
         return NEED_NEWEST;
-    if (!summaries_access(r, l, &access))
+    if (!summaries_access(l, q->enforce, &access))
         return l->of_source ? NEED_NOTHING : NEED_ACCESS;
     if (!access.denied)
-        l->answer = s->newest_seq >= access.first_seq ? s->newest_seq : 0;
+        e->unchanged = s->newest_seq >= access.first_seq ? s->newest_seq : 0;
+    e->no_news = im_state_has_no_news(&e->item, q->catch_up, e->unchanged);
     return NEED_NOTHING;
 }
 
-/* The same count as im_conv_view_row.  Each fact is needed only if messages are still unread. */
-static enum need summaries_unread(const struct request *r, struct lookup *l)
+static enum need summaries_find_revised(const struct request *r, struct lookup *l)
+{
+    (void)r;
+    (void)l;
+    return NEED_REVISED;
+}
+
+static enum need summaries_find_access(const struct request *r, struct lookup *l)
+{
+    struct im_state_entry *e = &l->entry;
+    (void)r;
+
+    if (!l->user.has_access)
+        return NEED_ACCESS;
+    e->facts.denied = l->user.denied;
+    e->facts.first_seq = l->user.denied ? 0 : l->user.first_seq;
+    im_state_hide_before(e->facts.first_seq, &e->item.hidden, &e->item.from);
+    return NEED_NOTHING;
+}
+
+/* What im_shown_scan would find first. */
+static enum need summaries_find_newest(const struct request *r, struct lookup *l)
+{
+    struct im_state_entry *e = &l->entry;
+    const struct im_newest *m = &l->newest;
+    const uint64_t last = l->bounds.last;
+
+    if (!l->in_memory)
+        return NEED_SHOWN;
+    if (last < l->bounds.first || (last < e->item.from && last <= e->item.hidden))
+        return NEED_NOTHING;
+    const bool expired = m->expire_s && m->ms + (uint64_t)m->expire_s * 1000 <= r->now_ms;
+    if (m->seq != last || l->bounds.holed_to >= last || expired)
+        return NEED_SHOWN;
+    if (last >= e->item.from || m->changed) {
+        e->facts.newest_seq = m->seq;
+        e->facts.newest_ms = m->ms;
+    }
+    return NEED_NOTHING;
+}
+
+/* Each term is needed only if messages are still unread without it. */
+static enum need summaries_find_unread(const struct request *r, struct lookup *l)
 {
     const struct im_user_summary *u = &l->user;
-    const uint64_t last = l->channel.bounds.last;
+    struct im_state_entry *e = &l->entry;
     struct im_user_summary access = { 0 };
 
+    e->facts.unread = IM_UNDECIDED;
     if (!l->channel.has_row)
         return NEED_ROW;
-    l->seen = MAX(MAX(l->item.read, l->item.hidden), l->channel.bounds.first - 1);
-    if (l->seen < last && !u->has_own)
+    struct im_unread_terms t = { .read = e->item.read,
+                                 .forced = e->item.forced,
+                                 .hidden = e->item.hidden,
+                                 .floor = l->channel.bounds.first - 1,
+                                 .last = l->channel.bounds.last };
+    if (!u->has_own && im_unread_count(&t))
         return NEED_OWN;
-    const uint64_t read_to = im_read_to(l->item.read, l->item.forced, u->own);
-    l->seen = MAX(l->seen, read_to);
-    if (l->seen < last && !summaries_access(r, l, &access))
+    t.own = u->own;
+    if (im_unread_count(&t) && !summaries_access(l, r->query.counts_access, &access))
         return l->of_source ? NEED_NOTHING : NEED_ACCESS;
-    l->seen = MAX(l->seen + 1, access.first_seq) - 1;
-    if (l->seen >= last || access.denied) {
-        l->answer = 0;
-        return NEED_NOTHING;
-    }
-    if (!l->counted &&
+    if (access.denied || access.first_seq > t.hidden)
+        t.hidden = access.denied ? t.last : access.first_seq - 1;
+    l->seen = im_unread_after(&t);
+    if (l->seen < t.last && !l->counted &&
         (u->until_ms <= r->now_ms || u->after > l->seen || (u->after < l->seen && u->gaps)))
         return NEED_COUNT;
-    l->answer = last - l->seen > u->gaps ? last - l->seen - u->gaps : 0;
+    t.gaps = u->gaps;
+    e->facts.unread = im_unread_count(&t);
     return NEED_NOTHING;
 }
 
-/* With NEED_NOTHING, the answer is set. */
+/* A sync that also ranks gets the heads of the channels that it will probably show.  It asks again
+ * if it lacks one. */
+static enum need summaries_find_head(const struct request *r, struct lookup *l)
+{
+    const struct im_state_query *q = &r->query;
+    struct im_state_item *item = &l->entry.item;
+    const struct im_state_facts *f = &l->entry.facts;
+    const bool revised = item->revised || f->revised;
+
+    if (!(q->parts & IM_STATE_NEWEST))
+        return NEED_HEAD;
+    if (!q->catch_up)
+        return f->newest_seq ? NEED_HEAD : NEED_NOTHING;
+    item->from = im_state_catch_up_from(item->from, item->known, f->newest_seq, revised);
+    return revised || item->changed || f->newest_ms >= q->since_ms ||
+                   f->newest_seq > (item->known ? item->known : item->read)
+               ? NEED_HEAD
+               : NEED_NOTHING;
+}
+
+/* Finds the parts in their order, up to the first one that needs a read. */
 static enum need summaries_need(const struct request *r, struct lookup *l)
 {
-    l->answer = IM_UNDECIDED;
-    if (r->call->op == IM_ACCESS) { /* the first visible message, or 0 */
-        l->answer = l->user.denied ? 0 : l->user.first_seq;
-        return l->user.has_access ? NEED_NOTHING : NEED_ACCESS;
+    static enum need (*const find[])(const struct request *, struct lookup *) = {
+        summaries_find_changed, summaries_find_revised, summaries_find_access,
+        summaries_find_newest,  summaries_find_unread,  summaries_find_head
+    }; /* by the bits of enum im_state_part */
+
+    for (; l->parts && !l->entry.no_news && !l->entry.facts.denied;
+         l->parts &= (uint8_t)(l->parts - 1)) {
+        const enum need need = find[__builtin_ctz(l->parts)](r, l);
+        if (need != NEED_NOTHING)
+            return need;
     }
-    return r->since_ms ? summaries_unchanged(r, l) : summaries_unread(r, l);
+    return NEED_NOTHING;
 }
 
 static void summaries_take_row(const struct im *im, struct im_summary *s,
@@ -146,18 +257,19 @@ static bool summaries_found_newest(void *arg, const struct wk_record *r, wkim_sl
     return true;
 }
 
-/* The bounds come from the same scan as the newest message, which only IM_UNCHANGED needs. */
+/* The bounds come from the same scan as the newest message, which only IM_STATE_CHANGED needs. */
 static int summaries_read_channel(const struct request *r, struct lookup *l)
 {
-    const struct im_shown shown = { .key = l->item.key,
+    const bool with_newest = r->query.parts & IM_STATE_CHANGED;
+    const struct im_shown shown = { .key = l->entry.item.key,
                                     .from = 1,
                                     .now_ms = r->now_ms,
-                                    .each = r->since_ms ? summaries_found_newest : NULL,
+                                    .each = with_newest ? summaries_found_newest : NULL,
                                     .arg = &l->channel };
     struct wk_row_channel row;
     struct im_bounds bounds;
 
-    if (r->since_ms)
+    if (with_newest)
         summaries_take_newest(&l->channel, 0, 0);
     const int rc = im_shown_scan_row(r->is, &shown, &row, &bounds);
     if (rc == WKIM_OK)
@@ -165,10 +277,11 @@ static int summaries_read_channel(const struct request *r, struct lookup *l)
     return rc;
 }
 
-static int summaries_read_user(struct request *r, struct lookup *l, enum need need)
+static int summaries_read_user(const struct request *r, struct job *j, struct lookup *l,
+                               enum need need)
 {
-    const struct wk_channel_key *key = &l->item.key;
-    const wkim_slice uid = r->uids[l->item.user];
+    const struct wk_channel_key *key = &l->entry.item.key;
+    const wkim_slice uid = r->query.uids[l->entry.user];
     struct im_user_summary *u = &l->user;
     struct im_slot *is = r->is;
     int rc;
@@ -181,7 +294,7 @@ static int summaries_read_user(struct request *r, struct lookup *l, enum need ne
         u->gaps = count.gaps;
         u->until_ms = count.until_ms;
         l->counted = true;
-        r->scanned += count.scanned;
+        j->scanned += count.scanned;
         return rc;
     }
     if (need == NEED_OWN) {
@@ -205,89 +318,152 @@ static int summaries_found_expiry(void *arg, wkim_slice key, wkim_slice value)
     return 1;
 }
 
-/* The filter knows only a channel's first expiry.  After that, the slot's next one stands in.
- * *slot_ms: 0 until it is read. */
-static int summaries_take_checked(const struct request *r, struct lookup *l, uint64_t *slot_ms)
+/* The filter knows only a channel's first expiry.  After that, the slot's next one stands in. */
+static int summaries_take_checked(const struct request *r, struct job *j, struct lookup *l)
 {
     struct im_summary *s = &l->channel;
     const uint64_t from = htobe64(r->now_ms + 1);
-    uint64_t until_ms = im_expiring_from(r->is, &l->item.key);
+    uint64_t until_ms = im_expiring_from(r->is, &l->entry.item.key);
     int rc = WKIM_OK;
 
-    if (until_ms <= r->now_ms && !*slot_ms) {
-        *slot_ms = UINT64_MAX;
-        rc =
-            wk_row_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), IM_TABLE_EXPIRY,
-                        WK_LIT(""), wk_slice(&from, sizeof(from)), summaries_found_expiry, slot_ms);
+    if (until_ms <= r->now_ms && !j->expiry_ms) {
+        j->expiry_ms = UINT64_MAX;
+        rc = wk_row_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), IM_TABLE_EXPIRY,
+                         WK_LIT(""), wk_slice(&from, sizeof(from)), summaries_found_expiry,
+                         &j->expiry_ms);
     }
     if (rc < 0)
         return rc;
     if (until_ms <= r->now_ms)
-        until_ms = *slot_ms;
+        until_ms = j->expiry_ms;
     if (!s->checked_ms || until_ms < s->until_ms)
         s->until_ms = until_ms;
-    s->checked_ms = r->since_ms;
+    s->checked_ms = r->query.since_ms;
     return WKIM_OK;
 }
 
-/* For all misses at once, because they share a scan of the expiry index. */
-static int summaries_read_revisions(struct request *r)
+/* For the answer, or for the summary, which has the settings' time from the channel's row. */
+static int summaries_read_revised(const struct request *r, struct job *j, struct lookup *l,
+                                  bool for_answer)
 {
-    struct wk_buf keys = WK_BUF_INIT, revised = WK_BUF_INIT;
-    uint64_t slot_ms = 0;
+    const int rc = im_revised_read(r->is, &j->revised, &l->entry.item.key, r->query.since_ms,
+                                   for_answer && r->query.enforce);
 
-    for (struct lookup *l = r->misses; l < r->misses + r->n_misses; l++) {
-        if (summaries_need(r, l) == NEED_REVISION)
-            im_channel_key_encode(&keys, l->item.key.type, l->item.key.id);
+    if (rc < 0)
+        return rc;
+    if (for_answer) {
+        l->entry.facts.revised = rc;
+        l->parts &= (uint8_t)~IM_STATE_REVISED;
+    } else if (rc) {
+        l->channel.changed_ms = r->query.since_ms;
+    } else {
+        return summaries_take_checked(r, j, l);
     }
-    const struct im_revised question = { .since_ms = r->since_ms, .keys = wk_buf_slice(&keys) };
-    int rc = keys.n && !keys.oom ? im_revised_read(r->is, &question, &revised) : WKIM_OK;
-    rc = keys.oom || revised.oom ? WKIM_ENOMEM : rc;
-    struct wk_cursor answers = wk_cursor(wk_buf_slice(&revised));
-    for (struct lookup *l = r->misses; rc == WKIM_OK && l < r->misses + r->n_misses; l++) {
-        if (summaries_need(r, l) != NEED_REVISION)
-            continue;
-        if (wk_cursor_u8(&answers))
-            l->channel.changed_ms = r->since_ms;
-        else
-            rc = summaries_take_checked(r, l, &slot_ms);
-    }
-    wk_buf_fini(&keys);
-    wk_buf_fini(&revised);
+    return WKIM_OK;
+}
+
+static bool summaries_found_shown(void *arg, const struct wk_record *r, wkim_slice bytes)
+{
+    struct im_state_facts *facts = arg;
+    (void)bytes;
+
+    facts->newest_seq = r->message_seq;
+    facts->newest_ms = r->timestamp_ms;
+    return true;
+}
+
+static int summaries_read_shown(const struct request *r, const struct job *j, struct lookup *l)
+{
+    const struct im_shown shown = { .key = l->entry.item.key,
+                                    .from = l->entry.item.from,
+                                    .hidden = l->entry.item.hidden,
+                                    .now_ms = j->heads.now_ms,
+                                    .each = summaries_found_shown,
+                                    .arg = &l->entry.facts };
+    struct im_bounds bounds;
+
+    l->parts &= (uint8_t)~IM_STATE_NEWEST;
+    return im_shown_scan(r->is, &shown, &bounds);
+}
+
+/* A failure leaves the lookup as it was, so that a reader goes on where a small read has failed. */
+static int summaries_read_one(const struct request *r, struct job *j, struct lookup *l,
+                              enum need need)
+{
+    const struct lookup before = *l;
+    int rc;
+
+    l->learned |= need >= NEED_ROW;
+    if (need == NEED_SHOWN)
+        rc = summaries_read_shown(r, j, l);
+    else if (need == NEED_REVISED || need == NEED_REVISION)
+        rc = summaries_read_revised(r, j, l, need == NEED_REVISED);
+    else if (need == NEED_ROW || need == NEED_NEWEST)
+        rc = summaries_read_channel(r, l);
+    else
+        rc = summaries_read_user(r, j, l, need);
+    if (rc != WKIM_OK)
+        *l = before;
     return rc;
 }
 
-/* The time is that of the walk, at which the copies of the summaries were valid. */
+static void summaries_put_hits(const struct request *r, struct progress *p, size_t end)
+{
+    if (end > p->hits)
+        wk_buf_bytes(&r->call->out, r->hits.p + p->hits, end - p->hits);
+    p->hits = end;
+}
+
+/* Answers for the next miss, of which at most the head is still to be read. */
+static int summaries_put_miss(struct request *r, struct job *j, struct lookup *l, bool with_head)
+{
+    struct progress *p = &r->after_job;
+
+    summaries_put_hits(r, p, l->hits_before);
+    p->misses++;
+    l->entry.facts.has_head = with_head && p->heads_left;
+    r->query.codec->put(&l->entry, &r->call->out);
+    if (!l->entry.facts.has_head)
+        return WKIM_OK;
+    p->heads_left--;
+    return im_heads_read(r->is, &j->heads, &l->entry, &r->call->out);
+}
+
+static struct im_heads_scan summaries_heads_scan(const struct request *r)
+{
+    return (struct im_heads_scan){ .uid = r->query.uids[0],
+                                   .viewer = r->query.enforce ? r->query.uids[0] : WK_LIT(""),
+                                   .now_ms = im_wall_ms(r->is->im),
+                                   .room = r->done.room };
+}
+
+/* What goes into the summaries has the time of the walk, at which their copies were valid. */
 static void summaries_read(struct im_slot *is, struct wk_call *c)
 {
     struct request *r = c->mark;
+    struct job j = { .heads = summaries_heads_scan(r) };
     (void)is;
 
-    r->scanned = 0;
-    c->code = r->since_ms ? summaries_read_revisions(r) : WKIM_OK;
-    while (c->code == WKIM_OK && r->n_read < r->n_misses && r->scanned < MESSAGES_JOB) {
-        struct lookup *l = &r->misses[r->n_read];
+    j.revised.now_ms = j.heads.now_ms;
+    r->after_job = r->done;
+    c->code = WKIM_OK;
+    while (c->code == WKIM_OK && r->after_job.misses < r->n_misses &&
+           j.scanned + j.heads.messages < MESSAGES_JOB) {
+        struct lookup *l = &r->misses[r->after_job.misses];
         const enum need need = summaries_need(r, l);
-        const struct lookup before = *l;
-        if (need == NEED_NOTHING)
-            r->n_read++;
-        else if (need == NEED_ROW || need == NEED_NEWEST)
-            c->code = summaries_read_channel(r, l);
-        else
-            c->code = summaries_read_user(r, l, need);
-        if (c->code != WKIM_OK) /* a reader goes on where a small read has failed */
-            *l = before;
+        c->code = need <= NEED_HEAD ? summaries_put_miss(r, &j, l, need == NEED_HEAD)
+                                    : summaries_read_one(r, &j, l, need);
     }
+    r->after_job.room = j.heads.room;
+    im_heads_scan_fini(&j.heads);
 }
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
 
-static void summaries_adopt(struct request *r, const struct lookup *l)
+static void summaries_adopt(const struct request *r, const struct lookup *l)
 {
-    struct im_summary *s = im_summary_get(r->is, &l->item.key, false);
-    const uint64_t answer = htobe64(l->answer);
+    struct im_summary *s = l->learned ? im_summary_get(r->is, &l->entry.item.key, false) : NULL;
 
-    memcpy(r->call->out.p + l->at, &answer, sizeof(answer));
     if (!s || s->serial != l->channel.serial || s->version != l->channel.version)
         return;
     const uint64_t read_ms = MAX(s->read_ms, r->now_ms);
@@ -296,9 +472,15 @@ static void summaries_adopt(struct request *r, const struct lookup *l)
     if (!l->user.has_own && !l->user.has_access)
         return;
     struct im_user_summary *u =
-        im_user_summary_get(r->is, l->channel.serial, r->uids[l->item.user], true);
-    if (u)
-        *u = l->user;
+        im_user_summary_get(r->is, l->channel.serial, r->query.uids[l->entry.user], true);
+    if (!u)
+        return;
+    const struct im_user_summary kept = *u;
+    *u = l->user;
+    if (kept.has_own) { /* reading the head may have added it */
+        u->has_own = true;
+        u->own = kept.own;
+    }
 }
 
 /* Messages expire without a command, and a clock that is set back brings them back.  Replicas have
@@ -314,7 +496,7 @@ static void summaries_refresh(const struct request *r, const struct wk_channel_k
         s->checked_ms = 0;
         s->has_newest = false;
     }
-    const bool lacks = !s->has_row || (r->since_ms && !s->has_newest);
+    const bool lacks = !s->has_row || ((r->query.parts & IM_STATE_CHANGED) && !s->has_newest);
     const struct im_channel *ch = lacks ? im_channel_peek(is, key) : NULL;
     if (!ch)
         return;
@@ -325,25 +507,46 @@ static void summaries_refresh(const struct request *r, const struct wk_channel_k
         summaries_take_newest(s, m->seq, m->ms);
 }
 
-static enum need summaries_look_up(struct request *r, struct lookup *l)
+static void summaries_peek(const struct request *r, struct lookup *l)
 {
-    const struct wk_channel_key *key = &l->item.key;
-    const wkim_slice uid = r->uids[l->item.user];
-    struct im_summary *s = im_summary_get(r->is, key, true);
+    const struct im_channel *ch = im_channel_peek(r->is, &l->entry.item.key);
+
+    if (!ch)
+        return;
+    l->in_memory = true;
+    l->newest = ch->newest;
+    l->bounds = (struct im_bounds){ .first = MAX(ch->row.retained_from, 1),
+                                    .last = ch->last_seq,
+                                    .holed_to = ch->row.holed_to };
+}
+
+/* Takes from memory only as much as the answer needs. */
+static enum need summaries_look_up(const struct request *r, struct lookup *l)
+{
+    const struct im_state_query *q = &r->query;
+    const struct wk_channel_key *key = &l->entry.item.key;
+    const wkim_slice uid = q->uids[l->entry.user];
+    struct im_summary *s = l->parts & SUMMARY_PARTS ? im_summary_get(r->is, key, true) : NULL;
 
     if (s) {
         summaries_refresh(r, key, s);
         l->channel = *s;
     }
-    l->of_source = r->enforce && im_source_owns(r->is->im, key->type);
+    l->of_source = q->enforce && (q->counts_access || (l->parts & IM_STATE_CHANGED)) &&
+                   im_source_owns(r->is->im, key->type);
     if (l->of_source)
         l->source_access = im_check_cached(r->is, key, uid);
-    const enum need need = summaries_need(r, l);
-    const struct im_user_summary *u =
-        s && need != NEED_NOTHING ? im_user_summary_get(r->is, s->serial, uid, false) : NULL;
-    if (!u)
+    enum need need = summaries_need(r, l);
+    const struct im_user_summary *u = s && need != NEED_NOTHING && (l->parts & SUMMARY_PARTS)
+                                          ? im_user_summary_get(r->is, s->serial, uid, false)
+                                          : NULL;
+    if (u) {
+        l->user = *u;
+        need = summaries_need(r, l);
+    }
+    if (need == NEED_NOTHING || !(l->parts & IM_STATE_NEWEST))
         return need;
-    l->user = *u;
+    summaries_peek(r, l);
     return summaries_need(r, l);
 }
 
@@ -361,31 +564,44 @@ static int summaries_add_miss(struct request *r, const struct lookup *l)
     return WKIM_OK;
 }
 
-/* Answers from the summaries, and stops in front of the first miss beyond `most`. */
+/* Answers from memory, and stops in front of the first miss beyond `most`. */
 static int summaries_walk(struct request *r, size_t most)
 {
-    struct wk_buf *out = &r->call->out;
+    struct im_state_query *q = &r->query;
+    const uint8_t counted = q->parts & (IM_STATE_CHANGED | IM_STATE_UNREAD);
+    const uint8_t parts = r->done.heads_left ? q->parts : q->parts & (uint8_t)~IM_STATE_HEAD;
 
     r->now_ms = im_wall_ms(r->is->im);
-    while (wk_cursor_left(&r->items)) {
-        struct wk_cursor next = r->items;
-        struct lookup l = { .at = out->n };
-        if (r->call->op != IM_UNREAD)
-            im_channel_key_decode(&next, &l.item.key);
-        else
-            (void)im_unread_item_take(&l.item, &next);
-        if (next.bad || l.item.user >= r->n_uids)
+    while (wk_cursor_left(&q->items)) {
+        struct wk_cursor next = q->items;
+        struct lookup l = { .entry = { .count = q->count, .share = q->share },
+                            .parts = parts,
+                            .hits_before = r->hits.n };
+        q->codec->take(&l.entry, &next);
+        if (next.bad || l.entry.user >= q->n_uids)
             return WKIM_EPROTO;
         const bool miss = summaries_look_up(r, &l) != NEED_NOTHING;
         if (miss && r->n_misses >= most)
             break;
-        wk_count(&r->is->count->summaries[miss], r->call->op != IM_ACCESS);
-        wk_buf_u64(out, l.answer);
-        if (out->oom || (miss && summaries_add_miss(r, &l) != WKIM_OK))
+        wk_count(&r->is->count->summaries[miss && (l.parts & counted)], counted != 0);
+        if (!miss)
+            q->codec->put(&l.entry, r->n_misses ? &r->hits : &r->call->out);
+        else if (summaries_add_miss(r, &l) != WKIM_OK)
             return WKIM_ENOMEM;
-        r->items = next;
+        q->items = next;
     }
-    return WKIM_OK;
+    return r->hits.oom || r->call->out.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+/* Any number of visitors may stay just below the bounds, so their jobs are always slow. */
+static bool summaries_are_slow(const struct request *r, wkim_slice owner)
+{
+    uint64_t messages = 0;
+
+    for (size_t i = 0; i < r->n_misses; i++)
+        messages += r->misses[i].parts & IM_STATE_HEAD ? r->misses[i].entry.count : 0;
+    return r->n_misses > MISSES_QUICK || messages > MESSAGES_QUICK ||
+           im_quota_of(r->is->im, owner)->low_priority;
 }
 
 static void summaries_job_done(struct im_slot *is, struct wk_call *c);
@@ -394,29 +610,51 @@ static void summaries_job_done(struct im_slot *is, struct wk_call *c);
 static bool summaries_submit(struct request *r)
 {
     struct im_slot *is = r->is;
-    const wkim_slice owner = r->background ? WK_LIT(WKIM_SYSTEM_UID) : r->uids[0];
-    const bool slow = r->n_misses > MISSES_QUICK || im_quota_of(is->im, owner)->low_priority;
+    const wkim_slice owner = r->query.background ? WK_LIT(WKIM_SYSTEM_UID) : r->query.uids[0];
 
-    if ((slow ? im_read_for_user(is, r->call, owner, true, summaries_read, summaries_job_done)
-              : im_read_small(is, r->call, owner, summaries_read, summaries_job_done)) ==
+    r->slow = r->slow || summaries_are_slow(r, owner);
+    if ((r->slow ? im_read_for_user(is, r->call, owner, true, summaries_read, summaries_job_done)
+                 : im_read_small(is, r->call, owner, summaries_read, summaries_job_done)) ==
         WK_CALL_DONE)
         return false;
-    is->summaries.busy |= r->background;
+    is->summaries.busy |= r->query.background;
     return true;
 }
 
-static int summaries_encode_access(struct wk_buf *out)
+/* What only the shard knows of the events gets the room that is left. */
+static int summaries_annotate(struct request *r)
 {
-    struct wk_buf answers = *out;
+    const struct im_state_codec *codec = r->query.codec;
+    struct wk_buf *out = &r->call->out, plain = *out;
+    struct wk_cursor answer = wk_cursor(wk_buf_slice(&plain));
+    struct im_heads_scan heads = summaries_heads_scan(r);
+    int rc = WKIM_OK;
 
     *out = (struct wk_buf)WK_BUF_INIT;
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&answers)); wk_cursor_left(&c);) {
-        struct im_access_item item = { .first_seq = wk_cursor_u64(&c) };
-        item.error = item.first_seq ? 0 : -WKIM_EDENIED;
-        im_access_item_encode(out, &item);
+    while (rc == WKIM_OK && wk_cursor_left(&answer) && !answer.bad) {
+        if (!codec->copy || codec->copy(&answer, out))
+            rc = im_heads_annotate(r->is, &heads, &answer, out);
     }
-    wk_buf_fini(&answers);
-    return out->oom ? WKIM_ENOMEM : WKIM_OK;
+    r->done.room = heads.room;
+    im_heads_scan_fini(&heads);
+    wk_buf_fini(&plain);
+    return rc;
+}
+
+static void summaries_finish(struct request *r)
+{
+    struct wk_call *c = r->call;
+
+    if (c->code == WKIM_OK && !c->out.oom && r->done.heads_left < r->query.heads_max &&
+        im_events_in_memory(r->is))
+        c->code = summaries_annotate(r);
+    if (c->code == WKIM_OK && c->out.oom)
+        c->code = WKIM_ENOMEM;
+    c->number[0] = c->op == IM_CHANNEL_STATE ? 0 : r->done.room;
+    wk_buf_fini(&r->hits);
+    wk_free(r->misses);
+    wk_free(r);
+    wk_call_finish(c);
 }
 
 /* The badges of one message come from every slot at once.  Their jobs run one after the other, so
@@ -425,11 +663,11 @@ static void summaries_continue(struct request *r)
 {
     struct im_summaries *all = &r->is->summaries;
     struct wk_call *c = r->call;
-    const bool must_wait = r->background && all->busy;
+    const bool must_wait = r->query.background && all->busy;
 
     if (c->code == WKIM_OK && !r->n_misses)
         c->code = summaries_walk(r, must_wait ? 0 : MISSES_JOB);
-    if (c->code == WKIM_OK && (r->n_misses || wk_cursor_left(&r->items))) {
+    if (c->code == WKIM_OK && (r->n_misses || wk_cursor_left(&r->query.items))) {
         if (must_wait) {
             wk_list_push(&all->waiting, &r->link);
             return;
@@ -437,11 +675,24 @@ static void summaries_continue(struct request *r)
         if (summaries_submit(r))
             return;
     }
-    if (c->code == WKIM_OK && c->op == IM_ACCESS)
-        c->code = summaries_encode_access(&c->out);
-    wk_free(r->misses);
-    wk_free(r);
-    wk_call_finish(c);
+    summaries_finish(r);
+}
+
+static void summaries_take_job(struct request *r)
+{
+    const size_t n = r->after_job.misses;
+
+    for (size_t i = 0; i < n; i++)
+        summaries_adopt(r, &r->misses[i]);
+    r->done = r->after_job;
+    r->done.misses = 0;
+    r->n_misses -= n;
+    if (r->n_misses) {
+        memmove(r->misses, r->misses + n, r->n_misses * sizeof(*r->misses));
+        return;
+    }
+    summaries_put_hits(r, &r->done, r->hits.n);
+    r->done.hits = r->hits.n = 0;
 }
 
 static void summaries_job_done(struct im_slot *is, struct wk_call *c)
@@ -449,13 +700,9 @@ static void summaries_job_done(struct im_slot *is, struct wk_call *c)
     struct im_summaries *all = &is->summaries;
     struct request *r = c->mark;
 
-    for (size_t i = 0; c->code == WKIM_OK && i < r->n_read; i++)
-        summaries_adopt(r, &r->misses[i]);
-    r->n_misses -= r->n_read;
-    if (r->n_misses)
-        memmove(r->misses, r->misses + r->n_read, r->n_misses * sizeof(*r->misses));
-    r->n_read = 0;
-    if (!r->background) {
+    if (c->code == WKIM_OK)
+        summaries_take_job(r);
+    if (!r->query.background) {
         summaries_continue(r);
         return;
     }
@@ -465,48 +712,28 @@ static void summaries_job_done(struct im_slot *is, struct wk_call *c)
         summaries_continue(WK_CONTAINER(wk_list_pop(&all->waiting), struct request, link));
 }
 
-static int summaries_decode(struct request *r, const struct wk_call *c)
-{
-    struct im_unchanged unchanged;
-    struct im_unread unread;
-    struct im_access access;
-
-    if (c->op == IM_ACCESS) {
-        const int rc = im_access_decode(&access, wk_blob_slice(c->in));
-        r->uids[r->n_uids++] = access.uid;
-        r->items = wk_cursor(access.keys);
-        return rc;
-    }
-    if (c->op == IM_UNCHANGED) {
-        const int rc = im_unchanged_decode(&unchanged, wk_blob_slice(c->in));
-        r->uids[r->n_uids++] = unchanged.uid;
-        r->since_ms = unchanged.since_ms;
-        r->enforce = unchanged.enforce;
-        r->items = wk_cursor(unchanged.keys);
-        return r->since_ms ? rc : WKIM_EPROTO;
-    }
-    const int rc = im_unread_decode(&unread, wk_blob_slice(c->in));
-    struct wk_cursor uids = wk_cursor(unread.uids);
-    while (wk_cursor_left(&uids) && !uids.bad && r->n_uids < IM_UNREAD_USERS_MAX)
-        im_field_get_uid(&uids, &r->uids[r->n_uids++]);
-    r->enforce = unread.enforce;
-    r->background = unread.background;
-    r->items = wk_cursor(unread.items);
-    return uids.bad ? WKIM_EPROTO : rc;
-}
-
+/* Only im_check_start can ask a data source, and only IM_ACCESS leads there. */
 enum wk_call_result im_summaries_handle(struct im_slot *is, struct wk_call *c)
 {
-    if (c->op == IM_ACCESS && (is->im->opt.source.members || is->im->opt.source.info))
+    const bool has_source = im_state_has_source(is->im);
+
+    if (c->op == IM_ACCESS && has_source)
         return im_access_handle(is, c);
     struct request *r = c->mark = wk_malloc(sizeof(*r));
-
     if (!r) {
         c->code = WKIM_ENOMEM;
         return WK_CALL_DONE;
     }
     *r = (struct request){ .is = is, .call = c };
-    c->code = summaries_decode(r, c);
+    c->code = im_state_decode(&r->query, c);
+    if (has_source && (r->query.parts & IM_STATE_ACCESS)) {
+        c->number[0] = 1;
+        wk_free(r);
+        return WK_CALL_DONE;
+    }
+    if (c->op == IM_CHANNEL_STATE && !r->query.enforce && (r->query.parts & IM_STATE_HEAD))
+        wk_count(&is->count->ops[IM_HEADS], 1); /* the metric of such reads */
+    r->done = (struct progress){ .room = r->query.spare, .heads_left = r->query.heads_max };
     summaries_continue(r);
     return WK_CALL_PENDING;
 }

@@ -1,5 +1,6 @@
 /* Dormant rows and the cache change no answer.  The same random changes run twice: at feature
- * level 4 without a cache, where every row is read, and at level 5. */
+ * level 4 without a cache, where every row is read, and at level 5.  Level 6 is compared with
+ * level 5 in the same way: its one round of IM_CHANNEL_STATE changes no answer either. */
 #include "im/conversation/account.h"
 #include "im/history_requests.h"
 #include "im/level.h"
@@ -10,6 +11,7 @@
 
 #define DAY_MS UINT64_C(86400000)
 #define CHATS_MAX 240
+#define SMALL 12 /* chats that one sync shows */
 #define ROUNDS 8
 #define ME WK_LIT("me")
 
@@ -49,7 +51,7 @@ static void tune(struct cl *node, struct im_options *o)
     o->clock = &clock;
     o->level = &node->level;
     o->summary_bytes = cache_bytes;
-    o->conversations_max = 12;
+    o->conversations_max = SMALL;
     o->clients.self_service = true;
 }
 
@@ -233,6 +235,8 @@ static void note_answers(uint64_t since_ms)
     note_sync(IM_CONV_SYNC_AS, ~variant & 15, since_ms);
     note_sync(IM_CONV_CATCH_UP, variant & 13, since_ms);
     note_list(IM_CONV_LIST_AS, 0);
+    if (n_chats <= SMALL) /* it repeats a denial for as long as the row is awake */
+        note_list(IM_CONV_LIST_AS, since_ms);
     note_list(IM_CONV_LIST, since_ms);
 }
 
@@ -288,7 +292,8 @@ static char *play(uint32_t level, uint64_t cache, unsigned n)
         pass(0);
         note_answers(since_ms);
     }
-    assert_int_equal(seen, level == WK_LEVEL_4 ? 1 : (1U << IM_FORGOTTEN) - 1);
+    const bool sleeps = level > WK_LEVEL_4 && n > im_account_awake_max(c.im);
+    assert_int_equal(seen, sleeps ? (1U << IM_FORGOTTEN) - 1 : 1);
     cl_free(&c);
     wk_buf_u8(&transcript, 0);
     char *text = (char *)transcript.p;
@@ -296,9 +301,10 @@ static char *play(uint32_t level, uint64_t cache, unsigned n)
     return text;
 }
 
-static void compare(uint64_t cache, unsigned n)
+static void compare(uint32_t level, uint64_t cache, unsigned n)
 {
-    char *expected = play(WK_LEVEL_4, 0, n), *found = play(WK_LEVEL_5, cache, n);
+    char *expected = play(level - 1, level == WK_LEVEL_5 ? 0 : cache, n);
+    char *found = play(level, cache, n);
 
     for (size_t at = 0, length; expected[at]; at += length) {
         length = strcspn(expected + at, "\n") + 1;
@@ -312,13 +318,66 @@ static void compare(uint64_t cache, unsigned n)
 static void the_index_gives_the_same_answers(void **state)
 {
     (void)state;
-    compare(1024, 60);
+    compare(WK_LEVEL_5, 1024, 60);
 }
 
 static void the_cache_gives_the_same_answers(void **state)
 {
     (void)state;
-    compare(16 << 20, CHATS_MAX);
+    compare(WK_LEVEL_5, 16 << 20, CHATS_MAX);
+}
+
+static void one_round_gives_the_same_answers(void **state)
+{
+    (void)state;
+    compare(WK_LEVEL_6, 0, SMALL);
+    compare(WK_LEVEL_6, 64 << 20, SMALL - 1);
+    compare(WK_LEVEL_6, 2048, 60);
+    compare(WK_LEVEL_6, 64 << 20, 100);
+}
+
+/* Calls to the channels' slots: of IM_CHANNEL_STATE, or of the operations that it stands for. */
+static uint64_t questions(bool merged)
+{
+    struct im_counters n = { 0 };
+
+    im_count(c.im, &n);
+    return merged ? n.ops[IM_CHANNEL_STATE]
+                  : n.ops[IM_UNCHANGED] + n.ops[IM_REVISED] + n.ops[IM_ACCESS] + n.ops[IM_NEWEST] +
+                        n.ops[IM_UNREAD] + n.ops[IM_HEADS] + n.ops[IM_HEADS_AS];
+}
+
+static void catch_up(uint64_t since_ms)
+{
+    static const uint8_t no_pages_or_lists[1 + 4 + 4 + 1 + 1];
+
+    wk_buf_str(&request, ME);
+    wk_buf_u64(&request, since_ms * 1000000);
+    wk_buf_u32(&request, 2);
+    wk_buf_bytes(&request, no_pages_or_lists, sizeof(no_pages_or_lists));
+    struct cl_answer a = ask(IM_CONV_CATCH_UP);
+    assert_true(a.number[0] > 0);
+    cl_answer_fini(&a);
+}
+
+static void a_list_or_catch_up_asks_each_slot_once(void **state)
+{
+    (void)state;
+    start(WK_LEVEL_5, 1 << 20, SMALL);
+    pass(DAY_MS);
+    say(&chats[2], false, 0);
+    catch_up(wall_ms);
+    assert_int_equal(questions(true), 0);
+    c.level = WK_LEVEL_6;
+    const uint64_t single = questions(false);
+    catch_up(0);
+    catch_up(wall_ms);
+    note_list(IM_CONV_LIST_AS, 0);
+    note_list(IM_CONV_LIST_AS, wall_ms);
+    assert_in_range(questions(true), 4, 4 * wk_cluster_slot_count(c.cluster));
+    assert_int_equal(questions(false), single);
+    wk_buf_fini(&transcript);
+    cl_free(&c);
 }
 
 static int count_row(void *n, const struct wk_browse_row *row)
@@ -405,6 +464,8 @@ int main(void)
     const struct CMUnitTest all[] = {
         cmocka_unit_test(the_index_gives_the_same_answers),
         cmocka_unit_test(the_cache_gives_the_same_answers),
+        cmocka_unit_test(one_round_gives_the_same_answers),
+        cmocka_unit_test(a_list_or_catch_up_asks_each_slot_once),
         cmocka_unit_test_teardown(a_message_counts_before_its_notice_arrives, gone),
         cmocka_unit_test_teardown(a_new_epoch_trusts_no_dormant_row, gone),
         cmocka_unit_test_teardown(an_erasure_leaves_no_index_and_no_sleeper, gone),

@@ -106,7 +106,7 @@ USES_im/user         := base shard proto store cluster im im/channel im/owner
 USES_im/search       := base shard proto store cluster im im/event im/channel
 USES_im/command      := base shard proto store cluster im im/channel im/conversation
 USES_im/deliver      := base shard proto store cluster im im/channel im/owner im/user
-USES_im/message      := base quota crypto shard proto store cluster im im/channel im/command im/deliver
+USES_im/message      := base quota crypto shard proto store cluster im im/channel im/user im/command im/deliver
 USES_im/event        := base shard proto store cluster im im/channel im/deliver im/message
 USES_im/history      := base shard proto store cluster im im/channel im/deliver im/event im/message
 USES_im/push         := base shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/event
@@ -121,7 +121,7 @@ USES_im/people       := base crypto shard proto store cluster im im/channel im/c
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search
 USES_hook    := base quota shard proto store
-USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/event im/feed im/erasure hook backup
+USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/event im/feed im/update im/erasure hook backup
 USES_listen  := base crypto quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base quota config crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign node im/conversation im/channel

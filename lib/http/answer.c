@@ -156,6 +156,11 @@ int wk_answer_has_field(const struct wk_req *r, const char *name)
 /* client/cors.c has added the CORS headers. */
 static void answer_client(struct wk_req *r, int status, struct wk_jsonbuf *b)
 {
+    if (r->attempt) { /* the token has not passed: the request will start over */
+        wk_jsonbuf_fini(b);
+        r->answered = 1;
+        return;
+    }
     if (b->n > wk_quotas[WK_CLASS_USER].response_bytes) {
         wk_jsonbuf_fini(b);
         wk_answer_coded(r, 413, "too_large", "the response would be too long: ask for fewer items");
@@ -209,7 +214,7 @@ static void answer_tell_refused(const struct wk_req *r, int status, const char *
     const struct wk_log *log = r->thread->http->host.log;
     char cause[400];
 
-    if (wk_log_wants(log, WKIM_LOG_DEBUG))
+    if (!r->attempt && wk_log_wants(log, WKIM_LOG_DEBUG))
         wk_service_logf(log, WKIM_LOG_DEBUG, "http_refused",
                         "method=%s route=%s status=%d cause=%s",
                         r->route ? r->route->method : "\"\"", r->route ? r->route->path : "\"\"",

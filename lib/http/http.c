@@ -76,7 +76,7 @@ static void http_on_answers(evutil_socket_t fd, short what, void *arg)
 
             wk_http_thread_hold(t);
             r->calls--;
-            c->then(c, t->reply);
+            (r->attempt ? t->http->client_api->on_attempt : c->then)(c, t->reply);
             wk_req_settle(r);
         }
         wkim_reply_free(t->reply);

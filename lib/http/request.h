@@ -64,6 +64,7 @@ struct wk_req {
     const char *actor;          /* for the audit log; NULL: nothing is recorded */
     wkim_slice user;            /* the caller on the client port; empty elsewhere */
     uint8_t device_flag;        /* of that caller */
+    struct wk_attempt *attempt; /* until that caller's token has passed (client/short_path.c) */
     uint8_t audit;              /* enum wk_audit_mode */
     uint8_t answered;
     uint8_t started; /* it is counted in n_reqs of its thread */

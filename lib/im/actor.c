@@ -2,17 +2,30 @@
 #include <wkim/channel.h>
 #include "im/internal.h"
 
-void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, uint32_t slot,
-            struct wk_buf *in_take, void (*done)(struct wk_call *c))
+static void actor_send(struct im *im, struct wk_shard *s, struct wk_call *c, uint32_t slot)
 {
-    wk_call_init(c, op, wk_blob_take(in_take), done);
     c->slot = slot;
     c->origin = s;
     c->code = c->in ? WKIM_OK : WKIM_ENOMEM;
     if (c->in)
         wk_call_send(im->opt.cluster, c);
     else
-        done(c);
+        c->done(c);
+}
+
+void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, uint32_t slot,
+            struct wk_buf *in_take, void (*done)(struct wk_call *c))
+{
+    wk_call_init(c, op, wk_blob_take(in_take), done);
+    actor_send(im, s, c, slot);
+}
+
+void im_ask_within(struct im_slot *is, const struct wk_call *held, struct wk_call *c, uint16_t op,
+                   struct wk_buf *in_take, void (*done)(struct wk_call *c))
+{
+    wk_call_init(c, op, wk_blob_take(in_take), done);
+    c->nested = held->term && !held->confirmed;
+    actor_send(is->im, wk_slot_shard(is->slot), c, held->slot);
 }
 
 bool im_ask_node(struct im_slot *is, uint16_t node, uint16_t op, struct wk_buf *in_take, void *mark,

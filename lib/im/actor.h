@@ -9,8 +9,12 @@
 /* Initialises c and sends it to a slot.  done() runs on s, maybe before this returns.  @shard s */
 void im_ask(struct im *im, struct wk_shard *s, struct wk_call *c, uint16_t op, uint32_t slot,
             struct wk_buf *in_take, void (*done)(struct wk_call *c));
-/* A new call of the slot's leader to a node, with this `mark`.  False: no memory, and no done(). */
+/* The same for a read of the slot that holds a call.  It needs no confirmation of its own, because
+ * the held call is confirmed or committed afterwards. */
 struct im_slot;
+void im_ask_within(struct im_slot *is, const struct wk_call *held, struct wk_call *c, uint16_t op,
+                   struct wk_buf *in_take, void (*done)(struct wk_call *c));
+/* A new call of the slot's leader to a node, with this `mark`.  False: no memory, and no done(). */
 bool im_ask_node(struct im_slot *is, uint16_t node, uint16_t op, struct wk_buf *in_take, void *mark,
                  void (*done)(struct wk_call *c));
 /* As im_ask, for the IM_CHANNEL_GET of the user. */

@@ -7,8 +7,10 @@
 #include "im/refusal.h"
 #include "im/request.h"
 
-/* budget: enum wk_budget.  limit: not 0, from the quota of the node that asks. */
-#define IM_CHARGE_FIELDS(X) X(uid, uid) X(u8, budget) X(varint, count) X(varint, limit)
+/* budget: enum wk_budget.  limit: not 0, from the quota of the node that asks.
+ * next, from level 6: nothing, or another im_charge, which is made if this one passes. */
+#define IM_CHARGE_FIELDS(X)                                                                        \
+    X(uid, uid) X(u8, budget) X(varint, count) X(varint, limit) X(bytes, next)
 IM_REQUEST(im_charge, IM_CHARGE_FIELDS)
 
 /* Initialises c and sends it; done() runs on s, maybe before this returns, and owes wk_call_fini.
@@ -19,6 +21,15 @@ IM_REQUEST(im_charge, IM_CHARGE_FIELDS)
  * never does; or why there is no verdict.  @shard s */
 void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
                     const struct im_charge *charge, void (*done)(struct wk_call *c));
+/* The same, and where it can, it also makes `second` of the same user in the same round trip, if
+ * the first passes.  c->out is then not empty, and the result is that of the second. */
+void im_charge_send_pair(struct im *im, struct wk_shard *s, struct wk_call *c,
+                         const struct im_charge *first, const struct im_charge *second,
+                         void (*done)(struct wk_call *c));
+/* Whether a read may begin before its user's charge has passed, to save a round trip.  Any thread
+ */
+struct wk_quota;
+bool im_charge_may_overlap(const struct im *im, const struct wk_quota *quota);
 /* What that code means for a request.  Counts refusals, so call it once for each.  Any thread */
 enum im_refusal im_charge_verdict(struct im *im, enum wk_budget budget, int code);
 

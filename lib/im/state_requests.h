@@ -10,9 +10,12 @@
 enum im_conv_action { IM_CONV_CONFIGURE = 1, IM_CONV_CLEAR_TO = 2, IM_CONV_READ_TO = 3 };
 
 /* clang-format off */
-/* The leader sets now_ms, last_seq and open.  fields: enum wkim_conversation_field. */
+/* The leader sets now_ms, last_seq and open.  fields: enum wkim_conversation_field.
+ * checked, from level 6 and never in the log: the entry node has set last_seq and open, after it
+ * has checked the access, and it sets the receipt itself. */
 #define IM_CONV_STATE_FIELDS(X) \
-    X(uid, uid) X(key, key) X(u8, action) X(u64, seq) X(u64, now_ms) X(u64, last_seq) \
+    X(uid, uid) X(key, key) X(u8, action) X(u64, seq) \
+    X(tagged, checked) X(u64, now_ms) X(u64, last_seq) \
     X(flag, enforce) X(u8, fields) X(u64, mute_until) X(flag, pinned) X(str, extra) X(tagged, open)
 IM_REQUEST(im_conv_state, IM_CONV_STATE_FIELDS)
 

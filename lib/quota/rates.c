@@ -55,6 +55,12 @@ static int rates_charge(struct wk_rates *r, uint64_t hash, uint64_t cost_us, uin
     return WKIM_OK;
 }
 
+/* Gigabytes times the microseconds of a day exceed 64 bits. */
+static uint64_t rates_cost(struct wk_rate_limit rate, uint64_t count)
+{
+    return (uint64_t)((double)count * (double)rate.period_us / (double)rate.limit);
+}
+
 int wk_rates_take(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate, uint64_t count,
                   uint64_t now_us, uint64_t *wait_us)
 {
@@ -63,15 +69,26 @@ int wk_rates_take(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate,
         return WKIM_OK;
     if (count > rate.limit)
         return WKIM_ETOOBIG;
-    /* Gigabytes times the microseconds of a day exceed 64 bits. */
-    const uint64_t cost_us =
-        (uint64_t)((double)count * (double)rate.period_us / (double)rate.limit);
+    const uint64_t cost_us = rates_cost(rate, count);
     const uint64_t hash = wk_hash64(key.p, key.n, r->seed);
 
     pthread_mutex_lock(&r->lock);
     const int rc = rates_charge(r, hash, cost_us, rate.period_us, now_us, wait_us);
     pthread_mutex_unlock(&r->lock);
     return rc;
+}
+
+void wk_rates_refund(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate, uint64_t count)
+{
+    if (!rate.limit)
+        return;
+    const uint64_t hash = wk_hash64(key.p, key.n, r->seed), cost_us = rates_cost(rate, count);
+
+    pthread_mutex_lock(&r->lock);
+    struct wk_rate *x = r->buckets ? rates_find(r, hash) : NULL;
+    if (x && x->hash == hash && x->bucket.full_at_us >= cost_us)
+        x->bucket.full_at_us -= cost_us;
+    pthread_mutex_unlock(&r->lock);
 }
 
 uint64_t wk_rates_debt(struct wk_rates *r, wkim_slice key, uint64_t now_us)

@@ -30,6 +30,8 @@ void wk_rates_fini(struct wk_rates *r);
  * in *wait_us; WKIM_ETOOBIG: the bucket never holds so many; WKIM_ENOMEM. */
 int wk_rates_take(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate, uint64_t count,
                   uint64_t now_us, uint64_t *wait_us);
+/* Gives back what a successful wk_rates_take has taken, unless the key was evicted since. */
+void wk_rates_refund(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate, uint64_t count);
 /* The microseconds until the bucket that a charge to this key would use is full again. */
 uint64_t wk_rates_debt(struct wk_rates *r, wkim_slice key, uint64_t now_us);
 #endif

@@ -140,9 +140,27 @@ def without_credentials(server):
     return callers
 
 
+def check_revocations(test, server, scene):
+    """A node that has accepted a token lets work begin beside its next check.  Each route is the first call after
+    a revocation of its own, on a node that has accepted the token and, in a cluster, did not revoke it."""
+    nodes = getattr(server, "nodes", [server])
+    signed = sign(sub="insider")
+    for i, (method, path) in enumerate(ROUTES):
+        flag, revoking, asked = 10 + i, nodes[i % len(nodes)], nodes[(i + 1) % len(nodes)]
+        callers = Caller(asked, "insider", flag=flag), Caller(asked, "insider", signed, flag)
+        for caller in callers:
+            caller.ok("/channel/messagesync", **ROOM)
+        test.assertEqual(revoking.post("/user/device_quit", {"uid": "insider", "device_flag": flag})[0], 200)
+        for caller in callers:
+            status, answer = caller.call(path, {**scene.body(path, ROOM), "emoji": "new", "message_seq": 99}, method)
+            test.assertEqual((status, answer["code"]), (401, "unauthorized"), path)
+            test.assertIsNone(caller.headers["X-WK-Content-Epoch"], path)
+
+
 def check_routes(test, server):
     scene = Scene(server)
     before = scene.state()
+    check_revocations(test, server, scene)
     for name, caller in without_credentials(server).items():
         for method, path in ROUTES:
             test.assertEqual(caller.call(path, scene.body(path, ROOM), method)[0], 401, (name, path))

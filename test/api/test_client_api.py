@@ -23,6 +23,47 @@ class ClientApi(srv.Running, unittest.TestCase):
     def test_nobody_reads_or_changes_what_is_not_theirs(self):
         client_api.check_routes(self, client_api.serve(self))
 
+    def range_reads(self):
+        return int(re.search(r"^\w*db_load_next_range_msgs_count_total\S* (\d+)", self.server.call("GET", "/metrics")[1], re.M)[1])
+
+    def test_only_an_accepted_token_starts_a_read_before_its_check(self):
+        ann = self.start(api={"metrics": True})
+        for word in "one", "two":
+            self.backend.send(word)
+        for caller in Caller(self.server, "ann", "guess"), Caller(self.server, "bob", ann.token), Caller(self.server, "ann", ann.token, 2):
+            ann.ok("/channel/messagesync", **ROOM)
+            before = self.range_reads()
+            self.assertEqual(caller.refusal("/channel/messagesync", **ROOM), (401, "unauthorized"))
+            self.assertEqual(self.range_reads(), before)
+        # The read beside the check assumes that nothing is cleared, so here it is made twice.
+        ann.ok("/conversations/clear", **ROOM, message_seq=1)
+        self.assertEqual([m["message_seq"] for m in ann.ok("/channel/messagesync", **ROOM)["messages"]], [2])
+        self.assertEqual(self.range_reads(), before + 2)
+        self.backend.ok("/user/device_quit", uid="ann", device_flag=1)
+        for _ in range(5):
+            self.assertEqual(ann.refusal("/channel/messagesync", **ROOM), (401, "unauthorized"))
+        self.assertLessEqual(self.range_reads(), before + 3)
+
+    def test_the_token_and_the_ban_come_before_every_other_answer(self):
+        ann = self.start()
+        person = {"channel_id": "ann", "channel_type": 1}
+        react = {**ROOM, "message_id": self.backend.send("hello"), "emoji": "+1", "on": True}
+        requests = [("/channel/messagesync", "{", 400), ("/channel/messagesync", {**ROOM, "login_uid": "bob"}, 403),
+                    ("/channel/messagesync", {**ROOM, "channel_id": "other"}, 403), ("/conversation/sync", {"msg_count": 0}, 200),
+                    ("/conversation/list", {"include_profiles": True, "cursor": "bad"}, 400), ("/messages", ROOM, 200),
+                    ("/conversations/read", {**ROOM, "channel_id": "other", "message_seq": 1}, 403), ("/message/reaction", react, 200)]
+        for path, body, status in requests:
+            ann.ok("/channel/messagesync", **ROOM)
+            self.assertEqual(ann.call(path, body)[0], status, (path, body))
+            self.backend.ok("/channel/info", **person, ban=1)
+            self.assertEqual(ann.call(path, body)[1].get("code"), "user_banned", (path, body))
+            self.backend.ok("/channel/info", **person, ban=0)
+        ann.ok("/channel/messagesync", **ROOM)
+        self.backend.ok("/channel/info", **person, send_ban=1)
+        self.assertEqual(ann.refusal("/message/reaction", **{**react, "emoji": "-1"}), (403, "channel_not_accessible"))
+        ann.ok("/conversations/read", **ROOM, message_seq=9)
+        self.assertEqual(ann.ok("/channel/reads", **ROOM)["reads"], [{"uid": "ann", "message_seq": "1"}])
+
     def test_no_other_route_answers_and_all_are_described(self):
         ann = self.start(mode="debug")
         for _, method, path in srv.routes():

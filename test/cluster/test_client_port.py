@@ -26,10 +26,13 @@ class ClientPort(three.Running, unittest.TestCase):
         client_api.check_routes(self, cluster)
         self.check_files(cluster)
         caller = client_api.Caller(cluster, "ann")
+        accepted = client_api.Caller(cluster.nodes[0], "bob")
+        accepted.ok("/conversation/list")
         for node in cluster.nodes[1:]:
             cluster.lose(node)
         three.srv.wait_for(lambda: caller.call("/conversation/list")[0] != 200)
         self.assertEqual(caller.refusal("/conversation/list"), (503, "unavailable"))
+        self.assertEqual(accepted.refusal("/conversation/list"), (503, "unavailable"))
 
 
 if __name__ == "__main__":

@@ -11,7 +11,10 @@ struct wk_client_api {
     /* For request.c.  `admit` judges the head; what it does not answer goes on to `handle`. */
     void (*admit)(struct wk_req *r);
     void (*handle)(struct wk_req *r);
-    wkim_config *config; /* owned */
+    /* For http.c: takes the place of c->then while the request has an attempt. */
+    void (*on_attempt)(struct wk_http_call *c, const wkim_reply *reply);
+    wkim_config *config;          /* owned */
+    struct wk_accepted *accepted; /* owned */
     struct wk_rates rates;
     struct wk_rate_limit rate;
     struct {

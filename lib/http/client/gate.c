@@ -8,11 +8,12 @@
 #include "base/mem.h"
 #include "config/config.h"
 #include "http/answer.h"
+#include "http/client/accepted.h"
+#include "http/client/short_path.h"
 #include "http/conn.h"
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/charged.h"
 
 #define KEYS_PAUSE_US 100000
 #define KEYS_WAIT_US 5000000
@@ -84,10 +85,8 @@ static void gate_admit(struct wk_req *r)
 static void gate_pass(struct wk_req *r)
 {
     struct wk_client_api *api = r->thread->http->client_api;
-    const struct wk_rate_limit rate = { wk_node_limit_of(wk_req_node(r), r->user, api->rate.limit),
-                                        api->rate.period_us };
     uint64_t wait_us;
-    const int rc = wk_rates_take(&api->rates, r->user, rate, 1, wk_now_us(), &wait_us);
+    const int rc = wk_rates_take(&api->rates, r->user, wk_client_rate(r), 1, wk_now_us(), &wait_us);
 
     if (r->conn)
         wk_conn_trust(r->conn);
@@ -110,10 +109,22 @@ static bool gate_await_keys(struct wk_req *r)
            wk_req_after(r, KEYS_PAUSE_US, gate_check);
 }
 
+static void gate_remember(const struct wk_req *r, bool passed)
+{
+    struct wk_accepted *accepted = r->thread->http->client_api->accepted;
+    const uint64_t digest = wk_accepted_digest(accepted, r->user, r->device_flag, gate_token(r));
+
+    if (passed)
+        wk_accepted_add(accepted, digest);
+    else
+        wk_accepted_drop(accepted, digest);
+}
+
 static void gate_on_checked(struct wk_http_call *c, const wkim_reply *reply)
 {
     if (wkim_reply_code(reply) == WKIM_EAGAIN && gate_await_keys(c->req))
         return;
+    gate_remember(c->req, wkim_reply_code(reply) == WKIM_OK);
     if (wkim_reply_code(reply) == WKIM_OK)
         gate_pass(c->req);
     else if (wkim_reply_code(reply) != WKIM_EDENIED)
@@ -142,7 +153,7 @@ static void gate_handle(struct wk_req *r)
         return;
     if (visitor)
         wk_client_visit(r);
-    else
+    else if (!wk_short_path_try(r, gate_token(r), gate_check))
         gate_check(r);
 }
 
@@ -155,8 +166,11 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     int rc = c ? wk_random_bytes(&seed, sizeof(seed)) : WKIM_ENOMEM;
 
     if (rc == WKIM_OK)
+        rc = wk_accepted_new(&c->accepted);
+    if (rc == WKIM_OK)
         rc = wk_config_clone(&c->config, cfg);
     if (rc != WKIM_OK) {
+        wk_accepted_free(c ? c->accepted : NULL);
         wk_free(c);
         return rc;
     }
@@ -177,6 +191,7 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     c->streams = wkim_config_int(cfg, "clientApi.streams");
     c->admit = gate_admit;
     c->handle = gate_handle;
+    c->on_attempt = wk_short_path_on_reply;
     *out = c;
     return WKIM_OK;
 }
@@ -188,6 +203,7 @@ void wk_client_api_free(struct wk_client_api *c)
     wk_rates_fini(&c->rates);
     wk_rates_fini(&c->visitors.each);
     wk_rates_fini(&c->visitors.all);
+    wk_accepted_free(c->accepted);
     wkim_config_free(c->config);
     wk_free(c);
 }

@@ -42,6 +42,7 @@ static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group
         im_propose_next(is, c, IM_TRIM, &in);
         return;
     }
+    r.checked = 0;
     r.now_ms = im_wall_ms(is->im);
     r.quiet = is->im->opt.conversations_off;
     r.webhook = im_pending_wanted(is->im, IM_PENDING_GROUP);
@@ -74,6 +75,8 @@ static void admit_charged(struct wk_call *c)
     struct admission *a = WK_CONTAINER(c, struct admission, question);
     const int code = c->code;
 
+    if (c->out.n) /* the second of the pair was made too */
+        a->budget = WK_BUDGET_NEW_CHATS;
     if (code == WKIM_EDENIED)
         im_refuse(a->call, im_charge_verdict(a->is->im, a->budget, code));
     a->call->number[0] = c->number[0];
@@ -81,25 +84,36 @@ static void admit_charged(struct wk_call *c)
     admit_charge(a, code == WKIM_EDENIED ? IM_GROUP_OVER_BUDGET : code);
 }
 
+static struct im_charge admit_charge_of(const struct admission *a, uint8_t budget)
+{
+    const uint64_t limit = im_quota_of(a->is->im, a->r.actor)->budgets[budget];
+
+    return (struct im_charge){
+        .uid = a->r.actor, .budget = budget, .count = limit ? a->costs[budget] : 0, .limit = limit
+    };
+}
+
 /* The people before the group, so that a refused group costs no new chat. */
 static void admit_charge(struct admission *a, int result)
 {
-    const uint64_t *limits = im_quota_of(a->is->im, a->r.actor)->budgets;
+    struct wk_shard *shard = wk_slot_shard(a->is->slot);
+    const struct im_charge chats = admit_charge_of(a, WK_BUDGET_NEW_CHATS);
 
     while (result == WKIM_OK && a->budget--) {
-        const struct im_charge charge = { .uid = a->r.actor,
-                                          .budget = a->budget,
-                                          .count = a->costs[a->budget],
-                                          .limit = limits[a->budget] };
-        if (charge.count && charge.limit) {
-            im_charge_send(a->is->im, wk_slot_shard(a->is->slot), &a->question, &charge,
-                           admit_charged);
-            return;
-        }
+        const struct im_charge charge = admit_charge_of(a, a->budget);
+
+        if (!charge.count)
+            continue;
+        if (a->budget == WK_BUDGET_GROUP_ADDS && chats.count)
+            im_charge_send_pair(a->is->im, shard, &a->question, &charge, &chats, admit_charged);
+        else
+            im_charge_send(a->is->im, shard, &a->question, &charge, admit_charged);
+        return;
     }
     admit_end(a, result, WK_LIT(""));
 }
 
+/* relations is NULL if there are no invited, or if the entry node has checked them. */
 static void admit_got_relations(void *user, int code, const uint8_t *relations)
 {
     struct admission *a = user;
@@ -111,13 +125,15 @@ static void admit_got_relations(void *user, int code, const uint8_t *relations)
         wk_buf_str(&a->admitted, a->r.actor);
         a->costs[WK_BUDGET_NEW_CHATS]++;
     }
-    for (size_t i = 0; relations && im_uid_next(&uid, &invited); i++) {
-        if (im_relation_admits(relations[i])) {
-            wk_buf_str(&a->admitted, uid);
-            a->costs[WK_BUDGET_GROUP_ADDS] += !(relations[i] & IM_RELATION_WROTE);
-            a->costs[WK_BUDGET_NEW_CHATS] += !own_budget;
-        }
+    for (size_t i = 0; (relations || a->r.checked) && im_uid_next(&uid, &invited); i++) {
+        if (relations && !im_relation_admits(relations[i]))
+            continue;
+        wk_buf_str(&a->admitted, uid);
+        a->costs[WK_BUDGET_GROUP_ADDS] += relations && !(relations[i] & IM_RELATION_WROTE);
+        a->costs[WK_BUDGET_NEW_CHATS] += !own_budget;
     }
+    if (a->r.checked)
+        a->costs[WK_BUDGET_GROUP_ADDS] = a->r.checked - 1;
     a->r.admitted = wk_buf_slice(&a->admitted);
     admit_charge(a, a->invited.oom || a->admitted.oom ? WKIM_ENOMEM : code);
 }
@@ -161,7 +177,10 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_chan
                 !im_group_stays_out(ch, uid))
                 wk_buf_str(&a->invited, uid);
         }
-        im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, r->actor, admit_got_actor);
+        if (r->checked)
+            admit_got_relations(a, WKIM_OK, NULL);
+        else
+            im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, r->actor, admit_got_actor);
     } else if (r->action == WKIM_GROUP_STAY_OUT && !im_group_stays_out(ch, r->actor) &&
                !im_members_has(ch->lists[WK_LIST_SUBSCRIBER], r->actor)) {
         struct wk_buf in = WK_BUF_INIT;
@@ -198,6 +217,7 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
 
     r->now_ms = im_wall_ms(is->im);
     const bool repeat = admit_is_repeat(is, r);
+    const wkim_slice checked = r->admitted;
     r->admitted = adds && !(repeat && r->actor.n) ? r->uids : WK_LIT("");
     if (repeat) {
         admit_propose(is, c, *r, WK_LIT(""));
@@ -208,6 +228,8 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
         rc = im_group_judge(is, ch, r, admit_rules(is->im, WK_LIT("")));
     if (rc == WKIM_OK && adds && r->actor.n && !im_type_is_offered(is->im, r->key.type))
         rc = IM_GROUP_NOT_OFFERED;
+    if (r->checked)
+        r->admitted = checked;
     return rc == WKIM_OK ? admit_ask(is, c, ch, r) : rc;
 }
 

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/cores.h"
 #include "cluster/prefetch.h"
+#include "im/access_requests.h"
 #include "im/channel/cache.h"
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
@@ -230,6 +231,32 @@ static bool machine_restore_applied(struct im_slot *is, const struct im_command 
 }
 
 /* ---- operations ------------------------------------------------------------------------------ */
+
+static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, struct wk_call *c);
+
+/* The same call goes on as the read, so that one confirmation covers it and the token. */
+static enum wk_call_result machine_with_token(struct im_slot *is, struct wk_call *c)
+{
+    struct im_with_token r;
+
+    c->code = im_with_token_decode(&r, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK && (!(im_op_bits(r.op) & IM_READS) || r.op == IM_WITH_TOKEN))
+        c->code = WKIM_EPROTO;
+    if (c->code == WKIM_OK &&
+        !im_token_passes(is, wk_blob_slice(c->in), &(struct wk_row_channel){ 0 }))
+        c->code = WKIM_EDENIED;
+    if (c->code != WKIM_OK)
+        return WK_CALL_DONE;
+    struct wk_blob *request = wk_blob_copy(r.request.p, r.request.n);
+    if (!request) {
+        c->code = WKIM_ENOMEM;
+        return WK_CALL_DONE;
+    }
+    wk_blob_unref(c->in);
+    c->in = request;
+    c->op = r.op;
+    return machine_handle(is->im, is->slot, c);
+}
 
 static const struct {
     enum wk_call_result (*handle)(struct im_slot *is, struct wk_call *c);

@@ -54,16 +54,28 @@ static void charge_take(struct im *im, const struct wk_shard *s, struct wk_call 
     c->number[0] = (wait_us + SECOND_US - 1) / SECOND_US;
 }
 
-enum wk_call_result im_charge_handle(struct im_slot *is, struct wk_call *c)
+/* Returns the request of the next charge. */
+static wkim_slice charge_handle_one(struct im_slot *is, struct wk_call *c, wkim_slice request)
 {
     struct im_charge charge;
 
-    c->confirmed = true; /* no leader inherits the buckets of another */
-    c->code = im_charge_decode(&charge, wk_blob_slice(c->in));
+    c->code = im_charge_decode(&charge, request);
     if (c->code == WKIM_OK && charge.budget >= WK_BUDGETS)
         c->code = WKIM_EUNSUPPORTED;
     if (c->code == WKIM_OK)
         charge_take(is->im, wk_slot_shard(is->slot), c, &charge);
+    return c->code == WKIM_OK ? charge.next : WK_LIT("");
+}
+
+enum wk_call_result im_charge_handle(struct im_slot *is, struct wk_call *c)
+{
+    const wkim_slice next = charge_handle_one(is, c, wk_blob_slice(c->in));
+
+    c->confirmed = true; /* no leader inherits the buckets of another */
+    if (next.n)
+        wk_buf_u8(&c->out, true);
+    if (c->out.n)
+        (void)charge_handle_one(is, c, next);
     return WK_CALL_DONE;
 }
 
@@ -100,6 +112,28 @@ void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
     }
     im_charge_encode(&in, charge);
     im_ask(im, s, c, IM_CHARGE, wk_cluster_slot_of(im->opt.cluster, charge->uid), &in, done);
+}
+
+void im_charge_send_pair(struct im *im, struct wk_shard *s, struct wk_call *c,
+                         const struct im_charge *first, const struct im_charge *second,
+                         void (*done)(struct wk_call *c))
+{
+    struct im_charge both = *first, own = *second;
+    struct wk_buf next = WK_BUF_INIT;
+
+    own.limit = wk_factors_apply(im->opt.factors, own.uid, own.limit);
+    if (im_level(im) >= WK_LEVEL_6)
+        im_charge_encode(&next, &own);
+    if (!next.oom)
+        both.next = wk_buf_slice(&next);
+    im_charge_send(im, s, c, &both, done);
+    wk_buf_fini(&next);
+}
+
+/* The budgets also shield a data source, and everybody from visitors. */
+bool im_charge_may_overlap(const struct im *im, const struct wk_quota *quota)
+{
+    return !im->alone && !im->opt.source.system && !quota->shed_first;
 }
 
 enum im_refusal im_charge_verdict(struct im *im, enum wk_budget budget, int code)

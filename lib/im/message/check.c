@@ -170,6 +170,8 @@ static uint16_t check_question(const struct checking *x, unsigned step, struct w
     const wkim_channel_id id = im_key_id(&key);
     const wkim_slice uid = *whom = x->check.uid;
 
+    if (step != STEP_PEER && x->check.checked)
+        return 0;
     if (step == STEP_DELETED && x->check.hide_deleted) {
         im_conv_hidden_encode(in, &(struct im_conv_hidden){ .uid = uid, .key = key });
         return IM_CONV_HIDDEN;
@@ -247,6 +249,7 @@ enum wk_call_result im_check_start(struct im_slot *is, struct wk_call *c,
         return WK_CALL_DONE;
     }
     x->check = *check;
+    x->deleted_seq = check->hide_deleted && check->checked ? check->checked - 1 : 0;
     x->is = is;
     x->call = c;
     x->verdicts = verdicts;

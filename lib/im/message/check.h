@@ -29,6 +29,9 @@ struct im_check {
     size_t n_keys;   /* more than one only for reading without hide_deleted */
     enum wkim_action action;
     bool hide_deleted; /* also hide what the user deleted with the conversation (level 3) */
+    /* Not 0: the entry node has asked the user's slot for this request (node/checks.h).  No ban
+     * stands against the action, and the user has cleared the messages below this number. */
+    uint64_t checked;
     /* Takes the call back, and borrows one verdict for each key. */
     void (*then)(struct im_slot *is, struct wk_call *c, const struct im_verdict *v, size_t n);
 };

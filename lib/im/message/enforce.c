@@ -1,5 +1,6 @@
 /* The operations that put the access rule in front of a read. */
 #include "im/message/check.h"
+#include "im/history_requests.h"
 #include "im/message/message.h"
 
 static void enforce_read(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
@@ -17,18 +18,28 @@ static void enforce_read(struct im_slot *is, struct wk_call *c, const struct im_
         return;
     }
     wk_buf_bytes(&in, r.request.p, r.request.n);
-    im_viewer_encode(&in, (struct im_viewer){ r.uid, v->first_seq });
+    if (r.op != IM_MESSAGE_LAST)
+        im_viewer_encode(&in, (struct im_viewer){ r.uid, v->first_seq });
     im_ask_for(is, c, c->slot, r.op, &in);
+}
+
+/* Any other operation would ignore the viewer, and show what is hidden. */
+static bool enforce_is_covered(const struct im_read_as *r)
+{
+    struct im_last last;
+
+    if (r->op == IM_MESSAGE_LAST)
+        return im_last_decode(&last, r->request) == WKIM_OK && !last.with_message;
+    return !r->op || r->op == IM_MESSAGE_SYNC || r->op == IM_MESSAGE_GET || r->op == IM_EVENT_SYNC;
 }
 
 enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
 {
     struct im_read_as r;
 
-    /* Any other operation would ignore the viewer. */
     if (im_read_as_decode(&r, wk_blob_slice(c->in)) != WKIM_OK ||
         (r.action > WKIM_ACTION_SEARCH && r.action != IM_ACTION_REPORT) ||
-        (r.op && r.op != IM_MESSAGE_SYNC && r.op != IM_MESSAGE_GET && r.op != IM_EVENT_SYNC)) {
+        !enforce_is_covered(&r)) {
         c->code = WKIM_EPROTO;
         return WK_CALL_DONE;
     }
@@ -37,6 +48,7 @@ enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
                                     .n_keys = 1,
                                     .action = r.action,
                                     .hide_deleted = r.action < WKIM_ACTION_SEARCH,
+                                    .checked = r.checked,
                                     .then = enforce_read };
     return im_check_start(is, c, &check);
 }

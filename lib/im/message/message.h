@@ -19,6 +19,8 @@ void im_sent_write(struct im_slot *is, struct wk_txn *txn);
 enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_members_as_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c);
+/* user_check.c */
+enum wk_call_result im_user_check_handle(struct im_slot *is, struct wk_call *c);
 /* files.c */
 enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c);
 /* live.c */

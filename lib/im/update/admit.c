@@ -13,6 +13,11 @@
 #include "im/relation.h"
 #include "im/update/spelling.h"
 
+static bool admit_replaces(uint16_t op)
+{
+    return op == IM_EDIT || op == IM_REVOKE;
+}
+
 /* A refusal of the gate has its own cause. */
 static void admit_refuse(struct wk_call *c, int result)
 {
@@ -234,11 +239,12 @@ static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verd
         return WKIM_ENOMEM;
     *l = (struct lookup){ .waiting = c, .is = is, .first_seq = v->first_seq };
     (void)im_update_decode(&l->u, wk_blob_slice(c->in));
+    if (!admit_replaces(c->op))
+        l->u.checked = 0;
     if (c->op != IM_READ_MARK) {
         const struct im_list id = { .n = 1, .array = &l->u.message_id };
         im_lookup_encode(&in, &(struct im_lookup){ .key = l->u.key, .ids = id });
-        im_ask(is->im, wk_slot_shard(is->slot), &l->call, IM_MESSAGE_GET, c->slot, &in,
-               admit_answered);
+        im_ask_within(is, c, &l->call, IM_MESSAGE_GET, &in, admit_answered);
         return WKIM_OK;
     }
     if (v->from_source && im_members_has(v->from_source, l->u.uid) &&
@@ -280,7 +286,7 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
     }
     if (c->op == IM_REACTION_COUNTS ||
         (c->op == IM_UPDATES && u.include & IM_INCLUDE_FOR_VIEWERS) ||
-        ((c->op == IM_EDIT || c->op == IM_REVOKE) && !(u.flags & IM_UPDATE_ENFORCE))) {
+        (admit_replaces(c->op) && !(u.flags & IM_UPDATE_ENFORCE))) {
         admit_checked(is, c, &(struct im_verdict){ .code = admit_backend(is, c->op, &u) }, 1);
         return WK_CALL_PENDING;
     }
@@ -290,6 +296,7 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
                                     .n_keys = 1,
                                     .action = writes ? WKIM_ACTION_UPDATE : WKIM_ACTION_READ,
                                     .hide_deleted = u.flags & IM_UPDATE_AS_USER,
+                                    .checked = admit_replaces(c->op) ? 0 : u.checked,
                                     .then = admit_checked };
     return im_check_start(is, c, &check);
 }

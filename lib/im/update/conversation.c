@@ -1,6 +1,6 @@
 /* Admits IM_CONV_STATE on the leader of the user's slot.  It asks the channel's slot for access
  * and for the last sequence number.  A read first sets its receipt there: if that works, its answer
- * settles both questions. */
+ * settles both questions.  For the client API, the entry node has done both (node/checks.h). */
 #include "im/update/update.h"
 #include "im/access_requests.h"
 #include "im/actor.h"
@@ -23,6 +23,7 @@ static void conversation_end(struct admission *a, int code)
 
     a->call->code = code;
     if (code == WKIM_OK) {
+        a->request.checked = 0;
         a->request.now_ms = im_wall_ms(a->is->im);
         im_conv_state_encode(&in, &a->request);
         im_propose_next(a->is, a->call, IM_CONV_STATE, &in);
@@ -153,7 +154,9 @@ enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c)
     }
     a->call = c;
     a->is = is;
-    if (a->request.action == IM_CONV_READ_TO && a->request.seq) {
+    if (a->request.checked) {
+        conversation_end(a, WKIM_OK);
+    } else if (a->request.action == IM_CONV_READ_TO && a->request.seq) {
         const struct im_channel *own =
             im_channel_peek(is, &(struct wk_channel_key){ WKIM_CHANNEL_PERSON, a->request.uid });
 

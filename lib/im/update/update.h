@@ -23,7 +23,8 @@ enum im_update_flag {
     X(key, key) X(uid, uid) X(u64, message_id) X(u64, seq) X(u64, now_ms) \
     X(u64, version, include /* UPDATES: the WKIM_INCLUDE_* of level 3 */, \
       blocks_nobody /* READ_MARK: the user's slot has said so */, \
-      any_spelling /* REACT: set by the leader from level 3 (spelling.h) */) X(u64, epoch) \
+      any_spelling /* REACT: set by the leader from level 3 (spelling.h) */) \
+    X(u64, epoch /* EDIT, REVOKE */, checked /* others: as in struct im_check; not in the log */) \
     X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
     X(u8, flags) \
     X(str, request_id /* EDIT, REVOKE */, emoji) \

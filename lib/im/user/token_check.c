@@ -3,13 +3,13 @@
 #include "im/channel/channel.h"
 #include "im/user/user.h"
 
-static enum im_refusal token_check_judge(struct im_slot *is, const struct im_token_check *r)
+static enum im_refusal token_check_judge(struct im_slot *is, const struct im_token_check *r,
+                                         struct wk_row_channel *person)
 {
     const struct im_credentials login = { .uid = r->uid,
                                           .token = r->token,
                                           .now_ms = wk_slot_shard(is->slot)->wall_ms,
                                           .device_flag = r->device_flag };
-    struct wk_row_channel person;
     struct im_grant grant;
 
     /* im_authenticate admits some of these without a token of their own. */
@@ -20,9 +20,17 @@ static enum im_refusal token_check_judge(struct im_slot *is, const struct im_tok
     const enum im_refusal why = im_authenticate(is, &login, &grant);
     if (why != IM_PERMITTED)
         return why;
-    if (im_channel_row(is, WKIM_CHANNEL_PERSON, r->uid, &person) != WKIM_OK)
+    if (im_channel_row(is, WKIM_CHANNEL_PERSON, r->uid, person) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
-    return person.ban ? IM_REFUSED_USER_BAN : IM_PERMITTED;
+    return person->ban ? IM_REFUSED_USER_BAN : IM_PERMITTED;
+}
+
+bool im_token_passes(struct im_slot *is, wkim_slice request, struct wk_row_channel *person)
+{
+    struct im_token_check r;
+
+    return is->im->opt.token_auth && im_token_check_decode(&r, request) == WKIM_OK &&
+           token_check_judge(is, &r, person) == IM_PERMITTED;
 }
 
 enum wk_call_result im_token_check_handle(struct im_slot *is, struct wk_call *c)
@@ -33,6 +41,6 @@ enum wk_call_result im_token_check_handle(struct im_slot *is, struct wk_call *c)
         is->im->opt.token_auth ? im_token_check_decode(&r, wk_blob_slice(c->in)) : WKIM_ECONFIG;
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
-    im_refuse(c, token_check_judge(is, &r));
+    im_refuse(c, token_check_judge(is, &r, &(struct wk_row_channel){ 0 }));
     return WK_CALL_DONE;
 }

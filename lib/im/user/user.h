@@ -18,6 +18,9 @@ uint16_t im_login_node(const struct wk_call *c); /* which asks; WK_NODES_MAX: no
 enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_token_check_handle(struct im_slot *is, struct wk_call *c);
+/* For a request that begins as im_token_check.  *person is the user's row, if it passes. */
+struct wk_row_channel;
+bool im_token_passes(struct im_slot *is, wkim_slice request, struct wk_row_channel *person);
 /* Whether the node (0: any) may have clients that the leader does not know. */
 bool im_logins_may_be_unlisted(const struct im_slot *is, uint64_t node);
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c);

@@ -1,6 +1,7 @@
 /* From a public call to a call of a slot, and back into the caller's queue. */
 #include "node/reply.h"
 #include "base/limits.h"
+#include "node/checks.h"
 #include "node/level.h"
 #include "store/fork.h"
 
@@ -242,6 +243,8 @@ int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, u
     int rc = wk_api_require_level(n, im_op_level(op), "this call");
 
     if (rc == WKIM_OK)
+        rc = wk_checks_admit(op);
+    if (rc == WKIM_OK)
         rc = wk_api_enter(n);
     if (rc != WKIM_OK) {
         wk_buf_fini(in);
@@ -287,7 +290,8 @@ int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *
         return rc;
     a->layout = layout;
     a->fill = fill;
-    wk_call_send(n->cluster, &a->call);
+    if (!wk_checks_take(a, false))
+        wk_call_send(n->cluster, &a->call);
     return WKIM_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "node/api/content.h"
 #include "node/api/enforced_send.h"
 #include "node/api/target.h"
+#include "node/checks.h"
 #include "node/people.h"
 #include "node/reply.h"
 #include "node/send_rules.h"
@@ -333,10 +334,14 @@ void wk_api_moderate_profile(struct wk_api_call *a, size_t at)
 {
     const wkim_slice in = wk_blob_slice(a->call.in);
     struct im_profile_change change;
-
-    if (im_profile_change_decode(&change, wk_slice(in.p + at, in.n - at)) == WKIM_OK &&
+    const bool staged =
+        im_profile_change_decode(&change, wk_slice(in.p + at, in.n - at)) == WKIM_OK &&
         change.actor.n && im_profile_has_text(&change.to) &&
-        (wk_stages_enabled(a->node) || im_client_is_uniform(a->node->im)))
+        (wk_stages_enabled(a->node) || im_client_is_uniform(a->node->im));
+
+    if (wk_checks_take(a, staged))
+        return;
+    if (staged)
         staged_start(a, wk_way_of(IM_PROFILE_SET), WK_LIT(""), at);
     else
         wk_call_send(a->node->cluster, &a->call);

@@ -5,6 +5,7 @@
 #include "im/update/update.h"
 #include "node/admit.h"
 #include "node/api/notify_cmd.h"
+#include "node/checks.h"
 #include "node/level.h"
 
 #define PAGE_DEFAULT 100
@@ -160,6 +161,8 @@ static int update_submit(struct wk_api_target *t, uint16_t op, bool staged, stru
     a->fill = update_fill;
     if (a->text.n)
         a->call.done = wk_notify_cmd_done;
+    if (wk_checks_take(a, staged))
+        return WKIM_OK;
     if (staged)
         wk_api_send_staged(a);
     else

@@ -24,6 +24,10 @@ struct send_op {
     uint8_t what; /* enum wk_measured */
     bool called;  /* it reached a slot, so call must be ended */
     bool passed;  /* later SENDACKs no longer wait for it */
+    /* While the receiver's lists are asked beside the charge: how many of the two are under way,
+     * and the verdict of the charge. */
+    uint8_t unanswered;
+    enum im_refusal charged;
     bool known;   /* the three fields below are set */
     uint8_t reason;
     int64_t message_id;
@@ -228,6 +232,21 @@ static void send_go_unless(struct send_op *op, enum im_refusal why)
         send_end_refused(op, why, 0);
 }
 
+/* The charges of a connection are answered in order, and so are the questions about one receiver.
+ * So the SENDs to that receiver go on in order too.  A refused charge comes first. */
+static void send_join(struct wk_call *call)
+{
+    struct send_op *op = WK_CONTAINER(call, struct send_op, call);
+
+    if (--op->unanswered)
+        return;
+    call->done = send_done;
+    if (op->charged == IM_PERMITTED)
+        send_done(call);
+    else
+        send_end_refused(op, op->charged, 0);
+}
+
 static void send_on_charged(struct wk_call *call)
 {
     struct send_charge *charge = WK_CONTAINER(call, struct send_charge, call);
@@ -238,7 +257,11 @@ static void send_on_charged(struct wk_call *call)
 
     wk_call_fini(call);
     wk_free(charge);
-    send_go_unless(op, late ? IM_REFUSED_STOPPING : why);
+    op->charged = late ? IM_REFUSED_STOPPING : why;
+    if (op->unanswered)
+        send_join(&op->call);
+    else
+        send_go_unless(op, op->charged);
 }
 
 /* Sends op->call, after the charge for limits.sendPerSecondPerUser. */
@@ -255,6 +278,12 @@ static void send_start(struct wk_conn *c, struct send_op *op)
         .uid = c->im.uid, .budget = WK_BUDGET_SENDS, .count = 1, .limit = limit
     };
     charge->op = op;
+    op->unanswered = 0;
+    if (op->call.op == IM_SEND_PEER && im_charge_may_overlap(c->node->im, c->quota)) {
+        op->unanswered = 2;
+        op->call.done = send_join;
+        wk_call_send(c->node->cluster, &op->call);
+    }
     im_charge_send(c->node->im, c->shard, &charge->call, &one, send_on_charged);
 }
 

@@ -64,6 +64,24 @@ static void a_key_takes_all_tokens_or_none_and_learns_when(void **state)
     wk_rates_fini(&r);
 }
 
+static void a_refund_gives_back_one_charge_of_its_own_key(void **state)
+{
+    const struct wk_rate_limit rate = { 2, DAY_US };
+    struct wk_rates r;
+    uint64_t wait_us;
+    (void)state;
+
+    wk_rates_init(&r, WK_RATES_WAYS, 1);
+    wk_rates_refund(&r, WK_LIT("ann"), rate, 1);
+    assert_int_equal(wk_rates_take(&r, WK_LIT("ann"), rate, 2, 5, &wait_us), WKIM_OK);
+    wk_rates_refund(&r, WK_LIT("bob"), rate, 1);
+    assert_int_equal(wk_rates_take(&r, WK_LIT("ann"), rate, 1, 5, &wait_us), WKIM_EBUSY);
+    wk_rates_refund(&r, WK_LIT("ann"), rate, 1);
+    assert_int_equal(wk_rates_take(&r, WK_LIT("ann"), rate, 1, 5, &wait_us), WKIM_OK);
+    assert_int_equal(wk_rates_take(&r, WK_LIT("ann"), rate, 1, 5, &wait_us), WKIM_EBUSY);
+    wk_rates_fini(&r);
+}
+
 static void no_key_gains_tokens_from_a_crowded_table(void **state)
 {
     struct wk_rates r;
@@ -135,6 +153,7 @@ int main(void)
         cmocka_unit_test(a_bucket_holds_one_second_and_refills_evenly),
         cmocka_unit_test(a_large_charge_is_paid_off_over_time),
         cmocka_unit_test(a_key_takes_all_tokens_or_none_and_learns_when),
+        cmocka_unit_test(a_refund_gives_back_one_charge_of_its_own_key),
         cmocka_unit_test(no_key_gains_tokens_from_a_crowded_table),
         cmocka_unit_test(a_key_has_all_its_tokens_beside_many_spent_ones),
         cmocka_unit_test(a_round_has_one_slice_and_newcomers_do_not_overtake),

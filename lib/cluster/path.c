@@ -147,6 +147,29 @@ bool wk_path_is_proven(const struct wk_cluster *c, uint16_t node)
     return proven && proven == wk_tunnels_connection(c->tunnels, node);
 }
 
+uint16_t wk_paths_farthest(const struct wk_cluster *c, uint64_t *round_trip_us)
+{
+    const uint64_t now_us = wk_clock_now_us(c->opt.clock);
+    uint16_t farthest = 0;
+
+    *round_trip_us = 0;
+    if (!c->paths) /* a node that has no peers */
+        return 0;
+    pthread_mutex_lock(&c->paths->lock);
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        const struct path *p = &c->paths->to[node];
+        const bool answers = p->connection && p->proven == p->connection &&
+                             (!p->asked_us || p->asked_us + RECENT_US > now_us);
+
+        if (answers && p->usual_us > *round_trip_us) {
+            *round_trip_us = p->usual_us;
+            farthest = node;
+        }
+    }
+    pthread_mutex_unlock(&c->paths->lock);
+    return farthest;
+}
+
 bool wk_paths_peers_hang(const struct wk_cluster *c)
 {
     const uint64_t now_us = wk_clock_now_us(c->opt.clock);

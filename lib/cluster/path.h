@@ -19,6 +19,8 @@ struct wk_path_sample {
 struct wk_path_sample wk_path_sample(const struct wk_cluster *c, uint16_t node, bool full_size);
 /* A full-size probe has come back over the present connection. */
 bool wk_path_is_proven(const struct wk_cluster *c, uint16_t node);
+/* The peer with the longest usual round trip, of those that answer; 0: none.  Any thread */
+uint16_t wk_paths_farthest(const struct wk_cluster *c, uint64_t *round_trip_us);
 /* Frames still arrive, but no peer sends probes any more, so each has a shard that hangs.  This is
  * known also while this node's survey does not run.  Any thread */
 bool wk_paths_peers_hang(const struct wk_cluster *c);

@@ -5,6 +5,7 @@
 #include <wkim/config.h>
 #include <wkim/node.h>
 
+#include "cluster/path.h"
 #include "cluster/standing.h"
 #include "cluster/verify.h"
 #include "members/replication.h"

@@ -16,6 +16,7 @@ class Cables:
         self.lost = set()  # (from, to)
         self.callers: set[socket.socket] = set()
         self.resets = False
+        self.delay_s = 0.0  # the least time that bytes take in each direction
         self.withheld = b""  # a connection waits in front of these bytes
         self.listeners = {node: socket.create_server((host, 0)) for node, host in self.hosts.items()}
         fronts = {node: f"{self.hosts[node]}:{s.getsockname()[1]}" for node, s in self.listeners.items()}
@@ -80,6 +81,8 @@ class Cables:
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
+                if self.delay_s:
+                    time.sleep(self.delay_s)
                 while self.withheld and self.withheld in data:
                     time.sleep(0.05)
                 whole = whole and direction not in self.lost

@@ -4,6 +4,7 @@ The quick rows run by default, and all with WKIM_ALL_FAILURES=1 (`make failures`
 """
 import collections
 import http.server
+import itertools
 import json
 import os
 import re
@@ -13,6 +14,7 @@ import unittest
 
 import failures as f
 import three
+from cables import Cables
 from three import srv
 
 # isort: split
@@ -247,7 +249,25 @@ class Figures(Site):
         self.addCleanup(control.end)
         self.assertEqual(node.post("/message/send", f.MESSAGE)[0], 200)
         srv.eventually(lambda: self.assertGreater(self.overview()["tiles"]["ack_p99_ms"], 500))
-        self.assertIn("acks_slow", [problem["key"] for problem in self.admin.get("overview/node")["problems"]])
+        advice = {problem["key"]: problem["advice"] for problem in self.admin.get("overview/node")["problems"]}
+        self.assertIn("Reduce the load", advice["acks_slow"])
+
+    def test_slow_acknowledgements_name_the_distance(self):
+        """A first message waits for several round trips."""
+        self.plan(2)
+        cables, peers = Cables(self.nodes), itertools.count()
+        self.addCleanup(cables.close)
+        cables.delay_s = 0.08
+        self.cluster.start()
+
+        def named():
+            self.nodes[0].post("/message/send", {**f.MESSAGE, "channel_id": f"peer{next(peers)}", "channel_type": 1})
+            self.overview()
+            slow = [problem for problem in self.admin.get("overview/node")["problems"] if problem["key"] == "acks_slow"]
+            self.assertEqual(len(slow), 1)
+            self.assertRegex(slow[0]["text"], r"its distance to node 1002 is \d{3} ms")
+            self.assertIn("within 30 ms", slow[0]["advice"])
+        srv.eventually(named, 120)
 
     def test_delivery_latency_leaves_out_the_wait_for_the_offline_webhook(self):
         """That wait takes at least 100 ms, so one shorter measurement is proof."""

@@ -19,12 +19,14 @@
 #define DISK_STUCK_MS 8000 /* writes time out by then */
 #define FILES_HIGH_PERCENT 80
 #define ACK_SLOW_MS 500
+#define DISTANT_MS 40 /* with this round trip, a first message travels for half of that */
+*/
 #define DELIVERY_PACED_MS 250 /* while senders are paced */
 #define DELIVERY_LATE_MS 5000 /* otherwise */
 #define WEBHOOK_LAG_S 60
 #define REFUSALS_END_MS 20000 /* after the last one */
 
-bool wk_check_covers(const json_t *wait)
+    bool wk_check_covers(const json_t *wait)
 {
     return wk_problem_is(wait, "node_removed") || wk_problem_is(wait, "cluster_apart") ||
            wk_problem_is(wait, "second_cluster") || wk_problem_is(wait, "state_damaged") ||
@@ -258,7 +260,27 @@ static void checks_settings(const wkim_node *n, const struct wk_status *s, json_
     }
 }
 
-void wk_check_figures(const json_t *report, long long id, json_t *list)
+/* own: the node that has measured ack_ms, or NULL if that was another one. */
+static void checks_acks(const wkim_node *own, long long id, long long ack_ms, json_t *list)
+{
+    uint64_t round_trip_us = 0;
+
+    if (ack_ms <= ACK_SLOW_MS)
+        return;
+    const unsigned farthest = own ? wk_paths_farthest(own->cluster, &round_trip_us) : 0;
+    const long long round_trip_ms = (long long)(round_trip_us / 1000);
+
+    if (round_trip_ms >= DISTANT_MS)
+        wk_problem_add(list, WK_PROBLEM_ACKS_DISTANT, id, ack_ms,
+                       "node %lld acknowledges messages in %lld ms (p99), and its distance to node "
+                       "%u is %lld ms for a round trip",
+                       id, ack_ms, farthest, round_trip_ms);
+    else
+        wk_problem_add(list, WK_PROBLEM_ACKS_SLOW, id, ack_ms,
+                       "node %lld acknowledges messages in %lld ms (p99)", id, ack_ms);
+}
+
+void wk_check_figures(const wkim_node *own, const json_t *report, long long id, json_t *list)
 {
     const json_t *values = json_object_get(report, "values");
     const long long disk = wk_doc_int(report, "disk_free_percent");
@@ -277,9 +299,7 @@ void wk_check_figures(const json_t *report, long long id, json_t *list)
                                                "node %lld has %lld%% of its disk free", id, disk),
                                 disk < DISK_CRITICAL_PERCENT ? WK_SEVERITY_CRITICAL
                                                              : WK_SEVERITY_DEGRADED);
-    if (ack > ACK_SLOW_MS)
-        wk_problem_add(list, WK_PROBLEM_ACKS_SLOW, id, ack,
-                       "node %lld acknowledges messages in %lld ms (p99)", id, ack);
+    checks_acks(own, id, ack, list);
     if (behind > DELIVERY_LATE_MS || (paced && (behind > DELIVERY_PACED_MS || ack > ACK_SLOW_MS)))
         wk_problem_add(list, WK_PROBLEM_DELIVERY_BEHIND, id, behind,
                        "node %lld delivers to large groups %lld ms late; waiting sends: %lld", id,
@@ -331,5 +351,5 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);
-    wk_check_figures(report, s->node, list);
+    wk_check_figures(m->http->node, report, s->node, list);
 }

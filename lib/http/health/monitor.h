@@ -51,8 +51,9 @@ int wk_overview_level(struct wk_monitor *m, const struct wk_status *s, const jso
 /* checks.c: appends this node's problems.  Under the lock. */
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
                    json_t *list);
-/* The part that needs only figures, which is all that a node of release 0.2 reports. */
-void wk_check_figures(const json_t *report, long long id, json_t *list);
+/* The part that needs only figures, which is all that a node of release 0.2 reports.
+ * own: this node if the report is its own, or else NULL. */
+void wk_check_figures(const wkim_node *own, const json_t *report, long long id, json_t *list);
 bool wk_check_covers(const json_t *wait); /* wk_check_node reports this entry of `waits` */
 /* clock.c: this node's clock, and those of peers whose release does not check its own */
 void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);

@@ -116,7 +116,7 @@ static void overview_judge_answer(const json_t *answer, json_t *list)
         wk_problem_add(list, kind, id, 0, "the figures of node %lld are missing (%s)", id,
                        *message ? message : "it is busy or runs an older release");
     } else if (json_array_extend(list, json_object_get(body, "problems")) != 0) {
-        wk_check_figures(body, id, list);
+        wk_check_figures(NULL, body, id, list);
         if (!json_is_true(json_object_get(body, "ready")))
             wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, id, 0, "node %lld is not ready", id);
     }

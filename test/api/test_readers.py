@@ -207,7 +207,12 @@ class MobileSdks(Case):
         self.assertNotEqual(last[0]["version"], version)
 
     def test_a_conversation_that_moves_between_pages_hides_no_other(self):
-        self.start()
+        for size in "0", "2KiB", "64MiB":
+            with self.subTest(cache=size):
+                self.page_while_one_moves(size)
+
+    def page_while_one_moves(self, cache_size):
+        self.start(conversation={"cacheSize": cache_size})
         for name in "abcde":
             self.group(name, 1)
         first = self.sync(0, page=1, page_size=2)

@@ -1,9 +1,13 @@
 /* Keeps the pages of a catch-up together.  A request names its page only by number, but
- * conversations move between two requests.  So each page leaves a bookmark for the next one, in the
- * cache of the accounts: the conversation that comes next, and when the first page began. */
-#include "im/conversation/view.h"
+ * conversations move between two requests.  So each page leaves a bookmark for the next one: the
+ * conversation that comes next, and when the first page began.
+ *
+ * Bookmarks have a table of their own, so that no setting and no other reads displace them.  One is
+ * lost when the table overflows or the slot gets a new leader.  The client then keeps its version,
+ * and its next catch-up repeats the changes. */
+#include "im/conversation/bookmark.h"
 #include "im/channel/cache.h"
-#include "im/channel/summary.h"
+#include "im/conversation/view.h"
 
 #define SHARED_MS 60000 /* two devices may page with the same request; the earlier start counts */
 
@@ -20,23 +24,27 @@ static uint64_t bookmark_name(const struct im_conv_view *v, const struct im_conv
     return wk_hash64(id.p, id.n, it->type);
 }
 
-/* Reads the bookmark of a page into *b, or stores it.  The secret seed keeps its key from being a
- * uid. */
+/* Reads the bookmark of a page into *b, or stores that of the next page.  False: there is none. */
 static bool bookmark_access(const struct im_conv_view *v, const struct im_conv_page *p, bool store,
                             struct bookmark *b)
 {
-    struct im_slot *is = v->is;
-    const uint64_t key[] = { wk_hash64(v->uid.p, v->uid.n, is->channels.seed), p->version, p->size,
-                             (uint64_t)p->number + store };
-    struct im_cached *e =
-        im_summary_enter_account(is, wk_slice(key, sizeof(key)), store ? sizeof(*b) : 0);
+    struct im_cache *table = v->is->im->bookmarks;
+    struct wk_key k;
+
+    (void)im_cache_name(&k, v->is, &(struct wk_channel_key){ WKIM_CHANNEL_PERSON, v->uid });
+    wk_key_u64(&k, p->version);
+    wk_key_u64(&k, p->size);
+    wk_key_u64(&k, (uint64_t)p->number + store);
+    if (k.rc != WKIM_OK)
+        return false;
+    struct im_cached *e = im_cache_enter(table, wk_key_slice(&k), store ? sizeof(*b) : 0);
     struct bookmark *kept = e ? (struct bookmark *)e->value : NULL;
 
     if (kept && store && b->start_ms - kept->start_ms < SHARED_MS)
         b->start_ms = kept->start_ms;
     if (kept)
         memcpy(store ? kept : b, store ? b : kept, sizeof(*b));
-    im_cache_leave(is->im->shards[wk_slot_shard(is->slot)->index].summaries, e);
+    im_cache_leave(table, e);
     return kept != NULL;
 }
 
@@ -59,11 +67,10 @@ static size_t bookmark_find(const struct im_conv_view *v, const struct bookmark 
 
 bool im_conv_page_place(struct im_conv_view *v, const struct im_conv_page *p, size_t *first)
 {
-    const struct im *im = v->is->im;
     struct bookmark b = { .start_ms = v->start_ms };
 
     if (p->number > 1 && !bookmark_access(v, p, false, &b))
-        return !im->opt.summary_bytes || !im_account_awake_max(im); /* or it would never advance */
+        return false;
     const size_t next = p->number > 1 ? bookmark_find(v, &b) : 0;
 
     *first = next < *first ? next : *first;

@@ -10,6 +10,7 @@
 #include "im/channel/due.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
+#include "im/conversation/bookmark.h"
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/summary.h"
@@ -596,6 +597,7 @@ int im_new(struct im **out, const struct im_options *opt)
     if (im_keep_new(im) != WKIM_OK || im_expiring_new(im, seed) != WKIM_OK ||
         im_cache_new(&im->zones, seed, wk_host_budget(IM_ZONES_CACHE_BYTES)) != WKIM_OK ||
         im_cache_new(&im->gaps, seed, wk_host_budget(IM_GAPS_CACHE_BYTES)) != WKIM_OK ||
+        im_cache_new(&im->bookmarks, seed, wk_host_budget(IM_BOOKMARKS_BYTES)) != WKIM_OK ||
         im_paces_new(im, seed, im_send_handle) != WKIM_OK) {
         im_free(im);
         return WKIM_ENOMEM;
@@ -647,6 +649,7 @@ void im_free(struct im *im)
     im_lines_free(im);
     im_cache_free(im->zones);
     im_cache_free(im->gaps);
+    im_cache_free(im->bookmarks);
     im_expiring_free(im);
     im_paces_free(im);
     im_source_free(im);

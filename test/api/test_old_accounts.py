@@ -3,6 +3,7 @@
 import itertools
 import os
 import re
+import time
 import unittest
 from typing import Any
 
@@ -72,6 +73,22 @@ class OldAccounts(srv.Running, unittest.TestCase):
         before = self.rows_read()
         expect_unread([*peers[:3], peers[-1]])
         self.assertLess(self.rows_read() - before, 6000)
+
+    def test_a_page_of_new_chats_reads_no_more_than_a_page(self) -> None:
+        def page_is_cheap(newest: list[str]) -> None:
+            before = self.rows_read()
+            page = self.ok("/conversation/sync", msg_count=1, page=1, page_size=20)
+            self.assertCountEqual([row["channel_id"] for row in page], newest)
+            self.assertLess(self.rows_read() - before, 1000)
+
+        self.start()
+        peers = [f"customer{i}" for i in range(3000)]
+        for written, newest in (peers, peers[:20]), ([], peers[20:40]):
+            self.write_to(written)
+            stamp = time.time()
+            srv.wait_for(lambda stamp=stamp: time.time() > stamp + 0.01)  # the newest share no millisecond with these
+            self.hear_from(newest)
+            srv.eventually(lambda newest=newest: page_is_cheap(newest), 300)
 
     def test_a_phone_gets_more_changes_than_a_sync_holds(self) -> None:
         self.start(conversation={"userMaxCount": 10})

@@ -1,5 +1,6 @@
 """Reads whose cost must not follow the size of the data. `growth` is the CPU time at the large size over the small."""
 
+import functools
 import statistics
 import time
 from collections.abc import Callable, Mapping
@@ -115,6 +116,30 @@ def page_of_reactors(run: Run) -> Figures:
     return growth(*costs)
 
 
+def page_of_sync(run: Run) -> Figures:
+    """One account grows. Its first reads at each size, which make rows dormant in the background, do not count."""
+    costs, written = [], 0
+    request = {"uid": "bob", "msg_count": 1, "page": 1, "page_size": 20}
+    with servers(run, 1, {"storage.sync": "false"}) as server:
+        node, api = server.nodes[0], Api(server.http)
+        for count in 20 * run.scaled(25), 200 * run.scaled(25):
+            for first in range(written, count - 20, 500):
+                api.send_batch("bob", [f"user{i}" for i in range(first, min(first + 500, count - 20))], b"hello")
+            newest, written = [f"user{i}" for i in range(count - 20, count)], count
+            for peer in newest:
+                time.sleep(0.002)
+                api.send_batch(peer, ["bob"], b"hello")
+            for _ in range(3):
+                api.post("/conversation/sync", request)
+                settle(node)
+            costs.append(cost_us(node, "/conversation/sync", request, functools.partial(is_page_of, newest[::-1])))
+    return growth(*costs)
+
+
+def is_page_of(peers: list[str], page: Any) -> bool:
+    return [row["channel_id"] for row in page] == peers
+
+
 def list_with_profiles(run: Run) -> Figures:
     """Half of the chats are groups, so a list has 75 profiles. The node has the default number of slots."""
     with servers(run, 1, {"storage.sync": "false"}) as server:
@@ -144,5 +169,7 @@ ROWS = {
                      targets={"growth": "build <= 12"}),
     "profiles": Row("a list of 50 conversations, with profiles and without", list_with_profiles,
                     side="profiles", reference="build", targets={"us_each": "<= 1.5"}),
+    "sync-page": Row("a page of 20 of /conversation/sync with 5,000 conversations, and with 500", page_of_sync,
+                     targets={"growth": "build <= 3"}, default=True),
     "reactors": Row("a page of 20 of 5,000 reactors, and of 500", page_of_reactors, targets=INDEPENDENT),
 }

@@ -1,5 +1,6 @@
 /* Opens accounts.  Their rows share the cache of the channels' summaries, and apply keeps them
- * current there. */
+ * current there.  Of an account that is too large for that, the cache has the names and positions
+ * of the newest rows, which are all that the first pages of a sync need. */
 #include "im/conversation/account.h"
 #include "im/channel/cache.h"
 #include "im/channel/summary.h"
@@ -7,14 +8,15 @@
 
 #define ROWS_BYTES_MAX (192U << 10)   /* of an account that is cached: about 1,500 rows */
 #define OPENED_BYTES_MAX (512U << 10) /* after these, no other account is opened */
-#define TINY_CACHE_BYTES 65536
+#define NEWEST_ROWS 256               /* dormant ones that are cached of a larger account */
+#define NEWEST_BYTES_MAX (64U << 10)  /* of these and the awake ones */
 #define TIDY_PAUSE_MS 10000
 #define TIDY_PAUSE_ROW_MS 50 /* more for each awake row of a cached account */
 
-/* The rows are the entry's list. */
+/* The entry's list is im_account.rows if `whole`, and otherwise im_account.newest. */
 struct cached {
     uint64_t version; /* changes with the rows; 0 in a new entry */
-    uint64_t tidied_ms;
+    uint64_t tidied_ms, newest_from;
     bool loaded, whole, indexed;
 };
 
@@ -34,10 +36,9 @@ static struct cached *account_cached(struct im_cached *e)
     return e ? (struct cached *)e->value : NULL;
 }
 
-/* A tiny cache holds no account, so there every one is treated as large. */
 size_t im_account_awake_max(const struct im *im)
 {
-    return im->opt.summary_bytes && im->opt.summary_bytes < TINY_CACHE_BYTES ? 0 : IM_ACCOUNT_SMALL;
+    return im->opt.eager_dormancy ? 0 : IM_ACCOUNT_SMALL;
 }
 
 static int account_append(void *rows, const struct wk_channel_key *key,
@@ -84,15 +85,57 @@ static bool account_replace(struct wk_buf *rows, const struct wk_channel_key *ke
     return !failed;
 }
 
+/* False: the newest rows have to be loaded again. */
+static bool account_replace_newest(struct im_cached *e, const struct wk_channel_key *key,
+                                   const struct wk_row_conversation *row)
+{
+    const struct cached *s = account_cached(e);
+    const uint64_t position =
+        row ? im_index_position(IM_ORDER_NEWEST, im_key_id(key).command, &row->dormancy) : 0;
+    struct wk_buf *list = &e->list;
+    struct wk_key k;
+    const wkim_slice changed = im_conv_name(&k, key);
+
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(list)); !c.bad && wk_cursor_left(&c);) {
+        const size_t at = list->n - wk_cursor_left(&c);
+        const wkim_slice name = wk_cursor_str(&c);
+        (void)wk_cursor_bytes(&c, sizeof(position));
+        if (wk_slice_eq(name, changed)) {
+            memmove(list->p + at, list->p + list->n - wk_cursor_left(&c), wk_cursor_left(&c));
+            list->n = at + wk_cursor_left(&c);
+            break;
+        }
+    }
+    if (position >= s->newest_from) {
+        wk_buf_str(list, changed);
+        wk_buf_bytes(list, &position, sizeof(position));
+    }
+    return !list->oom && list->n <= NEWEST_BYTES_MAX;
+}
+
+/* False: the entry has to be loaded again.  An account that outgrows it is due for tidying. */
+static bool account_follow(struct im_slot *is, struct im_cached *e,
+                           const struct wk_channel_key *key, const struct wk_row_conversation *row)
+{
+    struct cached *s = account_cached(e);
+
+    if (!s->whole && !s->newest_from) /* if too many were awake, they may fit now */
+        return !row || row->dormancy.state == IM_AWAKE;
+    const bool fits =
+        s->whole ? account_replace(&e->list, key, row) && e->list.n <= account_bytes_max(is->im)
+                 : account_replace_newest(e, key, row);
+    if (!fits)
+        s->tidied_ms = 0;
+    return fits;
+}
+
 void im_account_changed(struct im_slot *is, wkim_slice uid, const struct wk_channel_key *key,
                         const struct wk_row_conversation *row)
 {
     struct im_cached *e = im_summary_enter_account(is, uid, 0);
     struct cached *s = account_cached(e);
 
-    if (s && (!key || !s->loaded ||
-              (s->whole &&
-               (!account_replace(&e->list, key, row) || e->list.n > account_bytes_max(is->im))))) {
+    if (s && (!key || !s->loaded || !account_follow(is, e, key, row))) {
         s->loaded = false;
         wk_buf_fini(&e->list);
     }
@@ -166,7 +209,8 @@ static void account_look_up(struct im_slot *is, struct im_account *a)
     im_account_fini(a);
     a->is = is;
     if (s && s->loaded) {
-        wk_buf_bytes(&a->rows, e->list.p, e->list.n);
+        wk_buf_bytes(s->whole ? &a->rows : &a->newest, e->list.p, e->list.n);
+        a->newest_from = a->newest.oom ? 0 : s->newest_from;
         a->whole = s->whole && !a->rows.oom;
         a->indexed = s->indexed;
     } else if (s) {
@@ -187,6 +231,7 @@ static int account_load_row(void *arg, const struct wk_channel_key *key,
 
 static int account_load(struct im_account *a)
 {
+    const struct im_options *opt = &a->is->im->opt;
     struct im_index_head head = { .complete = false };
     struct wk_buf row = WK_BUF_INIT;
 
@@ -198,6 +243,9 @@ static int account_load(struct im_account *a)
     a->indexed = head.complete;
     if (!a->whole)
         wk_buf_fini(&a->rows);
+    if (rc >= 0 && !a->whole && a->indexed && opt->summary_bytes)
+        rc = im_account_load_newest(a, opt->eager_dormancy ? NEWEST_ROWS / 16 : NEWEST_ROWS,
+                                    NEWEST_BYTES_MAX);
     wk_buf_fini(&row);
     return rc < 0 ? rc : WKIM_OK;
 }
@@ -212,7 +260,7 @@ static void account_load_all(struct im_slot *is, struct wk_call *c)
         struct im_account *a = &o->accounts[n];
         if (a->version)
             c->code = account_load(a);
-        bytes += a->whole ? a->rows.n : ROWS_BYTES_MAX / 8;
+        bytes += a->whole ? a->rows.n : ROWS_BYTES_MAX / 8 + a->newest.n;
     }
     *o->n = n;
 }
@@ -222,11 +270,15 @@ static void account_adopt(const struct im_account *a)
     struct im_cache *cache = im_shard_of(a->is)->summaries;
     struct im_cached *e = im_summary_enter_account(a->is, a->uid, 0);
     struct cached *s = account_cached(e);
+    const struct wk_buf *list = a->whole ? &a->rows : &a->newest;
 
-    if (s && s->version == a->version && !s->loaded && a->rows.n <= cache->bytes_max / 4) {
+    if (s && s->version == a->version && !s->loaded && list->n <= cache->bytes_max / 4) {
         wk_buf_clear(&e->list);
-        wk_buf_bytes(&e->list, a->rows.p, a->rows.n);
-        *s = (struct cached){ s->version, s->tidied_ms, !e->list.oom, a->whole, a->indexed };
+        wk_buf_bytes(&e->list, list->p, list->n);
+        s->loaded = !e->list.oom;
+        s->whole = a->whole;
+        s->indexed = a->indexed;
+        s->newest_from = a->newest_from;
     }
     im_cache_leave(cache, e);
 }
@@ -323,7 +375,7 @@ static void account_look_up_all(struct opening *o)
 
     for (size_t bytes = 0; n < *o->n && bytes < OPENED_BYTES_MAX; n++) {
         account_look_up(o->is, &o->accounts[n]);
-        bytes += o->accounts[n].rows.n;
+        bytes += o->accounts[n].rows.n + o->accounts[n].newest.n;
         missing += o->accounts[n].version != 0;
     }
     *o->n = n;

@@ -17,6 +17,9 @@ struct im_account {
     bool indexed;       /* dormant rows can be left out */
     struct wk_buf rows; /* (str name, struct wk_row_conversation)*, sorted */
     size_t n_rows;
+    /* Without `whole`: what IM_ORDER_NEWEST has from position `newest_from` up (0: not known). */
+    struct wk_buf newest; /* (str name, uint64_t position)*, in no order */
+    uint64_t newest_from;
     struct wk_scatter *wakes; /* if a slot has failed to answer IM_WAKES; its rows are all read */
     /* What im_account_next selects: the rows from these positions up (0: none), and named ones. */
     uint64_t from[IM_ORDERS];
@@ -50,6 +53,8 @@ int im_account_top(struct im_account *a, enum im_order order, size_t count);
 int im_account_next(struct im_account *a, size_t max, wk_conversation_each each, void *arg);
 int im_account_get(const struct im_account *a, const struct wk_channel_key *key,
                    struct wk_row_conversation *out);
+/* Sets `newest` from the index, with `count` dormant rows or more, if that fits bytes_max. */
+int im_account_load_newest(struct im_account *a, size_t count, size_t bytes_max);
 /* The next of `rows`; false at their end.  row may be NULL. */
 bool im_account_row_next(struct wk_cursor *c, wkim_slice *name, struct wk_row_conversation *row);
 #endif

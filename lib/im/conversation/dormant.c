@@ -7,8 +7,7 @@
 #include "im/outbox.h"
 
 #define STEP_ROWS 1024
-#define IDLE_MS 86400000
-#define IDLE_CROWDED_MS 10000 /* with more awake rows than one step takes */
+#define IDLE_MS 86400000 /* in an account that one step takes; a larger one does not wait */
 
 uint64_t im_conv_digest(const struct wk_row_conversation *r)
 {
@@ -144,6 +143,16 @@ static int dormant_take_row(void *arg, const struct wk_channel_key *key,
     return s->keys.oom || s->items.oom ? WKIM_ENOMEM : 0;
 }
 
+/* Whether the account has more dormant rows than one step takes. */
+static int dormant_has_many(const struct im_account *a, bool *many)
+{
+    struct im_account probe = { .uid = a->uid, .is = a->is, .indexed = a->indexed };
+    const int rc = im_account_top(&probe, IM_ORDER_NEWEST, STEP_ROWS);
+
+    *many = probe.from[IM_ORDER_NEWEST] > 1;
+    return rc;
+}
+
 static void dormant_read(struct im_slot *is, struct wk_call *c)
 {
     struct step *s = c->mark;
@@ -157,10 +166,12 @@ static void dormant_read(struct im_slot *is, struct wk_call *c)
     wk_buf_bytes(&a->after, after.p, after.n);
     if (c->code == WKIM_OK)
         c->code = im_account_next(a, s->head.generation ? STEP_ROWS : 1, dormant_take_row, s);
-    const bool crowded = after.n || a->after.n;
+    bool crowded = after.n || a->after.n;
     if (c->code != WKIM_OK || !s->head.generation || (!crowded && s->n <= awake_max))
         return;
-    const uint64_t idle_ms = !awake_max ? 0 : crowded ? IDLE_CROWDED_MS : IDLE_MS;
+    if (!crowded && (c->code = dormant_has_many(a, &crowded)) != WKIM_OK)
+        return;
+    const uint64_t idle_ms = !awake_max || crowded ? 0 : IDLE_MS;
     const uint64_t now_ms = im_wall_ms(is->im);
     const struct im_idle idle = { .uid = a->uid, .before_ms = MAX(now_ms, idle_ms) - idle_ms };
     for (struct wk_cursor items = wk_cursor(wk_buf_slice(&s->items)); wk_cursor_left(&items);) {

@@ -23,6 +23,7 @@ void im_account_fini(struct im_account *a)
 {
     wk_scatter_free(a->wakes);
     wk_buf_fini(&a->rows);
+    wk_buf_fini(&a->newest);
     wk_buf_fini(&a->named);
     wk_buf_fini(&a->after);
     *a = (struct im_account){ .uid = a->uid };
@@ -87,6 +88,45 @@ int im_account_top(struct im_account *a, enum im_order order, size_t count)
             : WKIM_OK;
 
     a->from[order] = s.left ? 1 : s.from;
+    return rc;
+}
+
+struct loading {
+    struct im_account *account;
+    size_t left, bytes_max;
+    uint64_t last; /* the position of the latest row */
+};
+
+/* Rows that share a position are taken together. */
+static int select_load(void *arg, uint64_t position, wkim_slice name)
+{
+    struct loading *l = arg;
+    struct im_account *a = l->account;
+
+    if (!l->left && position < l->last) {
+        a->newest_from = l->last;
+        return 1;
+    }
+    l->left -= l->left && position != IM_FRONT;
+    l->last = position;
+    wk_buf_str(&a->newest, name);
+    wk_buf_bytes(&a->newest, &position, sizeof(position));
+    if (a->newest.oom || a->newest.n > l->bytes_max)
+        a->newest_from = 0;
+    return !a->newest_from;
+}
+
+int im_account_load_newest(struct im_account *a, size_t count, size_t bytes_max)
+{
+    struct loading l = { .account = a, .left = count, .bytes_max = bytes_max };
+
+    a->newest_from = 1;
+    const int rc =
+        im_index_scan(a->is, a->uid, IM_ORDER_NEWEST, IM_FRONT, WK_LIT(""), select_load, &l);
+    if (rc != WKIM_OK || !a->newest_from) {
+        a->newest_from = 0;
+        wk_buf_fini(&a->newest);
+    }
     return rc;
 }
 
@@ -205,6 +245,26 @@ static int select_collect(void *arg, uint64_t position, wkim_slice name)
     return s->from == IM_FRONT && s->found++ == s->left;
 }
 
+/* A scan of the index steps over a deleted entry for each row that has been awake since the store
+ * was last compacted.  The copy of the newest rows spares the usual page that cost. */
+static int select_collect_order(struct selection *s, enum im_order order)
+{
+    const struct im_account *a = s->account;
+    uint64_t position;
+
+    if (order != IM_ORDER_NEWEST || !a->newest_from || s->from < a->newest_from)
+        return im_index_scan(a->is, a->uid, order, IM_FRONT, s->after, select_collect, s);
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&a->newest)); wk_cursor_left(&c);) {
+        const wkim_slice name = wk_cursor_str(&c), bytes = wk_cursor_bytes(&c, sizeof(position));
+        if (c.bad)
+            return WKIM_ECORRUPT;
+        memcpy(&position, bytes.p, sizeof(position));
+        if (position >= s->from)
+            wk_buf_str(&s->names, name);
+    }
+    return WKIM_OK;
+}
+
 int im_account_next(struct im_account *a, size_t max, wk_conversation_each each, void *arg)
 {
     struct wk_buf after = a->after;
@@ -217,7 +277,7 @@ int im_account_next(struct im_account *a, size_t max, wk_conversation_each each,
         s.from = a->from[o];
         s.found = 0;
         if (s.from)
-            rc = im_index_scan(a->is, a->uid, o, IM_FRONT, s.after, select_collect, &s);
+            rc = select_collect_order(&s, o);
         by_index = s.names.n <= NAMES_BYTES_MAX;
     }
     if (!by_index)

@@ -22,6 +22,7 @@ static struct chat {
 } chats[CHATS_MAX];
 static unsigned n_chats;
 static uint64_t cache_bytes;
+static bool all_large; /* also with a cache that could hold the account */
 static _Atomic uint64_t wall_ms;
 static struct wk_rng rng;
 static struct wk_buf request, transcript;
@@ -51,6 +52,7 @@ static void tune(struct cl *node, struct im_options *o)
     o->clock = &clock;
     o->level = &node->level;
     o->summary_bytes = cache_bytes;
+    o->eager_dormancy = cache_bytes && (cache_bytes <= 2048 || all_large);
     o->conversations_max = SMALL;
     o->clients.self_service = true;
 }
@@ -231,6 +233,7 @@ static void note_answers(uint64_t since_ms)
     const unsigned variant = (unsigned)wk_rng_below(&rng, 16);
 
     note("totals", 0, wk_slice(totals, sizeof(totals)));
+    note_sync(IM_CONV_SYNC, 0, 0);
     note_sync(IM_CONV_SYNC, variant, since_ms);
     note_sync(IM_CONV_SYNC_AS, ~variant & 15, since_ms);
     note_sync(IM_CONV_CATCH_UP, variant & 13, since_ms);
@@ -319,6 +322,14 @@ static void the_index_gives_the_same_answers(void **state)
 {
     (void)state;
     compare(WK_LEVEL_5, 1024, 60);
+}
+
+static void the_cached_newest_rows_give_the_same_answers(void **state)
+{
+    (void)state;
+    all_large = true;
+    compare(WK_LEVEL_6, 64 << 20, 60);
+    all_large = false;
 }
 
 static void the_cache_gives_the_same_answers(void **state)
@@ -463,6 +474,7 @@ int main(void)
 {
     const struct CMUnitTest all[] = {
         cmocka_unit_test(the_index_gives_the_same_answers),
+        cmocka_unit_test(the_cached_newest_rows_give_the_same_answers),
         cmocka_unit_test(the_cache_gives_the_same_answers),
         cmocka_unit_test(one_round_gives_the_same_answers),
         cmocka_unit_test(a_list_or_catch_up_asks_each_slot_once),

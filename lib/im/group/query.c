@@ -52,12 +52,46 @@ static int query_senders(struct im_slot *is, struct wk_call *c, const struct que
     return WKIM_OK;
 }
 
+/* Mutes are stored by a hash of the uid, so a page has to look at all.  It keeps only the first
+ * ones so far, which spares it sorting the others. */
 struct mutes {
     wkim_slice after;
     uint64_t now_ms;
-    struct wk_buf entries; /* (im_standing)* */
+    size_t wanted;         /* the page, and one more */
+    struct wk_buf entries; /* (im_standing)*, about twice as many at most */
     size_t n;
+    struct wk_buf last; /* the uid of the last wanted one, once there are enough */
 };
+
+static int query_compare(const void *a, const void *b)
+{
+    return wk_slice_cmp(((const struct im_standing *)a)->uid, ((const struct im_standing *)b)->uid);
+}
+
+/* Sorts the entries, and drops those beyond the wanted ones. */
+static int query_keep_first(struct mutes *m)
+{
+    struct im_standing *all = m->entries.oom ? NULL : wk_calloc(m->n + 1, sizeof(*all));
+    struct wk_cursor entries = wk_cursor(wk_buf_slice(&m->entries));
+    struct wk_buf kept = WK_BUF_INIT;
+
+    if (!all)
+        return WKIM_ENOMEM;
+    for (size_t i = 0; i < m->n; i++)
+        (void)im_standing_take(&all[i], &entries);
+    qsort(all, m->n, sizeof(*all), query_compare);
+    if (m->n >= m->wanted) {
+        m->n = m->wanted;
+        wk_buf_clear(&m->last);
+        wk_buf_bytes(&m->last, all[m->n - 1].uid.p, all[m->n - 1].uid.n);
+    }
+    for (size_t i = 0; i < m->n; i++)
+        im_standing_encode(&kept, &all[i]);
+    wk_free(all);
+    wk_buf_fini(&m->entries);
+    m->entries = kept;
+    return kept.oom || m->last.oom ? WKIM_ENOMEM : WKIM_OK;
+}
 
 static int query_collect(void *arg, wkim_slice key, wkim_slice row)
 {
@@ -66,45 +100,38 @@ static int query_collect(void *arg, wkim_slice key, wkim_slice row)
     (void)key;
 
     for (struct wk_cursor c = wk_cursor(im_roles_from(row).entries); im_standing_next(&s, &c);) {
-        if (!s.absent && im_is_muted(s, m->now_ms) && wk_slice_cmp(s.uid, m->after) > 0) {
+        if (!s.absent && im_is_muted(s, m->now_ms) && wk_slice_cmp(s.uid, m->after) > 0 &&
+            (!m->last.n || wk_slice_cmp(s.uid, wk_buf_slice(&m->last)) < 0)) {
             im_standing_encode(&m->entries, &s);
             m->n++;
         }
     }
-    return m->entries.oom ? WKIM_ENOMEM : WKIM_OK;
-}
-
-static int query_compare(const void *a, const void *b)
-{
-    return wk_slice_cmp(((const struct im_standing *)a)->uid, ((const struct im_standing *)b)->uid);
+    return m->n >= 2 * m->wanted ? query_keep_first(m) : WKIM_OK;
 }
 
 static int query_mutes(struct im_slot *is, struct wk_call *c, const struct query *q)
 {
-    struct mutes m = { .after = q->request.after, .now_ms = im_wall_ms(is->im) };
+    struct mutes m = { .after = q->request.after,
+                       .now_ms = im_wall_ms(is->im),
+                       .wanted = (size_t)q->request.limit + 1 };
+    struct im_standing s;
     struct wk_key k;
 
     if (q->request.uid.n && im_roles_find(q->roles, q->request.uid).role < WKIM_ROLE_ADMIN)
         return IM_GROUP_ROLE_TOO_LOW;
     int rc = wk_row_scan(wk_slot_store(is->slot), c->slot, IM_TABLE_GROUP,
                          im_roles_key(&k, &q->request.key, 0), WK_LIT(""), query_collect, &m);
-    struct im_standing *all = rc >= 0 ? wk_calloc(m.n + 1, sizeof(*all)) : NULL;
-    if (all) {
-        struct wk_cursor entries = wk_cursor(wk_buf_slice(&m.entries));
-
-        for (size_t i = 0; i < m.n; i++)
-            (void)im_standing_take(&all[i], &entries);
-        qsort(all, m.n, sizeof(*all), query_compare);
-        for (size_t i = 0; i < m.n && i < q->request.limit; i++) {
-            all[i].role = im_roles_find(q->roles, all[i].uid).role;
-            im_standing_encode(&c->out, &all[i]);
-        }
-        c->number[0] = m.n > q->request.limit;
-    }
     if (rc >= 0)
-        rc = all ? WKIM_OK : WKIM_ENOMEM;
-    wk_free(all);
+        rc = query_keep_first(&m);
+    struct wk_cursor entries = wk_cursor(wk_buf_slice(&m.entries));
+    for (size_t i = 0; rc == WKIM_OK && i < q->request.limit && im_standing_next(&s, &entries);
+         i++) {
+        s.role = im_roles_find(q->roles, s.uid).role;
+        im_standing_encode(&c->out, &s);
+    }
+    c->number[0] = rc == WKIM_OK && m.n > q->request.limit;
     wk_buf_fini(&m.entries);
+    wk_buf_fini(&m.last);
     return rc;
 }
 

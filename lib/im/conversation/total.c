@@ -3,6 +3,7 @@
  * conversations that reads no messages. */
 #include "im/conversation/state.h"
 #include "cluster/confirm.h"
+#include "im/conversation/counts.h"
 #include "im/conversation/view.h"
 #include "im/history_requests.h"
 #include "im/level.h"
@@ -10,19 +11,12 @@
 #define ROWS_MAX 250000 /* awake or unread ones of a user; with more, the total is partial */
 #define BATCH_ROWS 4096 /* after these, no other user is added */
 
-/* Where the count of a conversation is found, and what it is added to. */
-struct term {
-    uint32_t slot;
-    uint8_t user;
-    bool muted;
-};
-
 struct total {
     struct im_conv_view view;
     struct im_conv_unread request;
     uint64_t now_ms;
-    struct wk_buf uids;  /* (str)* */
-    struct wk_buf terms; /* struct term */
+    wkim_slice uids[IM_UNREAD_USERS_MAX];
+    struct im_counts counts;
     bool by_view;
     uint8_t n_users; /* whose rows have all been read; the next one is under way */
     bool has_new;    /* that user has a row for new_key */
@@ -40,10 +34,9 @@ static struct total *total_of(struct im_conv_view *v)
 static void total_free(struct total *t)
 {
     im_conv_view_fini(&t->view);
-    wk_buf_fini(&t->uids);
     for (size_t i = 0; i < t->n_accounts; i++)
         im_account_fini(&t->accounts[i]);
-    wk_buf_fini(&t->terms);
+    im_counts_fini(&t->counts);
     wk_free(t);
 }
 
@@ -58,29 +51,6 @@ static void total_finish(struct total *t, int rc)
     wk_call_finish(c);
 }
 
-static int total_add_term(struct total *t, const struct wk_channel_key *key,
-                          const struct wk_row_conversation *row)
-{
-    const struct im_unread head = { .enforce = t->request.enforce,
-                                    .background = t->request.new_seq != 0,
-                                    .uids = wk_buf_slice(&t->uids) };
-    const struct im_unread_item item = { .user = t->n_users,
-                                         .key = *key,
-                                         .read = row->read_seq,
-                                         .forced = im_conv_forced(row),
-                                         .hidden = row->deleted_seq };
-    const struct term term = { im_channel_slot(wk_slot_cluster(t->view.is->slot), key->type,
-                                               key->id),
-                               t->n_users, im_conv_is_muted(row, t->now_ms) };
-    struct wk_buf *request = wk_scatter_request(t->view.heads, term.slot);
-
-    if (!request->n)
-        im_unread_encode(request, &head);
-    im_unread_item_encode(request, &item);
-    wk_buf_bytes(&t->terms, &term, sizeof(term));
-    return t->terms.oom ? WKIM_ENOMEM : 0;
-}
-
 static int total_add_row(void *arg, const struct wk_channel_key *key,
                          const struct wk_row_conversation *row)
 {
@@ -91,7 +61,9 @@ static int total_add_row(void *arg, const struct wk_channel_key *key,
         key->type == t->request.new_key.type && wk_slice_eq(key->id, t->request.new_key.id);
     if (im_conv_key_hidden(&t->view, key))
         return 0;
-    return t->by_view ? im_conv_view_add(&t->view, key, row) : total_add_term(t, key, row);
+    if (t->by_view)
+        return im_conv_view_add(&t->view, key, row);
+    return im_counts_add(&t->counts, t->n_users, key, row, im_conv_is_muted(row, t->now_ms));
 }
 
 /* The push of a pair's first message can overtake the effect that creates the row. */
@@ -120,11 +92,11 @@ static void total_read(struct im_slot *is, struct wk_call *c)
     struct total *t = c->mark;
     (void)is;
 
-    t->view.n = t->view.text.n = t->terms.n = 0;
+    t->view.n = t->view.text.n = 0;
+    im_counts_clear(&t->counts);
     do
         c->code = total_read_chunk(t, &t->accounts[t->n_users]);
-    while (c->code == WKIM_OK && !t->by_view && t->n_users < t->n_open &&
-           t->terms.n / sizeof(struct term) < BATCH_ROWS);
+    while (c->code == WKIM_OK && !t->by_view && t->n_users < t->n_open && t->counts.n < BATCH_ROWS);
 }
 
 static void total_read_on(struct im_slot *is, struct wk_call *c);
@@ -153,25 +125,21 @@ static void total_viewed(struct im_conv_view *v)
 }
 
 /* The answer ends in front of the first user who has an undecided conversation. */
-static void total_counted(struct wk_scatter *answers)
+static void total_counted(struct im_counts *counts, int rc)
 {
-    struct total *t = wk_scatter_user(answers);
-    int rc = wk_scatter_code(answers);
-    struct term term;
+    struct total *t = WK_CONTAINER(counts, struct total, counts);
 
-    for (size_t at = 0; rc == WKIM_OK && at < t->terms.n; at += sizeof(term)) {
-        memcpy(&term, t->terms.p + at, sizeof(term));
-        struct wk_cursor *answer = wk_scatter_answer(answers, term.slot);
-        const uint64_t unread = wk_cursor_u64(answer);
-        if (unread == IM_UNDECIDED) {
-            t->n_users = term.user;
+    for (size_t i = 0; rc == WKIM_OK && i < counts->n; i++) {
+        const struct im_count *count = &counts->all[i];
+        struct im_conv_total *sum = &t->sums[count->user];
+        if (count->unread == IM_UNDECIDED) {
+            t->n_users = count->user;
             t->by_view = true;
-            t->sums[term.user] = (struct im_conv_total){ .total = 0 };
-            wk_buf_clear(&t->accounts[term.user].after);
+            *sum = (struct im_conv_total){ .total = 0 };
+            wk_buf_clear(&t->accounts[count->user].after);
             break;
         }
-        *(term.muted ? &t->sums[term.user].muted : &t->sums[term.user].total) += unread;
-        rc = answer->bad ? WKIM_EPROTO : WKIM_OK;
+        *(count->muted ? &sum->muted : &sum->total) += count->unread;
     }
     total_continue(t, rc);
 }
@@ -187,21 +155,17 @@ static void total_ask(struct im_slot *is, struct wk_call *c)
     else if (t->by_view)
         im_conv_view_read(&t->view, IM_STATE_ACCESS | IM_STATE_HEAD, total_viewed);
     else
-        wk_scatter_send(t->view.heads, IM_UNREAD, total_counted, t);
+        im_counts_ask(&t->counts);
 }
 
 static void total_read_on(struct im_slot *is, struct wk_call *c)
 {
     struct total *t = c->mark;
     const struct im_account *slowest = t->accounts;
+    (void)is;
 
     while (slowest->whole && slowest + 1 < t->accounts + t->n_open)
         slowest++;
-    wk_scatter_free(t->view.heads);
-    t->view.heads = NULL;
-    if (c->code == WKIM_OK)
-        c->code =
-            wk_scatter_new(&t->view.heads, wk_slot_cluster(is->slot), wk_slot_shard(is->slot));
     im_account_read(slowest, c, false, total_read, total_ask);
 }
 
@@ -227,12 +191,15 @@ enum wk_call_result im_conv_unread_handle(struct im_slot *is, struct wk_call *c)
     t->now_ms = im_wall_ms(is->im);
     t->by_view = by_view;
     t->n_accounts = t->n_open = n;
-    for (size_t i = 0; i < n; i++) {
-        t->accounts[i].uid = uids[i];
-        wk_buf_str(&t->uids, uids[i]);
-    }
+    for (size_t i = 0; i < n; i++)
+        t->accounts[i].uid = t->uids[i] = uids[i];
+    t->counts = (struct im_counts){ .is = is,
+                                    .uids = t->uids,
+                                    .n_uids = n,
+                                    .enforce = r.enforce,
+                                    .background = r.new_seq != 0,
+                                    .done = total_counted };
     c->mark = t;
-    c->code = t->uids.oom ? WKIM_ENOMEM : WKIM_OK;
     im_accounts_open(is, c, t->accounts, &t->n_open, false, total_read_on);
     return WK_CALL_PENDING;
 }

@@ -1,0 +1,44 @@
+/* Asks the channels' slots how many messages are unread in the conversations of some users
+ * (counts.c).  @shard of the users' slot, unless noted. */
+#ifndef WK_IM_CONVERSATION_COUNTS_H
+#define WK_IM_CONVERSATION_COUNTS_H
+#include "im/history_requests.h"
+#include "im/internal.h"
+
+/* One conversation of one user. */
+struct im_count {
+    uint64_t unread; /* the answer, or IM_UNDECIDED */
+    uint8_t user;    /* index of im_counts.uids */
+    bool muted;      /* for the caller */
+    /* private */
+    uint8_t type;
+    uint32_t slot, id_at, id_bytes;
+    uint64_t read, forced, hidden;
+};
+
+/* Zeros, and the members up to `done`. */
+struct im_counts {
+    struct im_slot *is;
+    const wkim_slice *uids; /* borrowed */
+    size_t n_uids;          /* at most IM_UNREAD_USERS_MAX */
+    bool enforce;
+    bool background; /* badges, for which no user waits */
+    void (*done)(struct im_counts *c, int rc);
+    struct im_count *all;
+    size_t n;
+    /* private */
+    size_t cap;
+    struct wk_buf ids;
+    struct im_counts *next; /* of its round */
+    int rc;
+};
+
+/* Any thread.  The conversations of one user are added one after the other. */
+int im_counts_add(struct im_counts *c, uint8_t user, const struct wk_channel_key *key,
+                  const struct wk_row_conversation *row, bool muted);
+void im_counts_clear(struct im_counts *c); /* any thread */
+void im_counts_fini(struct im_counts *c);
+/* Sets `unread` of all and calls done(), perhaps before it returns.  It fails only if a slot fails
+ * that has one of these conversations. */
+void im_counts_ask(struct im_counts *c);
+#endif

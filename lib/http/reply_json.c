@@ -92,7 +92,7 @@ static void json_put_conversation(struct wk_jsonbuf *b, const wkim_conversation 
     wk_jsonbuf_u64(b, c->readed_to_msg_seq);
     wk_jsonbuf_lit(b, ",\"version\":");
     wk_jsonbuf_u64(b, c->version);
-    if (c->state) { /* of wk_node_catch_up */
+    if (c->state) { /* of a catch-up */
         wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":", c->deleted_to_seq);
         wk_jsonbuf_lit_u64(b, ",\"is_deleted\":", c->state == WKIM_CONVERSATION_DELETED);
     }

@@ -34,6 +34,40 @@ class ClientPort(three.Running, unittest.TestCase):
         self.assertEqual(caller.refusal("/conversation/list"), (503, "unavailable"))
         self.assertEqual(accepted.refusal("/conversation/list"), (503, "unavailable"))
 
+    def test_a_sync_returns_what_it_can_read_while_a_slot_is_down(self):
+        """With this cache, every account is read as a large one, which first asks all slots for news."""
+        cluster = client_api.serve(self, {"cluster": {"slotCount": 6, "slotReplicaCount": 1, "reqTimeout": "5s"},
+                                          "conversation": {"cacheSize": "32KiB"}}).settle()
+        own = cluster.leader_of("ann")
+        groups = [f"group{i}" for i in range(20)]
+        lucky = next(uid for uid in (f"user{i}" for i in range(99)) if cluster.leader_of(uid) is own)
+        victim = next(node for node in map(cluster.leader_of, groups) if node is not own)
+        readable = [name for name in groups if cluster.leader_of(name) is not victim]
+        for name in groups:
+            writer = User(cluster, "bob", channel_id=name, channel_type=2)
+            writer.ok("/channel", subscribers=["bob", "ann", *[lucky] * (name in readable)])
+            writer.send("hello")
+        phone = client_api.Caller(own, "ann")
+
+        def by_back_end(path, uid="ann", **body):
+            status, answer = own.post(path, {"uid": uid, **body}, timeout=60)
+            self.assertEqual(status, 200, answer)
+            return answer
+
+        def expect(names, partial):
+            for ask in by_back_end, phone.ok:
+                answer = ask("/conversation/sync", msg_count=1, version=7, allow_partial=True)
+                self.assertCountEqual([row["channel_id"] for row in answer["conversations"]], names)
+                self.assertEqual(answer["partial"], partial)
+                self.assertEqual({row["version"] == 7 for row in answer["conversations"]}, {partial})
+            self.assertEqual(len(by_back_end("/conversation/sync", lucky, msg_count=1)), len(readable))
+
+        for _ in range(3):
+            three.srv.eventually(lambda: expect(groups, False), 120)
+        cluster.lose(victim)
+        three.srv.eventually(lambda: expect(readable, True), 120)
+        self.assertEqual(phone.call("/conversation/sync", {"msg_count": 1})[0], 503)
+
 
 if __name__ == "__main__":
     unittest.main()

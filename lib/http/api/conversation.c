@@ -24,7 +24,7 @@ struct sync_body {
     wkim_slice uid, last_msg_seqs, exclude_channel_types;
     int64_t version, msg_count, page, page_size;
     uint8_t only_unread;
-    const json_t *enforce, *include_profiles;
+    const json_t *enforce, *include_profiles, *allow_partial;
     struct wk_objects channels;
 };
 
@@ -40,7 +40,7 @@ static const struct wk_field sync_fields[] = {
     F(uid, STR),       F(version, I64),    F(last_msg_seqs, STR),
     F(msg_count, I64), F(only_unread, U8), F(exclude_channel_types, BYTES),
     F(page, I64),      F(page_size, I64),  F(enforce, BOOL),
-    F(include_profiles, BOOL),
+    F(include_profiles, BOOL), F(allow_partial, BOOL),
 };
 static const struct wk_field sync_channels_fields[] = {
     F(uid, STR),
@@ -88,6 +88,23 @@ static void conversation_on_conversations(struct wk_http_call *c, const wkim_rep
 {
     if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conversation_render);
+}
+
+static void conversation_render_partial(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                                        const wkim_reply *reply)
+{
+    wk_jsonbuf_lit(b, "{\"conversations\":");
+    conversation_render(b, c, reply);
+    if (wk_reply_sync_is_partial(reply))
+        wk_jsonbuf_lit(b, ",\"partial\":true}");
+    else
+        wk_jsonbuf_lit(b, ",\"partial\":false}");
+}
+
+static void conversation_on_partial(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
+        wk_render_answer(c, reply, conversation_render_partial);
 }
 
 /* The ":number" at the end of *text, which is cut off; 0: there is none. */
@@ -163,8 +180,12 @@ void wk_api_conversation_sync(struct wk_req *r)
         wk_answer_error(r, UID_EMPTY);
         return;
     }
+    const struct wk_sync_options how = { .catch_up = r->user.n != 0,
+                                         .partial = json_is_true(b.allow_partial) };
+
     if (b.msg_count <= 0) { /* version 2 shows conversations only with messages */
-        wk_answer_text(r, 200, WK_JSON_TYPE, "[]");
+        wk_answer_text(r, 200, WK_JSON_TYPE,
+                       how.partial ? "{\"conversations\":[],\"partial\":false}" : "[]");
         return;
     }
     wkim_ssize n = conversation_parse_positions(r, b.last_msg_seqs, &positions);
@@ -188,13 +209,13 @@ void wk_api_conversation_sync(struct wk_req *r)
         .page_size =
             b.page_size > 0 ? conversation_clamp(b.page_size, PAGE_SIZE_MAX) : PAGE_SIZE_DEFAULT
     };
-    const struct wk_conv_profiles profiles = { .wanted = json_is_true(b.include_profiles) };
+    const struct wk_conv_profiles profiles = { .wanted = json_is_true(b.include_profiles),
+                                               .optional = how.partial };
 
     if (!wk_conv_extras_begin(r, &profiles))
         return;
-    wk_req_call(&r->call, conversation_on_conversations,
-                (r->user.n ? wk_node_catch_up : wkim_conversation_sync)(
-                    wk_req_node(r), &q, wk_req_queue(r), WKIM_TAG(&r->call)));
+    wk_req_call(&r->call, how.partial ? conversation_on_partial : conversation_on_conversations,
+                wk_node_sync(wk_req_node(r), &q, how, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_api_conversation_sync_channels(struct wk_req *r)

@@ -46,6 +46,8 @@ void im_account_changed(struct im_slot *is, wkim_slice uid, const struct wk_chan
 /* select.c; within read() */
 void im_account_fini(struct im_account *a);
 void im_account_name(struct im_account *a, const struct wk_channel_key *key);
+/* How the channel's slot has failed while the account was opened, or WKIM_OK.  Any thread */
+int im_account_slot_code(const struct im_account *a, const struct wk_channel_key *key);
 void im_account_seek(struct im_account *a, const struct wk_channel_key *after);
 /* Sets from[order] so that at least its first `count` dormant rows are selected. */
 int im_account_top(struct im_account *a, enum im_order order, size_t count);

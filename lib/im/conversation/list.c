@@ -113,10 +113,9 @@ static void list_choose(struct im_conv_item *it, const struct im_conv_view *v)
 {
     it->from = it->row.deleted_seq + 1;
     it->omit = im_conv_view_hidden(v, it);
-    if (!it->omit && v->account.wakes) { /* a slot that has failed is not waited for again */
-        it->slot = im_channel_slot(wk_slot_cluster(v->is->slot), it->type, im_conv_view_id(v, it));
-        it->omit = it->unresolved = wk_scatter_code_of(v->account.wakes, it->slot) != WKIM_OK;
-    }
+    const struct wk_channel_key key = { it->type, im_conv_view_id(v, it) };
+    if (!it->omit) /* a slot that has failed is not waited for again */
+        it->omit = it->unresolved = im_account_slot_code(&v->account, &key) != WKIM_OK;
 }
 
 /* What the item is in the answer; 0: nothing. */

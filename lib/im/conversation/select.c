@@ -37,6 +37,14 @@ void im_account_name(struct im_account *a, const struct wk_channel_key *key)
         wk_buf_str(&a->named, im_conv_name(&k, key));
 }
 
+int im_account_slot_code(const struct im_account *a, const struct wk_channel_key *key)
+{
+    if (!a->wakes)
+        return WKIM_OK;
+    return wk_scatter_code_of(a->wakes,
+                              im_channel_slot(wk_slot_cluster(a->is->slot), key->type, key->id));
+}
+
 void im_account_seek(struct im_account *a, const struct wk_channel_key *after)
 {
     wk_buf_clear(&a->after);
@@ -168,9 +176,7 @@ static bool select_wants(const struct selection *s, const struct wk_channel_key 
         return false;
     const wkim_slice name = im_conv_name(&k, key);
     return bsearch(&name, s->sorted, s->n_sorted, sizeof(name), wk_slice_order) ||
-           (a->wakes &&
-            wk_scatter_code_of(a->wakes, im_channel_slot(wk_slot_cluster(a->is->slot), key->type,
-                                                         key->id)) != WKIM_OK);
+           im_account_slot_code(a, key) != WKIM_OK;
 }
 
 /* Counts a row against the maximum.  False: it is one too many. */

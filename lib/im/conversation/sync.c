@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <wkim/conversation.h>
 #include "cluster/confirm.h"
+#include "im/sync_requests.h"
 
 #define ROWS_MAX 20000 /* that a request names, or that a catch-up without pages answers */
 #define SPARE_ROWS 8   /* ranked beyond the page, for those that go before they are read */
@@ -36,6 +37,7 @@ struct sync {
     uint64_t n_listed;
     size_t n_shown;    /* items of all pages; those of the chosen one come first */
     bool more;         /* pages follow the chosen one, or the client may have missed one */
+    bool missed;       /* view.partial: a conversation could not be read */
     uint64_t began_us; /* of the round */
 };
 
@@ -210,6 +212,18 @@ static void sync_choose_range(const struct sync *s, struct im_conv_item *it,
     it->omit = !s->by_channels && sync_excluded(s, it->type) && !it->listed;
 }
 
+/* A slot that has failed while the account was opened is not waited for again. */
+static int sync_skip_if_failed(const struct sync *s, struct im_conv_item *it)
+{
+    const struct wk_channel_key key = { it->type, im_conv_view_id(&s->view, it) };
+    const int rc = it->omit ? WKIM_OK : im_account_slot_code(&s->view.account, &key);
+
+    if (rc == WKIM_OK || !s->view.partial)
+        return rc;
+    it->omit = it->unresolved = true;
+    return WKIM_OK;
+}
+
 static int sync_choose_ranges(struct sync *s)
 {
     struct wk_buf name = WK_BUF_INIT;
@@ -224,7 +238,7 @@ static int sync_choose_ranges(struct sync *s)
         if (listed.count)
             im_channel_key_encode(&name, it->type, im_conv_view_id(&s->view, it));
         sync_choose_range(s, it, name.n ? wk_map_get(&listed, wk_buf_slice(&name)) : NULL);
-        rc = name.oom ? WKIM_ENOMEM : WKIM_OK;
+        rc = name.oom ? WKIM_ENOMEM : sync_skip_if_failed(s, it);
     }
     wk_buf_fini(&name);
     wk_map_fini(&listed);
@@ -256,10 +270,10 @@ static void sync_encode(struct im_conv_view *v)
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_row row;
         im_conv_view_row(v, &v->items[i], &row);
-        if (v->followed) {
+        if (v->followed || s->missed)
             row.version = version;
+        if (v->followed)
             row.state = v->items[i].removed ? WKIM_CONVERSATION_DELETED : WKIM_CONVERSATION_LIVE;
-        }
         im_conv_view_put(v, &v->items[i], row, &v->call->out);
     }
 }
@@ -275,6 +289,8 @@ static void sync_done(struct im_conv_view *v)
 
 static bool sync_shows(const struct sync *s, const struct im_conv_item *it)
 {
+    if (it->unresolved)
+        return false;
     if (s->view.followed)
         return it->removed || !it->omit;
     if (it->omit || im_conv_view_hidden(&s->view, it))
@@ -314,6 +330,7 @@ static void sync_sift(struct sync *s)
     size_t n = 0;
 
     for (size_t i = 0; i < v->n; i++) {
+        s->missed |= v->items[i].unresolved;
         if (sync_shows(s, &v->items[i]))
             v->items[n++] = v->items[i];
     }
@@ -335,8 +352,8 @@ static void sync_choose_page(struct sync *s)
     sync_sift(s);
     s->n_shown = v->n;
     size_t n = sync_window(s, s->n_shown, &first);
-    s->more = false;
-    if (v->followed && s->page && v->rc == WKIM_OK) {
+    s->more = s->missed; /* it leaves no bookmark, so that no later page advances the version */
+    if (v->followed && s->page && !s->missed && v->rc == WKIM_OK) {
         const struct im_conv_page page = { s->version, s->page, sync_page_size(s) };
         s->more = !im_conv_page_place(v, &page, &first);
         n = v->n - first < page.size ? v->n - first : page.size;
@@ -353,6 +370,7 @@ static void sync_choose_page(struct sync *s)
 static void sync_answer(struct sync *s)
 {
     s->view.call->number[0] = s->n_shown;
+    s->view.call->number[1] = s->missed;
     im_conv_view_answer(&s->view, sync_encode, sync_done);
 }
 
@@ -515,7 +533,9 @@ static int sync_decode(struct sync *s, wkim_slice in)
     }
     s->version = wk_cursor_u64(&c);
     s->view.count = wk_cursor_u32(&c);
-    s->only_unread = wk_cursor_u8(&c);
+    const uint8_t flags = wk_cursor_u8(&c);
+    s->only_unread = flags & ~IM_SYNC_PARTIAL;
+    s->view.partial = flags & IM_SYNC_PARTIAL;
     s->page = wk_cursor_u32(&c);
     s->page_size = wk_cursor_u32(&c);
     uint64_t n = wk_cursor_varint(&c);

@@ -58,7 +58,7 @@ void im_conv_view_open(struct im_conv_view *v, im_read_fn opened)
 {
     v->account.uid = v->uid;
     v->n_accounts = 1;
-    im_accounts_open(v->is, v->call, &v->account, &v->n_accounts, v->partial, opened);
+    im_accounts_open(v->is, v->call, &v->account, &v->n_accounts, true, opened);
 }
 
 void im_conv_view_load(struct im_conv_view *v, im_read_fn read, im_read_fn after)

@@ -5,6 +5,7 @@
 #include "config/compat.h"
 #include "im/answer.h"
 #include "im/state_requests.h"
+#include "im/sync_requests.h"
 #include "node/catch_up.h"
 #include "node/node.h"
 
@@ -55,8 +56,14 @@ static int conversation_sync_named(wkim_node *n, uint16_t op, wkim_slice uid,
                        NULL, wk_slice(NULL, 0), q, tag);
 }
 
+static void conversation_fill_partial(struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (r->code == WKIM_OK)
+        WK_REPLY_PAGE(r, .more = a->call.number[1] != 0);
+}
+
 static int conversation_sync_all(wkim_node *n, uint16_t op, const wkim_conversation_query *c,
-                                 wkim_queue *q, uint64_t tag)
+                                 bool partial, wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
     int rc = wk_api_ready_uid(n, c->uid);
@@ -70,7 +77,7 @@ static int conversation_sync_all(wkim_node *n, uint16_t op, const wkim_conversat
     wk_buf_str(&in, c->uid);
     wk_buf_u64(&in, c->version > 0 ? (uint64_t)c->version : 0);
     wk_buf_u32(&in, conversation_recents(c->recents));
-    wk_buf_u8(&in, c->only_unread == 1);
+    wk_buf_u8(&in, (c->only_unread == 1) | (partial ? IM_SYNC_PARTIAL : 0));
     wk_buf_u32(&in, c->page > 0 ? (uint32_t)c->page : 0);
     wk_buf_u32(&in, c->page_size > 0 ? (uint32_t)c->page_size : 0);
     wk_buf_varint(&in, c->n_exclude_types);
@@ -78,8 +85,8 @@ static int conversation_sync_all(wkim_node *n, uint16_t op, const wkim_conversat
     rc = conversation_put_channels(n, &in, c->last_msg_seqs, c->n_last_msg_seqs, c->uid, true);
     if (rc != WKIM_OK)
         return rc;
-    return wk_api_send(n, op, wk_api_slot(n, c->uid), &in, WK_REPLY_CONVERSATIONS, NULL,
-                       wk_slice(NULL, 0), q, tag);
+    return wk_api_send(n, op, wk_api_slot(n, c->uid), &in, WK_REPLY_CONVERSATIONS,
+                       partial ? conversation_fill_partial : NULL, wk_slice(NULL, 0), q, tag);
 }
 
 int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, wkim_queue *q,
@@ -96,15 +103,23 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
         return conversation_sync_named(
             n, c->enforce ? IM_CONV_SYNC_CHANNELS_AS : IM_CONV_SYNC_CHANNELS, c->uid, c->channels,
             c->n_channels, c->recents, q, tag);
-    return conversation_sync_all(n, c->enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, c, q, tag);
+    return conversation_sync_all(n, c->enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, c, false, q, tag);
 }
 
-int wk_node_catch_up(wkim_node *n, const wkim_conversation_query *c, wkim_queue *q, uint64_t tag)
+int wk_node_sync(wkim_node *n, const wkim_conversation_query *c, struct wk_sync_options how,
+                 wkim_queue *q, uint64_t tag)
 {
-    const bool all = !c->only_unread && wkim_node_level(n) >= WK_LEVEL_4 &&
+    const bool all = how.catch_up && !c->only_unread && wkim_node_level(n) >= WK_LEVEL_4 &&
                      !wk_compat(n->cfg, WK_COMPAT_PLAIN_SYNC);
+    const uint16_t plain = c->enforce || how.catch_up ? IM_CONV_SYNC_AS : IM_CONV_SYNC;
 
-    return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : IM_CONV_SYNC_AS, c, q, tag);
+    return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : plain, c,
+                                 how.partial && wkim_node_level(n) >= WK_LEVEL_6, q, tag);
+}
+
+bool wk_reply_sync_is_partial(const wkim_reply *r)
+{
+    return r->page.more;
 }
 
 static void conversation_fill_unread(struct wk_api_call *a, struct wkim_reply *r)

@@ -19,14 +19,13 @@
 #define DISK_STUCK_MS 8000 /* writes time out by then */
 #define FILES_HIGH_PERCENT 80
 #define ACK_SLOW_MS 500
-#define DISTANT_MS 40 /* with this round trip, a first message travels for half of that */
-*/
+#define DISTANT_MS 40         /* with this round trip, a first message travels for half of that */
 #define DELIVERY_PACED_MS 250 /* while senders are paced */
 #define DELIVERY_LATE_MS 5000 /* otherwise */
 #define WEBHOOK_LAG_S 60
 #define REFUSALS_END_MS 20000 /* after the last one */
 
-    bool wk_check_covers(const json_t *wait)
+bool wk_check_covers(const json_t *wait)
 {
     return wk_problem_is(wait, "node_removed") || wk_problem_is(wait, "cluster_apart") ||
            wk_problem_is(wait, "second_cluster") || wk_problem_is(wait, "state_damaged") ||

@@ -89,7 +89,10 @@ static struct im_summary *summary_change(struct im_slot *is, const struct wk_cha
 
 void im_summary_revised(struct im_slot *is, const struct wk_channel_key *key, uint64_t at_ms)
 {
-    (void)summary_change(is, key, at_ms);
+    struct im_summary *s = summary_change(is, key, at_ms);
+
+    if (s && at_ms > s->revised_ms)
+        s->revised_ms = at_ms;
 }
 
 void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,

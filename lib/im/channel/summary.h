@@ -12,7 +12,9 @@ struct im_summary {
     uint64_t read_ms;        /* the time of the last read that went into it */
     uint64_t appended_ms;    /* the first expiry of a message that was appended to it */
     uint64_t changed_ms;     /* it has changed at or after this time */
-    uint64_t checked_ms;     /* changed_ms has every revision from this time on; 0: not known */
+    uint64_t revised_ms;     /* ... by a revision */
+    uint64_t settings_ms;    /* when its flags or lists have last changed, if has_row */
+    uint64_t checked_ms;     /* revised_ms has every revision from this time on; 0: not known */
     uint64_t until_ms;       /* with checked_ms: then a message may expire, which is a revision */
     uint64_t newest_seq;     /* the newest message that is shown, if has_newest; 0: none */
     struct im_bounds bounds; /* if has_row */

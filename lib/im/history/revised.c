@@ -23,17 +23,14 @@ static int revised_by_expiry(struct im_slot *is, struct im_revised_scan *due,
 }
 
 int im_revised_read(struct im_slot *is, struct im_revised_scan *s, const struct wk_channel_key *key,
-                    uint64_t since_ms, bool with_settings)
+                    uint64_t since_ms)
 {
-    struct wk_row_channel row = { 0 };
     uint64_t revision = 0;
-    int rc = im_revision_stored(is, key, &revision);
+    const int rc = im_revision_stored(is, key, &revision);
 
-    if (rc == WKIM_OK && with_settings)
-        rc = wk_channel_get(wk_slot_store(is->slot), wk_slot_id(is->slot), key, &row);
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+    if (rc != WKIM_OK)
         return rc;
-    if (revision / 1000 >= since_ms || row.updated_ms >= since_ms)
+    if (revision / 1000 >= since_ms)
         return 1;
     return revised_by_expiry(is, s, key, since_ms);
 }

@@ -24,14 +24,15 @@
 #define MISSES_JOB 256
 #define MESSAGES_JOB 4096
 
-#define SUMMARY_PARTS (IM_STATE_CHANGED | IM_STATE_ACCESS | IM_STATE_UNREAD)
+/* The parts that the user's summary helps with, and those that the channel's does. */
+#define USER_PARTS (IM_STATE_CHANGED | IM_STATE_ACCESS | IM_STATE_UNREAD)
+#define SUMMARY_PARTS (USER_PARTS | IM_STATE_REVISED)
 
 /* What has to be read next. */
 enum need {
     NEED_NOTHING,
     NEED_HEAD,
     NEED_SHOWN, /* the newest message that this user is shown */
-    NEED_REVISED,
     NEED_ROW, /* this one and the rest go into the summaries */
     NEED_NEWEST,
     NEED_REVISION,
@@ -123,9 +124,16 @@ static enum need summaries_find_changed(const struct request *r, struct lookup *
 
 static enum need summaries_find_revised(const struct request *r, struct lookup *l)
 {
-    (void)r;
-    (void)l;
-    return NEED_REVISED;
+    const struct im_state_query *q = &r->query;
+    const struct im_summary *s = &l->channel;
+
+    l->entry.facts.revised =
+        s->revised_ms >= q->since_ms || (q->enforce && s->settings_ms >= q->since_ms);
+    if (l->entry.facts.revised)
+        return NEED_NOTHING;
+    if (!s->checked_ms || s->checked_ms > q->since_ms)
+        return NEED_REVISION;
+    return q->enforce && !s->has_row ? NEED_ROW : NEED_NOTHING;
 }
 
 static enum need summaries_find_access(const struct request *r, struct lookup *l)
@@ -237,6 +245,7 @@ static void summaries_take_row(const struct im *im, struct im_summary *s,
                                     .last = MAX(last, row->last_seq_floor),
                                     .holed_to = row->holed_to };
     s->changed_ms = MAX(s->changed_ms, row->updated_ms);
+    s->settings_ms = row->updated_ms;
     s->neutral = im_check_row_is_neutral(im, row);
     s->has_row = true;
 }
@@ -342,23 +351,15 @@ static int summaries_take_checked(const struct request *r, struct job *j, struct
     return WKIM_OK;
 }
 
-/* For the answer, or for the summary, which has the settings' time from the channel's row. */
-static int summaries_read_revised(const struct request *r, struct job *j, struct lookup *l,
-                                  bool for_answer)
+static int summaries_read_revision(const struct request *r, struct job *j, struct lookup *l)
 {
-    const int rc = im_revised_read(r->is, &j->revised, &l->entry.item.key, r->query.since_ms,
-                                   for_answer && r->query.enforce);
+    const uint64_t since_ms = r->query.since_ms;
+    const int rc = im_revised_read(r->is, &j->revised, &l->entry.item.key, since_ms);
 
-    if (rc < 0)
-        return rc;
-    if (for_answer) {
-        l->entry.facts.revised = rc;
-        l->parts &= (uint8_t)~IM_STATE_REVISED;
-    } else if (rc) {
-        l->channel.changed_ms = r->query.since_ms;
-    } else {
-        return summaries_take_checked(r, j, l);
-    }
+    if (rc <= 0)
+        return rc < 0 ? rc : summaries_take_checked(r, j, l);
+    l->channel.revised_ms = MAX(l->channel.revised_ms, since_ms);
+    l->channel.changed_ms = MAX(l->channel.changed_ms, since_ms);
     return WKIM_OK;
 }
 
@@ -396,8 +397,8 @@ static int summaries_read_one(const struct request *r, struct job *j, struct loo
     l->learned |= need >= NEED_ROW;
     if (need == NEED_SHOWN)
         rc = summaries_read_shown(r, j, l);
-    else if (need == NEED_REVISED || need == NEED_REVISION)
-        rc = summaries_read_revised(r, j, l, need == NEED_REVISED);
+    else if (need == NEED_REVISION)
+        rc = summaries_read_revision(r, j, l);
     else if (need == NEED_ROW || need == NEED_NEWEST)
         rc = summaries_read_channel(r, l);
     else
@@ -537,7 +538,7 @@ static enum need summaries_look_up(const struct request *r, struct lookup *l)
     if (l->of_source)
         l->source_access = im_check_cached(r->is, key, uid);
     enum need need = summaries_need(r, l);
-    const struct im_user_summary *u = s && need != NEED_NOTHING && (l->parts & SUMMARY_PARTS)
+    const struct im_user_summary *u = s && need != NEED_NOTHING && (l->parts & USER_PARTS)
                                           ? im_user_summary_get(r->is, s->serial, uid, false)
                                           : NULL;
     if (u) {

@@ -62,8 +62,8 @@ struct im_revised_scan {
     uint64_t now_ms;
     bool loaded, complete;
 };
-/* Whether stored messages have changed since that time: 1, 0 or an error.  with_settings: a change
- * of flags or lists counts too.  Reader thread, or a small read. */
+/* Whether stored messages have changed since that time: 1, 0 or an error.  Reader thread, or a
+ * small read. */
 int im_revised_read(struct im_slot *is, struct im_revised_scan *s, const struct wk_channel_key *key,
-                    uint64_t since_ms, bool with_settings);
+                    uint64_t since_ms);
 #endif

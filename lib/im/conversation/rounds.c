@@ -1,5 +1,5 @@
 /* Asks the channels' slots about the items of a view.  A caller names the parts of the channels'
- * state that it needs (history/state.h).  From feature level 6, IM_CHANNEL_STATE brings them all in
+ * state that it needs (channel/state.h).  From feature level 6, IM_CHANNEL_STATE brings them all in
  * one round, with one request for each slot.  Below it, each part is a round of the operation that
  * the older nodes know.  Either way the items end up with the same facts. */
 #include "im/conversation/view.h"
@@ -377,7 +377,9 @@ void im_conv_view_read(struct im_conv_view *v, uint8_t parts, void (*done)(struc
     rounds_next(v);
 }
 
-void im_conv_view_ask_again(struct im_conv_view *v, const struct im_conv_item *it, size_t share)
+/* ---- the messages that had no room ----------------------------------------------------------- */
+
+static void rounds_ask_again(struct im_conv_view *v, const struct im_conv_item *it, size_t share)
 {
     const struct im_state_item item = rounds_item(v, it);
     struct wk_buf *request = wk_scatter_request(v->again, it->slot);
@@ -385,4 +387,46 @@ void im_conv_view_ask_again(struct im_conv_view *v, const struct im_conv_item *i
     if (!request->n)
         im_heads_encode(request, &(struct im_heads){ .uid = v->uid });
     rounds_put_head_in(v, &item, (uint32_t)share, request);
+}
+
+/* Where the second answer fails or has nothing any more, the first one stands. */
+static void rounds_filled(struct wk_scatter *again)
+{
+    struct im_conv_view *v = wk_scatter_user(again);
+
+    for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        struct im_head head;
+        if (!it->head.cut || wk_scatter_code_of(again, it->slot) != WKIM_OK)
+            continue;
+        if (im_head_take(&head, wk_scatter_answer(again, it->slot)) && head.newest_seq)
+            it->head = head;
+    }
+    im_conv_view_finish(v);
+}
+
+void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
+                         void (*done)(struct im_conv_view *v))
+{
+    const size_t page = im_page_bytes(v->enforce);
+    size_t used = 0, cut = 0;
+
+    v->encode = encode;
+    v->done = done;
+    for (size_t i = 0; i < v->n; i++) {
+        used += im_conv_item_bytes(&v->items[i]);
+        cut += v->items[i].head.cut;
+    }
+    if (v->rc == WKIM_OK && cut && used < page)
+        v->rc = wk_scatter_new(&v->again, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
+    if (!cut || !v->again) {
+        im_conv_view_finish(v);
+        return;
+    }
+    for (size_t i = 0; i < v->n; i++) {
+        const struct im_conv_item *it = &v->items[i];
+        if (it->head.cut)
+            rounds_ask_again(v, it, im_conv_item_bytes(it) + (page - used) / cut);
+    }
+    wk_scatter_send(v->again, v->enforce ? IM_HEADS_AS : IM_HEADS, rounds_filled, v);
 }

@@ -8,6 +8,7 @@
  * version is the start of the answer, and it always ranks. */
 #include "im/conversation/choice.h"
 #include <stdlib.h>
+#include <sys/param.h>
 #include <wkim/conversation.h>
 #include "cluster/confirm.h"
 #include "im/sync_requests.h"

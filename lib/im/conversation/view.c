@@ -1,4 +1,5 @@
 #include "im/conversation/view.h"
+#include <sys/param.h>
 #include "im/conversation/state.h"
 
 #define LONG_BYTES (1u << 20) /* encoding more would hold up the slots of the shard */
@@ -128,11 +129,6 @@ bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item
     return im_conv_key_hidden(v, &(struct wk_channel_key){ it->type, im_conv_view_id(v, it) });
 }
 
-static size_t view_bytes_of(const struct im_conv_item *it)
-{
-    return it->head.recents.n + it->head.newest_no.n;
-}
-
 static void view_encode(struct im_slot *is, struct wk_call *c)
 {
     struct im_conv_view *v = c->mark;
@@ -151,13 +147,13 @@ static void view_finish(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
-static void view_answer(struct im_conv_view *v)
+void im_conv_view_finish(struct im_conv_view *v)
 {
     struct wk_call *c = v->call;
     size_t bytes = 0;
 
     for (size_t i = 0; i < v->n; i++)
-        bytes += view_bytes_of(&v->items[i]) + 2 * (size_t)v->items[i].key_len;
+        bytes += im_conv_item_bytes(&v->items[i]) + 2 * (size_t)v->items[i].key_len;
     c->mark = v;
     if (v->rc == WKIM_OK) {
         if (bytes > LONG_BYTES &&
@@ -166,48 +162,6 @@ static void view_answer(struct im_conv_view *v)
         v->encode(v);
     }
     view_finish(v->is, c);
-}
-
-/* Where the second answer fails or has nothing any more, the first one stands. */
-static void view_filled(struct wk_scatter *again)
-{
-    struct im_conv_view *v = wk_scatter_user(again);
-
-    for (size_t i = 0; i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        struct im_head head;
-        if (!it->head.cut || wk_scatter_code_of(again, it->slot) != WKIM_OK)
-            continue;
-        if (im_head_take(&head, wk_scatter_answer(again, it->slot)) && head.newest_seq)
-            it->head = head;
-    }
-    view_answer(v);
-}
-
-void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
-                         void (*done)(struct im_conv_view *v))
-{
-    const size_t page = im_page_bytes(v->enforce);
-    size_t used = 0, cut = 0;
-
-    v->encode = encode;
-    v->done = done;
-    for (size_t i = 0; i < v->n; i++) {
-        used += view_bytes_of(&v->items[i]);
-        cut += v->items[i].head.cut;
-    }
-    if (v->rc == WKIM_OK && cut && used < page)
-        v->rc = wk_scatter_new(&v->again, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
-    if (!cut || !v->again) {
-        view_answer(v);
-        return;
-    }
-    for (size_t i = 0; i < v->n; i++) {
-        const struct im_conv_item *it = &v->items[i];
-        if (it->head.cut)
-            im_conv_view_ask_again(v, it, view_bytes_of(it) + (page - used) / cut);
-    }
-    wk_scatter_send(v->again, v->enforce ? IM_HEADS_AS : IM_HEADS, view_filled, v);
 }
 
 void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *it,

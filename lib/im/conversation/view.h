@@ -4,7 +4,7 @@
 #define WK_IM_CONVERSATION_VIEW_H
 #include "im/conversation/account.h"
 #include "im/conversation/conversation.h"
-#include "im/history/state.h"
+#include "im/channel/state.h"
 #include "im/state_requests.h"
 
 struct im_conv_item {
@@ -27,6 +27,12 @@ struct im_conv_item {
     uint64_t rank_ms;          /* a sync sorts by it */
     struct im_head head;       /* borrows from im_conv_view.heads or .again */
 };
+
+/* What it takes of a page's bytes. */
+static inline size_t im_conv_item_bytes(const struct im_conv_item *it)
+{
+    return it->head.recents.n + it->head.newest_no.n;
+}
 
 static inline void im_conv_item_drop_head(struct im_conv_item *it)
 {
@@ -84,11 +90,8 @@ wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channe
 /* The pair with the system account is never shown. */
 bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_key *key);
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
-/* When the items are those of the answer: ask once more for the ones that were cut, which share the
- * room that is left.  Then encode() writes the answer, a long one on a reader thread; done() frees
- * v, and the call is finished.  @shard */
-void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
-                         void (*done)(struct im_conv_view *v));
+/* The end of im_conv_view_answer: runs v->encode and v->done, and finishes the call.  @shard */
+void im_conv_view_finish(struct im_conv_view *v);
 /* Positions and newest messages as clients see them. */
 void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row *out);
@@ -108,8 +111,11 @@ void im_conv_view_put(const struct im_conv_view *v, const struct im_conv_item *i
 void im_conv_view_read(struct im_conv_view *v, uint8_t parts, void (*done)(struct im_conv_view *v));
 /* Whether every node knows IM_STATE_NEWEST. */
 bool im_conv_view_can_rank(const struct im_conv_view *v);
-/* Adds the item to v->again, a round of IM_HEADS, with so many bytes for its messages. */
-void im_conv_view_ask_again(struct im_conv_view *v, const struct im_conv_item *it, size_t share);
+/* When the items are those of the answer: ask once more for the ones that were cut, which share the
+ * room that is left.  Then encode() writes the answer, a long one on a reader thread; done() frees
+ * v, and the call is finished.  @shard */
+void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
+                         void (*done)(struct im_conv_view *v));
 /* since.c */
 /* Reader thread.  Fits start_ms, the wall time, to the content epoch, and sets `stale`. */
 int im_conv_view_date(struct im_conv_view *v);

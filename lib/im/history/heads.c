@@ -1,5 +1,6 @@
 /* The head of a channel: its bounds, the facts of an unread count, and its recent messages. */
 #include "im/history/summaries.h"
+#include <sys/param.h>
 #include "im/channel/gaps.h"
 #include "im/event/event.h"
 #include "im/history/head_cache.h"

@@ -1,11 +1,12 @@
 /* The reader of channel state.  Lists, syncs and totals ask about many channels of a slot at once,
- * and name the parts that they want (state.h); state_codec.c has the bytes of their operations.
+ * and name the parts that they want (channel/state.h).  state_codec.c has their bytes.
  *
  * A walk on the shard answers what it can from cached summaries (channel/summary.h) and from the
  * channels in memory.  The other channels are its misses, which jobs of bounded size read from the
  * store.  What a job has read is cached unless the channel has changed meanwhile.  The answer keeps
  * the order of the request, and does not depend on what was cached. */
 #include "im/history/summaries.h"
+#include <sys/param.h>
 #include "im/channel/channel.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
@@ -33,7 +34,7 @@ enum need {
     NEED_NOTHING,
     NEED_HEAD,
     NEED_SHOWN, /* the newest message that this user is shown */
-    NEED_ROW, /* this one and the rest go into the summaries */
+    NEED_ROW,   /* this one and the rest go into the summaries */
     NEED_NEWEST,
     NEED_REVISION,
     NEED_ACCESS,

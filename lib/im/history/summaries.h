@@ -1,7 +1,7 @@
 /* Between the reader of channel state (summaries.c) and the files that work for it. */
 #ifndef WK_IM_HISTORY_SUMMARIES_H
 #define WK_IM_HISTORY_SUMMARIES_H
-#include "im/history/state.h"
+#include "im/channel/state.h"
 
 /* A request of any of the operations.  Slices borrow from the call. */
 struct im_state_query {

@@ -1,9 +1,8 @@
 /* What a conversation can ask about its channel, and the rules that both sides must share: the
  * user's slot, which asks (conversation/rounds.c), and the channel's slot, which answers
- * (summaries.c).  Any thread. */
-#ifndef WK_IM_HISTORY_STATE_H
-#define WK_IM_HISTORY_STATE_H
-#include <sys/param.h>
+ * (history/summaries.c).  Any thread. */
+#ifndef WK_IM_CHANNEL_STATE_H
+#define WK_IM_CHANNEL_STATE_H
 #include "im/channel/bounds.h"
 #include "im/history_requests.h"
 
@@ -63,7 +62,8 @@ static inline void im_state_hide_before(uint64_t first_seq, uint64_t *hidden, ui
 {
     if (first_seq > *hidden)
         *hidden = first_seq - 1;
-    *from = MAX(*from, first_seq);
+    if (first_seq > *from)
+        *from = first_seq;
 }
 
 /* The first message that a catch-up sends.  The last one always comes.  After a revision, so do
@@ -71,7 +71,9 @@ static inline void im_state_hide_before(uint64_t first_seq, uint64_t *hidden, ui
 static inline uint64_t im_state_catch_up_from(uint64_t from, uint64_t known, uint64_t newest,
                                               bool revised)
 {
-    return MAX(from, revised ? 1 : known < newest ? known + 1 : newest);
+    const uint64_t first = revised ? 1 : known < newest ? known + 1 : newest;
+
+    return first > from ? first : from;
 }
 
 /* What an unread count is made of. */
@@ -86,8 +88,9 @@ struct im_unread_terms {
 static inline uint64_t im_unread_after(const struct im_unread_terms *t)
 {
     const uint64_t read = im_read_to(t->read, t->forced, t->own);
+    const uint64_t gone = t->hidden > t->floor ? t->hidden : t->floor;
 
-    return MAX(read, MAX(t->hidden, t->floor));
+    return read > gone ? read : gone;
 }
 
 static inline uint64_t im_unread_count(const struct im_unread_terms *t)

@@ -22,6 +22,9 @@ from receiver import Receiver
 from updates import b64
 
 SIZE, PAGE, KEPT = 100, 20, 25
+# Ten times the data for a route that scans, and as much again for superseded versions of rows. How many of those are
+# left depends on timing: only the large node makes conversations dormant and wakes them. A quadratic cost would be 100.
+SCAN_FACTOR = 20
 PAGING = re.compile(r"(\w+_)?(limit|cursors?)|page(_size)?|offset(_\w+)?|msg_count|after")
 TEXT = json.dumps({"type": 1, "content": "hello"})
 # Bob's chats. Each starts with KEPT messages; those that are `buried` end with as many.
@@ -275,7 +278,7 @@ class Growth(unittest.TestCase):
             for case in CASES[path] or []:
                 with self.subTest(name := f"{side} {path}: {case.name}"):
                     answers = self.check(name, lambda node, route=(side, method, path), case=case:
-                                         node.request(*route, case.fields), 10 if case.scans else 1)
+                                         node.request(*route, case.fields), SCAN_FACTOR if case.scans else 1)
                     self.assertTrue(case.empty or all(map(longest_list, answers)), answers)
 
     def test_an_unread_total_is_exact_and_does_not_grow_with_the_chats(self):

@@ -1,5 +1,5 @@
 # docker build -f pkgconfig/Dockerfile -t wkim .
-# docs/deployment.md describes the build arguments, mounts and settings.
+# docs/operations/deployment.md describes the build arguments, mounts and settings.
 # This file must also work with Docker's classic builder, so it uses no syntax that needs BuildKit.
 ARG BASE=debian:12-slim
 

@@ -8,8 +8,8 @@
 
 # ---- general ----------------------------------------------------------------------------------
 mode: debug                       # debug, release, bench, test; log level and /docs depend on it
-#defaults: 0.6                    # the limits and safe behaviours for a public app (docs/configuration.md)
-#compat: [0.3]                    # keep the behaviour of an earlier release (docs/configuration.md)
+#defaults: 0.6                    # the limits and safe behaviours for a public app (docs/reference/configuration.md)
+#compat: [0.3]                    # keep the behaviour of an earlier release (docs/reference/configuration.md)
 #rootDir: /var/lib/wukongim       # default: $HOME/wukongim
 #dataDir: /var/lib/wukongim/data  # default: <rootDir>/data
 tokenAuthOn: false                # true: a client needs the token given by POST /user/token
@@ -62,7 +62,7 @@ demo:
   on: true
   addr: 0.0.0.0:5172
   robot: true                     # the account echo-robot answers; created when the page is opened
-  #clientApiUrl: /im              # with clientApi.addr behind a proxy (docs/tutorial.md)
+  #clientApiUrl: /im              # with clientApi.addr behind a proxy (docs/start/tutorial.md)
   #backendUrl: /app               # signs the demo's users in
 auth:
   # Console accounts: name:password:* or name:password:[resource:actions,...]
@@ -77,7 +77,7 @@ jwt:
   #previousSecret: ""             # the old one, whose sessions stay valid
   expire: 30d
   #issuer: wukongim
-clientJwt:                        # clients may sign in with a JWT (docs/sign-in.md)
+clientJwt:                        # clients may sign in with a JWT (docs/features/sign-in.md)
   #keys: ["2026:ES256:public.pem"] # id:algorithm:file; implies tokenAuthOn
   #jwks: keys.json                # file or URL of a provider's keys; implies tokenAuthOn
   jwksRefresh: 5m
@@ -87,10 +87,10 @@ clientJwt:                        # clients may sign in with a JWT (docs/sign-in
   #otherAudiences: [chat-ios]
   audienceClaim: aud
   uidClaim: sub
-  profileClaims: true             # name and picture fill the profile (docs/people.md)
+  profileClaims: true             # name and picture fill the profile (docs/features/people.md)
   closeOnExpiry: false            # close a connection when its token expires
 
-# ---- what clients may send (docs/access.md) ---------------------------------------------------
+# ---- what clients may send (docs/features/access.md) ---------------------------------------------------
 clients:
   #channelTypes: [1, 2]           # once set, lists and blocks hold for all of these types
   systemContent: true             # false: no commands, system notices or push titles
@@ -101,19 +101,19 @@ clients:
   reportsPerHour: 60              # reported messages, per user; 0: no limit
 
 # ---- client API and attachments ---------------------------------------------------------------
-clientApi:                        # clients call it with their own token (docs/client-api.md)
+clientApi:                        # clients call it with their own token (docs/features/client-api.md)
   #addr: 127.0.0.1:5400           # needs tokenAuthOn
   #origins: ["https://app.example.com"]
   requestsPerSecond: 20           # per user and node
   notifyCmd: false                # announce changes as commands, for the mobile SDKs
-  selfService: false              # profiles, blocks, reports and groups (docs/people.md)
-  streams: false                  # clients stream text and stop answers (docs/streams.md)
-push:                             # notifications for offline devices (docs/push.md)
+  selfService: false              # profiles, blocks, reports and groups (docs/features/people.md)
+  streams: false                  # clients stream text and stop answers (docs/features/streams.md)
+push:                             # notifications for offline devices (docs/features/push.md)
   #httpAddr: http://127.0.0.1:5400
   #inProcess: false               # for programs that embed the node and handle msg.push themselves
   maxAge: 1h                      # older messages are not pushed
   badge: false                    # add the user's unread total
-files:                            # the node signs S3 URLs (docs/attachments.md)
+files:                            # the node signs S3 URLs (docs/features/attachments.md)
   maxSize: 100MiB
   bytesPerDay: 0                  # signed upload bytes per user; 0: no limit
   linkExpire: 15m
@@ -262,7 +262,7 @@ webhook:
   #deadMaxBytes: 256MB            # size of webhook-dead; beyond: the oldest requests are dropped
                                   # (see GET /manager/v1/webhooks/dead)
   #offlineUidBatchSize: 0         # receivers per msg.offline; 0: all in one request
-  #before_send:                   # moderation before delivery, see docs/moderation.md
+  #before_send:                   # moderation before delivery, see docs/features/moderation.md
   #  enabled: false
   #  http_addr: http://127.0.0.1:8090/moderate
   #  timeout: 500ms
@@ -274,7 +274,7 @@ webhook:
 #    httpAddr: http://127.0.0.1:8090/v1/agent   # for messages to agent channels
 
 # ---- plugins ----------------------------------------------------------------------------------
-# Executables named *.wkp in <rootDir>/plugins are started and kept running (docs/plugins.md).
+# Executables named *.wkp in <rootDir>/plugins are started and kept running (docs/features/plugins.md).
 #plugin:
 #  timeout: 1s                    # for the Send hooks of all plugins together
 #  failOpen: []                   # plugins whose failed Send hook lets the message pass
@@ -314,7 +314,7 @@ cluster:
   #  dns: [wkim.example.com]      # names with an address for each node, such as a headless service
   #  refresh: 10s                 # so often they are looked up; a failure removes no node
   #  ttl: 15s                     # how long a dead node stays in etcd or ZooKeeper
-  #  etcd:                        # see docs/discovery.md
+  #  etcd:                        # see docs/operations/discovery.md
   #    endpoints: ["https://10.0.0.9:2379"]
   #    prefix: /wkim/nodes        # one for each cluster
   #    username: ""
@@ -377,7 +377,7 @@ retention:                        # removal of old messages; numbers are never g
   #purgeAfter: 30d                # deleted data leaves the table files after this long
   batchSize: 128                  # channels checked in one step
   maxTrimMessages: 1000           # messages removed in one step
-feed:                             # the change feed, see docs/feed.md
+feed:                             # the change feed, see docs/features/feed.md
   on: false                       # the same on every node
   maxAge: 72h                     # older changes leave the feed
   maxBytes: 64MiB                 # per slot

@@ -1,10 +1,10 @@
-"""Makes the table of calls: docs/calls.md, and a page of the C reference.
+"""Makes the table of calls: docs/reference/calls.md, and a page of the C reference.
 
 calls.txt says what each call answers.  The headers, the error table and lib/remote supply the rest, and
 every name in calls.txt is checked against them.
 
-usage: calls.py            fails if calls.txt or docs/calls.md is stale
-       calls.py --write    writes docs/calls.md
+usage: calls.py            fails if calls.txt or docs/reference/calls.md is stale
+       calls.py --write    writes docs/reference/calls.md
        calls.py calls.txt  Doxygen's input filter
 """
 import html
@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/calls.md"
+PAGE = ROOT / "docs/reference/calls.md"
 HEADERS = {path.name: re.sub(r"/\*.*?\*/", "", path.read_text(), flags=re.S)
            for path in sorted(ROOT.glob("include/wkim/*.h"))}
 CALL = r"WKIM_API \w+ wkim_(\w+)\([^;]*wkim_queue \*\w+,\s*uint64_t tag\)"
@@ -140,7 +140,7 @@ def main() -> bool:
         print(doxygen(calls))
         return False
     if not found and PAGE.read_text() != markdown(calls):
-        found.append("docs/calls.md is stale: run make config-docs")
+        found.append("docs/reference/calls.md is stale: run make config-docs")
     for problem in found:
         print("FAIL", problem)
     print(f"{int(not found)} passed, {len(found)} failed")

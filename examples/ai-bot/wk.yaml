@@ -1,4 +1,4 @@
-# For a local trial.  See docs/security.md before you expose it.
+# For a local trial.  See docs/operations/security.md before you expose it.
 defaults: "0.6"
 tokenAuthOn: true
 clientApi:

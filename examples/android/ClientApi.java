@@ -1,4 +1,4 @@
-// Connects WuKongIM's Android SDK to the client API, as docs/mobile.md describes.
+// Connects WuKongIM's Android SDK to the client API, as docs/features/mobile.md describes.
 // Call `new ClientApi(url, uid, token, preferences).install()` before connecting. The token is for device flag 0.
 // Uploads and settings are left out, and so are further pages of an emoji with over 200 users.
 import android.content.SharedPreferences;

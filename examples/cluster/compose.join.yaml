@@ -1,5 +1,5 @@
 # For a cluster that begins with imported data: node1 has the data, and the other nodes join it. With the
-# list of compose.yaml, they could found an empty cluster instead. See docs/deployment.md#move-in.
+# list of compose.yaml, they could found an empty cluster instead. See docs/operations/deployment.md#move-in.
 x-join: &join
   WK_CLUSTER_INITNODES: ""
   WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}

@@ -1,5 +1,5 @@
 # Three nodes behind nginx, with Prometheus. Anyone can log in as any user, so the ports are published
-# on loopback only. Add compose.public.yaml to serve real users. See docs/deployment.md.
+# on loopback only. Add compose.public.yaml to serve real users. See docs/operations/deployment.md.
 name: wkim
 
 x-environment: &environment

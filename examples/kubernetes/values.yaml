@@ -1,4 +1,4 @@
-# See docs/deployment.md.
+# See docs/operations/deployment.md.
 
 # Required: the image that you built from pkgconfig/Dockerfile, with its tag.
 image: ""
@@ -48,12 +48,12 @@ service:
   type: ClusterIP
   annotations: {}
 
-# To change the size later, see "Grow the volumes" in docs/deployment.md.
+# To change the size later, see "Grow the volumes" in docs/operations/deployment.md.
 storage:
   size: 20Gi
   className: ""
 
-# A CronJob that backs up the whole cluster to a volume of its own. See docs/backup.md.
+# A CronJob that backs up the whole cluster to a volume of its own. See docs/operations/backup.md.
 backup:
   schedule: ""  # such as "0 3 * * *"; empty: off
   keep: 7

@@ -1,4 +1,4 @@
-"""A consumer of the change feed that keeps its rows in a dict, by the rules of docs/feed.md."""
+"""A consumer of the change feed that keeps its rows in a dict, by the rules of docs/features/feed.md."""
 import base64
 
 

@@ -19,7 +19,7 @@ from updates import User, edit
 
 Json = dict[str, Any]
 MIB = 1 << 20
-DISK_BOUND, MEMORY_BOUND = 128 * MIB, 256 * MIB     # as docs/security.md states
+DISK_BOUND, MEMORY_BOUND = 128 * MIB, 256 * MIB     # as docs/operations/security.md states
 
 
 def person(uid: str) -> Json:

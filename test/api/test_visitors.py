@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What visitors, who need no token, may take of a node and of its users (docs/security.md).
+"""What visitors, who need no token, may take of a node and of its users (docs/operations/security.md).
 
 usage: python3 test/api/test_visitors.py
 """

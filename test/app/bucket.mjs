@@ -6,7 +6,7 @@ import { eventually, test } from '../sdk/suite.mjs';
 const FRONT = 'http://127.0.0.1:8334';
 const NAME = '季度 "报告"; 100%.xlsx';
 
-// The first two locations are those of docs/attachments.md.
+// The first two locations are those of docs/features/attachments.md.
 const NGINX = `pid bucket.pid; error_log stderr; master_process off; events {}
 http {
   access_log off; client_body_temp_path bucket; proxy_temp_path bucket;

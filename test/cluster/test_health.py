@@ -1,4 +1,4 @@
-"""Causes each failure of docs/operations.md, and checks the verdict, `status` and /readyz.
+"""Causes each failure of docs/operations/operations.md, and checks the verdict, `status` and /readyz.
 
 The quick rows run by default, and all with WKIM_ALL_FAILURES=1 (`make failures`).
 """
@@ -168,7 +168,7 @@ class Failures(Site):
             self.await_healthy()
 
     def test_the_rows_and_the_advice_follow_the_manual(self):
-        symptoms = (three.ROOT / "docs/operations.md").read_text().split("Routine work")[0]
+        symptoms = (three.ROOT / "docs/operations/operations.md").read_text().split("Routine work")[0]
         procedures = {"check-the-cluster", "replace-a-dead-node", "restore-a-backup", "a-message-did-not-arrive",
                       "the-nodes-have-different-tokens", "a-node-runs-twice", "the-data-directories-were-cleared",
                       "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these

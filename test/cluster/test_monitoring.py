@@ -144,7 +144,7 @@ class Monitoring(three.Running, unittest.TestCase):
     def test_every_alert_is_tested_and_documented(self):
         alerts = set(re.findall(r"- alert: (\w+)", RULES.read_text()))
         self.assertEqual(set(re.findall(r"- alertname: (\w+)", (three.ROOT / "test/cluster/alerts_test.yml").read_text())), alerts)
-        self.assertEqual(set(re.findall(r"`(Wkim\w+)`", (three.ROOT / "docs/monitoring.md").read_text())), alerts)
+        self.assertEqual(set(re.findall(r"`(Wkim\w+)`", (three.ROOT / "docs/operations/monitoring.md").read_text())), alerts)
 
     def prometheus(self, nodes):
         """Starts Prometheus, and returns a function that evaluates a dashboard query to a list of numbers."""

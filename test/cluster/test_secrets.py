@@ -1,4 +1,4 @@
-"""Changes every secret of five nodes under load, as docs/security.md describes."""
+"""Changes every secret of five nodes under load, as docs/operations/security.md describes."""
 import base64
 import hmac
 import json

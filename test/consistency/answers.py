@@ -1,4 +1,4 @@
-"""A bot that retries and a reader that reconnects, both as docs/streams.md describes them, while leaders are killed."""
+"""A bot that retries and a reader that reconnects, both as docs/features/streams.md describes them, while leaders are killed."""
 import base64
 import contextlib
 import json

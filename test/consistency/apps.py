@@ -69,7 +69,7 @@ class App:
 
 
 class Adapter(App):
-    """docs/client-api.md, which the JavaScript adapter follows."""
+    """docs/features/client-api.md, which the JavaScript adapter follows."""
 
     def catch_up(self, post):
         page, listed = {"done": False}, {}
@@ -96,7 +96,7 @@ class Adapter(App):
 
 
 class Phone(App):
-    """docs/mobile.md.  A cached message changes only through message_extra."""
+    """docs/features/mobile.md.  A cached message changes only through message_extra."""
 
     def changed(self, message, cached):
         extra = message.get("message_extra")

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/deployment.md as they stand, with engine.py in place of Docker."""
+"""Runs the commands of docs/operations/deployment.md as they stand, with engine.py in place of Docker."""
 
 import json
 import re
@@ -13,7 +13,7 @@ from kubernetes_api import TOOLS
 
 import test_from_v3
 
-MANUAL = (ROOT / "docs/deployment.md").read_text()
+MANUAL = (ROOT / "docs/operations/deployment.md").read_text()
 SINGLE, PROXY = "http://127.0.0.1:5001", "http://127.0.0.1:15001"
 
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Generates docs/configuration.md from lib/config/config.def, and the table of reloadable keys (make docs)."""
+"""Generates docs/reference/configuration.md from lib/config/config.def, and the table of reloadable keys (make docs)."""
 
 import re
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/configuration.md"
-RELOAD_PAGE = ROOT / "docs/monitoring.md"
+PAGE = ROOT / "docs/reference/configuration.md"
+RELOAD_PAGE = ROOT / "docs/operations/monitoring.md"
 STRING = r'"(?:\\.|[^"\\])*"'
 UNITS = {
     "INT": [("", 1)],

@@ -68,7 +68,7 @@ def configuration_reference_is_current():
     if config_reference.PAGE.read_text() != config_reference.render():
         yield "docs/configuration.md is out of date: run make docs"
     if config_reference.RELOAD_PAGE.read_text() != config_reference.render_reload():
-        yield "docs/monitoring.md is out of date: run make config-docs"
+        yield "docs/operations/monitoring.md is out of date: run make config-docs"
 
 
 def main():

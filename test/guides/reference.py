@@ -5,7 +5,7 @@ import sys
 
 import wkim.sync
 
-CALLS = (pathlib.Path(__file__).parents[2] / "docs/calls.md").read_text()
+CALLS = (pathlib.Path(__file__).parents[2] / "docs/reference/calls.md").read_text()
 folder = pathlib.Path(sys.argv[1])
 c = "".join(page.read_text() for page in folder.glob("c/*_8h.html"))
 python = (folder / "python/index.html").read_text()

@@ -4,7 +4,7 @@ config-docs:
 	@python3 docs/reference/calls.py --write
 
 DEPS_DOCS := doxygen python3-sphinx
-docs: config-docs api-docs ## generate docs/configuration.md, docs/calls.md and the API reference for C and Python (build/docs)
+docs: config-docs api-docs ## generate docs/reference/configuration.md, docs/reference/calls.md and the API reference for C and Python (build/docs)
 
 # Sphinx imports the package, which loads the library.
 .PHONY: api-docs
@@ -19,7 +19,7 @@ api-docs: deps
 docs-test: api-docs ## the API reference has every public function and method
 	@PYTHONPATH=$(B)/docs-input sh test/suites.sh "python3 test/guides/reference.py $(B)/docs"
 
-guides: lib server web app-packages ## check the manual's links and run its commands (PAGES="docs/cluster.md ...")
+guides: lib server web app-packages ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...")
 	$(call install_deps,python3 curl openssl iproute2)
 	@sh bindings/python/stage.sh $(B)
 	@sh test/suites.sh "python3 test/guides/pages.py" "sh test/network.sh python3 test/guides/manual.py $(B) $(PAGES)"

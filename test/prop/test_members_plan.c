@@ -431,7 +431,7 @@ static size_t bytes_since(const struct wk_members *m, uint64_t version)
     return n;
 }
 
-/* The figures of docs/performance.md. */
+/* The figures of docs/operations/performance.md. */
 static void a_hundred_nodes_with_4096_slots_move_one_share(void **state)
 {
     static struct run r;

@@ -109,10 +109,10 @@ def sections(calls: dict[str, Call]) -> Iterator[tuple[str, list[str], Table]]:
 
 def markdown(calls: dict[str, Call]) -> str:
     parts = ["# Calls, replies and errors\n\n<!-- Generated from docs/reference/calls.txt by `make config-docs`. -->",
-             INTRODUCTION + "\nSee [embedding](embedding.md#errors) for the other languages."]
+             INTRODUCTION + "\nSee [embedding](../features/embedding.md#errors) for the other languages."]
     for title, paragraphs, (head, *rows) in sections(calls):
         table = [f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(row)} |" for row in rows)]
-        parts += [f"## [{title}](../include/wkim/{title})" if title in HEADERS else f"## {title}", *paragraphs, "\n".join(table)]
+        parts += [f"## [{title}](../../include/wkim/{title})" if title in HEADERS else f"## {title}", *paragraphs, "\n".join(table)]
     return "\n\n".join(parts) + "\n"
 
 

@@ -111,7 +111,7 @@ class Forms(unittest.TestCase):
         self.expect("a: &a {demo: {on: false}}\n<<: *a\ndemo: {robot: false}", "demo.on: true  # default")
 
     def test_zero_is_kept_wherever_the_manual_gives_it_a_meaning(self):
-        manual = (srv.ROOT / "docs" / "configuration.md").read_text(encoding="utf-8")
+        manual = (srv.ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
         keys = re.findall(r"^\| `([\w.]+)` \|.*[ ;]0: ", manual, re.MULTILINE)
         self.assertIn("limits.coalesceDelay", keys)
         printed = self.check("", *(word for key in keys for word in ("--set", key + "=0"))).splitlines()

@@ -27,7 +27,7 @@ The first of these sources that sets a key wins:
 | Environment | `WK_CLUSTER_NODEID=2` |
 | A file that a variable names | `WK_MANAGERTOKEN_FILE=/run/secrets/token` |
 | File, given by `--config wk.yaml` | `cluster: {nodeId: 2}` |
-| Default | See below, or the annotated [wk.yaml](../server/wk.yaml) |
+| Default | See below, or the annotated [wk.yaml](../../server/wk.yaml) |
 
 Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, and sizes as
 `1048576`, `64KB` or `16MiB`. Outside the file, separate list items with spaces or commas.
@@ -63,6 +63,19 @@ a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_C
 same list: the [verdict](operations.md#check-the-cluster) has the notice `behaviour_differs` for a node whose switches or `defaults`
 differ from the others'. Nodes of 0.5.0 and earlier are not compared. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
 """
+
+
+def relink(text: str) -> str:
+    """The tables name a page by its file name alone.  This adds its folder, or follows its forwarding page."""
+    def address(link: re.Match[str]) -> str:
+        name, anchor = link[1], link[2] or ""
+        old = ROOT / "docs" / name
+        if anchor and old.exists() and (moved := re.search(rf"\]\(([\w/-]+\.md{anchor})\)", old.read_text())):
+            return f"](../{moved[1]})"
+        pages = [page.relative_to(ROOT / "docs") for page in ROOT.glob(f"docs/*/{name}")]
+        return f"](../{pages[0] if pages else name}{anchor})"
+
+    return re.sub(r"\]\(([\w-]+\.md)(#[\w-]+)?\)", address, text)
 
 
 def value(argument: str) -> str:
@@ -150,7 +163,7 @@ def render() -> str:
     sections["Keys without effect"] = (
         "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored
     )
-    return INTRODUCTION + "".join(f"\n## {name}\n\n{body}" for name, body in sections.items())
+    return relink(INTRODUCTION + "".join(f"\n## {name}\n\n{body}" for name, body in sections.items()))
 
 
 def render_reload() -> str:
@@ -163,7 +176,7 @@ def render_reload() -> str:
             raise ValueError(f"lib/node/live.def has unknown keys: {unknown}")
         table += f"| `{'`, `'.join(keys)}` | {remark.removeprefix('/*').strip()} |\n"
     before, after = re.split(r"(?<=live\.def\. -->\n)(?:\|.*\n)*", RELOAD_PAGE.read_text())
-    return before + table + after
+    return before + relink(table) + after
 
 
 if __name__ == "__main__":

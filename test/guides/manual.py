@@ -16,9 +16,21 @@ from pathlib import Path
 import guides
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = ["tutorial", "client-api",
-         "cluster", "operations", "backup", "security", "backend", "migration", "embedding", "message-updates", "access",
-         "groups", "rooms"]
+PAGES = [
+    "start/tutorial",
+    "features/client-api",
+    "operations/cluster",
+    "operations/operations",
+    "operations/backup",
+    "operations/security",
+    "features/backend",
+    "operations/migration",
+    "features/embedding",
+    "features/message-updates",
+    "features/access",
+    "features/groups",
+    "features/rooms",
+]
 STEP = re.compile(r"^<!-- (test|save): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 120
 

@@ -11,12 +11,17 @@ import config_reference
 
 ROOT = config_reference.ROOT
 BLOCK = re.compile(r"^```.*?^```$", re.M | re.S)
+SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs", ".java", ".sh", ".mk", ".yaml", ".yml", ".tpl",
+           ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
+ENGLISH_ONLY = "--english" in sys.argv
 
 
 def files(*endings):
     for directory, children, names in os.walk(ROOT):
         children[:] = [c for c in children if c not in ("build", "node_modules") and c[0] != "."]
-        yield from (Path(directory, name) for name in names if name.endswith(endings))
+        for name in names:
+            if name.endswith(endings) and not (ENGLISH_ONLY and name.endswith(".zh-CN.md")):
+                yield Path(directory, name)
 
 
 def anchors(page):
@@ -42,25 +47,21 @@ def links_resolve():
                 yield f"{page.relative_to(ROOT)}: broken link {link}"
 
 
-def messages_name_existing_sections():
-    for source in files(".c", ".h", ".def", ".yaml", "README"):
+def addresses_in_the_source_exist():
+    """Messages, headers, alerts and comments name pages.  So do the releases, whose addresses addresses.txt lists."""
+    for source in files(*SOURCES):
         text = source.read_text(errors="replace")
-        for path, anchor in re.findall(r"\b(docs/[\w.-]+\.md)(?:#([\w-]+))?", text):
+        if source.name == "problems.def":
+            text = re.sub(r'"([\w/-]+\.md)', r'"docs/\1', text)
+        for path, anchor in re.findall(r"(?<![/\w])(docs/[\w./-]+\.md)(?:#([\w-]+))?", text):
             if not resolves(ROOT / path, anchor):
-                yield f"{source.relative_to(ROOT)}: no such section {path}#{anchor}"
-
-
-def readme_lists_every_page():
-    listed = (ROOT / "README.md").read_text()
-    for page in ROOT.glob("docs/*.md"):
-        if f"(docs/{page.name})" not in listed:
-            yield f"README.md does not link to docs/{page.name}"
+                yield f"{source.relative_to(ROOT)}: no such page or section {path}#{anchor}"
 
 
 def translations_have_the_tested_commands():
-    for page in ROOT.glob("docs/*.zh-CN.md"):
+    for page in files(".zh-CN.md"):
         original = page.with_name(page.name.replace(".zh-CN", ""))
-        if BLOCK.findall(page.read_text()) != BLOCK.findall(original.read_text()):
+        if page.parent != ROOT and BLOCK.findall(page.read_text()) != BLOCK.findall(original.read_text()):
             yield f"the code blocks of {page.name} differ from those of {original.name}"
 
 
@@ -74,8 +75,7 @@ def configuration_reference_is_current():
 def main():
     checks = [
         links_resolve,
-        messages_name_existing_sections,
-        readme_lists_every_page,
+        addresses_in_the_source_exist,
         translations_have_the_tested_commands,
         configuration_reference_is_current,
     ]

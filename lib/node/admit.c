@@ -92,14 +92,25 @@ static enum wk_withdrawal admit_withdrawal(const wkim_node *n, uint64_t own_call
     return own_calls == WKIM_OWN_CALLS_OFFER ? WK_WITHDRAW_EAGER : WK_WITHDRAW_SOLE_TAKER;
 }
 
+/* PASS is also what a program gets that has never heard of own_calls. */
+static uint64_t admit_own_calls(const wkim_node *n, uint64_t given)
+{
+    const bool checked = wk_compat(n->cfg, WK_COMPAT_CHECKED_OWN_CALLS) &&
+                         !wk_compat(n->cfg, WK_COMPAT_UNCHECKED_OWN_CALLS);
+
+    return checked && given == WKIM_OWN_CALLS_PASS ? WKIM_OWN_CALLS_FAIL : given;
+}
+
 int wk_stage_install(wkim_node *n, enum wk_send_stage stage, wkim_queue *q,
                      const wkim_admit_options *given, uint32_t max_pending)
 {
     wkim_admit_options opt = { 0 };
     int rc = admit_read_options(&opt, n, q, given);
 
-    if (rc == WKIM_OK)
-        rc = admit_set(&n->stages[stage], q, &opt);
+    if (rc != WKIM_OK)
+        return rc;
+    opt.own_calls = admit_own_calls(n, opt.own_calls);
+    rc = admit_set(&n->stages[stage], q, &opt);
     if (rc != WKIM_OK)
         return rc;
     n->stages[stage]->stage = stage;

@@ -157,7 +157,8 @@ def check_sends(test, server, offered, users, notified):
         conversations = users[VICTIM].ok("/conversation/list")["conversations"]
         test.assertEqual({(c["last_message"]["from_uid"], c["channel_type"]) for c in conversations if c.get("last_message")},
                          set(listed))
-        test.assertEqual(users[VICTIM].ok("/conversations/unread")["total"], len(listed))
+        test.assertEqual(users[VICTIM].ok("/conversations/unread")["total"],
+                         sum(kind not in (9, 11) for _, kind, flags in stored.values() if flags & RED_DOT))
     srv.eventually(check, 60)
     test.assertTrue(victim.ping())
     test.assertIsNone(victim.wait("RECV", 0))

@@ -29,6 +29,7 @@ class Forms(unittest.TestCase):
 
     def test_defaults_give_way_to_keys_that_are_set(self):
         self.expect("mode: release", "limits.sendPerSecond: 0  # default", "tokenAuthOn: false  # default")
+        self.expect("defaults: 0.6", "conversation.countQuiet: false  # default")
         self.expect("defaults: 0.6", "limits.sendPerSecond: 50  # default", "tokenAuthOn: true  # default",
                     "clients.channelTypes: 1 2 9  # default", "clients.systemContent: false  # default",
                     "clients.newChatsPerHour: 30  # default", "clients.groupAddsPerHour: 400  # default",

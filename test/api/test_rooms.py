@@ -14,6 +14,7 @@ from updates import User, enable_hints
 STAGE: dict[str, Any] = {"channel_id": "stage", "channel_type": 9}
 SENT, NOT_OPEN, DENIED, TOO_FAST, MUTED = 1, 3, 4, 22, 25
 FORBIDDEN, NO_ACCESS, INVALID = (403, "forbidden"), (403, "channel_not_accessible"), (400, "invalid_request")
+FLAGS = {"ban", "disband", "send_ban", "large", "allow_stranger"}
 OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "storage": {"sync": False}, "api": {"metrics": True}}
 
 
@@ -87,6 +88,32 @@ class Rooms(srv.Running, unittest.TestCase):
         self.ok("/channel/info", slow_mode=5, ban=0)
         info = self.get("/channel/info")
         self.assertEqual((info["disband"], info["send_ban"], info["ban"], self.settings()), (1, 1, 0, (0, 5)))
+
+    def flags(self) -> set[str]:
+        info = self.get("/channel/info")
+        return {flag for flag in FLAGS if info[flag]}
+
+    def test_omitted_flags_are_cleared_without_the_recommended_defaults(self) -> None:
+        self.start()
+        self.ok("/channel/info", **dict.fromkeys(FLAGS, 1))
+        self.ok("/channel/info", open=1)
+        self.assertEqual(self.flags(), set())
+
+    def test_the_recommended_defaults_keep_omitted_flags(self) -> None:
+        self.start(defaults="0.6")
+        self.ok("/channel/info", **dict.fromkeys(FLAGS, 1))
+        self.ok("/channel/info", open=1, ban=None)
+        self.assertEqual(self.flags(), FLAGS)
+        self.ok("/channel/info", disband=0, large=0)
+        self.ok("/channel", subscribers=["ann"])
+        self.ok("/channel/batch", channels=[STAGE])
+        self.assertEqual(self.flags(), {"ban", "send_ban", "allow_stranger"})
+        self.ok("/channel", ban=0, send_ban=0, allow_stranger=0)
+        self.assertEqual(self.flags(), set())
+        for path, body in ("/channel", {"open": 1}), ("/channel/batch", {"channels": [{**STAGE, "open": 1}]}):
+            self.ok("/channel/delete")
+            self.ok(path, **body)  # creates it again
+            self.assertEqual((self.flags(), self.say(self.connect("ann"))), (set(), SENT))
 
     def test_back_ends_may_have_such_fields_on_other_types(self) -> None:
         self.start()

@@ -1,6 +1,7 @@
 #include "http/api/channel_body.h"
 
 #include "http/answer.h"
+#include "http/route.h"
 #include "http/text.h"
 #include "node/flags.h"
 #include "node/level.h"
@@ -167,13 +168,17 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
                         struct wk_http_call *c)
 {
     const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
+    const bool slows = slow_mode >= 0 && open < 0; /* slowing a room down must not lift a ban */
+    const bool keeps = wk_req_options(r)->compat[WK_COMPAT_KEEP_FLAGS];
     uint32_t keep = 0;
 
     if (wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS])
         keep = WKIM_CHANNEL_FLAG_DISBAND | body_if_omitted(json, "send_ban", WK_KEEP_DIRECT_BAN);
-    if (slow_mode >= 0 && open < 0) /* slowing a room down must not lift a ban */
+    /* A deleted channel has disband, so the routes that create a channel have to clear it. */
+    if (slows || (keeps && r->route->body == &wk_body_channel_info))
+        keep |= body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND);
+    if (slows || keeps)
         keep |= body_if_omitted(json, "ban", WKIM_CHANNEL_FLAG_BAN) |
-                body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND) |
                 body_if_omitted(json, "send_ban", WKIM_CHANNEL_FLAG_SEND_BAN) |
                 body_if_omitted(json, "large", WKIM_CHANNEL_FLAG_LARGE) |
                 body_if_omitted(json, "allow_stranger", WKIM_CHANNEL_FLAG_ALLOW_STRANGER);

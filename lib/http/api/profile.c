@@ -20,6 +20,7 @@ struct people_body {
     const json_t *enforce, *name_locked;
     uint32_t limit;
     uint8_t channel_type;
+    bool has_login_uid; /* and not only uid, which is copied there */
 };
 
 #define F(name, kind) WK_FIELD(struct people_body, name, kind)
@@ -61,7 +62,8 @@ static const struct people_body *profile_decode(struct wk_req *r, bool needs_use
     if (needs_user ? wk_decode_object(r, r->route->body, b) != WKIM_OK
                    : !wk_decode_with_actor(r, b, true))
         return NULL;
-    if (!b->login_uid.n)
+    b->has_login_uid = b->login_uid.n > 0;
+    if (!b->has_login_uid)
         b->login_uid = b->uid;
     const bool valid =
         wk_coded_require(r,
@@ -107,7 +109,10 @@ void wk_api_profile_set(struct wk_req *r)
     const uint32_t fields =
         (b->name.p ? WKIM_PROFILE_NAME : 0U) | (b->avatar.p ? WKIM_PROFILE_AVATAR : 0U) |
         (b->extra.p ? WKIM_PROFILE_EXTRA : 0U) | (b->name_locked ? WKIM_PROFILE_NAME_LOCKED : 0U);
-    const wkim_slice actor = group || json_is_true(b->enforce) ? b->login_uid : WK_LIT("");
+    const bool by_default =
+        b->has_login_uid && wk_req_options(r)->compat[WK_COMPAT_CHECKED_PROFILES];
+    const bool enforce = b->enforce ? json_is_true(b->enforce) : by_default;
+    const wkim_slice actor = group || enforce ? b->login_uid : WK_LIT("");
 
     if (wk_coded_require(r, fields, "one of name, avatar, extra and name_locked is required"))
         wk_coded_call(r, wk_coded_then_ok,

@@ -1,4 +1,4 @@
-"""Causes each failure of docs/operations/operations.md, and checks the verdict, `status` and /readyz.
+"""Causes each failure of docs/operations/troubleshooting.md, and checks the verdict, `status` and /readyz.
 
 The quick rows run by default, and all with WKIM_ALL_FAILURES=1 (`make failures`).
 """
@@ -168,10 +168,13 @@ class Failures(Site):
             self.await_healthy()
 
     def test_the_rows_and_the_advice_follow_the_manual(self):
-        symptoms = (three.ROOT / "docs/operations/operations.md").read_text().split("Routine work")[0]
+        symptoms = (three.ROOT / "docs/operations/troubleshooting.md").read_text().split("## A node does not start")[0]
         procedures = {"check-the-cluster", "replace-a-dead-node", "restore-a-backup", "a-message-did-not-arrive",
                       "the-nodes-have-different-tokens", "a-node-runs-twice", "the-data-directories-were-cleared",
                       "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these
+        procedures |= {"nodes-do-not-find-each-other", "clients-get-the-wrong-address", "websocket-fails-behind-a-proxy",
+                       "proxies", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
+                       "an-upgrade-is-stuck", "rollback"}
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
         for page, anchor in re.findall(r'"([\w-]+\.md)#([\w-]+)"', (three.ROOT / "lib/http/health/problems.def").read_text()):
             headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)

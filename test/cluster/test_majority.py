@@ -48,7 +48,7 @@ class Majority(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertTrue(all(applied(node) == applied(one) for one in others)), 30)
 
     def leave_behind(self, survivor):
-        """As docs/operations.md says; returns a node that has joined the new cluster."""
+        """As docs/operations/recovery.md says; returns a node that has joined the new cluster."""
         srv.eventually(lambda: self.says(1, WAY_OUT, survivor, "status"), 30)
         self.assertEqual(survivor.stop(), 0)
         self.says(0, "may be missing", survivor, "export", "--out", survivor.root / "bundle")

@@ -1,10 +1,15 @@
-.PHONY: docs config-docs docs-test guides
+.PHONY: docs config-docs reference-docs docs-test guides
 config-docs:
 	@python3 test/guides/config_reference.py
 	@python3 docs/reference/calls.py --write
 
+# The routes come from the server's own description. config-docs is the part that needs no build.
+reference-docs: config-docs server ## regenerate the pages in docs/reference
+	@python3 docs/reference/clients.py --write
+	@python3 docs/reference/routes.py --write
+
 DEPS_DOCS := doxygen python3-sphinx
-docs: config-docs api-docs ## generate docs/reference/configuration.md, docs/reference/calls.md and the API reference for C and Python (build/docs)
+docs: reference-docs api-docs ## generate the pages in docs/reference, and the API reference for C and Python (build/docs)
 
 # Sphinx imports the package, which loads the library.
 .PHONY: api-docs

@@ -1,0 +1,242 @@
+"""Makes the pages on HTTP routes and webhooks from the OpenAPI descriptions of build/wkim-server.
+
+The server builds those descriptions from lib/http/routes.def, events.def and terms.def, and from the bodies that its
+handlers decode.  test/api/test_docs.py compares them with real responses.  So change a text in those tables, not here.
+
+usage: routes.py            fails if a page is stale
+       routes.py --write    writes the pages
+"""
+import json
+import re
+import sys
+import urllib.parse
+from collections.abc import Iterator
+from typing import Any
+
+from generated import ROOT, anchor, page, table, write_or_check
+
+sys.path.append(str(ROOT / "test/api"))
+import server
+
+Json = dict[str, Any]
+SOURCE = "the tables in lib/http"
+PORTS = "25000-25099"  # no other suite uses these
+NOTATION = """
+In the tables, `a.b` is the field `b` of the object `a`, and `a[].b` is that field in each item of the array `a`.
+Fields that are marked as optional can be absent from a response.
+"""
+API = """
+# HTTP API reference
+
+Your back-end calls these routes on `httpAddr`, which is port 5001 by default. Bodies are JSON. If `managerToken` is set,
+as it is after `wkim-server init`, send it in the header `token`. These routes can act as any user, so never give that
+token to an app. Apps use the [client API](client-routes.md).
+
+```sh
+curl http://127.0.0.1:5001/channel/messagesync -H "token: $MANAGER_TOKEN" \\
+  -d '{"login_uid": "alice", "channel_id": "room", "channel_type": 2, "limit": 20}'
+```
+
+[The back-end](../features/backend.md) explains the usual calls. Unless `mode` is `release`, a node also serves this
+reference in English and Chinese at `/docs`, and as OpenAPI at `/docs/openapi.json`.
+"""
+CLIENT = """
+# Client API reference
+
+An app calls these routes on `clientApi.addr`, with the token of its user. Bodies are JSON. Each request has three headers:
+
+| Header | Value |
+|---|---|
+| `Authorization` | `Bearer` and the token with which the user connects |
+| `X-WK-Uid` | The user's id, percent-encoded |
+| `X-WK-Device-Flag` | The kind of device: 0 for an app, 1 for the web, 2 for a desktop |
+
+The descriptions are shared with the [HTTP API](routes.md), and two things differ here. The server sets `uid`, `login_uid`
+and `enforce` itself, so every call acts as the user and is checked. A page has at most 200 items, even where a description
+names a higher limit. [The client API](../features/client-api.md) explains the port, its limits and its errors.
+"""
+MANAGER = """
+# Manager API reference
+
+The console and operators' scripts call these routes on `manager.addr`, which is port 5300 by default. Send the token from
+`POST /manager/login` as `Authorization: Bearer TOKEN`, or `managerToken` in the header `token`.
+[The manager API](manager-api.md) explains paging, errors, the audit log and how to erase a user.
+"""
+WEBHOOKS = """
+# Webhook reference
+
+A node tells your back-end what has happened by posting JSON to `webhook.httpAddr`, with the query `?event=NAME`. Respond
+with any 2xx status. An event can arrive twice. Two events have addresses of their own, which their sections name.
+[The back-end](../features/backend.md) explains how to select events, check their signatures and handle retries.
+"""
+
+
+def descriptions() -> list[Json]:
+    """Those of the HTTP API, the client API and the manager API."""
+    node = server.Server({"mode": "debug", "cluster": {"slotCount": 4}}, ports=PORTS)
+    try:
+        node.start(wait=120)
+        return [node.call("GET", path, port=port, timeout=120)[1] for port, path in
+                (("http", "/docs/openapi.json"), ("http", "/docs/client.json"), ("manager", "/docs/openapi.json"))]
+    finally:
+        node.close()
+
+
+def prose(text: str) -> str:
+    """The descriptions are plain text, so characters that mean something in Markdown are escaped."""
+    return re.sub(r"([<*`\[\\]|(?<![A-Za-z0-9])_|_(?![A-Za-z0-9]))", r"\\\1", text)
+
+
+def json_block(value: Any) -> str:
+    def laid_out(item: Any, indent: str) -> str:
+        line = json.dumps(item, ensure_ascii=False)
+        if len(indent + line) <= 110 or not isinstance(item, (dict, list)):
+            return line
+        inner = indent + "  "
+        if isinstance(item, list):
+            return "[\n" + ",\n".join(inner + laid_out(one, inner) for one in item) + f"\n{indent}]"
+        return "{\n" + ",\n".join(f'{inner}"{key}": {laid_out(one, inner)}' for key, one in item.items()) + f"\n{indent}}}"
+
+    return f"```json\n{laid_out(value, '')}\n```"
+
+
+class Reference:
+    """The parts of one page.  It notes the shared objects that they link to, so that the page can end with those."""
+
+    def __init__(self, spec: Json) -> None:
+        self.spec = spec
+        self.linked: set[str] = set()
+
+    def type_of(self, schema: Json) -> str:
+        if "$ref" in schema:
+            name = schema["$ref"].rpartition("/")[2]
+            self.linked.add(name)
+            return f"[{name}](#{anchor(name + ' object')})"
+        if "oneOf" in schema:
+            return " or ".join(self.type_of(one) for one in reversed(schema["oneOf"]))
+        if schema.get("type") == "array":
+            return f"array of {self.type_of(schema['items'])}" if schema["items"] else "array"
+        return "base64" if schema.get("format") == "byte" else str(schema.get("type", "any"))
+
+    def rows(self, schema: Json, prefix: str, request: bool) -> Iterator[list[str]]:
+        """A row for each field, followed by the rows of the fields inside it."""
+        if "items" in schema:
+            yield from self.rows(schema["items"], prefix + "[]", request)
+        for one in schema.get("oneOf", []):
+            yield from self.rows(one, prefix, request)
+        for key, field in schema.get("properties", {}).items():
+            name, required = f"{prefix}.{key}" if prefix else key, key in schema.get("required", [])
+            mark = ", required" if request and required else "" if request or required else ", optional"
+            yield [f"`{name}`", self.type_of(field) + mark, prose(field.get("description", ""))]
+            yield from self.rows(field, name, request)
+
+    def body(self, label: str, content: Json, request: bool) -> Iterator[str]:
+        if "application/json" not in content:
+            yield f"{label}: " + (f"`{next(iter(content))}`." if content else "no body.")
+            return
+        schema, example = content["application/json"]["schema"], content["application/json"].get("example")
+        if schema.get("$ref", "").endswith("/Done"):
+            yield f'{label}: `{{"status": 200}}`.'
+            return
+        for i, form in enumerate(reversed(schema.get("oneOf", [schema]))):
+            title = f"{label}, if the request has a `limit`" if i else label
+            rows = list(self.rows(form, "", request))
+            if rows and form["type"] == "object":
+                yield f"{title}:"
+            else:
+                yield f"{title}: {self.type_of(form)}."
+            if rows:
+                yield table(["Field", "Type", "Description"], rows)
+        if example and (request or schema.get("additionalProperties")):
+            yield json_block(example)
+
+    def parameters(self, path: str, operation: Json) -> Iterator[str]:
+        given = operation["parameters"]
+        if not given:
+            return
+        yield table(["Parameter", "Type", "Description"],
+                    ([f"`{one['name']}`", one["schema"]["type"] + (", required" if one.get("required") else ""),
+                      prose(one.get("description", ""))] for one in given))
+        query = {one["name"]: one["example"] for one in given if one["in"] == "query" and "example" in one}
+        if query:
+            yield f"Example: `{path}?{urllib.parse.urlencode(query)}`"
+
+    def route(self, path: str, operation: Json) -> Iterator[str]:
+        yield from self.parameters(path, operation)
+        if "requestBody" in operation:
+            yield from self.body("Request", operation["requestBody"]["content"], True)
+        (status, response), *others = operation["responses"].items()
+        yield from self.body("Response" if status == "200" else f"Response with status {status}", response.get("content", {}), False)
+        errors = [[code, prose(error["description"])] for code, error in others if code != "default" and "$ref" not in error]
+        if errors:
+            yield table(["Error", "Cause"], errors)
+
+    def objects(self) -> Iterator[str]:
+        """Call it last.  An object can link to those that are defined before it, so they are rendered backwards."""
+        tables = [(name, table(["Field", "Type", "Description"], list(self.rows(schema, "", False))))
+                  for name, schema in reversed(self.spec["components"]["schemas"].items()) if name in self.linked]
+        if tables:
+            yield "## Shared objects"
+        for name, fields in reversed(tables):
+            yield from (f"### {name} object", fields)
+
+    def common_errors(self) -> Iterator[str]:
+        statuses = {error["$ref"].rpartition("/")[2]: code for _, _, operation in operations(self.spec)
+                    for code, error in operation["responses"].items() if "$ref" in error and code != "default"}
+        if not statuses:
+            return
+        problem = self.type_of({"$ref": "#/components/schemas/Problem"})
+        yield f"## Errors\n\nMost routes can fail with these statuses. The body of an error is a {problem}."
+        yield table(["Status", "Cause"], ([statuses[name], prose(error["description"])]
+                                          for name, error in self.spec["components"]["responses"].items()))
+
+
+def operations(spec: Json) -> Iterator[tuple[str, str, Json]]:
+    for path, methods in spec["paths"].items():
+        for method, operation in methods.items():
+            yield f"{method.upper()} {path}", path, operation
+
+
+def routes_page(introduction: str, spec: Json, shown_elsewhere: "Json | None" = None) -> str:
+    """A route that the description `shown_elsewhere` has too gets only a link to routes.md."""
+    reference = Reference(spec)
+    same = {(title, operation["description"]) for title, _, operation in operations(shown_elsewhere or {"paths": {}})}
+    sections: dict[str, list[tuple[str, str, Json]]] = {}
+    for title, path, operation in operations(spec):
+        sections.setdefault(operation["tags"][0], []).append((title, path, operation))
+    parts = [introduction, NOTATION, "\n".join(f"- [{name}](#{anchor(name)})" for name in sections), *reference.common_errors()]
+    for name, routes in sections.items():
+        parts += [f"## {name}", table(["Route", "Purpose"], ([f"[`{title}`](#{anchor(title)})", prose(operation["summary"])]
+                                                             for title, _, operation in routes))]
+        for title, path, operation in routes:
+            parts += [f"### {title}", prose(operation["description"])]
+            if ":" in operation.get("x-grant", "") and any("account" in one for one in operation["security"]):
+                parts.append(f"A console account needs the grant `{operation['x-grant']}`.")
+            if (title, operation["description"]) in same:
+                parts.append(f"Its fields are those of [the same route of the HTTP API](routes.md#{anchor(title)}).")
+            else:
+                parts += reference.route(path, operation)
+    return page(SOURCE, [*parts, *reference.objects()])
+
+
+def webhooks_page(spec: Json) -> str:
+    reference = Reference(spec)
+    events = {name: methods["post"] for name, methods in spec["webhooks"].items()}
+    parts = [WEBHOOKS, NOTATION.replace("a response", "a body"),
+             table(["Event", "When"], ([f"[`{name}`](#{anchor(name)})", prose(event["description"].partition(". ")[0].rstrip("."))]
+                                       for name, event in events.items()))]
+    for name, event in events.items():
+        parts += [f"## {name}", prose(event["description"]), *reference.body("Body", event["requestBody"]["content"], False)]
+        if content := event["responses"]["200"].get("content"):
+            parts += reference.body("Your response", content, False)
+    return page(SOURCE, [*parts, *reference.objects()])
+
+
+def main() -> bool:
+    api, client, manager = descriptions()
+    return write_or_check({"routes.md": routes_page(API, api), "client-routes.md": routes_page(CLIENT, client),
+                           "manager-routes.md": routes_page(MANAGER, manager, api), "webhooks.md": webhooks_page(api)})
+
+
+if __name__ == "__main__":
+    sys.exit(main())

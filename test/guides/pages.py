@@ -1,6 +1,13 @@
 #!/usr/bin/env python3
-"""Checks links, anchors, translations and the generated reference; needs no build."""
+"""Checks the manual's links, addresses, index and translations, and the page on the configuration.  Needs no build.
 
+usage: pages.py                          all checks
+       pages.py --english                the same without the translations
+       pages.py --stamp NAME.zh-CN.md    records that a translation follows its English page as that is now
+"""
+
+import functools
+import hashlib
 import os
 import re
 import sys
@@ -10,6 +17,7 @@ from urllib.parse import unquote
 import config_reference
 
 ROOT = config_reference.ROOT
+DOCS = ROOT / "docs"
 BLOCK = re.compile(r"^```.*?^```$", re.M | re.S)
 SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs", ".java", ".sh", ".mk", ".yaml", ".yml", ".tpl",
            ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
@@ -24,6 +32,7 @@ def files(*endings):
                 yield Path(directory, name)
 
 
+@functools.cache
 def anchors(page):
     """The ids that GitHub gives to the headings of a page."""
     slugs = [
@@ -35,7 +44,7 @@ def anchors(page):
 
 def resolves(target, anchor):
     page = target / "README.md" if target.is_dir() else target
-    return target.exists() and (not anchor or page.exists() and anchor in anchors(page))
+    return target.exists() and (not anchor or page.exists() and anchor in anchors(page.resolve()))
 
 
 def links_resolve():
@@ -58,25 +67,62 @@ def addresses_in_the_source_exist():
                 yield f"{source.relative_to(ROOT)}: no such page or section {path}#{anchor}"
 
 
-def translations_have_the_tested_commands():
+def index_lists_every_page():
+    """The translation of the index, if there is one, can list the other translations."""
+    indexes = [index for index in files(".md") if index.parent == DOCS and index.name.startswith("README")]
+    listed = "".join(index.read_text() for index in indexes)
+    for page in files(".md"):
+        if page.parent.parent == DOCS and f"({page.relative_to(DOCS)})" not in listed:
+            yield f"docs/README.md does not link to {page.relative_to(DOCS)}"
+
+
+def original_of(translation):
+    return translation.with_name(translation.name.replace(".zh-CN.md", ".md"))
+
+
+def stamp_of(original):
+    digest = hashlib.sha256(original.read_text().encode()).hexdigest()
+    return f"<!-- Translation of {original.name}, sha256 {digest[:16]} -->\n"
+
+
+def translations_are_current():
     for page in files(".zh-CN.md"):
-        original = page.with_name(page.name.replace(".zh-CN", ""))
-        if page.parent != ROOT and BLOCK.findall(page.read_text()) != BLOCK.findall(original.read_text()):
-            yield f"the code blocks of {page.name} differ from those of {original.name}"
+        name, original = page.relative_to(ROOT), original_of(page)
+        if not original.exists():
+            yield f"{name} has no English page"
+            continue
+        if BLOCK.findall(page.read_text()) != BLOCK.findall(original.read_text()):
+            yield f"the code blocks of {name} differ from those of {original.name}"
+        if not page.read_text().startswith(stamp_of(original)):
+            yield f"{original.name} has changed: update {name}, then run python3 test/guides/pages.py --stamp {name}"
+
+
+def stamp(translation):
+    text = re.sub(r"\A<!-- Translation of .*? -->\n", "", translation.read_text())
+    translation.write_text(stamp_of(original_of(translation)) + text)
 
 
 def configuration_reference_is_current():
     if config_reference.PAGE.read_text() != config_reference.render():
-        yield "docs/configuration.md is out of date: run make docs"
+        yield "docs/configuration.md is out of date: run make config-docs"
     if config_reference.RELOAD_PAGE.read_text() != config_reference.render_reload():
         yield "docs/operations/monitoring.md is out of date: run make config-docs"
 
 
 def main():
+    if sys.argv[1:2] == ["--stamp"]:
+        names = sys.argv[2:]
+        if not names or not all(name.endswith(".zh-CN.md") and Path(name).exists() and original_of(Path(name)).exists()
+                                for name in names):
+            sys.exit("--stamp takes files NAME.zh-CN.md, each of which has its NAME.md beside it")
+        for name in names:
+            stamp(Path(name))
+        return 0
     checks = [
         links_resolve,
         addresses_in_the_source_exist,
-        translations_have_the_tested_commands,
+        index_lists_every_page,
+        translations_are_current,
         configuration_reference_is_current,
     ]
     failed = 0

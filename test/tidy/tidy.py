@@ -449,7 +449,8 @@ def links():
             found[f].append(path)
             if not os.path.exists(os.path.join(ROOT, path)):
                 yield f, read(f)[:m.start()].count("\n") + 1, "%s does not exist" % path
-    one, other = (set(found.get(f, [])) - {"README.md", "README.zh-CN.md"} for f in ("README.md", "README.zh-CN.md"))
+    one, other = ({path.replace(".zh-CN", "") for path in found.get(f, [])} - {"README.md"}     # a translation counts as its page
+                  for f in ("README.md", "README.zh-CN.md"))
     for path in sorted(one ^ other):
         yield "README.zh-CN.md" if path in one else "README.md", 1, "does not link to %s" % path
 

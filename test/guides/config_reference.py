@@ -46,8 +46,8 @@ Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-th
 - A listen address can be a host name, resolved at start with IPv4 preferred. `:port` and
   `[::]:port` accept IPv4 and IPv6, as does `0.0.0.0` on the HTTP ports.
 - Defaults follow CPU affinity and cgroup limits. With less than 1 GiB of memory,
-  `storage.cacheSize`, `storage.memtableSize` and `limits.loginMemory` shrink unless they are set.
-  The annotated wk.yaml sets them.
+  `storage.cacheSize`, `storage.memtableSize`, `conversation.cacheSize` and `limits.loginMemory` shrink unless
+  you set them, and so do the node's internal caches. The annotated wk.yaml sets some of them.
 """
 DEFAULTS = """\
 `defaults: 0.6` selects the limits and safe behaviours that this release recommends for a public app.

@@ -16,7 +16,7 @@ from typing import Any
 from generated import ROOT, anchor, page, table, write_or_check
 
 sys.path.append(str(ROOT / "test/api"))
-import server
+from server import Server  # type: ignore[attr-defined]  # mypy takes the folder server for this module
 
 Json = dict[str, Any]
 SOURCE = "the tables in lib/http"
@@ -73,7 +73,7 @@ with any 2xx status. An event can arrive twice. Two events have addresses of the
 
 def descriptions() -> list[Json]:
     """Those of the HTTP API, the client API and the manager API."""
-    node = server.Server({"mode": "debug", "cluster": {"slotCount": 4}}, ports=PORTS)
+    node = Server({"mode": "debug", "cluster": {"slotCount": 4}}, ports=PORTS)
     try:
         node.start(wait=120)
         return [node.call("GET", path, port=port, timeout=120)[1] for port, path in

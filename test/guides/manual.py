@@ -65,7 +65,7 @@ def follow_page(reader):
                 run(reader, block)
             elif language == "text":
                 reader.expect(block)
-            elif language not in ("mermaid", "json"):
+            elif language not in ("mermaid", "json", "http", "ts"):
                 link = re.findall(r"\]\(([^)#:]+)\)", text[: step.start()])[-1]
                 guides.do(reader, language, block, link, False)
         except guides.Wrong as error:

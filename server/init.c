@@ -1,4 +1,4 @@
-/* `wkim-server init`: writes the configuration of docs/operations/security.md with new secrets.  Every file
+/* `wkim-server init`: writes docs/operations/security.md's settings with new secrets.  Every file
  * is checked before it is written, and a failure removes those written so far. */
 #include "server.h"
 

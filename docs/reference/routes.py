@@ -143,6 +143,8 @@ class Reference:
             rows = list(self.rows(form, "", request))
             if rows and form["type"] == "object":
                 yield f"{title}:"
+            elif form.get("additionalProperties"):
+                yield f"{title}: an object that has these fields and can have more."
             else:
                 yield f"{title}: {self.type_of(form)}."
             if rows:
@@ -198,13 +200,15 @@ def operations(spec: Json) -> Iterator[tuple[str, str, Json]]:
 
 
 def routes_page(introduction: str, spec: Json, shown_elsewhere: "Json | None" = None) -> str:
-    """A route that the description `shown_elsewhere` has too gets only a link to routes.md."""
+    """A route that the description `shown_elsewhere` has too gets only a link to routes.md.  Such a page lists no common errors."""
     reference = Reference(spec)
     same = {(title, operation["description"]) for title, _, operation in operations(shown_elsewhere or {"paths": {}})}
     sections: dict[str, list[tuple[str, str, Json]]] = {}
     for title, path, operation in operations(spec):
         sections.setdefault(operation["tags"][0], []).append((title, path, operation))
-    parts = [introduction, NOTATION, "\n".join(f"- [{name}](#{anchor(name)})" for name in sections), *reference.common_errors()]
+    parts = [introduction, NOTATION, "\n".join(f"- [{name}](#{anchor(name)})" for name in sections)]
+    if not shown_elsewhere:
+        parts += reference.common_errors()
     for name, routes in sections.items():
         parts += [f"## {name}", table(["Route", "Purpose"], ([f"[`{title}`](#{anchor(title)})", prose(operation["summary"])]
                                                              for title, _, operation in routes))]

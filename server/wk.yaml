@@ -62,7 +62,7 @@ demo:
   on: true
   addr: 0.0.0.0:5172
   robot: true                     # the account echo-robot answers; created when the page is opened
-  #clientApiUrl: /im              # with clientApi.addr behind a proxy (docs/start/tutorial.md)
+  #clientApiUrl: /im              # with clientApi.addr behind a proxy (examples/app/README.md)
   #backendUrl: /app               # signs the demo's users in
 auth:
   # Console accounts: name:password:* or name:password:[resource:actions,...]

@@ -114,3 +114,9 @@ watch_room() {
         "payload": "'"$(echo '{"type":1,"content":"Hello"}' | base64)"'"}'
     until grep 'guest: Hello' viewer.txt; do sleep 0.2; done
 }
+
+# Stands in for the tutorial's npm install: examples/app has the same packages.
+link_packages() { ln -s "$REPOSITORY/examples/app/node_modules" .; }
+
+# Does the "Try it" steps of the tutorial or a guide in Chromium.
+drive() { node "$REPOSITORY/test/guides/drive.mjs" "$1"; }

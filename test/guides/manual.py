@@ -18,6 +18,10 @@ import guides
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
     "start/tutorial",
+    "guides/community",
+    "guides/live-stream",
+    "guides/assistant",
+    "guides/support-desk",
     "features/client-api",
     "operations/cluster",
     "operations/health",
@@ -34,8 +38,8 @@ PAGES = [
     "features/groups",
     "features/rooms",
 ]
-STEP = re.compile(r"^<!-- (test|save): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
-guides.SECONDS = 120
+STEP = re.compile(r"^<!-- (test|save|serve|instead|setup): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
+guides.SECONDS = 240
 
 
 def run(reader, commands):
@@ -47,20 +51,27 @@ def run_fixture(reader, commands):
     run(reader, f'. "$REPOSITORY/test/guides/fixtures.sh"; {commands}')
 
 
-def follow_page(reader):
-    text, save_as = reader.page.read_text(), None
-    if "```sh\n" not in text:
-        raise guides.Wrong("the page has no commands")
+def follow_steps(reader, page, text):
+    """The directives are described in README.  All but `test` and `setup` apply to the next block."""
+    pending, value = None, ""
     for step in STEP.finditer(text):
         directive, argument, language, block = step.groups()
         try:
             if directive == "test":
                 run_fixture(reader, argument)
-            elif directive == "save":
-                save_as = argument
-            elif save_as:
-                Path(save_as).write_text(block)
-                save_as = None
+            elif directive == "setup":
+                other = page.parent / argument
+                follow_steps(reader, other, other.read_text().split("<!-- end of setup -->")[0])
+            elif directive:
+                pending, value = directive, argument
+                continue
+            elif pending == "save":
+                Path(value).write_text(block)
+            elif pending == "instead":
+                run_fixture(reader, value)
+            elif pending == "serve":
+                reader.start(block)
+                reader.expect(value)
             elif language == "sh":
                 run(reader, block)
             elif language == "text":
@@ -68,9 +79,18 @@ def follow_page(reader):
             elif language not in ("mermaid", "json", "http", "ts"):
                 link = re.findall(r"\]\(([^)#:]+)\)", text[: step.start()])[-1]
                 guides.do(reader, language, block, link, False)
+            if not directive:
+                pending = None
         except guides.Wrong as error:
             line = text.count("\n", 0, step.start()) + 1
-            raise guides.Wrong(f"line {line}: {error}") from None
+            raise guides.Wrong(f"{page.name}, line {line}: {error}") from None
+
+
+def follow_page(reader):
+    text = reader.page.read_text()
+    if "```sh\n" not in text:
+        raise guides.Wrong("the page has no commands")
+    follow_steps(reader, reader.page, text)
 
 
 def run_cluster(reader):
@@ -133,7 +153,7 @@ def main():
         no_proxy="*",
         npm_config_offline="true",
     )
-    names = sys.argv[2:] or ["server/run-cluster.sh", *(f"docs/{page}.md" for page in PAGES)]
+    names = sys.argv[2:] or ["server/run-cluster.sh", "examples/app/README.md", *(f"docs/{page}.md" for page in PAGES)]
     if len(names) == 1:
         passed = int(passes(names[0]))
     else:

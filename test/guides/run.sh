@@ -10,6 +10,7 @@ if [ $# = 0 ]; then
         examples/flask/*) ;; # likewise: make bindings runs its two layouts
         examples/ai-bot/*) ;; # likewise: make bindings runs it against a mock
         examples/react/*) ;; # likewise: make app runs its page in Chromium
+        examples/app/*) ;; # likewise: make guides
         examples/spring/*) ;; # likewise: make generated-clients
         *) set -- "$@" "$page" ;;
         esac

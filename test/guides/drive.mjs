@@ -1,0 +1,216 @@
+// Does the "Try it" steps of the tutorial or of a guide in Chromium. manual.py has saved that page's code blocks into
+// the current directory, and has started its node and back-end.  usage: drive.mjs NAME
+import assert from 'node:assert/strict';
+import { fileURLToPath } from 'node:url';
+import { withBrowser } from '../browser/browser.mjs';
+
+const SITE = 'http://127.0.0.1:3000';
+const PASSWORDS = { anna: 'apple', ben: 'banana', chen: 'cherry' };
+const SCREENSHOTS = fileURLToPath(new URL('../../build/test/guides/', import.meta.url));
+const WAIT_MS = 90000; // The adapter finds a lost hint within a minute.
+
+class Tab {
+  constructor(page) {
+    this.page = page;
+  }
+
+  find(selector, text) {
+    return this.page.locator(selector, { hasText: text }).first();
+  }
+
+  sees(selector, text) {
+    return this.find(selector, text).waitFor();
+  }
+
+  loses(selector, text) {
+    return this.find(selector, text).waitFor({ state: 'detached' });
+  }
+
+  // The pages redraw their lists, which would swallow a real click between its press and its release.
+  click(selector, text) {
+    return this.find(selector, text).dispatchEvent('click');
+  }
+
+  clickBeside(message, label) {
+    return this.find('li', message).locator('button', { hasText: label }).dispatchEvent('click');
+  }
+
+  async submit(form, fields = {}) {
+    for (const [name, value] of Object.entries(fields)) await this.page.fill(`${form} [name=${name}]`, value);
+    await this.page.locator(`${form} button`).first().click();
+  }
+
+  async signIn(uid) {
+    await this.submit('#sign-in', { uid, password: PASSWORDS[uid] });
+    await this.sees('#status', `${uid} (online)`);
+  }
+
+  send(text) {
+    return this.submit('#send', { text });
+  }
+
+  // Waits until the node has accepted the request that `action` causes.
+  async accepted(route, action) {
+    await Promise.all([this.page.waitForResponse((r) => r.url().endsWith(route) && r.request().method() === 'POST' && r.ok()), action()]);
+  }
+
+  shoot(name) {
+    return this.page.screenshot({ path: `${SCREENSHOTS}${name}.png` });
+  }
+}
+
+async function status(route, body, token = '') {
+  const headers = { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` };
+  return (await fetch(SITE + route, { method: 'POST', headers, body: JSON.stringify(body) })).status;
+}
+
+async function tutorial(open) {
+  const anna = await open('');
+  await anna.submit('#sign-in', { uid: 'anna', password: 'wrong' });
+  await anna.sees('#error', 'Wrong user or password');
+  await anna.signIn('anna');
+  await anna.submit('#new', { uid: 'ben' });
+  await anna.send('Hello <b>Ben</b>');
+  const ben = await open('', 'ben');
+  await ben.click('nav button', 'anna (1)');
+  await ben.sees('li', 'anna Hello <b>Ben</b>');
+  await ben.sees('nav button', /^anna$/);
+  await ben.send('Hello Anna');
+  await anna.sees('li', 'ben Hello Anna');
+  await anna.page.reload();
+  await anna.signIn('anna');
+  await anna.click('nav button', 'ben');
+  await anna.sees('li', 'ben Hello Anna');
+  await anna.shoot('tutorial');
+}
+
+async function community(open) {
+  assert.equal(await status('/join', { id: 'hiking' }), 401);
+  const anna = await open('community.html', 'anna');
+  await anna.click('nav button', 'Hiking');
+  await anna.send('Who comes on Sunday?');
+  await anna.sees('li button', 'Like'); // It is stored before Ben joins.
+  const ben = await open('community.html', 'ben');
+  const join = async () => {
+    await ben.page.selectOption('#join select', 'hiking');
+    await ben.submit('#join');
+  };
+  await join();
+  for (const tab of [anna, ben]) await tab.sees('li', 'ben has joined');
+  await ben.clickBeside('Who comes', 'Like');
+  await anna.sees('li button', 'Like 1');
+  await ben.send('Buy my boots');
+  await anna.accepted('/group/member', () => anna.clickBeside('Buy my boots', 'Mute'));
+  await ben.send('They are cheap');
+  await ben.sees('li', 'not sent, reason 25');
+  await anna.shoot('community');
+  await anna.clickBeside('Buy my boots', 'Ban');
+  await ben.loses('nav button', 'Hiking');
+  await join();
+  await ben.sees('#error', 'You are banned');
+  await anna.clickBeside('Buy my boots', 'Remove');
+  await anna.sees('li', 'ben (removed)');
+}
+
+async function liveStream(open) {
+  const ben = await open('live.html', 'ben');
+  await ben.send('First!');
+  const guest = await open('live.html');
+  await guest.sees('li', 'ben First!');
+  assert.ok(await guest.page.isHidden('#send'));
+  const anna = await open('moderator.html', 'anna');
+  await anna.sees('#viewers', /^3 watching/);
+  await anna.submit('#notice', { extra: 'Be kind' });
+  for (const tab of [ben, guest]) await tab.sees('#notice', 'Be kind');
+  await anna.submit('#slow', { seconds: '600' });
+  await ben.sees('#rules', 'every 600 seconds');
+  await ben.send('Second');
+  await guest.sees('li', 'ben Second');
+  await ben.send('Third');
+  await ben.sees('li', 'Third not sent, reason 22');
+  await anna.clickBeside('First!', 'Remove');
+  await guest.sees('li', 'ben (removed)');
+  await ben.shoot('live-stream');
+  await anna.accepted('/group/member', () => anna.clickBeside('Second', 'Mute'));
+  await anna.clickBeside('Second', 'Ban');
+  await ben.sees('#notice', 'no longer in this room');
+  await anna.sees('nav button', 'Unban ben');
+  await anna.shoot('moderator');
+  await anna.click('nav button', 'Unban ben');
+  await anna.loses('nav button', 'Unban ben');
+}
+
+async function assistant(open) {
+  assert.equal(await status('/webhook', []), 401);
+  const anna = await open('assistant.html', 'anna');
+  const begin = async (name) => {
+    await anna.submit('#new', { name });
+    await anna.sees('h2', name);
+  };
+  await begin('Travel');
+  await anna.send('Where is Oslo?');
+  await anna.sees('li', /message 1 of our chat. You wrote: Where is Oslo\?\s*$/);
+  await anna.send(`Count ${'on '.repeat(3000)}`); // The answer would take longer than the test may.
+  await anna.sees('li', /message 3 of our chat.*…$/);
+  await anna.page.reload();
+  await anna.signIn('anna');
+  await anna.click('nav button', 'Travel');
+  const before = await anna.find('li', /message 3 of our chat.*…$/).textContent();
+  await anna.page.waitForFunction((n) => document.querySelector('li:last-child').textContent.length > n, before.length);
+  await anna.page.click('#stop');
+  await anna.sees('li', /message 3 of our chat.*cancelled$/);
+  await begin('Cooking');
+  await anna.send('Soup?');
+  await anna.sees('li', /message 1 of our chat. You wrote: Soup\?\s*$/);
+  assert.equal(await anna.page.locator('li').count(), 2);
+  await anna.shoot('assistant');
+}
+
+async function supportDesk(open) {
+  const ben = await open('agent.html', 'ben');
+  const anna = await open('help.html', 'anna');
+  await anna.submit('#new', { subject: 'My parcel is late' });
+  await ben.click('nav button', 'My parcel is late (1)');
+  await ben.submit('#note', { text: 'The courier lost it' });
+  await ben.send('We will send a new one');
+  await anna.sees('li', 'ben We will send a new one');
+  const chen = await open('agent.html', 'chen');
+  await chen.click('nav button', 'My parcel is late');
+  await chen.sees('li.note', 'ben The courier lost it');
+  await chen.sees('li:not(.note)', 'ben We will send a new one');
+  await chen.shoot('agent');
+  await anna.shoot('help');
+  assert.equal(await anna.page.locator('li').count(), 2);
+
+  const customer = await open('agent.html', 'anna');
+  await customer.click('nav button', 'My parcel is late');
+  await customer.sees('#error', 'channel_not_accessible');
+  await customer.sees('li', 'We will send a new one');
+  assert.equal(await customer.page.locator('li.note').count(), 0);
+  await customer.submit('#delete');
+  await customer.sees('#error', 'Only agents');
+  await ben.submit('#delete');
+  for (const tab of [anna, ben, chen]) await tab.loses('nav button', 'My parcel is late');
+  await chen.loses('li', 'The courier lost it');
+}
+
+const steps = { tutorial, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
+
+await withBrowser(async (context) => {
+  const errors = [];
+  context.setDefaultTimeout(WAIT_MS);
+  context.on('weberror', (event) => errors.push(event.error().stack));
+  context.on('dialog', (dialog) => dialog.accept());
+  try {
+    await steps(async (file, uid) => {
+      const tab = new Tab(await context.newPage());
+      await tab.page.goto(`${SITE}/${file}`);
+      if (uid) await tab.signIn(uid);
+      return tab;
+    });
+  } catch (error) {
+    for (const page of context.pages()) console.error(page.url(), JSON.stringify((await page.innerText('body')).slice(0, 400)));
+    console.error(errors.join('\n'));
+    throw error;
+  }
+});

@@ -120,3 +120,16 @@ link_packages() { ln -s "$REPOSITORY/examples/app/node_modules" .; }
 
 # Does the "Try it" steps of the tutorial or a guide in Chromium.
 drive() { node "$REPOSITORY/test/guides/drive.mjs" "$1"; }
+
+# Runs the webhook receiver of backend.md until it has the message that the page has sent.
+receive_webhook() {
+    python3 receiver.py >received.txt &
+    trap 'kill $!' EXIT
+    until grep -s 'anna.*Hello' received.txt; do sleep 0.2; done
+}
+
+# A conversation is stored in the user's slot, so it can follow the response to a send.
+await_conversation() { # UID
+    until curl -fsS 127.0.0.1:5001/conversation/list -H 'token: change-me' -d '{"uid":"'"$1"'"}' |
+        grep -F '"unread":1'; do sleep 0.2; done
+}

@@ -31,6 +31,7 @@ PAGES = [
     "operations/backup",
     "operations/security",
     "features/backend",
+    "features/streams",
     "operations/migration",
     "features/embedding",
     "features/message-updates",

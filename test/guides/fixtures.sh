@@ -127,9 +127,3 @@ receive_webhook() {
     trap 'kill $!' EXIT
     until grep -s 'anna.*Hello' received.txt; do sleep 0.2; done
 }
-
-# A conversation is stored in the user's slot, so it can follow the response to a send.
-await_conversation() { # UID
-    until curl -fsS 127.0.0.1:5001/conversation/list -H 'token: change-me' -d '{"uid":"'"$1"'"}' |
-        grep -F '"unread":1'; do sleep 0.2; done
-}

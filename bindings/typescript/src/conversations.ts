@@ -65,6 +65,7 @@ export class Conversations {
     context.replace(this.manager, 'openConversation', undefined);
     context.replace(this.manager, 'updateOrAddConversation', (message) => {
       if (message.header.noPersist || message.header.syncOnce || context.isRoom(message.channel)) return;
+      if (!message.channel.channelID) return; // The server keeps no conversation with the system account.
       if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
       this.meanwhile?.push(message);
       this.cover(this.manager.findConversation(message.channel)?.lastMessage);

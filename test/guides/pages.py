@@ -34,12 +34,11 @@ def files(*endings):
 
 @functools.cache
 def anchors(page):
-    """The ids that GitHub gives to the headings of a page."""
-    slugs = [
-        re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-        for heading in re.findall(r"^#+ (.*)$", BLOCK.sub("", page.read_text()), re.M)
-    ]
-    return {f"{s}-{i}" if i else s for s in slugs for i in range(slugs.count(s))}
+    """The ids that GitHub gives to the headings of a page, and those of its <a id="..."></a> tags."""
+    prose = BLOCK.sub("", page.read_text())
+    slugs = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)$", prose, re.M)]
+    tags = re.findall(r'<a id="([^"]+)"></a>', prose, re.M)
+    return {f"{s}-{i}" if i else s for s in slugs for i in range(slugs.count(s))}.union(tags)
 
 
 def resolves(target, anchor):

@@ -96,7 +96,7 @@ load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
 HELP_EVERYDAY := all deps run run-cluster check lint format install uninstall clean
-HELP_BUILDING := help help-all web examples mirror docs wheel npm sdist deb archive dist image abi-freeze release-check release
+HELP_BUILDING := help help-all web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
 	@awk -v goal=$@ -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
@@ -237,9 +237,9 @@ check: test-deps ## install what is missing, build, pass the tests
 api: all examples test-deps ## one real server, over its sockets (ONLY="test_wire ...")
 	@python3 test/api/run.py --quick $(ONLY)
 
-references: ## the bindings and the manual cover the whole API
+references: server ## the bindings and the manual cover the whole API, and the generated pages are current
 	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
-	  "python3 docs/reference/calls.py"
+	  "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py"
 
 sim-short: $(SIMS) ## simulator: named scenarios, seeds that once failed, and seeds 1 to 200
 	@sh test/sim/run.sh $(B) 1 200 200

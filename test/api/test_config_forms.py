@@ -29,6 +29,7 @@ class Forms(unittest.TestCase):
 
     def test_defaults_give_way_to_keys_that_are_set(self):
         self.expect("mode: release", "limits.sendPerSecond: 0  # default", "tokenAuthOn: false  # default")
+        self.expect("defaults: 0.6", "conversation.countQuiet: false  # default")
         self.expect("defaults: 0.6", "limits.sendPerSecond: 50  # default", "tokenAuthOn: true  # default",
                     "clients.channelTypes: 1 2 9  # default", "clients.systemContent: false  # default",
                     "clients.newChatsPerHour: 30  # default", "clients.groupAddsPerHour: 400  # default",
@@ -111,7 +112,7 @@ class Forms(unittest.TestCase):
         self.expect("a: &a {demo: {on: false}}\n<<: *a\ndemo: {robot: false}", "demo.on: true  # default")
 
     def test_zero_is_kept_wherever_the_manual_gives_it_a_meaning(self):
-        manual = (srv.ROOT / "docs" / "configuration.md").read_text(encoding="utf-8")
+        manual = (srv.ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
         keys = re.findall(r"^\| `([\w.]+)` \|.*[ ;]0: ", manual, re.MULTILINE)
         self.assertIn("limits.coalesceDelay", keys)
         printed = self.check("", *(word for key in keys for word in ("--set", key + "=0"))).splitlines()

@@ -114,3 +114,16 @@ watch_room() {
         "payload": "'"$(echo '{"type":1,"content":"Hello"}' | base64)"'"}'
     until grep 'guest: Hello' viewer.txt; do sleep 0.2; done
 }
+
+# Stands in for the tutorial's npm install: examples/app has the same packages.
+link_packages() { ln -s "$REPOSITORY/examples/app/node_modules" .; }
+
+# Does the "Try it" steps of the tutorial or a guide in Chromium.
+drive() { node "$REPOSITORY/test/guides/drive.mjs" "$1"; }
+
+# Runs the webhook receiver of backend.md until it has the message that the page has sent.
+receive_webhook() {
+    python3 receiver.py >received.txt &
+    trap 'kill $!' EXIT
+    until grep -s 'anna.*Hello' received.txt; do sleep 0.2; done
+}

@@ -1,6 +1,13 @@
 #!/usr/bin/env python3
-"""Checks links, anchors, translations and the generated reference; needs no build."""
+"""Checks the manual's links, addresses, index and translations, and the page on the configuration.  Needs no build.
 
+usage: pages.py                          all checks
+       pages.py --english                the same without the translations
+       pages.py --stamp NAME.zh-CN.md    records that a translation follows its English page as that is now
+"""
+
+import functools
+import hashlib
 import os
 import re
 import sys
@@ -10,27 +17,33 @@ from urllib.parse import unquote
 import config_reference
 
 ROOT = config_reference.ROOT
+DOCS = ROOT / "docs"
 BLOCK = re.compile(r"^```.*?^```$", re.M | re.S)
+SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs", ".java", ".sh", ".mk", ".yaml", ".yml", ".tpl",
+           ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
+ENGLISH_ONLY = "--english" in sys.argv
 
 
 def files(*endings):
     for directory, children, names in os.walk(ROOT):
         children[:] = [c for c in children if c not in ("build", "node_modules") and c[0] != "."]
-        yield from (Path(directory, name) for name in names if name.endswith(endings))
+        for name in names:
+            if name.endswith(endings) and not (ENGLISH_ONLY and name.endswith(".zh-CN.md")):
+                yield Path(directory, name)
 
 
+@functools.cache
 def anchors(page):
-    """The ids that GitHub gives to the headings of a page."""
-    slugs = [
-        re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-        for heading in re.findall(r"^#+ (.*)$", BLOCK.sub("", page.read_text()), re.M)
-    ]
-    return {f"{s}-{i}" if i else s for s in slugs for i in range(slugs.count(s))}
+    """The ids that GitHub gives to the headings of a page, and those of its <a id="..."></a> tags."""
+    prose = BLOCK.sub("", page.read_text())
+    slugs = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)$", prose, re.M)]
+    tags = re.findall(r'<a id="([^"]+)"></a>', prose, re.M)
+    return {f"{s}-{i}" if i else s for s in slugs for i in range(slugs.count(s))}.union(tags)
 
 
 def resolves(target, anchor):
     page = target / "README.md" if target.is_dir() else target
-    return target.exists() and (not anchor or page.exists() and anchor in anchors(page))
+    return target.exists() and (not anchor or page.exists() and anchor in anchors(page.resolve()))
 
 
 def links_resolve():
@@ -42,41 +55,73 @@ def links_resolve():
                 yield f"{page.relative_to(ROOT)}: broken link {link}"
 
 
-def messages_name_existing_sections():
-    for source in files(".c", ".h", ".def", ".yaml", "README"):
+def addresses_in_the_source_exist():
+    """Messages, headers, alerts and comments name pages.  So do the releases, whose addresses addresses.txt lists."""
+    for source in files(*SOURCES):
         text = source.read_text(errors="replace")
-        for path, anchor in re.findall(r"\b(docs/[\w.-]+\.md)(?:#([\w-]+))?", text):
+        if source.name == "problems.def":
+            text = re.sub(r'"([\w/-]+\.md)', r'"docs/\1', text)
+        for path, anchor in re.findall(r"(?<![/\w])(docs/[\w./-]+\.md)(?:#([\w-]+))?", text):
             if not resolves(ROOT / path, anchor):
-                yield f"{source.relative_to(ROOT)}: no such section {path}#{anchor}"
+                yield f"{source.relative_to(ROOT)}: no such page or section {path}#{anchor}"
 
 
-def readme_lists_every_page():
-    listed = (ROOT / "README.md").read_text()
-    for page in ROOT.glob("docs/*.md"):
-        if f"(docs/{page.name})" not in listed:
-            yield f"README.md does not link to docs/{page.name}"
+def index_lists_every_page():
+    """The translation of the index, if there is one, can list the other translations."""
+    indexes = [index for index in files(".md") if index.parent == DOCS and index.name.startswith("README")]
+    listed = "".join(index.read_text() for index in indexes)
+    for page in files(".md"):
+        if page.parent.parent == DOCS and f"({page.relative_to(DOCS)})" not in listed:
+            yield f"docs/README.md does not link to {page.relative_to(DOCS)}"
 
 
-def translations_have_the_tested_commands():
-    for page in ROOT.glob("docs/*.zh-CN.md"):
-        original = page.with_name(page.name.replace(".zh-CN", ""))
+def original_of(translation):
+    return translation.with_name(translation.name.replace(".zh-CN.md", ".md"))
+
+
+def stamp_of(original):
+    digest = hashlib.sha256(original.read_text().encode()).hexdigest()
+    return f"<!-- Translation of {original.name}, sha256 {digest[:16]} -->\n"
+
+
+def translations_are_current():
+    for page in files(".zh-CN.md"):
+        name, original = page.relative_to(ROOT), original_of(page)
+        if not original.exists():
+            yield f"{name} has no English page"
+            continue
         if BLOCK.findall(page.read_text()) != BLOCK.findall(original.read_text()):
-            yield f"the code blocks of {page.name} differ from those of {original.name}"
+            yield f"the code blocks of {name} differ from those of {original.name}"
+        if not page.read_text().startswith(stamp_of(original)):
+            yield f"{original.name} has changed: update {name}, then run python3 test/guides/pages.py --stamp {name}"
+
+
+def stamp(translation):
+    text = re.sub(r"\A<!-- Translation of .*? -->\n", "", translation.read_text())
+    translation.write_text(stamp_of(original_of(translation)) + text)
 
 
 def configuration_reference_is_current():
     if config_reference.PAGE.read_text() != config_reference.render():
-        yield "docs/configuration.md is out of date: run make docs"
+        yield "docs/configuration.md is out of date: run make config-docs"
     if config_reference.RELOAD_PAGE.read_text() != config_reference.render_reload():
-        yield "docs/monitoring.md is out of date: run make config-docs"
+        yield "docs/operations/monitoring.md is out of date: run make config-docs"
 
 
 def main():
+    if sys.argv[1:2] == ["--stamp"]:
+        names = sys.argv[2:]
+        if not names or not all(name.endswith(".zh-CN.md") and Path(name).exists() and original_of(Path(name)).exists()
+                                for name in names):
+            sys.exit("--stamp takes files NAME.zh-CN.md, each of which has its NAME.md beside it")
+        for name in names:
+            stamp(Path(name))
+        return 0
     checks = [
         links_resolve,
-        messages_name_existing_sections,
-        readme_lists_every_page,
-        translations_have_the_tested_commands,
+        addresses_in_the_source_exist,
+        index_lists_every_page,
+        translations_are_current,
         configuration_reference_is_current,
     ]
     failed = 0

@@ -1,10 +1,15 @@
-.PHONY: docs config-docs docs-test guides
+.PHONY: docs config-docs reference-docs docs-test guides
 config-docs:
 	@python3 test/guides/config_reference.py
 	@python3 docs/reference/calls.py --write
 
+# The routes come from the server's own description. config-docs is the part that needs no build.
+reference-docs: config-docs server ## regenerate the pages in docs/reference
+	@python3 docs/reference/clients.py --write
+	@python3 docs/reference/routes.py --write
+
 DEPS_DOCS := doxygen python3-sphinx
-docs: config-docs api-docs ## generate docs/configuration.md, docs/calls.md and the API reference for C and Python (build/docs)
+docs: reference-docs api-docs ## generate the pages in docs/reference, and the API reference for C and Python (build/docs)
 
 # Sphinx imports the package, which loads the library.
 .PHONY: api-docs
@@ -19,7 +24,8 @@ api-docs: deps
 docs-test: api-docs ## the API reference has every public function and method
 	@PYTHONPATH=$(B)/docs-input sh test/suites.sh "python3 test/guides/reference.py $(B)/docs"
 
-guides: lib server web app-packages ## check the manual's links and run its commands (PAGES="docs/cluster.md ...")
-	$(call install_deps,python3 curl openssl iproute2)
+guides: lib server web app-packages ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...")
+	$(call install_deps,python3 curl openssl $(DEPS_BROWSER))
+	@sh test/browser/run.sh --version >/dev/null
 	@sh bindings/python/stage.sh $(B)
 	@sh test/suites.sh "python3 test/guides/pages.py" "sh test/network.sh python3 test/guides/manual.py $(B) $(PAGES)"

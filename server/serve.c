@@ -16,8 +16,8 @@ static void serve_say_error(struct server *s, const wkim_error *err)
     fprintf(stderr, "wkim-server: %s\n", err->text);
     if (err->code == WKIM_ECORRUPT)
         fprintf(stderr, "wkim-server: \"wkim-server check-data\" lists what is damaged, "
-                        "\"repair-data\" fixes it; a member of a cluster is started with an empty "
-                        "dataDir instead (docs/operations.md)\n");
+                        "\"repair-data\" fixes it; on a member of a cluster, keep the data and "
+                        "run \"repair-data --lossy\" (docs/operations/repair.md)\n");
     if (s->log)
         wk_log_file_say(s->log, WKIM_LOG_ERROR, "failed", "code=%s text=%s",
                         wkim_err_name(err->code), wk_log_line_quote(err->text, text, sizeof(text)));

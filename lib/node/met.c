@@ -65,8 +65,8 @@ int wk_node_met_check_log(const struct wkim_node *n, wkim_error *err)
     if (rc != WKIM_OK || !member)
         return rc;
     return wk_fail(err, WKIM_ECORRUPT,
-                   "%.120s/log is gone: put it back, or begin with an empty dataDir, which gets "
-                   "everything from the other nodes", n->data_dir);
+                   "%.120s/log is gone: put it back, or run \"repair-data --lossy\", after "
+                   "which the node gets what it lacks from the other nodes", n->data_dir);
 }
 
 void wk_node_met_read(const struct wkim_node *n)

@@ -78,8 +78,9 @@ static void banner_say_external(struct wkim_service *s)
     alone = strncmp(ip, "127.", 4) == 0;
     wk_service_logf(
         s->log, alone ? WKIM_LOG_WARN : WKIM_LOG_INFO, "external_unset",
-        "text=\"external.ip is not set: clients are told to connect to the host at which "
-        "/route was asked, or to %s%s\"",
+        "text=\"external.ip is not set, nor is external.%s: clients are told to connect to the "
+        "host at which /route was asked, or to %s%s\"",
+        *wkim_config_get(s->config, "external.tcpAddr") ? "wsAddr" : "tcpAddr",
         ip, alone ? ", which other machines cannot reach" : "");
 }
 

@@ -281,6 +281,18 @@ class Cached(srv.Running, unittest.TestCase):
             change()
             self.assertEqual(self.counts(), [unread] * 6)
 
+    def test_known_red_dots_hide_no_quiet_message(self):
+        self.start(conversation={"countQuiet": False})
+        self.ann.ok("/channel", subscribers=["ann", "bob"])
+        unread = 0
+        for red_dot in 1, 1, 0, 1, 1, 0, 0, 1, 1:
+            self.ann.send("text", header={"red_dot": red_dot})
+            unread += red_dot
+            self.assertEqual(self.counts(), [unread] * 6)
+        for read, unread in (2, 4), (3, 4), (5, 2), (6, 2), (7, 2), (8, 1):
+            self.bob.ok(READ, message_seq=read)
+            self.assertEqual(self.counts(), [unread] * 6)
+
 
 if __name__ == "__main__":
     unittest.main()

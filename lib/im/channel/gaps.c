@@ -368,7 +368,8 @@ static int gaps_tally_block(struct tally *t)
     return rc;
 }
 
-static int gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out)
+static int gaps_count(const struct im_gaps *g, uint64_t after, bool may_be_quiet,
+                      struct im_gap_count *out)
 {
     struct tally t = { .walk = { .descending = true, .each = gaps_tally_message, .arg = &t },
                        .count = out };
@@ -376,7 +377,7 @@ static int gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_cou
     int rc = WKIM_OK, blocks = 0;
 
     gaps_begin(w, g, after < g->bounds.last ? after + 1 : UINT64_MAX, UINT64_MAX);
-    w->expiring |= g->is->im->opt.quiet_uncounted; /* only a message says whether it is quiet */
+    w->expiring |= may_be_quiet; /* only a message says whether it is quiet */
     *out = (struct im_gap_count){ .until_ms = w->expiring ? UINT64_MAX : w->expiring_ms };
     while (rc == WKIM_OK && w->expiring && w->from <= w->to && blocks++ < BLOCKS_MAX)
         rc = gaps_tally_block(&t);
@@ -424,9 +425,12 @@ int im_gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool desce
     return rc;
 }
 
-int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out)
+int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_red_dots *red_dots,
+                  struct im_gap_count *out)
 {
     const uint64_t seen = after < g->bounds.first ? g->bounds.first - 1 : after;
+    const bool may_be_quiet = g->is->im->opt.quiet_uncounted && seen < g->bounds.last &&
+                              (seen < red_dots->after || g->bounds.last > red_dots->last);
     struct im_skips skips;
     int rc = im_skips_get(g->is->slot, &g->key, &skips);
 
@@ -439,10 +443,12 @@ int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *
         part.bounds.first = seen + 1;
         if (!gaps_between(&part, &skips, i))
             continue;
-        rc = gaps_count(&part, seen, &count);
+        rc = gaps_count(&part, seen, may_be_quiet, &count);
         out->gaps -= part.bounds.last - part.bounds.first + 1 - count.gaps;
         out->scanned += count.scanned;
         out->until_ms = count.until_ms < out->until_ms ? count.until_ms : out->until_ms;
     }
+    if (rc == WKIM_OK && may_be_quiet && !out->gaps && out->scanned == g->bounds.last - seen)
+        im_red_dots_add(red_dots, seen, g->bounds.last);
     return rc;
 }

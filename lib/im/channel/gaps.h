@@ -7,6 +7,7 @@
 #ifndef WK_IM_CHANNEL_GAPS_H
 #define WK_IM_CHANNEL_GAPS_H
 #include "im/channel/bounds.h"
+#include "im/channel/red_dots.h"
 
 #define IM_GAPS_CACHE_BYTES (16U << 20) /* about 28 million sequence numbers */
 
@@ -31,8 +32,9 @@ struct im_gap_count {
 };
 /* Counts the skipped numbers and the deleted, hidden and quiet messages above `after`.  The search
  * for the last two runs from the newest message, and covers at least 10,000 others or 32 MiB of
- * visible messages. */
-int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out);
+ * visible messages.  *red_dots may spare the search for quiet ones, and gets what that finds. */
+int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_red_dots *red_dots,
+                  struct im_gap_count *out);
 /* In apply, with each row of IM_TABLE_HOLE. */
 void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq);
 #endif

@@ -110,6 +110,7 @@ void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,
         s->serial = ++im_shard_of(is)->summary_serial;
         return;
     }
+    im_red_dots_add(&s->red_dots, r->message_seq - 1, r->message_seq);
     struct im_user_summary *sender = im_user_summary_get(is, s->serial, r->from_uid, false);
     if (sender)
         sender->has_own = false;

@@ -5,6 +5,7 @@
 #ifndef WK_IM_CHANNEL_SUMMARY_H
 #define WK_IM_CHANNEL_SUMMARY_H
 #include "im/channel/bounds.h"
+#include "im/channel/red_dots.h"
 
 struct im_summary {
     uint64_t serial;         /* part of its users' keys, so a new one drops their summaries */
@@ -18,6 +19,7 @@ struct im_summary {
     uint64_t until_ms;       /* with checked_ms: then a message may expire, which is a revision */
     uint64_t newest_seq;     /* the newest message that is shown, if has_newest; 0: none */
     struct im_bounds bounds; /* if has_row */
+    struct im_red_dots red_dots;
     bool has_row, has_newest;
     bool neutral; /* im_check_row_is_neutral */
 };

@@ -10,6 +10,8 @@ struct filling {
     struct im_heads_scan *scan;
     struct im_head head;
     uint64_t limit;
+    struct im_red_dots *red_dots;
+    bool notes_red_dots;
 };
 
 static bool heads_take(void *arg, const struct wk_record *r, wkim_slice record)
@@ -17,6 +19,8 @@ static bool heads_take(void *arg, const struct wk_record *r, wkim_slice record)
     struct filling *f = arg;
     struct im_heads_scan *s = f->scan;
 
+    if (f->notes_red_dots && (r->flags & WKIM_FLAG_RED_DOT))
+        im_red_dots_add(f->red_dots, r->message_seq - 1, r->message_seq);
     if (!f->head.newest_seq) {
         f->head.newest_seq = r->message_seq;
         f->head.newest_ms = r->timestamp_ms;
@@ -49,9 +53,11 @@ static int heads_put(struct im_slot *is, struct im_heads_scan *s, struct im_head
 }
 
 /* Sets what the user's slot needs to count the unread messages, and the first mention in them. */
-static int heads_read_unread(struct im_slot *is, struct im_heads_scan *s,
-                             const struct im_state_entry *e, struct im_bounds b, struct im_head *h)
+static int heads_read_unread(struct im_slot *is, struct filling *f, const struct im_state_entry *e,
+                             struct im_bounds b)
 {
+    struct im_heads_scan *s = f->scan;
+    struct im_head *h = &f->head;
     const struct wk_channel_key *key = &e->item.key;
     struct im_unread_terms t = { .read = e->item.read,
                                  .forced = e->item.forced,
@@ -64,7 +70,7 @@ static int heads_read_unread(struct im_slot *is, struct im_heads_scan *s,
     if (rc != WKIM_OK)
         return rc;
     const uint64_t after = im_unread_after(&t);
-    rc = im_gaps_count(&(struct im_gaps){ is, *key, b, s->now_ms }, after, &count);
+    rc = im_gaps_count(&(struct im_gaps){ is, *key, b, s->now_ms }, after, f->red_dots, &count);
     h->last = t.last;
     h->floor = t.floor;
     h->own = t.own;
@@ -78,9 +84,12 @@ static int heads_read_unread(struct im_slot *is, struct im_heads_scan *s,
 }
 
 int im_heads_read(struct im_slot *is, struct im_heads_scan *s, const struct im_state_entry *e,
-                  struct wk_buf *out)
+                  struct im_red_dots *red_dots, struct wk_buf *out)
 {
-    struct filling f = { .scan = s, .limit = e->count };
+    struct filling f = { .scan = s,
+                         .limit = e->count,
+                         .red_dots = red_dots,
+                         .notes_red_dots = is->im->opt.quiet_uncounted };
     const struct im_shown shown = { .key = e->item.key,
                                     .from = e->item.from,
                                     .hidden = e->item.hidden,
@@ -96,7 +105,7 @@ int im_heads_read(struct im_slot *is, struct im_heads_scan *s, const struct im_s
     wk_buf_clear(&s->no);
     int rc = im_shown_scan(is, &shown, &bounds);
     if (rc == WKIM_OK)
-        rc = heads_read_unread(is, s, e, bounds, &f.head);
+        rc = heads_read_unread(is, &f, e, bounds);
     if (rc != WKIM_OK)
         return rc;
     s->messages += f.head.n_recents;

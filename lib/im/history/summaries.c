@@ -299,7 +299,7 @@ static int summaries_read_user(const struct request *r, struct job *j, struct lo
     if (need == NEED_COUNT) {
         struct im_gap_count count;
         rc = im_gaps_count(&(struct im_gaps){ is, *key, l->channel.bounds, r->now_ms }, l->seen,
-                           &count);
+                           &l->channel.red_dots, &count);
         u->after = l->seen;
         u->gaps = count.gaps;
         u->until_ms = count.until_ms;
@@ -428,7 +428,11 @@ static int summaries_put_miss(struct request *r, struct job *j, struct lookup *l
     if (!l->entry.facts.has_head)
         return WKIM_OK;
     p->heads_left--;
-    return im_heads_read(r->is, &j->heads, &l->entry, &r->call->out);
+    struct im_red_dots *red_dots = &l->channel.red_dots;
+    const struct im_red_dots before = *red_dots;
+    const int rc = im_heads_read(r->is, &j->heads, &l->entry, red_dots, &r->call->out);
+    l->learned |= red_dots->after != before.after || red_dots->last != before.last;
+    return rc;
 }
 
 static struct im_heads_scan summaries_heads_scan(const struct request *r)

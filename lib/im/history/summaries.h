@@ -1,6 +1,7 @@
 /* Between the reader of channel state (summaries.c) and the files that work for it. */
 #ifndef WK_IM_HISTORY_SUMMARIES_H
 #define WK_IM_HISTORY_SUMMARIES_H
+#include "im/channel/red_dots.h"
 #include "im/channel/state.h"
 
 /* A request of any of the operations.  Slices borrow from the call. */
@@ -49,9 +50,10 @@ struct im_heads_scan {
     uint64_t messages; /* read so far */
     struct wk_buf rows, no;
 };
-/* Appends the entry's im_head.  Reader thread, or a small read. */
+/* Appends the entry's im_head, and adds to the channel's red dots.  Reader thread, or a small
+ * read. */
 int im_heads_read(struct im_slot *is, struct im_heads_scan *s, const struct im_state_entry *e,
-                  struct wk_buf *out);
+                  struct im_red_dots *red_dots, struct wk_buf *out);
 /* Copies the next head, and adds the events that only the shard knows.  @shard */
 int im_heads_annotate(struct im_slot *is, struct im_heads_scan *s, struct wk_cursor *answer,
                       struct wk_buf *out);

@@ -267,10 +267,12 @@ static bool summaries_found_newest(void *arg, const struct wk_record *r, wkim_sl
     return true;
 }
 
-/* The bounds come from the same scan as the newest message, which only IM_STATE_CHANGED needs. */
+/* The bounds come from the same scan as the newest message, which only IM_STATE_CHANGED needs.
+ * Where no message can expire, that one is kept in any case, for the list of changes to come. */
 static int summaries_read_channel(const struct request *r, struct lookup *l)
 {
-    const bool with_newest = r->query.parts & IM_STATE_CHANGED;
+    const bool with_newest = (r->query.parts & IM_STATE_CHANGED) ||
+                             im_expiring_from(r->is, &l->entry.item.key) == UINT64_MAX;
     const struct im_shown shown = { .key = l->entry.item.key,
                                     .from = 1,
                                     .now_ms = r->now_ms,

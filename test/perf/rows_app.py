@@ -32,6 +32,7 @@ OPENED = 3  # conversations in a session
 SEARCH_EVERY = 5  # sessions
 LIMIT_S = 300  # of each step, beyond its schedule
 AFTER_KILL = "after-kill"
+WARM_UP_PASSES = 8  # of reconnects, during which the server indexes the accounts, one at a time
 
 aged_cluster = functools.cache(AppCluster)
 
@@ -219,16 +220,24 @@ def reconnects(run: Run, nodes: int) -> Figures:
         if found != (listed, len(peers)):
             raise Failed(f"{device.uid} has {found[0]} changed conversations and {found[1]} unread messages")
 
+    async def reconnect_all(devices: Sequence[Device]) -> None:
+        await for_each("reconnects", devices, lambda device: reconnect(device, random.choice(server.nodes), 0))
+
     async def main() -> Figures:
         devices = [Device(uid, "secret", Times()) for uid in uids]
         cpu = server.cpu_s()
         await for_each("first lists", devices, lambda device: reconnect(device, server.nodes[0], len(peers)))
         first_us = 1e6 * (server.cpu_s() - cpu) / len(devices)
+        cpu = server.cpu_s()
+        await reconnect_all(devices)
+        second_us = 1e6 * (server.cpu_s() - cpu) / len(devices)
+        for _ in range(WARM_UP_PASSES):
+            await reconnect_all(devices)
         count, began, cpu = 0, time.monotonic(), server.cpu_s()
         while time.monotonic() - began < run.seconds:
-            await for_each("reconnects", devices, lambda device: reconnect(device, random.choice(server.nodes), 0))
+            await reconnect_all(devices)
             count += len(devices)
-        return {"us_each": 1e6 * (server.cpu_s() - cpu) / count, "first_us": first_us}
+        return {"us_each": 1e6 * (server.cpu_s() - cpu) / count, "first_us": first_us, "second_us": second_us}
 
     with servers(run, nodes, {"tokenAuthOn": "true", "clientApi.addr": "", "clientApi.requestsPerSecond": 0}) as server:
         post_all(server.nodes[0], "/user/token", ({"uid": uid, "token": "secret"} for uid in uids))

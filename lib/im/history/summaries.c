@@ -267,10 +267,12 @@ static bool summaries_found_newest(void *arg, const struct wk_record *r, wkim_sl
     return true;
 }
 
-/* The bounds come from the same scan as the newest message, which only IM_STATE_CHANGED needs. */
+/* The bounds come from the same scan as the newest message, which only IM_STATE_CHANGED needs.
+ * Where no message can expire, that one is kept in any case, for the list of changes to come. */
 static int summaries_read_channel(const struct request *r, struct lookup *l)
 {
-    const bool with_newest = r->query.parts & IM_STATE_CHANGED;
+    const bool with_newest = (r->query.parts & IM_STATE_CHANGED) ||
+                             im_expiring_from(r->is, &l->entry.item.key) == UINT64_MAX;
     const struct im_shown shown = { .key = l->entry.item.key,
                                     .from = 1,
                                     .now_ms = r->now_ms,
@@ -299,7 +301,7 @@ static int summaries_read_user(const struct request *r, struct job *j, struct lo
     if (need == NEED_COUNT) {
         struct im_gap_count count;
         rc = im_gaps_count(&(struct im_gaps){ is, *key, l->channel.bounds, r->now_ms }, l->seen,
-                           &count);
+                           &l->channel.red_dots, &count);
         u->after = l->seen;
         u->gaps = count.gaps;
         u->until_ms = count.until_ms;
@@ -428,7 +430,11 @@ static int summaries_put_miss(struct request *r, struct job *j, struct lookup *l
     if (!l->entry.facts.has_head)
         return WKIM_OK;
     p->heads_left--;
-    return im_heads_read(r->is, &j->heads, &l->entry, &r->call->out);
+    struct im_red_dots *red_dots = &l->channel.red_dots;
+    const struct im_red_dots before = *red_dots;
+    const int rc = im_heads_read(r->is, &j->heads, &l->entry, red_dots, &r->call->out);
+    l->learned |= red_dots->after != before.after || red_dots->last != before.last;
+    return rc;
 }
 
 static struct im_heads_scan summaries_heads_scan(const struct request *r)

@@ -119,6 +119,7 @@ struct im_client_rules {
     bool admins_mute;   /* clients.adminsModerate */
     bool uniform;       /* the switch uniformRules */
     bool short_in_rooms; /* the switch shortRoomMessages */
+    bool visitors_read; /* the switch visitorsReadRooms */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };

@@ -221,6 +221,7 @@ struct wk_node_settings {
     uint8_t version_max;
     uint64_t connect_ms, auth_ms;
     bool refuse_impaired;          /* the switch refuseWhileImpaired */
+    bool room_updates;             /* the switch roomUpdates */
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max;
     uint64_t client_memory;        /* of each shard */

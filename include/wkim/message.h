@@ -72,6 +72,15 @@ WKIM_API const wkim_sent *wkim_reply_sent(const wkim_reply *r);
  * a stored message gets the first result, from feature level 6 also if it would be refused now. */
 WKIM_API int wkim_message_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag);
 
+/* Which messages a page of history shows.  A reply is a message whose topic is "re:" and the
+ * message_seq of an earlier one, its root. */
+enum wkim_view {
+    WKIM_VIEW_ALL = 0,
+    WKIM_VIEW_MAIN = 1,   /* all but the replies to roots that the reader can see */
+    WKIM_VIEW_THREAD = 2, /* the replies to root_seq */
+    WKIM_VIEW_PINNED = 3  /* the pinned messages, also those from before the reader joined */
+};
+
 #define WKIM_SYNC_LIMIT_DEFAULT 100
 typedef struct wkim_message_range {
     size_t size;
@@ -86,10 +95,26 @@ typedef struct wkim_message_range {
     uint64_t max_bytes;       /* of the page, which has one message at least; events may add half as
                                * much.  0, and at most: 32 MiB */
     uint64_t enforce; /* 1: only what login_uid may read (access.h) */
+    /* These need feature level 6. */
+    uint64_t root_seq;      /* with WKIM_VIEW_THREAD only */
+    uint32_t view;          /* enum wkim_view */
+    uint8_t with_threads;   /* 1: the reply has wkim_reply_thread */
+    uint8_t with_reactions; /* 1: wkim_reply_updates (update.h) has the reactions of the page */
+    uint8_t reserved2[2];
 } wkim_message_range;
-/* Messages ascending by message_seq, and a page without a cursor. */
+/* Messages ascending by message_seq, and a page without a cursor.  A page of a view can be short or
+ * empty although there is more: continue after its through_seq. */
 WKIM_API int wkim_message_sync(wkim_node *n, const wkim_message_range *r, wkim_queue *q,
                                uint64_t tag);
+
+#define WKIM_THREAD_COUNT_MAX 100
+typedef struct wkim_thread {
+    size_t size;
+    uint64_t count;    /* replies that the reader can see, at most WKIM_THREAD_COUNT_MAX */
+    uint64_t last_seq; /* the newest of them; 0: there is none */
+} wkim_thread;
+/* The replies to the i-th message of a page that was read with_threads; otherwise NULL. */
+WKIM_API const wkim_thread *wkim_reply_thread(const wkim_reply *r, size_t i);
 
 /* By number, id or client_msg_no within one channel, in request order (seqs, ids, nos); missing
  * ones are left out. `oldest`: of a repeated client_msg_no the oldest instead of the newest. */

@@ -61,6 +61,8 @@ typedef struct wkim_page {
     wkim_slice cursor; /* for the next call; empty: this was the last page */
     int32_t more;      /* 1: there is more behind the last element */
     int32_t reserved;
+    uint64_t through_seq; /* of a view (message.h): the last number that the page covers, in its
+                           * direction; 0 for other lists */
 } wkim_page;
 WKIM_API const wkim_page *wkim_reply_page(const wkim_reply *r);
 

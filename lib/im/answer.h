@@ -9,6 +9,8 @@
 
 /* First byte of an entry among records: JSON members that belong to the message before it. */
 #define IM_EVENTS_ENTRY 0xe5
+/* First byte of the entry that ends a view: rows of enum im_update_item about its messages. */
+#define IM_ITEMS_ENTRY 0xe6
 
 enum im_conv_move {
     IM_CONV_CLEAR = 1,

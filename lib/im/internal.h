@@ -205,6 +205,7 @@ struct im_slot {
     uint64_t led_ms;           /* when lead() came */
     struct wk_map live;        /* channels with viewers (deliver/live.c) */
     uint8_t mentions;          /* the index's version (channel/mention.c); 0: off or unknown */
+    bool replies;              /* the index is known to be on (channel/thread.c) */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
     uint64_t altered_id;       /* nor any that came after this command */
     uint64_t login_no;         /* number of the newest login: term << 32 | count */
@@ -486,7 +487,6 @@ enum im_round_kind {
     IM_ROUND_ERASURE,
     IM_ROUND_EFFECTS,
     IM_ROUND_TOMBSTONE,
-    IM_ROUND_MENTIONS,
     IM_ROUND_SKIPPED,
     IM_ROUND_PUSH,
     IM_ROUND_PUSH_OWNER,

@@ -31,6 +31,7 @@ void wkim_reply_free(wkim_reply *r)
     wk_free(r->rows);
     wk_free(r->items);
     wk_free(r->messages);
+    wk_free(r->threads);
     wk_free(r->convs);
     wk_free(r->settings);
     wk_free(r->mentions);
@@ -350,6 +351,12 @@ const wkim_message *wkim_reply_message(const wkim_reply *r, size_t i)
 {
     WK_REMOTE_PART(i);
     return r->layout == WK_REPLY_RECORDS && i < r->n_messages ? &r->messages[i] : NULL;
+}
+
+const wkim_thread *wkim_reply_thread(const wkim_reply *r, size_t i)
+{
+    WK_REMOTE_PART(i);
+    return r->threads && i < r->n_messages ? &r->threads[i] : NULL;
 }
 
 const wkim_conversation *wkim_reply_conversation(const wkim_reply *r, size_t i)

@@ -56,6 +56,7 @@ struct wkim_reply {
     void *items; /* elements of the layout, made of rows */
     size_t n_items;
     wkim_message *messages;
+    wkim_thread *threads; /* of each; may be NULL */
     size_t n_messages;
     wkim_conversation *convs;
     wkim_conversation_settings *settings; /* of each */

@@ -148,7 +148,7 @@ static int mention_write(struct im_slot *is, struct wk_txn *txn, const struct im
                wk_slice(entries, n * ENTRY_BYTES));
     const wkim_slice mark = im_key_with_number(&k, &key, 0);
     wk_row_put(txn, slot, IM_TABLE_MENTIONS, mark, wk_slice(&newest, sizeof(newest)));
-    return im_round_put(is, IM_ROUND_MENTIONS, mark, WK_LIT(""));
+    return im_round_put(is, (enum im_round_kind)IM_TABLE_MENTIONS, mark, WK_LIT(""));
 }
 
 int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch,
@@ -179,7 +179,7 @@ int im_mentions_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_c
     struct wk_key from, end;
     uint64_t newest = UINT64_MAX;
     const wkim_slice mark = im_key_with_number(&from, key, 0);
-    int rc = im_round_get(is, IM_ROUND_MENTIONS, mark, &(wkim_slice){ NULL, 0 });
+    int rc = im_round_get(is, (enum im_round_kind)IM_TABLE_MENTIONS, mark, &(wkim_slice){ NULL, 0 });
 
     if (rc == WKIM_ENOTFOUND)
         rc = mention_get(is, mark, &newest);

@@ -47,7 +47,8 @@ static bool rule_receipt_is_erased(const struct im_swept *r)
     return rule_first_number(r->value) <= r->state.erased_to;
 }
 
-static bool rule_mentions_are_erased(const struct im_swept *r)
+/* The row in which an index notes its newest message (channel/index.h). */
+static bool rule_index_is_erased(const struct im_swept *r)
 {
     return !rule_first_number(r->rest) && rule_first_number(r->value) <= r->state.erased_to;
 }

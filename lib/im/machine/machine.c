@@ -13,6 +13,7 @@
 #include "im/conversation/bookmark.h"
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
+#include "im/channel/thread.h"
 #include "im/channel/summary.h"
 #include "im/charge.h"
 #include "im/command/command.h"
@@ -480,7 +481,7 @@ static void machine_forget_round(struct im_slot *is)
 
 static void machine_forget_rows(struct im_slot *is)
 {
-    is->mentions = is->due.loaded = false;
+    is->mentions = is->replies = is->due.loaded = false;
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
     im_channel_drop_all(is);

@@ -68,6 +68,7 @@ enum im_update_item {
     IM_ITEM_USER,     /* uid */
     IM_ITEM_DELETED,  /* b: seq */
     IM_ITEM_TRIMMED,  /* b: the last seq that is gone */
+    IM_ITEM_THREAD,   /* one for each message of a view; b: last_seq, c: count */
 };
 
 /* A cursor is hexadecimal: the revision, then a digest of epoch, user and membership. */

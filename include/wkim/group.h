@@ -5,7 +5,8 @@
  * A call with a login_uid is judged as that user.  Without one it acts as the back-end, which may
  * do everything.  A refusal has a wkim_reply_refusal:
  *   WKIM_EDENIED    "channel_not_accessible" (no member, or no such group), "forbidden" (the role,
- *                   ban or send_ban), "budget_exceeded", "moderation_refused" (the name)
+ *                   ban or send_ban), "budget_exceeded", "moderation_refused" (the name),
+ *                   "approval_required" (the invitation needs the owner to add the user)
  *   WKIM_ENOTFOUND  "member_not_found"
  *   WKIM_ECONFLICT  "group_full", "limit_reached", "owner_required", "idempotency_conflict" */
 #ifndef WKIM_GROUP_H
@@ -21,6 +22,8 @@ extern "C" {
 
 enum wkim_role { WKIM_ROLE_MEMBER = 1, WKIM_ROLE_ADMIN = 2, WKIM_ROLE_OWNER = 3 };
 enum wkim_group_who { WKIM_GROUP_ALL = 1, WKIM_GROUP_ADMINS = 2 };
+/* Which messages a member sees: all, or those since they joined. */
+enum wkim_group_history { WKIM_GROUP_HISTORY_ALL = 1, WKIM_GROUP_HISTORY_JOINED = 2 };
 
 /* With the members of wkim_group_request that each reads, beside login_uid and channel_id. */
 enum wkim_group_action {
@@ -37,7 +40,10 @@ enum wkim_group_action {
     WKIM_GROUP_STAY_OUT = 10, /* as LEAVE.  With ban, no user can add login_uid again, until it is
                                * repeated without */
     /* From feature level 6: */
-    WKIM_GROUP_CLEAR = 11 /* through_seq.  Deletes a room's history for everybody */
+    WKIM_GROUP_CLEAR = 11,      /* through_seq.  Deletes a room's history for everybody */
+    WKIM_GROUP_INVITE = 12,     /* expires_at, approval.  Answers a new code, and ends the old */
+    WKIM_GROUP_END_INVITE = 13, /* ends the code, if there is one */
+    WKIM_GROUP_JOIN = 14        /* code; needs login_uid.  Safe to repeat */
 };
 
 typedef struct wkim_group_request {
@@ -63,6 +69,10 @@ typedef struct wkim_group_request {
     uint8_t reserved[7];
     uint64_t through_seq; /* the last message to delete, at least 1 */
     int64_t slow_mode;    /* SETTINGS of a room: seconds, up to 3600.  -1 ends it, 0 keeps it */
+    wkim_slice code;      /* of an invitation.  A wrong one gets "channel_not_accessible" */
+    int64_t expires_at;   /* Unix time in seconds at which the code ends; 0: never */
+    int32_t approval;     /* not 0: the code shows the group and its owner, but admits nobody */
+    int32_t history;      /* SETTINGS, by the owner: enum wkim_group_history; 0 keeps it */
 } wkim_group_request;
 
 typedef struct wkim_group_result {
@@ -70,6 +80,7 @@ typedef struct wkim_group_result {
     wkim_slice channel_id;
     const wkim_slice *skipped; /* not added: they are banned, or login_uid may not write to them */
     size_t n_skipped;
+    wkim_slice code; /* after WKIM_GROUP_INVITE */
 } wkim_group_result;
 
 typedef struct wkim_group_member {
@@ -89,6 +100,15 @@ typedef struct wkim_group {
     int32_t who_adds;
     int32_t who_sends;
     uint32_t max_members; /* 0: no limit */
+    int32_t history;      /* enum wkim_group_history.  Below feature level 6 it may be 0 */
+    /* The invitation, if there is one and login_uid may add people.  Otherwise code is empty. */
+    int32_t approval;
+    int64_t expires_at;
+    wkim_slice code;
+    /* The group's profile, from wkim_group_preview only. */
+    wkim_slice name;
+    wkim_slice avatar;
+    wkim_slice extra;
 } wkim_group;
 
 /* Answers wkim_group_result.  A change happens as a whole or not at all. */
@@ -98,6 +118,11 @@ WKIM_API int wkim_group_change(wkim_node *n, const wkim_group_request *request, 
  * wkim_channel_list_get lists all members. */
 WKIM_API int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                             wkim_queue *q, uint64_t tag);
+/* Shows a group to a user who has its invitation, from feature level 6.  Answers a wkim_group with
+ * only member_count, history, approval and the profile, and with approval the owner.  A wrong or
+ * ended code, an unknown group and a banned user all get "channel_not_accessible". */
+WKIM_API int wkim_group_preview(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                                wkim_slice code, wkim_queue *q, uint64_t tag);
 /* For admins of a group (channel_type 2) or an open room (9), from feature level 6.  Answers
  * wkim_page and a wkim_group_member for each muted user, in the order of their uids.  cursor is
  * empty or that of the previous page.  limit is at most WKIM_GROUP_UIDS_MAX, which 0 stands for. */

@@ -12,12 +12,14 @@
  * enters the log as IM_TRIM.
  * checked, for a CREATE from level 6 and never in the log: the entry node has found the actor
  * unbanned and has set `admitted`, without the actor.  It is one more than the number of those who
- * have not written to the actor. */
+ * have not written to the actor.
+ * From level 6, JOIN has the actor in uids and the code that they gave, and INVITE has the
+ * im_invite to store.  history is an enum wkim_group_history, or 0 to keep it. */
 #define IM_GROUP_CHANGE_FIELDS(X) \
-    X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role) \
+    X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role, history) \
     X(u64, mute_until, slow_mode, through_seq) \
     X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) \
-    X(str, request) X(u64, content) X(tagged, checked) \
+    X(str, request, code, invite) X(u64, content) X(tagged, checked) \
     X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile, rules)
 IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_DIGEST_BYTES 16
@@ -33,23 +35,35 @@ IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
 
 /* uid: who asks, or empty for the back-end.  IM_GROUP_MUTES reads after and limit, and
- * IM_LIVE_SENDERS reads uids, which is (str uid)*. */
-#define IM_GROUP_QUERY_FIELDS(X) X(key, key) X(str, uid) X(str, after) X(u32, limit) X(bytes, uids)
+ * IM_LIVE_SENDERS reads uids, which is (str uid)*.  IM_GROUP_PREVIEW reads code. */
+#define IM_GROUP_QUERY_FIELDS(X) \
+    X(key, key) X(str, uid) X(str, after) X(u32, limit) X(bytes, uids, code)
 IM_REQUEST(im_group_query, IM_GROUP_QUERY_FIELDS)
 #define IM_ROOM_STATE_FIELDS(X) \
     X(u32, slow_mode) X(flag, admins_send) X(u8, role) X(varint, mute_until) \
     X(str, name) X(str, avatar) X(str, extra)
 IM_REQUEST(im_room_state, IM_ROOM_STATE_FIELDS)
+/* history: enum wkim_group_history.  owner: empty without approval. */
+#define IM_GROUP_PREVIEW_FIELDS(X) \
+    X(varint, member_count) X(u8, history) X(flag, approval) X(str, owner) \
+    X(str, name) X(str, avatar) X(str, extra)
+IM_REQUEST(im_group_preview, IM_GROUP_PREVIEW_FIELDS)
 
 /* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members.
- * part: 0, or for a room from level 6 IM_ROLES_SPLIT or a bucket's number (channel/mutes.h). */
+ * part: 0, or for a room from level 6 IM_ROLES_SPLIT or a bucket's number (channel/mutes.h).
+ * invite: nothing, or for an owned group from level 6 an im_invite. */
 #define IM_ROLES_SPLIT 1
 #define IM_ROLES_FIRST_BUCKET 2
 #define IM_ROLES_BUCKETS 256
 #define IM_ROLES_FIELDS(X) \
     X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries) \
-    X(tagged, part)
+    X(tagged, part) X(bytes, invite)
 IM_REQUEST(im_roles, IM_ROLES_FIELDS)
+/* code: 16 random bytes as hexadecimal digits.  expires_s: Unix time, or 0 for never.  The flag
+ * comes first, so that the first byte is never the tag of `part`. */
+#define IM_INVITE_CODE_BYTES 32
+#define IM_INVITE_FIELDS(X) X(flag, approval) X(varint, expires_s) X(str, code)
+IM_REQUEST(im_invite, IM_INVITE_FIELDS)
 /* An entry, for each user with a higher role or a mute, or who stays out.  absent: 0 for a member,
  * else 1, or from level 5 IM_STAYS_OUT: users cannot add them. */
 #define IM_STAYS_OUT 2
@@ -73,6 +87,9 @@ enum im_group_refusal {
     IM_GROUP_OTHER_REQUEST,
     IM_GROUP_OVER_BUDGET, /* number[0]: as charge.h says */
     IM_GROUP_NOT_OPEN,
+    IM_GROUP_NOT_INVITED,
+    IM_GROUP_NEEDS_APPROVAL,
+    IM_GROUP_NEEDS_OWNER,
     IM_GROUP_REFUSALS
 };
 
@@ -86,9 +103,21 @@ static inline bool im_group_type_fits(const struct im_group_change *r)
     case WKIM_GROUP_ROLE: return r->uids.n && r->role != WKIM_ROLE_OWNER;
     case WKIM_GROUP_REMOVE: return r->uids.n && r->ban;
     case WKIM_GROUP_SETTINGS:
-        return !r->who_adds && !r->max_members && r->slow_mode <= IM_SLOW_MODE_MAX_S + 1;
+        return !r->who_adds && !r->max_members && !r->history &&
+               r->slow_mode <= IM_SLOW_MODE_MAX_S + 1;
     default: return r->action == WKIM_GROUP_CLEAR;
     }
+}
+
+/* The invitation in these bytes.  Its code is empty if there is none, or if it has expired. */
+static inline struct im_invite im_invite_at(wkim_slice bytes, uint64_t now_ms)
+{
+    struct im_invite invite;
+    const bool valid = im_invite_decode(&invite, bytes) == WKIM_OK &&
+                       invite.code.n == IM_INVITE_CODE_BYTES &&
+                       (!invite.expires_s || invite.expires_s > now_ms / 1000);
+
+    return valid ? invite : (struct im_invite){ .approval = false };
 }
 
 /* role: a valid enum wkim_role. */

@@ -47,6 +47,9 @@ void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice jo
                   im_heirs_fn *done, void *user);
 
 /* judge.c */
+/* Whether the code opens this group now, for a user who is not on its deny list.  Any thread. */
+bool im_group_code_admits(const struct wk_row_channel *row, struct im_roles roles, wkim_slice code,
+                          uint64_t now_ms);
 int im_group_highest_role(struct im_roles roles, wkim_slice uids);
 int im_group_parse(struct im_group_change *out, wkim_slice in);
 /* The channel, with its subscribers and its deny list in memory. */

@@ -63,6 +63,14 @@ int im_group_highest_role(struct im_roles roles, wkim_slice uids)
     return highest;
 }
 
+bool im_group_code_admits(const struct wk_row_channel *row, struct im_roles roles, wkim_slice code,
+                          uint64_t now_ms)
+{
+    const struct im_invite invite = im_invite_at(roles.invite, now_ms);
+
+    return wk_slice_eq_ct(invite.code, code) && code.n && !row->disband && !row->ban;
+}
+
 /* The lowest role that may make the change.  Above the owner: only the back-end. */
 static int judge_role_needed(struct im_roles roles, const struct im_group_change *r)
 {

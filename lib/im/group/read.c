@@ -1,6 +1,14 @@
-/* IM_GROUP_GET. */
+/* IM_GROUP_GET for members, and IM_GROUP_PREVIEW for those who have an invitation. */
 #include "im/group/internal.h"
 #include "im/message/check.h"
+#include "im/profile.h"
+
+static uint8_t read_history(const struct im *im, const struct wk_row_channel *row)
+{
+    return (row->history ? row->history : im->opt.history) == WK_HISTORY_JOINED
+               ? WKIM_GROUP_HISTORY_JOINED
+               : WKIM_GROUP_HISTORY_ALL;
+}
 
 static void read_group(struct im_slot *is, struct wk_call *c)
 {
@@ -24,4 +32,63 @@ static void read_group(struct im_slot *is, struct wk_call *c)
 enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c)
 {
     return im_read_small(is, c, WK_LIT(""), read_group, NULL);
+}
+
+static int read_describe(struct im_slot *is, struct wk_call *c, const struct wk_channel_key *key,
+                         const struct wk_row_channel *row, struct im_roles roles)
+{
+    const bool approval = im_invite_at(roles.invite, 0).approval;
+    struct wk_buf bytes = WK_BUF_INIT;
+    struct im_profile profile;
+    const int rc = im_profile_get(wk_slot_store(is->slot), c->slot, key, &bytes, &profile);
+
+    if (rc == WKIM_OK) {
+        const struct im_group_preview preview = {
+            .member_count = row->n_subscribers,
+            .history = read_history(is->im, row),
+            .approval = approval,
+            .owner = approval ? im_roles_owner(roles) : WK_LIT(""),
+            .name = profile.name,
+            .avatar = profile.avatar,
+            .extra = profile.extra,
+        };
+        im_group_preview_encode(&c->out, &preview);
+    }
+    wk_buf_fini(&bytes);
+    return c->out.oom ? WKIM_ENOMEM : rc;
+}
+
+static int read_deny_list(struct wk_store *store, uint32_t slot, const struct im_group_query *r)
+{
+    struct wk_row_member member;
+    const int rc = wk_member_get(store, slot, &r->key, WK_LIST_DENY, r->uid, &member);
+
+    return rc == WKIM_OK ? IM_GROUP_NOT_INVITED : rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static void read_preview(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_store *store = wk_slot_store(is->slot);
+    struct wk_row_channel row = { 0 };
+    struct wk_buf bytes = WK_BUF_INIT;
+    struct im_group_query r;
+    int rc = im_group_query_decode(&r, wk_blob_slice(c->in));
+
+    if (rc == WKIM_OK)
+        rc = im_roles_read(store, c->slot, &r.key, &bytes);
+    if (rc == WKIM_OK)
+        rc = wk_channel_get(store, c->slot, &r.key, &row);
+    const struct im_roles roles = im_roles_from(wk_buf_slice(&bytes));
+    if (rc == WKIM_ENOTFOUND ||
+        (rc == WKIM_OK && !im_group_code_admits(&row, roles, r.code, im_wall_ms(is->im))))
+        rc = IM_GROUP_NOT_INVITED;
+    if (rc == WKIM_OK && r.uid.n)
+        rc = read_deny_list(store, c->slot, &r);
+    im_group_result(c, rc == WKIM_OK ? read_describe(is, c, &r.key, &row, roles) : rc);
+    wk_buf_fini(&bytes);
+}
+
+enum wk_call_result im_group_preview_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read_small(is, c, WK_LIT(""), read_preview, NULL);
 }

@@ -39,6 +39,12 @@ static const struct {
                                  "request_id was used with another name or other uids" },
     [IM_GROUP_NOT_OPEN] = { WKIM_EINVAL, "invalid_request",
                             "channel_type must be 2, or 9 for a room that is open" },
+    [IM_GROUP_NOT_INVITED] = { WKIM_EDENIED, "channel_not_accessible",
+                               "the invitation is wrong or has ended, or the user is banned" },
+    [IM_GROUP_NEEDS_APPROVAL] = { WKIM_EDENIED, "approval_required",
+                                  "this invitation needs approval: ask the group's owner" },
+    [IM_GROUP_NEEDS_OWNER] = { WKIM_ECONFLICT, "owner_required",
+                               "only a group with an owner can have an invitation" },
 };
 
 const wkim_group_result *wkim_reply_group_result(const wkim_reply *r)
@@ -153,6 +159,18 @@ static int group_read_room(const struct wk_api_call *a, struct wkim_reply *r)
     return WKIM_OK;
 }
 
+static int group_read_preview(struct wkim_reply *r)
+{
+    struct im_group_preview p;
+
+    if (im_group_preview_decode(&p, wk_buf_slice(&r->bytes)) != WKIM_OK)
+        return WKIM_EPROTO;
+    WK_REPLY_ANSWER(r, GROUP, group, .owner = p.owner, .member_count = p.member_count,
+                    .history = p.history, .approval = p.approval, .name = p.name,
+                    .avatar = p.avatar, .extra = p.extra);
+    return WKIM_OK;
+}
+
 static void group_fill_refusal(struct wk_api_call *a, struct wkim_reply *r)
 {
     const uint64_t why = r->code == WKIM_EDENIED ? a->call.number[1] : 0;
@@ -187,6 +205,14 @@ static void group_fill_room(struct wk_api_call *a, struct wkim_reply *r)
 {
     if (r->code == WKIM_OK)
         wk_reply_result(r, group_read_room(a, r), 0);
+    else
+        group_fill_refusal(a, r);
+}
+
+static void group_fill_preview(struct wk_api_call *a, struct wkim_reply *r)
+{
+    if (r->code == WKIM_OK)
+        wk_reply_result(r, group_read_preview(r), 0);
     else
         group_fill_refusal(a, r);
 }
@@ -259,6 +285,14 @@ static int group_check_name(wkim_slice name)
         rc == WKIM_OK ? im_profile_problem(&(struct im_profile){ .name = name }) : NULL;
 
     return problem ? wk_refuse(WKIM_EINVAL, "%s", problem) : rc;
+}
+
+/* A code of the wrong length, as from a link that was cut off, goes on empty and matches none. */
+static int group_take_code(wkim_slice *out, wkim_slice code)
+{
+    *out = code.n == IM_INVITE_CODE_BYTES ? code : WK_LIT("");
+    return code.n ? wk_api_check_given("code", code.p, code.n)
+                  : wk_refuse(WKIM_EINVAL, "code is empty");
 }
 
 static int group_take_settings(struct im_group_change *r, const wkim_group_request *g)
@@ -478,6 +512,18 @@ int wkim_group_mutes(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
     if (rc == WKIM_OK && channel_type != WKIM_CHANNEL_GROUP && channel_type != WKIM_CHANNEL_LIVE)
         rc = wk_refuse(WKIM_EINVAL, "channel_type must be 2 or 9");
     return rc == WKIM_OK ? group_ask(n, IM_GROUP_MUTES, query, group_fill_mutes, q, tag) : rc;
+}
+
+int wkim_group_preview(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_slice code,
+                       wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id, &code);
+    struct im_group_query query = { .key = { WKIM_CHANNEL_GROUP, channel_id }, .uid = login_uid };
+    int rc = wk_api_require_level(n, WK_LEVEL_6, "an invitation");
+
+    if (rc == WKIM_OK)
+        rc = group_take_code(&query.code, code);
+    return rc == WKIM_OK ? group_ask(n, IM_GROUP_PREVIEW, query, group_fill_preview, q, tag) : rc;
 }
 
 int wkim_room_state_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,

@@ -123,6 +123,8 @@ void wk_session_expect(struct wk_session *s, size_t bytes);
 /* As recv.  WKIM_EUNSUPPORTED: a binary client below version 5, which does not know the packet,
  * or a hint for a client that did not enable them (proto/hints.h). */
 int wk_session_event(struct wk_session *s, const struct wk_event *e);
+/* Whether the client has enabled hints with "changes", which clients of 0.5.0 do not know. */
+bool wk_session_wants_changes(const struct wk_session *s);
 /* Queue DISCONNECT, ignore further input; the caller closes after its delay or when drained.
  * Before login it is a plain close. */
 void wk_session_disconnect(struct wk_session *s, uint8_t reason, wkim_slice text);

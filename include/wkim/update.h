@@ -1,5 +1,5 @@
-/* Editing and recalling messages, reactions and read receipts.  Call rules: node.h.  Channels are
- * named as in message.h.  All calls need feature level 2.
+/* Editing, recalling and pinning messages, reactions and read receipts.  Call rules: node.h.
+ * Channels are named as in message.h.  All calls need feature level 2.
  *
  * An edit or recall replaces the stored message, so every read returns the current content; see
  * `version`, `updated_ms` and `revoker` of wkim_message.  Connections that enabled
@@ -21,16 +21,17 @@ extern "C" {
 #define WKIM_REACTIONS_MAX 10000       /* per message */
 #define WKIM_RECEIPT_MEMBERS_MAX 1000
 #define WKIM_UPDATES_LIMIT_MAX 200
+#define WKIM_PINS_MAX 20 /* per channel */
 
 /* Why a call of this header was refused, as a constant string; NULL after success and other errors.
  *   WKIM_EINVAL        invalid_request
  *   WKIM_EDENIED       channel_not_accessible, not_author, window_over, moderation_refused,
- *                      content_not_allowed
+ *                      content_not_allowed, forbidden
  *   WKIM_ENOTFOUND     message_not_found
- *   WKIM_ECONFLICT     version_conflict, content_epoch_conflict, idempotency_conflict
- *   WKIM_EUNSUPPORTED  message_not_updatable, channel_too_large
- *   WKIM_ETOOBIG       resource_exhausted
- *   WKIM_EUNKNOWN      notification_failed: changed, but notify_cmd failed; repeat the call */
+ *   WKIM_ECONFLICT     version_conflict, content_epoch_conflict, idempotency_conflict,
+ * limit_reached WKIM_EUNSUPPORTED  message_not_updatable, channel_too_large WKIM_ETOOBIG
+ * resource_exhausted WKIM_EUNKNOWN      notification_failed: changed, but notify_cmd failed; repeat
+ * the call */
 WKIM_API const char *wkim_reply_refusal(const wkim_reply *r);
 
 typedef struct wkim_edit {
@@ -82,6 +83,22 @@ WKIM_API int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice
                                   uint8_t channel_type, uint64_t first_seq, uint64_t last_seq,
                                   wkim_queue *q, uint64_t tag);
 
+typedef struct wkim_pin {
+    size_t size;
+    wkim_slice login_uid, channel_id; /* without enforce, only a direct chat needs login_uid */
+    int64_t message_id;
+    uint8_t channel_type;
+    uint8_t on;      /* 1 pins, 0 unpins */
+    uint8_t enforce; /* 1: login_uid must be allowed to react to the message and, outside direct
+                      * chats, be an admin or the owner */
+    uint8_t reserved[5];
+} wkim_pin;
+/* Pins a message for all who can read the channel, or unpins it.  wkim_message_sync with
+ * WKIM_VIEW_PINNED reads the pins.  Repeatable; needs feature level 6.  The reply has only a code:
+ * WKIM_EDENIED, WKIM_ENOTFOUND, WKIM_ECONFLICT if the channel has WKIM_PINS_MAX pins, or
+ * WKIM_EUNSUPPORTED for a recalled message.  wkim_reply_refusal names the cause. */
+WKIM_API int wkim_message_pin(wkim_node *n, const wkim_pin *p, wkim_queue *q, uint64_t tag);
+
 /* Advances the read position of a member, at most to the newest message. */
 WKIM_API int wkim_receipt_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                               uint8_t channel_type, uint64_t message_seq, wkim_queue *q,
@@ -95,7 +112,8 @@ enum wkim_include {
     WKIM_INCLUDE_RECEIPTS = 2,
     /* These two need feature level 3. */
     WKIM_INCLUDE_DELETIONS = 4, /* the caller applies wkim_deletions; otherwise a deletion resets */
-    WKIM_INCLUDE_STREAMS = 8    /* also messages of which a stream lane has ended */
+    WKIM_INCLUDE_STREAMS = 8,   /* also messages of which a stream lane has ended */
+    WKIM_INCLUDE_PINS = 16      /* sets pins_changed; needs feature level 6 */
 };
 typedef struct wkim_updates_query {
     size_t size;
@@ -139,6 +157,8 @@ typedef struct wkim_updates {
     int32_t more;
     int32_t reset_required; /* the cursor was empty, or of another epoch or membership: keep the new
                              * one, then load the history again */
+    int32_t pins_changed;   /* with WKIM_INCLUDE_PINS: read the pinned messages again */
+    int32_t reserved;
 } wkim_updates;
 WKIM_API const wkim_updates *wkim_reply_updates(const wkim_reply *r);
 

@@ -27,7 +27,8 @@ enum form {
 #define RESPONSES (K(REACTION) | K(RECEIPT))
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
-     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED) | K(PROFILE) | K(REPORT))
+     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED) | K(PROFILE) | \
+     K(REPORT) | K(PIN))
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
      K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE) | K(REPORT))
@@ -58,7 +59,7 @@ static const struct field {
     FIELD("send_ban", K(CHANNEL), BOOL, send_ban),
     FIELD("allow_stranger", K(CHANNEL), BOOL, allow_stranger),
     FIELD("last_seq", K(LOG), U64, last_seq),
-    FIELD("seq", MESSAGES | K(SKIPPED) | K(DELETED) | K(SENT) | RESPONSES, U64, seq),
+    FIELD("seq", MESSAGES | K(SKIPPED) | K(DELETED) | K(SENT) | RESPONSES | K(PIN), U64, seq),
     FIELD("count", K(SKIPPED), U64, skipped),
     FIELD("message_id", MESSAGES, ID, message_id),
     FIELD("from_uid", MESSAGES, TEXT, from_uid),
@@ -100,7 +101,7 @@ static const struct field {
     FIELD("truncated", K(REPORT), BOOL, truncated),
     OPTIONAL(stream_data, K(REPORT), BASE64),
     OPTIONAL(version, MESSAGES, U64),
-    OPTIONAL(updated_ms, MESSAGES | RESPONSES, U64),
+    OPTIONAL(updated_ms, MESSAGES | RESPONSES | K(PIN), U64),
     OPTIONAL(revoker, MESSAGES, TEXT),
     OPTIONAL(original_digest, MESSAGES, BASE64),
     OPTIONAL(all_devices, K(REVOCATION), BOOL),
@@ -151,7 +152,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
     "record", "revocation", "reaction", "receipt", "erasure", "push_device", "profile", "report",
-    "group", "skipped"
+    "group", "skipped", "pin"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

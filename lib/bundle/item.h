@@ -36,6 +36,7 @@ enum wk_item_kind {
     WK_ITEM_REPORT,        /* of a message, by uid at created_ms */
     WK_ITEM_GROUP,         /* channel, value: its settings, roles and mutes; after its members */
     WK_ITEM_SKIPPED,       /* channel, seq, skipped; with seq 0, what every channel has to skip */
+    WK_ITEM_PIN,           /* channel, seq, updated_ms; after its message */
     WK_ITEM_KINDS
 };
 

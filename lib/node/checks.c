@@ -418,6 +418,7 @@ static const struct plan plans[] = {
     { IM_REACTION_USERS, checks_ask_beside, checks_conclude_read },
     { IM_READ_MARK, checks_ask_before, checks_send_with_facts },
     { IM_REACT, checks_ask_before, checks_conclude_reaction },
+    { IM_PIN, checks_ask_before, checks_conclude_reaction },
     { IM_CONV_STATE, checks_ask_position, checks_write_position },
     { IM_GROUP_CREATE, checks_ask_invited, checks_create_group },
 };

@@ -16,6 +16,8 @@ unsigned wk_include_bits(const struct wk_strs *include)
             bits |= WKIM_INCLUDE_DELETIONS;
         else if (wk_text_equal(include->p[i], "streams"))
             bits |= WKIM_INCLUDE_STREAMS;
+        else if (wk_text_equal(include->p[i], "pins"))
+            bits |= WKIM_INCLUDE_PINS;
         else
             bits |= WK_INCLUDE_UNKNOWN;
     }

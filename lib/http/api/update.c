@@ -1,4 +1,4 @@
-/* The routes for edits, recalls, reactions and read receipts. */
+/* The routes for edits, recalls, reactions, pins and read receipts. */
 #include "http/answer.h"
 #include "http/api/coded.h"
 #include "http/api/epoch.h"
@@ -37,13 +37,14 @@ BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS), F(
 BODY(message_reaction, F(message_id, DECIMAL), F(emoji, STR), F(on, BOOL), F(enforce, BOOL));
 BODY(message_reactions, F(message_id, DECIMAL), F(emoji, STR), F(after, STR), F(limit, U32),
      F(enforce, BOOL));
+BODY(message_pin, F(message_id, DECIMAL), F(on, BOOL), F(enforce, BOOL));
 BODY(channel_read, F(message_seq, DECIMAL));
 BODY(channel_reads, );
 #undef BODY
 #undef F
 
 /* Returns the body, which is also r->state, or NULL after answering. */
-static const struct update_body *update_decode(struct wk_req *r)
+static const struct update_body *update_decode_fields(struct wk_req *r, bool needs_user)
 {
     if (wk_api_require_level(wk_req_node(r), WK_LEVEL_2, "this route") != WKIM_OK) {
         wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
@@ -57,7 +58,7 @@ static const struct update_body *update_decode(struct wk_req *r)
     }
     const bool valid =
         wk_decode_object(r, r->route->body, b) == WKIM_OK &&
-        wk_coded_require(r, !wk_text_blank(b->login_uid), "login_uid is required") &&
+        wk_coded_require(r, !needs_user || !wk_text_blank(b->login_uid), "login_uid is required") &&
         wk_coded_require(r, !wk_text_blank(b->channel_id), "channel_id is required") &&
         wk_coded_require(r, b->channel_type != 0, "channel_type is required") &&
         wk_coded_require(r, b->limit <= WKIM_UPDATES_LIMIT_MAX, "limit must be at most 200");
@@ -65,14 +66,22 @@ static const struct update_body *update_decode(struct wk_req *r)
     return valid ? b : NULL;
 }
 
+static const struct update_body *update_decode(struct wk_req *r)
+{
+    return update_decode_fields(r, true);
+}
+
+static bool update_require_message(struct wk_req *r, const struct update_body *b)
+{
+    return wk_coded_require(r, b->message_id.value && b->message_id.value <= INT64_MAX,
+                            "message_id is required and must be a positive 64-bit integer");
+}
+
 static const struct update_body *update_decode_with_message(struct wk_req *r)
 {
     const struct update_body *b = update_decode(r);
 
-    if (!b || !wk_coded_require(r, b->message_id.value && b->message_id.value <= INT64_MAX,
-                                "message_id is required and must be a positive 64-bit integer"))
-        return NULL;
-    return b;
+    return b && update_require_message(r, b) ? b : NULL;
 }
 
 /* ---- edit and recall ------------------------------------------------------------------------- */
@@ -207,6 +216,27 @@ void wk_api_message_reactions(struct wk_req *r)
                   wkim_reaction_users(wk_req_node(r), &react, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
+/* ---- pins ------------------------------------------------------------------------------------ */
+
+void wk_api_message_pin(struct wk_req *r)
+{
+    const struct update_body *b = update_decode_fields(r, false); /* the call knows who needs one */
+
+    if (!b || !update_require_message(r, b) ||
+        !wk_coded_require(r, b->on != NULL, "on is required"))
+        return;
+    const wkim_pin pin = { .size = sizeof(pin),
+                           .login_uid = b->login_uid,
+                           .channel_id = b->channel_id,
+                           .channel_type = b->channel_type,
+                           .message_id = (int64_t)b->message_id.value,
+                           .on = json_is_true(b->on),
+                           .enforce = json_is_true(b->enforce) };
+
+    wk_coded_call(r, wk_coded_then_ok,
+                  wkim_message_pin(wk_req_node(r), &pin, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
 /* ---- read receipts --------------------------------------------------------------------------- */
 
 void wk_api_channel_read(struct wk_req *r)
@@ -294,6 +324,9 @@ static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *
     wk_jsonbuf_lit(b,
                    page->reset_required ? ",\"reset_required\":true" : ",\"reset_required\":false");
     update_put_deletions(b, wkim_reply_deletions(reply));
+    if (include & WKIM_INCLUDE_PINS)
+        wk_jsonbuf_lit(b,
+                       page->pins_changed ? ",\"pins_changed\":true" : ",\"pins_changed\":false");
     if (include & WKIM_INCLUDE_RECEIPTS) {
         wk_jsonbuf_char(b, ',');
         update_put_reads(b, page);
@@ -315,8 +348,9 @@ void wk_api_message_updates(struct wk_req *r)
         return;
     const struct update_body *b = update_decode(r);
 
-    if (!b || !wk_coded_require(r, !(wk_include_bits(&b->include) & WK_INCLUDE_UNKNOWN),
-                                "include may contain only reactions, reads, deletions and streams"))
+    if (!b ||
+        !wk_coded_require(r, !(wk_include_bits(&b->include) & WK_INCLUDE_UNKNOWN),
+                          "include may contain only reactions, reads, deletions, streams and pins"))
         return;
     const wkim_updates_query query = { .size = sizeof(query),
                                        .login_uid = b->login_uid,

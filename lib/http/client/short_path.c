@@ -44,6 +44,7 @@ static const struct {
     { "/messages", false },
     { "/message/reactions", false },
     { "/message/reaction", true },
+    { "/message/pin", false },
     { "/group/create", true },
 };
 

@@ -1,5 +1,6 @@
 #include "im/channel/revision.h"
 #include "im/channel/channel.h"
+#include "im/channel/pins.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/log_time.h"
@@ -65,11 +66,9 @@ static int revision_wake(struct im_slot *is, struct wk_txn *txn, const struct wk
     return rc;
 }
 
-int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
-                        uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision)
+int im_revision_next(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                     uint64_t now_ms, uint64_t *revision)
 {
-    const uint32_t slot = wk_slot_id(is->slot);
-    struct wk_buf entry = WK_BUF_INIT;
     struct wk_key k;
     uint64_t last;
     int rc = im_revision_current(is, ch, &last);
@@ -78,20 +77,34 @@ int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_
         rc = revision_wake(is, txn, ch, now_ms);
     if (rc != WKIM_OK)
         return rc;
-    if (*revision)
-        wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision));
     /* Following the clock lets a conversation list find the channels that have changed. */
     *revision = now_ms < INT64_MAX / 1000 && now_ms * 1000 > last ? now_ms * 1000 : last + 1;
     im_summary_revised(is, ch, *revision / 1000);
+    const uint64_t bytes = htobe64(*revision);
+    const wkim_slice key = im_key_with_name(&k, ch, WK_LIT("")),
+                     value = wk_slice(&bytes, sizeof(bytes));
+    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_REVISION, key, value);
+    return im_round_put(is, IM_ROUND_REVISION, key, value);
+}
+
+int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                        uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision)
+{
+    const uint32_t slot = wk_slot_id(is->slot);
+    const uint64_t before = *revision;
+    struct wk_buf entry = WK_BUF_INIT;
+    struct wk_key k;
+    int rc = im_revision_next(is, txn, ch, now_ms, revision);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (before)
+        wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, before));
     wk_buf_u64(&entry, seq);
     wk_buf_bytes(&entry, uid.p, uid.n);
     wk_row_put(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision),
                wk_buf_slice(&entry));
-    const uint64_t bytes = htobe64(*revision);
-    const wkim_slice key = im_key_with_name(&k, ch, WK_LIT("")),
-                     value = wk_slice(&bytes, sizeof(bytes));
-    wk_row_put(txn, slot, IM_TABLE_REVISION, key, value);
-    rc = entry.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_REVISION, key, value);
+    rc = entry.oom ? WKIM_ENOMEM : WKIM_OK;
     wk_buf_fini(&entry);
     return rc;
 }
@@ -127,6 +140,8 @@ int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_cha
     uint64_t revision = wk_cursor_u64(&c);
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
         rc = im_revision_advance(is, txn, ch, entry, WK_LIT(""), now_ms, &revision);
+    if (rc == WKIM_OK)
+        rc = im_pins_note(is, txn, ch, seq, kind, revision);
     wk_buf_u64(&row, revision);
     wk_buf_str(&row, wk_cursor_str(&c));
     wk_buf_bytes(&row, c.p, wk_cursor_left(&c));

@@ -18,12 +18,16 @@ int im_revision_folded(struct im_slot *is, const struct wk_channel_key *ch, uint
 
 /* The rest is for apply. */
 int im_revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);
+/* Gives the channel a new revision, for a change that has no entry in the index. */
+int im_revision_next(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                     uint64_t now_ms, uint64_t *revision);
 /* Moves the index entry of a message (uid empty) or receipt from *revision to a new revision. */
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
                         uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision);
 /* kind: a wkim_change_kind, or the following.  message_id, version: of an edit or recall.  uid,
  * emoji, on: of a reaction.  revision_before: of a live channel; else IM_REVISION_UNKNOWN. */
 #define IM_CHANGE_LANE_ERASED 0x80 /* follows the WKIM_CHANGE_STREAM of an erased lane */
+#define IM_CHANGE_PINS 0x81        /* a message was pinned or unpinned */
 #define IM_REVISION_UNKNOWN UINT64_MAX
 /* clang-format off */
 #define IM_ANNOUNCEMENT_FIELDS(X) \

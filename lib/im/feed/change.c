@@ -2,6 +2,7 @@
 #include "im/feed/internal.h"
 #include "base/hash.h"
 #include "im/channel/bounds.h"
+#include "im/channel/pins.h"
 #include "im/channel/roles.h"
 #include "im/event/event.h"
 #include "im/profile.h"
@@ -277,12 +278,32 @@ static int change_channel(struct im_feed_page *p, const struct im_change *c)
     return row.has_roles && c->channel.type == WKIM_CHANNEL_GROUP ? change_group(p, c) : rc;
 }
 
-/* A part of the channel, because a released consumer stops at a kind that it does not know. */
+static int change_pins(struct im_feed_page *p, const struct im_change *c)
+{
+    struct im_pins pins;
+    const int rc = im_pins_get(p->is, &c->channel, &pins);
+
+    if (rc != WKIM_OK || !pins.n)
+        return rc;
+    change_name(&p->json, "pins", "\":[");
+    for (uint32_t i = 0; i < pins.n; i++) {
+        wk_buf_lit(&p->json, i ? ",\"" : "\"");
+        wk_buf_decimal(&p->json, pins.seq[i]);
+        wk_buf_u8(&p->json, '"');
+    }
+    wk_buf_u8(&p->json, ']');
+    return WKIM_OK;
+}
+
+/* The pins and the profile are parts of the channel, because a released consumer stops at a kind
+ * that it does not know. */
 static int change_channel_and_profile(struct im_feed_page *p, const struct im_change *c)
 {
     struct im_profile profile = { .flags = 0 };
     int rc = change_channel(p, c);
 
+    if (rc == WKIM_OK && !p->searchable)
+        rc = change_pins(p, c);
     if (rc == WKIM_OK && !p->searchable)
         rc = im_profile_get(p->store, p->cursor.slot, &c->channel, &p->value, &profile);
     if (im_profile_has_text(&profile)) {

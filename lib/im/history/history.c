@@ -3,6 +3,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
 #include "im/channel/msgno.h"
+#include "im/channel/pins.h"
 #include "im/event/event.h"
 #include "im/history/by_id.h"
 #include "im/history/head_cache.h"
@@ -265,7 +266,8 @@ struct giving {
     struct wk_buf found; /* what one look-up brought */
     int (*each)(void *arg, wkim_slice record);
     void *arg;
-    uint64_t first_seq; /* of the viewer */
+    uint64_t first_seq;  /* of the viewer */
+    struct im_pins pins; /* which the viewer sees all the same */
 };
 
 static int history_give(struct giving *g, int rc)
@@ -277,7 +279,8 @@ static int history_give(struct giving *g, int rc)
     while (rc == WKIM_OK && wk_cursor_left(&c)) {
         const wkim_slice record = wk_cursor_str(&c);
         struct wk_record r;
-        if (wk_record_decode(&r, record) == WKIM_OK && r.message_seq >= g->first_seq)
+        if (wk_record_decode(&r, record) == WKIM_OK &&
+            (r.message_seq >= g->first_seq || im_pins_has(&g->pins, r.message_seq)))
             rc = g->each(g->arg, record);
     }
     wk_buf_clear(&g->found);
@@ -295,6 +298,10 @@ int im_history_each(struct im_slot *is, wkim_slice in, bool over,
         return WKIM_EPROTO;
     g.first_seq = l.viewer.first_seq;
     int rc = history_find_start(&f, is, l.key, &g.found);
+    if (rc == WKIM_OK && l.pinned_from) {
+        rc = im_pins_get(is, &l.key, &g.pins);
+        (void)im_pins_remove(&g.pins, 0, l.pinned_from - 1);
+    }
     if (over)
         f.now_ms = 0;
     const enum im_msgno_which which = l.oldest ? IM_MSGNO_OLDEST : IM_MSGNO_NEWEST;

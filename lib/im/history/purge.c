@@ -1,6 +1,7 @@
 /* What goes with a deleted channel: its lists, conversations, messages, events and commands. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
+#include "im/channel/pins.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
@@ -135,6 +136,16 @@ static int purge_profile(const struct purge *p)
     const int rc = im_profile_put(p->is, p->txn, &none);
 
     return rc < 0 ? rc : WKIM_OK;
+}
+
+static int purge_pins(const struct purge *p)
+{
+    struct im_pins pins;
+    const int rc = im_pins_current(p->is, &p->key, &pins);
+
+    if (rc != WKIM_OK || !pins.revision)
+        return rc;
+    return im_pins_put(p->is, p->txn, &p->key, &(struct im_pins){ 0 });
 }
 
 static int (*const steps[])(const struct purge *p) = {

@@ -3,6 +3,7 @@
 #include "im/history/sweep.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
+#include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
 #include "im/channel/sleepers.h"
@@ -110,6 +111,11 @@ static int rule_remove_tombstone(const struct im_swept *r)
 {
     (void)rule_remove_row(r);
     return im_round_put(r->is, IM_ROUND_TOMBSTONE, r->key, WK_LIT(""));
+}
+
+static int rule_remove_pins(const struct im_swept *r)
+{
+    return im_pins_put(r->is, r->txn, &r->channel, &(struct im_pins){ 0 });
 }
 
 /* One number in the channel's row replaces this row and the two of the last trim. */

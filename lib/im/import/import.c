@@ -335,6 +335,7 @@ static int import_update(struct import *i)
 {
     const struct im_command cmd = { .op = i->what == IM_IMPORT_REACTION  ? IM_REACT
                                           : i->what == IM_IMPORT_RECEIPT ? IM_READ_MARK
+                                          : i->what == IM_IMPORT_PIN     ? IM_PIN
                                                                          : IM_IMPORT,
                                     .in = wk_cursor_rest(&i->row) };
 
@@ -400,6 +401,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_REACTION] = import_update,
         [IM_IMPORT_RECEIPT] = import_update,
         [IM_IMPORT_EDITED] = import_update,
+        [IM_IMPORT_PIN] = import_update,
         [IM_IMPORT_PUSH_DEVICE] = import_push_device,
         [IM_IMPORT_EPOCH] = import_epoch,
     };

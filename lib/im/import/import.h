@@ -36,6 +36,7 @@ enum im_import {
     IM_IMPORT_PROFILE = 29,     /* im_profile_change; needs feature level 4 */
     IM_IMPORT_GROUP = 30,       /* key, im_roles; after the members; needs feature level 4 */
     IM_IMPORT_SKIPPED = 35,     /* first (0: the slot's total), count, key; needs feature level 4 */
+    IM_IMPORT_PIN = 36,         /* struct im_update; needs feature level 6 */
     IM_IMPORT_EPOCH = 23        /* the new content epoch; needs feature level 4 */
 };
 enum wk_call_result im_import_handle(struct im_slot *is, struct wk_call *c);

@@ -62,6 +62,8 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
         v->why = (uint16_t)im_may(&actor, x->check.action);
     if (v->first_seq <= x->deleted_seq)
         v->first_seq = x->deleted_seq + 1;
+    /* A room has no join position: its first_seq is the limit for anonymous viewers. */
+    v->pinned_from = row.open ? v->first_seq : x->deleted_seq + 1;
     v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];
     v->open = row.open;
     v->members = v->from_source ? v->from_source->n : row.n_subscribers;

@@ -9,6 +9,8 @@
 /* Not a public action: changing what belongs to a group with an owner, such as its profile. */
 #define IM_ACTION_ADMINISTER ((enum wkim_action)(WKIM_ACTION_SEARCH + 1))
 #define IM_ACTION_WATCH ((enum wkim_action)(WKIM_ACTION_SEARCH + 3)) /* joining a live channel */
+/* Pinning outside a direct chat: as WKIM_ACTION_UPDATE, but only for admins and the owner. */
+#define IM_ACTION_PIN ((enum wkim_action)(WKIM_ACTION_SEARCH + 4))
 /* im_may from the stored lists.  Apply may ask for reading and IM_ACTION_ADMINISTER, and must fail
  * on IM_REFUSED_LIST_UNREADABLE.  IM_REFUSED_ROLE: a reader lacks the role. */
 enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slice uid,
@@ -19,6 +21,8 @@ struct im_verdict {
     uint16_t why;       /* enum im_refusal, if the rule of the channel denies a write */
     bool open;          /* a live channel that anybody may read: it shows no list of people */
     uint64_t first_seq; /* earlier messages are hidden */
+    /* The same for pinned messages, which the join position does not hide. */
+    uint64_t pinned_from;
     uint64_t members;
     struct im_members *from_source; /* the subscribers, if a data source supplies them */
 };

@@ -7,7 +7,7 @@
 
 #include "base/hex.h"
 #include "crypto/crypto.h"
-#include "im/channel/bounds.h"
+#include "im/channel/pins.h"
 #include "im/file_requests.h"
 #include "im/message/check.h"
 #include "im/skipped.h"
@@ -92,10 +92,32 @@ static int files_judge(struct search *s, uint64_t first_seq, uint64_t last_seq)
     return rc == FOUND ? WKIM_OK : rc < 0 ? rc : WKIM_EDENIED;
 }
 
-/* On a reader thread.  number[0] arrives as the user's first visible seq. */
+/* Admits the file of a message that is hidden from the user but pinned. */
+static int files_judge_pinned(struct search *s, const struct im_gaps *g, wkim_slice uid,
+                              uint64_t pinned_from, uint64_t first_seq)
+{
+    struct wk_buf record = WK_BUF_INIT;
+    struct im_pins pins;
+    struct wk_record r;
+    int rc = im_pins_get(s->is, &s->key, &pins);
+
+    for (uint32_t i = 0; rc == WKIM_OK && i < pins.n && pins.seq[i] < first_seq; i++) {
+        rc = pins.seq[i] < pinned_from ? WKIM_ENOTFOUND : im_pins_message(g, pins.seq[i], &record);
+        if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&record)) == WKIM_OK) {
+            s->uploader_only = wk_slice_eq(r.from_uid, uid); /* the user may have sent any id */
+            rc = files_match(s, pins.seq[i], wk_buf_slice(&record));
+        }
+        if (rc == WKIM_ENOTFOUND)
+            rc = WKIM_OK;
+    }
+    wk_buf_fini(&record);
+    return rc == FOUND ? WKIM_OK : rc < 0 ? rc : WKIM_EDENIED;
+}
+
+/* On a reader thread.  number[] arrives as the verdict's first_seq and pinned_from. */
 static void files_read(struct im_slot *is, struct wk_call *c)
 {
-    const uint64_t first_seq = c->number[0];
+    const uint64_t first_seq = c->number[0], pinned_from = c->number[1];
     struct im_bounds bounds = { 0 };
     struct im_files r;
 
@@ -105,10 +127,14 @@ static void files_read(struct im_slot *is, struct wk_call *c)
     c->code = im_bounds_get(is, &r.key, &bounds);
     if (c->code == WKIM_OK)
         c->code = im_skips_get(is->slot, &r.key, &s.skips);
+    const struct im_gaps g = { is, r.key, bounds, im_wall_ms(is->im) };
     c->number[0] = bounds.last;
+    c->number[1] = 0;
     for (size_t i = 0; c->code == WKIM_OK && i < r.ids.n / IM_FILE_ID_BYTES; i++) {
         s.id = r.ids.p + i * IM_FILE_ID_BYTES;
         c->code = files_judge(&s, first_seq, bounds.last);
+        if (c->code == WKIM_EDENIED)
+            c->code = files_judge_pinned(&s, &g, r.uid, pinned_from, first_seq);
         c->number[1] = c->code == WKIM_EDENIED ? i + 1 : 0;
     }
 }
@@ -125,7 +151,7 @@ static void files_checked(struct im_slot *is, struct wk_call *c, const struct im
         scans |= files_upload_seq(r.ids.p + at) + 1 < v->first_seq;
     c->code = v->code;
     c->number[0] = v->first_seq;
-    c->number[1] = 0;
+    c->number[1] = c->code == WKIM_OK && scans ? v->pinned_from : 0;
     c->mark = NULL;
     if (c->code != WKIM_OK || !(r.upload || scans) ||
         im_read_for_user(is, c, r.uid, scans, files_read, NULL) == WK_CALL_DONE)

@@ -27,7 +27,7 @@ int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *fir
 static inline bool im_action_writes(enum wkim_action action)
 {
     return action == WKIM_ACTION_SEND || action == WKIM_ACTION_UPDATE ||
-           action == IM_ACTION_ADMINISTER;
+           action == IM_ACTION_ADMINISTER || action == IM_ACTION_PIN;
 }
 enum im_refusal im_permit_peer(struct im_slot *is, const wkim_channel_id *id, wkim_slice from,
                                const struct im_known *known);

@@ -167,7 +167,8 @@ static enum im_refusal permission_of_role(const struct im_actor *a, struct im_ro
         return IM_REFUSED_LIST_UNREADABLE;
     if (s.mute_until && im_is_muted(s, im_wall_ms(a->is->im)))
         return IM_REFUSED_MUTED;
-    return roles.admins_send && s.role < WKIM_ROLE_ADMIN ? IM_REFUSED_ROLE : IM_PERMITTED;
+    const bool admins_only = roles.admins_send || action == IM_ACTION_PIN;
+    return admins_only && s.role < WKIM_ROLE_ADMIN ? IM_REFUSED_ROLE : IM_PERMITTED;
 }
 
 static enum im_refusal permission_check_roles(const struct im_actor *a, enum wkim_action action)
@@ -205,7 +206,7 @@ enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
     if (action == IM_ACTION_ADMINISTER)
         return permission_check_roles(a, action);
     why = permission_to_send(a);
-    return why == IM_PERMITTED && a->row->has_roles && !a->trusted
+    return why == IM_PERMITTED && (action == IM_ACTION_PIN || (a->row->has_roles && !a->trusted))
                ? permission_check_roles(a, action)
                : why;
 }

@@ -3,6 +3,7 @@
 #include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
+#include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
 #include "im/level.h"
@@ -58,6 +59,7 @@ struct lookup {
     struct im_update u;
     uint64_t first_seq;
     bool repeats; /* the user has this reaction already */
+    struct wk_buf stale_pins;
 };
 
 /* Frees l. */
@@ -73,6 +75,7 @@ static void admit_end(struct lookup *l, int result)
         admit_refuse(l->waiting, result);
     }
     wk_call_fini(&l->call);
+    wk_buf_fini(&l->stale_pins);
     wk_free(l);
 }
 
@@ -153,6 +156,48 @@ static void admit_publish(struct lookup *l, struct wk_record r)
     }
 }
 
+/* Only the leader can say that a message has expired, and apply must not count such a pin. */
+static void admit_find_stale_pins(struct im_slot *is, struct wk_call *c)
+{
+    struct lookup *l = c->mark;
+    struct im_gaps g = { .is = is, .key = l->u.key, .now_ms = l->u.now_ms };
+    struct wk_buf record = WK_BUF_INIT;
+    struct im_pins pins;
+    int rc = im_pins_get(is, &g.key, &pins);
+
+    if (rc == WKIM_OK)
+        rc = im_bounds_get(is, &g.key, &g.bounds);
+    for (uint32_t i = 0; rc == WKIM_OK && i < pins.n; i++) {
+        rc = im_pins_message(&g, pins.seq[i], &record);
+        if (rc == WKIM_ENOTFOUND) {
+            wk_buf_u64(&l->stale_pins, pins.seq[i]);
+            rc = WKIM_OK;
+        }
+    }
+    wk_buf_fini(&record);
+    c->code = l->stale_pins.oom ? WKIM_ENOMEM : rc;
+}
+
+static void admit_found_stale_pins(struct im_slot *is, struct wk_call *c)
+{
+    struct lookup *l = c->mark;
+    (void)is;
+
+    l->u.stale_pins = wk_buf_slice(&l->stale_pins);
+    admit_end(l, c->code);
+}
+
+static void admit_pin(struct lookup *l)
+{
+    struct im_slot *is = l->is;
+    struct wk_call *c = l->waiting;
+
+    c->mark = l;
+    if (im_read_for_user(is, c, l->u.uid, false, admit_find_stale_pins, admit_found_stale_pins) ==
+        WK_CALL_DONE)
+        admit_found_stale_pins(is, c);
+}
+
 /* WKIM_OK: it has taken l. */
 static int admit_found(struct lookup *l)
 {
@@ -184,6 +229,8 @@ static int admit_found(struct lookup *l)
         !wk_slice_eq(r.from_uid, l->u.uid)) {
         wk_call_fini(&l->call);
         im_actor_ask(l->is->im, wk_slot_shard(l->is->slot), &l->call, l->u.uid, admit_got_actor);
+    } else if (l->waiting->op == IM_PIN) {
+        admit_pin(l);
     } else {
         admit_publish(l, r);
     }
@@ -241,6 +288,8 @@ static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verd
     (void)im_update_decode(&l->u, wk_blob_slice(c->in));
     if (!admit_replaces(c->op))
         l->u.checked = 0;
+    if (c->op == IM_PIN && !(l->u.flags & IM_UPDATE_ON))
+        l->first_seq = v->pinned_from; /* whoever sees a pin can take it away */
     if (c->op != IM_READ_MARK) {
         const struct im_list id = { .n = 1, .array = &l->u.message_id };
         im_lookup_encode(&in, &(struct im_lookup){ .key = l->u.key, .ids = id });
@@ -261,16 +310,24 @@ static void admit_checked(struct im_slot *is, struct wk_call *c, const struct im
     (void)n;
 
     if (rc != WKIM_OK)
-        admit_refuse(c, rc);
+        admit_refuse(c, c->op == IM_PIN && v->why == IM_REFUSED_ROLE ? IM_UPDATE_FORBIDDEN : rc);
 }
 
 /* A back-end acts for itself.  It may take text out of a disbanded group, but put none in. */
 static int admit_backend(struct im_slot *is, uint16_t op, const struct im_update *u)
 {
     struct wk_row_channel row = { 0 };
-    const int rc = op == IM_EDIT ? im_channel_row(is, u->key.type, u->key.id, &row) : WKIM_OK;
+    const bool adds = op == IM_EDIT || (op == IM_PIN && u->flags & IM_UPDATE_ON);
+    const int rc = adds ? im_channel_row(is, u->key.type, u->key.id, &row) : WKIM_OK;
 
     return row.disband && !im_open_type(u->key.type) ? WKIM_EDENIED : rc;
+}
+
+static enum wkim_action admit_action(uint16_t op, const struct im_update *u)
+{
+    if (op == IM_PIN && u->key.type != WKIM_CHANNEL_PERSON)
+        return IM_ACTION_PIN;
+    return op == IM_EDIT || op == IM_REACT || op == IM_PIN ? WKIM_ACTION_UPDATE : WKIM_ACTION_READ;
 }
 
 enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
@@ -286,15 +343,15 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
     }
     if (c->op == IM_REACTION_COUNTS ||
         (c->op == IM_UPDATES && u.include & IM_INCLUDE_FOR_VIEWERS) ||
+        (c->op == IM_PIN && !(u.flags & IM_UPDATE_AS_USER)) ||
         (admit_replaces(c->op) && !(u.flags & IM_UPDATE_ENFORCE))) {
         admit_checked(is, c, &(struct im_verdict){ .code = admit_backend(is, c->op, &u) }, 1);
         return WK_CALL_PENDING;
     }
-    const bool writes = c->op == IM_EDIT || c->op == IM_REACT;
     const struct im_check check = { .uid = u.uid,
                                     .keys = wk_blob_slice(c->in),
                                     .n_keys = 1,
-                                    .action = writes ? WKIM_ACTION_UPDATE : WKIM_ACTION_READ,
+                                    .action = admit_action(c->op, &u),
                                     .hide_deleted = u.flags & IM_UPDATE_AS_USER,
                                     .checked = admit_replaces(c->op) ? 0 : u.checked,
                                     .then = admit_checked };

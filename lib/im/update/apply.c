@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
 #include "im/channel/mention.h"
+#include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
 #include "im/event/event.h"
@@ -85,6 +86,8 @@ static void apply_announce(const struct change *x, struct im_announcement a)
 
 static int apply_save_message(struct change *x)
 {
+    const enum wkim_change_kind kind =
+        x->message.revoker.n ? WKIM_CHANGE_RECALLED : WKIM_CHANGE_EDITED;
     struct wk_row_channel *channel = &x->ch->row;
     struct wk_buf *b = apply_scratch(x);
 
@@ -103,11 +106,13 @@ static int apply_save_message(struct change *x)
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_MESSAGE, .channel = x->u.key, .seq = x->u.seq);
     apply_announce(x, (struct im_announcement){
                           .seq = x->u.seq,
-                          .kind = x->message.revoker.n ? WKIM_CHANGE_RECALLED : WKIM_CHANGE_EDITED,
+                          .kind = (uint8_t)kind,
                           .message_id = (uint64_t)x->message.message_id,
                           .version = x->cmd->op == IM_UPDATE_FORGET ? 0 : x->message.version,
                       });
-    return apply_save_row(x);
+    const int rc = apply_save_row(x);
+    return rc == WKIM_OK ? im_pins_note(x->is, x->txn, &x->u.key, x->u.seq, kind, x->row.revision)
+                         : rc;
 }
 
 static int apply_replace(struct change *x)
@@ -299,6 +304,33 @@ static int apply_react_any_spelling(struct change *x, bool on)
     return on ? apply_react(x, true) : WKIM_OK;
 }
 
+static int apply_pin(struct change *x, bool on)
+{
+    struct im_pins pins;
+    int rc = im_pins_current(x->is, &x->u.key, &pins);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (on && x->message.revoker.n)
+        return IM_UPDATE_NOT_UPDATABLE;
+    for (struct wk_cursor c = wk_cursor(x->u.stale_pins); wk_cursor_left(&c) && !c.bad;) {
+        const uint64_t stale = wk_cursor_u64(&c);
+
+        x->effective |= im_pins_remove(&pins, stale, stale);
+    }
+    x->effective |= im_pins_has(&pins, x->u.seq) != on;
+    if (!on)
+        (void)im_pins_remove(&pins, x->u.seq, x->u.seq);
+    else if (!im_pins_add(&pins, x->u.seq))
+        return IM_UPDATE_MANY_PINS;
+    if (!x->effective)
+        return WKIM_OK;
+    apply_announce(x, (struct im_announcement){ .seq = x->u.seq, .kind = IM_CHANGE_PINS });
+    im_channel_save(x->is, x->txn, x->ch); /* the feed and the sweep find the pins by this row */
+    rc = im_revision_next(x->is, x->txn, &x->u.key, x->u.now_ms, &pins.revision);
+    return rc == WKIM_OK ? im_pins_put(x->is, x->txn, &x->u.key, &pins) : rc;
+}
+
 /* 1, 0 or an error.  The user may have left since the leader checked. */
 static int apply_is_member(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
 {
@@ -373,6 +405,8 @@ static int apply_to_message(struct change *x)
         return apply_edit(x);
     if (x->cmd->op == IM_REVOKE)
         return apply_revoke(x);
+    if (x->cmd->op == IM_PIN)
+        return apply_pin(x, x->u.flags & IM_UPDATE_ON);
     if (x->cmd->op == IM_REACT && x->u.any_spelling)
         return apply_react_any_spelling(x, x->u.flags & IM_UPDATE_ON);
     if (x->cmd->op == IM_REACT)

@@ -205,14 +205,15 @@ static void broadcast_read(struct broadcast *b)
     struct wk_buf in = WK_BUF_INIT;
 
     snprintf(cursor, sizeof(cursor), "%016" PRIx64 "%016d", b->revision, 0);
-    im_update_encode(&in, &(struct im_update){
-                              .key = { WKIM_CHANNEL_LIVE, b->entry.key },
-                              .uid = WK_LIT(WKIM_SYSTEM_UID),
-                              .include = WKIM_INCLUDE_DELETIONS | IM_INCLUDE_FOR_VIEWERS,
-                              .page_size = b->entries,
-                              .flags = IM_UPDATE_WITH_REACTIONS,
-                              .cursor = wk_str(cursor),
-                          });
+    im_update_encode(
+        &in, &(struct im_update){
+                 .key = { WKIM_CHANNEL_LIVE, b->entry.key },
+                 .uid = WK_LIT(WKIM_SYSTEM_UID),
+                 .include = WKIM_INCLUDE_DELETIONS | WKIM_INCLUDE_PINS | IM_INCLUDE_FOR_VIEWERS,
+                 .page_size = b->entries,
+                 .flags = IM_UPDATE_WITH_REACTIONS,
+                 .cursor = wk_str(cursor),
+             });
     b->pause_ms = NOTHING_DUE;
     b->reading = true;
     im_ask(b->is->im, wk_slot_shard(b->is->slot), &b->read, IM_UPDATES, wk_slot_id(b->is->slot),

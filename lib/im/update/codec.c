@@ -15,6 +15,8 @@ static const struct {
     [IM_UPDATE_NOT_UPDATABLE] = { WKIM_EUNSUPPORTED, "message_not_updatable" },
     [IM_UPDATE_CHANNEL_LARGE] = { WKIM_EUNSUPPORTED, "channel_too_large" },
     [IM_UPDATE_EXHAUSTED] = { WKIM_ETOOBIG, "resource_exhausted" },
+    [IM_UPDATE_FORBIDDEN] = { WKIM_EDENIED, "forbidden" },
+    [IM_UPDATE_MANY_PINS] = { WKIM_ECONFLICT, "limit_reached" },
 };
 
 void im_update_result(struct wk_call *c, int result)

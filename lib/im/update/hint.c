@@ -306,7 +306,7 @@ void im_hints_announce(struct im_slot *is)
     struct im_announcement a;
 
     while (!is->announcements.oom && im_announcement_next(&a, &all)) {
-        if (o->on_changed && a.kind != IM_CHANGE_LANE_ERASED)
+        if (o->on_changed && a.kind != IM_CHANGE_LANE_ERASED && a.kind != IM_CHANGE_PINS)
             o->on_changed(o->user, &a.key, a.seq, a.kind);
         if (is->leads || is->im->alone)
             hint_announce(is, &a);

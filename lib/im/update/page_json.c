@@ -27,7 +27,8 @@ int im_page_decode(struct im_page *out, const struct wk_call *answered)
                              .items = wk_cursor_rest(&c),
                              .revision = cursor[0],
                              .more = head.bits & 1,
-                             .reset = head.bits & 2 };
+                             .reset = head.bits & 2,
+                             .pins_changed = head.bits & 4 };
     return WKIM_OK;
 }
 
@@ -161,5 +162,7 @@ bool im_page_put_json(struct wk_buf *out, const struct im_page *page, size_t max
     }
     wk_buf_u8(out, ']');
     page_put_removals(out, page);
+    if (page->pins_changed)
+        wk_buf_printf(out, ",\"pins_changed\":true");
     return out->n <= max;
 }

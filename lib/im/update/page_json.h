@@ -8,7 +8,7 @@ struct im_page {
     uint64_t revision;         /* where it ends */
     uint64_t from;             /* set by the caller: where it begins, */
     uint64_t first_seq;        /* and the first message that its readers may see */
-    bool more, reset;
+    bool more, reset, pins_changed;
 };
 
 /* Borrows from the answer of IM_UPDATES.  WKIM_EPROTO. */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "im/channel/bounds.h"
+#include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/level.h"
@@ -25,7 +26,8 @@ struct reading {
     struct wk_buf items, row, scratch;
     uint64_t epoch;
     char cursor[IM_CURSOR_BYTES + 1];
-    bool more, reset;
+    struct im_pins pins; /* with WKIM_INCLUDE_PINS */
+    bool more, reset, pins_changed;
 };
 
 static uint64_t read_number(wkim_slice bytes)
@@ -183,9 +185,11 @@ static int read_trim(struct reading *r)
     struct im_bounds now; /* r->bounds may be older than the entry */
     const int rc = im_bounds_get(r->is, &r->u.key, &now);
 
-    if (rc == WKIM_OK)
-        im_row_a(&r->items, WK_LIT(""), IM_ITEM_TRIMMED, now.first - 1, 0);
-    return rc;
+    if (rc != WKIM_OK)
+        return rc;
+    im_row_a(&r->items, WK_LIT(""), IM_ITEM_TRIMMED, now.first - 1, 0);
+    r->pins_changed |= !r->pins.revision && now.first > now.last; /* a purge takes their row */
+    return WKIM_OK;
 }
 
 /* A client that does not know of deletions has to load the history again.  It knows of expiry. */
@@ -211,6 +215,7 @@ static int read_message(struct reading *r, wkim_slice entry)
     struct wk_record m;
     struct wk_key k;
 
+    r->pins_changed |= reactions && im_pins_has(&r->pins, seq);
     wk_buf_clear(&r->row);
     int rc = wk_message_get(r->store, r->slot, &r->u.key, seq, &r->row);
     if (rc == WKIM_ENOTFOUND)
@@ -265,6 +270,17 @@ static int read_scope(struct reading *r, uint64_t *digest)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+/* Whether the page from `given` to `end` reports pins_changed.  All viewers of a room would read
+ * the pins again, so they hear only of certain changes, and not of reactions. */
+static bool read_pins_changed(const struct reading *r, uint64_t given, uint64_t end,
+                              uint64_t folded)
+{
+    if (r->pins.revision > given && r->pins.revision <= end)
+        return true;
+    return r->u.include & WKIM_INCLUDE_PINS && !(r->u.include & IM_INCLUDE_FOR_VIEWERS) &&
+           (r->pins_changed || r->reset || given < folded);
+}
+
 /* The revision is read first: an entry that moves past it meanwhile is in the next answer. */
 static int read_updates(struct reading *r, wkim_slice prefix)
 {
@@ -275,6 +291,8 @@ static int read_updates(struct reading *r, wkim_slice prefix)
 
     if (rc == WKIM_OK && personal)
         rc = read_scope(r, &scope);
+    if (rc == WKIM_OK && r->u.include & WKIM_INCLUDE_PINS)
+        rc = im_pins_get(r->is, &r->u.key, &r->pins);
     r->reset =
         !im_update_cursor_parse(r->u.cursor, given) || given[1] != scope || given[0] > r->last;
     if (rc == WKIM_OK && !r->reset)
@@ -292,8 +310,9 @@ static int read_updates(struct reading *r, wkim_slice prefix)
         rc = im_events_annotate_for(r->is, &r->call->out,
                                     r->u.flags & IM_UPDATE_AS_USER ? r->u.uid : WK_LIT(""), false,
                                     false, IM_PAGE_BYTES_MAX);
-    snprintf(r->cursor, sizeof(r->cursor), "%016" PRIx64 "%016" PRIx64, r->more ? reached : r->last,
-             scope);
+    const uint64_t end = r->more ? reached : r->last;
+    r->pins_changed = read_pins_changed(r, given[0], end, folded);
+    snprintf(r->cursor, sizeof(r->cursor), "%016" PRIx64 "%016" PRIx64, end, scope);
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -342,7 +361,8 @@ void im_update_read(struct im_slot *is, struct wk_call *c)
     if (rc == WKIM_OK)
         rc = read_run(&r);
     c->number[0] = c->out.n;
-    im_row_a(&c->out, wk_str(r.cursor), IM_ITEM_PAGE, r.epoch, (uint64_t)(r.more | r.reset << 1));
+    im_row_a(&c->out, wk_str(r.cursor), IM_ITEM_PAGE, r.epoch,
+             (uint64_t)(r.more | r.reset << 1 | r.pins_changed << 2));
     wk_buf_bytes(&c->out, r.items.p, r.items.n);
     im_update_result(c, r.items.oom ? WKIM_ENOMEM : rc);
     wk_buf_fini(&r.entries);

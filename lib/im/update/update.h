@@ -1,5 +1,5 @@
-/* Edits, recalls, reactions and read receipts; see the README.  @shard of the slot, except codec.c.
- */
+/* Edits, recalls, reactions, pins and read receipts; see the README.  @shard of the slot, except
+ * codec.c. */
 #ifndef WK_IM_UPDATE_UPDATE_H
 #define WK_IM_UPDATE_UPDATE_H
 #include <wkim/update.h>
@@ -21,14 +21,15 @@ enum im_update_flag {
 /* clang-format off */
 #define IM_UPDATE_FIELDS(X) \
     X(key, key) X(uid, uid) X(u64, message_id) X(u64, seq) X(u64, now_ms) \
-    X(u64, version, include /* UPDATES: the WKIM_INCLUDE_* of level 3 */, \
+    X(u64, version, include /* UPDATES: the WKIM_INCLUDE_* from level 3 on */, \
       blocks_nobody /* READ_MARK: the user's slot has said so */, \
       any_spelling /* REACT: set by the leader from level 3 (spelling.h) */) \
     X(u64, epoch /* EDIT, REVOKE */, checked /* others: as in struct im_check; not in the log */) \
     X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
     X(u8, flags) \
     X(str, request_id /* EDIT, REVOKE */, emoji) \
-    X(bytes, payload /* EDIT, REVOKE */, cursor /* UPDATES */, after_uid /* REACTION_USERS */)
+    X(bytes, payload /* EDIT, REVOKE */, cursor /* UPDATES */, after_uid /* REACTION_USERS */, \
+      stale_pins /* PIN: (u64 seq)* of pins that the leader found without a message */)
 /* clang-format on */
 IM_REQUEST(im_update, IM_UPDATE_FIELDS)
 
@@ -56,13 +57,15 @@ enum im_update_refusal {
     IM_UPDATE_NOT_UPDATABLE,
     IM_UPDATE_CHANNEL_LARGE,
     IM_UPDATE_EXHAUSTED,
+    IM_UPDATE_FORBIDDEN,
+    IM_UPDATE_MANY_PINS,
     IM_UPDATE_REFUSALS
 };
 
 /* A read answers with number[0] bytes of records, then rows (im_row_a) whose `a` is one of these.
  */
 enum im_update_item {
-    IM_ITEM_PAGE,     /* cursor; b: epoch, c: more | reset << 1 */
+    IM_ITEM_PAGE,     /* cursor; b: epoch, c: more | reset << 1 | pins_changed << 2 */
     IM_ITEM_REACTION, /* emoji; b: seq, c: count << 1 | mine */
     IM_ITEM_RECEIPT,  /* uid; b: seq */
     IM_ITEM_USER,     /* uid */

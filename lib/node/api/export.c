@@ -2,6 +2,7 @@
 #include "node/api/import.h"
 #include <stdio.h>
 #include "bundle/bundle.h"
+#include "im/channel/pins.h"
 #include "im/conversation/state.h"
 #include "im/erasure/erasure.h"
 #include "im/event/lane.h"
@@ -412,6 +413,23 @@ static int export_response(void *arg, const struct wk_browse_row *at)
     if (rc == WKIM_OK && reaction)
         rc = export_channel_row(e, &u.key, &row);
     return rc == WKIM_OK && u.seq >= row.retained_from ? export_put(e, &item) : rc;
+}
+
+static int export_pins(void *arg, const struct wk_browse_row *at)
+{
+    struct wk_cursor c = wk_cursor(at->key);
+    struct wk_channel_key key;
+    struct im_pins pins;
+
+    im_channel_key_decode(&c, &key);
+    int rc = c.bad ? WKIM_ECORRUPT : im_pins_decode(&pins, at->u.record);
+    for (uint32_t i = 0; rc == WKIM_OK && i < pins.n; i++)
+        rc = export_put(arg, &(struct wk_item){ .kind = WK_ITEM_PIN,
+                                                .channel_type = key.type,
+                                                .channel_id = key.id,
+                                                .seq = pins.seq[i],
+                                                .updated_ms = pins.revision / 1000 });
+    return rc;
 }
 
 static int export_erasure(void *arg, const struct wk_browse_row *at)

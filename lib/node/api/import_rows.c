@@ -222,6 +222,7 @@ static int import_update(struct importing *i, const struct wk_item *item)
     im_update_encode(&i->row, &u);
     return import_put(i, item, item->kind == WK_ITEM_REACTION  ? IM_IMPORT_REACTION
                                : item->kind == WK_ITEM_RECEIPT ? IM_IMPORT_RECEIPT
+                               : item->kind == WK_ITEM_PIN     ? IM_IMPORT_PIN
                                                                : IM_IMPORT_EDITED);
 }
 

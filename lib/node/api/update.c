@@ -88,6 +88,7 @@ static int update_fill_items(struct wkim_reply *r, struct wk_cursor rows)
             u->epoch = b;
             u->more = (c & 1) != 0;
             u->reset_required = (c & 2) != 0;
+            u->pins_changed = (c & 4) != 0;
         }
     }
     return rows.bad ? WKIM_ECORRUPT : WKIM_OK;
@@ -102,6 +103,17 @@ static int update_fill_page(struct wkim_reply *r, size_t record_bytes)
     r->bytes = (struct wk_buf)WK_BUF_INIT;
     wk_reply_fill(r, &records, WK_REPLY_RECORDS);
     return r->code == WKIM_OK ? update_fill_items(r, rows) : r->code;
+}
+
+static void update_explain(struct wkim_reply *r, uint64_t refusal)
+{
+    if (refusal == IM_UPDATE_FORBIDDEN)
+        snprintf(r->text, sizeof(r->text), "only admins and the owner can pin or unpin here");
+    else if (refusal == IM_UPDATE_MANY_PINS)
+        snprintf(r->text, sizeof(r->text), "the channel has %d pins; unpin one first",
+                 WKIM_PINS_MAX);
+    else
+        snprintf(r->text, sizeof(r->text), "%s", r->refusal);
 }
 
 static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
@@ -120,7 +132,7 @@ static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
     } else if (r->code != WKIM_OK) {
         r->refusal = wkim_err_retryable(r->code) ? NULL : im_update_refusal_name(c->number[1]);
         if (r->refusal)
-            snprintf(r->text, sizeof(r->text), "%s", r->refusal);
+            update_explain(r, c->number[1]);
     } else if (c->op == IM_EDIT || c->op == IM_REVOKE) {
         wk_reply_result(r, update_fill_edited(r, c->number[0]), 0);
     } else if (!im_op_in_log(c->op)) {
@@ -181,19 +193,30 @@ static bool update_is_staged(const wkim_node *n, uint16_t op, const struct im_up
            (uniform || wk_stages_enabled(n) || im_client_is_restricted(n->im));
 }
 
+/* Whether a back-end acts for itself, and need not name a user. */
+static bool update_is_anonymous(uint16_t op, const struct im_update *u, bool notify_cmd)
+{
+    const bool direct = u->key.type == WKIM_CHANNEL_PERSON;
+
+    if (op == IM_PIN)
+        return !(u->flags & IM_UPDATE_AS_USER) && !direct;
+    return (op == IM_REACTION_COUNTS || op == IM_EDIT || op == IM_REVOKE) &&
+           !(u->flags & IM_UPDATE_ENFORCE) && !(notify_cmd && direct);
+}
+
 /* u.key has the channel's name as the user gives it. */
 static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool notify_cmd,
                         wkim_queue *q, uint64_t tag)
 {
-    const bool anonymous = (op == IM_REACTION_COUNTS || op == IM_EDIT || op == IM_REVOKE) &&
-                           !(u.flags & IM_UPDATE_ENFORCE) &&
-                           !(notify_cmd && u.key.type == WKIM_CHANNEL_PERSON);
+    const bool anonymous = update_is_anonymous(op, &u, notify_cmd);
     struct wk_buf command = WK_BUF_INIT;
     struct wk_api_target t;
     int rc = wk_api_started(n);
 
     if (rc == WKIM_OK)
         rc = update_check("login_uid", u.uid, !anonymous, WK_UID_BYTES_MAX);
+    if (rc == WKIM_OK && (op == IM_PIN || (op == IM_UPDATES && u.include & WKIM_INCLUDE_PINS)))
+        rc = wk_api_require_level(n, WK_LEVEL_6, "a pin");
     if (rc == WKIM_OK && op == IM_UPDATES && u.include)
         rc = wk_api_require_level(n, WK_LEVEL_3, "including deletions or streams");
     if (rc == WKIM_OK)
@@ -305,6 +328,22 @@ int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_
     return update_send(n, IM_REACTION_COUNTS, u, q, tag);
 }
 
+int wkim_message_pin(wkim_node *n, const wkim_pin *p, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_WRITE(&p);
+    wkim_pin pin;
+    const int rc = WK_SIZED_IN(&pin, p, "wkim_pin");
+
+    if (rc != WKIM_OK)
+        return rc;
+    const struct im_update u = { .key = { pin.channel_type, pin.channel_id },
+                                 .uid = pin.login_uid,
+                                 .message_id = (uint64_t)pin.message_id,
+                                 .flags = (uint8_t)((pin.on ? IM_UPDATE_ON : 0) |
+                                                    (pin.enforce ? IM_UPDATE_AS_USER : 0)) };
+    return update_send(n, IM_PIN, u, q, tag);
+}
+
 int wkim_receipt_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                      uint8_t channel_type, uint64_t message_seq, wkim_queue *q, uint64_t tag)
 {
@@ -345,7 +384,8 @@ int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q, 
         .flags = (uint8_t)((query.include & WKIM_INCLUDE_REACTIONS ? IM_UPDATE_WITH_REACTIONS : 0) |
                            (query.enforce ? IM_UPDATE_AS_USER : 0) |
                            (query.include & WKIM_INCLUDE_RECEIPTS ? IM_UPDATE_WITH_RECEIPTS : 0)),
-        .include = query.include & (WKIM_INCLUDE_DELETIONS | WKIM_INCLUDE_STREAMS),
+        .include =
+            query.include & (WKIM_INCLUDE_DELETIONS | WKIM_INCLUDE_STREAMS | WKIM_INCLUDE_PINS),
         .cursor = query.cursor
     };
     return update_send(n, IM_UPDATES, request, q, tag);

@@ -69,6 +69,7 @@ struct wk_store {
     /* The back end's view whose get and scan answer WKIM_EAGAIN instead of reading the disk.  It
      * does not see the write queue.  NULL in memory. */
     struct wk_store *cached;
+    struct wk_row_cache *row_cache; /* owned; NULL: none.  Every write must pass through it. */
 };
 
 /* Fails if opening the store for writing would delete tables that it needs. */

@@ -10,6 +10,7 @@
 /* Belongs to one thread, and must not move. */
 struct wk_probe {
     struct wk_store store;
+    struct wk_row_cache *row_cache; /* of the real store, or NULL; a probe adds nothing to it */
     struct wk_txn *txn;   /* of `store`; it is never committed */
     struct wk_buf misses; /* incomplete after oom */
 };

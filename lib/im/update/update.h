@@ -107,6 +107,8 @@ void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_cha
 bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd);
 /* Notes that this leader has announced the command, so that its hint row is not sent again. */
 bool im_update_applied(struct im_slot *is, const struct im_command *cmd);
+/* In apply: stores the encoded hint of the command with this id, for a later leader to repeat. */
+void im_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id, wkim_slice row);
 /* group_updated, for the command with this id: in apply, and then in applied, where `fields` are
  * further members of its JSON object, each after a comma. */
 int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,

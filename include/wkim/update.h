@@ -85,13 +85,14 @@ WKIM_API int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice
 
 typedef struct wkim_pin {
     size_t size;
-    wkim_slice login_uid, channel_id; /* without enforce, only a direct chat needs login_uid */
+    /* The user, who must be allowed to react to the message and, outside direct chats, be an admin
+     * or the owner.  Empty: the back-end (see wkim_as_user), which names a direct chat "a@b". */
+    wkim_slice login_uid;
+    wkim_slice channel_id;
     int64_t message_id;
     uint8_t channel_type;
-    uint8_t on;      /* 1 pins, 0 unpins */
-    uint8_t enforce; /* 1: login_uid must be allowed to react to the message and, outside direct
-                      * chats, be an admin or the owner */
-    uint8_t reserved[5];
+    uint8_t on; /* 1 pins, 0 unpins */
+    uint8_t reserved[6];
 } wkim_pin;
 /* Pins a message for all who can read the channel, or unpins it.  wkim_message_sync with
  * WKIM_VIEW_PINNED reads the pins.  Repeatable; needs feature level 6.  The reply has only a code:

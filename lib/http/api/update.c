@@ -230,8 +230,7 @@ void wk_api_message_pin(struct wk_req *r)
                            .channel_id = b->channel_id,
                            .channel_type = b->channel_type,
                            .message_id = (int64_t)b->message_id.value,
-                           .on = json_is_true(b->on),
-                           .enforce = json_is_true(b->enforce) };
+                           .on = json_is_true(b->on) };
 
     wk_coded_call(r, wk_coded_then_ok,
                   wkim_message_pin(wk_req_node(r), &pin, wk_req_queue(r), WKIM_TAG(&r->call)));

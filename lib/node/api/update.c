@@ -340,7 +340,7 @@ int wkim_message_pin(wkim_node *n, const wkim_pin *p, wkim_queue *q, uint64_t ta
                                  .uid = pin.login_uid,
                                  .message_id = (uint64_t)pin.message_id,
                                  .flags = (uint8_t)((pin.on ? IM_UPDATE_ON : 0) |
-                                                    (pin.enforce ? IM_UPDATE_AS_USER : 0)) };
+                                                    (pin.login_uid.n ? IM_UPDATE_AS_USER : 0)) };
     return update_send(n, IM_PIN, u, q, tag);
 }
 

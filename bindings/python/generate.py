@@ -22,7 +22,7 @@ EXTRAS = {"Message", "Offer"}
 ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'},
          "wkim_channel_name": {"deleted_to_seq": " = field(default=0, compare=False)"}}
 # Members of C structs that came after their class was released.
-HIDDEN = {"wkim_offer": ["edited_message_id"]}
+HIDDEN = {"wkim_page": ["through_seq"], "wkim_offer": ["edited_message_id"]}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
 from __future__ import annotations

@@ -9,6 +9,17 @@
 #include <wkim/conversation.h>
 #include <wkim/user.h>
 
+/* Adds `thread` to the message just written, if it has replies. */
+static void json_add_thread(struct wk_jsonbuf *b, const wkim_thread *thread)
+{
+    if (!thread || !thread->count)
+        return;
+    wk_jsonbuf_chop(b, '}');
+    wk_jsonbuf_lit_u64(b, ",\"thread\":{\"count\":", thread->count);
+    wk_jsonbuf_lit_u64(b, ",\"last_seq\":", thread->last_seq);
+    wk_jsonbuf_lit(b, "}}");
+}
+
 void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
                             wkim_slice reader)
 {
@@ -25,6 +36,7 @@ void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wki
                 next++;
             wk_message_json_add_reactions(b, m, counts, &next);
         }
+        json_add_thread(b, wkim_reply_thread(r, i));
         wk_jsonbuf_char(b, ',');
     }
     wk_jsonbuf_chop(b, ',');

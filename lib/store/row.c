@@ -1,4 +1,5 @@
 /* generic rows, tables 64 and up: key -> u8 format | value */
+#include "store/row_range.h"
 #include "store/txn.h"
 
 #define FORMAT 1
@@ -92,5 +93,23 @@ int wk_row_scan(struct wk_store *s, uint32_t slot, uint8_t table, wkim_slice pre
     int order = memcmp(at.p, lo.p, common);
     bool later = order > 0 || (order == 0 && at.n > lo.n);
     struct wk_range r = { wk_key_slice(later ? &at : &lo), wk_key_slice(&hi), false, false };
+    return s->ops->scan(s->self, WK_COLUMN_QUEUES, &r, row_scan_row, &scan);
+}
+
+int wk_row_scan_range(struct wk_store *s, uint32_t slot, uint8_t table,
+                      const struct wk_row_range *range,
+                      int (*each)(void *arg, wkim_slice key, wkim_slice value), void *arg)
+{
+    struct wk_key lo, hi;
+    struct row_scan scan = { each, arg };
+
+    row_key(&lo, slot, table, range->first);
+    row_key(&hi, slot, table, range->last);
+    wk_key_u8(&hi, 0); /* the first key after it */
+    if (lo.rc != WKIM_OK || hi.rc != WKIM_OK)
+        return lo.rc != WKIM_OK ? lo.rc : hi.rc;
+    const struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), range->descending, false };
+    if (wk_slice_cmp(r.lo, r.hi) >= 0)
+        return WKIM_OK;
     return s->ops->scan(s->self, WK_COLUMN_QUEUES, &r, row_scan_row, &scan);
 }

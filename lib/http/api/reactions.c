@@ -49,7 +49,10 @@ int wk_reactions_fetch(struct wk_reactions *x, struct wk_http_call *c,
     wkim_reply *page = r->thread->reply;
     const size_t count = wkim_reply_count(page);
 
-    if (x->reply || count == 0 || !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS) ||
+    if (!x->reply) /* a view brings those of its own messages */
+        x->counts = wkim_reply_updates(page);
+    if (x->counts || x->reply || count == 0 ||
+        !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS) ||
         wkim_node_level(wk_req_node(r)) < WK_LEVEL_2)
         return 0;
     x->call.req = r;

@@ -4,6 +4,7 @@
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
 #include "http/api/reactions.h"
+#include "http/api/view.h"
 #include "http/decode.h"
 #include "http/message_json.h"
 #include "http/render.h"
@@ -22,8 +23,8 @@
 #define LIMIT_DEFAULT 100
 
 struct range_body {
-    wkim_slice login_uid, channel_id, event_summary_mode;
-    uint64_t start_message_seq, end_message_seq;
+    wkim_slice login_uid, channel_id, event_summary_mode, view;
+    uint64_t start_message_seq, end_message_seq, root_seq;
     int64_t limit, pull_mode, include_event_meta;
     struct wk_strs include;
     const json_t *enforce;
@@ -35,7 +36,8 @@ struct range_body {
 static const struct wk_field range_fields[] = {
     F(login_uid, STR),         F(channel_id, STR),         F(channel_type, U8),
     F(start_message_seq, U64), F(end_message_seq, U64),    F(limit, I64),
-    F(pull_mode, I64),         F(enforce, BOOL),
+    F(pull_mode, I64),         F(enforce, BOOL),          F(view, STR),
+    F(root_seq, U64),
     WK_FIELD_WITH(struct range_body, event_summary_mode, STR, WK_FIELD_TEXT),
     WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED),
     WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED),
@@ -63,6 +65,8 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
     wk_jsonbuf_char(b, '{');
     wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts,
                         wk_req_reader(c->req, s->body.login_uid));
+    if (s->body.view.n)
+        wk_jsonbuf_member_u64(b, "through_seq", reply ? wkim_reply_page(reply)->through_seq : 0);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -152,27 +156,28 @@ void wk_api_messagesync(struct wk_req *r)
     const bool enforce = json_is_true(b.enforce);
     int stored = wkim_channel_name_check(b.channel_id) == WKIM_ID_SPECIAL;
 
+    if (b.limit <= 0)
+        b.limit = LIMIT_DEFAULT;
+    wkim_message_range range = { .size = sizeof(range),
+                                 .login_uid = b.login_uid,
+                                 .channel_id = b.channel_id,
+                                 .channel_type = b.channel_type,
+                                 .events_basic = read_without_snapshots(b.event_summary_mode),
+                                 .start_seq = b.start_message_seq,
+                                 .end_seq = b.end_message_seq,
+                                 .limit = (int32_t)(b.limit > LIMIT_MAX ? LIMIT_MAX : b.limit),
+                                 .enforce = enforce,
+                                 .max_bytes = r->user.n ? wk_quotas[WK_CLASS_USER].page_bytes : 0,
+                                 .pull_up = b.pull_mode == 1 };
+
+    if (!wk_view_choose(r, &range, b.view, b.root_seq))
+        return;
+    wk_view_include(r, &range, &b.include);
     if (!enforce && ((b.channel_type == WKIM_CHANNEL_PERSON && stored) ||
                      (b.channel_type == WKIM_CHANNEL_AGENT && !stored))) {
         read_answer_empty_range(r);
         return;
     }
-    if (b.limit <= 0)
-        b.limit = LIMIT_DEFAULT;
-    const wkim_message_range range = { .size = sizeof(range),
-                                       .login_uid = b.login_uid,
-                                       .channel_id = b.channel_id,
-                                       .channel_type = b.channel_type,
-                                       .events_basic = read_without_snapshots(b.event_summary_mode),
-                                       .start_seq = b.start_message_seq,
-                                       .end_seq = b.end_message_seq,
-                                       .limit =
-                                           (int32_t)(b.limit > LIMIT_MAX ? LIMIT_MAX : b.limit),
-                                       .enforce = enforce,
-                                       .max_bytes =
-                                           r->user.n ? wk_quotas[WK_CLASS_USER].page_bytes : 0,
-                                       .pull_up = b.pull_mode == 1 };
-
     wk_req_call(&r->call, read_on_range,
                 wkim_message_sync(wk_req_node(r), &range, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

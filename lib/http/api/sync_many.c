@@ -7,6 +7,7 @@
 #include "http/decode.h"
 #include "http/api/many.h"
 #include "http/api/reactions.h"
+#include "http/api/view.h"
 #include "http/message_json.h"
 #include "http/render.h"
 #include "http/reply_json.h"
@@ -286,6 +287,7 @@ static int many_start_range(struct wk_req *r, struct wk_http_call *c)
                                 .enforce = json_is_true(m->enforce),
                                 .pull_up = it->pull_mode == 1};
 
+    wk_view_include(r, &range, &m->include);
     if (m->reader.n)
         range.max_bytes = wk_quotas[WK_CLASS_USER].page_bytes / m->n;
     /* Start and end 0 mean the newest messages, which is what order_by_last asks for. */

@@ -1,11 +1,10 @@
 #include "im/channel/mention.h"
 #include "crypto/crypto.h"
+#include "im/channel/index.h"
 #include "im/channel/revision.h"
 #include "im/level.h"
 #include "proto/content.h"
-#include "store/uncommitted.h"
 
-#define SWITCH_KEY WK_LIT("i") /* the key of any channel is longer */
 #define EVERYBODY WK_LIT("")
 
 /* The versions of the index.  The switch and its command are empty for the first. */
@@ -13,6 +12,9 @@ enum { OF_STRINGS = 1, OF_NUMBERS_TOO };
 #define NUMBERS_ON WK_LIT("\0\0\0\0\0\0\0\1")
 
 enum { DIGEST_BYTES = 15, PREFIX_BYTES = DIGEST_BYTES + 1, ENTRY_BYTES = PREFIX_BYTES + 8 };
+
+static const struct im_seq_index mentions = { IM_TABLE_MENTION, IM_TABLE_MENTIONS, ENTRY_BYTES,
+                                              .after_channel = false };
 
 static wkim_slice mention_entry(uint8_t out[32], const struct wk_channel_key *key, wkim_slice uid,
                                 bool red_dot, uint64_t seq)
@@ -30,19 +32,6 @@ static wkim_slice mention_entry(uint8_t out[32], const struct wk_channel_key *ke
 static uint64_t mention_sender(wkim_slice uid)
 {
     return wk_hash64(uid.p, uid.n, 0);
-}
-
-/* The number in a row of IM_TABLE_MENTIONS; 0 with WKIM_ENOTFOUND. */
-static int mention_get(struct im_slot *is, wkim_slice key, uint64_t *number)
-{
-    struct wk_buf row = WK_BUF_INIT;
-    const int rc =
-        wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_MENTIONS, key, &row);
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
-
-    *number = wk_cursor_u64(&c);
-    wk_buf_fini(&row);
-    return rc;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -68,10 +57,7 @@ static int mention_take(void *arg, wkim_slice key, wkim_slice value)
 
 int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
 {
-    struct wk_key k;
-    const int rc = mention_get(is, im_key_with_number(&k, key, 0), seq);
-
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    return im_seq_index_newest(is, &mentions, key, seq);
 }
 
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
@@ -111,14 +97,14 @@ void im_mentions_expect(struct im_slot *is, wkim_slice bytes)
 void im_mentions_prefetch(struct im_slot *is, wkim_slice payload)
 {
     if (!is->mentions && wk_content_may_mention(payload))
-        (void)mention_get(is, SWITCH_KEY, &(uint64_t){ 0 });
+        (void)im_seq_index_switch_get(is, &mentions, &(uint64_t){ 0 });
 }
 
 int im_mentions_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     if (cmd->in.n && !wk_slice_eq(cmd->in, NUMBERS_ON))
         return WKIM_EPROTO;
-    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MENTIONS, SWITCH_KEY, cmd->in);
+    im_seq_index_switch_put(is, txn, &mentions, cmd->in);
     is->mentions = cmd->in.n ? OF_NUMBERS_TOO : OF_STRINGS;
     return WKIM_OK;
 }
@@ -131,24 +117,16 @@ static int mention_write(struct im_slot *is, struct wk_txn *txn, const struct im
     const struct wk_channel_key key = im_channel_key(ch);
     const uint64_t expires_ms = r->expire_s ? r->timestamp_ms + (uint64_t)r->expire_s * 1000 : 0;
     const uint64_t value[] = { htobe64(expires_ms), htobe64(mention_sender(r->from_uid)) };
-    const uint64_t newest = htobe64(r->message_seq > ch->last_seq ? r->message_seq : ch->last_seq);
-    const uint32_t slot = wk_slot_id(is->slot);
     const size_t n = m->all ? 1 : m->n;
     uint8_t entries[WK_MENTIONS_MAX][ENTRY_BYTES], entry[32];
-    struct wk_key k;
 
     for (size_t i = 0; i < n; i++) {
-        wk_row_put(txn, slot, IM_TABLE_MENTION,
-                   mention_entry(entry, &key, m->all ? EVERYBODY : m->uids[i],
-                                 r->flags & WKIM_FLAG_RED_DOT, r->message_seq),
-                   wk_slice(value, sizeof(value)));
+        (void)mention_entry(entry, &key, m->all ? EVERYBODY : m->uids[i],
+                            r->flags & WKIM_FLAG_RED_DOT, r->message_seq);
         memcpy(entries[i], entry, ENTRY_BYTES);
     }
-    wk_row_put(txn, slot, IM_TABLE_MENTIONS, im_key_with_number(&k, &key, r->message_seq),
-               wk_slice(entries, n * ENTRY_BYTES));
-    const wkim_slice mark = im_key_with_number(&k, &key, 0);
-    wk_row_put(txn, slot, IM_TABLE_MENTIONS, mark, wk_slice(&newest, sizeof(newest)));
-    return im_round_put(is, (enum im_round_kind)IM_TABLE_MENTIONS, mark, WK_LIT(""));
+    return im_seq_index_put(is, txn, &mentions, ch, r->message_seq,
+                            wk_slice(entries, n * ENTRY_BYTES), wk_slice(value, sizeof(value)));
 }
 
 int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch,
@@ -160,7 +138,7 @@ int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_chan
     if (!wk_content_may_mention(r->payload) || r->revoker.n || im_key_id(&key).command)
         return WKIM_OK;
     uint64_t numbers = is->mentions == OF_NUMBERS_TOO;
-    int rc = is->mentions ? WKIM_OK : mention_get(is, SWITCH_KEY, &numbers);
+    int rc = is->mentions ? WKIM_OK : im_seq_index_switch_get(is, &mentions, &numbers);
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     is->mentions = numbers ? OF_NUMBERS_TOO : OF_STRINGS;
@@ -174,27 +152,5 @@ int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_chan
 int im_mentions_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
                        uint64_t first, uint64_t last)
 {
-    const uint32_t slot = wk_slot_id(is->slot);
-    struct wk_buf rows = WK_BUF_INIT;
-    struct wk_key from, end;
-    uint64_t newest = UINT64_MAX;
-    const wkim_slice mark = im_key_with_number(&from, key, 0);
-    int rc = im_round_get(is, (enum im_round_kind)IM_TABLE_MENTIONS, mark, &(wkim_slice){ NULL, 0 });
-
-    if (rc == WKIM_ENOTFOUND)
-        rc = mention_get(is, mark, &newest);
-    if (rc != WKIM_OK || newest < first)
-        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-    rc = wk_uncommitted_row_versions(txn, slot, IM_TABLE_MENTIONS,
-                                     im_key_with_number(&from, key, first),
-                                     im_key_with_number(&end, key, last + 1), &rows);
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&rows));
-    while (rc == WKIM_OK && wk_cursor_left(&c)) {
-        wk_row_delete(txn, slot, IM_TABLE_MENTIONS, wk_cursor_str(&c));
-        struct wk_cursor entries = wk_cursor(wk_cursor_str(&c));
-        while (wk_cursor_left(&entries) >= ENTRY_BYTES)
-            wk_row_delete(txn, slot, IM_TABLE_MENTION, wk_cursor_bytes(&entries, ENTRY_BYTES));
-    }
-    wk_buf_fini(&rows);
-    return rc;
+    return im_seq_index_forget(is, txn, &mentions, key, first, last);
 }

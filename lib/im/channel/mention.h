@@ -2,12 +2,9 @@
  *
  *   Table     Key                             Value
  *   MENTION   digest, u8 red_dot, u64 seq     u64 expires_ms (0: never), u64 hash of the sender
- *   MENTIONS  channel, u64 seq                (key of MENTION)*, for their removal
- *             channel, u64 0                  u64 seq: no later message has an entry
- *             "i"                             empty: the slot keeps the index
+ *   MENTIONS  as index.h says; IM_MENTIONS_ON is the switch
  *
- * A digest stands for the channel and a uid, so long ids make no long rows.  A SEND has no bit left
- * for the feature level, so the leader switches the index on with a command, IM_MENTIONS_ON. */
+ * A digest stands for the channel and a uid, so long ids make no long rows. */
 #ifndef WK_IM_CHANNEL_MENTION_H
 #define WK_IM_CHANNEL_MENTION_H
 #include "im/internal.h"

@@ -1,10 +1,137 @@
 #include "im/channel/thread.h"
+#include "im/channel/index.h"
+#include "im/channel/revision.h"
+#include "im/level.h"
+#include "proto/topic.h"
+#include "store/row_range.h"
+
+#define SENDER_BYTES 48 /* of its end: enough to tell a visitor, whose messages do not expire */
+
+struct entry {
+    uint64_t root, seq; /* big-endian */
+};
+
+static const struct im_seq_index replies = { IM_TABLE_THREAD, IM_TABLE_REPLY, sizeof(struct entry),
+                                             .after_channel = true };
+
+uint64_t im_reply_root(const struct wk_record *r)
+{
+    const uint64_t root = wk_topic_root(r->topic);
+
+    return root < r->message_seq ? root : 0;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+int im_reply_is_indexed(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq)
+{
+    return im_seq_index_has(is, &replies, key, seq);
+}
+
+int im_reply_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
+{
+    return im_seq_index_newest(is, &replies, key, seq);
+}
+
+struct scan {
+    const struct im_gaps *g;
+    struct im_seqs *out;
+};
+
+static int thread_take(void *arg, wkim_slice key, wkim_slice value)
+{
+    const struct scan *s = arg;
+    struct wk_cursor k = wk_cursor(wk_slice(key.p + key.n - 8, 8)), v = wk_cursor(value);
+    struct wk_record r = { .message_seq = wk_cursor_u64(&k) };
+
+    if (value.n) {
+        r.timestamp_ms = wk_cursor_u64(&v);
+        r.expire_s = wk_cursor_u32(&v);
+        r.from_uid = wk_cursor_rest(&v);
+    }
+    if (v.bad)
+        return WKIM_ECORRUPT;
+    return !im_hidden(s->g->is->im, &r, s->g->now_ms) && im_seqs_add(s->out, r.message_seq);
+}
+
+static wkim_slice thread_key(struct wk_key *k, const struct wk_channel_key *channel, uint64_t root,
+                             uint64_t seq)
+{
+    const struct entry entry = { htobe64(root), htobe64(seq) };
+
+    return im_key_with_name(k, channel, wk_slice(&entry, sizeof(entry)));
+}
+
+int im_thread_scan(const struct im_gaps *g, uint64_t root, uint64_t from, uint64_t to,
+                   bool descending, struct im_seqs *out)
+{
+    struct wk_key first, last;
+    const struct wk_row_range range = { thread_key(&first, &g->key, root, from),
+                                        thread_key(&last, &g->key, root, to), descending };
+    const int rc =
+        wk_row_scan_range(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), IM_TABLE_THREAD,
+                          &range, thread_take, &(struct scan){ g, out });
+
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+/* ---- the switch ------------------------------------------------------------------------------ */
+
+void im_replies_expect(struct im_slot *is, wkim_slice bytes)
+{
+    const wkim_slice start = WK_LIT(WK_TOPIC_REPLY);
+
+    if (!is->replies && bytes.n > start.n && im_level(is->im) >= WK_LEVEL_6 &&
+        memmem(bytes.p, bytes.n, start.p, start.n))
+        im_propose_ahead(is, IM_REPLIES_ON, WK_LIT(""));
+}
+
+void im_replies_prefetch(struct im_slot *is, wkim_slice topic)
+{
+    if (!is->replies && wk_topic_root(topic))
+        (void)im_seq_index_switch_get(is, &replies, &(uint64_t){ 0 });
+}
 
 int im_replies_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     if (cmd->in.n)
         return WKIM_EPROTO;
-    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_REPLY, WK_LIT("i"), WK_LIT(""));
+    im_seq_index_switch_put(is, txn, &replies, WK_LIT(""));
     is->replies = true;
     return WKIM_OK;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+int im_replies_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch,
+                   const struct wk_record *r)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const struct entry entry = { htobe64(im_reply_root(r)), htobe64(r->message_seq) };
+    struct wk_buf value = WK_BUF_INIT;
+
+    if (!entry.root || im_key_id(&key).command)
+        return WKIM_OK;
+    int rc = is->replies ? WKIM_OK : im_seq_index_switch_get(is, &replies, &(uint64_t){ 0 });
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    is->replies = true;
+    if (r->expire_s) {
+        const size_t n = r->from_uid.n < SENDER_BYTES ? r->from_uid.n : SENDER_BYTES;
+
+        wk_buf_u64(&value, r->timestamp_ms);
+        wk_buf_u32(&value, r->expire_s);
+        wk_buf_bytes(&value, n ? r->from_uid.p + r->from_uid.n - n : NULL, n);
+    }
+    rc = value.oom ? WKIM_ENOMEM
+                   : im_seq_index_put(is, txn, &replies, ch, r->message_seq,
+                                      wk_slice(&entry, sizeof(entry)), wk_buf_slice(&value));
+    wk_buf_fini(&value);
+    return rc;
+}
+
+int im_replies_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
+                      uint64_t first, uint64_t last)
+{
+    return im_seq_index_forget(is, txn, &replies, key, first, last);
 }

@@ -10,9 +10,8 @@
 #include "im/history/internal.h"
 #include "im/skipped.h"
 
-#define PAGE_QUICK 1000 /* messages; a longer page is a slow job */
-#define PAGE_SMALL 200  /* a longer one is not tried on the shard */
-#define PAGE_CACHED 50  /* a longer one would hardly fit into a cached head */
+#define PAGE_SMALL 200 /* messages; a longer page is not tried on the shard */
+#define PAGE_CACHED 50 /* a longer one would hardly fit into a cached head */
 
 struct collect {
     const struct im *im;
@@ -50,8 +49,7 @@ static int history_take(void *arg, uint64_t seq, wkim_slice record)
     return c->n == c->limit;
 }
 
-/* Records were collected newest first; the answer is ascending. */
-static int history_reverse(struct wk_buf *b)
+int im_history_reverse(struct wk_buf *b)
 {
     struct wk_buf out = WK_BUF_INIT;
     struct wk_cursor c = wk_cursor(wk_buf_slice(b));
@@ -78,7 +76,7 @@ static int history_scan_backwards(const struct im_gaps *g, uint64_t low, uint64_
     int rc = im_gaps_scan(g, low, to, true, history_take, col);
 
     if (rc >= 0 && !col->out->oom)
-        rc = history_reverse(col->out);
+        rc = im_history_reverse(col->out);
     uint64_t swap = col->first;
     col->first = col->last;
     col->last = swap;
@@ -177,48 +175,72 @@ static int history_scan_cached(const struct im_gaps *g, struct collect *col)
     col->low = g->bounds.first;
     const int rc = im_head_scan(g->is, &g->key, history_take_cached, col);
 
-    return rc >= 0 && !col->out->oom ? history_reverse(col->out) : rc;
+    return rc >= 0 && !col->out->oom ? im_history_reverse(col->out) : rc;
 }
 
-static void history_sync_read(struct im_slot *is, struct wk_call *c)
+/* c->stage and c->mark keep what the events need, which are added twice. */
+size_t im_history_page_room(struct wk_call *c, const struct im_range *r)
 {
-    struct im_range r;
-    struct im_bounds b;
-    int rc = im_range_decode(&r, wk_blob_slice(c->in));
-    const uint64_t start = r.start, end = r.end, asked = r.max_bytes;
+    const uint64_t asked = r->max_bytes;
     const size_t most = asked && asked < IM_PAGE_BYTES_MAX ? (size_t)asked : IM_PAGE_BYTES_MAX;
     const size_t room = im_page_room(c), with_events = most + most / 2;
 
-    c->stage = r.events_basic;
+    c->stage = r->events_basic;
     c->mark = (void *)(uintptr_t)with_events;
-    c->code = rc != WKIM_OK ? rc : im_head_bounds(is, &r.key, &b);
-    if (c->code != WKIM_OK)
-        return;
-    if (b.first < r.viewer.first_seq)
-        b.first = r.viewer.first_seq;
-    struct collect col = { .im = is->im, .out = &c->out, .limit = r.limit,
-                           .now_ms = im_wall_ms(is->im),
-                           .room = room < most ? room : most };
-    const struct im_gaps g = { is, r.key, b, col.now_ms };
-    const bool cached = !start && !end && r.limit <= PAGE_CACHED &&
-                        im_head_page_repeats(is, &r.key) && !im_gaps_possible(&g);
-    if (r.limit == 0)
+    return room < most ? room : most;
+}
+
+int im_history_page_events(struct im_slot *is, struct wk_call *c, wkim_slice reader, bool memory)
+{
+    if (memory && !im_events_in_memory(is))
+        return WKIM_OK;
+    const int rc =
+        im_events_annotate_for(is, &c->out, reader, c->stage, memory, (uintptr_t)c->mark);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+int im_history_page(struct im_slot *is, struct wk_call *c, const struct im_range *r)
+{
+    const uint64_t start = r->start, end = r->end;
+    const size_t room = im_history_page_room(c, r);
+    struct im_bounds b;
+    int rc = im_head_bounds(is, &r->key, &b);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (b.first < r->viewer.first_seq)
+        b.first = r->viewer.first_seq;
+    struct collect col = { .im = is->im, .out = &c->out, .limit = r->limit,
+                           .now_ms = im_wall_ms(is->im), .room = room };
+    const struct im_gaps g = { is, r->key, b, col.now_ms };
+    const bool cached = !start && !end && r->limit <= PAGE_CACHED &&
+                        im_head_page_repeats(is, &r->key) && !im_gaps_possible(&g);
+    if (r->limit == 0)
         rc = WKIM_OK; /* none */
     else if (cached)
         rc = history_scan_cached(&g, &col);
     else if (start == 0 && end == 0)
         rc = history_scan_newest(&g, b.first, b.last, &col);
-    else if (r.pull_up)
+    else if (r->pull_up)
         rc = im_gaps_scan(&g, start, end ? end - 1 : UINT64_MAX, false, history_take, &col);
     else if (end <= start)
         rc = history_scan_down(&g, start, end, &col);
     if (rc >= 0)
-        rc = im_events_annotate_for(is, &c->out, r.viewer.uid, r.events_basic, false, with_events);
-    if (rc >= 0 && !cached && col.n && (col.n >= r.limit || col.cut))
-        rc = history_look_beyond(&g, &r, &col);
-    c->code = rc < 0 ? rc : WKIM_OK;
+        rc = im_history_page_events(is, c, r->viewer.uid, false);
+    if (rc >= 0 && !cached && col.n && (col.n >= r->limit || col.cut))
+        rc = history_look_beyond(&g, r, &col);
     c->number[0] = col.n;
-    c->number[1] = col.cut || (r.limit == 0 && !r.viewer.uid.n);
+    c->number[1] = col.cut || (r->limit == 0 && !r->viewer.uid.n);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+static void history_sync_read(struct im_slot *is, struct wk_call *c)
+{
+    struct im_range r;
+
+    c->code = im_range_decode(&r, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK)
+        c->code = im_history_page(is, c, &r);
 }
 
 /* What is looked for within one channel. */
@@ -394,11 +416,8 @@ static void history_sync_done(struct im_slot *is, struct wk_call *c)
     struct im_range r;
 
     if (c->code == WKIM_OK && im_events_in_memory(is) &&
-        im_range_decode(&r, wk_blob_slice(c->in)) == WKIM_OK) {
-        const int rc =
-            im_events_annotate_for(is, &c->out, r.viewer.uid, c->stage, true, (uintptr_t)c->mark);
-        c->code = rc < 0 ? rc : WKIM_OK;
-    }
+        im_range_decode(&r, wk_blob_slice(c->in)) == WKIM_OK)
+        c->code = im_history_page_events(is, c, r.viewer.uid, true);
     wk_call_finish(c);
 }
 
@@ -433,7 +452,7 @@ enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
     struct im_range r = { .limit = 0 };
 
     if (c->op == IM_MESSAGE_SYNC && im_range_decode(&r, wk_blob_slice(c->in)) == WKIM_OK &&
-        r.limit > PAGE_QUICK)
+        r.limit > IM_PAGE_QUICK)
         return im_read_slowly(is, c, history_sync_read, history_sync_done);
     if (c->op == IM_MESSAGE_GET && im_history_each_is_slow(is, wk_blob_slice(c->in)))
         return im_read_slowly(is, c, history_get_read, NULL);

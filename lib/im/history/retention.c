@@ -17,6 +17,7 @@
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
+#include "im/channel/thread.h"
 #include "im/event/event.h"
 #include "im/message/tombstone.h"
 #include "im/skipped.h"
@@ -174,6 +175,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     if (rc == WKIM_OK)
         rc = im_mentions_forget(is, txn, &key, from, rows_to);
     if (rc == WKIM_OK)
+        rc = im_replies_forget(is, txn, &key, from, rows_to);
+    if (rc == WKIM_OK)
         rc = im_events_purge_messages(is, txn, &key, from, rows_to);
     return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
@@ -201,6 +204,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
         rc = im_revision_forget_messages(is, txn, &key, seq, seq);
     if (rc == WKIM_OK)
         rc = im_mentions_forget(is, txn, &key, seq, seq);
+    if (rc == WKIM_OK)
+        rc = im_replies_forget(is, txn, &key, seq, seq);
     if (rc == WKIM_OK)
         rc = im_revision_note(is, txn, &key, seq, kind);
     if (rc == WKIM_OK)

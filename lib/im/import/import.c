@@ -7,6 +7,7 @@
 #include "im/channel/due.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
+#include "im/channel/thread.h"
 #include "im/channel/mutes.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
@@ -370,6 +371,7 @@ static int import_epoch(struct import *i)
 enum wk_call_result im_import_handle(struct im_slot *is, struct wk_call *c)
 {
     im_mentions_expect(is, wk_blob_slice(c->in));
+    im_replies_expect(is, wk_blob_slice(c->in));
     return im_propose_handle(is, c);
 }
 

@@ -20,7 +20,8 @@ static void enforce_read(struct im_slot *is, struct wk_call *c, const struct im_
     wk_buf_bytes(&in, r.request.p, r.request.n);
     if (r.op != IM_MESSAGE_LAST)
         im_viewer_encode(&in, (struct im_viewer){ r.uid, v->first_seq });
-    if (r.op == IM_MESSAGE_GET && r.action == IM_ACTION_REPORT && v->pinned_from < v->first_seq)
+    if (r.op == IM_MESSAGE_VIEW ||
+        (r.op == IM_MESSAGE_GET && r.action == IM_ACTION_REPORT && v->pinned_from < v->first_seq))
         im_field_put_tagged(&in, v->pinned_from);
     im_ask_for(is, c, c->slot, r.op, &in);
 }
@@ -32,7 +33,8 @@ static bool enforce_is_covered(const struct im_read_as *r)
 
     if (r->op == IM_MESSAGE_LAST)
         return im_last_decode(&last, r->request) == WKIM_OK && !last.with_message;
-    return !r->op || r->op == IM_MESSAGE_SYNC || r->op == IM_MESSAGE_GET || r->op == IM_EVENT_SYNC;
+    return !r->op || r->op == IM_MESSAGE_SYNC || r->op == IM_MESSAGE_VIEW ||
+           r->op == IM_MESSAGE_GET || r->op == IM_EVENT_SYNC;
 }
 
 enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)

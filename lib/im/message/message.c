@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
 #include "im/channel/mention.h"
+#include "im/channel/thread.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/channel/sleepers.h"
@@ -538,6 +539,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return WK_CALL_DONE;
     }
     im_mentions_expect(is, r.payload);
+    im_replies_expect(is, r.topic);
     message_mark(is, c->in->p, &h, &r, known, live);
     im_pace_propose(is, &send);
     const struct wk_channel_key stored = { r.channel_type, r.channel_id };
@@ -589,6 +591,8 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
         rc = im_expiry_put(is, txn, r);
     if (rc == WKIM_OK)
         rc = im_mentions_put(is, txn, ch, r);
+    if (rc == WKIM_OK)
+        rc = im_replies_put(is, txn, ch, r);
     if (rc == WKIM_OK && r->from_uid.n && !wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID)))
         rc = message_sent_note(is, txn, ch, r->from_uid, r->message_seq);
     if (rc != WKIM_OK)

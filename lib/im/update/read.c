@@ -136,6 +136,26 @@ static int read_counts(struct reading *r, wkim_slice key, wkim_slice row)
     return r->items.n > IM_PAGE_BYTES_MAX ? WKIM_ETOOBIG : WKIM_OK;
 }
 
+int im_reactions_read(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq,
+                      wkim_slice uid, struct wk_buf *items)
+{
+    const uint64_t number = htobe64(seq);
+    struct reading r = { .is = is,
+                         .store = wk_slot_store(is->slot),
+                         .slot = wk_slot_id(is->slot),
+                         .u = { .key = *key, .uid = uid },
+                         .items = *items };
+    struct wk_key k;
+    int rc = wk_row_get(r.store, r.slot, IM_TABLE_UPDATE, im_key_with_number(&k, key, seq), &r.row);
+
+    if (rc == WKIM_OK)
+        rc = read_counts(&r, wk_slice(&number, sizeof(number)), wk_buf_slice(&r.row));
+    *items = r.items;
+    wk_buf_fini(&r.row);
+    wk_buf_fini(&r.scratch);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 static int read_user(struct reading *r, wkim_slice uid, wkim_slice value)
 {
     (void)value;

@@ -98,6 +98,9 @@ struct im_update_view {
     bool hides_receipts;
 };
 void im_update_read(struct im_slot *is, struct wk_call *c);
+/* Appends the IM_ITEM_REACTION rows of one message, as uid sees them. */
+int im_reactions_read(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq,
+                      wkim_slice uid, struct wk_buf *items);
 /* conversation.c */
 enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c);
 /* sdk_command.c: tells the user's mobile SDKs the state that the conversation has now. */

@@ -5,6 +5,7 @@
 #include "im/refusal.h"
 #include "im/repeat.h"
 #include "node/admit.h"
+#include "node/api/view.h"
 #include "node/message_call.h"
 
 #include <stdio.h>
@@ -167,6 +168,8 @@ int wkim_message_sync(wkim_node *n, const wkim_message_range *given, wkim_queue 
     wkim_message_range r;
     int rc = WK_SIZED_IN(&r, given, "wkim_message_range");
 
+    if (rc == WKIM_OK && wk_api_is_view(&r))
+        return wk_api_view(n, &r, q, tag);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, r.channel_type, r.channel_id, r.login_uid);
     if (rc == WKIM_OK && r.enforce)

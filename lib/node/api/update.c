@@ -5,6 +5,7 @@
 #include "im/update/update.h"
 #include "node/admit.h"
 #include "node/api/notify_cmd.h"
+#include "node/api/view.h"
 #include "node/checks.h"
 #include "node/level.h"
 
@@ -51,7 +52,7 @@ static int update_fill_edited(struct wkim_reply *r, uint64_t version)
     return c.bad ? WKIM_EUNKNOWN : WKIM_OK;
 }
 
-static int update_fill_items(struct wkim_reply *r, struct wk_cursor rows)
+int wk_api_fill_updates(struct wkim_reply *r, struct wk_cursor rows)
 {
     const size_t most = wk_cursor_left(&rows) / (3 * sizeof(uint64_t)) + 1;
     wkim_updates *u = &r->u.updates;
@@ -102,7 +103,7 @@ static int update_fill_page(struct wkim_reply *r, size_t record_bytes)
     records.n = wk_cursor_bytes(&rows, record_bytes).n; /* the rows stay in the same allocation */
     r->bytes = (struct wk_buf)WK_BUF_INIT;
     wk_reply_fill(r, &records, WK_REPLY_RECORDS);
-    return r->code == WKIM_OK ? update_fill_items(r, rows) : r->code;
+    return r->code == WKIM_OK ? wk_api_fill_updates(r, rows) : r->code;
 }
 
 static void update_explain(struct wkim_reply *r, uint64_t refusal)

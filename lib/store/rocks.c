@@ -58,6 +58,7 @@ struct rocks {
     _Atomic uint64_t stall_checked_ms;
     _Atomic bool stalled;
     _Atomic uint64_t rows_read;
+    _Atomic uint64_t written[WK_ROCKS_FAMILIES]; /* for wk_rocks_stats */
 };
 
 /* Takes RocksDB's message and turns it into a code. */
@@ -591,7 +592,7 @@ static void rocks_stats(void *self, struct wk_store_stats *out)
     struct rocks *r = self;
     const struct wk_compactor_stats compactor = wk_compactor_get_stats(r->compactor);
 
-    wk_rocks_stats(r->db, r->family, out);
+    wk_rocks_stats(r->db, r->family, r->written, out);
     out->compaction_debt_bytes = compactor.debt_bytes;
     out->compactions = compactor.busy;
     out->cache_bytes = rocksdb_cache_get_usage(r->options.cache);

@@ -76,8 +76,9 @@ int wk_rocks_cut(struct wk_store *out, rocksdb_t *db, rocksdb_column_family_hand
                  wkim_slice hi, struct wk_damage *damage);
 /* rocks_stats.c */
 uint64_t wk_rocks_property(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *name);
+/* The caller keeps `written` between calls; it begins as zeros. */
 void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
-                    struct wk_store_stats *out);
+                    _Atomic uint64_t written[WK_ROCKS_FAMILIES], struct wk_store_stats *out);
 /* The entries that this thread's iterators have stepped over since the last take: rows, their
  * older versions and tombstones. */
 void wk_rocks_steps_begin(void);

@@ -19,7 +19,7 @@ struct reading {
     uint32_t slot, scanned, found;
     uint32_t chunk, chunk_left; /* rows that one scan collects */
     struct im_update u;
-    struct im_bounds bounds;
+    uint64_t first_seq; /* earlier messages are deleted or hidden */
     size_t prefix_bytes;
     uint64_t last;         /* the scan ends after the key with this number */
     struct wk_buf entries; /* of the scan: (str key after the prefix, str value)* */
@@ -35,6 +35,15 @@ static uint64_t read_number(wkim_slice bytes)
     struct wk_cursor c = wk_cursor(bytes);
 
     return wk_cursor_u64(&c);
+}
+
+static int read_first_seq(const struct reading *r, uint64_t *out)
+{
+    struct wk_row_channel row = { 0 };
+    const int rc = wk_channel_get(r->store, r->slot, &r->u.key, &row);
+
+    *out = row.retained_from ? row.retained_from : 1;
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
 static int read_collect(void *arg, wkim_slice key, wkim_slice value)
@@ -117,7 +126,7 @@ static int read_counts(struct reading *r, wkim_slice key, wkim_slice row)
     const uint64_t seq = read_number(key);
     struct wk_key k;
 
-    while (seq >= r->bounds.first && wk_cursor_left(&c) && !c.bad) {
+    while (seq >= r->first_seq && wk_cursor_left(&c) && !c.bad) {
         const wkim_slice emoji = wk_cursor_str(&c);
         const uint64_t count = wk_cursor_u32(&c);
         const int merged = read_spellings(r, seq, counts, emoji);
@@ -202,7 +211,7 @@ static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
 
 static int read_trim(struct reading *r)
 {
-    struct im_bounds now; /* r->bounds may be older than the entry */
+    struct im_bounds now; /* r->first_seq may be older than the entry */
     const int rc = im_bounds_get(r->is, &r->u.key, &now);
 
     if (rc != WKIM_OK)
@@ -220,7 +229,7 @@ static int read_removal(struct reading *r, uint64_t seq)
                               im_key_with_number(&k, &r->u.key, seq), &r->row);
     const wkim_slice kind = im_update_row_decode(wk_buf_slice(&r->row)).edits;
 
-    if (rc != WKIM_OK || kind.n != 1 || seq < r->bounds.first)
+    if (rc != WKIM_OK || kind.n != 1 || seq < r->first_seq)
         return rc;
     r->found++;
     r->reset |= kind.p[0] == WKIM_CHANGE_DELETED && !(r->u.include & WKIM_INCLUDE_DELETIONS);
@@ -245,7 +254,7 @@ static int read_message(struct reading *r, wkim_slice entry)
     if (rc != WKIM_OK)
         return rc;
     const bool stream = m.setting & WKIM_SETTING_STREAM && r->u.include & WKIM_INCLUDE_STREAMS;
-    if (seq < r->bounds.first || (!m.version && !reactions && !stream) ||
+    if (seq < r->first_seq || (!m.version && !reactions && !stream) ||
         im_hidden(r->is->im, &m, im_wall_ms(r->is->im)))
         return rc;
     r->found++;
@@ -375,9 +384,9 @@ void im_update_read(struct im_slot *is, struct wk_call *c)
     if (rc == WKIM_OK)
         rc = im_epoch_get(r.store, r.slot, &r.epoch);
     if (rc == WKIM_OK && c->op != IM_RECEIPTS)
-        rc = im_bounds_get(is, &r.u.key, &r.bounds);
-    if (r.bounds.first < view->first_seq)
-        r.bounds.first = view->first_seq;
+        rc = read_first_seq(&r, &r.first_seq);
+    if (r.first_seq < view->first_seq)
+        r.first_seq = view->first_seq;
     if (rc == WKIM_OK)
         rc = read_run(&r);
     c->number[0] = c->out.n;

@@ -118,7 +118,6 @@ static int apply_save_message(struct change *x)
 static int apply_replace(struct change *x)
 {
     struct wk_record *m = &x->message;
-    const uint64_t id = htobe64(x->cmd->id);
 
     if (!m->version) {
         im_payload_digest(x->original, m->payload);
@@ -133,8 +132,7 @@ static int apply_replace(struct change *x)
                                     .seq = x->u.seq,
                                     .version = m->version };
     im_update_encode(apply_scratch(x), &hint);
-    wk_row_put(x->txn, x->slot, IM_TABLE_HINT, wk_slice(&id, sizeof(id)),
-               wk_buf_slice(&x->scratch));
+    im_hint_put(x->is, x->txn, x->cmd->id, wk_buf_slice(&x->scratch));
     int rc = im_mentions_forget(x->is, x->txn, &x->u.key, x->u.seq, x->u.seq);
     if (rc == WKIM_OK)
         rc = im_mentions_put(x->is, x->txn, x->ch, m);

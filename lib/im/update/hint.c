@@ -28,6 +28,7 @@ struct im_hints {
     struct wk_map delayed; /* struct delayed */
     struct wk_map broadcasts;
     uint64_t first_own; /* rows from this id on were sent when they were applied; 0: none yet */
+    bool no_rows;       /* the last scan found none, and none was written since */
 };
 
 struct delayed {
@@ -141,10 +142,11 @@ static void hint_tick(struct wk_timer *t)
 {
     struct im_hints *h = WK_CONTAINER(t, struct im_hints, timer);
     struct wk_buf rows = WK_BUF_INIT, ids = WK_BUF_INIT;
-    const int rc = hint_scan(h->is, &rows);
+    const int rc = h->no_rows ? WKIM_OK : hint_scan(h->is, &rows);
     struct im_update u;
 
-    if (rc < 0 || rows.n || h->delayed.count)
+    h->no_rows = rc >= 0 && !rows.n;
+    if (!h->no_rows || h->delayed.count)
         hint_arm(h);
     hint_drain(h, true);
     for (struct wk_cursor c = wk_cursor(wk_buf_slice(&rows));
@@ -228,16 +230,23 @@ bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
     return true;
 }
 
+void im_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id, wkim_slice row)
+{
+    const uint64_t key = htobe64(id);
+
+    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_HINT, wk_slice(&key, sizeof(key)), row);
+    if (is->hints)
+        is->hints->no_rows = false;
+}
+
 int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                       const struct wk_channel_key *key)
 {
     const struct im_update u = { .key = *key, .uid = WK_LIT(WKIM_SYSTEM_UID), .version = OF_GROUP };
-    const uint64_t row_key = htobe64(id);
     struct wk_buf row = WK_BUF_INIT;
 
     im_update_encode(&row, &u);
-    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_HINT, wk_slice(&row_key, sizeof(row_key)),
-               wk_buf_slice(&row));
+    im_hint_put(is, txn, id, wk_buf_slice(&row));
     const int rc = row.oom ? WKIM_ENOMEM : WKIM_OK;
     wk_buf_fini(&row);
     return rc;

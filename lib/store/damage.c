@@ -2,6 +2,7 @@
 #include <errno.h>
 #include "store/rocks_compactor.h"
 #include "store/rocks_options.h"
+#include "store/row_cache.h"
 
 int wk_damage_note(struct wk_damage *d, int rc)
 {
@@ -72,5 +73,10 @@ int wk_table_rewrite(struct wk_store *s, uint64_t table, const struct wk_gaps *g
     for (uint32_t slot = 0; gaps && slot < WK_NODE_ROWS; slot++)
         if (wk_gaps_touch(gaps, slot))
             d->lost_at[slot < WK_SLOT_COUNT_MAX ? slot : WK_SLOT_COUNT_MAX] = loss;
-    return damage_result(s, table, wk_compactor_rewrite(d->compactor, table, gaps, (void *)cancel));
+    if (s->row_cache)
+        wk_row_cache_suspend(s->row_cache);
+    char *failure = wk_compactor_rewrite(d->compactor, table, gaps, (void *)cancel);
+    if (s->row_cache)
+        wk_row_cache_resume(s->row_cache);
+    return damage_result(s, table, failure);
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "store/fork.h"
+#include "store/row_cache.h"
 #include "store/write_queue.h"
 
 struct opening {
@@ -47,19 +48,37 @@ static int open_folder(struct wk_store *s, const char *dir, const struct wk_stor
     return opening.rc;
 }
 
+/* The row cache takes its share from the block cache. */
+static int open_with_row_cache(struct wk_store *s, const char *dir,
+                               const struct wk_store_options *opt, struct wkim_error *err)
+{
+    const uint64_t share = opt->cache_bytes / WK_ROW_CACHE_SHARE;
+    struct wk_store_options rest = *opt;
+
+    rest.cache_bytes -= share;
+    s->row_cache = wk_row_cache_new(share);
+    if (!s->row_cache)
+        return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
+    return open_folder(s, dir, &rest, err);
+}
+
 int wk_store_open(struct wk_store **out, const char *dir, const struct wk_store_options *opt,
                   struct wkim_error *err)
 {
     struct wk_store *s = wk_calloc(1, sizeof(*s));
     if (!s)
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir ? dir : "in memory");
-    int rc = dir ? open_folder(s, dir, opt, err) : wk_memory_open(s, err);
-    if (rc == WKIM_OK && opt && opt->write_queue) {
+    const bool of_node = opt && opt->write_queue;
+    int rc = !dir      ? wk_memory_open(s, err)
+             : of_node ? open_with_row_cache(s, dir, opt, err)
+                       : open_folder(s, dir, opt, err);
+    if (rc == WKIM_OK && of_node) {
         rc = wk_write_queue_attach(s, opt, err);
         if (rc != WKIM_OK)
             s->ops->close(s->self);
     }
     if (rc != WKIM_OK) {
+        wk_row_cache_free(s->row_cache);
         wk_free(s->dir);
         wk_free(s);
         return rc;

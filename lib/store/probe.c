@@ -1,4 +1,5 @@
 #include "store/probe.h"
+#include "store/row_cache.h"
 #include "store/txn.h"
 
 /* How far a scan would have gone is unknown.  Each miss fetches a multiple of what it had read. */
@@ -43,8 +44,11 @@ static int probe_get(void *self, enum wk_column c, wkim_slice key, wk_backend_va
 {
     struct wk_probe *p = self;
     const struct wk_store *cached = p->store.cached;
-    const int rc = cached->ops->get(cached->self, c, key, fn, arg);
+    int rc;
 
+    if (p->row_cache && wk_row_cache_find(p->row_cache, c, key, fn, arg, &rc))
+        return rc;
+    rc = cached->ops->get(cached->self, c, key, fn, arg);
     if (rc != WKIM_EAGAIN)
         return rc;
     probe_record(p, c, &(struct wk_range){ .lo = key }, 0);
@@ -98,7 +102,8 @@ int wk_probe_init(struct wk_probe *p, struct wk_store *of)
                                                .batch_new = probe_batch_new,
                                                .batch_free = probe_batch_free };
 
-    *p = (struct wk_probe){ .store = { .ops = &ops, .self = p, .cached = of->cached } };
+    *p = (struct wk_probe){ .store = { .ops = &ops, .self = p, .cached = of->cached },
+                            .row_cache = of->row_cache };
     return wk_txn_new(&p->txn, &p->store);
 }
 

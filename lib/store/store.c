@@ -1,5 +1,6 @@
 #include "store/store.h"
 #include "base/mem.h"
+#include "store/row_cache.h"
 #include "store/txn.h"
 
 void wk_store_close(struct wk_store *s)
@@ -7,6 +8,7 @@ void wk_store_close(struct wk_store *s)
     if (!s)
         return;
     s->ops->close(s->self);
+    wk_row_cache_free(s->row_cache);
     wk_free(s->dir);
     wk_free(s);
 }
@@ -45,12 +47,17 @@ void wk_store_stats(struct wk_store *s, struct wk_store_stats *out)
 {
     *out = (struct wk_store_stats){ 0 };
     s->ops->stats(s->self, out);
+    if (s->row_cache)
+        wk_row_cache_add_stats(s->row_cache, out);
 }
 
 int wk_store_get(struct wk_store *s, enum wk_column c, const struct wk_key *k, wk_backend_value fn,
                  void *arg)
 {
-    return k->rc != WKIM_OK ? k->rc : s->ops->get(s->self, c, wk_key_slice(k), fn, arg);
+    if (k->rc != WKIM_OK)
+        return k->rc;
+    return s->row_cache ? wk_row_cache_get(s, c, wk_key_slice(k), fn, arg)
+                        : s->ops->get(s->self, c, wk_key_slice(k), fn, arg);
 }
 
 struct copy {

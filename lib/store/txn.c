@@ -1,5 +1,6 @@
 #include "store/txn.h"
 #include "base/mem.h"
+#include "store/row_cache.h"
 
 /* A transaction that once grew very large gives its memory back. */
 #define OPS_KEEP_BYTES (4u << 20)
@@ -74,6 +75,8 @@ int wk_txn_commit(struct wk_txn *t, struct wkim_error *err)
     WK_ASSERT(!t->writing);
     if (rc != WKIM_OK)
         wk_fail(err, rc, "transaction of %zu bytes: %s", t->ops.n, wkim_strerror(rc));
+    else if (t->ops.n > 0 && t->store->row_cache)
+        rc = wk_row_cache_write(t->store, t->batch, wk_buf_slice(&t->ops), err);
     else if (t->ops.n > 0)
         rc = t->store->ops->write(t->store->self, t->batch, wk_buf_slice(&t->ops), err);
     if (rc == WKIM_OK && t->deletions)

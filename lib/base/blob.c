@@ -43,6 +43,11 @@ void wk_blob_unref(struct wk_blob *b)
 {
     if (!b)
         return;
+    /* Most blobs have one owner, who needs no locked instruction. */
+    if (atomic_load_explicit(&b->refs, memory_order_acquire) == 1) {
+        wk_free(b);
+        return;
+    }
     /* acq_rel: every thread is done with the bytes before the last one frees them. */
     const uint32_t before = atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel);
     WK_ASSERT(before > 0);

@@ -2,6 +2,8 @@
 #include "base/mem.h"
 #include "cluster/internal.h"
 
+#define REQUEST_BYTES_FIRST 256 /* most requests fit, and never have to grow */
+
 struct part {
     struct wk_call call;
     struct wk_scatter *scatter;
@@ -17,6 +19,7 @@ struct wk_scatter {
     _Atomic uint32_t waiting; /* calls under way + 1 while they are being sent */
     _Atomic size_t bytes;     /* of the answers that are there */
     struct wk_buf lost;       /* takes what is written when there is no memory for a part */
+    struct wk_arena arena;    /* of the parts */
     bool oom, to_node;
     uint16_t node;            /* with to_node */
     uint16_t op;
@@ -33,6 +36,7 @@ int wk_scatter_new(struct wk_scatter **out, struct wk_cluster *c, struct wk_shar
     *out = s;
     if (!s)
         return WKIM_ENOMEM;
+    wk_arena_init(&s->arena, 0);
     s->cluster = c;
     s->origin = origin;
     s->slots = s->per_step = slots;
@@ -48,8 +52,8 @@ void wk_scatter_free(struct wk_scatter *s)
             continue;
         wk_call_fini(&s->parts[i]->call);
         wk_buf_fini(&s->parts[i]->request);
-        wk_free(s->parts[i]);
     }
+    wk_arena_fini(&s->arena);
     wk_buf_fini(&s->lost);
     wk_free(s);
 }
@@ -58,13 +62,14 @@ struct wk_buf *wk_scatter_request(struct wk_scatter *s, uint32_t slot)
 {
     WK_ASSERT(slot < s->slots);
     if (!s->parts[slot]) {
-        s->parts[slot] = wk_calloc(1, sizeof(struct part));
+        s->parts[slot] = wk_arena_alloc(&s->arena, sizeof(struct part));
         if (!s->parts[slot]) {
             s->oom = true;
             wk_buf_clear(&s->lost);
             return &s->lost;
         }
-        s->parts[slot]->scatter = s;
+        *s->parts[slot] = (struct part){ .scatter = s };
+        (void)wk_buf_reserve(&s->parts[slot]->request, REQUEST_BYTES_FIRST);
     }
     return &s->parts[slot]->request;
 }

@@ -1,8 +1,10 @@
 """Syncs and pages that the caches serve: they read few rows, need no reader thread, and show every change."""
 import base64
+import itertools
 import json
 import pathlib
 import re
+import time
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -17,8 +19,8 @@ def texts(messages: list[dict[str, Any]]) -> list[str]:
 
 
 class Heads(srv.Running, unittest.TestCase):
-    def start(self, cache: str = "1MiB") -> None:
-        self.server = client_api.serve(self, {"api": {"metrics": True}, "search": {"on": False},
+    def start(self, cache: str = "1MiB", **options: Any) -> None:
+        self.server = client_api.serve(self, {"api": {"metrics": True}, "search": {"on": False}, **options,
                                               "clientApi": {"selfService": True}, "conversation": {"cacheSize": cache}})
         self.ann, self.bob = User(self.server, "ann"), User(self.server, "bob")
         self.ann.ok("/channel", subscribers=["ann", "bob"])
@@ -74,6 +76,24 @@ class Heads(srv.Running, unittest.TestCase):
 
     def rows_read(self) -> int:
         return int(re.findall(r"^wkim_store_rows_read_total (\d+)", self.server.call("GET", "/metrics")[1], re.MULTILINE)[0])
+
+    def test_a_whole_list_prepares_the_total_and_the_list_of_changes(self) -> None:
+        def cost(path: str, **body: Any) -> int:
+            before = self.rows_read()
+            self.ann.ok(path, enforce=True, **body)
+            return self.rows_read() - before
+
+        def attempt() -> None:
+            uid = next(uids)
+            for sender, count in (uid, chats), (f"not-{uid}", 300):  # the later chats push the first out of memory
+                self.ann.ok("/message/sendbatch", from_uid=sender, subscribers=[f"peer{i}" for i in range(count)], payload="aGk=")
+            self.assertGreater(cost("/conversation/list", uid=uid), 3 * chats)
+            self.assertLess(cost("/conversations/unread", uid=uid), chats / 2)
+            self.assertLess(cost("/conversation/list", uid=uid, completed_coverage=int(time.time() * 1000) + 1), 1.5 * chats)
+
+        chats, uids = 40, (f"user{i}" for i in itertools.count())
+        self.start(cluster={"slotCount": 4}, channel={"cacheCount": 1})
+        srv.eventually(attempt)  # background work reads rows too
 
     def reader_sleeps(self) -> int:
         threads = [path.read_text() for path in pathlib.Path(f"/proc/{self.server.process.pid}/task").glob("*/status")]

@@ -13,13 +13,11 @@ int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key, struct i
     int rc = wk_channel_get(st, slot, key, &row);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    out->first = row.retained_from ? row.retained_from : 1;
-    out->holed_to = row.holed_to;
     /* Every deletion raises the floor, so there are no tombstones above it. */
     rc = wk_message_last_seq(st, slot, key, row.last_seq_floor + 1, &last);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    out->last = last > row.last_seq_floor ? last : row.last_seq_floor;
+    *out = im_bounds_of(&row, last);
     return WKIM_OK;
 }
 

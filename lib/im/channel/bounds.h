@@ -8,6 +8,13 @@ struct im_bounds {
     uint64_t last;     /* highest number given out, also when its row is deleted; 0: none */
     uint64_t holed_to; /* highest number deleted by itself */
 };
+/* last: the number of the newest stored message, or 0. */
+static inline struct im_bounds im_bounds_of(const struct wk_row_channel *row, uint64_t last)
+{
+    return (struct im_bounds){ .first = row->retained_from ? row->retained_from : 1,
+                               .last = last > row->last_seq_floor ? last : row->last_seq_floor,
+                               .holed_to = row->holed_to };
+}
 int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key,
                   struct im_bounds *out); /* from the store; any thread */
 /* What counts as read to a user whose last own message is `own`: own messages count from the number

@@ -1,6 +1,6 @@
 #include "im/channel/cache.h"
 
-int im_cache_new(struct im_cache **out, uint64_t seed, size_t bytes_max)
+int im_cache_new_local(struct im_cache **out, uint64_t seed, size_t bytes_max)
 {
     struct im_cache *cache = *out = wk_calloc(1, sizeof(*cache));
 
@@ -13,6 +13,23 @@ int im_cache_new(struct im_cache **out, uint64_t seed, size_t bytes_max)
     return WKIM_OK;
 }
 
+int im_cache_new(struct im_cache **out, uint64_t seed, size_t bytes_max)
+{
+    const int rc = im_cache_new_local(out, seed, bytes_max);
+
+    if (rc == WKIM_OK)
+        (*out)->shared = true;
+    return rc;
+}
+
+/* The name lies in front of its entry, so that a look-up usually finds both in one cache line. */
+static size_t cache_name_bytes(wkim_slice name)
+{
+    const size_t unit = _Alignof(struct im_cached);
+
+    return (name.n + unit - 1) / unit * unit;
+}
+
 static void cache_evict(struct im_cache *cache)
 {
     struct im_cached *e = WK_CONTAINER(wk_list_pop(&cache->lru), struct im_cached, lru);
@@ -20,7 +37,7 @@ static void cache_evict(struct im_cache *cache)
     cache->bytes -= e->bytes;
     wk_map_remove(&cache->entries, &e->entry);
     wk_buf_fini(&e->list);
-    wk_free(e);
+    wk_free((uint8_t *)e - cache_name_bytes(e->entry.key));
 }
 
 void im_cache_free(struct im_cache *cache)
@@ -47,15 +64,15 @@ wkim_slice im_cache_name(struct wk_key *k, const struct im_slot *is,
 
 static struct im_cached *cache_add(struct im_cache *cache, wkim_slice name, size_t value_bytes)
 {
-    const size_t bytes = sizeof(struct im_cached) + value_bytes + name.n;
-    struct im_cached *e = wk_calloc(1, bytes);
+    const size_t bytes = cache_name_bytes(name) + sizeof(struct im_cached) + value_bytes;
+    uint8_t *copy = wk_calloc(1, bytes);
 
-    if (!e)
+    if (!copy)
         return NULL;
-    uint8_t *copy = (uint8_t *)e->value + value_bytes;
+    struct im_cached *e = (void *)(copy + cache_name_bytes(name));
     memcpy(copy, name.p, name.n);
     if (wk_map_put(&cache->entries, &e->entry, wk_slice(copy, name.n)) != WKIM_OK) {
-        wk_free(e);
+        wk_free(copy);
         return NULL;
     }
     e->fixed_bytes = bytes;
@@ -66,7 +83,8 @@ static struct im_cached *cache_add(struct im_cache *cache, wkim_slice name, size
 
 struct im_cached *im_cache_enter(struct im_cache *cache, wkim_slice name, size_t value_bytes)
 {
-    pthread_mutex_lock(&cache->lock);
+    if (cache->shared)
+        pthread_mutex_lock(&cache->lock);
     struct wk_map_entry *found = wk_map_get(&cache->entries, name);
     if (!found)
         return value_bytes ? cache_add(cache, name, value_bytes) : NULL;
@@ -85,5 +103,6 @@ void im_cache_leave(struct im_cache *cache, struct im_cached *entered)
     }
     while (cache->bytes > cache->bytes_max && cache->entries.count > 1)
         cache_evict(cache);
-    pthread_mutex_unlock(&cache->lock);
+    if (cache->shared)
+        pthread_mutex_unlock(&cache->lock);
 }

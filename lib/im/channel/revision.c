@@ -35,6 +35,13 @@ int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint
     return rc == WKIM_ENOTFOUND ? im_revision_folded(is, ch, revision) : rc;
 }
 
+int im_revision_unfolded(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+{
+    const int rc = revision_get(is, ch, revision);
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 int im_revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
 {
     wkim_slice value = { NULL, 0 };

@@ -1,7 +1,14 @@
 /* A channel's key starts with the epoch of its slot, and a user's with the serial of the channel's
- * summary.  No number is used twice, so what was dropped is never found again, and gets evicted. */
+ * summary.  No number is used twice, so what was dropped is never found again, and gets evicted.
+ * The two users of a direct chat are in the channel's own entry, which saves a look-up for each. */
 #include "im/channel/summary.h"
 #include "im/channel/cache.h"
+
+struct direct_chat {
+    struct im_summary channel;
+    uint64_t serial; /* the users are valid while it is the channel's */
+    struct im_user_summary users[2];
+};
 
 static void *summary_find(struct im_slot *is, uint64_t number, uint8_t type, wkim_slice name,
                           size_t size_to_add)
@@ -34,17 +41,42 @@ struct im_summary *im_summary_get(struct im_slot *is, const struct wk_channel_ke
         return NULL;
     if (!is->summaries.epoch)
         is->summaries.epoch = ++im_shard_of(is)->summary_serial;
+    const size_t size =
+        key->type == WKIM_CHANNEL_PERSON ? sizeof(struct direct_chat) : sizeof(struct im_summary);
     struct im_summary *s =
-        summary_find(is, is->summaries.epoch, key->type, key->id, add ? sizeof(*s) : 0);
+        summary_find(is, is->summaries.epoch, key->type, key->id, add ? size : 0);
     if (s && !s->serial)
         im_summary_clear(is, s);
     return s;
 }
 
-struct im_user_summary *im_user_summary_get(struct im_slot *is, uint64_t serial, wkim_slice uid,
+/* NULL if the user is neither of the two. */
+static struct im_user_summary *summary_of_side(struct direct_chat *chat,
+                                               const struct wk_channel_key *key, wkim_slice uid)
+{
+    const wkim_channel_id id = im_key_id(key);
+
+    if (chat->serial != chat->channel.serial) {
+        memset(chat->users, 0, sizeof(chat->users));
+        chat->serial = chat->channel.serial;
+    }
+    for (size_t i = 0; i < id.n_uids; i++) {
+        if (wk_slice_eq(id.uids[i], uid))
+            return &chat->users[i];
+    }
+    return NULL;
+}
+
+struct im_user_summary *im_user_summary_get(struct im_slot *is, struct im_summary *s,
+                                            const struct wk_channel_key *key, wkim_slice uid,
                                             bool add)
 {
-    return summary_find(is, serial, 0, uid, add ? sizeof(struct im_user_summary) : 0);
+    struct im_user_summary *side =
+        key->type == WKIM_CHANNEL_PERSON
+            ? summary_of_side(WK_CONTAINER(s, struct direct_chat, channel), key, uid)
+            : NULL;
+
+    return side ? side : summary_find(is, s->serial, 0, uid, add ? sizeof(*side) : 0);
 }
 
 /* No serial is as high as the complement of an epoch. */
@@ -111,7 +143,7 @@ void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,
         return;
     }
     im_red_dots_add(&s->red_dots, r->message_seq - 1, r->message_seq);
-    struct im_user_summary *sender = im_user_summary_get(is, s->serial, r->from_uid, false);
+    struct im_user_summary *sender = im_user_summary_get(is, s, key, r->from_uid, false);
     if (sender)
         sender->has_own = false;
 }

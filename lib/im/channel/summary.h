@@ -21,7 +21,8 @@ struct im_summary {
     struct im_bounds bounds; /* if has_row */
     struct im_red_dots red_dots;
     bool has_row, has_newest;
-    bool neutral; /* im_check_row_is_neutral */
+    bool neutral;      /* im_check_row_is_neutral */
+    bool never_folded; /* the row is known to have no folded revision */
 };
 
 /* Of one user in one channel. */
@@ -35,7 +36,10 @@ struct im_user_summary {
 
 /* NULL if there is none.  With `add`, an empty one is made unless memory is short. */
 struct im_summary *im_summary_get(struct im_slot *is, const struct wk_channel_key *key, bool add);
-struct im_user_summary *im_user_summary_get(struct im_slot *is, uint64_t serial, wkim_slice uid,
+/* s: what im_summary_get has just returned for the key.  Without `add`, an empty summary may come
+ * in place of NULL. */
+struct im_user_summary *im_user_summary_get(struct im_slot *is, struct im_summary *s,
+                                            const struct wk_channel_key *key, wkim_slice uid,
                                             bool add);
 /* im_cache_enter on im_shard.summaries, for the rows of a user (conversation/account.c). */
 struct im_cached *im_summary_enter_account(struct im_slot *is, wkim_slice uid, size_t value_bytes);

@@ -33,10 +33,7 @@ static int head_cache_find_bounds(struct im_slot *is, const struct wk_channel_ke
 
     if (!ch && !s->has_row)
         return im_bounds_get(is, key, out);
-    *out = !ch ? s->bounds
-               : (struct im_bounds){ .first = ch->row.retained_from ? ch->row.retained_from : 1,
-                                     .last = ch->last_seq,
-                                     .holed_to = ch->row.holed_to };
+    *out = ch ? im_bounds_of(&ch->row, ch->last_seq) : s->bounds;
     return WKIM_OK;
 }
 
@@ -94,8 +91,8 @@ bool im_head_page_repeats(struct im_slot *is, const struct wk_channel_key *key)
 
 int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid, uint64_t *seq)
 {
-    const struct im_summary *s = wk_small_read_is_on() ? im_summary_get(is, key, false) : NULL;
-    struct im_user_summary *u = s ? im_user_summary_get(is, s->serial, uid, true) : NULL;
+    struct im_summary *s = wk_small_read_is_on() ? im_summary_get(is, key, false) : NULL;
+    struct im_user_summary *u = s ? im_user_summary_get(is, s, key, uid, true) : NULL;
 
     if (u && u->has_own) {
         *seq = u->own;

@@ -23,10 +23,11 @@ static int revised_by_expiry(struct im_slot *is, struct im_revised_scan *due,
 }
 
 int im_revised_read(struct im_slot *is, struct im_revised_scan *s, const struct wk_channel_key *key,
-                    uint64_t since_ms)
+                    bool never_folded, uint64_t since_ms)
 {
     uint64_t revision = 0;
-    const int rc = im_revision_stored(is, key, &revision);
+    const int rc = never_folded ? im_revision_unfolded(is, key, &revision)
+                                : im_revision_stored(is, key, &revision);
 
     if (rc != WKIM_OK)
         return rc;

@@ -64,9 +64,7 @@ int im_shown_scan_row(struct im_slot *is, const struct im_shown *shown, struct w
     int rc = wk_channel_get(store, slot, &shown->key, row);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    *bounds = (struct im_bounds){ .first = row->retained_from ? row->retained_from : 1,
-                                  .last = row->last_seq_floor,
-                                  .holed_to = row->holed_to };
+    *bounds = im_bounds_of(row, 0);
     struct im_gaps g = { is, shown->key, *bounds, shown->now_ms };
     if (im_gaps_possible(&g))
         rc = shown_scan_with_gaps(&g, &scan);

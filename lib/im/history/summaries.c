@@ -17,6 +17,7 @@
 #include "im/history/shown.h"
 #include "im/message/check.h"
 #include "im/message/message.h"
+#include "store/small_read.h"
 
 /* A sync asks all slots at once.  Reading more than these for one of them is a slow job. */
 #define MISSES_QUICK 32
@@ -76,7 +77,7 @@ struct request {
     struct lookup *misses;
     size_t n_misses, cap;
     struct progress done, after_job;
-    struct im_state_query query;
+    struct im_state_query query; /* last, for its uids */
 };
 
 /* What the misses of one job share. */
@@ -242,12 +243,11 @@ static enum need summaries_need(const struct request *r, struct lookup *l)
 static void summaries_take_row(const struct im *im, struct im_summary *s,
                                const struct wk_row_channel *row, uint64_t last)
 {
-    s->bounds = (struct im_bounds){ .first = MAX(row->retained_from, 1),
-                                    .last = MAX(last, row->last_seq_floor),
-                                    .holed_to = row->holed_to };
+    s->bounds = im_bounds_of(row, last);
     s->changed_ms = MAX(s->changed_ms, row->updated_ms);
     s->settings_ms = row->updated_ms;
     s->neutral = im_check_row_is_neutral(im, row);
+    s->never_folded = !row->folded_revision;
     s->has_row = true;
 }
 
@@ -271,8 +271,8 @@ static bool summaries_found_newest(void *arg, const struct wk_record *r, wkim_sl
  * Where no message can expire, that one is kept in any case, for the list of changes to come. */
 static int summaries_read_channel(const struct request *r, struct lookup *l)
 {
-    const bool with_newest = (r->query.parts & IM_STATE_CHANGED) ||
-                             im_expiring_from(r->is, &l->entry.item.key) == UINT64_MAX;
+    const bool with_newest =
+        (l->parts & IM_STATE_CHANGED) || im_expiring_from(r->is, &l->entry.item.key) == UINT64_MAX;
     const struct im_shown shown = { .key = l->entry.item.key,
                                     .from = 1,
                                     .now_ms = r->now_ms,
@@ -357,7 +357,8 @@ static int summaries_take_checked(const struct request *r, struct job *j, struct
 static int summaries_read_revision(const struct request *r, struct job *j, struct lookup *l)
 {
     const uint64_t since_ms = r->query.since_ms;
-    const int rc = im_revised_read(r->is, &j->revised, &l->entry.item.key, since_ms);
+    const int rc =
+        im_revised_read(r->is, &j->revised, &l->entry.item.key, l->channel.never_folded, since_ms);
 
     if (rc <= 0)
         return rc < 0 ? rc : summaries_take_checked(r, j, l);
@@ -437,6 +438,45 @@ static int summaries_put_miss(struct request *r, struct job *j, struct lookup *l
     return rc;
 }
 
+/* Caches what was read.  @shard */
+static void summaries_adopt(const struct request *r, const struct lookup *l)
+{
+    struct im_summary *s = l->learned ? im_summary_get(r->is, &l->entry.item.key, false) : NULL;
+
+    if (!s || s->serial != l->channel.serial || s->version != l->channel.version)
+        return;
+    const uint64_t read_ms = MAX(s->read_ms, r->now_ms);
+    *s = l->channel;
+    s->read_ms = read_ms;
+    if (!l->user.has_own && !l->user.has_access)
+        return;
+    struct im_user_summary *u =
+        im_user_summary_get(r->is, s, &l->entry.item.key, r->query.uids[l->entry.user], true);
+    if (!u)
+        return;
+    const struct im_user_summary kept = *u;
+    *u = l->user;
+    if (kept.has_own) { /* reading the head may have added it */
+        u->has_own = true;
+        u->own = kept.own;
+    }
+}
+
+/* A small read takes the bounds of a head from the cached summary (head_cache.c).  Filling that
+ * first costs no more than reading the bounds alone, and spares the next total the same reads. */
+static enum need summaries_next_read(const struct request *r, struct lookup *l)
+{
+    const enum need need = summaries_need(r, l);
+    const bool for_head = need == NEED_SHOWN || (need == NEED_HEAD && r->after_job.heads_left);
+
+    if (!for_head || !l->channel.serial || !r->is->im->opt.summary_bytes || !wk_small_read_is_on())
+        return need;
+    if (!l->channel.has_row)
+        return NEED_ROW;
+    summaries_adopt(r, l);
+    return need;
+}
+
 static struct im_heads_scan summaries_heads_scan(const struct request *r)
 {
     return (struct im_heads_scan){ .uid = r->query.uids[0],
@@ -458,7 +498,7 @@ static void summaries_read(struct im_slot *is, struct wk_call *c)
     while (c->code == WKIM_OK && r->after_job.misses < r->n_misses &&
            j.scanned + j.heads.messages < MESSAGES_JOB) {
         struct lookup *l = &r->misses[r->after_job.misses];
-        const enum need need = summaries_need(r, l);
+        const enum need need = summaries_next_read(r, l);
         c->code = need <= NEED_HEAD ? summaries_put_miss(r, &j, l, need == NEED_HEAD)
                                     : summaries_read_one(r, &j, l, need);
     }
@@ -467,29 +507,6 @@ static void summaries_read(struct im_slot *is, struct wk_call *c)
 }
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
-
-static void summaries_adopt(const struct request *r, const struct lookup *l)
-{
-    struct im_summary *s = l->learned ? im_summary_get(r->is, &l->entry.item.key, false) : NULL;
-
-    if (!s || s->serial != l->channel.serial || s->version != l->channel.version)
-        return;
-    const uint64_t read_ms = MAX(s->read_ms, r->now_ms);
-    *s = l->channel;
-    s->read_ms = read_ms;
-    if (!l->user.has_own && !l->user.has_access)
-        return;
-    struct im_user_summary *u =
-        im_user_summary_get(r->is, l->channel.serial, r->query.uids[l->entry.user], true);
-    if (!u)
-        return;
-    const struct im_user_summary kept = *u;
-    *u = l->user;
-    if (kept.has_own) { /* reading the head may have added it */
-        u->has_own = true;
-        u->own = kept.own;
-    }
-}
 
 /* Messages expire without a command, and a clock that is set back brings them back.  Replicas have
  * the busy channels in memory, so a new leader need not read those. */
@@ -523,9 +540,7 @@ static void summaries_peek(const struct request *r, struct lookup *l)
         return;
     l->in_memory = true;
     l->newest = ch->newest;
-    l->bounds = (struct im_bounds){ .first = MAX(ch->row.retained_from, 1),
-                                    .last = ch->last_seq,
-                                    .holed_to = ch->row.holed_to };
+    l->bounds = im_bounds_of(&ch->row, ch->last_seq);
 }
 
 /* Takes from memory only as much as the answer needs. */
@@ -546,7 +561,7 @@ static enum need summaries_look_up(const struct request *r, struct lookup *l)
         l->source_access = im_check_cached(r->is, key, uid);
     enum need need = summaries_need(r, l);
     const struct im_user_summary *u = s && need != NEED_NOTHING && (l->parts & USER_PARTS)
-                                          ? im_user_summary_get(r->is, s->serial, uid, false)
+                                          ? im_user_summary_get(r->is, s, key, uid, false)
                                           : NULL;
     if (u) {
         l->user = *u;
@@ -732,7 +747,9 @@ enum wk_call_result im_summaries_handle(struct im_slot *is, struct wk_call *c)
         c->code = WKIM_ENOMEM;
         return WK_CALL_DONE;
     }
-    *r = (struct request){ .is = is, .call = c };
+    memset(r, 0, offsetof(struct request, query.uids));
+    r->is = is;
+    r->call = c;
     c->code = im_state_decode(&r->query, c);
     if (has_source && (r->query.parts & IM_STATE_ACCESS)) {
         c->number[0] = 1;

@@ -16,7 +16,7 @@ struct im_state_query {
     uint32_t count, share, spare, heads_max; /* as in im_state_request */
     struct wk_cursor items;
     size_t n_uids;
-    wkim_slice uids[IM_UNREAD_USERS_MAX];
+    wkim_slice uids[IM_UNREAD_USERS_MAX]; /* last, so that it need not be zeroed */
 };
 
 /* One channel of a request, and what has been found of it. */
@@ -67,5 +67,5 @@ struct im_revised_scan {
 /* Whether stored messages have changed since that time: 1, 0 or an error.  Reader thread, or a
  * small read. */
 int im_revised_read(struct im_slot *is, struct im_revised_scan *s, const struct wk_channel_key *key,
-                    uint64_t since_ms);
+                    bool never_folded, uint64_t since_ms);
 #endif

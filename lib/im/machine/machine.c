@@ -583,7 +583,8 @@ int im_new(struct im **out, const struct im_options *opt)
         sh->system_news.im = im;
         sh->presence = wk_calloc(IM_PRESENCE_CELLS, 1);
         if (!sh->presence ||
-            im_cache_new(&sh->summaries, seed + i, opt->summary_bytes / opt->n_shards) != WKIM_OK ||
+            im_cache_new_local(&sh->summaries, seed + i, opt->summary_bytes / opt->n_shards) !=
+                WKIM_OK ||
             im_recent_init(&sh->recent, opt->recent_bytes / opt->n_shards, now_ms) != WKIM_OK)
             rc = WKIM_ENOMEM;
     }

@@ -5,24 +5,20 @@
  * conversation.  Instead, the badges that a shard begins in one turn of its loop share a round.
  * Every question still leaves after its rows were read, and nothing is kept between rounds. */
 #include "im/conversation/counts.h"
-#include <stdlib.h>
 #include "cluster/scatter.h"
 #include "im/conversation/state.h"
 
 #define SHARED_COUNTS_MAX 4096 /* of a round that others may join */
 
-/* A count in the order in which the slots are asked, and answer. */
-struct question {
-    uint32_t slot, number;
-    struct im_counts *of;
-    struct im_count *count;
+/* The counts for one slot, in the order of the round. */
+struct questions {
+    struct im_count *first, *last;
 };
 
 struct im_count_round {
     struct wk_deferred send;
     struct im_counts *first, *last;
     size_t n_uids, n;
-    struct question *questions;
 };
 
 int im_counts_add(struct im_counts *c, uint8_t user, const struct wk_channel_key *key,
@@ -67,7 +63,6 @@ static void counts_end(struct im_count_round *r, int rc)
 {
     struct im_counts *next = r->first;
 
-    wk_free(r->questions);
     wk_free(r);
     while (next) {
         struct im_counts *c = next;
@@ -76,64 +71,92 @@ static void counts_end(struct im_count_round *r, int rc)
     }
 }
 
+static void counts_take(struct im_counts *c, struct wk_scatter *answers)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        struct im_count *count = &c->all[i];
+        int rc = wk_scatter_code_of(answers, count->slot);
+        if (rc == WKIM_OK) {
+            struct wk_cursor *answer = wk_scatter_answer(answers, count->slot);
+            count->unread = wk_cursor_u64(answer);
+            rc = answer->bad ? WKIM_EPROTO : WKIM_OK;
+        }
+        if (c->rc == WKIM_OK)
+            c->rc = rc;
+    }
+}
+
 static void counts_answered(struct wk_scatter *answers)
 {
     struct im_count_round *r = wk_scatter_user(answers);
 
-    for (const struct question *q = r->questions; q < r->questions + r->n; q++) {
-        int rc = wk_scatter_code_of(answers, q->slot);
-        if (rc == WKIM_OK) {
-            struct wk_cursor *answer = wk_scatter_answer(answers, q->slot);
-            q->count->unread = wk_cursor_u64(answer);
-            rc = answer->bad ? WKIM_EPROTO : WKIM_OK;
-        }
-        if (q->of->rc == WKIM_OK)
-            q->of->rc = rc;
-    }
+    for (struct im_counts *c = r->first; c; c = c->next)
+        counts_take(c, answers);
     wk_scatter_free(answers);
     counts_end(r, WKIM_OK);
 }
 
-static int counts_by_slot(const void *a, const void *b)
+void im_counts_begin_request(struct wk_buf *request, struct im_unread head, const wkim_slice *uids,
+                             size_t n)
 {
-    const struct question *x = a, *y = b;
+    struct wk_buf list = WK_BUF_INIT;
 
-    if (x->slot != y->slot)
-        return x->slot < y->slot ? -1 : 1;
-    return x->number < y->number ? -1 : x->number > y->number;
+    for (size_t i = 0; i < n; i++)
+        wk_buf_str(&list, uids[i]);
+    head.uids = wk_buf_slice(&list);
+    im_unread_encode(request, &head);
+    request->oom |= list.oom;
+    wk_buf_fini(&list);
 }
 
-static bool counts_begins_user(const struct question *first, const struct question *q)
+void im_counts_put_item(struct wk_buf *request, uint8_t user, const struct im_state_item *item)
 {
-    return q == first || q[-1].of != q->of || q[-1].count->user != q->count->user;
+    im_unread_item_encode(request, &(struct im_unread_item){ .user = user,
+                                                             .key = item->key,
+                                                             .read = item->read,
+                                                             .forced = item->forced,
+                                                             .hidden = item->hidden });
+}
+
+static bool counts_ends_user(const struct im_count *q)
+{
+    return !q->next || q->next->of != q->of || q->next->user != q->user;
 }
 
 /* The request to one slot names only the users who have a conversation there. */
-static void counts_encode(const struct question *first, const struct question *end,
-                          struct wk_buf *uids, struct wk_buf *request)
+static void counts_encode(const struct im_count *first, struct wk_buf *request)
 {
-    uint8_t users = 0;
+    const struct im_unread head = { .enforce = first->of->enforce,
+                                    .background = first->of->background };
+    wkim_slice uids[IM_UNREAD_USERS_MAX];
+    size_t n_uids = 0;
+    uint8_t user = 0;
 
-    wk_buf_clear(uids);
-    for (const struct question *q = first; q < end; q++) {
-        if (counts_begins_user(first, q))
-            wk_buf_str(uids, q->of->uids[q->count->user]);
+    for (const struct im_count *q = first; q; q = q->next) {
+        WK_ASSERT(n_uids < IM_UNREAD_USERS_MAX);
+        if (counts_ends_user(q))
+            uids[n_uids++] = q->of->uids[q->user];
     }
-    im_unread_encode(request, &(struct im_unread){ .enforce = first->of->enforce,
-                                                   .background = first->of->background,
-                                                   .uids = wk_buf_slice(uids) });
-    request->oom |= uids->oom;
-    for (const struct question *q = first; q < end; q++) {
-        const struct im_count *count = q->count;
-        users += counts_begins_user(first, q);
-        const struct im_unread_item item = {
-            .user = (uint8_t)(users - 1),
-            .key = { count->type, wk_slice(q->of->ids.p + count->id_at, count->id_bytes) },
-            .read = count->read,
-            .forced = count->forced,
-            .hidden = count->hidden
+    im_counts_begin_request(request, head, uids, n_uids);
+    for (const struct im_count *q = first; q; q = q->next) {
+        const wkim_slice id = wk_slice(q->of->ids.p + q->id_at, q->id_bytes);
+        const struct im_state_item item = {
+            .key = { q->type, id }, .read = q->read, .forced = q->forced, .hidden = q->hidden
         };
-        im_unread_item_encode(request, &item);
+        im_counts_put_item(request, user, &item);
+        user += counts_ends_user(q);
+    }
+}
+
+static void counts_group(struct im_counts *c, struct questions *by_slot)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        struct im_count *count = &c->all[i];
+        struct questions *q = &by_slot[count->slot];
+        count->of = c;
+        count->next = NULL;
+        *(q->last ? &q->last->next : &q->first) = count;
+        q->last = count;
     }
 }
 
@@ -141,28 +164,25 @@ static void counts_send(struct wk_shard *shard, struct wk_deferred *send)
 {
     struct im_count_round *r = WK_CONTAINER(send, struct im_count_round, send);
     struct im_slot *is = r->first->is;
-    struct wk_buf uids = WK_BUF_INIT;
+    struct wk_cluster *cluster = wk_slot_cluster(is->slot);
+    const uint32_t slots = wk_cluster_slot_count(cluster);
+    struct questions *by_slot = wk_calloc(slots, sizeof(*by_slot));
     struct wk_scatter *answers;
-    uint32_t n = 0;
 
     if (im_shard_of(is)->badges == r)
         im_shard_of(is)->badges = NULL;
-    r->questions = wk_calloc(r->n + 1, sizeof(*r->questions));
-    if (!r->questions || wk_scatter_new(&answers, wk_slot_cluster(is->slot), shard) != WKIM_OK) {
+    if (!by_slot || wk_scatter_new(&answers, cluster, shard) != WKIM_OK) {
+        wk_free(by_slot);
         counts_end(r, WKIM_ENOMEM);
         return;
     }
-    for (struct im_counts *c = r->first; c; c = c->next) {
-        for (size_t i = 0; i < c->n; i++, n++)
-            r->questions[n] = (struct question){ c->all[i].slot, n, c, &c->all[i] };
+    for (struct im_counts *c = r->first; c; c = c->next)
+        counts_group(c, by_slot);
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        if (by_slot[slot].first)
+            counts_encode(by_slot[slot].first, wk_scatter_request(answers, slot));
     }
-    qsort(r->questions, n, sizeof(*r->questions), counts_by_slot);
-    for (const struct question *q = r->questions, *end = q; q < r->questions + n; q = end) {
-        while (end < r->questions + n && end->slot == q->slot)
-            end++;
-        counts_encode(q, end, &uids, wk_scatter_request(answers, q->slot));
-    }
-    wk_buf_fini(&uids);
+    wk_free(by_slot);
     wk_scatter_send(answers, IM_UNREAD, counts_answered, r);
 }
 

@@ -2,8 +2,7 @@
  * (counts.c).  @shard of the users' slot, unless noted. */
 #ifndef WK_IM_CONVERSATION_COUNTS_H
 #define WK_IM_CONVERSATION_COUNTS_H
-#include "im/history_requests.h"
-#include "im/internal.h"
+#include "im/channel/state.h"
 
 /* One conversation of one user. */
 struct im_count {
@@ -14,6 +13,8 @@ struct im_count {
     uint8_t type;
     uint32_t slot, id_at, id_bytes;
     uint64_t read, forced, hidden;
+    const struct im_counts *of;
+    struct im_count *next; /* in the request to its slot */
 };
 
 /* Zeros, and the members up to `done`. */
@@ -41,4 +42,9 @@ void im_counts_fini(struct im_counts *c);
 /* Sets `unread` of all and calls done(), perhaps before it returns.  It fails only if a slot fails
  * that has one of these conversations. */
 void im_counts_ask(struct im_counts *c);
+
+/* Any thread.  An IM_UNREAD is these n uids, which replace head.uids, and then its items. */
+void im_counts_begin_request(struct wk_buf *request, struct im_unread head, const wkim_slice *uids,
+                             size_t n);
+void im_counts_put_item(struct wk_buf *request, uint8_t user, const struct im_state_item *item);
 #endif

@@ -4,6 +4,7 @@
  * the older nodes know.  Either way the items end up with the same facts. */
 #include "im/conversation/view.h"
 #include "im/access_requests.h"
+#include "im/conversation/counts.h"
 #include "im/conversation/state.h"
 #include "im/level.h"
 
@@ -133,22 +134,14 @@ static int rounds_take_newest(const struct im_conv_view *v, struct im_conv_item 
 
 static void rounds_begin_unread(const struct im_conv_view *v, struct wk_buf *request)
 {
-    struct wk_buf uids = WK_BUF_INIT;
-
-    wk_buf_str(&uids, v->uid);
-    im_unread_encode(request, &(struct im_unread){ .uids = wk_buf_slice(&uids) });
-    request->oom |= uids.oom;
-    wk_buf_fini(&uids);
+    im_counts_begin_request(request, (struct im_unread){ .enforce = false }, &v->uid, 1);
 }
 
 static void rounds_put_unread(const struct im_conv_view *v, const struct im_state_item *item,
                               struct wk_buf *request)
 {
     (void)v;
-    im_unread_item_encode(request, &(struct im_unread_item){ .key = item->key,
-                                                             .read = item->read,
-                                                             .forced = item->forced,
-                                                             .hidden = item->hidden });
+    im_counts_put_item(request, 0, item);
 }
 
 static int rounds_take_unread(const struct im_conv_view *v, struct im_conv_item *it,

@@ -21,7 +21,9 @@ wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_it
 static bool view_has_room(struct im_conv_view *v)
 {
     if (v->n == v->cap) {
-        size_t cap = v->cap ? v->cap * 2 : 64;
+        const struct im_account *a = &v->account;
+        const size_t expected = a->whole && !a->indexed ? MIN(a->n_rows, v->max) : 0;
+        const size_t cap = v->cap ? v->cap * 2 : MAX(expected, 64);
         struct im_conv_item *items = wk_realloc(v->items, cap * sizeof(*items));
         if (!items)
             return false;

@@ -12,12 +12,14 @@
 #define NEWEST_BYTES_MAX (64U << 10)  /* of these and the awake ones */
 #define TIDY_PAUSE_MS 10000
 #define TIDY_PAUSE_ROW_MS 50 /* more for each awake row of a cached account */
+#define TIDY_PAUSE_IDLE_MS (UINT64_C(4) * 3600 * 1000)
 
 /* The entry's list is im_account.rows if `whole`, and otherwise im_account.newest. */
 struct cached {
     uint64_t version; /* changes with the rows; 0 in a new entry */
     uint64_t tidied_ms, newest_from;
     bool loaded, whole, indexed;
+    bool tidied; /* the pass that began at tidied_ms has succeeded */
 };
 
 struct opening {
@@ -172,21 +174,43 @@ static void account_tidy_on(struct wk_call *c)
     wk_call_send(t->im->opt.cluster, c);
 }
 
+void im_account_tidied(struct im_slot *is, wkim_slice uid)
+{
+    struct im_cached *e = im_summary_enter_account(is, uid, 0);
+
+    if (e)
+        account_cached(e)->tidied = true;
+    im_cache_leave(im_shard_of(is)->summaries, e);
+}
+
+/* A pass costs several times as much as the read that starts it.  Where rows must be idle for a day
+ * first, an early one would find nothing new. */
+static uint64_t account_tidy_pause_ms(const struct im_account *a, bool tidied, size_t awake)
+{
+    if (!im_account_awake_max(a->is->im))
+        return 0;
+    if (tidied && a->whole && a->indexed && awake <= IM_ACCOUNT_CROWDED &&
+        a->n_rows - awake < IM_ACCOUNT_CROWDED)
+        return TIDY_PAUSE_IDLE_MS;
+    return TIDY_PAUSE_MS + awake * TIDY_PAUSE_ROW_MS;
+}
+
 static void account_tidy_if_due(const struct im_account *a, size_t awake)
 {
     struct im_slot *is = a->is;
-    const size_t awake_max = im_account_awake_max(is->im);
 
-    if ((a->whole && awake <= awake_max) || im_shard_of(is)->tidying ||
+    if ((a->whole && awake <= im_account_awake_max(is->im)) || im_shard_of(is)->tidying ||
         im_level(is->im) < WK_LEVEL_5)
         return;
     struct im_cached *e = im_summary_enter_account(is, a->uid, sizeof(struct cached));
     const uint64_t now_ms = im_wall_ms(is->im);
-    const uint64_t pause_ms = awake_max ? TIDY_PAUSE_MS + awake * TIDY_PAUSE_ROW_MS : 0;
-    const bool due = e && now_ms - account_cached(e)->tidied_ms >= pause_ms;
+    struct cached *s = account_cached(e);
+    const bool due = s && now_ms - s->tidied_ms >= account_tidy_pause_ms(a, s->tidied, awake);
     struct tidying *t = due ? wk_malloc(sizeof(*t)) : NULL;
-    if (t)
-        account_cached(e)->tidied_ms = now_ms;
+    if (t) {
+        s->tidied_ms = now_ms;
+        s->tidied = false;
+    }
     im_cache_leave(im_shard_of(is)->summaries, e);
     if (!t)
         return;
@@ -295,8 +319,8 @@ static void account_survey(struct im_account *a)
         awake += !a->indexed || row.dormancy.state == IM_AWAKE;
         a->has_extra |= row.has_extra;
     }
-    a->indexed &= !a->whole || a->n_rows - awake > IM_ACCOUNT_SMALL / 2;
     account_tidy_if_due(a, awake);
+    a->indexed &= !a->whole || a->n_rows - awake > IM_ACCOUNT_SMALL / 2;
 }
 
 static void account_name_wakes(const struct opening *o)

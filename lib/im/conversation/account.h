@@ -5,8 +5,9 @@
 #include "cluster/scatter.h"
 #include "im/conversation/index.h"
 
-#define IM_ACCOUNT_SMALL 128  /* up to so many awake rows, none is made dormant */
-#define IM_ACCOUNT_CHUNK 8192 /* rows that a request works on at a time */
+#define IM_ACCOUNT_SMALL 128    /* up to so many awake rows, none is made dormant */
+#define IM_ACCOUNT_CROWDED 1024 /* with more awake or dormant ones, they need not be idle first */
+#define IM_ACCOUNT_CHUNK 8192   /* rows that a request works on at a time */
 
 /* Zeros, and the uid. */
 struct im_account {
@@ -39,6 +40,8 @@ void im_account_read(const struct im_account *a, struct wk_call *c, bool needs_s
                      im_read_fn read, im_read_fn after);
 /* How many rows may be awake before idle ones are made dormant. */
 size_t im_account_awake_max(const struct im *im);
+/* A pass of tidying has ended, and every slot has answered its last step. */
+void im_account_tidied(struct im_slot *is, wkim_slice uid);
 /* For apply.  row NULL: it is deleted.  key NULL: the head of the index has changed. */
 void im_account_changed(struct im_slot *is, wkim_slice uid, const struct wk_channel_key *key,
                         const struct wk_row_conversation *row);

@@ -6,7 +6,7 @@
 #include "im/conversation/state.h"
 #include "im/outbox.h"
 
-#define STEP_ROWS 1024
+#define STEP_ROWS IM_ACCOUNT_CROWDED
 #define IDLE_MS 86400000 /* in an account that one step takes; a larger one does not wait */
 
 uint64_t im_conv_digest(const struct wk_row_conversation *r)
@@ -207,6 +207,8 @@ static void dormant_finish(struct step *s)
     if (begins || index.next.n)
         im_conv_tidy_encode(&c->out,
                             &(struct im_conv_tidy){ .uid = index.uid, .after = index.next });
+    else if (c->code == WKIM_OK && wk_scatter_code(s->idle) == WKIM_OK)
+        im_account_tidied(is, index.uid);
     if (builds && c->code == WKIM_OK)
         im_conv_index_encode(&in, &index);
     im_account_fini(&s->account);

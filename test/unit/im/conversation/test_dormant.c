@@ -391,6 +391,31 @@ static void a_list_or_catch_up_asks_each_slot_once(void **state)
     cl_free(&c);
 }
 
+static uint64_t tidy_steps_of_a_read_after(uint64_t ms)
+{
+    struct im_counters before = { 0 }, after = { 0 };
+
+    im_count(c.im, &before);
+    pass(ms);
+    (void)total(false);
+    cl_until(&c, is_tidy, NULL);
+    cl_settle(&c);
+    im_count(c.im, &after);
+    return after.ops[IM_CONV_TIDY] - before.ops[IM_CONV_TIDY];
+}
+
+static void busy_chats_are_not_examined_at_every_read(void **state)
+{
+    (void)state;
+    start(WK_LEVEL_6, 64 << 20, IM_ACCOUNT_SMALL + 10);
+    assert_int_not_equal(tidy_steps_of_a_read_after(0), 0);
+    assert_int_equal(tidy_steps_of_a_read_after(DAY_MS / 24), 0);
+    assert_int_equal(states(), 1U << IM_AWAKE);
+    assert_int_not_equal(tidy_steps_of_a_read_after(DAY_MS), 0);
+    assert_false(states() & 1U << IM_AWAKE);
+    cl_free(&c);
+}
+
 static int count_row(void *n, const struct wk_browse_row *row)
 {
     (void)row;
@@ -478,6 +503,7 @@ int main(void)
         cmocka_unit_test(the_cache_gives_the_same_answers),
         cmocka_unit_test(one_round_gives_the_same_answers),
         cmocka_unit_test(a_list_or_catch_up_asks_each_slot_once),
+        cmocka_unit_test(busy_chats_are_not_examined_at_every_read),
         cmocka_unit_test_teardown(a_message_counts_before_its_notice_arrives, gone),
         cmocka_unit_test_teardown(a_new_epoch_trusts_no_dormant_row, gone),
         cmocka_unit_test_teardown(an_erasure_leaves_no_index_and_no_sleeper, gone),

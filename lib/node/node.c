@@ -322,14 +322,6 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
     return rules;
 }
 
-/* A cache that is too small for real use is how tests of a whole server ask for dormant rows. */
-static bool node_eager_dormancy(const wkim_config *cfg)
-{
-    const uint64_t bytes = node_number(cfg, "conversation.cacheSize");
-
-    return bytes && bytes < 65536;
-}
-
 static int node_make_im(struct wkim_node *n, wkim_error *err)
 {
     struct im_options o = {
@@ -354,7 +346,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .tag_expire_ms = (uint64_t)wkim_config_int(n->cfg, "tag.expire"),
         .quiet_uncounted = !wkim_config_int(n->cfg, "conversation.countQuiet"),
         .summary_bytes = node_budget(n->cfg, "conversation.cacheSize"),
-        .eager_dormancy = node_eager_dormancy(n->cfg),
+        .eager_dormancy = secure_getenv("WKIM_TEST_EAGER_DORMANCY") != NULL,
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
         .manager_token = &n->manager_token,

@@ -24,6 +24,7 @@ VECTORS = ROOT / "test" / "vectors"
 SANITIZED = "WKIM_SANITIZED" in os.environ  # slow, and its memory is not ours alone
 PATIENCE = 6 if SANITIZED else 1            # times the seconds until a server is up
 SHARDS = int(os.environ.get("WKIM_TEST_SHARDS", 1))     # benchmarks set 0: all threads follow the cores
+EAGER_DORMANCY = {"WKIM_TEST_EAGER_DORMANCY": "1"}      # in a server's environment: every account counts as large and idle
 SEED = os.environ.get("WKIM_TEST_SEED", "1")
 SEED = random.randrange(1 << 30) if SEED == "fresh" else int(SEED)
 TAGS = os.environ.get("WKIM_TEST_TAGS", "privileged").split(",")

@@ -17,8 +17,8 @@ OPTIONS = {"clientApi": {"requestsPerSecond": 0}, "storage": {"sync": False}, "a
 
 
 class OldAccounts(srv.Running, unittest.TestCase):
-    def start(self, **options: Any) -> None:
-        self.node = self.serve({**OPTIONS, **options}, start=False)
+    def start(self, eager: bool = False, **options: Any) -> None:
+        self.node = self.serve({**OPTIONS, **options}, start=False, environment=srv.EAGER_DORMANCY if eager else {})
         client_api.open_port(self.node)
         self.node.start()
         self.phone = client_api.Caller(self.node, "support")
@@ -60,8 +60,7 @@ class OldAccounts(srv.Running, unittest.TestCase):
             self.ok("/conversations/unread")
             self.assertLess(self.rows_read() - before, 2000)
 
-        # With a tiny cache, chats need not be idle for long.
-        self.start(conversation={} if "CHATS" in os.environ else {"cacheSize": "32KiB"})
+        self.start(eager="CHATS" not in os.environ, conversation={} if "CHATS" in os.environ else {"cacheSize": "32KiB"})
         peers = [f"customer{i}" for i in range(CHATS)]
         self.write_to(peers[:-100])
         for peer in peers[-100:]:  # a page reads all chats that share a millisecond with its last
@@ -105,7 +104,7 @@ class OldAccounts(srv.Running, unittest.TestCase):
         self.assertEqual(len(self.ok("/conversation/sync", msg_count=1)), 10)
 
     def test_commands_behind_the_last_page_come_too(self) -> None:
-        self.start(conversation={"cacheSize": "32KiB"})
+        self.start(eager=True, conversation={"cacheSize": "32KiB"})
         peers, found = [f"peer{i}" for i in range(100)], list[tuple[str, int]]()
         self.write_to(peers, sync_once=1)
         while page := self.phone.ok("/message/sync", limit=30):

@@ -26,8 +26,8 @@ def version_now():
 
 
 class Case(srv.Running, unittest.TestCase):
-    def start(self, **options):
-        self.server = client_api.serve(self, options)
+    def start(self, environment=None, **options):
+        self.server = client_api.serve(self, options, environment=environment)
         self.bob = Caller(self.server, "bob")
 
     def group(self, name="room", count=3):
@@ -207,12 +207,12 @@ class MobileSdks(Case):
         self.assertNotEqual(last[0]["version"], version)
 
     def test_a_conversation_that_moves_between_pages_hides_no_other(self):
-        for size in "0", "2KiB", "64MiB":
-            with self.subTest(cache=size):
-                self.page_while_one_moves(size)
+        for size, environment in ("0", {}), ("2KiB", {}), ("2KiB", srv.EAGER_DORMANCY), ("64MiB", {}):
+            with self.subTest(cache=size, environment=environment):
+                self.page_while_one_moves(size, environment)
 
-    def page_while_one_moves(self, cache_size):
-        self.start(conversation={"cacheSize": cache_size})
+    def page_while_one_moves(self, cache_size, environment):
+        self.start(environment, conversation={"cacheSize": cache_size})
         for name in "abcde":
             self.group(name, 1)
         first = self.sync(0, page=1, page_size=2)

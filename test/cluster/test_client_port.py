@@ -35,9 +35,9 @@ class ClientPort(three.Running, unittest.TestCase):
         self.assertEqual(accepted.refusal("/conversation/list"), (503, "unavailable"))
 
     def test_a_sync_returns_what_it_can_read_while_a_slot_is_down(self):
-        """With this cache, every account is read as a large one, which first asks all slots for news."""
+        """Here every account is read as a large one, which first asks all slots for news."""
         cluster = client_api.serve(self, {"cluster": {"slotCount": 6, "slotReplicaCount": 1, "reqTimeout": "5s"},
-                                          "conversation": {"cacheSize": "32KiB"}}).settle()
+                                          "conversation": {"cacheSize": "32KiB"}}, environment=three.srv.EAGER_DORMANCY).settle()
         own = cluster.leader_of("ann")
         groups = [f"group{i}" for i in range(20)]
         lucky = next(uid for uid in (f"user{i}" for i in range(99)) if cluster.leader_of(uid) is own)

@@ -148,6 +148,8 @@ class Trees:
         pair = ",".join(str(cores[(2 * place + i) % len(cores)]) for i in range(2))
         env = dict(os.environ, root=str(tree), SAY=str(tree / "build/say"), JOBS="2", PYTHONHASHSEED="0",
                    PYTHONPATH=f"{tree}/build/python:{tree}/build/packages", GOFLAGS="-buildvcs=false")
+        if suite == "api/test_old_accounts":  # the release took a tiny conversation cache for this option
+            env["WKIM_TEST_EAGER_DORMANCY"] = "1"
         began = time.monotonic()
         with tempfile.TemporaryFile("w+", errors="replace") as log, subprocess.Popen(
                 ["taskset", "-c", pair, "sh", str(ROOT / "test/network.sh"), *words], cwd=tree / folder, env=env,

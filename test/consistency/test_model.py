@@ -17,7 +17,7 @@ import late
 import outages
 from model import PERSON, Channel
 from views import VIEWS, unread_totals
-from world import NotNow, World
+from world import NotNow, World, srv
 
 # isort: split
 import checksums
@@ -31,7 +31,7 @@ SEED = int(os.environ.get("SEED") or (time.time() if LONG else 1))
 CACHE = {"cacheSize": os.environ["CACHE"]} if os.environ.get("CACHE") else {}
 WITHOUT = os.environ.get("WITHOUT", "").split()
 LIST_OVERLAP_S = 31     # an incremental conversation list repeats the last 30 s, which would hide a missed change
-TINY = {"cacheSize": "1KiB"}     # four or five entries
+TINY = {"cacheSize": "1KiB"}     # three or four entries
 
 
 def chosen(parts):
@@ -103,8 +103,8 @@ class Consistency(unittest.TestCase):
         outages.play(w, chosen(APPS), lambda count: [self.step(w, deck) for _ in range(count)],
                      lambda when, following: self.compare(w, when, following, views=()), ROUNDS)
 
-    def run_model(self, offset, count, replicas, play=None, **conversation):
-        w = World(self, SEED + offset, count, replicas, conversation | CACHE)
+    def run_model(self, offset, count, replicas, play=None, environment=None, **conversation):
+        w = World(self, SEED + offset, count, replicas, conversation | CACHE, environment)
         try:
             (play or self.play)(w)
         except Exception:
@@ -118,7 +118,7 @@ class Consistency(unittest.TestCase):
         self.run_model(1, count=3, replicas=3)
 
     def test_three_nodes_with_one_replica(self):
-        self.run_model(2, count=3, replicas=1, countQuiet=False, **TINY)
+        self.run_model(2, count=3, replicas=1, environment=srv.EAGER_DORMANCY, countQuiet=False, **TINY)
 
     def test_apps_through_outages(self):
         self.run_model(3, count=3, replicas=3, play=self.play_outages)

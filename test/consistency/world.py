@@ -61,13 +61,14 @@ def command(node, *words, codes=(0,)):
 
 
 class World:
-    def __init__(self, case, seed, count, replicas, conversation):
+    def __init__(self, case, seed, count, replicas, conversation, environment=None):
         self.case, self.seed, self.random, self.replicas = case, seed, random.Random(seed), replicas
         self.model, self.counter, self.log = Model(), itertools.count(1), []
         self.conversation = {"countQuiet": True, **conversation}    # the keys of that section
         self.expiry = 0     # when the last expiring message is over
         options = srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": replicas}, "conversation": self.conversation})
-        self.server = Cluster(options, count, token=TOKEN) if count > 1 else srv.Server(options, token=TOKEN)
+        more = {"token": TOKEN, "environment": environment}
+        self.server = Cluster(options, count, **more) if count > 1 else srv.Server(options, **more)
         self.nodes = self.server.nodes if count > 1 else [self.server]
         case.addCleanup(self.server.close)
 

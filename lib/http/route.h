@@ -17,7 +17,7 @@ enum wk_decode {
 };
 
 #define WK_OPEN ""
-#define WK_ACCESS(rule) NULL /* of a client route: only client/restrict.c reads the rule */
+#define WK_ACCESS(...) NULL /* of a client route: only client/restrict.c reads the rule */
 
 typedef void (*wk_handler)(struct wk_req *r);
 

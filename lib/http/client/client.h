@@ -37,6 +37,13 @@ static inline bool wk_req_is_client(const struct wk_req *r)
 bool wk_members_want_profiles(struct wk_req *r);
 /* cors.c: adds the CORS headers for the response.  False: the origin is not allowed. */
 bool wk_client_cors(struct wk_req *r);
+/* restrict.c: what client.def says about the request's route. */
+struct wk_client_row {
+    const char *path;
+    void (*handler)(struct wk_req *r), (*rule)(struct wk_req *r);
+    bool short_path, publishes;
+};
+const struct wk_client_row *wk_client_row_of(const struct wk_req *r);
 /* restrict.c: rewrites the body of an authenticated request, and runs the handler. */
 void wk_client_restrict(struct wk_req *r);
 /* visitor.c: takes the place of the token check for a uid that needs no token. */

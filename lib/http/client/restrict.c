@@ -172,26 +172,28 @@ static void restrict_bans(struct wk_req *r)
 }
 
 /* A row without WK_ACCESS does not compile. */
-static const struct {
-    const char *path;
-    wk_handler handler, rule;
-} rules[] = {
+static const struct wk_client_row rows[] = {
 #define WK_SECTION(en, zh)
-#define RULE_WK_ACCESS(rule) restrict_##rule
-#define WK_ROUTE(side, method, path, handler, decode, needs, ...) { path, handler, RULE_##needs },
+#define RULE_WK_ACCESS(...) .rule = restrict_##__VA_ARGS__
+#define WK_ROUTE(side, method, path_, handler_, decode, needs, ...)                                \
+    { .path = path_, .handler = handler_, RULE_##needs },
 #include "http/client/client.def"
 #undef WK_ROUTE
 };
 
+const struct wk_client_row *wk_client_row_of(const struct wk_req *r)
+{
+    const struct wk_client_row *row = rows;
+
+    while (row->handler != r->route->handler || strcmp(row->path, r->route->path) != 0)
+        row++;
+    return row;
+}
+
 void wk_client_restrict(struct wk_req *r)
 {
-    size_t i = 0;
-
-    if (wk_decode_root(r) != WKIM_OK ||
-        !restrict_object(r, r->root, r->route->body->fields, r->route->body->n) ||
-        !restrict_set_fields(r))
-        return;
-    while (rules[i].handler != r->route->handler || strcmp(rules[i].path, r->route->path) != 0)
-        i++;
-    rules[i].rule(r);
+    if (wk_decode_root(r) == WKIM_OK &&
+        restrict_object(r, r->root, r->route->body->fields, r->route->body->n) &&
+        restrict_set_fields(r))
+        wk_client_row_of(r)->rule(r);
 }

@@ -25,37 +25,12 @@ struct wk_attempt {
     void (*start_over)(struct wk_req *r);
 };
 
-/* Their handlers do nothing but decode the body and make one call, until that is answered. */
-static const struct {
-    const char *path;
-    bool publishes;
-} routes[] = {
-    { "/conversation/sync", false },
-    { "/conversation/list", false },
-    { "/conversation/retry", false },
-    { "/conversation/syncByChannels", false },
-    { "/conversations/unread", false },
-    { "/conversations/read", false },
-    { "/conversations/clear", false },
-    { "/channel/messagesync", false },
-    { "/channel/messageupdates", false },
-    { "/channel/read", false },
-    { "/channel/reads", false },
-    { "/messages", false },
-    { "/message/reactions", false },
-    { "/message/reaction", true },
-    { "/message/pin", false },
-    { "/group/create", true },
-};
-
 static bool short_path_is_open(const struct wk_req *r)
 {
-    for (size_t i = 0; i < WK_COUNT(routes); i++) {
-        if (strcmp(routes[i].path, r->route->path) == 0)
-            return r->body.n <= BODY_BYTES_MAX &&
-                   wk_checks_are_available(wk_req_node(r), routes[i].publishes);
-    }
-    return false;
+    const struct wk_client_row *row = wk_client_row_of(r);
+
+    return row->short_path && r->body.n <= BODY_BYTES_MAX &&
+           wk_checks_are_available(wk_req_node(r), row->publishes);
 }
 
 struct wk_rate_limit wk_client_rate(const struct wk_req *r)

@@ -51,6 +51,56 @@ struct GroupInfo : detail::Growing {
     }
 };
 
+struct InviteOptions {
+    int64_t expires_at = 0; // Unix time in seconds; 0: never
+    bool approval = false;  // the code shows the group and its owner, but admits nobody
+};
+
+struct GroupInvite : detail::Growing {
+    std::string code;
+
+    static GroupInvite from_reply(const wkim_reply *r)
+    {
+        return {{}, detail::text(wkim_reply_group_result(r)->code)};
+    }
+};
+
+// What newcomers see, and the invitation.
+struct GroupJoining : detail::Growing {
+    int32_t history = 0; // enum wkim_group_history
+    std::string code;    // empty: there is no invitation, or the user may not add people
+    InviteOptions options;
+
+    static GroupJoining from_reply(const wkim_reply *r)
+    {
+        const wkim_group &g = *wkim_reply_group(r);
+        return {{}, g.history, detail::text(g.code), {g.expires_at, g.approval != 0}};
+    }
+};
+
+// What an invitation shows of its group.
+struct GroupPreview : detail::Growing {
+    std::string name, avatar, extra;
+    uint64_t member_count = 0;
+    int32_t history = 0; // enum wkim_group_history
+    bool approval = false;
+    std::string owner; // empty without approval
+
+    static GroupPreview from_reply(const wkim_reply *r)
+    {
+        const wkim_group &g = *wkim_reply_group(r);
+        GroupPreview out;
+        out.name = detail::text(g.name);
+        out.avatar = detail::text(g.avatar);
+        out.extra = detail::text(g.extra);
+        out.member_count = g.member_count;
+        out.history = g.history;
+        out.approval = g.approval != 0;
+        out.owner = detail::text(g.owner);
+        return out;
+    }
+};
+
 // Acts as one user. Without a uid it is the back-end, which may do everything.
 class Groups {
 public:
@@ -118,6 +168,39 @@ public:
     Call<GroupInfo> info(std::string_view id)
     {
         return caller_.call<GroupInfo>(wkim_group_get, uid_, id);
+    }
+
+    // Makes a new code and ends the old one. This and the calls below need feature level 6.
+    Call<GroupInvite> invite(std::string_view id, const InviteOptions &options = {})
+    {
+        wkim_group_request r = request(WKIM_GROUP_INVITE, id);
+        r.expires_at = options.expires_at;
+        r.approval = options.approval;
+        return change<GroupInvite>(r);
+    }
+    Call<> end_invite(std::string_view id) { return change(request(WKIM_GROUP_END_INVITE, id)); }
+    // A wrong or ended code is refused as "channel_not_accessible".
+    Call<GroupPreview> preview(std::string_view id, std::string_view code)
+    {
+        return caller_.call<GroupPreview>(wkim_group_preview, uid_, id, code);
+    }
+    // Safe to repeat. An invitation with approval is refused as "approval_required".
+    Call<> join(std::string_view id, std::string_view code)
+    {
+        wkim_group_request r = request(WKIM_GROUP_JOIN, id);
+        r.code = slice(code);
+        return change(r);
+    }
+    // The owner chooses whether members see the messages from before they joined.
+    Call<> set_history(std::string_view id, wkim_group_history history)
+    {
+        wkim_group_request r = request(WKIM_GROUP_SETTINGS, id);
+        r.history = history;
+        return change(r);
+    }
+    Call<GroupJoining> joining(std::string_view id)
+    {
+        return caller_.call<GroupJoining>(wkim_group_get, uid_, id);
     }
 
 private:

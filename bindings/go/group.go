@@ -59,9 +59,9 @@ func (n *Node) BackendGroups() Groups { return Groups{node: n} }
 
 // groupChange is a request whose texts are still in Go's memory.
 type groupChange struct {
-	id, name, requestID, member string
-	uids                        []string
-	numbers                     C.wkim_group_request
+	id, name, requestID, member, code string
+	uids                              []string
+	numbers                           C.wkim_group_request
 }
 
 func (g Groups) begin(action C.int32_t, c groupChange) starter {
@@ -69,7 +69,7 @@ func (g Groups) begin(action C.int32_t, c groupChange) starter {
 		r := c.numbers
 		r.size, r.action, r.login_uid, r.channel_id = C.sizeof_wkim_group_request, action, a.text(g.uid), a.text(c.id)
 		r.name, r.request_id, r.member = a.text(c.name), a.text(c.requestID), a.text(c.member)
-		r.uids, r.n_uids = a.texts(c.uids), C.size_t(len(c.uids))
+		r.uids, r.n_uids, r.code = a.texts(c.uids), C.size_t(len(c.uids)), a.text(c.code)
 		return C.wkim_group_change(g.node.c, &r, a.queue, a.tag)
 	})
 }

@@ -62,6 +62,27 @@ func TestGroupsHaveRolesMutesAndMentions(t *testing.T) {
 	must(t, bob.Disband(ctx, id))
 }
 
+func TestAnInvitationShowsTheGroupAndAdmits(t *testing.T) {
+	ctx, node := start(t)
+	ann, bob := node.Groups("ann"), node.Groups("bob")
+	id, _, err := ann.Create(ctx, "Team", "", nil)
+	must(t, err)
+	terms := wkim.InviteOptions{ExpiresAt: 1 << 32, Approval: true}
+	old := ok(ann.Invite(ctx, id, terms))
+	same(t, ok(ann.Joining(ctx, id)), wkim.GroupJoining{History: wkim.GroupHistoryJoined, Code: old, Options: terms})
+	same(t, bob.Join(ctx, id, old).(*wkim.Error).Refusal, "approval_required")
+	must(t, ann.SetHistory(ctx, id, wkim.GroupHistoryAll))
+	same(t, ok(bob.Preview(ctx, id, old)),
+		wkim.GroupPreview{Name: "Team", MemberCount: 1, History: wkim.GroupHistoryAll, Approval: true, Owner: "ann"})
+	code := ok(ann.Invite(ctx, id, wkim.InviteOptions{}))
+	same(t, bob.Join(ctx, id, old).(*wkim.Error).Refusal, "channel_not_accessible")
+	is(t, errorOf(node.Groups("").Preview(ctx, id, code)), wkim.ErrInvalid)
+	must(t, bob.Join(ctx, id, code))
+	same(t, ok(bob.Joining(ctx, id)), wkim.GroupJoining{History: wkim.GroupHistoryAll})
+	must(t, ann.EndInvite(ctx, id))
+	same(t, ok(ann.Joining(ctx, id)).Code, "")
+}
+
 func TestLiveRoomsHaveViewersAndAdmins(t *testing.T) {
 	ctx, node := startWith(t, wkim.Options{Listen: anyPort})
 	ann, backend := node.LiveRooms("ann"), node.BackendLiveRooms()

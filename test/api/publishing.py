@@ -4,6 +4,7 @@ test_publishing.py tries every cell of TABLE through every entry.  A new feature
 needs a class here, and a row for each kind of channel.  A new rule needs an entry in RULES, and a column.
 """
 import json
+import urllib.parse
 from dataclasses import dataclass, field
 from typing import Any, Callable
 
@@ -47,6 +48,8 @@ name     room   .    f    f    x    x    F    x    x    F    .     .     F    . 
 notice   group  .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    -    .    -
 notice   room   .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    .    .    -
 founding group  .    f    f    -    -    -    -    -    -    -     -     -    -    f    -    -    x    X    -    -    -
+inviting group  .    f    f    f    x    .    x    x    .    .     .     f    .    .    -    -    .    .    -    -    -
+joining  group  .    f    f    x    x    .    x    .    .    .     .     .    .    f    -    -    .    .    -    -    -
 """
 KINDS = {"direct": 1, "group": 2, "room": 9}
 PUBLISHED, DROPPED = "published", "dropped"
@@ -153,6 +156,7 @@ class Way:
     entries: tuple[str, ...] = ("client API", "enforced HTTP", "library")
     sends = False   # a refusal has a reason, not a code
     admin = False   # only an admin has this way
+    alone = False   # it would disturb the other ways of a scene
 
     def __init__(self, scene: Any) -> None:
         self.s = scene
@@ -161,6 +165,10 @@ class Way:
     def mark(self, attempt: int) -> str:
         """What shows that this attempt was published."""
         return f"<{type(self).__name__} {attempt}>"
+
+    def shown(self) -> str:
+        """Its mark, if the attempt has had an effect that the scene's witness does not look at."""
+        return ""
 
     def payload(self, text: str) -> str:
         return json.dumps({"type": self.s.rule.content_type, "content": text})
@@ -302,12 +310,58 @@ class Founding(Way):
         node.groups.create(text, [self.s.witness], login_uid=self.s.user)
 
 
-WAYS = {way.__name__.lower(): way for way in (Send, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name, Notice, Founding)}
+class Inviting(Way):
+    """It has no content.  What others get is a code that works."""
+
+    route, admin = "/group/invite", True
+
+    def mark(self, attempt: int) -> str:
+        return "<invited>"
+
+    def shown(self) -> str:
+        return self.mark(0) * ("invite" in self.s.server.post("/group/info", {**self.s.channel, "include": ["joining"]})[1])
+
+    def request(self, text: str) -> dict[str, Any]:
+        return dict(self.s.channel)
+
+    def library(self, node: Any, text: str) -> None:
+        node.groups.invite(self.s.channel["channel_id"], login_uid=self.s.user)
+
+
+class Joining(Way):
+    """The user is removed after the rule was imposed, and comes back with a code.  Others see the new member."""
+
+    route, alone = "/group/join", True
+
+    def __init__(self, scene: Any) -> None:
+        super().__init__(scene)
+        scene.call("/group/member", **scene.channel, member=scene.witness, role="owner")
+        self.code = scene.call("/group/invite", **scene.channel)["code"]
+
+    def mark(self, attempt: int) -> str:
+        return "<joined>"
+
+    def shown(self) -> str:
+        members = self.s.server.call("GET", "/channel/subscribers?" + urllib.parse.urlencode(self.s.channel))[1]
+        return self.mark(0) * (f'"{self.s.user}"' in json.dumps(members))
+
+    def request(self, text: str) -> dict[str, Any]:
+        shut_out(self.s)
+        return {**self.s.channel, "code": self.code}
+
+    def library(self, node: Any, text: str) -> None:
+        shut_out(self.s)
+        node.groups.join(self.s.channel["channel_id"], self.code, login_uid=self.s.user)
+
+
+WAYS = {way.__name__.lower(): way for way in (Send, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name, Notice, Founding,
+                                              Inviting, Joining)}
 
 # The other routes that take a body, by the reason why they have no row.  A final * stands for any ending.
 NO_ROW = {
     "it reads":
         "/profiles /user/blocked /user/presence /user/onlinestatus /group/info /group/bans /group/mutes /messages /message "
+        "/group/preview "
         "/channel/messagesync /channel/messagesyncbatch /channel/messageupdates /channel/reads /message/reactions "
         "/message/eventsync /message/sync /file/links /push/devices /route/batch /plugins/wk.plugin.search/usersearch "
         "/conversation/sync /conversation/syncByChannels /conversation/syncMessages /conversation/channels "

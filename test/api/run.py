@@ -40,6 +40,7 @@ SUITES = [
     ("test_budgets", None, [], 300),
     ("test_fair_use", None, [], 600),
     ("test_people", None, [], 300),
+    ("test_invitations", None, [], 300),
     ("test_stream_model", None, [], 300),
     ("test_publishing", ["Coverage", "Rooms"], [], 300),
     ("test_stream_life", ["Text"], [], 300),

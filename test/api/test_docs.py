@@ -142,6 +142,8 @@ class Docs(srv.Running, unittest.TestCase):
         if path.startswith("/group/") and "channel_id" in whole:
             made = self.ok("POST", "/group/create", {"login_uid": "alice", "uids": ["bob", "carol"]})
             whole = {**whole, "channel_id": made["channel_id"]}
+            if "code" in whole:
+                whole |= self.ok("POST", "/group/invite", {"channel_id": made["channel_id"]})
         if path.startswith("/room/"):
             self.ok("POST", "/channel", {"channel_id": "stage", "channel_type": 9, "open": 1})
             self.addCleanup(wkproto.login(self.server.tcp, "viewer", flag=0).close)

@@ -30,7 +30,7 @@ KEEPS_NOTHING = {
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
     "/channel/messageupdates", "/message/reactions", "/channel/reads", "/file/upload", "/file/links",
     "/conversations/unread", "/push/devices", "/profiles", "/user/blocked", "/user/presence", "/group/info",
-    "/group/bans", "/group/mutes", "/room/join", "/room/leave",
+    "/group/bans", "/group/mutes", "/group/preview", "/room/join", "/room/leave",
     "/store/get", "/store/scan", "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",
@@ -424,6 +424,24 @@ class Calls:
         pushed.register(self.server, n)
         self.ok("/push/unregister", {"uid": n, "device_id": "phone"})
         return lambda: self.same(pushed.devices(self.server, n), {})
+
+    # ---- invitations
+
+    def invitation(self, n):
+        self.group(n, "boss")
+        self.ok("/group/member", {"channel_id": n, "member": "boss", "role": "owner"})
+        return {"channel_id": n, **self.ok("/group/invite", {"channel_id": n, "expires_at": 2**32})}
+
+    @route("/group/invite")
+    def group_invite(self, n):
+        code = self.invitation(n)["code"]
+        return lambda: self.same(self.ok("/group/info", {"channel_id": n, "include": ["joining"]})["invite"],
+                                 {"code": code, "expires_at": 2**32, "approval": False})
+
+    @route("/group/join")
+    def group_join(self, n):
+        self.ok("/group/join", {**self.invitation(n), "login_uid": n + "-guest"})
+        return lambda: self.same(self.ok("/group/info", {"channel_id": n, "login_uid": n + "-guest"})["member_count"], 2)
 
     def all(self):
         cases = {f.route: f for f in (getattr(self, name) for name in dir(self)) if hasattr(f, "route")}

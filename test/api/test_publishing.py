@@ -215,7 +215,7 @@ class Table(Servers):
             due = [mark for name, (outcome, mark) in results.items() if outcome == expected[name] == PUBLISHED]
 
             def all_arrived() -> str:
-                seen = s.seen()
+                seen = s.seen() + "".join(way.shown() for way in ways.values())
                 assert all(mark in seen for mark in due), (kind, entry, [mark for mark in due if mark not in seen])
                 return seen
             seen = srv.eventually(all_arrived)
@@ -235,10 +235,10 @@ class Table(Servers):
         if "webhook" in options:
             options = self.moderate(lambda request: {"allow": self.offensive not in readable(request["payload"], "payload")})
         self.start(srv.merged(options, {} if switches else WITHOUT_SWITCHES))
-        scenes: dict[tuple[str, str, str, bool], dict[str, str]] = {}
+        scenes: dict[tuple[str, str, str, Any], dict[str, str]] = {}
         for (rule, way, kind), cell in table.items():
             for entry in WAYS[way].entries:
-                scenes.setdefault((rule, kind, entry, WAYS[way].admin), {})[way] = cell
+                scenes.setdefault((rule, kind, entry, way if WAYS[way].alone else WAYS[way].admin), {})[way] = cell
         with binding().sync.RemoteNode(self.server.base, token="manager") as self.node:
             wrong = {f"{rule}: {cell}": problem for (rule, kind, entry, _), row in scenes.items()
                      for cell, problem in self.play(RULES[rule], kind, entry, row).items()}

@@ -25,9 +25,10 @@ NAMELESS = [{"login_uid": ""}, {"login_uid": None}, {"login_uid": " "}, {"LOGIN_
             {"login_udi": "member"}, {"login_uids": ["member"]}, {"loginUserId": "member"}]
 OWN_FIELDS = ["login_ip", "log_uuid", "login_time", "login_type", "loginAt", "last_uid", "operator_uid", "login", "l" * 99]
 PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report", "/group/leave"}
+BY_CODE = {"/group/preview", "/group/join"}     # the code admits, not the membership
 OWNER, NOBODY = {"owner"}, set()
 USERS = sorted(ACTORS | {"target", "deputy", "guest"})
-SETTINGS = ["owner", "who_adds", "who_sends", "max_members"]
+SETTINGS = ["owner", "who_adds", "who_sends", "max_members", "history"]
 OPTIONS = {"search": {"on": False}, "storage": {"sync": False}, "clients": {"adminsModerate": True}}
 
 
@@ -93,9 +94,15 @@ CASES = {
         Case({"member": "owner", "mute_until": -1}, NOBODY, lambda me: {("member", "owner"): ("member", -1)})],
     "/group/settings": [Case({"who_adds": "all", "who_sends": "admins"}, ADMINS,
                              lambda me: {("group", "who_adds"): "all", ("group", "who_sends"): "admins"}),
+                        Case({"history": "all"}, OWNER, lambda me: {("group", "history"): "all"}),
                         Case({"max_members": 5000}, NOBODY)],
+    "/group/preview": [Case({}, ACTORS, writes=False, answer=lambda me, got: got["profile"]["name"] == "Hush")],
+    "/group/join": [Case({}, ACTORS, lambda me: {} if me in MEMBERS else {("member", me): ("member", 0)}),
+                    Case({"code": "0" * 32}, NOBODY)],
+    "/group/invite": [Case({}, ADMINS, lambda me: {("group", "invite"): "new"}),
+                      Case({"on": False}, ADMINS, lambda me: {("group", "invite"): None})],
     "/group/disband": [Case({}, OWNER, lambda me: gone(*USERS) | {("group", key): None for key in SETTINGS}
-                            | {("group", "bans"): []})],
+                            | {("group", "bans"): [], ("group", "invite"): None})],
 }
 
 
@@ -124,14 +131,16 @@ class Table(srv.Running, unittest.TestCase):
         self.message = say(User(self.server, "target", **group))
         self.ok("/group/remove", {**group, "uids": ["removed"]})
         self.ok("/group/remove", {**group, "uids": ["troll"], "ban": True})
+        self.code = self.ok("/group/invite", group)["code"] if create else "none"
 
     def group_state(self):
         query = f"?channel_id={self.group['channel_id']}&channel_type=2"
         members = self.ok(f"/channel/subscribers{query}&include_profiles=1")["subscribers"]
-        info = self.ok("/group/info", self.group) if members else {}
+        info = self.ok("/group/info", {**self.group, "include": ["joining"]}) if members else {}
         profiles = self.ok("/profiles", {"uids": USERS, "channels": [self.group]})
         return {**{("member", m["uid"]): (m["role"], m["mute_until"]) for m in members},
                 **{("group", key): info[key] for key in SETTINGS if info},
+                **({("group", "invite"): "old" if info["invite"]["code"] == self.code else "new"} if "invite" in info else {}),
                 ("group", "bans"): [row["uid"] for row in self.ok("/channel/blacklist" + query)],
                 **{("name", p["uid"]) if "uid" in p else ("group", "name"): (p["name"], "name_locked" in p)
                    for p in profiles["users"] + profiles["channels"]},
@@ -143,7 +152,8 @@ class Table(srv.Running, unittest.TestCase):
                 for what, path, field in (("blocks", "/user/blocked", "uids"), ("privacy", "/user/privacy", "who_may_write"))}
 
     def body(self, case):
-        return case.body if case.kind == "own" else {**self.group, "channels": [self.group], "message_id": self.message, **case.body}
+        return case.body if case.kind == "own" else {**self.group, "channels": [self.group], "message_id": self.message,
+                                                     "code": self.code, **case.body}
 
     def check(self, path, case, create):
         """Runs one row for all actors.  A row about a group compares the users' lists only at its end."""
@@ -164,7 +174,7 @@ class Table(srv.Running, unittest.TestCase):
                 if allowed:
                     self.assertTrue(case.answer(me, answer), answer)
                 elif case.allowed:
-                    self.assertEqual(answer["code"], "forbidden" if me in MEMBERS else "channel_not_accessible")
+                    self.assertEqual(answer["code"], "forbidden" if me in MEMBERS and path not in BY_CODE else "channel_not_accessible")
                 wanted = before | (case.effect(me) if allowed else {})
                 self.assertEqual(after, {key: value for key, value in wanted.items() if value is not None})
             if after != before and case.kind == "manages":
@@ -229,7 +239,7 @@ class Table(srv.Running, unittest.TestCase):
         for (path, body, _), nameless in itertools.product(self.requests(), NAMELESS):
             status, answer = self.server.post(path, {**body, **nameless})
             self.assertEqual((status, "uid" in answer.get("msg", "")), (400, True), (path, body, nameless, answer))
-            if "channel_id" in body and path not in ("/profiles", "/group/create"):
+            if "channel_id" in body and path not in ("/profiles", "/group/create", *BY_CODE):
                 self.assertIn(self.callers["outsider"].call(path, {**body, **nameless})[0], (400, 403), (path, body, nameless))
         self.assertEqual(self.server.post("/group/disband?login_uid=member", self.group)[0], 400)
         self.assertEqual(self.server.post("/profile/set", {"login_uid": None, "uid": "target", "name": "x"})[0], 400)

@@ -121,6 +121,7 @@ const UNCHANGING = `
   /conversations/activate /conversations/clearUnread /conversations/read /conversations/setUnread /conversations/settings
   /conversations/unread
   /group/add /group/bans /group/create /group/disband /group/info /group/leave /group/member /group/remove /group/settings
+  /group/invite /group/join /group/preview
   /group/mutes /group/unban /room/join /room/leave /profile/set /profiles
   /message /messages /message/cmd/* /message/eventsync /message/reactions /message/report /message/sendbatch /message/sync
   /message/syncack

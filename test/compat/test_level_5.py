@@ -70,5 +70,9 @@ class Level5(Case):
         self.step(old, new, 2)
         status, answer = new.post("/group/settings", {**ROOM, "slow_mode": 5})
         self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
+        for path in "invite", "preview", "join", "settings", "info":
+            status, answer = new.post("/group/" + path, {"login_uid": "ann", "channel_id": "class", "code": "0" * 32,
+                                                         "history": "all", "include": ["joining"]})
+            self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
         self.ok(new, "/message/event", **ANSWER, event_id="end", event_type="stream.close", payload={})
         srv.eventually(lambda: self.assertEqual([self.text(node) for node in cluster.nodes], ["12"] * 3))

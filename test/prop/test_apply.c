@@ -221,6 +221,7 @@ static bool check_owner(struct replica *r, struct wk_channel_key key, struct wk_
     assert_int_equal(channel.has_roles, im_roles_valid(key.type, wk_buf_slice(row)));
     const struct im_roles roles = im_roles_from(wk_buf_slice(row));
     assert_int_equal(im_roles_owner(roles).n > 0, roles.owned && channel.n_subscribers);
+    assert_true(!roles.invite.n || im_roles_owner(roles).n);
     for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
         assert_int_equal(wk_member_get(r->store, 0, &key, WK_LIST_SUBSCRIBER, s.uid, &member),
                          s.absent ? WKIM_ENOTFOUND : WKIM_OK);

@@ -8,11 +8,30 @@ static wkim_slice any_uid(struct commands *c)
     return wk_slice(&"u0u1u2u3u4"[2 * roll(5)], 2);
 }
 
+/* Makes some ADDs a JOIN, and some SETTINGS the start or end of an invitation.  r borrows from
+ * *bytes. */
+static void groups_invitation(struct im_group_change *r, struct wk_buf *bytes)
+{
+    const wkim_slice code =
+        wk_slice(&"0123456789abcdef0123456789abcdef0"[r->role == 1], IM_INVITE_CODE_BYTES);
+
+    if (r->action == WKIM_GROUP_ADD && r->actor.n && r->who_adds) {
+        wk_buf_str(bytes, r->actor);
+        r->action = WKIM_GROUP_JOIN;
+        r->uids = wk_buf_slice(bytes);
+        r->code = code;
+    } else if (r->action == WKIM_GROUP_SETTINGS && r->who_adds) {
+        im_invite_encode(bytes, &(struct im_invite){ r->ban, r->mute_until, code });
+        r->action = r->who_sends ? WKIM_GROUP_INVITE : WKIM_GROUP_END_INVITE;
+        r->invite = wk_buf_slice(bytes);
+    }
+}
+
 void commands_group_change(struct commands *c, struct wk_buf *out)
 {
     struct im_group_change r = { .now_ms = c->now_ms };
     uint8_t request[IM_GROUP_DIGEST_BYTES] = { (uint8_t)roll(4) };
-    struct wk_buf uids = WK_BUF_INIT;
+    struct wk_buf uids = WK_BUF_INIT, invitation = WK_BUF_INIT;
 
     r.key = (struct wk_channel_key){ WKIM_CHANNEL_GROUP, wk_slice(&"g0g1g2g3"[2 * roll(4)], 2) };
     if (c->named.id.p)
@@ -30,7 +49,7 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
     r.who_sends = (uint8_t)roll(3);
     r.max_members = roll(4) ? 0 : (uint32_t)(3 + roll(9));
     r.webhook = roll(2);
-    /* Numbers that the action does not read choose the forms of level 5. */
+    /* Numbers that the action does not read choose the forms of levels 5 and 6. */
     const bool current = r.action != WKIM_GROUP_CREATE && request[0] % 2;
     if (current && r.action == WKIM_GROUP_LEAVE) {
         r.action = r.who_adds ? WKIM_GROUP_STAY_OUT : WKIM_GROUP_UNBAN;
@@ -39,6 +58,10 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
     if (current && !c->named.id.p && r.key.id.p[1] == '3' &&
         (r.action == WKIM_GROUP_MUTE || (r.action == WKIM_GROUP_ROLE && r.role != WKIM_ROLE_OWNER)))
         r.key.type = WKIM_CHANNEL_LIVE;
+    if (current)
+        groups_invitation(&r, &invitation);
+    if (r.action == WKIM_GROUP_SETTINGS)
+        r.history = (uint8_t)(current ? r.role % 3 : 0);
     const struct im_heir heir = im_heir_of(WK_LIT("u1"), r.who_sends);
     const struct im_group_rules rules = { .current = true,
                                           .admins_mute = r.webhook,
@@ -47,6 +70,7 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
     if (current)
         im_group_rules_encode(out, &rules);
     wk_buf_fini(&uids);
+    wk_buf_fini(&invitation);
 }
 
 void commands_flags(struct commands *c, struct wk_buf *out, size_t start)

@@ -454,6 +454,28 @@ static void people_and_groups()
     close(client);
 }
 
+static void invitations()
+{
+    Node node = Node::start({.data_dir = "invitations"}).value();
+    Groups ann(node, "ann"), bob(node, "bob");
+    const std::string id = ann.create("Team", {}).get().id;
+    const std::string old = ann.invite(id, {.expires_at = 1LL << 32, .approval = true}).get().code;
+    const GroupJoining joining = ann.joining(id).get();
+    CHECK(joining.code == old && joining.history == WKIM_GROUP_HISTORY_JOINED);
+    CHECK(joining.options.expires_at == 1LL << 32 && joining.options.approval);
+    CHECK(bob.join(id, old).result().error().refusal == "approval_required");
+    ann.set_history(id, WKIM_GROUP_HISTORY_ALL).get();
+    const GroupPreview preview = bob.preview(id, old).get();
+    CHECK(preview.name == "Team" && preview.member_count == 1 && preview.owner == "ann");
+    CHECK(preview.approval && preview.history == WKIM_GROUP_HISTORY_ALL);
+    const std::string code = ann.invite(id).get().code;
+    CHECK(bob.join(id, old).result().error().refusal == "channel_not_accessible");
+    bob.join(id, code).get();
+    CHECK(bob.joining(id).get().code.empty());
+    ann.end_invite(id).get();
+    CHECK(ann.joining(id).get().code.empty());
+}
+
 static void live_rooms()
 {
     Node node = Node::start({.data_dir = "live"}).value();
@@ -578,6 +600,7 @@ int main()
     hooks_and_data_source();
     inbox_and_push();
     people_and_groups();
+    invitations();
     live_rooms();
     a_reported_sender_is_erased();
     ranges_yield_each_item_once();

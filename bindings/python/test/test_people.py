@@ -73,6 +73,25 @@ class Embedded(Served):
         groups.disband(team, login_uid="bob")
         self.assertEqual(self.refusal(groups.info, team, login_uid="bob"), "channel_not_accessible")
 
+    def test_an_invitation_shows_the_group_and_admits(self):
+        groups = self.open().groups
+        team = groups.create("Team", login_uid="ann").channel_id
+        old = groups.invite(team, expires_at=2**32, approval=True, login_uid="ann")
+        self.assertEqual(groups.joining(team, login_uid="ann"),
+                         wkim.GroupJoining(history=wkim.GroupHistory.JOINED, code=old, expires_at=2**32, approval=True))
+        self.assertEqual(self.refusal(groups.join, team, old, login_uid="bob"), "approval_required")
+        groups.set_history(team, wkim.GroupHistory.ALL, login_uid="ann")
+        self.assertEqual(groups.preview(team, old, login_uid="bob"), wkim.GroupPreview(
+            name="Team", avatar="", extra="", member_count=1, history=wkim.GroupHistory.ALL, approval=True, owner="ann"))
+        code = groups.invite(team, login_uid="ann")
+        for call in groups.preview, groups.join:
+            self.assertEqual(self.refusal(call, team, old, login_uid="bob"), "channel_not_accessible")
+            self.assertRaisesRegex(wkim.Error, "login_uid", call, team, code, login_uid="")
+        groups.join(team, code, login_uid="bob")
+        self.assertEqual([groups.joining(team, login_uid=uid).code for uid in ("ann", "bob")], [code, ""])
+        groups.end_invite(team, login_uid="ann")
+        self.assertEqual(groups.joining(team).code, "")
+
     def test_a_live_room_has_viewers_and_admins(self):
         node = self.open()
         rooms = node.live_rooms
@@ -128,6 +147,9 @@ class Embedded(Served):
                 team = await node.groups.create("Team", ["bob", "eve"], login_uid="ann")
                 self.assertEqual(team.skipped, ["eve"])
                 self.assertEqual(await node.people.profiles([team.channel_id], channel_type=2), [wkim.Profile(name="Team")])
+                code = await node.groups.invite(team.channel_id, login_uid="ann")
+                await node.groups.join(team.channel_id, code, login_uid="eve")
+                self.assertEqual((await node.groups.preview(team.channel_id, code)).member_count, 3)
                 sent = await node.send(team.channel_id, "hi", from_uid="ann", channel_type=2)
                 await node.people.report(team.channel_id, sent.message_id, login_uid="bob", channel_type=2)
                 self.assertEqual([report.text async for report in node.people.reports()], ["hi"])

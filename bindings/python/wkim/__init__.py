@@ -5,7 +5,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
                    UNLIMITED, Unread, Edited, Action, Change, ChangeKind)
 from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File, GroupWho, Role
-from ._abi import Outcome
+from ._abi import GroupHistory, Outcome
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
@@ -19,7 +19,8 @@ from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
                        TraceStored)
-from ._social import GroupEvent, GroupInfo, LiveRoomInfo, LiveRoomState, NewGroup, Profile, Report
+from ._social import (GroupEvent, GroupInfo, GroupJoining, GroupPreview, LiveRoomInfo, LiveRoomState, NewGroup, Profile,
+                      Report)
 from ._updates import CatchUpPage, Reaction, UpdatePage
 from .node import (Cluster, Groups, LiveRooms, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter,
                    Updates)
@@ -35,6 +36,7 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
            "GroupInfo", "GroupWho", "Groups", "NewGroup", "People", "Profile", "Report", "Role",
+           "GroupHistory", "GroupJoining", "GroupPreview",
            "File", "file_prefix", "Erasure", "GroupEvent", "StreamEnd", "Health", "HealthProblem",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",

@@ -5,11 +5,12 @@ import ctypes
 from typing import Any, Optional, Sequence
 
 from . import _abi
-from ._abi import MUTE_ALWAYS, Err, GroupAction, GroupWho, Role
+from ._abi import MUTE_ALWAYS, Err, GroupAction, GroupHistory, GroupWho, Role
 from ._aio import Caller
 from ._calls import _slices
 from ._library import LIB, Error, put, struct
-from ._social import GroupInfo, NewGroup, actor, read_changed, read_group
+from ._social import (GroupInfo, GroupJoining, GroupPreview, NewGroup, actor, read_changed, read_code, read_group,
+                      read_joining, read_preview)
 
 
 class Groups:
@@ -74,3 +75,29 @@ class Groups:
     async def info(self, channel_id: str, *, login_uid: Optional[str] = None) -> GroupInfo:
         """Node.members lists all members."""
         return await self._node._call(read_group, LIB.wkim_group_get, actor(login_uid), put(channel_id))
+
+    async def invite(self, channel_id: str, *, expires_at: int = 0, approval: bool = False,
+                     login_uid: Optional[str] = None) -> str:
+        """Returns a new invitation code, and ends the old one.  expires_at is a Unix time in seconds; 0 is never.
+        With approval, the code shows the group but admits nobody.  This and the calls below need feature level 6."""
+        request = struct(_abi.GroupRequestC, action=GroupAction.INVITE, login_uid=actor(login_uid),
+                         channel_id=put(channel_id), expires_at=expires_at, approval=int(approval))
+        return await self._node._call(read_code, LIB.wkim_group_change, ctypes.byref(request))
+
+    async def end_invite(self, channel_id: str, *, login_uid: Optional[str] = None) -> None:
+        await self._change(GroupAction.END_INVITE, login_uid, channel_id)
+
+    async def preview(self, channel_id: str, code: str, *, login_uid: Optional[str] = None) -> GroupPreview:
+        """A wrong or ended code is refused as "channel_not_accessible"."""
+        return await self._node._call(read_preview, LIB.wkim_group_preview, actor(login_uid), put(channel_id), put(code))
+
+    async def join(self, channel_id: str, code: str, *, login_uid: str) -> None:
+        """Safe to repeat.  An invitation with approval is refused as "approval_required"."""
+        await self._change(GroupAction.JOIN, login_uid, channel_id, code=put(code))
+
+    async def set_history(self, channel_id: str, history: GroupHistory, *, login_uid: Optional[str] = None) -> None:
+        """The owner chooses whether members see the messages from before they joined."""
+        await self._change(GroupAction.SETTINGS, login_uid, channel_id, history=history)
+
+    async def joining(self, channel_id: str, *, login_uid: Optional[str] = None) -> GroupJoining:
+        return await self._node._call(read_joining, LIB.wkim_group_get, actor(login_uid), put(channel_id))

@@ -6,7 +6,7 @@ import ctypes
 from typing import Any, Optional
 
 from . import _abi
-from ._abi import GroupWho, Role
+from ._abi import GroupHistory, GroupWho, Role
 from ._calls import _each
 from ._compat import Overridable, growing
 from ._extras import Content
@@ -84,6 +84,27 @@ class GroupInfo:
 
 
 @growing(frozen=True)
+class GroupJoining:
+    """What newcomers see, and the invitation."""
+    history: Optional[GroupHistory]  # None is possible below feature level 6
+    code: str  # "": there is no invitation, or the user may not add people
+    expires_at: int  # Unix time in seconds; 0: never
+    approval: bool
+
+
+@growing(frozen=True)
+class GroupPreview:
+    """What an invitation shows of its group."""
+    name: str
+    avatar: str
+    extra: str
+    member_count: int
+    history: GroupHistory
+    approval: bool
+    owner: str  # "" without approval
+
+
+@growing(frozen=True)
 class LiveRoomInfo:
     open: bool
     slow_mode: int  # seconds
@@ -154,6 +175,22 @@ def read_group(reply: int) -> GroupInfo:
                      muted={m.uid: m.mute_until for m in members if m.mute_until}, member_count=group.member_count,
                      who_adds=GroupWho(group.who_adds), who_sends=GroupWho(group.who_sends),
                      max_members=group.max_members)
+
+
+def read_code(reply: int) -> str:
+    return _abi.read_group_result(LIB.wkim_reply_group_result(reply)).code
+
+
+def read_joining(reply: int) -> GroupJoining:
+    group = _abi.read_group(LIB.wkim_reply_group(reply))
+    return GroupJoining(history=GroupHistory(group.history) if group.history else None, code=group.code,
+                        expires_at=group.expires_at, approval=bool(group.approval))
+
+
+def read_preview(reply: int) -> GroupPreview:
+    group = _abi.read_group(LIB.wkim_reply_group(reply))
+    return GroupPreview(name=group.name, avatar=group.avatar, extra=group.extra, member_count=group.member_count,
+                        history=GroupHistory(group.history), approval=bool(group.approval), owner=group.owner)
 
 
 def read_room(reply: int) -> LiveRoomInfo:

@@ -7,6 +7,7 @@
 #include "http/api/profile.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/level.h"
 #include "node/rooms.h"
 
 #include <wkim/group.h>
@@ -17,10 +18,11 @@
 
 struct group_body {
     wkim_slice login_uid, channel_id, name, request_id, member, role, who_adds, who_sends, cursor;
-    struct wk_strs uids;
-    int64_t mute_until, max_members, slow_mode;
+    wkim_slice history, code;
+    struct wk_strs uids, include;
+    int64_t mute_until, max_members, slow_mode, expires_at;
     uint64_t through_seq;
-    const json_t *ban, *stay_out;
+    const json_t *ban, *stay_out, *on, *approval;
     uint32_t limit;
     uint8_t channel_type;
 };
@@ -34,11 +36,20 @@ static const struct wk_field add_fields[] = { GROUP, F(uids, STRS) };
 static const struct wk_field remove_fields[] = { GROUP, F(uids, STRS), F(ban, BOOL) };
 static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, STR),
                                                  F(mute_until, I64) };
-static const struct wk_field settings_fields[] = { GROUP, F(who_adds, STR), F(who_sends, STR),
-                                                   F(max_members, I64), F(slow_mode, I64) };
+static const struct wk_field settings_fields[] = {
+    GROUP,          F(who_adds, STR), F(who_sends, STR), F(max_members, I64), F(slow_mode, I64),
+    F(history, STR)
+};
 static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
 static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
 static const struct wk_field clear_fields[] = { GROUP, F(through_seq, U64) };
+static const struct wk_field info_fields[] = { GROUP, F(include, STRS) };
+static const struct wk_field invite_fields[] = { GROUP, F(on, BOOL), F(expires_at, I64),
+                                                 F(approval, BOOL) };
+static const struct wk_field code_fields[] = { GROUP, F(code, STR) };
+WK_BODY(group_info, "group", info_fields);
+WK_BODY(group_invite, "group_invite", invite_fields);
+WK_BODY(group_code, "group_code", code_fields);
 WK_BODY(room_clear, "room_clear", clear_fields);
 WK_BODY(group_leave, "group", leave_fields);
 WK_BODY(group_bans, "group_bans", bans_fields);
@@ -49,11 +60,12 @@ WK_BODY(group_remove, "group_remove", remove_fields);
 WK_BODY(group_member, "group_member", member_fields);
 WK_BODY(group_settings, "group_settings", settings_fields);
 
-/* By enum wkim_group_action, enum wkim_role and enum wkim_group_who. */
+/* By enum wkim_group_action, wkim_role, wkim_group_who and wkim_group_history. */
 static const char *const routes[] = { "", "create",   "add",     "remove", "leave", "member",
                                       "", "settings", "disband", "unban",  NULL };
 static const char *const roles[] = { "", "member", "admin", "owner", NULL };
 static const char *const whos[] = { "", "all", "admins", NULL };
+static const char *const histories[] = { "", "all", "joined", NULL };
 
 const char *wk_group_who(int who)
 {
@@ -81,6 +93,12 @@ static bool group_decode(struct wk_req *r, struct group_body *b)
     return wk_coded_require(
         r, b->channel_type == WKIM_CHANNEL_GROUP || b->channel_type == WKIM_CHANNEL_LIVE,
         "channel_type must be 2, or 9 for a room");
+}
+
+static bool group_require_no_room(struct wk_req *r, const struct group_body *b)
+{
+    return wk_coded_require(r, b->channel_type == WKIM_CHANNEL_GROUP,
+                            "channel_type must be 2: a room is open to all, without invitations");
 }
 
 static void group_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
@@ -154,6 +172,7 @@ void wk_api_group_change(struct wk_req *r)
         .slow_mode = !slows        ? 0
                      : b.slow_mode ? b.slow_mode
                                    : -1,
+        .history = group_choice(histories, b.history),
     };
 
     group_call(r, adds ? group_on_added : wk_coded_then_ok,
@@ -201,6 +220,26 @@ static void group_put_room(struct wk_jsonbuf *b, const wkim_room_state *room)
     wk_profile_json(b, &profile);
 }
 
+static bool group_includes_joining(const struct group_body *b)
+{
+    for (size_t i = 0; i < b->include.n; i++) {
+        if (wk_text_equal(b->include.p[i], "joining"))
+            return true;
+    }
+    return false;
+}
+
+static void group_put_joining(struct wk_jsonbuf *b, const wkim_group *g)
+{
+    wk_jsonbuf_member_cstr(b, "history", histories[g->history]);
+    if (!g->code.n)
+        return;
+    wk_jsonbuf_lit(b, ",\"invite\":{\"code\":");
+    wk_jsonbuf_str(b, g->code);
+    wk_jsonbuf_member_u64(b, "expires_at", (uint64_t)g->expires_at);
+    wk_jsonbuf_lit(b, g->approval ? ",\"approval\":true}" : ",\"approval\":false}");
+}
+
 static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_jsonbuf b;
@@ -220,6 +259,8 @@ static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_i64(&b, g->mute_until);
     if (wkim_reply_room_state(reply))
         group_put_room(&b, wkim_reply_room_state(reply));
+    if (group_includes_joining(c->req->state))
+        group_put_joining(&b, g);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
 }
@@ -243,6 +284,8 @@ static int group_get(struct wk_req *r, const struct group_body *b)
 {
     wkim_node *n = wk_req_node(r);
 
+    if (group_includes_joining(b) && wk_api_require_level(n, WK_LEVEL_6, "joining") != WKIM_OK)
+        return WKIM_EUNSUPPORTED;
     if (b->channel_type == WKIM_CHANNEL_GROUP)
         return wkim_group_get(n, b->login_uid, b->channel_id, wk_req_queue(r), WKIM_TAG(&r->call));
     if (r->route->body == &wk_body_group_bans && wk_bans_are_stored(n) != WKIM_OK)
@@ -256,7 +299,7 @@ void wk_api_group_read(struct wk_req *r)
 
     if (!b)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-    else if (group_decode(r, b))
+    else if (group_decode(r, b) && (!group_includes_joining(b) || group_require_no_room(r, b)))
         group_call(r,
                    r->route->body == &wk_body_group_bans ? group_on_asker_of_bans : group_on_info,
                    group_get(r, b));
@@ -294,6 +337,77 @@ void wk_api_group_mutes(struct wk_req *r)
                    wkim_group_mutes(wk_req_node(r), b.login_uid, b.channel_id, b.channel_type,
                                     b.cursor, b.limit && b.limit < PAGE_MAX ? b.limit : PAGE_MAX,
                                     wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+/* ---- invitations ----------------------------------------------------------------------------- */
+
+/* Answers with the new code, if the action has made one. */
+static void group_on_invitation(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_group_result *result = wkim_reply_group_result(reply);
+    struct wk_jsonbuf b;
+
+    if (!result || !result->code.n) {
+        wk_coded_then_ok(c, reply);
+        return;
+    }
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"code\":");
+    wk_jsonbuf_str(&b, result->code);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_json(c->req, &b);
+}
+
+/* /group/invite and /group/join */
+void wk_api_group_invitation(struct wk_req *r)
+{
+    struct group_body b;
+
+    if (!group_decode(r, &b) || !group_require_no_room(r, &b))
+        return;
+    const wkim_group_request request = {
+        .size = sizeof(request),
+        .action = r->route->body == &wk_body_group_code ? WKIM_GROUP_JOIN
+                  : json_is_false(b.on)                 ? WKIM_GROUP_END_INVITE
+                                                        : WKIM_GROUP_INVITE,
+        .login_uid = b.login_uid,
+        .channel_id = b.channel_id,
+        .code = b.code,
+        .expires_at = b.expires_at,
+        .approval = json_is_true(b.approval),
+    };
+    group_call(r, group_on_invitation,
+               wkim_group_change(wk_req_node(r), &request, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+static void group_on_preview(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_group *g = wkim_reply_group(reply);
+    struct wk_jsonbuf b;
+
+    if (wk_coded_failed(c, reply))
+        return;
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"profile\":{");
+    wk_profile_json(&b, &(wkim_profile){ .name = g->name, .avatar = g->avatar, .extra = g->extra });
+    wk_jsonbuf_char(&b, '}');
+    wk_jsonbuf_member_u64(&b, "member_count", g->member_count);
+    wk_jsonbuf_member_cstr(&b, "history", histories[g->history]);
+    wk_jsonbuf_lit(&b, g->approval ? ",\"approval\":true,\"owner\":" : ",\"approval\":false");
+    if (g->approval)
+        wk_jsonbuf_str(&b, g->owner);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_json(c->req, &b);
+}
+
+void wk_api_group_preview(struct wk_req *r)
+{
+    struct group_body b;
+
+    if (group_decode(r, &b) && group_require_no_room(r, &b))
+        group_call(r, group_on_preview,
+                   wkim_group_preview(wk_req_node(r), b.login_uid, b.channel_id, b.code,
+                                      wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 /* ---- roles in member lists ------------------------------------------------------------------- */

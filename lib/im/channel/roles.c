@@ -181,7 +181,7 @@ static int roles_elect(const struct im_roles_edit *e, struct election *v)
 
 int im_roles_settle(const struct im_roles_edit *e)
 {
-    const struct im_roles roles = im_roles_of(e->ch);
+    struct im_roles roles = im_roles_of(e->ch);
     const wkim_slice owner = im_roles_owner(roles);
     struct election v = { .rank = UINT32_MAX, .accounts = e->accounts };
     struct im_standing heir = { .role = 0 };
@@ -199,6 +199,8 @@ int im_roles_settle(const struct im_roles_edit *e)
         rc = roles_elect(e, &v);
     if (v.heir.n && (vacant || !im_members_has(v.denied, wk_buf_slice(&v.heir))))
         heir = (struct im_standing){ .uid = wk_buf_slice(&v.heir), .role = WKIM_ROLE_OWNER };
+    if (vacant && !heir.role)
+        roles.invite.n = 0;
     if (rc == WKIM_OK)
         rc = im_roles_store(e, roles, heir);
     wk_buf_fini(&v.heir);

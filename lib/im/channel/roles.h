@@ -11,6 +11,7 @@
 /* Any thread.  Results borrow from the row; an empty row gives the defaults. */
 struct im_roles im_roles_from(wkim_slice row);
 bool im_roles_valid(uint8_t channel_type, wkim_slice row);
+bool im_invite_valid(wkim_slice bytes); /* exactly one im_invite, expired or not */
 /* The key of the row with this `part`.  That of the main row is a prefix of all the others. */
 wkim_slice im_roles_key(struct wk_key *k, const struct wk_channel_key *key, uint64_t part);
 uint64_t im_roles_bucket_of(wkim_slice uid); /* the `part` for this user's mute in a room */
@@ -59,6 +60,7 @@ struct im_roles_edit {
 };
 /* Stores `roles`, with `change` in place of its user's entry unless the uid is empty. */
 int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change);
-/* Must follow every change of the subscribers or the deny list.  1: the group has a new owner. */
+/* Must follow every change of the subscribers or the deny list.  1: the group has a new owner.
+ * The invitation ends with the last member, or a stranger could take the empty group over. */
 int im_roles_settle(const struct im_roles_edit *e);
 #endif

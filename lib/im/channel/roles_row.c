@@ -22,6 +22,15 @@ uint64_t im_roles_bucket_of(wkim_slice uid)
     return IM_ROLES_FIRST_BUCKET + wk_hash64(uid.p, uid.n, 0) % IM_ROLES_BUCKETS;
 }
 
+bool im_invite_valid(wkim_slice bytes)
+{
+    struct wk_cursor c = wk_cursor(bytes);
+    struct im_invite invite;
+
+    return im_invite_next(&invite, &c) && !wk_cursor_left(&c) && bytes.p[0] <= 1 &&
+           invite.code.n == IM_INVITE_CODE_BYTES && wk_slice_is_utf8(invite.code);
+}
+
 bool im_roles_valid(uint8_t channel_type, wkim_slice row)
 {
     wkim_slice previous = WK_LIT("");
@@ -30,6 +39,8 @@ bool im_roles_valid(uint8_t channel_type, wkim_slice row)
     unsigned owners = 0;
 
     if (row.n > (size_t)2 * IM_ROLES_BYTES_MAX || im_roles_decode(&roles, row) != WKIM_OK)
+        return false;
+    if (roles.invite.n && !(roles.owned && im_invite_valid(roles.invite)))
         return false;
     struct wk_cursor c = wk_cursor(roles.entries);
     for (; im_standing_next(&s, &c); previous = s.uid) {

@@ -171,6 +171,8 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_chan
     if (!a)
         return WKIM_ENOMEM;
     *a = (struct admission){ .is = is, .call = c, .r = *r, .budget = WK_BUDGETS };
+    if (r->action == WKIM_GROUP_JOIN)
+        a->costs[WK_BUDGET_NEW_CHATS] = im_group_may_join(ch, r->actor);
     if (r->actor.n && !im_group_leaves(r)) {
         for (struct wk_cursor uids = wk_cursor(r->admitted); im_uid_next(&uid, &uids);) {
             if (!wk_slice_eq(uid, r->actor) && im_group_may_join(ch, uid) &&
@@ -226,7 +228,8 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
     int rc = im_group_open(is, &r->key, &ch);
     if (rc == WKIM_OK)
         rc = im_group_judge(is, ch, r, admit_rules(is->im, WK_LIT("")));
-    if (rc == WKIM_OK && adds && r->actor.n && !im_type_is_offered(is->im, r->key.type))
+    if (rc == WKIM_OK && (adds || r->action == WKIM_GROUP_JOIN) && r->actor.n &&
+        !im_type_is_offered(is->im, r->key.type))
         rc = IM_GROUP_NOT_OFFERED;
     if (r->checked)
         r->admitted = checked;

@@ -2,6 +2,7 @@
 #include "im/group/internal.h"
 #include <wkim/channel.h>
 #include "im/channel/mutes.h"
+#include "im/channel/sleepers.h"
 #include "im/deliver/deliver.h"
 #include "im/history/history.h"
 #include "im/profile.h"
@@ -57,6 +58,24 @@ static int apply_add(struct change *x)
 {
     apply_select(x, x->r.admitted, false);
     return apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD);
+}
+
+/* Unlike an ADD, it admits a user who stays out.  im_roles_settle then drops that entry. */
+static int apply_join(struct change *x)
+{
+    if (im_group_may_join(x->e.ch, x->r.actor))
+        wk_buf_str(&x->affected, x->r.actor);
+    return apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD);
+}
+
+static int apply_invite(const struct change *x, wkim_slice invite)
+{
+    struct im_roles roles = im_roles_of(x->e.ch);
+
+    if (!invite.n && !roles.invite.n)
+        return WKIM_OK;
+    roles.invite = invite;
+    return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
 }
 
 static int apply_name(const struct change *x)
@@ -149,6 +168,13 @@ static int apply_settings(struct change *x)
         x->e.ch->row.updated_ms = x->r.now_ms;
         im_channel_save(x->e.is, x->e.txn, x->e.ch);
     }
+    if (x->r.history) {
+        x->e.ch->row.history =
+            x->r.history == WKIM_GROUP_HISTORY_ALL ? WK_HISTORY_ALL : WK_HISTORY_JOINED;
+        x->e.ch->row.updated_ms = x->r.now_ms;
+        im_sleepers_wake(x->e.is, x->e.txn, x->e.ch, x->r.now_ms);
+        im_channel_save(x->e.is, x->e.txn, x->e.ch);
+    }
     return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
 }
 
@@ -168,6 +194,9 @@ static int apply_action(struct change *x)
         return im_group_mutes_in_bucket(x->e.ch, &x->r, x->rules) ? apply_mute_in_bucket(x)
                                                                   : apply_member(x);
     case WKIM_GROUP_SETTINGS: return apply_settings(x);
+    case WKIM_GROUP_INVITE: return apply_invite(x, x->r.invite);
+    case WKIM_GROUP_END_INVITE: return apply_invite(x, WK_LIT(""));
+    case WKIM_GROUP_JOIN: return apply_join(x);
     case WKIM_GROUP_DISBAND:
         im_kept_before_members(x->e.is, x->r.key);
         return im_channel_dissolve(x->e.is, x->e.txn, x->cmd, x->e.ch, x->r.now_ms);
@@ -188,6 +217,8 @@ static int apply_judged(struct change *x)
     if (rc != WKIM_OK || (of_users && !x->affected.n))
         return rc;
     done.uids = wk_buf_slice(&x->affected);
+    if (done.action == WKIM_GROUP_JOIN)
+        done.action = WKIM_GROUP_ADD;
     rc = im_roles_settle(&x->e);
     return rc < 0 ? rc : im_group_notify(&x->e, x->cmd, &done, rc || done.role == WKIM_ROLE_OWNER);
 }

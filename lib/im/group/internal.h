@@ -29,6 +29,10 @@ static inline bool im_group_leaves(const struct im_group_change *r)
 {
     return r->action == WKIM_GROUP_LEAVE || r->action == WKIM_GROUP_STAY_OUT;
 }
+static inline bool im_group_sets_invite(const struct im_group_change *r)
+{
+    return r->action == WKIM_GROUP_INVITE || r->action == WKIM_GROUP_END_INVITE;
+}
 /* A leader that has not yet heard of level 6 may follow one that had. */
 static inline bool im_group_mutes_in_bucket(const struct im_channel *ch,
                                             const struct im_group_change *r,
@@ -50,6 +54,8 @@ void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice jo
 /* Whether the code opens this group now, for a user who is not on its deny list.  Any thread. */
 bool im_group_code_admits(const struct wk_row_channel *row, struct im_roles roles, wkim_slice code,
                           uint64_t now_ms);
+bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles, wkim_slice member,
+                      uint64_t now_ms);
 int im_group_highest_role(struct im_roles roles, wkim_slice uids);
 int im_group_parse(struct im_group_change *out, wkim_slice in);
 /* The channel, with its subscribers and its deny list in memory. */

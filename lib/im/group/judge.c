@@ -19,19 +19,37 @@ static bool judge_uids_valid(wkim_slice uids)
     return true;
 }
 
+static bool judge_names_only(wkim_slice uids, wkim_slice uid)
+{
+    struct wk_cursor c = wk_cursor(uids);
+    wkim_slice first;
+
+    return im_uid_next(&first, &c) && wk_slice_eq(first, uid) && !wk_cursor_left(&c);
+}
+
+/* The fields that only this action reads. */
+static bool judge_fields_valid(const struct im_group_change *r)
+{
+    switch (r->action) {
+    case WKIM_GROUP_CREATE: return r->request.n == IM_GROUP_DIGEST_BYTES;
+    case WKIM_GROUP_ROLE: return r->role >= WKIM_ROLE_MEMBER && r->role <= WKIM_ROLE_OWNER;
+    case WKIM_GROUP_SETTINGS: return r->history <= WKIM_GROUP_HISTORY_JOINED;
+    case WKIM_GROUP_INVITE: return im_invite_valid(r->invite);
+    case WKIM_GROUP_JOIN: return judge_names_only(r->uids, r->actor);
+    default: return true;
+    }
+}
+
 int im_group_parse(struct im_group_change *out, wkim_slice in)
 {
     const struct im_group_change *r = out;
 
     if (im_group_change_decode(out, in) != WKIM_OK || !im_group_type_fits(r) ||
-        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_CLEAR ||
+        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_JOIN ||
         r->actor.n > WK_UID_BYTES_MAX || !judge_uids_valid(r->uids) ||
         !judge_uids_valid(r->admitted))
         return WKIM_EPROTO;
-    if (r->action == WKIM_GROUP_ROLE && (r->role < WKIM_ROLE_MEMBER || r->role > WKIM_ROLE_OWNER))
-        return WKIM_EPROTO;
-    return r->action == WKIM_GROUP_CREATE && r->request.n != IM_GROUP_DIGEST_BYTES ? WKIM_EPROTO
-                                                                                   : WKIM_OK;
+    return judge_fields_valid(r) ? WKIM_OK : WKIM_EPROTO;
 }
 
 int im_group_open(struct im_slot *is, const struct wk_channel_key *key, struct im_channel **out)
@@ -76,7 +94,12 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
 {
     switch (r->action) {
     case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
-    case WKIM_GROUP_SETTINGS: return r->max_members ? WKIM_ROLE_OWNER + 1 : WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_SETTINGS:
+        return r->max_members ? WKIM_ROLE_OWNER + 1
+               : r->history   ? WKIM_ROLE_OWNER
+                              : WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_INVITE:
+    case WKIM_GROUP_END_INVITE:
     case WKIM_GROUP_CLEAR: return WKIM_ROLE_ADMIN;
     case WKIM_GROUP_UNBAN: /* in a room a banned admin keeps the role, and would have it again */
         return r->key.type == WKIM_CHANNEL_LIVE ? im_group_highest_role(roles, r->uids) + 1
@@ -87,11 +110,32 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
     }
 }
 
+/* Whether a user who may read the group, and is not leaving it, has the standing for the change. */
+static int judge_standing(const struct wk_row_channel *row, struct im_roles roles,
+                          const struct im_group_change *r)
+{
+    const struct im_standing actor = im_roles_find(roles, r->actor);
+    const bool needs_voice = r->action == WKIM_GROUP_ADD || im_group_sets_invite(r);
+
+    if (row->ban || (needs_voice && im_is_muted(actor, r->now_ms)))
+        return IM_GROUP_SILENCED;
+    return actor.role >= judge_role_needed(roles, r) ? WKIM_OK : IM_GROUP_ROLE_TOO_LOW;
+}
+
+bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles, wkim_slice member,
+                      uint64_t now_ms)
+{
+    const struct im_group_change r = { .action = WKIM_GROUP_ADD,
+                                       .actor = member,
+                                       .now_ms = now_ms };
+
+    return judge_standing(row, roles, &r) == WKIM_OK;
+}
+
 static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
                        bool admins_mute)
 {
     const struct im_roles roles = im_roles_of(ch);
-    const struct im_standing actor = im_roles_find(roles, r->actor);
 
     if (r->action == WKIM_GROUP_STAY_OUT && roles.owned) /* the leader refuses outsiders */
         return WKIM_OK;
@@ -99,22 +143,31 @@ static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct i
         return IM_GROUP_NO_ACCESS;
     if (!roles.owned && !ch->row.open && !(admins_mute && r->action == WKIM_GROUP_MUTE))
         return IM_GROUP_UNOWNED;
-    if (im_group_leaves(r))
-        return WKIM_OK;
-    if (ch->row.ban || (r->action == WKIM_GROUP_ADD && im_is_muted(actor, r->now_ms)))
-        return IM_GROUP_SILENCED;
-    return actor.role >= judge_role_needed(roles, r) ? WKIM_OK : IM_GROUP_ROLE_TOO_LOW;
+    return im_group_leaves(r) ? WKIM_OK : judge_standing(&ch->row, roles, r);
 }
 
-static int judge_joins(const struct im_channel *ch, const struct im_group_change *r)
+static int judge_joins(const struct im_channel *ch, wkim_slice uids)
 {
     const uint32_t max = im_roles_of(ch).max_members;
     uint64_t n = 0;
     wkim_slice uid;
 
-    for (struct wk_cursor c = wk_cursor(r->admitted); im_uid_next(&uid, &c);)
+    for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);)
         n += im_group_may_join(ch, uid);
     return n && max && ch->row.n_subscribers + n > max ? IM_GROUP_FULL : WKIM_OK;
+}
+
+/* The code comes first, so that every refusal without it is the same. */
+static int judge_invited(const struct im_channel *ch, const struct im_group_change *r)
+{
+    const struct im_roles roles = im_roles_of(ch);
+
+    if (!im_group_code_admits(&ch->row, roles, r->code, r->now_ms) ||
+        im_members_has(ch->lists[WK_LIST_DENY], r->actor))
+        return IM_GROUP_NOT_INVITED;
+    if (im_group_may_join(ch, r->actor) && im_invite_at(roles.invite, r->now_ms).approval)
+        return IM_GROUP_NEEDS_APPROVAL;
+    return judge_joins(ch, r->uids);
 }
 
 static int judge_entry(const struct im_channel *ch, const struct im_group_change *r)
@@ -155,6 +208,8 @@ static int judge_staying_out(const struct im_channel *ch, wkim_slice uid)
 int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
                    struct im_group_rules rules)
 {
+    if (r->action == WKIM_GROUP_JOIN)
+        return judge_invited(ch, r);
     if (im_key_id(&r->key).command)
         return IM_GROUP_NO_ACCESS;
     if (r->action == WKIM_GROUP_CREATE)
@@ -170,6 +225,8 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
         return WKIM_OK;
     if (r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
         return judge_entry(ch, r);
+    if (r->action == WKIM_GROUP_INVITE)
+        return im_roles_owner(im_roles_of(ch)).n ? WKIM_OK : IM_GROUP_NEEDS_OWNER;
     if (r->action == WKIM_GROUP_STAY_OUT)
         return r->ban ? judge_staying_out(ch, r->actor) : WKIM_OK;
     if (r->ban && r->actor.n &&
@@ -177,5 +234,5 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
              ? !im_members_have_room(ch->lists[WK_LIST_DENY], r->uids, BANS_MAX, BAN_BYTES_MAX)
              : ch->row.n_deny >= BANS_MAX))
         return IM_GROUP_MANY_BANS;
-    return judge_joins(ch, r);
+    return judge_joins(ch, r->admitted);
 }

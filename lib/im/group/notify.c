@@ -12,6 +12,14 @@
 
 #define MEMBERS_BYTES_MAX 4096 /* in a hint */
 
+/* Only the change that sets it names it. */
+static void notify_history(struct wk_buf *b, const struct im_group_change *r)
+{
+    if (r->action == WKIM_GROUP_SETTINGS && r->history)
+        wk_buf_printf(b, ",\"history\":\"%s\"",
+                      r->history == WKIM_GROUP_HISTORY_ALL ? "all" : "joined");
+}
+
 static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
                         const struct im_group_change *r)
 {
@@ -40,6 +48,7 @@ static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
         wk_buf_printf(b, ",\"mute_until\":%" PRId64, (int64_t)r->mute_until);
     else if (r->action == WKIM_GROUP_CREATE || r->action == WKIM_GROUP_SETTINGS)
         im_roles_settings_json(b, roles);
+    notify_history(b, r);
     if (r->action == WKIM_GROUP_SETTINGS && r->key.type == WKIM_CHANNEL_LIVE)
         wk_buf_printf(b, ",\"slow_mode\":%u", e->ch->row.slow_mode_s);
     wk_buf_printf(b, ",\"timestamp_ms\":%" PRIu64 "}", e->now_ms);
@@ -49,15 +58,16 @@ int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
                     const struct im_group_change *r, bool new_owner)
 {
     const bool hints = r->key.type == WKIM_CHANNEL_GROUP; /* viewers have no list to update */
+    const bool webhook = r->webhook && !im_group_sets_invite(r);
     struct wk_buf row = WK_BUF_INIT;
 
-    if (r->webhook) {
+    if (webhook) {
         wk_buf_u64(&row, e->now_ms);
         notify_json(&row, e, r);
         im_pending_put(e->is, e->txn, IM_PENDING_GROUP, cmd->id, wk_buf_slice(&row));
     }
     if (cmd->call)
-        cmd->call->number[0] = (hints ? IM_GROUP_HINT : 0) | (r->webhook ? IM_GROUP_WEBHOOK : 0) |
+        cmd->call->number[0] = (hints ? IM_GROUP_HINT : 0) | (webhook ? IM_GROUP_WEBHOOK : 0) |
                                (new_owner ? IM_GROUP_NEW_OWNER : 0);
     const int rc = row.oom ? WKIM_ENOMEM
                    : hints ? im_group_hint_put(e->is, e->txn, cmd->id, &r->key)
@@ -107,6 +117,7 @@ static void notify_hint(struct im_slot *is, const struct im_command *cmd,
     const bool new_owner = cmd->call->number[0] & IM_GROUP_NEW_OWNER;
     const uint64_t now_ms = im_wall_ms(is->im);
     struct wk_buf b = WK_BUF_INIT;
+    struct im_group_change r;
     struct im_channel *ch;
     struct im_standing s;
     wkim_slice uids, uid;
@@ -126,6 +137,9 @@ static void notify_hint(struct im_slot *is, const struct im_command *cmd,
         }
         wk_buf_u8(&b, ']');
     }
+    if (cmd->call->op == IM_GROUP_CHANGE &&
+        im_group_change_decode(&r, wk_blob_slice(cmd->call->in)) == WKIM_OK)
+        notify_history(&b, &r);
     im_group_hint(is, cmd->id, key,
                   b.oom || b.n > MEMBERS_BYTES_MAX ? WK_LIT("") : wk_buf_slice(&b));
     wk_buf_fini(&b);

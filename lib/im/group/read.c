@@ -10,6 +10,16 @@ static uint8_t read_history(const struct im *im, const struct wk_row_channel *ro
                : WKIM_GROUP_HISTORY_ALL;
 }
 
+/* Cuts the invitation off the row, of which it is the last field, unless the user may have it. */
+static void read_hide_invite(struct wk_buf *bytes, const struct wk_row_channel *row, wkim_slice uid,
+                             uint64_t now_ms)
+{
+    const struct im_roles roles = im_roles_from(wk_buf_slice(bytes));
+
+    if (roles.invite.n && uid.n && !im_group_may_add(row, roles, uid, now_ms))
+        bytes->n -= roles.invite.n;
+}
+
 static void read_group(struct im_slot *is, struct wk_call *c)
 {
     struct wk_store *store = wk_slot_store(is->slot);
@@ -27,6 +37,12 @@ static void read_group(struct im_slot *is, struct wk_call *c)
     c->number[0] = row.n_subscribers;
     im_group_result(
         c, rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND || row.disband ? IM_GROUP_NO_ACCESS : rc);
+    if (c->code != WKIM_OK) {
+        wk_buf_clear(&c->out);
+        return;
+    }
+    read_hide_invite(&c->out, &row, r.uid, im_wall_ms(is->im));
+    c->number[1] = read_history(is->im, &row);
 }
 
 enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c)

@@ -86,7 +86,7 @@ static void need_group(struct need *n)
     struct im_group_change r;
 
     (void)im_channel_want(n->is, &n->key, 1u << WK_LIST_SUBSCRIBER | 1u << WK_LIST_DENY);
-    if (im_group_change_decode(&r, n->in) == WKIM_OK && r.request.n)
+    if (im_group_change_decode(&r, n->in) == WKIM_OK && r.action == WKIM_GROUP_CREATE)
         (void)wk_row_get(n->store, n->slot, IM_TABLE_GROUP_REQUEST, r.request, &row);
     wk_buf_fini(&row);
 }

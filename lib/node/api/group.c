@@ -73,19 +73,23 @@ const wkim_room_state *wkim_reply_room_state(const wkim_reply *r)
     return r->answer == WK_ANSWER_ROOM_STATE ? &r->u.room_state : NULL;
 }
 
-static int group_fill_result(struct wkim_reply *r)
+/* a->text has the code of a new invitation, which the reply takes over behind the slot's bytes. */
+static int group_fill_result(const struct wk_api_call *a, struct wkim_reply *r)
 {
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes));
+    const size_t code_at = r->bytes.n;
+
+    wk_buf_bytes(&r->bytes, a->text.p, a->text.n);
+    struct wk_cursor c = wk_cursor(wk_slice(r->bytes.p, code_at));
     const wkim_slice id = wk_cursor_str(&c);
     wkim_slice *skipped = r->items = wk_calloc(WKIM_GROUP_UIDS_MAX, sizeof(*skipped));
     size_t n = 0;
 
-    if (!skipped)
+    if (!skipped || r->bytes.oom)
         return WKIM_EUNKNOWN;
     while (wk_cursor_left(&c) && !c.bad && n < WKIM_GROUP_UIDS_MAX)
         skipped[n++] = wk_cursor_str(&c);
     WK_REPLY_ANSWER(r, GROUP_RESULT, group_result, .channel_id = id, .skipped = skipped,
-                    .n_skipped = n);
+                    .n_skipped = n, .code = wk_slice(r->bytes.p + code_at, a->text.n));
     return WKIM_OK;
 }
 
@@ -104,6 +108,7 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
     const uint64_t now_ms = wk_clock_wall_ms(a->node->clock);
     const wkim_group_member own =
         group_member(im_roles_find(roles, wk_buf_slice(&a->text)), now_ms);
+    const struct im_invite invite = im_invite_at(roles.invite, now_ms);
     struct wk_buf members = WK_BUF_INIT;
     struct im_standing s;
 
@@ -120,7 +125,9 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
                     .member_count = a->call.number[0], .mute_until = own.mute_until,
                     .role = a->text.n ? own.role : 0, .max_members = roles.max_members,
                     .who_adds = roles.all_add ? WKIM_GROUP_ALL : WKIM_GROUP_ADMINS,
-                    .who_sends = roles.admins_send ? WKIM_GROUP_ADMINS : WKIM_GROUP_ALL);
+                    .who_sends = roles.admins_send ? WKIM_GROUP_ADMINS : WKIM_GROUP_ALL,
+                    .history = (int32_t)a->call.number[1], .approval = invite.approval,
+                    .expires_at = (int64_t)invite.expires_s, .code = invite.code);
     return WKIM_OK;
 }
 
@@ -188,7 +195,7 @@ static void group_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     if (r->code == WKIM_OK)
         wk_reply_result(
-            r, a->call.op == IM_GROUP_GET ? group_fill_info(a, r) : group_fill_result(r), 0);
+            r, a->call.op == IM_GROUP_GET ? group_fill_info(a, r) : group_fill_result(a, r), 0);
     else
         group_fill_refusal(a, r);
 }
@@ -301,17 +308,21 @@ static int group_take_settings(struct im_group_change *r, const wkim_group_reque
         return wk_refuse(WKIM_EINVAL, "who_adds must be all or admins");
     if ((uint32_t)g->who_sends > WKIM_GROUP_ADMINS)
         return wk_refuse(WKIM_EINVAL, "who_sends must be all or admins");
+    if ((uint32_t)g->history > WKIM_GROUP_HISTORY_JOINED)
+        return wk_refuse(WKIM_EINVAL, "history must be all or joined");
     if (g->slow_mode < -1 || g->slow_mode > IM_SLOW_MODE_MAX_S)
         return wk_refuse(WKIM_EINVAL, "slow_mode is at most %d seconds", IM_SLOW_MODE_MAX_S);
     if (g->slow_mode && r->key.type != WKIM_CHANNEL_LIVE)
         return wk_refuse(WKIM_EINVAL, "slow_mode is for rooms, which have channel_type 9");
     r->who_adds = (uint8_t)g->who_adds;
     r->who_sends = (uint8_t)g->who_sends;
+    r->history = (uint8_t)g->history;
     r->max_members = g->max_members;
     r->slow_mode = g->slow_mode > 0 ? (uint64_t)g->slow_mode + 1 : g->slow_mode < 0;
-    return g->who_adds || g->who_sends || g->max_members || g->slow_mode
+    return g->who_adds || g->who_sends || g->max_members || g->slow_mode || g->history
                ? WKIM_OK
-               : wk_refuse(WKIM_EINVAL, "name who_adds, who_sends or max_members, or slow_mode");
+               : wk_refuse(WKIM_EINVAL,
+                           "name who_adds, who_sends or max_members, or slow_mode or history");
 }
 
 /* Whether this kind of channel has the action, at this feature level. */
@@ -326,6 +337,10 @@ static int group_check_action(const wkim_node *n, const struct im_group_change *
                          "a room needs ban to remove a user, who could otherwise join again");
     if (!im_group_type_fits(r))
         return wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has no owner or member list");
+    if (r->action >= WKIM_GROUP_INVITE)
+        return wk_api_require_level(n, WK_LEVEL_6, "an invitation");
+    if (r->action == WKIM_GROUP_SETTINGS && r->history)
+        return wk_api_require_level(n, WK_LEVEL_6, "history as a group's setting");
     if (!live && r->action > WKIM_GROUP_DISBAND)
         return wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
     if (!live || r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
@@ -360,6 +375,12 @@ static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim
     case WKIM_GROUP_CLEAR:
         r->through_seq = g->through_seq;
         return g->through_seq ? WKIM_OK : wk_refuse(WKIM_EINVAL, "through_seq must be at least 1");
+    case WKIM_GROUP_JOIN:
+        if (group_take_code(&r->code, g->code) != WKIM_OK)
+            return WKIM_EINVAL;
+        return group_put_uid(uids, "login_uid", g->login_uid);
+    case WKIM_GROUP_INVITE:
+    case WKIM_GROUP_END_INVITE:
     case WKIM_GROUP_DISBAND: return WKIM_OK;
     default:
         return wk_refuse(WKIM_EINVAL, "action is %d, not one of enum wkim_group_action", g->action);
@@ -405,6 +426,24 @@ static int group_identify(wkim_node *n, struct im_group_change *r, struct identi
     return WKIM_OK;
 }
 
+/* Appends an im_invite with a new code. */
+static int group_new_invite(wkim_node *n, struct wk_buf *out, const wkim_group_request *g)
+{
+    const int64_t expires_s = wk_api_seconds(g->expires_at);
+    uint8_t random[IM_INVITE_CODE_BYTES / 2];
+    char code[IM_INVITE_CODE_BYTES];
+
+    if (expires_s && expires_s <= (int64_t)(wk_clock_wall_ms(n->clock) / 1000))
+        return wk_refuse(WKIM_EINVAL, "expires_at must be a Unix time in the future, or 0 (never)");
+    if (wk_clock_random(n->clock, random, sizeof(random)) != WKIM_OK)
+        return wk_refuse(WKIM_EIO, "the system gives no random numbers");
+    wk_hex_lower(code, random, sizeof(random));
+    im_invite_encode(out, &(struct im_invite){ .approval = g->approval != 0,
+                                               .expires_s = (uint64_t)expires_s,
+                                               .code = wk_slice(code, sizeof(code)) });
+    return WKIM_OK;
+}
+
 static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice name, wkim_queue *q,
                       uint64_t tag)
 {
@@ -412,6 +451,8 @@ static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice 
     const struct im_profile_change profile = {
         .key = r->key, .actor = r->actor, .fields = WKIM_PROFILE_NAME, .to.name = name
     };
+    const wkim_slice code =
+        r->action == WKIM_GROUP_INVITE ? im_invite_at(r->invite, 0).code : WK_LIT("");
     struct wk_api_call *a = NULL;
     struct wk_api_target t;
     int rc = wk_api_target(&t, n, r->key.type, r->key.id, r->actor);
@@ -423,7 +464,7 @@ static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice 
     const size_t profile_at = t.request.n;
     if (op == IM_GROUP_CREATE && name.n)
         im_profile_change_encode(&t.request, &profile);
-    rc = wk_api_prepare(&a, n, op, t.slot, &t.request, WK_LIT(""), q, tag);
+    rc = wk_api_prepare(&a, n, op, t.slot, &t.request, code, q, tag);
     if (a) {
         a->fill = group_fill;
         wk_api_moderate_profile(a, profile_at);
@@ -434,7 +475,7 @@ static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice 
 int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&request);
-    struct wk_buf uids = WK_BUF_INIT;
+    struct wk_buf uids = WK_BUF_INIT, invite = WK_BUF_INIT;
     struct identity identity = { .id = "" };
     wkim_group_request g;
     int rc = WK_SIZED_IN(&g, request, "wkim_group_request");
@@ -453,9 +494,15 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
         rc = group_check_action(n, &r);
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
         rc = group_identify(n, &r, &identity, &g);
+    if (rc == WKIM_OK && g.action == WKIM_GROUP_INVITE) {
+        rc = group_new_invite(n, &invite, &g);
+        r.invite = wk_buf_slice(&invite);
+    }
     if (rc == WKIM_OK)
-        rc = uids.oom ? wk_refuse(WKIM_ENOMEM, "out of memory") : group_send(n, &r, g.name, q, tag);
+        rc = uids.oom || invite.oom ? wk_refuse(WKIM_ENOMEM, "out of memory")
+                                    : group_send(n, &r, g.name, q, tag);
     wk_buf_fini(&uids);
+    wk_buf_fini(&invite);
     return rc;
 }
 

@@ -240,6 +240,8 @@ static int import_check_item(void *node, const struct wk_item *item)
     for (struct wk_cursor c = wk_cursor(im_roles_from(roles).entries); im_standing_next(&s, &c);)
         if (s.absent == IM_STAYS_OUT && wkim_node_level(node) < WK_LEVEL_5)
             return WKIM_EUNSUPPORTED;
+    if (im_roles_from(roles).invite.n && wkim_node_level(node) < WK_LEVEL_6)
+        return WKIM_EUNSUPPORTED;
     if (item->channel_type == WKIM_CHANNEL_LIVE && wkim_node_level(node) < WK_LEVEL_6 &&
         (im_roles_from(roles).part || im_roles_from(roles).admins_send))
         return WKIM_EUNSUPPORTED;

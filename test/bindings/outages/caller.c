@@ -82,6 +82,9 @@ static void write_channels(void)
     CALL(group_change, "/user",
          SIZED(wkim_group_request, .login_uid = actor, .action = WKIM_GROUP_ADD,
                .channel_id = group, .uids = &other, .n_uids = 1));
+    CALL(group_change, "/invite",
+         SIZED(wkim_group_request, .login_uid = actor, .action = WKIM_GROUP_INVITE,
+               .channel_id = group));
     CALL(room_set, "", spare, 1, 0);
     CALL(room_watch, "", user, 0, none, spare, 0);
     CALL(conversation_clear_unread, "", user, group, GROUP);

@@ -111,6 +111,14 @@ public:
         r.include = CatchUpPage::everything;
         return caller_.call<CatchUpPage>(wkim_updates_sync, &r);
     }
+    // As Updates::catch_up_with_pins.
+    Call<PinsCatchUpPage> catch_up_with_pins(Channel c, std::string_view cursor = {})
+    {
+        auto r = request<wkim_updates_query>(c);
+        r.cursor = slice(cursor);
+        r.include = CatchUpPage::everything | WKIM_INCLUDE_PINS;
+        return caller_.call<PinsCatchUpPage>(wkim_updates_sync, &r);
+    }
     // As Conversations::sync, or with `only` as Conversations::find.
     Call<Conversations::Details> conversations(const ConversationQuery &query = {},
                                                const std::vector<ChannelPosition> &only = {})

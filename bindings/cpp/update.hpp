@@ -1,4 +1,4 @@
-// Edits, recalls, reactions and read receipts (wkim/update.h).
+// Edits, recalls, reactions, pins and read receipts (wkim/update.h).
 #ifndef WKIM_UPDATE_HPP
 #define WKIM_UPDATE_HPP
 
@@ -71,6 +71,44 @@ struct CatchUpPage : UpdatePage {
     }
 };
 
+struct PinsCatchUpPage : CatchUpPage {
+    bool pins_changed = false; // read the pinned messages again
+
+    static PinsCatchUpPage from_reply(const wkim_reply *r)
+    {
+        return {CatchUpPage::from_reply(r), wkim_reply_updates(r)->pins_changed != 0};
+    }
+};
+
+// Pins and unpins the messages of a channel. A 21st pin has the refusal "limit_reached".
+class Pins {
+public:
+    // As the back-end, which names a direct chat "a@b".
+    Pins(Caller &caller, Channel c) : caller_(caller), id_(c.id), type_(c.kind()) {}
+    // As a user, who outside a direct chat must be an admin or the owner.
+    Pins(Caller &caller, Channel c, std::string_view uid)
+        : caller_(caller), id_(c.id), uid_(detail::actor(uid)), type_(c.kind())
+    {
+    }
+
+    Call<> set(int64_t id, bool on = true)
+    {
+        wkim_pin p{};
+        p.size = sizeof(p);
+        p.login_uid = slice(uid_);
+        p.channel_id = slice(id_);
+        p.channel_type = type_;
+        p.message_id = id;
+        p.on = on;
+        return caller_.call<Done>(wkim_message_pin, &p);
+    }
+
+private:
+    Caller &caller_;
+    std::string id_, uid_;
+    uint8_t type_;
+};
+
 // One user's view of a channel. When a call is refused, Error::refusal names the cause.
 class Updates {
 public:
@@ -125,13 +163,21 @@ public:
         q.limit = limit;
         return caller_.call<UpdatePage>(wkim_updates_sync, &q);
     }
-    // Like sync(), with every kind of change. It lists deletions, after which sync() resets.
+    // Like sync(), with every change of a message. It lists deletions, after which sync() resets.
     Call<CatchUpPage> catch_up(std::string_view cursor = {})
     {
         auto q = request<wkim_updates_query>();
         q.cursor = slice(cursor);
         q.include = CatchUpPage::everything;
         return caller_.call<CatchUpPage>(wkim_updates_sync, &q);
+    }
+    // Like catch_up(), and also says whether the pins have changed. Needs feature level 6.
+    Call<PinsCatchUpPage> catch_up_with_pins(std::string_view cursor = {})
+    {
+        auto q = request<wkim_updates_query>();
+        q.cursor = slice(cursor);
+        q.include = CatchUpPage::everything | WKIM_INCLUDE_PINS;
+        return caller_.call<PinsCatchUpPage>(wkim_updates_sync, &q);
     }
 
 private:

@@ -50,20 +50,27 @@ type CatchUpPage struct {
 	DeletedToSeq uint64   // all up to this one are gone too
 }
 
-// CatchUp is Sync with every kind of change. It lists deletions, after which Sync requires a reset.
+// CatchUp is Sync with every change of a message. It lists deletions, after which Sync requires a reset.
 func (u Updates) CatchUp(ctx context.Context, cursor string) (CatchUpPage, error) {
 	return u.catchUp(ctx, cursor, 0)
 }
 
 func (u Updates) catchUp(ctx context.Context, cursor string, enforce C.uint64_t) (CatchUpPage, error) {
-	return call(ctx, u.node, request(func(a *arguments) C.int {
+	return call(ctx, u.node, request(u.catchUpQuery(cursor, 0, enforce)), readCatchUpPage)
+}
+
+// catchUpQuery asks for every change of a message, and for those of the further include bits.
+func (u Updates) catchUpQuery(cursor string, more C.uint8_t, enforce C.uint64_t) func(a *arguments) C.int {
+	return func(a *arguments) C.int {
 		c := C.wkim_updates_query{size: C.sizeof_wkim_updates_query, login_uid: a.text(u.uid),
 			channel_id: a.text(u.channel.ID), channel_type: u.channel.kind(), cursor: a.text(cursor), enforce: enforce,
-			include: C.WKIM_INCLUDE_REACTIONS | C.WKIM_INCLUDE_RECEIPTS | C.WKIM_INCLUDE_DELETIONS | C.WKIM_INCLUDE_STREAMS}
+			include: C.WKIM_INCLUDE_REACTIONS | C.WKIM_INCLUDE_RECEIPTS | C.WKIM_INCLUDE_DELETIONS | C.WKIM_INCLUDE_STREAMS | more}
 		return C.wkim_updates_sync(u.node.c, &c, a.queue, a.tag)
-	}), func(r *C.wkim_reply) CatchUpPage {
-		gone := C.wkim_reply_deletions(r)
-		seqs := append([]uint64(nil), unsafe.Slice((*uint64)(gone.seqs), gone.n_seqs)...)
-		return CatchUpPage{readUpdatePage(r), seqs, uint64(gone.through_seq)}
-	})
+	}
+}
+
+func readCatchUpPage(r *C.wkim_reply) CatchUpPage {
+	gone := C.wkim_reply_deletions(r)
+	seqs := append([]uint64(nil), unsafe.Slice((*uint64)(gone.seqs), gone.n_seqs)...)
+	return CatchUpPage{readUpdatePage(r), seqs, uint64(gone.through_seq)}
 }

@@ -35,6 +35,22 @@ func TestEditsReactionsAndReceipts(t *testing.T) {
 	same(t, ok(bob.CatchUp(ctx, query.Cursor)).Deleted, []uint64{1})
 }
 
+func TestUsersAndTheBackEndPinMessages(t *testing.T) {
+	ctx, node := start(t)
+	id := say(ctx, node, "ann", wkim.Person("bob"), "hello").ID
+	ann, chat := node.Updates(wkim.Person("bob"), "ann"), wkim.Person("ann@bob")
+	cursor := ok(ann.CatchUpWithPins(ctx, "")).Cursor
+	same(t, ok(ann.CatchUpWithPins(ctx, cursor)).PinsChanged, false)
+
+	must(t, ann.Pin(ctx, id, true))
+	page := ok(node.Viewer("bob").CatchUpWithPins(ctx, wkim.Person("ann"), ""))
+	same(t, ok(ann.CatchUpWithPins(ctx, cursor)).PinsChanged, true)
+	same(t, node.Updates(chat, "eve").Pin(ctx, id, false).(*wkim.Error).Refusal, "channel_not_accessible")
+	same(t, node.Updates(chat, "").Pin(ctx, id, false) != nil, true)
+	must(t, node.Pin(ctx, chat, id, false))
+	same(t, ok(node.Viewer("bob").CatchUpWithPins(ctx, wkim.Person("ann"), page.Cursor)).PinsChanged, true)
+}
+
 func TestADeletionIsAChange(t *testing.T) {
 	ctx, node := start(t)
 	say(ctx, node, "ann", room, "old")

@@ -16,8 +16,9 @@ OPTIONS = {"managerToken": "manager", "search": {"on": True}, "cluster": {"slotC
 ROUTES = [(method, path) for side, method, path in srv.routes() if side == "CLIENT"]
 # test_self_service.py has the table of these, and check_routes that of all others.
 SELF_SERVICE = [route for route in ROUTES if route[1].startswith(("/profile", "/user/", "/group/", "/message/report"))]
-# test_rooms.py and test_room_moderation.py have those for rooms alone.
-CHAT = [route for route in ROUTES if route not in SELF_SERVICE and not route[1].startswith(("/room/", "/messages/retention"))]
+# test_rooms.py and test_room_moderation.py have those for rooms alone, and test_pins.py that of pins.
+CHAT = [route for route in ROUTES
+        if route not in SELF_SERVICE and not route[1].startswith(("/room/", "/messages/retention", "/message/pin"))]
 PRIVATE = text("plan hush")
 
 

@@ -42,6 +42,9 @@ like     room   .    x    x    x    x    x    x    x    x    .     .     x    x 
 words    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    X    X    -    -    -
 words    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    X    X    -    .    -
 words    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    X    X    X    X    -
+pin      direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    .    -    -    -
+pin      group  .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    -    .    -
+pin      room   .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    .    .    -
 name     direct .    f    f    -    -    .    -    -    -    .     .     -    -    .    -    -    x    X    -    -    -
 name     group  .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    -    .    -
 name     room   .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    .    .    -
@@ -281,6 +284,30 @@ class Like(Words):
         return chr(0x1F600 + attempt)
 
 
+class Pin(Way):
+    """It shows an older message to those who join later.  Each attempt has a message of its own."""
+
+    route, admin = "/message/pin", True
+
+    def __init__(self, scene: Any) -> None:
+        super().__init__(scene)
+        self.messages = [scene.call("/message/send", **scene.channel, from_uid=scene.user, payload=b64("{}"),
+                                    client_msg_no=f"pin{i}")["data"]["message_id"] for i in range(3 if scene.rule.repeats else 1)]
+
+    def mark(self, attempt: int) -> str:
+        return f"<pinned pin{attempt}>"
+
+    def shown(self) -> str:
+        page = self.s.call("/channel/messagesync", **self.s.channel, login_uid=self.s.user, view="pinned", limit=20, enforce=False)
+        return " ".join(f"<pinned {message['client_msg_no']}>" for message in page["messages"])
+
+    def request(self, text: str) -> dict[str, Any]:
+        return {**self.s.channel, "message_id": str(self.messages[self.done]), "on": True}
+
+    def library(self, node: Any, text: str) -> None:
+        node.updates(**self.s.channel, login_uid=self.s.user).pin(self.messages[self.done])
+
+
 class Name(Way):
     """Of the channel, or in a direct chat that of the user."""
 
@@ -355,7 +382,7 @@ class Joining(Way):
 
 
 WAYS = {way.__name__.lower(): way for way in (Send, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name, Notice, Founding,
-                                              Inviting, Joining)}
+                                              Pin, Inviting, Joining)}
 
 # The other routes that take a body, by the reason why they have no row.  A final * stands for any ending.
 NO_ROW = {

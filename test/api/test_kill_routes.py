@@ -322,6 +322,12 @@ class Calls:
         user.ok("/message/reaction", message_id=message, emoji="+1", on=True)
         return lambda: self.same(user.ok("/message/reactions", message_id=message, emoji="+1")["uids"], [n])
 
+    @route("/message/pin")
+    def message_pin(self, n):
+        user, message = self.author(n)
+        self.same(user.server.post("/message/pin", {**user.channel, "message_id": message, "on": True})[0], 200)
+        return lambda: self.same([m["message_idstr"] for m in user.history(view="pinned")], [message])
+
     @route("/channel/read")
     def channel_read(self, n):
         user, _ = self.author(n)

@@ -123,8 +123,8 @@ const UNCHANGING = `
   /group/add /group/bans /group/create /group/disband /group/info /group/leave /group/member /group/remove /group/settings
   /group/invite /group/join /group/preview
   /group/mutes /group/unban /room/join /room/leave /profile/set /profiles
-  /message /messages /message/cmd/* /message/eventsync /message/reactions /message/report /message/sendbatch /message/sync
-  /message/syncack
+  /message /messages /message/cmd/* /message/eventsync /message/pin /message/reactions /message/report /message/sendbatch
+  /message/sync /message/syncack
   /user/block /user/blocked /user/unblock /user/device_quit /user/onlinestatus /user/presence /user/privacy /user/send_ban
   /user/systemuids_* /user/token /user/token/batch /user/update_plugin_no
 `.trim().split(/\s+/);

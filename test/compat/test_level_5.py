@@ -68,6 +68,8 @@ class Level5(Case):
         self.begin(old)
         self.step(new, old, 1)
         self.step(old, new, 2)
+        status, answer = new.post("/message/pin", {**ANSWER, "message_id": "1", "on": True})
+        self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
         status, answer = new.post("/group/settings", {**ROOM, "slow_mode": 5})
         self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
         for path in "invite", "preview", "join", "settings", "info":

@@ -35,6 +35,7 @@ PAGES = [
     "operations/migration",
     "features/embedding",
     "features/message-updates",
+    "features/pins",
     "features/access",
     "features/groups",
     "features/rooms",

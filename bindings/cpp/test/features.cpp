@@ -181,6 +181,22 @@ static void updates(Node &node)
     CHECK(kind == WKIM_CHANGE_DELETED);
 }
 
+static void pins(Node &node)
+{
+    const int64_t id = say(node, "pia", person("quin"), "hello").id;
+    const Channel chat = person("pia@quin");
+    Updates pia(node, person("quin"), "pia");
+    const std::string before = pia.catch_up_with_pins().get().cursor;
+    CHECK(!pia.catch_up_with_pins(before).get().pins_changed);
+    Pins(node, person("pia"), "quin").set(id).get();
+    const PinsCatchUpPage page = pia.catch_up_with_pins(before).get();
+    CHECK(page.pins_changed);
+    CHECK(Pins(node, chat, "eve").set(id).result().error().refusal == "channel_not_accessible");
+    CHECK(Pins(node, chat, "").set(id).result().error().code == WKIM_EINVAL);
+    Pins(node, chat).set(id, false).get();
+    CHECK(Viewer(node, "pia").catch_up_with_pins(person("quin"), page.cursor).get().pins_changed);
+}
+
 static void history(Node &node)
 {
     History messages(node, room, "ann");
@@ -590,6 +606,7 @@ int main()
     shared_streams(node);
     history(node);
     updates(node);
+    pins(node);
     own_edits();
     enforced_reads(node);
     tokens_and_attachments();

@@ -126,6 +126,19 @@ class Calls(Folder):
         page = alice.catch_up(cursor)
         self.assertEqual((page.deleted, page.deleted_to_seq, len(page.messages)), ([2], 1, 1))
 
+    def test_users_and_the_back_end_pin_messages(self):
+        alice = self.node.updates("bob", login_uid="alice")
+        message_id = self.say("one")[0].message_id
+        cursor = alice.catch_up_with_pins().cursor
+        self.assertFalse(alice.catch_up_with_pins(cursor).pins_changed)
+        for change in lambda: alice.pin(message_id), lambda: self.node.pin("alice@bob", message_id, False):
+            change()
+            page = alice.catch_up_with_pins(cursor)
+            self.assertTrue(page.pins_changed)
+            cursor = page.cursor
+        self.assertRaises(wkim.Refused, self.node.updates("alice@bob", login_uid="eve").pin, message_id)
+        self.assertRaisesRegex(wkim.Error, "login_uid", self.node.updates("alice@bob", login_uid="").pin, message_id)
+
     def test_a_stream_is_closed_or_ends_with_an_error(self):
         with self.node.send_stream("bob", from_uid="bot") as stream:
             stream.write("Hello ")

@@ -21,7 +21,7 @@ from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus,
                        TraceStored)
 from ._social import (GroupEvent, GroupInfo, GroupJoining, GroupPreview, LiveRoomInfo, LiveRoomState, NewGroup, Profile,
                       Report)
-from ._updates import CatchUpPage, Reaction, UpdatePage
+from ._updates import CatchUpPage, PinsCatchUpPage, Reaction, UpdatePage
 from .node import (Cluster, Groups, LiveRooms, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter,
                    Updates)
 
@@ -40,6 +40,6 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "File", "file_prefix", "Erasure", "GroupEvent", "StreamEnd", "Health", "HealthProblem",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
-           "CatchUpPage", "Change", "ChangeKind",
+           "CatchUpPage", "PinsCatchUpPage", "Change", "ChangeKind",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
            "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome"]

@@ -159,6 +159,12 @@ class MessageCalls(Caller):
                                [client_msg_no] if client_msg_no else [])
         return await self._call(_trace, LIB.wkim_message_trace, selection)
 
+    async def pin(self, channel_id: str, message_id: int, on: bool = True, *,
+                  channel_type: int = ChannelType.PERSON) -> None:
+        """Pins or unpins as the back-end, which names a direct chat "a@b".  Updates.pin does it for a user."""
+        await self._call(_nothing, LIB.wkim_message_pin, ctypes.byref(struct(
+            _abi.PinC, channel_id=put(channel_id), channel_type=_kind(channel_type), message_id=message_id, on=int(on))))
+
     async def history_delete(self, channel_id: str, through_seq: int, *, login_uid: str = "",
                              channel_type: int = ChannelType.PERSON) -> Deleted:
         """Deletes all messages up to and including through_seq, for everybody."""

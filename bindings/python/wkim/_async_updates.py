@@ -1,4 +1,4 @@
-"""Edits, recalls, reactions and read receipts."""
+"""Edits, recalls, reactions, pins and read receipts."""
 from __future__ import annotations
 
 import ctypes
@@ -10,14 +10,18 @@ from ._aio import Caller
 from ._calls import _kind, _nothing
 from ._extras import Payload, encode
 from ._library import LIB, put, put_bytes, struct
-from ._updates import CatchUpPage, Reaction, UpdatePage, read_catch_up, read_edited, read_page, read_users
+from ._social import actor
+from ._updates import (CatchUpPage, PinsCatchUpPage, Reaction, UpdatePage, read_catch_up, read_edited, read_page,
+                       read_pins_catch_up, read_users)
+
+CATCH_UP = Include.REACTIONS | Include.RECEIPTS | Include.DELETIONS | Include.STREAMS
 
 
 class Updates:
     """One user's view of a channel.  When a call is refused, Error.refusal names the cause."""
 
     def __init__(self, node: Caller, login_uid: str, channel_id: str, channel_type: int) -> None:
-        self._node = node
+        self._node, self._uid = node, login_uid
         self._channel = (put(login_uid), put(channel_id), _kind(channel_type))
 
     def _request(self, kind: Any, **members: Any) -> Any:
@@ -59,6 +63,14 @@ class Updates:
         page = await self._node._call(read_page, LIB.wkim_reaction_counts, *self._channel, first_seq, last_seq)
         return page.reactions
 
+    async def pin(self, message_id: int, on: bool = True) -> None:
+        """Pins or unpins as this user, who outside a direct chat must be an admin or the owner.
+        Raises Conflict if the channel has 20 pins.  Node.pin does it for the back-end."""
+        _, channel_id, channel_type = self._channel
+        await self._node._call(_nothing, LIB.wkim_message_pin, ctypes.byref(struct(
+            _abi.PinC, login_uid=actor(self._uid), channel_id=channel_id, channel_type=channel_type,
+            message_id=message_id, on=int(on))))
+
     async def mark_read(self, message_seq: int) -> None:
         await self._node._call(_nothing, LIB.wkim_receipt_set, *self._channel, message_seq)
 
@@ -74,6 +86,11 @@ class Updates:
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=include, enforce=int(enforce)))
 
     async def catch_up(self, cursor: str = "", *, limit: int = 100, enforce: bool = False) -> CatchUpPage:
-        """Like sync, with every kind of change.  It lists deletions, after which sync requires a reset."""
+        """Like sync, with every change of a message.  It lists deletions, after which sync requires a reset."""
         return await self._node._call(read_catch_up, LIB.wkim_updates_sync, self._request(
-            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=sum(Include), enforce=int(enforce)))
+            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=CATCH_UP, enforce=int(enforce)))
+
+    async def catch_up_with_pins(self, cursor: str = "", *, limit: int = 100, enforce: bool = False) -> PinsCatchUpPage:
+        """Like catch_up, and also says whether the pins have changed.  Needs feature level 6."""
+        return await self._node._call(read_pins_catch_up, LIB.wkim_updates_sync, self._request(
+            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=CATCH_UP | Include.PINS, enforce=int(enforce)))

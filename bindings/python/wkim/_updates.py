@@ -1,4 +1,4 @@
-"""Results of the calls for edits, reactions and read receipts."""
+"""Results of the calls for edits, reactions, pins and read receipts."""
 from __future__ import annotations
 
 import ctypes
@@ -37,6 +37,12 @@ class CatchUpPage(UpdatePage):
     deleted_to_seq: int
 
 
+@dataclass(frozen=True)
+class PinsCatchUpPage(CatchUpPage):
+    """Also whether the pinned messages have to be read again."""
+    pins_changed: bool
+
+
 def _items(kind: Any, address: int, count: int) -> list[Any]:
     stride = ctypes.c_size_t.from_address(address).value if count else 0
     return [_abi._copy(kind, address + i * stride) for i in range(count)]
@@ -59,6 +65,11 @@ def read_catch_up(reply: int) -> CatchUpPage:
     gone = _abi.read_deletions(LIB.wkim_reply_deletions(reply))
     seqs = (ctypes.c_uint64 * gone.n_seqs).from_address(gone.seqs)
     return CatchUpPage(**vars(read_page(reply)), deleted=list(seqs), deleted_to_seq=gone.through_seq)
+
+
+def read_pins_catch_up(reply: int) -> PinsCatchUpPage:
+    page = _abi.read_updates(LIB.wkim_reply_updates(reply))
+    return PinsCatchUpPage(**vars(read_catch_up(reply)), pins_changed=bool(page.pins_changed))
 
 
 def read_users(reply: int) -> tuple[list[str], bool]:

@@ -1,6 +1,7 @@
 /* The routes for edits, recalls, reactions, pins and read receipts. */
 #include "http/answer.h"
 #include "http/api/coded.h"
+#include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/reactions.h"
 #include "http/render.h"
@@ -37,13 +38,14 @@ BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS), F(
 BODY(message_reaction, F(message_id, DECIMAL), F(emoji, STR), F(on, BOOL), F(enforce, BOOL));
 BODY(message_reactions, F(message_id, DECIMAL), F(emoji, STR), F(after, STR), F(limit, U32),
      F(enforce, BOOL));
-BODY(message_pin, F(message_id, DECIMAL), F(on, BOOL), F(enforce, BOOL));
+BODY(message_pin, F(message_id, DECIMAL), F(on, BOOL));
 BODY(channel_read, F(message_seq, DECIMAL));
 BODY(channel_reads, );
 #undef BODY
 #undef F
 
-/* Returns the body, which is also r->state, or NULL after answering. */
+/* Returns the body, which is also r->state, or NULL after answering.  Without needs_user, the
+ * back-end may leave out login_uid. */
 static const struct update_body *update_decode_fields(struct wk_req *r, bool needs_user)
 {
     if (wk_api_require_level(wk_req_node(r), WK_LEVEL_2, "this route") != WKIM_OK) {
@@ -56,8 +58,10 @@ static const struct update_body *update_decode_fields(struct wk_req *r, bool nee
         wk_coded_refuse(r, WKIM_ENOMEM, NULL, wkim_strerror(WKIM_ENOMEM));
         return NULL;
     }
+    const bool decoded = needs_user ? wk_decode_object(r, r->route->body, b) == WKIM_OK
+                                    : wk_decode_with_actor(r, b, false);
     const bool valid =
-        wk_decode_object(r, r->route->body, b) == WKIM_OK &&
+        decoded &&
         wk_coded_require(r, !needs_user || !wk_text_blank(b->login_uid), "login_uid is required") &&
         wk_coded_require(r, !wk_text_blank(b->channel_id), "channel_id is required") &&
         wk_coded_require(r, b->channel_type != 0, "channel_type is required") &&
@@ -220,10 +224,12 @@ void wk_api_message_reactions(struct wk_req *r)
 
 void wk_api_message_pin(struct wk_req *r)
 {
-    const struct update_body *b = update_decode_fields(r, false); /* the call knows who needs one */
+    const struct update_body *b = update_decode_fields(r, false);
 
     if (!b || !update_require_message(r, b) ||
-        !wk_coded_require(r, b->on != NULL, "on is required"))
+        !wk_coded_require(r, b->on != NULL, "on is required") ||
+        !wk_coded_require(r, b->login_uid.n || !json_is_true(json_object_get(r->root, "enforce")),
+                          "enforce needs login_uid"))
         return;
     const wkim_pin pin = { .size = sizeof(pin),
                            .login_uid = b->login_uid,

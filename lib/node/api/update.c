@@ -1,6 +1,7 @@
 /* The calls of wkim/update.h. */
 #include "node/api/target.h"
 #include <stdio.h>
+#include <wkim/access.h>
 #include "im/client.h"
 #include "im/update/update.h"
 #include "node/admit.h"
@@ -197,12 +198,10 @@ static bool update_is_staged(const wkim_node *n, uint16_t op, const struct im_up
 /* Whether a back-end acts for itself, and need not name a user. */
 static bool update_is_anonymous(uint16_t op, const struct im_update *u, bool notify_cmd)
 {
-    const bool direct = u->key.type == WKIM_CHANNEL_PERSON;
-
     if (op == IM_PIN)
-        return !(u->flags & IM_UPDATE_AS_USER) && !direct;
+        return !(u->flags & IM_UPDATE_AS_USER);
     return (op == IM_REACTION_COUNTS || op == IM_EDIT || op == IM_REVOKE) &&
-           !(u->flags & IM_UPDATE_ENFORCE) && !(notify_cmd && direct);
+           !(u->flags & IM_UPDATE_ENFORCE) && !(notify_cmd && u->key.type == WKIM_CHANNEL_PERSON);
 }
 
 /* u.key has the channel's name as the user gives it. */
@@ -329,12 +328,30 @@ int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_
     return update_send(n, IM_REACTION_COUNTS, u, q, tag);
 }
 
+static int update_check_pinner(const wkim_pin *pin)
+{
+    const struct wk_channel_key key = { pin->channel_type, pin->channel_id };
+    int rc = update_check("login_uid", pin->login_uid, false, WK_UID_BYTES_MAX);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_id("channel_id", key.id);
+    if (rc != WKIM_OK)
+        return rc;
+    if (pin->login_uid.n && wkim_as_user(pin->login_uid).p != pin->login_uid.p)
+        return wk_refuse(WKIM_EINVAL, "login_uid has a uid that no user can have");
+    if (!pin->login_uid.n && key.type == WKIM_CHANNEL_PERSON && !im_key_id(&key).n_uids)
+        return wk_refuse(WKIM_EINVAL, "without login_uid, name a direct chat as \"a@b\"");
+    return WKIM_OK;
+}
+
 int wkim_message_pin(wkim_node *n, const wkim_pin *p, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&p);
     wkim_pin pin;
-    const int rc = WK_SIZED_IN(&pin, p, "wkim_pin");
+    int rc = WK_SIZED_IN(&pin, p, "wkim_pin");
 
+    if (rc == WKIM_OK)
+        rc = update_check_pinner(&pin);
     if (rc != WKIM_OK)
         return rc;
     const struct im_update u = { .key = { pin.channel_type, pin.channel_id },

@@ -53,6 +53,9 @@ static void write_messages(void)
     CALL(reaction_set, "/user",
          SIZED(wkim_react, .login_uid = actor, .channel_id = group, .channel_type = GROUP,
                .message_id = id, .emoji = wkim_str("+"), .on = 1));
+    CALL(message_pin, "/user",
+         SIZED(wkim_pin, .login_uid = actor, .channel_id = group, .channel_type = GROUP,
+               .message_id = id, .on = 1));
     CALL(receipt_set, "/user", actor, group, GROUP, 1);
     CALL(message_report, "/user", actor, group, GROUP, id, text);
     CALL(reports_dismiss, "", &other, 0);

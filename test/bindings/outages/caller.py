@@ -20,6 +20,7 @@ def message_calls(node, user, other, group, spare, first):
         "message_edit/user": updates.edit(first + 1, "text", enforce=True),
         "message_revoke/user": updates.revoke(first + 2, enforce=True),
         "reaction_set/user": updates.react(first, "+"),
+        "message_pin/user": updates.pin(first),
         "receipt_set/user": updates.mark_read(1),
         "message_report/user": node.people.report(group, first, "text", login_uid=user, **GROUP),
         "reports_dismiss": node.people.dismiss_reports([]),

@@ -35,6 +35,7 @@ void write_messages(wkim::Node &node)
     row("message_edit/user", updates.edit({ .id = id + 1, .payload = "text", .enforce = true }));
     row("message_revoke/user", updates.revoke({ .id = id + 2, .enforce = true }));
     row("reaction_set/user", updates.react(id, "+"));
+    row("message_pin/user", wkim::Pins(node, group, user).set(id));
     row("receipt_set/user", updates.mark_read(1));
     row("message_report/user", wkim::People(node, user).report(group, id, "text"));
     row("reports_dismiss", wkim::Reports(node).dismiss({}));

@@ -50,6 +50,7 @@ func messageCalls() calls {
 		"message_edit/user":   func() error { return errorOf(updates.Edit(ctx, wkim.Edit{ID: id + 1, Payload: text, Enforce: true})) },
 		"message_revoke/user": func() error { return errorOf(updates.Revoke(ctx, wkim.Edit{ID: id + 2, Enforce: true})) },
 		"reaction_set/user":   func() error { return updates.React(ctx, id, "+", true) },
+		"message_pin/user":    func() error { return updates.Pin(ctx, id, true) },
 		"receipt_set/user":    func() error { return updates.MarkRead(ctx, 1) },
 		"message_report/user": func() error { return node.People(user).Report(ctx, group, id, "text") },
 		"reports_dismiss":     func() error { return node.DismissReports(ctx) },

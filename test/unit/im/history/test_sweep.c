@@ -212,6 +212,38 @@ static void rows_in_use_stay_even_if_they_were_listed(void **state)
     assert_int_equal(say("revived", "second"), 3);
 }
 
+static void pin(const char *group)
+{
+    struct cl_answer a =
+        cl_send(&c, &(struct cl_send){ "ann", group, GROUP, .api = true, .payload = "rules" });
+
+    im_update_encode(&request, &(struct im_update){ .key = KEY(group),
+                                                    .uid = WK_LIT(WKIM_SYSTEM_UID),
+                                                    .message_id = a.number[0],
+                                                    .flags = IM_UPDATE_ON });
+    cl_answer_fini(&a);
+    run(IM_PIN);
+}
+
+static void the_row_of_pins_ends_with_a_purge_or_in_an_empty_channel(void **state)
+{
+    (void)state;
+    start(false);
+    pin("live");
+    pin("emptied");
+    pin("purged");
+    trim("emptied");
+    assert_int_equal(rows(IM_TABLE_PINS), 3);
+    im_channel_key_encode(&request, GROUP, WK_LIT("purged"));
+    wk_buf_u8(&request, true);
+    wk_buf_u64(&request, c.wall_ms);
+    run(IM_CHANNEL_DELETE);
+    assert_int_equal(rows(IM_TABLE_PINS), 2);
+    for (int i = 0; i < 3; i++)
+        pass(30);
+    assert_int_equal(rows(IM_TABLE_PINS), 1);
+}
+
 static void kicks_and_finished_erasures_end(void **state)
 {
     (void)state;
@@ -256,6 +288,7 @@ int main(void)
         cmocka_unit_test_teardown(groups_of_level_4_leave_one_row_each_despite_restarts, gone),
         cmocka_unit_test_teardown(retention_alone_removes_nothing_that_callers_see, gone),
         cmocka_unit_test_teardown(rows_in_use_stay_even_if_they_were_listed, gone),
+        cmocka_unit_test_teardown(the_row_of_pins_ends_with_a_purge_or_in_an_empty_channel, gone),
         cmocka_unit_test_teardown(kicks_and_finished_erasures_end, gone),
         cmocka_unit_test_teardown(an_idle_slot_is_not_scanned, gone),
     };

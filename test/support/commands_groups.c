@@ -21,7 +21,10 @@ static void groups_invitation(struct im_group_change *r, struct wk_buf *bytes)
         r->uids = wk_buf_slice(bytes);
         r->code = code;
     } else if (r->action == WKIM_GROUP_SETTINGS && r->who_adds) {
-        im_invite_encode(bytes, &(struct im_invite){ r->ban, r->mute_until, code });
+        const struct im_invite invite = { .approval = r->ban,
+                                          .expires_s = r->mute_until,
+                                          .code = code };
+        im_invite_encode(bytes, &invite);
         r->action = r->who_sends ? WKIM_GROUP_INVITE : WKIM_GROUP_END_INVITE;
         r->invite = wk_buf_slice(bytes);
     }

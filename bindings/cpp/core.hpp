@@ -39,7 +39,8 @@ struct Error {
 
     // Whether the call was refused for good, should be repeated, or may have been done.
     wkim_outcome outcome() const { return wkim_outcome(wkim_err_outcome(code, reason)); }
-    bool retryable() const { return wkim_err_retryable(code) || outcome() == WKIM_OUTCOME_RETRY; }
+    // By the code alone, so it is false for a rate limit. outcome() also knows the reason.
+    bool retryable() const { return wkim_err_retryable(code); }
     // Of the C call that has just returned `code` on this thread.
     static Error last(int code)
     {

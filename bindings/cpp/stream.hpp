@@ -60,7 +60,7 @@ struct EventQuery {
 
 // Call open() and wait for it, then append() and close(). To continue an existing message, pass its
 // client_msg_no and skip open(). Text that a crash has lost is posted again. A call that has failed
-// with a retryable error may be repeated.
+// with the outcome RETRY or UNKNOWN may be repeated.
 class Stream {
 public:
     Stream(Caller &caller, std::string_view from, Channel to, std::string_view msg_no = {})

@@ -88,11 +88,9 @@ func (e *Error) Is(target error) bool {
 	return target == error(e.Code) || e.Code == ErrDenied && target == error(e.Reason)
 }
 
-// Retryable says whether the same call may succeed later. False alone does not mean that the call
-// was refused: OutcomeOf tells.
-func (e *Error) Retryable() bool {
-	return C.wkim_err_retryable(C.int(e.Code)) != 0 || OutcomeOf(e) == OutcomeRetry
-}
+// Retryable says by the Code alone whether the same call may succeed later, so it is false for a
+// rate limit. OutcomeOf also knows the Reason.
+func (e *Error) Retryable() bool { return C.wkim_err_retryable(C.int(e.Code)) != 0 }
 
 // Outcome is what became of a call.
 type Outcome int

@@ -224,6 +224,9 @@ func TestErrorsHaveACodeAReasonAndAText(t *testing.T) {
 	if !errors.Is(err, wkim.ErrInvalid) || !errors.As(err, &e) || e.Retryable() || len(e.Text) < 10 {
 		t.Errorf("a channel without a name: %v", err)
 	}
+	if e = (&wkim.Error{Code: wkim.ErrDenied, Reason: wkim.ReasonRateLimit}); e.Retryable() || wkim.OutcomeOf(e) != wkim.OutcomeRetry {
+		t.Error("a rate limit has the outcome retry, and is not Retryable, as in every release")
+	}
 	_, err = wkim.Start(ctx, wkim.Options{DataDir: t.TempDir(), Config: map[string]string{"tokenAuthOn": "perhaps"}})
 	if !errors.Is(err, wkim.ErrConfig) || !strings.Contains(err.Error(), "perhaps") {
 		t.Errorf("a value that makes no sense: %v", err)

@@ -35,10 +35,11 @@ INTRODUCTION = ("Each call below answers once through its queue. Check `wkim_rep
                 "accessors in its row. One with `i` reads a list, up to `wkim_reply_count` or until it returns nothing.")
 OUTCOME_TEXT = ("`wkim_err_outcome` gives one of these for a reply's code and reason, or `WKIM_OUTCOME_DONE`. "
                 "An outage is never `REFUSED`.")
-LIMITS_TEXT = ("Two limits differ from the table's advice. Beyond `clients.newChatsPerHour`, a first message, a join or a new group is "
-               "`REFUSED` with reason 11, although it succeeds once the budget has refilled. Without `defaults: 0.6` or the switch "
-               "`shortRoomMessages`, a send that alone exceeds `limits.roomCopiesPerSecond` is `RETRY` with reason 22, although it "
-               "fails until the room has fewer viewers. So limit your retries.")
+LIMITS_TEXT = ("Some limits differ from the table's advice. Beyond `clients.newChatsPerHour`, a first message, a join or a new group is "
+               "`REFUSED` with reason 11, although it succeeds once the budget has refilled. Without `defaults: 0.6`, two calls are "
+               "`RETRY` with reason 22 although waiting does not help: one that exceeds a whole budget by itself (the switch "
+               "`finalOverBudget`), and a send that alone exceeds `limits.roomCopiesPerSecond` (`shortRoomMessages`). "
+               "So limit your retries.")
 COMMON_TEXT = ("Every call can fail with the codes of `RETRY` and `UNKNOWN`. It can also fail with `EINVAL` or `ETOOBIG` for an "
                "argument, and with `EUNSUPPORTED` below its feature level. The last column lists its other errors, "
                "with the names that `wkim_reply_refusal` gives. A local call does not work on a remote node.")

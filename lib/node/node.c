@@ -77,6 +77,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
     s->refuse_impaired = wk_compat(cfg, WK_COMPAT_REFUSE_WHILE_IMPAIRED);
+    s->room_updates = wk_compat(cfg, WK_COMPAT_ROOM_UPDATES);
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);
@@ -309,6 +310,7 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
                                      .uniform = wk_compat(cfg, WK_COMPAT_UNIFORM_RULES),
                                      .short_in_rooms =
                                          wk_compat(cfg, WK_COMPAT_SHORT_ROOM_MESSAGES),
+                                     .visitors_read = wk_compat(cfg, WK_COMPAT_VISITORS_READ_ROOMS),
                                      .live_copies_per_s =
                                          node_number(cfg, "limits.roomCopiesPerSecond"),
                                      .plain_content =

@@ -3,6 +3,7 @@ import base64
 
 from releases import NEW, V0_5, Case, command, srv, start, wkproto
 from room_moderation import event
+from updates import enable_hints
 
 ROOM = {"channel_id": "show", "channel_type": 9}
 ANSWER = {"channel_id": "class", "channel_type": 2, "client_msg_no": "answer"}
@@ -53,6 +54,7 @@ class Level5(Case):
         for stage, program in enumerate((self.old.server, NEW, self.old.server, NEW), 1):
             self.step(start(program, node), node, stage)
         viewer = self.viewer(node, "patient")
+        enable_hints(viewer, changes=True)
         command(NEW, node, "upgrade")
         self.ok(node, "/profile/set", **ROOM, extra="Upgraded")     # before the viewer's node has heard any settings
         event(viewer, "room_updated", extra="Upgraded")

@@ -25,6 +25,8 @@ static bool says(const Error &e, int code, const char *words)
 
 static void errors_are_values_or_exceptions(Node &node)
 {
+    const Error too_fast{WKIM_EDENIED, WKIM_REASON_RATE_LIMIT};
+    CHECK(too_fast.outcome() == WKIM_OUTCOME_RETRY && !too_fast.retryable());
     CHECK(says(Node::start({}).error(), WKIM_EINVAL, "data_dir"));
     CHECK(says(Node::start({.data_dir = "data"}).error(), WKIM_EBUSY, "in use"));
     CHECK(says(Node::start({"x", {{"connIdleTime", "soon"}}}).error(), WKIM_ECONFIG, "soon"));

@@ -36,7 +36,8 @@ func pause(ctx context.Context, most time.Duration) bool {
 	return sleep(ctx, batchInterval+time.Duration(rand.Int63n(int64(most))))
 }
 
-// begin sends the opening message, and repeats it while the server is busy.
+// begin sends the opening message, and repeats it while the server is busy. It does not wait for a
+// room's slow mode.
 func (c *Client) begin(ctx context.Context, to Channel) (Sent, error) {
 	m := Outgoing{Channel: to, ClientMsgNo: randomID(), Payload: Text(""), Header: Header{RedDot: true}}
 	for began := time.Now(); ; {
@@ -46,7 +47,7 @@ func (c *Client) begin(ctx context.Context, to Channel) (Sent, error) {
 		} else {
 			sent, err := c.send(ctx, m, fields{"stream": true})
 			c.turns.waiting.Add(-1)
-			busy := errors.Is(err, ReasonRateLimit) && time.Since(began) < throttledTimeMax ||
+			busy := errors.Is(err, ReasonRateLimit) && to.Type != liveChannel && time.Since(began) < throttledTimeMax ||
 				errors.Is(err, ReasonSystemError) && time.Since(began) < eventTimeout
 			if !busy {
 				return sent, err

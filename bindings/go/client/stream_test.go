@@ -55,3 +55,12 @@ func TestAStreamSurvivesACrashFailsAndIsStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestAnAnswerDoesNotWaitForARoomsSlowMode(t *testing.T) {
+	a, room := newAudience(t), client.Channel{ID: roomID, Type: 9}
+	ok(a.bot.Send(a.ctx, client.Outgoing{Channel: room, Payload: client.Text("first")}))
+	err := a.bot.Stream(a.ctx, room, func(context.Context, io.Writer) error { return nil })
+	if !errors.Is(err, client.ReasonRateLimit) {
+		t.Fatal(err)
+	}
+}

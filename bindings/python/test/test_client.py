@@ -61,7 +61,7 @@ class Clients(Served):
             self.assertEqual(error.outcome(), wkim.LIB.wkim_err_outcome(code, 0))
         for reason in range(256):
             error, outcome = wkim.Refused(wkim.ErrorCode.EDENIED, "x", reason), wkim.LIB.wkim_err_outcome(wkim.ErrorCode.EDENIED, reason)
-            self.assertEqual((error.outcome(), error.retryable), (outcome, outcome == wkim.Outcome.RETRY))
+            self.assertEqual((error.outcome(), error.retryable), (outcome, False))
 
     def test_it_reads_the_recorded_messages(self):
         vectors = json.loads(pathlib.Path(TESTS, "vectors/jsonrpc.json").read_text())["serverToClient"]

@@ -96,6 +96,12 @@ class Streams(srv.Running, unittest.TestCase):
         self.assertEqual([{e["event_key"]: e["snapshot"]["text"] for e in m["event_meta"]["events"]} for m in page["messages"]],
                          [{"reasoning": "hm", "main": "abc🙂"}] * 30)
 
+    def test_an_answer_does_not_wait_for_a_rooms_slow_mode(self):
+        bot = self.start()
+        self.server.post("/channel", {"channel_id": "stage", "channel_type": 9, "open": 1, "slow_mode": 3600})
+        bot.send("stage", "first", channel_type=9)
+        self.assertRaisesRegex(Exception, "EDENIED.*RATE_LIMIT", bot.stream, "stage", ["second"], channel_type=9)
+
     def test_endless_reasoning_does_not_cost_the_answer(self):
         self.assertTrue(self.start().stream("ann", [("reasoning", "x" * 2_000_000), "42"]))
         self.assertEqual(self.shown(), "42")

@@ -77,8 +77,8 @@ class Error(Exception):
 
     @property
     def retryable(self) -> bool:
-        """The same call may succeed later.  False alone does not mean that it was refused: `outcome()` tells."""
-        return self.code == Err.ETIMEOUT or Error.outcome(self) == Outcome.RETRY  # a subclass may use the name
+        """The same call may succeed later, by its code alone.  It is False for a rate limit, which `outcome()` knows."""
+        return self.code == Err.ETIMEOUT or self.code in RETRY_CODES
 
 
 def _custom_reason(number: int) -> _abi.Reason:

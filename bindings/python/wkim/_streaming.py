@@ -54,8 +54,8 @@ class Turns:
             async with self._requests:
                 yield
 
-    async def begin(self, send: Callable[[], Awaitable[Sent]], timeout: float) -> Sent:
-        """Sends the opening message, and repeats it while the server is busy."""
+    async def begin(self, send: Callable[[], Awaitable[Sent]], timeout: float, in_room: bool) -> Sent:
+        """Sends the opening message, and repeats it while the server is busy.  It does not wait for a room's slow mode."""
         delays, began = pauses(), time.monotonic()
         while True:
             while self._waiting >= WAITING_MAX:
@@ -65,8 +65,8 @@ class Turns:
                 with self._counted():
                     return await send()
             except Refused as error:
-                patience = {Reason.RATE_LIMIT: THROTTLED_S_MAX, Reason.SYSTEM_ERROR: timeout}.get(error.reason, 0)
-                if time.monotonic() - began >= patience:
+                patience = {Reason.RATE_LIMIT: 0 if in_room else THROTTLED_S_MAX, Reason.SYSTEM_ERROR: timeout}
+                if time.monotonic() - began >= patience.get(error.reason, 0):
                     raise
             await asyncio.sleep(next(delays))
 

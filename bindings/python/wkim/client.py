@@ -16,7 +16,7 @@ from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Itera
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
 from ._catch_up import PAGE, CatchUp, stored_id
 from ._extras import SYSTEM_UID, Payload, encode
-from ._library import Error, Path, Refused
+from ._library import RETRY_REASONS, Error, Path, Refused
 from ._native import LOGGER
 from ._room import Room, SyncRoom, pauses, until_closed
 from ._streaming import Answer, Piece, Turns
@@ -165,7 +165,7 @@ class Client:
             raise self._ended
         number = client_msg_no or uuid.uuid4().hex
         sent = await self.__turns.begin(lambda: self._send_message(
-            channel_id, "", channel_type, number, Flag.RED_DOT, 0, setting={"stream": True}), self._timeout)
+            channel_id, "", channel_type, number, Flag.RED_DOT, 0, setting={"stream": True}), self._timeout, channel_type == ChannelType.LIVE)
         return await Answer(self._catch_up, self.__turns, self._timeout, channel_id=channel_id, client_msg_no=number,
                             channel_type=channel_type or ChannelType.PERSON, message_id=sent.message_id).write(pieces)
 
@@ -230,7 +230,7 @@ class Client:
                 await self._request("subscribe", True, {"channelId": room.channel_id, "channelType": ChannelType.LIVE})
                 return
             except Error as error:
-                again = error.retryable if isinstance(error, Refused) else error.code == Err.ETIMEOUT and not tries
+                again = error.reason in RETRY_REASONS if isinstance(error, Refused) else error.code == Err.ETIMEOUT and not tries
                 if not again or tried == tries:
                     raise
             await asyncio.sleep(pause)
@@ -287,7 +287,7 @@ class Client:
             try:
                 return await asyncio.wait_for(self._log_in(url), CONNECT_S)
             except (OSError, ValueError, WebSocketException, asyncio.TimeoutError, Refused) as error:
-                if isinstance(error, Refused) and not error.retryable:
+                if isinstance(error, Refused) and error.reason not in RETRY_REASONS:
                     raise
                 failures.append("%s: %s" % (url, str(error) or "timed out"))
         raise Error(Err.EAGAIN, "cannot log in over JSON-RPC: " + "; ".join(failures))

@@ -140,10 +140,12 @@ void wk_api_message_event(struct wk_req *r)
     }
     const bool enforce = json_is_true(b.enforce), placed = b.text_offset != INT64_MIN;
 
-    /* Back-ends of earlier releases may send a login_uid of their own with other events. */
-    if (enforce && !wk_decode_with_actor(r, &b, false))
+    /* Back-ends of earlier releases may send a uid or login_uid of their own. */
+    if (enforce && wk_req_options(r)->compat[WK_COMPAT_CHECKED_EVENT_USER] &&
+        !wk_decode_with_actor(r, &b, false))
         return;
-    const wkim_slice actor = !enforce ? WK_LIT("") : b.login_uid.n ? b.login_uid : b.from_uid;
+    const bool named = b.login_uid.n || json_object_get(r->root, "login_uid");
+    const wkim_slice actor = !enforce ? WK_LIT("") : named ? b.login_uid : b.from_uid;
 
     if (!wk_coded_require(r, !enforce || !wk_text_blank(actor),
                           "enforce needs the user: login_uid or from_uid") ||

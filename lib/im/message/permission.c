@@ -224,8 +224,11 @@ int im_visitor_first_seq(struct im_slot *is, const struct wk_channel_key *key, u
                          uint64_t *out)
 {
     struct im_skips skips;
-    const int rc = im_skips_get(is->slot, key, &skips);
 
+    *out = 0;
+    if (!is->im->opt.clients.visitors_read) /* then only the back-end reads for a visitor */
+        return WKIM_OK;
+    const int rc = im_skips_get(is->slot, key, &skips);
     *out = UINT64_MAX;
     if (rc != WKIM_OK)
         return rc;

@@ -66,10 +66,9 @@ static void push_event_as_command(struct wk_conn *c, const struct wk_event *e)
     wk_blob_unref(blob);
 }
 
-static bool push_is_for_all_protocols(const struct wk_event *e)
+static bool push_is_room_update(const struct wk_event *e)
 {
-    return wk_slice_eq(e->type, WK_LIT("room_left")) ||
-           wk_slice_eq(e->type, WK_LIT("room_updated")) ||
+    return wk_slice_eq(e->type, WK_LIT("room_updated")) ||
            wk_slice_eq(e->type, WK_LIT("room_member"));
 }
 
@@ -79,8 +78,11 @@ static void push_event(struct im_conn *ic, const struct wk_event *e)
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
+    const bool room_update = push_is_room_update(e);
+    if (room_update && !c->node->set.room_updates && !wk_session_wants_changes(c->session))
+        return;
     const int rc = wk_session_event(c->session, e);
-    if (rc == WKIM_EUNSUPPORTED && push_is_for_all_protocols(e)) {
+    if (rc == WKIM_EUNSUPPORTED && (room_update || wk_slice_eq(e->type, WK_LIT("room_left")))) {
         push_event_as_command(c, e);
         return;
     }

@@ -75,12 +75,15 @@ public:
     Stream(const Stream &) = default;
 
     const std::string &client_msg_no() const { return text_->client_msg_no; }
-    Call<Sent> open(Bytes payload, uint8_t flags = 0)
+    Call<Sent> open(Bytes payload, uint8_t flags = 0) { return open_in({}, payload, flags); }
+    // The same with a topic, such as that of a thread.
+    Call<Sent> open_in(std::string_view topic, Bytes payload, uint8_t flags = 0)
     {
         wkim_send s = detail::native({.from = text_->actor.empty() ? text_->from : text_->actor,
                                       .to = text_->to,
                                       .payload = payload,
                                       .client_msg_no = text_->client_msg_no,
+                                      .topic = topic,
                                       .flags = flags,
                                       .setting = WKIM_SETTING_STREAM});
         s.enforce = !text_->actor.empty();

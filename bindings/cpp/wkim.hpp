@@ -29,5 +29,6 @@
 #include "stream.hpp"
 #include "update.hpp"
 #include "user.hpp"
+#include "view.hpp"
 
 #endif

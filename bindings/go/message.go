@@ -101,14 +101,21 @@ type Range struct {
 	Limit      int // 0: 100
 }
 
+func (r Range) checkReader(c Channel) error {
+	if r.As == "" && (c.Type == 0 || c.Type == PersonType) {
+		return invalid("Range.As is empty: say who has this chat with the person")
+	}
+	return nil
+}
+
 // History gives messages of a channel by rising number.
 func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, error) {
 	return n.history(ctx, c, r, 0)
 }
 
 func (n *Node) history(ctx context.Context, c Channel, r Range, enforce C.uint64_t) ([]*Message, error) {
-	if r.As == "" && (c.Type == 0 || c.Type == PersonType) {
-		return nil, invalid("Range.As is empty: say who has this chat with the person")
+	if err := r.checkReader(c); err != nil {
+		return nil, err
 	}
 	r.Forward = r.Forward && (r.Start != 0 || r.End != 0)
 	if r.Limit == 0 {

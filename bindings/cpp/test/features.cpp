@@ -598,6 +598,25 @@ static void ranges_yield_each_item_once()
     CHECK(node.on_report({}).error().code == WKIM_EINVAL);
 }
 
+static void threads(Node &node)
+{
+    const Channel hal = person("hal");
+    const std::string topic = thread_topic(say(node, "gus", hal, "root").seq);
+    const Sent reply =
+        node.send({.from = "gus", .to = hal, .payload = "reply", .topic = topic}).get();
+    Updates(node, hal, "gus").react(reply.id, "+1").get();
+    Stream(node, "gus", hal).open_in(topic, "{}").get();
+
+    const ViewPage all = history_view(node, hal, {.as = "gus"}).get();
+    CHECK(all.messages.size() == 1 && all.threads.at(1).count == 2 && !all.more);
+    ViewQuery query{.as = "gus", .view = WKIM_VIEW_THREAD, .root_seq = 1, .start_seq = 1};
+    query.forward = query.reactions = query.enforce = true;
+    query.limit = 1;
+    const ViewPage page = history_view(node, hal, query).get();
+    CHECK(page.messages.at(0).payload == "reply" && page.reactions.at(0).mine);
+    CHECK(page.more && page.through_seq == 2);
+}
+
 int main()
 {
     Node node = Node::start({.data_dir = "data"}).value();
@@ -607,6 +626,7 @@ int main()
     history(node);
     updates(node);
     pins(node);
+    threads(node);
     own_edits();
     enforced_reads(node);
     tokens_and_attachments();

@@ -140,6 +140,31 @@ class Embedded(Served):
         groups.stay_out(team, login_uid="ann")
         self.assertEqual(groups.add(team, ["ann"], login_uid="bob"), ["ann"])
 
+    def test_a_thread_is_read_apart_from_the_main_view(self):
+        node = self.open()
+        node.send("bob", "root", from_uid="ann")
+        reply = node.send("ann", "reply", from_uid="bob", topic="re:1")
+        node.updates("bob", login_uid="ann").react(reply.message_id, "+1")
+        with node.send_stream("bob", from_uid="ann", topic="re:1") as stream:
+            stream.write("streamed")
+        view = partial(node.history_view, "bob", login_uid="ann")
+        main = view()
+        self.assertEqual(([m.text for m in main.messages], main.threads, main.more), (["root"], {1: wkim.Thread(2, 3)}, False))
+        page = view(wkim.View.THREAD, root_seq=1, start_seq=1, forward=True, limit=1, reactions=True, enforce=True)
+        self.assertEqual(([m.text for m in page.messages], page.reactions, page.more, page.through_seq),
+                         (["reply"], [wkim.Reaction(2, "+1", 1, True)], True, 2))
+        self.assertEqual(view(wkim.View.THREAD, root_seq=1, limit=1).messages[0].stream_text, "streamed")
+        self.assertRaisesRegex(wkim.Error, "root_seq", view, wkim.View.THREAD)
+        self.assertRaisesRegex(wkim.Error, "view is 9", view, 9)
+
+    def test_views_with_asyncio(self):
+        async def main():
+            async with self.open_async() as node:
+                for topic in "", "re:1":
+                    await node.send("bob", "hi", from_uid="ann", topic=topic)
+                self.assertEqual((await node.history_view("bob", login_uid="ann")).threads, {1: wkim.Thread(1, 2)})
+        test_application.run(main())
+
     def test_asyncio(self):
         async def main():
             async with self.open_async() as node:

@@ -5,7 +5,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
                    UNLIMITED, Unread, Edited, Action, Change, ChangeKind)
 from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File, GroupWho, Role
-from ._abi import GroupHistory, Outcome
+from ._abi import GroupHistory, Outcome, Thread, View
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
@@ -22,6 +22,7 @@ from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus,
 from ._social import (GroupEvent, GroupInfo, GroupJoining, GroupPreview, LiveRoomInfo, LiveRoomState, NewGroup, Profile,
                       Report)
 from ._updates import CatchUpPage, PinsCatchUpPage, Reaction, UpdatePage
+from ._views import ViewPage
 from .node import (Cluster, Groups, LiveRooms, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter,
                    Updates)
 
@@ -40,6 +41,6 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "File", "file_prefix", "Erasure", "GroupEvent", "StreamEnd", "Health", "HealthProblem",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
-           "CatchUpPage", "PinsCatchUpPage", "Change", "ChangeKind",
+           "CatchUpPage", "PinsCatchUpPage", "Change", "ChangeKind", "Thread", "View", "ViewPage",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
            "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome"]

@@ -8,7 +8,7 @@ import uuid
 from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
-from ._abi import Action, ChannelType, Deleted, File, Flag, History, Message, Sent, Setting
+from ._abi import Action, ChannelType, Deleted, Err, File, Flag, History, Message, Sent, Setting, View
 from ._aio import Caller, repeating
 from ._async_streams import StreamWriter
 from ._batch import read_sent
@@ -18,6 +18,7 @@ from ._library import LIB, Error, put, put_bytes, struct
 from ._results import EventState, MessageEvent, Trace, from_json
 from ._social import actor
 from ._text import KEEP_ALIVE_S
+from ._views import ViewPage, read_view
 
 
 def _selection(channel_id: str, channel_type: int, login_uid: str, seqs: Sequence[int], ids: Sequence[int],
@@ -64,7 +65,7 @@ class MessageCalls(Caller):
     @contextlib.asynccontextmanager
     async def send_stream(self, channel_id: str, payload: Payload = "", *, from_uid: str = "",
                           channel_type: int = ChannelType.PERSON, client_msg_no: str = "",
-                          flags: int = 0, enforce: bool = False) -> AsyncIterator[StreamWriter]:
+                          flags: int = 0, enforce: bool = False, topic: str = "") -> AsyncIterator[StreamWriter]:
         """Sends a message whose text follows in pieces:
 
             async with node.send_stream("alice", from_uid="bot") as stream:
@@ -73,6 +74,8 @@ class MessageCalls(Caller):
         The stream ends with stream.close, after an exception with stream.error, or with stream.cancel.  Text that a
         crash has lost is posted again.  With enforce, all of it is checked and moderated as for a client of from_uid."""
         more: dict[str, Any] = {"enforce": True} if enforce else {}  # an override of send may not know it
+        if topic:
+            more["topic"] = topic
         sent = await self.send(channel_id, payload, from_uid=from_uid, channel_type=channel_type,
                                client_msg_no=client_msg_no, flags=flags, setting=Setting.STREAM, **more)
         writer = StreamWriter(self, sent, channel_id, channel_type, from_uid or SYSTEM_UID, enforce=enforce)
@@ -115,6 +118,21 @@ class MessageCalls(Caller):
             if not page["more"]:
                 return found
             after_seq = page["next_msg_event_seq"]
+
+    async def history_view(self, channel_id: str, view: int = View.MAIN, *, root_seq: int = 0, login_uid: str = "",
+                           channel_type: int = ChannelType.PERSON, start_seq: int = 0, end_seq: int = 0,
+                           limit: int = 100, forward: bool = False, reactions: bool = False,
+                           enforce: bool = False) -> ViewPage:
+        """One page of the main view, of the thread of root_seq, or of the pinned messages; the range is as in `history`.
+
+        To reply in a thread, send with topic=f"re:{root.message_seq}"."""
+        if not login_uid and _kind(channel_type) == ChannelType.PERSON:
+            raise Error(Err.EINVAL, f"login_uid is empty: say who has this chat with {channel_id!r}")
+        request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
+                         channel_type=_kind(channel_type), view=view, root_seq=root_seq, start_seq=start_seq,
+                         end_seq=end_seq, limit=limit, pull_up=int(forward), with_threads=1,
+                         with_reactions=int(reactions), enforce=int(enforce))
+        return await self._call(read_view, LIB.wkim_message_sync, ctypes.byref(request))
 
     async def find(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                    seqs: Sequence[int] = (), ids: Sequence[int] = (),

@@ -132,7 +132,8 @@ static void read_messages(void)
     SIZED(wkim_message_find, .channel_id = group, .channel_type = GROUP, .ids = &id, .n_ids = 1,   \
           __VA_ARGS__)
     CALL(message_sync, "/named",
-         SIZED(wkim_message_range, .login_uid = actor, .channel_id = group, .channel_type = GROUP));
+         SIZED(wkim_message_range, .login_uid = actor, .channel_id = group, .channel_type = GROUP,
+               .with_threads = 1, .with_reactions = 1));
     CALL(message_get, "/user", FIND(.login_uid = actor, .enforce = 1));
     CALL(message_trace, "", FIND(.login_uid = user));
     CALL(message_last, "/named", actor, group, GROUP, 1);

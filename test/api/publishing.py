@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Callable
 
 from updates import b64
+from wkproto import TOPIC
 
 #   .  It is published.                          x  It is refused with the rule's answer.
 #   d  It is acknowledged, and dropped.          f  It is refused as forbidden.
@@ -20,6 +21,9 @@ TABLE = """
 send     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
 send     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
 send     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    X
+reply    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
+reply    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
+reply    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    X
 batch    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
 typing   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    x    -    -    -
 typing   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    .    x    -    -    -
@@ -185,20 +189,31 @@ class Way:
 
 class Send(Way):
     route, entries, sends, flags = "/message/send", ("socket", "enforced HTTP", "library"), True, 0
+    topic = ""
 
     def number(self, text: str) -> str:
         return text[:20]
 
     def socket(self, client: Any, text: str) -> Any:
-        return client.say(*self.s.channel.values(), self.payload(text), number=self.number(text), flags=self.flags)
+        return client.say(*self.s.channel.values(), self.payload(text), number=self.number(text), flags=self.flags,
+                          topic=self.topic, setting=TOPIC if self.topic else 0)
 
     def request(self, text: str) -> dict[str, Any]:
         return {**self.s.channel, "from_uid": self.s.user, "payload": b64(self.payload(text)),
-                "client_msg_no": self.number(text), "header": {"no_persist": self.flags}}
+                "client_msg_no": self.number(text), "header": {"no_persist": self.flags}, "topic": self.topic}
 
     def library(self, node: Any, text: str) -> None:
         node.send(payload=self.payload(text).encode(), **self.s.channel, from_uid=self.s.user, flags=self.flags,
-                  client_msg_no=self.number(text), enforce=True)
+                  client_msg_no=self.number(text), topic=self.topic, enforce=True)
+
+
+class Reply(Send):
+    """In the thread of a message of the user's."""
+
+    def __init__(self, scene: Any) -> None:
+        super().__init__(scene)
+        root = scene.call("/message/send", **scene.channel, from_uid=scene.user, payload=b64("{}"), wait=1)
+        self.topic = f"re:{root['data']['message_seq']}"
 
 
 class Batch(Way):
@@ -381,8 +396,8 @@ class Joining(Way):
         node.groups.join(self.s.channel["channel_id"], self.code, login_uid=self.s.user)
 
 
-WAYS = {way.__name__.lower(): way for way in (Send, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name, Notice, Founding,
-                                              Pin, Inviting, Joining)}
+WAYS = {way.__name__.lower(): way for way in (Send, Reply, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name, Notice,
+                                              Founding, Pin, Inviting, Joining)}
 
 # The other routes that take a body, by the reason why they have no row.  A final * stands for any ending.
 NO_ROW = {

@@ -48,6 +48,14 @@ class Level5(Case):
                     payload={"kind": "text", "delta": str(stage)})
         self.assertEqual(self.text(reader), "12345"[:stage])
 
+    def check_views_are_refused(self, node):
+        """A leader of 0.5.0 would not know a view, so none may reach it."""
+        request = {"channel_id": "class", "channel_type": 2, "login_uid": "ann"}
+        for enforce in False, True:
+            status, answer = node.post("/channel/messagesync", {**request, "view": "main", "enforce": enforce})
+            self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
+        self.assertEqual(len(self.ok(node, "/channel/messagesync", **request, include=["threads"])["messages"]), 1)
+
     def test_a_single_node_through_rollback_and_upgrade(self):
         node = start(self.old.server, self.node())
         self.begin(node)
@@ -72,6 +80,7 @@ class Level5(Case):
         self.step(old, new, 2)
         status, answer = new.post("/message/pin", {**ANSWER, "message_id": "1", "on": True})
         self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
+        self.check_views_are_refused(new)
         status, answer = new.post("/group/settings", {**ROOM, "slow_mode": 5})
         self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
         for path in "invite", "preview", "join", "settings", "info":

@@ -3,7 +3,9 @@
 Two series, each on a node that is filled to a tenth, measured, filled to the full size and measured again:
   channels   person channels with one message each
   messages   messages in a fixed number of person channels
-Every user has 100 conversations at both sizes. CPU times stay comparable on a busy machine; wall times do not.
+Every user has 100 conversations at both sizes. A third series gives one group 1,000 replies, and then the full number:
+  replies    pages of a thread and of the main view, by the number of replies in the channel
+CPU times stay comparable on a busy machine; wall times do not.
 """
 
 import argparse
@@ -29,6 +31,9 @@ CONNECTIONS = 8
 PAYLOAD_BYTES = 256
 PAGE = 20
 READS = 300
+FEW_REPLIES = 1000
+THREAD = 50  # replies to each root
+SERIES = ("channels", "messages", "replies")
 
 Figures = dict[str, float]
 
@@ -170,10 +175,60 @@ class GrowingNode:
         return figures
 
 
+class Forum:
+    """One group in which each root is followed by its replies, and whose first thread spans the whole history."""
+
+    CHANNEL = {"channel_id": "forum", "channel_type": 2}
+
+    def __init__(self, node: Node) -> None:
+        self.node, self.replies = node, 0
+        Api(node.http).post("/channel", {**self.CHANNEL, "subscribers": ["ann"]})
+        self.roots = [self.send(Api(node.http), "")]
+
+    def send(self, api: Api, topic: str) -> int:
+        payload = base64.b64encode(os.urandom(PAYLOAD_BYTES)).decode()
+        sent = api.post("/message/send", {**self.CHANNEL, "from_uid": "ann", "payload": payload, "topic": topic, "wait": 1})
+        return int(sent["data"]["message_seq"])
+
+    def add_thread(self, _: int) -> int:
+        api = Api(self.node.http)
+        root = self.send(api, "")
+        for i in range(THREAD):
+            self.send(api, f"re:{self.roots[0] if i < THREAD // 10 else root}")
+        return root
+
+    def pages(self, name: str, views: Sequence[dict[str, object]]) -> Figures:
+        api, times = Api(self.node.http), []
+        request = {**self.CHANNEL, "login_uid": "ann", "enforce": True, "limit": PAGE, "include": ["threads", "reactions"]}
+        cpu = self.node.cpu_s()
+        for view in random.Random(1).choices(views, k=READS):
+            began = time.perf_counter()
+            page = api.post("/channel/messagesync", {**request, **view})
+            times.append(1e3 * (time.perf_counter() - began))
+            if not page["messages"]:
+                raise Failed(f"the page of {view} is empty")
+        return {f"{name}_p50_ms": statistics.median(times), f"{name}_cpu_us": 1e6 * (self.node.cpu_s() - cpu) / READS}
+
+    def measure(self, replies: int) -> Figures:
+        with concurrent.futures.ThreadPoolExecutor(CONNECTIONS) as pool:
+            self.roots += pool.map(self.add_thread, range(self.replies // THREAD, replies // THREAD))
+        self.replies = replies
+        settle(self.node)
+        return {
+            **self.pages("thread", [{"view": "thread", "root_seq": root} for root in self.roots[1:]]),
+            **self.pages("long_thread", [{"view": "thread", "root_seq": self.roots[0]}]),
+            **self.pages("main", [{"view": "main"}]),
+        }
+
+
 def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dict[str, object]:
     node = GrowingNode(folder, name, args.sample)
-    sizes = getattr(args, name) // 10, getattr(args, name)
-    small, large = (node.measure(size if name == "channels" else args.message_channels, size) for size in sizes)
+    if name == "replies":
+        sizes = FEW_REPLIES, args.replies
+        small, large = map(Forum(node.node).measure, sizes)
+    else:
+        sizes = getattr(args, name) // 10, getattr(args, name)
+        small, large = (node.measure(size if name == "channels" else args.message_channels, size) for size in sizes)
     node.server.stop()
     ratios = {key: large[key] / small[key] for key in small if small[key]}
     print(f"{name:28} {sizes[0]:12,} {sizes[1]:12,}   large / small")
@@ -186,14 +241,17 @@ def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dic
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("series", nargs="*", help="channels, messages (default: both)")
+    parser.add_argument("series", nargs="*", help="channels, messages, replies (default: all)")
     parser.add_argument("--channels", type=int, default=1_000_000, help="full size of the first series")
     parser.add_argument("--messages", type=int, default=10_000_000, help="full size of the second series")
     parser.add_argument("--message-channels", type=int, default=10_000, help="channels of the second series")
+    parser.add_argument("--replies", type=int, default=100_000, help="full size of the third series")
     parser.add_argument("--sample", type=int, default=10_000, help="messages of each send measurement")
     args = parser.parse_args()
-    if not set(args.series) <= {"channels", "messages"}:
-        parser.error("the series are channels and messages")
+    if not set(args.series) <= set(SERIES):
+        parser.error("the series are channels, messages and replies")
+    if args.replies < FEW_REPLIES:
+        parser.error(f"--replies must be at least {FEW_REPLIES}")
     if min(args.channels // 10, args.message_channels, args.sample) < PEERS:
         parser.error(f"each size needs at least {PEERS} channels, and --sample as many messages")
     if args.messages // 10 < args.message_channels:
@@ -203,7 +261,7 @@ def main() -> None:
         folder = pathlib.Path(name)
         try:
             report = {"machine": machine.describe(folder)}
-            for series in dict.fromkeys(args.series or ("channels", "messages")):
+            for series in dict.fromkeys(args.series or SERIES):
                 report[series] = run_series(folder, series, args)
         finally:
             stop_all()

@@ -137,6 +137,7 @@ struct cl_send {
     uint64_t conn;
     const char *const *list; /* receivers by name, NULL-terminated */
     bool cmd;                /* to the command channel */
+    const char *topic;
 };
 void cl_send_begin(struct cl *c, struct cl_call *out, const struct cl_send *s);
 struct cl_answer cl_send(struct cl *c, const struct cl_send *s);

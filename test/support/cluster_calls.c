@@ -43,6 +43,7 @@ void cl_send_begin(struct cl *c, struct cl_call *out, const struct cl_send *s)
                            .channel_id = wk_buf_slice(&sid),
                            .from_uid = wk_str(s->from),
                            .client_msg_no = wk_str(s->no ? s->no : ""),
+                           .topic = wk_str(s->topic ? s->topic : ""),
                            .payload = wk_str(s->payload ? s->payload : "") };
     struct im_send_head h = { .bits = (uint8_t)((s->api ? IM_SEND_API : 0) |
                                                 (s->list ? IM_SEND_LIST : 0)),

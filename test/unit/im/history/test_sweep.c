@@ -244,6 +244,53 @@ static void the_row_of_pins_ends_with_a_purge_or_in_an_empty_channel(void **stat
     assert_int_equal(rows(IM_TABLE_PINS), 1);
 }
 
+/* A root, and three replies of which the last expires. */
+static void reply_thrice(const char *group)
+{
+    add_members(group, "ann");
+    for (int i = 0; i < 4; i++) {
+        struct cl_answer a = cl_send(&c, &(struct cl_send){ "ann", group, GROUP, .payload = "hi",
+                                                            .topic = "re:1", .expire_s = i == 3 });
+
+        assert_int_equal(a.code, WKIM_OK);
+        cl_answer_fini(&a);
+    }
+}
+
+static bool two_replies_are_left(void *arg)
+{
+    (void)nothing_is_due(arg);
+    return rows(IM_TABLE_THREAD) == 2;
+}
+
+static void index_rows_end_with_their_reply(void **state)
+{
+    const struct im_lookup second = { .key = KEY("g"),
+                                      .seqs = { .n = 1, .array = &(uint64_t){ 2 } } };
+    (void)state;
+
+    start(false);
+    reply_thrice("g");
+    assert_int_equal(rows(IM_TABLE_THREAD), 3);
+    cl_advance(&c, DAY_MS);
+    cl_until(&c, two_replies_are_left, NULL);
+    im_lookup_encode(&request, &second);
+    run(IM_DELETE);
+    assert_int_equal(rows(IM_TABLE_THREAD), 1);
+    assert_int_equal(rows(IM_TABLE_REPLY), 2); /* one of them notes the newest reply */
+    trim("g");
+    reply_thrice("purged");
+    im_channel_key_encode(&request, GROUP, WK_LIT("purged"));
+    wk_buf_u8(&request, 1);
+    wk_buf_u64(&request, c.wall_ms);
+    run(IM_CHANNEL_DELETE);
+    pass(0);
+    assert_int_equal(rows(IM_TABLE_THREAD), 0);
+    pass(30);
+    pass(30);
+    assert_int_equal(rows(IM_TABLE_REPLY), 0);
+}
+
 static void kicks_and_finished_erasures_end(void **state)
 {
     (void)state;
@@ -289,6 +336,7 @@ int main(void)
         cmocka_unit_test_teardown(retention_alone_removes_nothing_that_callers_see, gone),
         cmocka_unit_test_teardown(rows_in_use_stay_even_if_they_were_listed, gone),
         cmocka_unit_test_teardown(the_row_of_pins_ends_with_a_purge_or_in_an_empty_channel, gone),
+        cmocka_unit_test_teardown(index_rows_end_with_their_reply, gone),
         cmocka_unit_test_teardown(kicks_and_finished_erasures_end, gone),
         cmocka_unit_test_teardown(an_idle_slot_is_not_scanned, gone),
     };

@@ -223,8 +223,7 @@ static void op_send(struct commands *c, struct wk_buf *out)
         r.payload = wk_slice(long_payload, sizeof(long_payload));
     if (r.message_id % 16 > 12)
         r.payload = WK_LIT("{\"mention\":{\"uids\":[\"u0\",\"u1\"]}}");
-    if (r.message_id % 4 == 1)
-        r.topic = WK_LIT("re:1");
+    r.topic = wk_str(r.message_id % 4 == 1 ? "re:1" : "");
     if (!plain && one_of(c, 100)) /* as behind entries that a repair has left out */
         r.message_seq = roll(3000);
     if (one_of(c, 5))

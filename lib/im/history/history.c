@@ -8,6 +8,7 @@
 #include "im/history/by_id.h"
 #include "im/history/head_cache.h"
 #include "im/history/internal.h"
+#include "im/history/page.h"
 #include "im/skipped.h"
 
 #define PAGE_SMALL 200 /* messages; a longer page is not tried on the shard */

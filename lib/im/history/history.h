@@ -6,7 +6,6 @@
 
 /* history.c */
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c);
-enum wk_call_result im_history_view_handle(struct im_slot *is, struct wk_call *c); /* view.c */
 enum wk_call_result im_summaries_handle(struct im_slot *is, struct wk_call *c); /* summaries.c */
 enum wk_call_result im_trace_handle(struct im_slot *is, struct wk_call *c); /* trace.c */
 enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c);      /* recall.c */

@@ -4,17 +4,6 @@
 #include "im/history/history.h"
 #include "im/recent.h"
 
-/* history.c: the parts of a page, which the views share. */
-#define IM_PAGE_QUICK 1000 /* messages; a longer page is a slow job */
-/* A page of the plain history, as the answer of c.  Reader thread */
-int im_history_page(struct im_slot *is, struct wk_call *c, const struct im_range *r);
-/* Begins another page, and returns the bytes that its messages may have. */
-size_t im_history_page_room(struct wk_call *c, const struct im_range *r);
-/* Adds the events of its streams: those in the store, and then, on the shard, those in memory. */
-int im_history_page_events(struct im_slot *is, struct wk_call *c, wkim_slice reader, bool memory);
-/* For records that were collected newest first: an answer is ascending. */
-int im_history_reverse(struct wk_buf *b);
-
 /* each() for every message that a request of IM_MESSAGE_GET names; `over`: also those
  * whose time is over. */
 int im_history_each(struct im_slot *is, wkim_slice in, bool over,

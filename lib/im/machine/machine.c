@@ -47,6 +47,7 @@
 #include "im/search/search.h"
 #include "im/update/update.h"
 #include "im/user/user.h"
+#include "im/view/view.h"
 
 /* *is is zero. */
 static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot *slot,

@@ -7,10 +7,11 @@
  * A page passes over a bounded number of candidates, so its cost does not grow with the channel.
  * It covers all numbers from its start to through_seq, and the next page begins after that.
  * Runs on reader threads. */
-#include "im/history/internal.h"
+#include "im/view/view.h"
 #include "im/channel/pins.h"
 #include "im/channel/thread.h"
 #include "im/history/head_cache.h"
+#include "im/history/page.h"
 #include "im/update/update.h"
 #include "im/view_requests.h"
 

@@ -128,8 +128,10 @@ int wk_out_tls_new(struct wk_out_tls **out, const wkim_config *cfg, const struct
     **out = (struct wk_out_tls){ .config = cfg, .log = log, .lock = PTHREAD_MUTEX_INITIALIZER };
     if (!((*out)->names = wk_names_new()))
         return wk_refuse(WKIM_ENOMEM, "out of memory");
+    /* Parsing the system's CAs takes as long as the rest of a start. Only clients use publicUrl. */
     for (size_t i = 0; !needed && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
-        needed = strcasestr(wkim_config_get(cfg, key), "https://") != NULL;
+        needed = strcmp(key, "files.s3.publicUrl") != 0 &&
+                 strcasestr(wkim_config_get(cfg, key), "https://") != NULL;
     return needed ? tls_load(*out, false) : WKIM_OK;
 }
 

@@ -2,30 +2,20 @@
 """Lints and type-checks the files added after the baseline commit. `make lint` runs this."""
 import argparse
 import json
-import os
 import subprocess
 import sys
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from clang_tidy import CXX, clang_tidy
 from files import BASELINE, is_test, language, nearest, new_files
-from tools import HERE, install_dependencies, npm_tools, python_tool
+from tools import HERE, install_dependencies, npm_tools, python_tool, run
 
-CLANG_FORMAT, CLANG_TIDY = "clang-format-19", "clang-tidy-19"
+CLANG_FORMAT = "clang-format-19"
 C = {".c", ".h"}
-CXX = {".cc", ".cpp", ".hpp"}
 JAVASCRIPT = {".js", ".jsx", ".mjs", ".cjs"}
 TYPESCRIPT = {".ts", ".tsx", ".mts", ".cts"}
-C_FLAGS = ["-D_GNU_SOURCE", '-DWKIM_COMMIT=""', "-Iinclude", "-Ilib", "-Iserver", "-Ibuild/gen",
-           "-Ibuild/lint/include", "-Itest/support", "-Itest/sim"]
-
-
-def run(*command):
-    """Returns the command's output if it fails, and "" otherwise."""
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
-    return (done.stdout or f"{command[0]} exited with {done.returncode}\n") if done.returncode else ""
 
 
 def grouped(paths, key):
@@ -36,29 +26,12 @@ def grouped(paths, key):
 
 
 def clang_format(paths):
+    if not run(CLANG_FORMAT, "--dry-run", "--Werror", *paths):
+        return
     for path in paths:
         problems = run(CLANG_FORMAT, "--dry-run", "--Werror", "--ferror-limit=1", path)
         if problems:
             yield f"{problems}To format it: make format FILES={path}\n"
-
-
-def clang_tidy_file(path):
-    flags = ["-xc++", "-std=c++17"] if path.suffix in CXX else ["-xc", "-std=gnu11"]
-    if path.suffix in CXX and "lib/store" in str(path):  # as in the Makefile; the C++ binding keeps to C++17
-        flags.append("-std=c++20")
-    folder = nearest(path, "compile_flags.txt")
-    if folder:
-        flags += [f"-I{folder / flag[2:]}" if flag.startswith("-I") else flag
-                  for flag in (folder / "compile_flags.txt").read_text().split()]
-    # The analyzer does not know that a failed cmocka assertion ends the test.
-    checks = ["--checks=-clang-analyzer-*"] if is_test(path) else []
-    return run(CLANG_TIDY, "--quiet", f"--config-file={HERE}/clang-tidy.yaml", *checks, path,
-               "--", *flags, *C_FLAGS, "-Wno-pragma-once-outside-header")
-
-
-def clang_tidy(paths):
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        yield from pool.map(clang_tidy_file, paths)
 
 
 def ruff(paths):

@@ -59,6 +59,28 @@ class Lint(unittest.TestCase):
                 self.assertIn(finding, output)
                 self.assertIn(" 1 failed", output)
 
+    def test_a_file_that_has_passed_is_checked_again_when_a_header_changes(self):
+        self.write("lib/first.c", '#include "n.h"\nint f(void)\n{\n    return 1 / N;\n}\n')
+        self.write("lib/second.c", "int a;\n")
+        self.write("include/n.h", "#define N 1\n")
+        self.lint(0)
+        for header in "lib/n.h", "include/n.h":  # a new one that is found first, and then the old one
+            self.write(header, "#define N 0\n")
+            for _ in range(2):
+                self.assertRegex(self.lint(1), "first.c:4:.*[Dd]ivision by zero")
+            (self.root / header).unlink()
+
+    def test_each_header_of_the_cpp_binding_is_analyzed_and_must_compile_alone(self):
+        def header(name, text):
+            self.write(f"bindings/cpp/{name}.hpp", f"#ifndef {name}_hpp\n#define {name}_hpp\n{text}#endif\n")
+        header("core", "")
+        header("a", '#include "b.hpp"\n')
+        header("b", "inline int f()\n{\n    int *p = nullptr;\n    return *p;\n}\n")
+        self.assertRegex(self.lint(1), "b.hpp:6:.*NullDereference")
+        header("b", "struct B;\n")
+        header("c", "extern B *b;\n")
+        self.assertRegex(self.lint(1), "c.hpp:3:.*unknown type name 'B'")
+
     def test_tests_are_not_type_checked(self):
         self.write("test/typed.py", WRONG_PYTHON_TYPE)
         self.write("console/tsconfig.json", TSCONFIG)

@@ -12,6 +12,12 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "wkim
 NPM_CI = ["npm", "ci", "--no-audit", "--no-fund", "--loglevel=error"]
 
 
+def run(*command):
+    """Returns the command's output if it fails, and "" otherwise."""
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    return (done.stdout or f"{command[0]} exited with {done.returncode}\n") if done.returncode else ""
+
+
 def install(inputs, *commands):
     """Runs the commands once, in a folder that holds copies of the inputs and is named by their hash."""
     content = sys.version.encode() + b"".join((HERE / name).read_bytes() for name in inputs)

@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -150,6 +151,8 @@ class Trees:
                    PYTHONPATH=f"{tree}/build/python:{tree}/build/packages", GOFLAGS="-buildvcs=false")
         if suite == "api/test_old_accounts":  # the release took a tiny conversation cache for this option
             env["WKIM_TEST_EAGER_DORMANCY"] = "1"
+        if suite == "cpp" and not self.long:
+            env.setdefault("CXX", shlex.quote(str(ROOT / "test/bindings/cxx.sh")))
         began = time.monotonic()
         with tempfile.TemporaryFile("w+", errors="replace") as log, subprocess.Popen(
                 ["taskset", "-c", pair, "sh", str(ROOT / "test/network.sh"), *words], cwd=tree / folder, env=env,

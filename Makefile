@@ -357,7 +357,8 @@ sdk: all web ## published client SDKs against a real server
 bindings: all examples ## the Python, Go and C++ bindings
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
 	@cd test/bindings/writers/go && go mod download
-	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py" \
+	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" \
+	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py" \
 	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
 	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
 	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py"
@@ -393,9 +394,9 @@ bare: ## the README's lines in a fresh Debian (root, debootstrap; RELEASE=bookwo
 	@sh test/bare/run.sh $(RELEASE)
 
 SEED ?= fresh
-sim: $(SIMS) $(B)/test/unit/wal/test_crash_points ## simulator: SEED=first (drawn and printed without) SEEDS=how many (2000)
+sim: $(SIMS) $(B)/test/unit/wal/test_crash_points ## simulator: SEED=first (drawn and printed without) SEEDS=how many (2000); SCRIPTS of log crashes (6)
 	@sh test/sim/run.sh $(B) $(SEED) $(or $(SEEDS),2000) $(or $(SEEDS),2000)
-	@WK_SCRIPTS=6 $(B)/test/unit/wal/test_crash_points
+	@WK_SCRIPTS=$(or $(SCRIPTS),6) $(B)/test/unit/wal/test_crash_points
 
 .PHONY: oracle
 oracle: $(B)/test/scenario/raft_core ## the Raft core does what that of etcd does (Go; SEED=first, SEEDS=how many)

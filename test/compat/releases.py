@@ -45,6 +45,12 @@ NUMBERED = [
 ]
 V0_1, V0_2, V0_3, V0_4, V0_5 = NUMBERED
 PREVIOUS = NUMBERED[-1]
+LONG = bool(os.environ.get("LONG"))
+
+
+def long(test):
+    """Tags a slow test of an older release, which only `make compat LONG=1` runs."""
+    return test if LONG else None
 
 
 def run(*argv, code=0, **more):

@@ -9,12 +9,14 @@ import shutil
 import subprocess
 import sys
 
-from releases import BUILD, NUMBERED, ROOT, V0_1, V0_2, Case, go, run
+from releases import BUILD, LONG, NUMBERED, PREVIOUS, ROOT, V0_1, V0_2, Case, go, run
 
 # isort: split
 import tools
 
 HERE = ROOT / "test/compat"
+# Go and C++ take long to compile, and the previous release was itself compared with those before it.
+COMPILED = NUMBERED if LONG else [PREVIOUS]
 
 
 def install_griffe():
@@ -71,7 +73,7 @@ class Go(Case):
         tool, fields = BUILD / "compat/goapi", self.folder / "fields.go"
         (self.folder / "go.mod").write_text(
             f'module fields\ngo 1.19\nrequire wkim v0.0.0\nreplace wkim => "{ROOT}/bindings/go"\n')
-        for release in NUMBERED:
+        for release in COMPILED:
             with self.subTest(release.version):
                 breaks = run(tool, exported(release.tree), exported(ROOT), fields)
                 for name in self.GROWN if release is V0_1 else ():
@@ -111,9 +113,9 @@ class Cpp(Case):
         return found
 
     def test_fields(self):
-        released = {release: self.aggregates(release.tree) for release in NUMBERED}
+        released = {release: self.aggregates(release.tree) for release in COMPILED}
         bindings = [f"void bind({name} &_) {{ auto &[{', '.join(dict(fields))}] = _; }}\n"
-                    for name, fields in released[NUMBERED[-1]].items()
+                    for name, fields in released[PREVIOUS].items()
                     if fields and all(dict(fields)) and "template" not in name]
         self.assertGreater(len(bindings), 30)
         new = self.aggregates(ROOT, "".join(bindings))

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import tempfile
 
-from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, V0_4, Case, go, run, srv, start, wkproto
+from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, V0_4, Case, go, long, run, srv, start, wkproto
 
 # isort: split
 import client_api
@@ -98,7 +98,10 @@ class ProgramsOfLevel2(Case):
 
 class ProgramsOfLevel1(Programs):
     old = V0_1
+    test_its_own_cpp_headers = long(Programs.test_its_own_cpp_headers)
+    test_its_own_go_package = long(Programs.test_its_own_go_package)
 
+    @long
     def test_cpp_examples(self):
         # The release's own tests of its examples, in a tree whose installed library is the current one.
         cpp = shutil.copytree(self.old.tree / "bindings/cpp", self.folder / "bindings/cpp",

@@ -4,7 +4,7 @@ import re
 import shutil
 
 from load import Load
-from releases import LEVEL, NEW, V0_1, Case, command, console, launch, run, srv, start, status, wkproto
+from releases import LEVEL, NEW, V0_1, Case, command, console, launch, long, run, srv, start, status, wkproto
 
 # isort: split
 import checksums
@@ -138,6 +138,7 @@ class Mixed(Clusters):
 
 class FromLevel1(Rolling):
     old = V0_1
+    test_upgrade_and_rollback_under_load_lose_nothing = long(Rolling.test_upgrade_and_rollback_under_load_lose_nothing)
 
     def test_passwords_survive_an_upgrade_that_also_rotates_the_join_token(self):
         cluster = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "joinToken": "old"}})

@@ -5,7 +5,7 @@ from pathlib import Path
 
 TABLE = "test/suites.txt"
 RUNS = ("check", "ci", "release", "manual")
-MODES = ("host", "own", "idle", "alone")
+MODES = ("host", "own", "busy", "idle", "alone")
 DATA_FOLDERS = {"vectors", "__pycache__"}
 
 
@@ -13,7 +13,7 @@ DATA_FOLDERS = {"vectors", "__pycache__"}
 class Step:
     run: str
     mode: str
-    after: str
+    after: tuple[str, ...]
     target: str
     arguments: tuple[str, ...]
 
@@ -30,9 +30,11 @@ def read(root: Path) -> list[Step]:
             continue
         if len(words) < 4 or words[0] not in RUNS or words[1] not in MODES:
             raise ValueError(f"{TABLE}:{number}: expected {'|'.join(RUNS)} {'|'.join(MODES)} AFTER TARGET")
-        step = Step(words[0], words[1], words[2], words[3], tuple(words[4:]))
-        if step.after != "-" and not any((s.run, s.target) == (step.run, step.after) for s in steps):
-            raise ValueError(f"{TABLE}:{number}: {step.after} is not an earlier step of {step.run}")
+        after = () if words[2] == "-" else tuple(words[2].split(","))
+        step = Step(words[0], words[1], after, words[3], tuple(words[4:]))
+        for target in after:
+            if not any((s.run, s.target) == (step.run, target) for s in steps):
+                raise ValueError(f"{TABLE}:{number}: {target} is not an earlier step of {step.run}")
         steps.append(step)
     return steps
 

@@ -63,13 +63,15 @@ class Steps(unittest.TestCase):
 
     def test_steps_that_may_overlap_do(self):
         os.mkfifo(self.root / "meet")
-        for one, other in (("host", "own"), ("own", "own"), ("idle", "alone")):
+        for one, other in (("host", "own"), ("own", "own"), ("busy", "host"), ("idle", "alone")):
             self.assertEqual(self.run_rows([f"{one} - reader", f"{other} - writer"]), (0, "2 passed, 0 failed"))
 
     def test_the_others_wait(self):
-        for one, other in (("host", "host -"), ("alone", "idle -"), ("own", "alone -"), ("idle", "own first")):
+        for one, other in (("host", "host -"), ("alone", "idle -"), ("own", "alone -"), ("idle", "own first"),
+                           ("busy", "busy -")):
             self.assertEqual(self.run_rows([f"{one} - first", f"{other} second"]), (0, "2 passed, 0 failed"))
             (self.root / "ready").unlink()
+        self.assertEqual(self.run_rows(["own - good", "own - first", "own good,first second"]), (0, "4 passed, 0 failed"))
 
     def test_a_release_run_goes_on_after_what_has_passed_on_this_commit(self):
         def commit():

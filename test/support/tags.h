@@ -13,4 +13,10 @@ static inline bool test_tagged(const char *tag)
     return strstr(tags ? tags : "privileged", tag) != NULL;
 }
 
+/* Whether a long random test should make only a part of its trials. */
+static inline bool test_short(void)
+{
+    return getenv("WKIM_TEST_SHORT") != NULL;
+}
+
 #endif

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "foreign/foreign.h"
 #include "foreign/internal.h"
+#include "tags.h"
 
 struct trial {
     struct tmpdir d;
@@ -15,7 +16,7 @@ struct trial {
     const char *dirs[3];
     size_t n, places;    /* places: where a file is cut, and where a bit is flipped */
     uint64_t whole, sum; /* of the records */
-    size_t reports, conversations;
+    size_t reports, conversations, damages;
     struct wk_rng rng;
     wkim_error err;
 };
@@ -55,6 +56,8 @@ static int read_all(struct trial *t, bool lossy)
 
 static void judge(struct trial *t, const char *path, const char *what, size_t at)
 {
+    if (test_short() && t->damages++ % 11 != 0)
+        return;
     if (read_all(t, wk_rng_below(&t->rng, 4) == 0) == WKIM_OK && !t->reports && t->sum != t->whole)
         fail_msg("silent loss: %s %s %zu", path, what, at);
 }

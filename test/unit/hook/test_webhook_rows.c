@@ -1,5 +1,6 @@
 /* msg.offline and user.onlinestatus: rows, memory, order. */
 #include "world.h"
+#include "tags.h"
 
 /* ---- msg.offline ----------------------------------------------------------------------------- */
 
@@ -331,7 +332,7 @@ static void at_the_end_nothing_overtakes_what_failed(void **state)
 static void random_failures_lose_no_list(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 40; seed++) {
+    for (uint64_t seed = 1; seed <= (test_short() ? 6 : 40); seed++) {
         struct world *w = offline_world();
         struct wk_rng rng;
         int64_t highest[SLOTS] = {0};

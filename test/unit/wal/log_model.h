@@ -3,6 +3,7 @@
 #ifndef LOG_MODEL_H
 #define LOG_MODEL_H
 #include <stdlib.h>
+#include <string.h>
 #include "base/clock.h"
 #include "base/hash.h"
 #include "wal/wal.h"
@@ -120,8 +121,14 @@ static inline struct wk_blob *model_blob(const struct model_entry *e)
 {
     struct wk_blob *b = e->bytes ? wk_blob_new(e->bytes) : NULL;
 
-    for (uint32_t i = 0; i < e->bytes; i++)
-        b->p[i] = (uint8_t)(e->seed * 31 + i);
+    /* The bytes repeat after 256, and copying is much faster in an unoptimised build. */
+    static uint8_t counting[512];
+    if (!counting[1])
+        for (size_t i = 0; i < sizeof(counting); i++)
+            counting[i] = (uint8_t)i;
+    for (uint32_t at = 0; at < e->bytes; at += 256)
+        memcpy(b->p + at, counting + (uint8_t)(e->seed * 31),
+               e->bytes - at < 256 ? e->bytes - at : 256);
     return b;
 }
 

@@ -8,11 +8,12 @@
 #include "im/update/update.h"
 #include "store/browse.h"
 #include "../im_test.h"
+#include "tags.h"
 
 #define DAY_MS UINT64_C(86400000)
 #define CHATS_MAX 240
 #define SMALL 12 /* chats that one sync shows */
-#define ROUNDS 8
+#define ROUNDS (test_short() ? 3u : 8u)
 #define ME WK_LIT("me")
 
 static struct chat {

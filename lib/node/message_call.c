@@ -6,7 +6,6 @@
 #include "base/map.h"
 #include "crypto/crypto.h"
 #include "node/clock.h"
-#include "proto/topic.h"
 
 static int message_make_msg_no(const struct wkim_node *n, char out[34])
 {
@@ -217,7 +216,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
         rc = message_put_receivers(&s, &uids);
     struct wk_record r = { .flags = s.flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT |
                                                WKIM_FLAG_SYNC_ONCE),
-                           .setting = wk_topic_setting(s.topic, s.setting),
+                           .setting = s.setting,
                            .channel_type = type,
                            .message_id = s.message_id ? s.message_id : wk_message_next_id(n),
                            .expire_s = s.expire_s,

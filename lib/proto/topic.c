@@ -18,8 +18,3 @@ uint64_t wk_topic_root(wkim_slice topic)
     }
     return root;
 }
-
-uint8_t wk_topic_setting(wkim_slice topic, uint8_t setting)
-{
-    return wk_topic_root(topic) ? setting | WKIM_SETTING_TOPIC : setting;
-}

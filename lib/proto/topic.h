@@ -7,7 +7,4 @@
 
 /* The root that the topic names.  0: it is another topic. */
 uint64_t wk_topic_root(wkim_slice topic);
-/* The setting with which a message is stored.  A binary RECV carries the topic only with
- * WKIM_SETTING_TOPIC, so a reply gets that bit even if its sender left it out. */
-uint8_t wk_topic_setting(wkim_slice topic, uint8_t setting);
 #endif

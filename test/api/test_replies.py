@@ -164,7 +164,8 @@ class Views(Case):
         ann = wkproto.JsonClient(self.server.tcp, "ann", token=self.ann.token, deviceFlag=1)
         self.addCleanup(ann.sock.close)
         self.say(root)
-        self.assertIn("result", ann.call("send", channelId="room", channelType=2, payload=b64("hi"), topic="re:1"))
+        self.assertIn("result", ann.call("send", channelId="room", channelType=2, payload=b64("hi"), topic="re:1",
+                                         setting={"topic": True}))
         self.assertEqual([bob.wait("RECV", messageSeq=seq).get("topic") for seq in (2, 3)], ["re:1"] * 2)
         bob.say("room", 2, "hi", setting=wkproto.TOPIC, topic="re:1")
         self.assertEqual([message["topic"] for message in whole(self.ann, view="thread", root_seq=root)], ["re:1"] * 3)

@@ -6,7 +6,6 @@
 #include "im/repeat.h"
 #include "node/clock.h"
 #include "node/send_rules.h"
-#include "proto/topic.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
  * have so many under way, each is read only while it has few. */
@@ -425,7 +424,7 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
     wk_channel_id_put(&sid, s->channel_type, s->channel_id, c->im.uid, false);
     struct wk_record r = { .flags = flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT |
                                              WKIM_FLAG_SYNC_ONCE),
-                           .setting = wk_topic_setting(s->topic, s->setting),
+                           .setting = s->setting,
                            .channel_type = s->channel_type,
                            .message_id = id,
                            .expire_s = s->expire,

@@ -118,6 +118,15 @@ class Invitations(srv.Running, unittest.TestCase):
         self.ann.ok("/group/leave", **g)    # the code belongs to the group, not to who made it
         self.dan.ok("/group/join", **g, code=code)
 
+    def test_a_user_whose_account_is_banned_does_not_get_the_code(self):
+        self.start()
+        g, link = self.create(), self.invite()
+        for flag in "send_ban", "ban":
+            for banned in 1, 0:
+                self.backend("/channel/info", channel_id="ann", channel_type=1, **{flag: banned})
+                info = self.backend("/group/info", **g, login_uid="ann", include=["joining"])
+                self.assertEqual([info["owner"], info.get("invite", {}).get("code")], ["ann", None if banned else link["code"]])
+
     def test_every_code_that_does_not_work_gets_the_same_answer(self):
         def link_to(*change, **body):
             self.create()

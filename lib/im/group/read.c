@@ -1,7 +1,13 @@
 /* IM_GROUP_GET for members, and IM_GROUP_PREVIEW for those who have an invitation. */
 #include "im/group/internal.h"
+#include "im/actor.h"
 #include "im/message/check.h"
 #include "im/profile.h"
+
+/* An answer with an invitation, while it waits for the account of the user who asked. */
+struct held_answer {
+    struct wk_call *call, question;
+};
 
 static uint8_t read_history(const struct im *im, const struct wk_row_channel *row)
 {
@@ -45,9 +51,46 @@ static void read_group(struct im_slot *is, struct wk_call *c)
     c->number[1] = read_history(is->im, &row);
 }
 
+static void read_got_account(struct wk_call *question)
+{
+    struct held_answer *held = WK_CONTAINER(question, struct held_answer, question);
+    struct wk_call *c = held->call;
+    const int rc = im_actor_verdict(question);
+
+    wk_free(held);
+    if (rc == WKIM_EDENIED) {
+        c->out.n -= im_roles_from(wk_buf_slice(&c->out)).invite.n;
+    } else if (rc != WKIM_OK) {
+        c->code = rc;
+        wk_buf_clear(&c->out);
+    }
+    wk_call_finish(c);
+}
+
+/* A user with ban or send_ban may not add people either, which only the user's own slot knows. */
+static void read_check_account(struct im_slot *is, struct wk_call *c)
+{
+    struct im_group_user r;
+
+    if (c->code != WKIM_OK || !im_roles_from(wk_buf_slice(&c->out)).invite.n ||
+        im_group_user_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || !r.uid.n) {
+        wk_call_finish(c);
+        return;
+    }
+    struct held_answer *held = wk_malloc(sizeof(*held));
+    if (!held) {
+        c->code = WKIM_ENOMEM;
+        wk_buf_clear(&c->out);
+        wk_call_finish(c);
+        return;
+    }
+    held->call = c;
+    im_actor_ask(is->im, wk_slot_shard(is->slot), &held->question, r.uid, read_got_account);
+}
+
 enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read_small(is, c, WK_LIT(""), read_group, NULL);
+    return im_read_small(is, c, WK_LIT(""), read_group, read_check_account);
 }
 
 static int read_describe(struct im_slot *is, struct wk_call *c, const struct wk_channel_key *key,

@@ -16,8 +16,11 @@ def action(times, deck=ACTIONS):
 
 
 def target(w, matches=lambda m: True):
-    """A stored message, often the newest of its channel, which previews show."""
+    """A stored message, often the newest of its channel, which previews show, or a pin or part of a thread."""
     found = [m for m in w.model.messages if not m.gone and not m.channel.disbanded and matches(m)]
+    special = [m for m in found if m.pinned] * 2 + [m for m in found if m.root or m.replies]
+    if special and w.random.random() < 0.4:
+        return w.pick(special)
     newest = [m for m in found if m is m.channel.live[-1]]
     return w.pick(newest if newest and w.random.random() < 0.4 else found)
 
@@ -106,11 +109,16 @@ def limit_history(w):
         message.gone = "trimmed"
 
 
+def post_expiring(w, channel, uid, seconds=1, **more):
+    """The model drops the message at once; views are compared after its time."""
+    message = post(w, channel, uid, expire=seconds, **more)
+    message.gone, w.expiry = "expired", max(w.expiry, time.time() + seconds + 1)
+    return message
+
+
 @action(2)
 def expire(w):
-    """The model drops the message at once; views are compared after its time."""
-    message = post(w, *speaker(w), expire=1, **w.pick([{}, {"is_stream": 1}]))
-    message.gone, w.expiry = "expired", time.time() + 2
+    message = post_expiring(w, *speaker(w), **w.pick([{}, {"is_stream": 1}]))
     if message.is_stream:
         finish(w, message)
 
@@ -231,7 +239,7 @@ def configure_conversation(w):
     row.settings, row.listed = row.settings | change, not row.hidden
 
 
-@action(1)
+@action(2)
 def clear_conversation(w):
     channel, row, address = conversation(w)
     row.deleted, row.hidden, row.listed = w.pick(channel.shown(address["uid"])).seq, False, True

@@ -3,6 +3,7 @@ import copy
 import gzip
 import json
 
+import invitations
 from world import OPTIONS, TOKEN, command, srv, words_in
 
 
@@ -18,7 +19,15 @@ def load(w, *words, options=None):
 
 
 def backup(w):
-    return load(w, "restore", w.ok("/cluster/backup", {"name": "model"})["dir"])
+    """A code is replaced after the backup, so the restored node must accept the old one again."""
+    folder, saved = w.ok("/cluster/backup", {"name": "model"})["dir"], copy.deepcopy(w.model)
+    for c in [c for c in w.model.groups if c.invitation][:1]:
+        invitations.make(w, c, None)
+        saved.invitations.append(c.invitation)
+        w.reach("a restore revives a code")
+    other = load(w, "restore", folder)
+    other.model = saved
+    return other
 
 
 def export(w, options=None):

@@ -1,5 +1,6 @@
 """Views with a memory: clients and consumers that keep a copy and fetch only what has changed."""
 import collections
+import json
 
 import groups
 import views
@@ -19,6 +20,9 @@ class Follower:
 
     def prepare(self):
         """Runs before the actions of each round."""
+
+    def glance(self):
+        """Runs after each action."""
 
     def check(self):
         raise NotImplementedError
@@ -79,12 +83,24 @@ def expected_rows(model):
     return rows
 
 
+class CheckedSink(Sink):
+    """Also looks at the records that a later one replaces."""
+
+    def __init__(self, w, limit=0):
+        super().__init__(w.server, limit)
+        self.w = w
+
+    def apply(self, change):
+        self.w.assert_no_code(json.dumps(change), "the feed")
+        super().apply(change)
+
+
 class Feed(Follower):
     """One consumer follows from the start, and a new one copies in each round."""
     sink = None
 
     def prepare(self):
-        self.sink = self.sink or Sink(self.w.server, limit=20).drain()
+        self.sink = self.sink or CheckedSink(self.w, limit=20).drain()
 
     def compare(self, sink, what):
         values = {"message": self.w.state, "read": lambda row: int(row["read_seq"]), "reaction": bool, "member": bool}
@@ -95,12 +111,16 @@ class Feed(Follower):
             same({uid: (row.get("role", "member"), row.get("mute_until", 0)) for uid, row in rows.items()},
                  groups.expected_state(c)[0], f"{what} roles in {c.id}")
             assert sink.rows["channel", c.id].get("owner", "") == c.owner, f"{what} owner of {c.id}"
+        same({key[1]: row["pins"] for key, row in sink.rows.items() if key[0] == "channel" and "pins" in row},
+             {c.id: [str(m.seq) for m in c.pins] for c in self.w.model.channels if c.pins}, f"{what} pins")
+        same({key[1:]: row.get("topic", "") for key, row in sink.rows.items() if key[0] == "message"},
+             {(c.id, str(m.seq)): m.topic for c in self.w.model.channels for m in c.live}, f"{what} topics")
         names = words_in([row for key, row in sink.rows.items() if key[0] == "channel"])
         assert names == {*self.w.model.names.values()}, f"{what} names: {names}"
 
     def check(self):
         eventually(lambda: self.compare(self.sink, "followed"))
-        eventually(lambda: self.compare(Sink(self.w.server), "copied"))
+        eventually(lambda: self.compare(CheckedSink(self.w), "copied"))
 
 
 class MirrorTables(Follower):

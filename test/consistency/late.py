@@ -26,19 +26,24 @@ class Webhooks(Follower):
     def __init__(self, w):
         super().__init__(w)
         self.open, self.accepted, self.seen = threading.Event(), [], set()
+        self.bodies, self.group_changes = [], []
         endpoint = Endpoint(self.answer)
         w.case.addCleanup(endpoint.close)
         w.case.addCleanup(self.open.set)
-        w.configure({"webhook": {"httpAddr": endpoint.url, "focusEvents": ["msg.notify", "msg.offline"],
+        w.configure({"webhook": {"httpAddr": endpoint.url, "focusEvents": ["msg.notify", "msg.offline", "group.change"],
                                  "msgNotifyEventRetryMaxCount": w.seed % 2}})     # 1: a failure makes a dead letter
         w.configure({"push": {"httpAddr": endpoint.url}})
 
     def answer(self, path, _headers, text):
+        self.bodies.append(str(text))
         if not self.open.is_set():
             self.open.wait()
             return 503, {}, b""
         event, body = path.rpartition("=")[2], json.loads(text)
-        self.accepted += [(event, m) for m in (body if event == "msg.notify" else [body])]
+        if event == "group.change":
+            self.group_changes += body
+        else:
+            self.accepted += [(event, m) for m in (body if event == "msg.notify" else [body])]
         return 200, {}, b""
 
     def prepare(self):
@@ -53,12 +58,15 @@ class Webhooks(Follower):
                    if m.intact and (event, m.id) not in self.seen and (event == "msg.notify" or m.channel.type == GROUP)]
         missing += [("msg.push", m.channel.id, m.seq) for m in self.w.model.messages
                     if m.channel.notifies(WATCHER, m) and ("msg.push", m.id) not in self.seen]
+        missing += self.w.model.joins - {(change["channel_id"], change["operator"]) for change in self.group_changes
+                                         if change["action"] == "add" and change["uids"] == [change["operator"]]}
         assert not missing, f"never sent: {missing}"
 
     def check(self):
         self.accepted = []
         self.open.set()
         eventually(self.complete)
+        self.w.assert_no_code(" ".join(self.bodies), "a webhook")
         messages = {m.id: m for m in self.w.model.messages}
         for event, body in self.accepted:
             m = messages[str(body["message_id"])]

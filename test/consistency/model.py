@@ -1,4 +1,5 @@
 """What the server should hold, as plain data.  No I/O."""
+import re
 import zlib
 from dataclasses import dataclass, field
 
@@ -27,6 +28,7 @@ class Message:
     recalled: bool = False
     gone: str = ""          # deleted, trimmed, expired or erased
     streaming: bool = False
+    pinned: bool = False    # by the last request; the pin counts only while the message is intact
     answer: list = field(default_factory=list)      # the words of its stream
     reactions: set = field(default_factory=set)     # (emoji, uid)
 
@@ -41,6 +43,20 @@ class Message:
     @property
     def is_stream(self):
         return "is_stream" in self.request
+
+    @property
+    def topic(self):
+        return self.request.get("topic", "")
+
+    @property
+    def root(self):
+        """The message to which this one replies, if any."""
+        named = re.fullmatch(r"re:([1-9][0-9]*)", self.topic)
+        return self.channel.messages[int(named[1]) - 1] if named and int(named[1]) < self.seq else None
+
+    @property
+    def replies(self):
+        return [m for m in self.channel.live if m.root is self]
 
     @property
     def is_quiet(self):
@@ -69,6 +85,14 @@ class Conversation:
     settings: dict = field(default_factory=lambda: {"mute_until": 0, "pinned": False, "extra": ""})
 
 
+@dataclass(frozen=True)
+class Invitation:
+    channel_id: str
+    code: str
+    expires_at: int
+    approval: bool
+
+
 @dataclass(eq=False)
 class Channel:
     id: str
@@ -87,6 +111,7 @@ class Channel:
     silenced: set = field(default_factory=set)      # muted here, also after leaving
     barred: set = field(default_factory=set)        # Model.muted itself, once there is an owner
     settings: dict = field(default_factory=lambda: {"who_adds": "admins", "who_sends": "all"})
+    invitation: Invitation | None = None            # the valid one
 
     @property
     def owner(self):
@@ -111,6 +136,13 @@ class Channel:
     def silences(self, uid):
         return uid in self.silenced or (self.settings["who_sends"] == "admins" and self.role(uid) < ADMIN)
 
+    def may_add(self, uid):
+        return (self.owned and self.admits(uid) and uid not in self.silenced | self.barred
+                and (self.role(uid) >= ADMIN or self.settings["who_adds"] == "all"))
+
+    def accepts(self, invitation, uid):
+        return invitation == self.invitation and uid not in self.denied and not self.disbanded
+
     @property
     def last(self):
         return len(self.messages)
@@ -118,6 +150,10 @@ class Channel:
     @property
     def live(self):
         return [m for m in self.messages if not m.gone]
+
+    @property
+    def pins(self):
+        return [m for m in self.messages if m.pinned and m.intact]
 
     @property
     def reader(self):
@@ -136,6 +172,14 @@ class Channel:
     def shown(self, uid):
         """The messages of the user's conversation."""
         return [m for m in self.live if uid in self.conversations and m.seq > self.conversations[uid].deleted]
+
+    def cleared(self, uid):
+        """The last sequence number that the user has cleared or deleted."""
+        return self.conversations.get(uid, Conversation()).deleted
+
+    def pins_for(self, uid):
+        """The position at which the user joined hides no pin."""
+        return [m for m in self.pins if m.seq > self.cleared(uid)]
 
     def lists(self, uid):
         return self.shown(uid) or (uid in self.conversations and self.conversations[uid].listed)
@@ -186,6 +230,8 @@ class Model:
     erased: list = field(default_factory=list)
     names: dict = field(default_factory=dict)
     tokens: dict = field(default_factory=dict)      # push token, which is also the device id: uid
+    invitations: list = field(default_factory=list)     # also those that have ended
+    joins: set = field(default_factory=set)         # (channel id, uid) of those who joined with a code
 
     @property
     def messages(self):
@@ -194,6 +240,9 @@ class Model:
     @property
     def groups(self):
         return [c for c in self.channels if c.type == GROUP and not c.disbanded]
+
+    def channel(self, name):
+        return next(c for c in self.channels if c.id == name)
 
     def may_send(self, uid, channel):
         return channel.admits(uid) and uid not in self.muted and not channel.silences(uid)
@@ -208,6 +257,7 @@ class Model:
         self.sign_out(uid)
         self.erased.append(uid)
         self.names.pop(uid, None)
+        self.joins = {join for join in self.joins if join[1] != uid}
         for channel in self.channels:
             channel.conversations.pop(uid, None)
             channel.suspended.pop(uid, None)

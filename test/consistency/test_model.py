@@ -10,11 +10,15 @@ import zlib
 import actions
 import answers
 import apps
+import communities
 import copies
 import followers
 import groups
+import invitations
 import late
 import outages
+import pins
+import threads
 from model import PERSON, Channel
 from views import VIEWS, unread_totals
 from world import NotNow, World, srv
@@ -24,14 +28,18 @@ import checksums
 
 APPS = [apps.Adapters, apps.Phones]
 FOLLOWERS = [*APPS, followers.UpdateCursors, followers.ConversationLists, followers.Feed, followers.MirrorTables,
-             late.RepeatedRecvs, late.Webhooks]
+             pins.PinCursors, late.RepeatedRecvs, late.Webhooks]
 LONG = bool(os.environ.get("LONG"))
-ROUNDS, STEPS = int(os.environ.get("ROUNDS", "12" if LONG else "3")), 40
+ROUNDS, STEPS = int(os.environ.get("ROUNDS", "12" if LONG else "3")), 58
 SEED = int(os.environ.get("SEED") or (time.time() if LONG else 1))
 CACHE = {"cacheSize": os.environ["CACHE"]} if os.environ.get("CACHE") else {}
 WITHOUT = os.environ.get("WITHOUT", "").split()
 LIST_OVERLAP_S = 31     # an incremental conversation list repeats the last 30 s, which would hide a missed change
 TINY = {"cacheSize": "1KiB"}     # three or four entries
+# What the three main runs of CI should reach.  Any change to the deck reshuffles it, and may lose a few by chance.
+MISSES_MAX = 3
+SITUATIONS = {*invitations.SITUATIONS, *pins.SITUATIONS, *threads.SITUATIONS, "a restore revives a code", "a failover"}
+AS_IN_CI = (SEED, ROUNDS, WITHOUT) == (1, 3, [])
 
 
 def chosen(parts):
@@ -50,13 +58,24 @@ def pair(first, second):
 
 
 class Consistency(unittest.TestCase):
-    def step(self, w, deck):
+    reached = []    # the situations of each main run
+
+    @classmethod
+    def tearDownClass(cls):
+        if AS_IN_CI and len(cls.reached) == 3:
+            missed = sorted(SITUATIONS.difference(*cls.reached))
+            print(f"The seed reaches {len(SITUATIONS) - len(missed)} of {len(SITUATIONS)} situations.", *missed, sep="\n  missed: ")
+            assert len(missed) <= MISSES_MAX, "the seed misses too many situations: change the counts of the actions"
+
+    def step(self, w, deck, following=()):
         for action in deck:
             w.log.append(action.__name__)
             with contextlib.suppress(NotNow):
                 action(w)
                 if time.time() > w.expiry:      # each change meets a warm cache
                     self.compare(w, "after a change", views=[unread_totals])
+                for follower in following:
+                    follower.glance()
                 return
             w.log.pop()
 
@@ -88,14 +107,16 @@ class Consistency(unittest.TestCase):
             # Every third round is undisturbed, so that connections last through it.  After a pause, a round is
             # short, so that new messages do not hide the other changes.
             decks = [changes] * (8 if number % 6 == 0 else STEPS) + [disruptions] * (0, 2, 3)[(number - 1) % 3]
+            decks += [chosen([communities.fail_over])] * (number % 3 == 2)
             for deck in w.random.sample(decks, len(decks)):
-                self.step(w, deck)
+                self.step(w, deck, following)
             w.settle()
             time.sleep(LIST_OVERLAP_S if number % 6 == 5 else max(0, w.expiry - time.time()))
             self.compare(w, f"round {number}", following)
         self.assertEqual(checksums.problems(w.nodes), [])
         for make in chosen([copies.backup, copies.export]):
             self.compare(make(w), f"after {make.__name__}")
+        self.reached.append(w.reached)
 
     def play_outages(self, w):
         w.model.channels += [pair("ann", "ben"), pair("cat", "dan")]

@@ -30,12 +30,49 @@ def read_history(w, channel, start=1, **more):
     return found
 
 
+def read_view(w, request, up=True, limit=20):
+    """All pages of a view of the history, read in one direction and returned in ascending order."""
+    found, start = [], int(up)
+    while True:
+        page = w.ok("/channel/messagesync", {**request, "start_message_seq": start, "pull_mode": int(up), "limit": limit,
+                                             "include": ["threads", "reactions"]})
+        found = found + page["messages"] if up else page["messages"] + found
+        seqs = [m["message_seq"] for m in found]
+        assert len(page["messages"]) <= limit and seqs == sorted(set(seqs)), f"{request} gives {seqs}"
+        if not page["more"]:
+            return found
+        assert page["messages"], f"{request} has an empty page at {start}"      # no channel here has 1,000 replies
+        start = page["through_seq"] + (1 if up else -1)
+
+
+def same_rows(w, found, messages, visible, what):
+    """Compares the result of read_view with `messages`.  Their threads count only what is in `visible`."""
+    def thread(root):
+        seqs = [m.seq for m in root.replies if m in visible]
+        return {"count": len(seqs), "last_seq": seqs[-1]} if seqs else None
+
+    same({m["message_seq"]: (w.state(m), m.get("topic", ""), m.get("thread"), reactions_of(m)) for m in found},
+         {m.seq: (m.state, m.topic, thread(m), reaction_counts(m)) for m in messages}, what)
+
+
+def readers(channel):
+    """The users who may read, each with the fields of their requests and their plain history.  None is the back-end."""
+    yield None, channel.address(), channel.live
+    for uid in USERS:
+        if channel.admits(uid):
+            yield uid, {**channel.address(uid), "enforce": True}, readable(channel, uid)
+
+
 def reactions_of(message):
     return {r["emoji"]: r["count"] for r in message.get("reactions") or []}
 
 
+def reaction_counts(message):
+    return {emoji: sum(e == emoji for e, _ in message.reactions) for emoji, _ in message.reactions}
+
+
 def expected_reactions(channel):
-    return {m.seq: {emoji: sum(e == emoji for e, _ in m.reactions) for emoji, _ in m.reactions} for m in channel.live}
+    return {m.seq: reaction_counts(m) for m in channel.live}
 
 
 @view

@@ -65,6 +65,7 @@ class World:
         self.case, self.seed, self.random, self.replicas = case, seed, random.Random(seed), replicas
         self.model, self.counter, self.log = Model(), itertools.count(1), []
         self.conversation = {"countQuiet": True, **conversation}    # the keys of that section
+        self.reached = set()    # the names of situations; see SITUATIONS in test_model.py
         self.expiry = 0     # when the last expiring message is over
         options = srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": replicas}, "conversation": self.conversation})
         more = {"token": TOKEN, "environment": environment}
@@ -115,6 +116,14 @@ class World:
             raise NotNow
         return self.random.choice(choices)
 
+    def reach(self, situation, condition=True):
+        if condition:
+            self.reached.add(situation)
+
+    def assert_no_code(self, text, where):
+        leaked = [invitation for invitation in self.model.invitations if invitation.code in text.lower()]
+        assert not leaked, f"{where} has the code of {leaked}"
+
     def word(self):
         return f"word{next(self.counter)}x"
 
@@ -146,3 +155,11 @@ class World:
         status, answer = self.call(path, body)
         assert allowed in (None, status < 300), f"{path} should {'succeed' if allowed else 'be refused'}: {status} {answer}"
         return answer
+
+    def attempt(self, path, body, refusals):
+        """Like change.  `refusals` says for each error code whether it applies.  Returns None after a refusal."""
+        codes = {code for code, applies in refusals.items() if applies}
+        answer = self.change(path, body, not codes)
+        assert not codes or answer["code"] in codes, f"{path} should be refused with one of {codes}: {answer}"
+        self.reach(f"{path} {answer['code'] if codes else 'succeeds'}")
+        return None if codes else answer

@@ -5,6 +5,7 @@ import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { behindProxy } from './bucket.mjs';
 import { App, RUNS, same } from './client.mjs';
+import { communities } from './communities.mjs';
 import { moderation } from './moderation.mjs';
 import { rooms } from './rooms.mjs';
 import { Site } from './site.mjs';
@@ -154,6 +155,7 @@ try {
   for (const run of RUNS) await social(run, server);
   await Promise.all(RUNS.map((run) => rooms(run, server)));
   await Promise.all(RUNS.map((run) => moderation(run, server)));
+  await Promise.all(RUNS.map((run) => communities(run, server)));
 } finally {
   await Promise.all([server.end(), site.end()]);
 }

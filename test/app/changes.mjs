@@ -12,77 +12,78 @@ import { Watcher, payloadOf, shown } from './watcher.mjs';
 const TOKEN = 'manager-token-of-this-test';
 const [GROUP, ROOM] = [2, 9];
 
-// Each channel begins with the message "a" by the host, and "b" and "c" by an author. `act` changes "c" unless it says
-// otherwise; it runs for a group and then for a room. A timeline and a viewer show their messages, and a list its preview
-// and unread count. `passes` must have been shown on the way. A viewer may make no request, unless the row has
+// Each channel begins with the message "a" by the host, and "b" and "c" by an author. "c" is a reply in the thread of
+// "b", and is pinned in the group. `act` changes "c" unless it says otherwise; it runs for a group and then for a room. A
+// timeline, its three views and a viewer show their messages, and a list its preview and unread count.
+// `passes` must have been shown on the way. A viewer may make no request, unless the row has
 // `viewerReads`. With `noEvent`, the room sends none.
 const CHANGES = {
   edit: {
     kind: 'EDITED', routes: ['API /message/update', 'CLIENT /message/update'],
     act: (s) => s.post({ ...s.last, expected_version: '0', expected_content_epoch: '0', request_id: 'r', payload: payloadOf('new') }),
-    timeline: 'a b new', list: 'new 3', viewer: 'a b new',
+    timeline: 'a b new', list: 'new 3', viewer: 'a b new', main: 'a b[1] >new', thread: 'new', pins: 'new',
   },
   recall: {
     kind: 'RECALLED', routes: ['API /message/revoke', 'CLIENT /message/revoke', 'MANAGER /manager/v1/message/recall'],
     act: (s) => s.post(s.last),
-    timeline: 'a b recalled', list: 'recalled 3', viewer: 'a b recalled',
+    timeline: 'a b recalled', list: 'recalled 3', viewer: 'a b recalled', main: 'a b[1] >recalled', thread: 'recalled', pins: '',
   },
   reaction: {
     kind: 'REACTION', routes: ['API /message/reaction', 'CLIENT /message/reaction'],
     act: (s) => s.post({ ...s.last, emoji: '👍', on: true }),
-    timeline: 'a b c👍1', list: 'c 3', viewer: 'a b c👍1',
+    timeline: 'a b c👍1', list: 'c 3', viewer: 'a b c👍1', main: 'a b[1] >c👍1', thread: 'c👍1', pins: 'c👍1',
   },
   deletion: {
     kind: 'DELETED', routes: ['API /message/delete', 'MANAGER /manager/v1/message/delete'],
     act: (s) => s.post({ message_seqs: [3] }),
-    timeline: 'a b', list: 'b 2', viewer: 'a b',
+    timeline: 'a b', list: 'b 2', viewer: 'a b', main: 'a b', thread: '', pins: '',
   },
   'a cut history': {
     kind: 'TRIMMED', routes: ['API /messages/retention'],
     act: (s) => s.post({ through_seq: 2 }),
-    timeline: 'c', list: 'c 1', viewer: 'c',
+    timeline: 'c', list: 'c 1', viewer: 'c', main: 'c', thread: 'c', pins: 'c',
   },
   'an emptied history': {
     kind: 'TRIMMED', routes: ['API /messages/retention'],
     act: (s) => s.post({ through_seq: 3 }),
-    timeline: '', list: 'none', viewer: '',
+    timeline: '', list: 'none', viewer: '', main: '', thread: '', pins: '',
   },
   "a room's admin clears it": { // A group refuses this route.
     kind: 'TRIMMED', routes: ['CLIENT /messages/retention'],
     prepare: (s) => s.isRoom && s.call('API /group/member', { ...s.channel, member: s.author, role: 'admin' }),
     act: (s) => (s.isRoom ? s.post({ through_seq: 3 }) : assert.rejects(s.post({ through_seq: 3 }), /: 400 /)),
-    timeline: 'a b c', list: 'c 3', viewer: '',
+    timeline: 'a b c', list: 'c 3', viewer: '', main: 'a b[1] >c', thread: 'c', pins: 'c',
   },
   'a limit of the channel': {
     kind: 'TRIMMED', routes: ['API /channel/retention'], retention: true,
     act: (s) => s.post({ max_messages: 1 }),
-    timeline: 'c', list: 'c 1', viewer: 'c',
+    timeline: 'c', list: 'c 1', viewer: 'c', main: 'c', thread: 'c', pins: 'c',
   },
   'a purged channel': {
     kind: 'TRIMMED', routes: ['API /channel/delete'], viewerReads: true,
     act: (s) => s.post({ purge: 1 }),
-    timeline: '', list: 'none', viewer: '',
+    timeline: '', list: 'none', viewer: '', main: '', thread: '', pins: '',
   },
   'expiry with retention': {
     kind: 'EXPIRED', routes: ['API /message/send'], retention: true, passes: 'brief',
     act: (s) => s.say(s.author, 'brief', { expire: 2 }),
-    timeline: 'a b c', list: 'c 3', viewer: 'a b c',
+    timeline: 'a b c', list: 'c 3', viewer: 'a b c', main: 'a b[1] >c', thread: 'c', pins: 'c',
   },
   'expiry without retention': {
     kind: 'EXPIRED', routes: ['API /message/send'], passes: 'brief', noEvent: true,
     act: (s) => s.say(s.author, 'brief', { expire: 2 }),
-    timeline: 'a b c', list: 'c 3', viewer: 'a b c',
+    timeline: 'a b c', list: 'c 3', viewer: 'a b c', main: 'a b[1] >c', thread: 'c', pins: 'c',
   },
   'the erasure of an author': {
     kind: 'DELETED', routes: ['MANAGER /manager/v1/user/erase'],
     act: (s) => s.isRoom && s.call(s.route, { uid: s.author }),
-    timeline: 'a', list: 'a 1', viewer: 'a',
+    timeline: 'a', list: 'a 1', viewer: 'a', main: 'a', thread: '', pins: '',
   },
   'the erasure of a user who has reacted': {
     kind: 'REACTION', routes: ['MANAGER /manager/v1/user/erase'],
     prepare: (s) => s.call('API /message/reaction', { ...s.channel, ...s.last, login_uid: s.fan, emoji: '👍', on: true }),
     act: (s) => s.isRoom && s.call(s.route, { uid: s.fan }),
-    passes: '👍', timeline: 'a b c', list: 'c 3', viewer: 'a b c',
+    passes: '👍', timeline: 'a b c', list: 'c 3', viewer: 'a b c', main: 'a b[1] >c', thread: 'c', pins: 'c',
   },
   'the end of a stream': {
     kind: 'STREAM', routes: ['API /message/event', 'CLIENT /message/event'],
@@ -92,18 +93,49 @@ const CHANGES = {
       await s.post({ ...event, event_id: '1', event_type: 'stream.delta', payload: { kind: 'text', delta: 'd' } });
       await s.post({ ...event, event_id: '2', event_type: 'stream.finish' });
     },
-    timeline: 'a b c d', list: 'd 4', viewer: 'a b c d',
+    timeline: 'a b c d', list: 'd 4', viewer: 'a b c d', main: 'a b[1] >c d', thread: 'c', pins: 'c',
+  },
+  'a pin': {
+    routes: ['API /message/pin', 'CLIENT /message/pin'],
+    prepare: (s) => s.call('API /group/member', { ...s.channel, member: s.author, role: 'admin' }),
+    act: (s) => s.post({ ...s.root, on: true }),
+    timeline: 'a b c', list: 'c 3', viewer: 'a b c', main: 'a b[1] >c', thread: 'c', pins: 'b c',
+  },
+  'an unpinned message': {
+    routes: ['API /message/pin'], noEvent: true,
+    act: (s) => s.call(s.route, { ...s.channel, ...s.last, on: false }),
+    timeline: 'a b c', list: 'c 3', viewer: 'a b c', main: 'a b[1] >c', thread: 'c', pins: '',
+  },
+  'a reply in a thread': {
+    routes: ['API /message/send'], noEvent: true,
+    act: (s) => s.say(s.author, 'd', { topic: 're:2' }),
+    timeline: 'a b c d', list: 'd 4', viewer: 'a b c d', main: 'a b[2] >d', thread: 'c d', pins: 'c',
+  },
+  'an expired reply': {
+    kind: 'EXPIRED', routes: ['API /message/send'], passes: 'brief', noEvent: true,
+    act: (s) => s.say(s.author, 'brief', { topic: 're:2', expire: 2 }),
+    timeline: 'a b c', list: 'c 3', viewer: 'a b c', main: 'a b[1] >c', thread: 'c', pins: 'c',
+  },
+  'a recalled root': {
+    kind: 'RECALLED', routes: ['API /message/revoke'],
+    act: (s) => s.post(s.root),
+    timeline: 'a recalled c', list: 'c 3', viewer: 'a recalled c', main: 'a recalled[1] >c', thread: 'c', pins: 'c',
+  },
+  'a deleted root': {
+    kind: 'DELETED', routes: ['API /message/delete'],
+    act: (s) => s.post({ message_seqs: [2] }),
+    timeline: 'a c', list: 'c 2', viewer: 'a c', main: 'a c', thread: 'c', pins: 'c',
   },
   // A room has no conversation, so these two leave it as it is.
   'a user clears a chat': {
     routes: ['API /conversations/clear', 'CLIENT /conversations/clear'], noEvent: true,
     act: (s) => s.asMembers({ message_seq: 2 }),
-    timeline: 'c', list: 'c 1', viewer: 'a b c',
+    timeline: 'c', list: 'c 1', viewer: 'a b c', main: 'c', thread: 'c', pins: 'c',
   },
   'a user deletes a chat': {
     routes: ['API /conversations/delete', 'CLIENT /conversations/delete'], noEvent: true,
     act: (s) => s.asMembers({}),
-    timeline: '', list: 'none', viewer: 'a b c',
+    timeline: '', list: 'none', viewer: 'a b c', main: '', thread: '', pins: '',
   },
 };
 
@@ -123,16 +155,19 @@ const UNCHANGING = `
   /group/add /group/bans /group/create /group/disband /group/info /group/leave /group/member /group/remove /group/settings
   /group/invite /group/join /group/preview
   /group/mutes /group/unban /room/join /room/leave /profile/set /profiles
-  /message /messages /message/cmd/* /message/eventsync /message/pin /message/reactions /message/report /message/sendbatch
+  /message /messages /message/cmd/* /message/eventsync /message/reactions /message/report /message/sendbatch
   /message/sync /message/syncack
   /user/block /user/blocked /user/unblock /user/device_quit /user/onlinestatus /user/presence /user/privacy /user/send_ban
   /user/systemuids_* /user/token /user/token/batch /user/update_plugin_no
 `.trim().split(/\s+/);
 const LIBRARY_CALLS = 'API /rpc/v1/:function'; // the functions behind the other routes
 
-// Each opens its view, and calls `changed` with the text of each new state.
+// Each opens its view, and calls `changed` with the text of each new state. `first` is the state that it opens with.
 const WATCHERS = {
   timeline: { type: GROUP, open: (w, channel, changed) => w.timeline(channel, changed) },
+  main: { type: GROUP, first: /^a b\[1\] >c/, open: (w, channel, changed) => w.timeline(channel, changed, { view: 'main' }) },
+  thread: { type: GROUP, first: /^c/, open: (w, channel, changed) => w.timeline(channel, changed, { view: 'thread', rootSeq: 2 }) },
+  pins: { type: GROUP, first: /^c/, open: (w, channel, changed) => w.timeline(channel, changed, { view: 'pinned' }) },
   list: {
     type: GROUP,
     open(w, channel, changed) {
@@ -170,15 +205,16 @@ async function serve(port, more) {
 async function sceneOf(server, id, type, route) {
   const channel = { channel_id: id, channel_type: type };
   const [author, fan] = [`author-${id}`, `fan-${id}`];
-  const members = type === GROUP ? [`timeline-${id}`, `list-${id}`] : [];
+  const members = type === GROUP ? Object.keys(WATCHERS).filter((name) => WATCHERS[name].type === GROUP).map((name) => `${name}-${id}`) : [];
   const say = (from, content, more) => server.send(from, id, type, { type: 1, content }, { wait: 1, ...more });
   await server.post('/channel', { ...channel, ...type === ROOM ? { open: 1 } : { subscribers: ['host', author, fan, ...members] } });
   await say('host', 'a');
   await say(author, 'b');
-  await say(author, 'c');
-  const last = { message_id: (await server.history('host', id, type)).messages[2].message_idstr };
+  await say(author, 'c', { topic: 're:2' });
+  const [, root, last] = (await server.history('host', id, type)).messages.map((row) => ({ message_id: row.message_idstr }));
+  if (type === GROUP) await server.post('/message/pin', { ...channel, ...last, on: true });
   return {
-    channel, route, author, fan, last, say, call: server.call, isRoom: type === ROOM,
+    channel, route, author, fan, root, last, say, call: server.call, isRoom: type === ROOM,
     post: (body) => server.call(route, { ...channel, login_uid: author, ...body }, author),
     asMembers: (body) => Promise.all(members.map((uid) => server.call(route, { ...channel, uid, ...body }, uid))),
   };
@@ -188,7 +224,7 @@ async function watch(server, id, name) {
   const w = await Watcher.of(server, `${name}-${id}`);
   const states = [];
   await WATCHERS[name].open(w, w.channel(id, WATCHERS[name].type), (state) => states.push(state));
-  await eventually(`the ${name} opens`, () => /^(a b c|c 3)/.test(states.at(-1)));
+  await eventually(`the ${name} opens`, () => (WATCHERS[name].first ?? /^(a b c|c 3)/).test(states.at(-1)));
   await w.idle();
   return Object.assign(w, { states });
 }
@@ -202,7 +238,8 @@ async function play(server, id, row, route) {
   for (const scene of scenes) await row.act(scene);
   return Object.fromEntries(watchers.map((w, i) => [names[i], async () => {
     const name = names[i];
-    const passed = () => !row.passes || (row.prepare && name === 'list') || w.states.some((state) => state.includes(row.passes));
+    const passesBy = row.prepare ? name === 'list' : name === 'pins' || name === 'thread';
+    const passed = () => !row.passes || passesBy || w.states.some((state) => state.includes(row.passes));
     await eventually(name, () => passed() && w.states.at(-1) === row[name], 40_000)
       .catch(() => assert.fail(`expected "${row[name]}" after ${JSON.stringify(w.states)}`));
     if (name === 'viewer' && !row.viewerReads) {

@@ -9,6 +9,7 @@ import { App, RUNS, same } from './client.mjs';
 
 const [SEEDS, STEPS] = [Number(process.env.SEEDS ?? 2), Number(process.env.STEPS ?? 40)];
 const [PAGE, MAX] = [6, 18];
+const FOLLOWED = 48; // the root of the thread that a walk keeps open
 const server = await Server.one({ tokenAuthOn: true, storage: { sync: false },
   clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 const group = (id) => ({ channel_id: id, channel_type: 2 });
@@ -64,19 +65,32 @@ async function history(id) {
 }
 
 // The snapshot is the server's history between its first and last message, and reaches each end that it claims.
-async function agrees(timeline, id, trace) {
-  const all = (await history(id)).map((row) => [row.message_seq, row.revoke ? 'recalled'
-    : atob(row.stream_data ?? '') || JSON.parse(atob(row.payload)).content, row.reactions?.length ?? 0]);
+// The lines of the main view come on top of that: at most one for each thread, and each a reply that still exists.
+async function agrees(timeline, id, trace, { view, rootSeq } = {}) {
+  const rows = await history(id);
+  const { main, repliesTo } = threadsOf(rows);
+  const all = { main, thread: repliesTo(rootSeq), plain: rows }[view ?? 'plain'].map((row) => [row.message_seq, row.revoke ? 'recalled'
+    : atob(row.stream_data ?? '') || JSON.parse(atob(row.payload)).content, row.reactions?.length ?? 0, view ? repliesTo(row.message_seq).length : 0]);
+  const isReply = (m) => rows.some((row) => row.message_seq === m.messageSeq && !main.includes(row));
   let [actual, expected] = [];
   await eventually('the timeline agrees', () => {
     const { messages, hasOlder, hasNewer, loading, error } = timeline.getSnapshot();
-    actual = Array.from(messages, (m) => [m.messageSeq, m.remoteExtra.revoke ? 'recalled' : m.streamText || m.content.text, m.reactions?.length ?? 0]);
-    expected = all.filter(([seq]) => (!hasOlder || seq >= actual[0]?.[0]) && (!hasNewer || seq <= actual.at(-1)?.[0]));
-    return !loading && !error && isDeepStrictEqual(actual, expected);
-  }, 90000).catch(() => assert.fail(`after ${trace.slice(-12)}:\n${JSON.stringify(actual)}\n${JSON.stringify(expected)}`));
+    const lines = messages.filter((m) => m.threadLine);
+    actual = Array.from(messages.filter((m) => !m.threadLine), (m) =>
+      [m.messageSeq, m.remoteExtra.revoke ? 'recalled' : m.streamText || m.content.text, m.reactions?.length ?? 0, m.thread?.count ?? 0]);
+    expected = all.filter(([seq]) => (!hasOlder || seq >= messages[0]?.messageSeq) && (!hasNewer || seq <= messages[messages.length - 1]?.messageSeq));
+    return !loading && !error && isDeepStrictEqual(actual, expected) && lines.every(isReply) && new Set(lines.map((m) => m.rootSeq)).size === lines.length;
+  }, 90000).catch(() => assert.fail(`${view ?? 'plain'} after ${trace.slice(-12)}:\n${JSON.stringify(actual)}\n${JSON.stringify(expected)}`));
 }
 
-function changesOf(c, timeline, random) {
+// What the main view and each thread should hold, given the history. A reply whose root is gone belongs to the main view.
+function threadsOf(rows) {
+  const rootOf = (row) => Number(row.topic?.slice('re:'.length));
+  const seqs = new Set(rows.map((row) => row.message_seq));
+  return { main: rows.filter((row) => !seqs.has(rootOf(row))), repliesTo: (seq) => rows.filter((row) => rootOf(row) === seq) };
+}
+
+function changesOf(c, timeline, random, threads) {
   const id = c.room.channelID;
   let n = 0;
   const change = (route, fields) => async () => {
@@ -86,7 +100,13 @@ function changesOf(c, timeline, random) {
     const row = among[random(among.length)];
     await server.post(route, { ...group(id), login_uid: 'eve', message_id: row.message_idstr, ...fields(row) });
   };
+  const reply = async () => {
+    const rows = await history(id);
+    const root = [FOLLOWED, rows[random(rows.length)].message_seq, rows.at(-1 - random(3)).message_seq][random(3)];
+    for (let i = [1, 2, PAGE + 1][random(3)]; i > 0; i--) await say(id, `reply ${++n}`, { topic: `re:${root}` });
+  };
   return {
+    ...threads && { reply, replyAgain: reply, replyOnceMore: reply },
     burst: () => sayMany(id, [1, 1, 3, MAX + 2][random(4)]),
     edit: change('/message/update', (row) => ({ expected_version: row.version ?? '0', expected_content_epoch: c.chat.api.epoch,
       request_id: `r${++n}`, payload: btoa(JSON.stringify({ type: 1, content: `edit ${n}` })) })),
@@ -102,16 +122,43 @@ function changesOf(c, timeline, random) {
   };
 }
 
-async function walk(seed) {
+// Pages through the whole timeline, and returns its messages by their numbers.
+async function pagedThrough(timeline, from, turn, more) {
+  const met = new Map();
+  const note = () => timeline.getSnapshot().messages.forEach((m) => met.set(m.messageSeq, m));
+  for (await timeline.jump(from).then(note); timeline.getSnapshot()[more]; note()) await timeline[turn]();
+  return [...met.values()];
+}
+
+// The messages of a view, and of the threads that can be reached from it.
+async function reached(c, messages) {
+  const found = messages.filter((m) => !m.threadLine);
+  for (const { messageSeq: rootSeq } of found.filter((m) => m.thread)) {
+    found.push(...await reached(c, await pagedThrough(await shown(c, { view: 'thread', rootSeq }), 'newest', 'older', 'hasOlder')));
+  }
+  return found;
+}
+
+async function linesCoverUnread(c, messages) {
+  const rows = await history(c.room.channelID);
+  const { conversations: [{ read_seq: read }] } = await c.chat.api.post('/conversation/retry', { channels: [group(c.room.channelID)] });
+  const { main } = threadsOf(rows);
+  const unread = rows.filter((row) => row.message_seq > read && !main.includes(row));
+  same(unread.filter((row) => !messages.some((m) => m.threadLine && `re:${m.rootSeq}` === row.topic && m.messageSeq >= row.message_seq)), []);
+}
+
+async function walk(seed, threads) {
   let state = seed * 7919;
   const random = (n) => Math.floor((state = state * 48271 % 2147483647) / 2147483647 * n);
-  const [id, trace] = [`walk${seed}`, []];
+  const [id, trace] = [`${threads ? 'threads' : 'walk'}${seed}`, []];
   const any = (actions) => actions[trace[trace.push(Object.keys(actions)[random(Object.keys(actions).length)]) - 1]]();
   await server.group(id, ['eve', id]);
   await sayMany(id, 50);
   const c = await open(id, id, RUNS[seed % 2]);
-  const timeline = await shown(c);
-  const changes = changesOf(c, timeline, random);
+  const views = threads ? [{ view: 'main' }, { view: 'thread', rootSeq: FOLLOWED }] : [{}];
+  const timelines = await Promise.all(views.map((view) => shown(c, view)));
+  const [timeline] = timelines;
+  const changes = changesOf(c, timeline, random, threads);
   const faults = [];
   timeline.subscribe(() => {
     const { messages } = timeline.getSnapshot();
@@ -125,10 +172,14 @@ async function walk(seed) {
     send: async () => c.acked((await Promise.all([c.send(id, 2, 'own'), changes.burst()]))[0]),
     away: () => c.away(async () => { for (let i = 0; i < 3; i++) await any(changes); }),
     async jump() {
-      const rows = await history(id);
+      const rows = threadsOf(await history(id)).main;
       const seq = rows[random(rows.length)].message_seq;
       await timeline.jump(seq);
       assert.ok(timeline.getSnapshot().messages.some((m) => m.messageSeq === seq), `${seq} is shown after ${trace.slice(-12)}`);
+    },
+    ...threads && {
+      reply: changes.reply,
+      ownReply: async () => c.acked(await c.chat.replyInThread({ channel: c.room, messageSeq: FOLLOWED }, new c.names.MessageText('own'))),
     },
     async slowPage() {
       const [held, moved] = [c.hold(/messagesync/), any(moves)];
@@ -140,14 +191,14 @@ async function walk(seed) {
   for (let step = 0; step < STEPS; step++) {
     if (step === STEPS >> 1) await c.away(() => restore(id, '1000').then(() => sayMany(id, 10)));
     else await any(steps);
-    await agrees(timeline, id, trace);
+    for (const [i, view] of views.entries()) await agrees(timelines[i], id, trace, view);
   }
+  if (threads) await changes.reply().then(() => agrees(timeline, id, trace, views[0])); // so that some reply is unread
   const all = (await history(id)).map((row) => row.message_seq);
   for (const [from, turn, more] of [['newest', 'older', 'hasOlder'], [1, 'newer', 'hasNewer']]) {
-    const met = new Set();
-    const note = () => timeline.getSnapshot().messages.forEach((m) => met.add(m.messageSeq));
-    for (await timeline.jump(from).then(note); timeline.getSnapshot()[more]; note()) await timeline[turn]();
-    same([...met].sort((a, b) => a - b), all);
+    const met = await pagedThrough(timeline, from, turn, more);
+    same((await reached(c, met)).map((m) => m.messageSeq).sort((a, b) => a - b), all);
+    if (threads) await linesCoverUnread(c, met);
   }
   same([faults, all.at(-1) - all[0] > 1000], [[], true]);
 }
@@ -281,7 +332,10 @@ try {
   await reading();
   await others();
   // Last, because their skipped numbers also apply to new channels.
-  for (let seed = 1; seed <= SEEDS; seed++) await check(`a random walk agrees with the history, seed ${seed}`, () => walk(seed));
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    await check(`a random walk agrees with the history, seed ${seed}`, () => walk(seed));
+    await check(`the main view and its threads agree with the history, seed ${seed}`, () => walk(seed, true));
+  }
 } finally {
   await server.end();
 }

@@ -10,6 +10,11 @@ export function shown({ remoteExtra, streamText, content, reactions = [] }) {
     + reactions.map(({ emoji, count, mine }) => `${emoji}${count}${mine ? '!' : ''}`).join('');
 }
 
+// The line of a thread has a ">", and a root the number of its replies.
+export function shownInThreads(message) {
+  return `${message.threadLine ? '>' : ''}${shown(message)}${message.thread ? `[${message.thread.count}]` : ''}`;
+}
+
 export class Watcher extends App {
   static async of(server, uid, options = {}) {
     const w = Object.assign(new Watcher(RUNS.find(({ bare }) => !bare), server), { requests: [], pages: [], open: 0 });
@@ -27,7 +32,7 @@ export class Watcher extends App {
   // Calls `changed` with the text of each snapshot.
   timeline(channel, changed, options = {}) {
     const timeline = this.chat.timeline(channel, { at: 'newest', ...options });
-    timeline.subscribe(() => changed(timeline.getSnapshot().messages.map(shown).join(' ')));
+    timeline.subscribe(() => changed(timeline.getSnapshot().messages.map(shownInThreads).join(' ')));
     return timeline;
   }
 

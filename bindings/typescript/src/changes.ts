@@ -25,6 +25,7 @@ export interface ChangesEvent extends Partial<ChannelFields> {
   updates?: ChangedRow[];
   deleted?: string[];
   deleted_to_seq?: string;
+  pins_changed?: boolean;
   own_reaction?: { message_seq: string | number; emoji: string; on: boolean };
 }
 
@@ -34,6 +35,7 @@ export interface Follower {
   advance(channel: wk.Channel, cursor: string, update: Partial<Update>): void;
   /** The cursor must be read. */
   missed(channel: wk.Channel): void;
+  pinsChanged(channel: wk.Channel): void;
 }
 
 const keyOf = ({ channelID }: wk.Channel, seq: string | number): string => `${seq} ${channelID}`;
@@ -85,6 +87,7 @@ export class RoomChanges {
   receive(channel: wk.Channel, event: ChangesEvent): void {
     const waiting = this.reading.get(channel.channelID)?.waiting;
     const cursor = this.follower.cursor(channel);
+    if (event.pins_changed && !waiting) this.follower.pinsChanged(channel);
     if (waiting) {
       if (waiting.push(event) > WAITING_MAX) waiting.shift();
     } else if (event.own_reaction) {

@@ -2,6 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError, requestId } from './api.js';
 import type { ChannelFields, Context } from './context.js';
+import type { ProfileRow } from './profiles.js';
 import type { Sync } from './sync.js';
 
 export type Role = 'owner' | 'admin' | 'member';
@@ -9,6 +10,26 @@ export type Role = 'owner' | 'admin' | 'member';
 export interface GroupSettings {
   who_adds: 'all' | 'admins';
   who_sends: 'all' | 'admins';
+}
+
+/** Whether members see the messages from before they joined. */
+export type GroupHistory = 'all' | 'joined';
+
+export interface Invitation {
+  code: string;
+  /** Unix seconds; 0 is never. */
+  expires_at: number;
+  /** The code shows the preview, but only a member can add the applicant. */
+  approval: boolean;
+}
+
+export interface GroupPreview {
+  profile: ProfileRow;
+  member_count: number;
+  history: GroupHistory;
+  approval: boolean;
+  /** Whom to write to, with `approval`. */
+  owner?: string;
 }
 
 export interface GroupInfo extends GroupSettings {
@@ -23,6 +44,10 @@ export interface GroupInfo extends GroupSettings {
   /** In a room: seconds between two messages of a user, and what is left of the user's own wait. */
   slow_mode?: number;
   slow_mode_left_ms?: number;
+  /** With `joining`. */
+  history?: GroupHistory;
+  /** With `joining`, if there is an invitation and the user may add people. */
+  invite?: Invitation;
 }
 
 export interface Mute {
@@ -42,7 +67,11 @@ export interface GroupChange {
 }
 
 export class Groups {
-  constructor(private readonly context: Context, private readonly sync: Sync) {}
+  constructor(private readonly context: Context, private readonly sync: Sync) {
+    // The hint that tells of another `history` setting does not reach a user who is offline.
+    context.on('synced', () => sync.knownHistories().forEach((channel) =>
+      this.info(channel, { joining: true }).catch(() => undefined)));
+  }
 
   /** `skipped` names those who could not be added. */
   async create(name: string, uids: string[]): Promise<{ channel: wk.Channel; skipped: string[] }> {
@@ -53,9 +82,33 @@ export class Groups {
     return { channel, skipped: made.skipped };
   }
 
-  info(channel: wk.Channel): Promise<GroupInfo> {
+  /** `joining` adds `history` and `invite`. */
+  async info(channel: wk.Channel, { joining = false }: { joining?: boolean } = {}): Promise<GroupInfo> {
     this.sync.followGroup(channel);
-    return this.context.post('/group/info', channel);
+    const info = await this.context.post<GroupInfo>('/group/info', channel, joining ? { include: ['joining'] } : {});
+    if (info.history) this.sync.historyIs(channel, info.history, false);
+    return info;
+  }
+
+  /** Returns a new code, which replaces the group's earlier one. For admins. */
+  async invite(channel: wk.Channel, { expires_at, approval }: Partial<Omit<Invitation, 'code'>> = {}): Promise<string> {
+    return (await this.change<{ code: string }>('invite', channel, { on: true, expires_at, approval })).code;
+  }
+
+  async endInvite(channel: wk.Channel): Promise<void> {
+    await this.change('invite', channel, { on: false });
+  }
+
+  /** What the holder of a code may know before joining. */
+  preview(channel: wk.Channel, code: string): Promise<GroupPreview> {
+    return this.context.post('/group/preview', channel, { code });
+  }
+
+  /** Also succeeds if the user is a member already. */
+  async join(channel: wk.Channel, code: string): Promise<void> {
+    await this.context.post('/group/join', channel, { code });
+    this.sync.touchGroup({ channel, settings: true });
+    this.sync.touch(channel);
   }
 
   async add(channel: wk.Channel, uids: string[]): Promise<{ skipped: string[] }> {
@@ -91,9 +144,10 @@ export class Groups {
     return this.context.list('/group/mutes', channel, 'mutes');
   }
 
-  /** Only a room has a `slow_mode`. */
-  async settings(channel: wk.Channel, changes: Partial<GroupSettings> & { slow_mode?: number }): Promise<void> {
+  /** Only a room has a `slow_mode`, and only a group's owner changes `history`. */
+  async settings(channel: wk.Channel, changes: Partial<GroupSettings> & { slow_mode?: number; history?: GroupHistory }): Promise<void> {
     await this.change('settings', channel, changes);
+    if (changes.history) this.sync.historyIs(channel, changes.history, true);
   }
 
   /** Also succeeds if the user is no member, as after an attempt whose response was lost. */

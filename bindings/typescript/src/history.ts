@@ -6,7 +6,7 @@ import type { Context, Update } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
 import { Expiry } from './expiry.js';
 import { type MessageRow, type ReadRow, detailsOf, readPositions, timestampOf, toMessage } from './messages.js';
-import { isStored } from './window.js';
+import { type Page, isStored } from './window.js';
 
 const GAP_MAX = 1000; // A longer gap is not replayed; the app reloads the channel.
 const SEEN_MAX = 10_000;
@@ -32,6 +32,7 @@ interface UpdatePage {
   deleted?: string[];
   deleted_to_seq?: string;
   reads?: ReadRow[];
+  pins_changed?: boolean;
 }
 
 export class History {
@@ -43,6 +44,8 @@ export class History {
   private readonly seen = new Set<string>();
   /** Apart, so that a busy room does not push out the chats' messages. */
   private readonly seenInRooms = new Set<string>();
+  /** By channel, those who follow its pins. The server is asked about pins only while there is one. */
+  private readonly pinListeners = new Map<string, Set<() => void>>();
 
   /** `missed` is told of a channel that has to catch up. */
   constructor(private readonly context: Context, missed: (channel: wk.Channel) => void) {
@@ -52,6 +55,7 @@ export class History {
       cursor: (channel) => positionOf(channel)?.cursor,
       advance: (channel, cursor, update) => this.advance(positionOf(channel) as Position, cursor, update),
       missed,
+      pinsChanged: (channel) => this.pinsChanged(channel),
     });
     this.expiry = new Expiry(context);
     this.expiry.listeners.push(({ channel, messages }) => {
@@ -120,11 +124,39 @@ export class History {
     }
   }
 
-  async page(channel: wk.Channel, range: object): Promise<{ messages: wk.Message[]; more: boolean }> {
+  async page(channel: wk.Channel, range: object): Promise<Page> {
     this.context.checkOpen();
-    const page = await this.changes.during(channel, this.context.post<{ messages: MessageRow[]; more: number }>(
-      '/channel/messagesync', channel, { ...range, include: ['reactions'] }));
-    return { messages: this.messagesOf(channel, page.messages), more: Boolean(page.more) };
+    const page = await this.changes.during(channel, this.context.post<{ messages: MessageRow[]; more: number; through_seq?: number }>(
+      '/channel/messagesync', channel, { include: ['reactions'], ...range }));
+    // An older server ignores the view, and would pass its whole history off as the pins.
+    if ('view' in range && page.through_seq === undefined) {
+      throw new ApiError(400, 'invalid_request', 'pins and threads need a server of version 0.6.0 or later');
+    }
+    return { messages: this.messagesOf(channel, page.messages), more: Boolean(page.more), through: page.through_seq };
+  }
+
+  /** Tells the listener when the channel's pins may have changed. Returns a function that stops it. */
+  followPins(channel: wk.Channel, listener: () => void): () => void {
+    const key = channel.getChannelKey();
+    const listeners = this.pinListeners.get(key) ?? new Set();
+    this.pinListeners.set(key, listeners.add(listener));
+    return () => {
+      if (listeners.delete(listener) && !listeners.size) this.pinListeners.delete(key);
+    };
+  }
+
+  pinsChanged(channel: wk.Channel): void {
+    this.pinListeners.get(channel.getChannelKey())?.forEach((listener) => listener());
+  }
+
+  loaded(channel: wk.Channel): boolean {
+    return this.positions.get(channel.getChannelKey())?.cursor !== undefined;
+  }
+
+  /** Tells the app to load the channel again. */
+  reset(channel: wk.Channel): void {
+    const position = this.positions.get(channel.getChannelKey());
+    if (position) this.announce(position, { reset: true });
   }
 
   /** Follows the channel's changes from now on, whichever part of its history is read next. */
@@ -172,9 +204,9 @@ export class History {
     if (reset || messages?.length || deletedSeqs?.length || reads?.size || deletedToSeq > position.deletedTo) this.announce(position, update);
   }
 
-  private updates(channel: wk.Channel, cursor: string | undefined, tries?: number): Promise<UpdatePage> {
+  private updates(channel: wk.Channel, cursor: string | undefined, tries?: number, more: string[] = []): Promise<UpdatePage> {
     return this.changes.during(channel, this.context.post('/channel/messageupdates', channel,
-      { update_cursor: cursor, include: ['reactions', 'reads', 'deletions', 'streams'] }, tries));
+      { update_cursor: cursor, include: ['reactions', 'reads', 'deletions', 'streams', ...more] }, tries));
   }
 
   // The cursor comes first, so that no change falls between the two. Without one, following starts with a reset.
@@ -211,7 +243,11 @@ export class History {
 
   /** Reads one page of the update cursor, and returns whether there are more. */
   private async follow(position: Position): Promise<boolean> {
-    const page = await this.updates(position.channel, position.cursor, position.cursor ? undefined : 1);
+    const { channel, cursor } = position;
+    const withoutPins = (): Promise<UpdatePage> => this.updates(channel, cursor, cursor ? undefined : 1);
+    // A server without pins refuses to be asked about them, and the chat's other changes must still arrive.
+    const page = await (this.pinListeners.has(channel.getChannelKey()) ? this.updates(channel, cursor, 1, ['pins']).catch(withoutPins) : withoutPins());
+    if (page.pins_changed ?? true) this.pinsChanged(channel); // If the page does not say, they may have.
     this.advance(position, page.next_update_cursor, {
       messages: this.messagesOf(position.channel, page.updates),
       deletedSeqs: (page.deleted ?? []).map(Number),

@@ -20,6 +20,7 @@ import { Saved, type Store } from './saved.js';
 import { Sending } from './sending.js';
 import { RoomStatuses } from './status.js';
 import { Sync } from './sync.js';
+import { keepRoot, replySetting } from './threads.js';
 import { Timeline, type TimelineOptions } from './timeline.js';
 import { Typing } from './typing.js';
 
@@ -29,9 +30,10 @@ export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 export type { StreamState } from './lanes.js';
 export type { StreamMessage } from './streams.js';
-export type { GroupChange, GroupInfo, GroupSettings, Mute, Role } from './groups.js';
+export type { GroupChange, GroupInfo, GroupPreview, GroupSettings, Invitation, Mute, Role } from './groups.js';
 export type { RoomInfo, RoomState } from './rooms.js';
 export type { RoomStatus } from './status.js';
+export type { ThreadMessage } from './threads.js';
 export type { TimelineMessage, TimelineSnapshot } from './snapshot.js';
 export type { ChannelProfile, Member, Profile, Timeline, TimelineOptions };
 
@@ -208,7 +210,7 @@ class Chat {
     this.statuses.refresh(channel); // An edit counts for the slow mode.
     const edited = toMessage(this.context, channel, { ...data, message_idstr: messageID, message_seq: messageSeq,
       client_msg_no: message.clientMsgNo, from_uid: message.fromUID, timestamp: message.timestamp, payload });
-    return Object.assign(edited, { header: message.header, setting: message.setting, reactions: message.reactions ?? [] });
+    return Object.assign(keepRoot(edited, message), { header: message.header, setting: message.setting, reactions: message.reactions ?? [] });
   }
 
   async recall({ channel, messageID }: wk.Message): Promise<void> {
@@ -220,6 +222,19 @@ class Chat {
     await this.context.post('/message/reaction', channel, { message_id: messageID, emoji, on });
     if (this.context.isRoom(channel)) this.sync.history.changes.receive(channel, { own_reaction: { message_seq: messageSeq, emoji, on } });
     this.sync.changed(channel);
+  }
+
+  /** Pins a message for everybody in its chat. A timeline with the view 'pinned' lists those. */
+  async pin({ channel, messageID }: wk.Message, on: boolean = true): Promise<void> {
+    await this.context.post('/message/pin', channel, { message_id: messageID, on });
+    this.sync.history.pinsChanged(channel);
+  }
+
+  /** Queues a reply in the thread of a stored message, and returns it as the SDK's `send` does. */
+  async replyInThread({ channel, messageSeq }: Pick<wk.Message, 'channel' | 'messageSeq'>, content: wk.MessageContent): Promise<wk.Message> {
+    if (!Number.isSafeInteger(messageSeq) || messageSeq < 1) throw new TypeError('only a stored message can have a thread');
+    this.context.checkOpen();
+    return this.im.chatManager.send(content, channel, replySetting(new this.context.sdk.Setting(), messageSeq));
   }
 
   /** Stops a streamed answer in a direct chat, or in a group as its owner or an admin. The text so far stays. */

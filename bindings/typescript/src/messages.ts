@@ -4,6 +4,7 @@ import { fromBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
 import type { StreamRow } from './lanes.js';
+import { withRoot } from './threads.js';
 
 export interface ReactionRow {
   emoji: string;
@@ -26,6 +27,8 @@ export interface MessageRow extends StreamRow {
   updated_at_ms?: number;
   revoker?: string;
   reactions?: ReactionRow[];
+  topic?: string;
+  thread?: { count: number; last_seq: number };
 }
 
 export interface ReadRow {
@@ -76,5 +79,5 @@ export function toMessage(context: Context, channel: wk.Channel, row: MessageRow
   });
   detailsOf.set(message, { expire: row.expire, bytes: row.payload?.length ?? 0 });
   streams.attach(message, row);
-  return message;
+  return withRoot(message, row.topic);
 }

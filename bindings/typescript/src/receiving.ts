@@ -5,6 +5,7 @@ import { concat, fromLatin1, toLatin1, toText } from './bytes.js';
 import { parseJson, toContent } from './content.js';
 import type { Context } from './context.js';
 import { detailsOf } from './messages.js';
+import { withRoot } from './threads.js';
 
 type Decode = (header: wk.Packet, decoder: object) => wk.Packet;
 
@@ -69,7 +70,7 @@ function receiveMessage(context: Context, packet: wk.RecvPacket): void {
   const content = toContent(sdk, decrypted(context, packet.payload));
   const details = { expire: packet.expire, bytes: packet.payload.length };
   const message = Object.assign(new sdk.Message(Object.assign(packet, { payload: new Uint8Array(0) })), { content });
-  detailsOf.set(message, details);
+  detailsOf.set(withRoot(message, packet.topic), details);
   chatManager.sendRecvackPacket(packet);
   if (message.contentType === sdk.MessageContentType.cmd) return chatManager.notifyCMDListeners(message);
   context.streams.attach(message);

@@ -3,6 +3,7 @@ import type * as wk from 'wukongimjssdk';
 import { fromBase64, toBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
+import { withRoot } from './threads.js';
 
 /** `localStorage`, `sessionStorage`, React Native's `AsyncStorage`, or the like. Each method may return a promise. */
 export interface Store {
@@ -67,7 +68,7 @@ export class Saved {
       fromUID: this.uid, clientSeq: im.chatManager.getClientSeq(), payload: fromBase64(payload),
       setting: sdk.Setting.fromUint8(setting) });
     const message = Object.assign(sdk.Message.fromSendPacket(packet, toContent(sdk, packet.payload)), { timestamp });
-    return { packet, message, reason };
+    return { packet, message: withRoot(message, topic), reason };
   }
 
   private access<T>(work: () => Promise<T>): Promise<T | void> {

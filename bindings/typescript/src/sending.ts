@@ -5,6 +5,7 @@ import { Closing } from './closing.js';
 import type { Context } from './context.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
 import type { Saved, Unsent } from './saved.js';
+import { withRoot, withTopic } from './threads.js';
 
 const TRIES = 16; // about five minutes
 const FAILED_MAX = 1000;
@@ -124,10 +125,11 @@ export class Sending {
     const makePacket = manager.getSendPacketWithOptions.bind(manager);
     const announce = manager.notifyMessageListeners.bind(manager);
     let packet: wk.SendPacket | undefined;
-    context.replace(manager, 'getSendPacketWithOptions', (...args) => (packet = makePacket(...args)));
+    context.replace(manager, 'getSendPacketWithOptions', (...args) => (packet = withTopic(makePacket(...args))));
     context.replace(manager, 'notifyMessageListeners', (message) => {
       if (packet && message.clientSeq === packet.clientSeq && !this.unsent.has(packet.clientSeq)) {
         message.header.noPersist = packet.noPersist; // Without it, the SDK would list the message.
+        withRoot(message, packet.topic);
         if (!this.entries.has(packet.clientSeq)) this.uploading.add(packet);
         this.unsent.set(packet.clientSeq, { packet, message });
         this.save(packet.clientSeq);

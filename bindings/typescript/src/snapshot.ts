@@ -1,13 +1,22 @@
 // Immutable views of a timeline. The SDK changes its messages in place, so a snapshot holds copies.
 import type * as wk from 'wukongimjssdk';
 import type { StreamMessage } from './streams.js';
+import type { ThreadMessage, ThreadSummary } from './threads.js';
 
-export type TimelineMessage = StreamMessage & {
+export type TimelineMessage = StreamMessage & ThreadMessage & {
   /** Unique in the snapshot, and the same before and after an own message is stored. */
   readonly key: string;
   /** The reason code with which an own message was refused. */
   readonly reason?: number;
+  /** In the main view and in a thread, on a message that has replies. */
+  readonly thread?: ThreadSummary;
+  /** In the main view, on the newest reply of a thread that has new replies. Draw it as one line that leads to the thread. */
+  readonly threadLine?: true;
 };
+
+export interface Row extends Pick<TimelineMessage, 'reason' | 'thread' | 'threadLine'> {
+  message: wk.Message;
+}
 
 export interface TimelineSnapshot {
   /** Oldest first. Unless `hasNewer`, the unsent ones follow. One that has not changed is the same object as before. */
@@ -31,16 +40,18 @@ function hasAll(object: object, fields: object): boolean {
 }
 
 /** Returns `before` if nothing has changed. */
-export function nextSnapshot(before: TimelineSnapshot | undefined, rows: { message: wk.Message; reason?: number }[],
+export function nextSnapshot(before: TimelineSnapshot | undefined, rows: Row[],
   state: Omit<TimelineSnapshot, 'messages'>): TimelineSnapshot {
   const known = new Map(before?.messages.map((message) => [message.key, message]));
   const keys = new Set<string>();
-  const copies = rows.map(({ message, reason }): TimelineMessage => {
+  const copies = rows.map(({ message, reason, thread, threadLine }): TimelineMessage => {
     const key = keys.has(keyOf(message)) ? message.messageID : keyOf(message);
     const copy = known.get(key);
     keys.add(key);
-    if (copy && copy.reason === reason && hasAll(copy, message)) return copy;
-    return Object.freeze(Object.assign(Object.create(Object.getPrototypeOf(message)), message, { key, reason }));
+    const sameThread = copy?.thread?.count === thread?.count && copy?.thread?.lastSeq === thread?.lastSeq;
+    if (copy && sameThread && hasAll(copy, { reason, threadLine }) && hasAll(copy, message)) return copy;
+    return Object.freeze(Object.assign(Object.create(Object.getPrototypeOf(message)), message, { key, reason },
+      thread && { thread }, threadLine && { threadLine }));
   });
   const same = before?.messages.length === copies.length && hasAll(before.messages, copies);
   const next = { ...state, messages: same ? before.messages : Object.freeze(copies) };

@@ -13,7 +13,7 @@ const CHANGES_MAX = 1000; // With more, the member list is read again.
 const RETRY_MS = 3000;
 const HINT_MS = 200; // Gathers the hints of a busy group, which keeps within the user's rate limit.
 
-type Hint = ChannelFields & Pick<GroupChange, 'members'> & ChangesEvent & { member_count?: number; removed?: boolean };
+type Hint = ChannelFields & Pick<GroupChange, 'members'> & ChangesEvent & { member_count?: number; removed?: boolean; history?: string };
 
 /** Channels that wait for some work. */
 class Pending extends Map<string, wk.Channel> {
@@ -45,6 +45,8 @@ export class Sync {
   private readonly staleGroups = new Map<string, GroupChange>();
   /** Groups that the app has read since it was last told to read them again. */
   private readonly readGroups = new Pending();
+  /** The setting `history` of the groups for which it is known. */
+  private readonly histories = new Map<string, { channel: wk.Channel; history: string }>();
   private queue: Promise<unknown> = Promise.resolve();
   private timer?: ReturnType<typeof setTimeout>;
   private due = Infinity;
@@ -117,6 +119,20 @@ export class Sync {
     this.readGroups.add(channel);
   }
 
+  /** Takes a group's setting `history`. A change leaves the update cursor as it is, so the app is told to reload. */
+  historyIs(channel: wk.Channel, history: string, changed: boolean): void {
+    const before = this.histories.get(channel.getChannelKey())?.history;
+    this.histories.set(channel.getChannelKey(), { channel, history });
+    if (!changed && (before ?? history) === history) return;
+    this.history.reset(channel);
+    this.touch(channel);
+  }
+
+  /** The groups whose setting `history` is known, and whose messages the app has loaded. */
+  knownHistories(): wk.Channel[] {
+    return [...this.histories.values()].map(({ channel }) => channel).filter((channel) => this.history.loaded(channel));
+  }
+
   /** A room's events are announced as a group's only to an app that has read the room as a group. */
   touchIfFollowed(channel: wk.Channel): void {
     if (this.readGroups.has(channel.getChannelKey())) this.touchGroup({ channel, members: [], settings: true });
@@ -145,6 +161,7 @@ export class Sync {
     if (!/^((message|channel|conversation|group)_updated|messages_changed)$/.test(type) || !data?.channel_id) return;
     const { members, member_count: count } = data;
     const channel = new this.context.sdk.Channel(data.channel_id, data.channel_type);
+    if (type === 'group_updated' && data.history) this.historyIs(channel, data.history, true);
     if (type === 'group_updated') return this.touchGroup({ channel, members, count, settings: !members?.length });
     if (type === 'messages_changed') return this.history.changes.receive(channel, data);
     if (type !== 'channel_updated' || data.removed) this.touch(channel);

@@ -6,9 +6,10 @@ import { type Context, type Update, channelFields } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
 import type { Expired } from './expiry.js';
 import type { Sending } from './sending.js';
-import { type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
+import { type Row, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
-import { MessageWindow, type Page, isStored } from './window.js';
+import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName } from './views.js';
+import { type Filter, MessageWindow, isStored } from './window.js';
 
 const PAGE_MAX = 200; // of the client API
 const READ_MS = 500;
@@ -27,6 +28,11 @@ export interface TimelineOptions {
   maxMessages?: number;
   /** Leaves out the messages of people whom the user has blocked. */
   hideBlocked?: boolean;
+  /** Leaves out the system account's messages whose `visibles` do not name the user. A list names further such senders. */
+  respectVisibles?: boolean | string[];
+  /** 'main' leaves replies to their threads, 'thread' shows those to `rootSeq`, and 'pinned' the pins. The default is all messages. */
+  view?: ViewName;
+  rootSeq?: number;
 }
 
 interface Load {
@@ -46,14 +52,28 @@ function checkPlace(at: Place): Place {
   return at;
 }
 
+function checkView({ view, rootSeq }: TimelineOptions): void {
+  if (![undefined, 'main', 'thread', 'pinned'].includes(view)) throw new RangeError(`view must be 'main', 'thread' or 'pinned', not ${view}`);
+  if (view === 'thread') checkInteger('rootSeq', rootSeq, 1);
+  else if (rootSeq !== undefined) throw new RangeError("rootSeq needs the view 'thread'");
+}
+
 export class Timeline {
   private readonly pageSize: number;
   private readonly size: number;
-  private readonly hides?: (message: wk.Message) => boolean;
+  private readonly options: TimelineOptions;
+  /** The senders whose `visibles` count. */
+  private readonly noticeSenders: string[];
+  /** Only the main view and threads have summaries. */
+  private readonly counts?: ReplyCounts;
   private readonly listeners: (() => void)[] = [];
   private removers: (() => void)[] = [];
   private snapshot: TimelineSnapshot;
   private window: MessageWindow;
+  /** That of the window. */
+  private view: View;
+  private stopPins?: () => void;
+  private deletedTo = 0;
   /** The window may have missed changes, so a jump cannot use it. */
   private stale = true;
   /** The jump that has yet to succeed. */
@@ -79,12 +99,17 @@ export class Timeline {
   private scheduled = false;
 
   constructor(private readonly context: Context, private readonly sync: Sync, private readonly sending: Sending,
-    readonly channel: wk.Channel, { at = 'unread', pageSize = 60, maxMessages = 4 * pageSize, hideBlocked }: TimelineOptions = {}) {
+    readonly channel: wk.Channel, options: TimelineOptions = {}) {
+    const { view, at = view === 'pinned' ? 'newest' : 'unread', pageSize = 60, maxMessages = 4 * pageSize, respectVisibles } = options;
+    checkView(options);
     checkInteger('pageSize', pageSize, 2, PAGE_MAX);
     checkInteger('maxMessages', maxMessages, 2 * pageSize);
     this.pageSize = pageSize;
     this.size = maxMessages;
-    if (hideBlocked) this.hides = ({ fromUID }) => context.blocks.has(fromUID);
+    this.options = { ...options };
+    this.noticeSenders = respectVisibles ? ['', ...Array.isArray(respectVisibles) ? respectVisibles : []] : [];
+    if (view === 'main' || view === 'thread') this.counts = new ReplyCounts();
+    this.view = this.viewFrom(1);
     this.wanted = checkPlace(at);
     this.window = new MessageWindow(maxMessages);
     this.snapshot = nextSnapshot(undefined, [], { hasOlder: false, hasNewer: false, firstUnread: 0, loading: 'jump' });
@@ -122,10 +147,41 @@ export class Timeline {
     const row: ConversationRow | undefined = this.context.im.conversationManager.findConversation(this.channel)?.extra;
     const read = Math.max(this.readSeq, this.seenSeq, row?.read_seq ?? 0, row?.deleted_to_seq ?? 0);
     this.anchor = seq;
+    if (!this.marksRead) return;
     if (!hasNewer && !entries.some(({ at, message }) => at > seq && isStored(message))) this.seenSeq = high;
     else if (seq > read && low <= read + 1) this.seenSeq = seq;
     if (this.seenSeq > this.reportedSeq) this.readTimer ??= setTimeout(() => this.report(), READ_MS);
   };
+
+  /** A chat has one read position, and a thread or the pins show too little of it to move that. */
+  private get marksRead(): boolean {
+    return !this.options.view || this.options.view === 'main';
+  }
+
+  /** The pins never take a live message. They are read again when the server says that they have changed. */
+  private get pinned(): boolean {
+    return this.options.view === 'pinned';
+  }
+
+  private viewFrom(unreadFrom: number): View {
+    const { channel, sync: { history }, options: { view, rootSeq } } = this;
+    if (view === 'main') return new MainView(history, channel, unreadFrom);
+    if (view === 'thread') return new ThreadView(history, channel, rootSeq as number);
+    return new (view ? PinnedView : View)(history, channel);
+  }
+
+  /** Whether one of the options leaves the message out. */
+  private hides({ fromUID, content }: wk.Message): boolean {
+    if (this.options.hideBlocked && this.context.blocks.has(fromUID)) return true;
+    const visibles = this.noticeSenders.includes(fromUID) && content.contentObj?.visibles;
+    return Array.isArray(visibles) && visibles.length > 0 && !visibles.includes(this.context.im.config.uid);
+  }
+
+  private filterOf(view: View): Filter {
+    return { hides: (message) => this.hides(message) || view.hides(message), isLine: (message) => view.isLine(message) };
+  }
+
+  private readonly pinsChanged = (): void => this.doubt();
 
   private start(): void {
     const { context, context: { im: { chatManager, conversationManager } } } = this;
@@ -135,10 +191,10 @@ export class Timeline {
       this.schedule();
     };
     const received = here((message: wk.Message) => this.received(message));
-    const listed = here(({ extra }: wk.Conversation) => lastSeq(extra) > this.window.high && this.doubt());
+    const listed = here(({ extra }: wk.Conversation) => !this.pinned && lastSeq(extra) > this.window.high && this.doubt());
     // A room delivers at most once, and in a quiet one no later message reveals that the last was lost.
     const polled = (): void => {
-      if (this.sync.rooms.has(this.channel.getChannelKey()) && Math.abs(Date.now() - this.arrivedAt) > QUIET_MS) this.doubt();
+      if (!this.pinned && this.sync.rooms.has(this.channel.getChannelKey()) && Math.abs(Date.now() - this.arrivedAt) > QUIET_MS) this.doubt();
     };
     this.sync.pollListeners.push(polled);
     chatManager.addMessageListener(received);
@@ -162,15 +218,16 @@ export class Timeline {
         this.doubt();
       }),
       context.onClose(() => this.stop()),
+      () => this.stopPins?.(),
     ];
-    if (this.hides) this.followBlocks(this.hides);
+    if (this.options.hideBlocked) this.followBlocks();
     this.schedule();
   }
 
-  private followBlocks(hides: (message: wk.Message) => boolean): void {
+  private followBlocks(): void {
     const { listeners } = this.context.blocks;
     const changed = (lifted: boolean): void => {
-      this.window.entries = this.window.entries.filter(({ message }) => !hides(message));
+      this.window.entries = this.window.entries.filter(({ message }) => !this.hides(message));
       if (lifted) this.invalidate(); // The window has passed over that person's messages.
       this.schedule();
     };
@@ -214,18 +271,50 @@ export class Timeline {
   }
 
   private received(message: wk.Message): void {
-    if (message.status !== this.context.sdk.MessageStatus.Normal || this.arrived.includes(message)) return;
+    if (message.status !== this.context.sdk.MessageStatus.Normal || this.arrived.includes(message) || this.pinned) return;
+    this.counts?.note(message);
     this.arrivedAt = Date.now();
     if (this.arrived.push(message) > this.size) this.arrived.shift();
     if (this.error) this.doubt();
   }
 
   private updated(update: Update): void {
-    if (update.reset) return this.invalidate();
+    if (update.reset) {
+      this.deletedTo = 0;
+      return this.invalidate();
+    }
     if (!this.load && !this.stale) this.join(); // A message and its change can come in one frame.
+    const reloads = this.reaches(update);
+    // The bound may be the user's join, which does not hide a pin.
+    if (this.pinned) update = { ...update, deletedToSeq: 0 };
     this.changedTo = Math.max(this.changedTo, update.deletedToSeq, ...update.deletedSeqs, ...update.messages.map((m) => m.messageSeq));
     this.apply(update);
     this.load?.updates.push(update);
+    if (reloads) this.reload();
+  }
+
+  /**
+   * Whether an update changes more than the messages that it names. A removal can lower a thread's count, or move
+   * its replies into the main view. An edit can show a notice to other users.
+   */
+  private reaches({ messages, deletedSeqs, deletedToSeq }: Update): boolean {
+    const { window, counts } = this;
+    const cut = deletedToSeq > this.deletedTo;
+    this.deletedTo = Math.max(this.deletedTo, deletedToSeq);
+    if (messages.some((message) => this.noticeSenders.includes(message.fromUID) && message.remoteExtra.isEdit
+      && this.hides(message) === window.entries.some(({ at }) => at === message.messageSeq))) return true;
+    if (!counts) return this.pinned && cut;
+    if (!cut && !deletedSeqs.length) return false;
+    if (this.load) return true;
+    const alone = (seq: number): boolean => window.entries.some((entry) => entry.at === seq && !entry.lineOf && !counts.summary(entry));
+    return (cut || !deletedSeqs.every(alone)) && (window.hasNewer || !window.isPlain());
+  }
+
+  /** Reads the window again, without taking back what the user has seen. */
+  private reload(): void {
+    const { changedTo, readSeq, seenSeq, reportedSeq } = this;
+    this.invalidate();
+    Object.assign(this, { changedTo, readSeq, seenSeq, reportedSeq });
   }
 
   /** A window that loses all its messages moves to the nearest ones that remain. */
@@ -253,9 +342,11 @@ export class Timeline {
       this.wanted = undefined;
     }
     if (!this.load && !this.stale) this.join();
+    if (!this.load && !this.stale && !this.arrived.length) this.counts?.keepOnly(this.window.entries);
     if (!this.load && !this.error) {
       const { wanted } = this;
       if (wanted) this.run('jump', () => this.open(wanted));
+      else if (this.pinned && this.doubts > this.answered) this.run(undefined, () => this.open('newest'));
       else if (!this.window.hasNewer && (this.arrived.length || this.doubts > this.answered)) this.run(undefined, () => this.fill());
     }
     this.publish();
@@ -272,18 +363,24 @@ export class Timeline {
     this.arrived = this.arrived.filter((message) => {
       const seq = message.messageSeq;
       if (window.hasNewer || (isStored(message) && seq <= window.high)) return false;
-      if (isStored(message) && (seq > window.high + 1 || seq <= this.changedTo)) return true;
+      if (isStored(message) && (seq > window.high + 1 || seq <= this.changedTo || !this.view.places(message, window))) return true;
       if (message.contentType !== this.context.sdk.MessageContentType.cmd) window.push(message, this.anchor);
       return false;
     });
   }
 
   private publish(): void {
-    const { window: { entries, low, hasNewer }, snapshot: before, firstUnread, error } = this;
+    const { window: { entries, low, hasNewer }, snapshot: before, error } = this;
+    // The line of a thread moves on to its newest reply.
+    const firstUnread = (this.counts && this.firstUnread && low <= this.firstUnread
+      && entries.find(({ at, message }) => at >= this.firstUnread && isStored(message))?.at) || this.firstUnread;
+    const rows = entries.map((entry): Row =>
+      ({ message: entry.message, thread: this.counts?.summary(entry), threadLine: entry.lineOf ? true : undefined }));
     const stored = new Set(entries.map(({ message }) => keyOf(message)));
     const own = hasNewer ? [] : [...this.arrived.filter((message) => message.clientSeq), ...this.sending.list(this.channel)];
-    const tail = own.filter((message) => !stored.has(keyOf(message))).map((message) => ({ message, reason: this.sending.reason(message) }));
-    this.snapshot = nextSnapshot(before, [...entries, ...tail], { hasOlder: low > 1, hasNewer, firstUnread, loading: this.load?.kind, error });
+    const tail = own.filter((message) => this.view.lists(message) && !stored.has(keyOf(message)))
+      .map((message) => ({ message, reason: this.sending.reason(message) }));
+    this.snapshot = nextSnapshot(before, [...rows, ...tail], { hasOlder: low > 1, hasNewer, firstUnread, loading: this.load?.kind, error });
     if (this.snapshot !== before) this.context.notify(this.listeners);
   }
 
@@ -319,29 +416,31 @@ export class Timeline {
     this.error = undefined;
     this.advance();
     while (this.load?.kind && this.load.kind !== kind) await this.load.done;
-    const { window } = this;
+    const { window, view, pageSize } = this;
     if (!this.load?.kind && !this.wanted && (kind === 'older' ? window.low > 1 : window.hasNewer)) {
       this.anchor = kind === 'older' ? window.low : undefined;
       this.run(kind, async () => {
-        const page = await (kind === 'older' ? this.page(window.low - 1, 0) : this.page(window.high + 1, 1));
-        return () => (kind === 'older' ? window.prepend(page) : window.append(page));
+        const page = await (kind === 'older' ? view.page(window.low - 1, 0, pageSize) : view.page(window.high + 1, 1, pageSize));
+        return () => {
+          page.messages.forEach((message) => this.counts?.note(message));
+          window[kind === 'older' ? 'prepend' : 'append'](page);
+        };
       });
       this.publish();
     }
     await this.load?.done;
   }
 
-  private page(start: number, forward: 0 | 1, limit: number = this.pageSize): Promise<Page> {
-    return this.sync.history.page(this.channel, { start_message_seq: start, pull_mode: forward, limit });
-  }
-
   /** Reads what the end of the window has missed. */
   private async fill(): Promise<() => void> {
     const { window, doubts } = this;
     const covered = this.arrived.filter(isStored);
-    const page = await this.page(window.high + 1, 1, Math.min(this.size, PAGE_MAX));
+    const page = await this.view.page(window.high + 1, 1, Math.min(this.size, PAGE_MAX));
     return () => {
+      page.messages.forEach((message) => this.counts?.note(message));
       window.append(page, this.anchor);
+      // A thread's page ends with its last reply, but it also answers for the chat's other messages.
+      if (!this.marksRead && !window.hasNewer) window.high = Math.max(window.high, ...covered.map(({ messageSeq }) => messageSeq));
       this.arrived = this.arrived.filter((message) => !covered.includes(message));
       this.answered = doubts;
       if (window.hasNewer && this.anchor === undefined) this.wanted = 'newest';
@@ -349,13 +448,20 @@ export class Timeline {
   }
 
   private async open(at: Place): Promise<() => void> {
-    const [unread] = await Promise.all([at === 'unread' ? this.unreadFrom() : undefined, this.sync.history.watch(this.channel),
-      this.hides && this.context.blocks.load()]);
+    const main = this.options.view === 'main';
+    if (this.pinned) this.stopPins = this.sync.history.followPins(this.channel, this.pinsChanged);
+    const [row] = await Promise.all([at === 'unread' || main ? this.conversation() : undefined, this.sync.history.watch(this.channel),
+      this.options.hideBlocked && this.context.blocks.load()]);
+    const unread = row?.unread ? Math.max(row.read_seq ?? 0, row.deleted_to_seq ?? 0) + 1 : undefined;
+    const view = this.viewFrom(main ? unread ?? await this.nextSeq(row) : 1);
     const { doubts } = this;
-    const seq = typeof at === 'number' ? at : unread;
-    const window = (seq && await this.around(seq)) || await this.newest();
+    const recounted = this.counts?.mark();
+    const seq = at === 'unread' ? unread : at === 'newest' ? undefined : at;
+    const window = (seq && await this.around(view, seq)) || await this.newest(view);
     return () => {
+      recounted?.();
       this.window = window;
+      this.view = view;
       this.anchor = seq && seq <= window.high ? seq : undefined;
       this.answered = doubts;
       this.stale = false;
@@ -367,25 +473,30 @@ export class Timeline {
   }
 
   // The listed row may predate the user's own messages, which move the read position without a hint.
-  private async unreadFrom(): Promise<number | undefined> {
+  private async conversation(): Promise<ConversationRow | undefined> {
     if (this.context.isRoom(this.channel)) return undefined;
     const { conversations: [row], unresolved } = await this.context.post<{ conversations: ConversationRow[]; unresolved: unknown[] }>(
       '/conversation/retry', null, { channels: [channelFields(this.channel)] });
     if (unresolved.length) throw new ApiError(503, 'unavailable', 'the read position cannot be read now');
-    return row?.unread ? Math.max(row.read_seq ?? 0, row.deleted_to_seq ?? 0) + 1 : undefined;
+    return row;
+  }
+
+  /** The number after the chat's newest message. A room has no conversation to tell it. */
+  private async nextSeq(row?: ConversationRow): Promise<number> {
+    return 1 + (row ? lastSeq(row) : (await this.sync.history.page(this.channel, { limit: 1 })).messages[0]?.messageSeq ?? 0);
   }
 
   /** Undefined if the history ends before `seq`. */
-  private async around(seq: number, before: number = this.pageSize >> 1): Promise<MessageWindow | undefined> {
-    const window = new MessageWindow(this.size, Math.max(1, seq - before), this.hides);
-    window.append(await this.page(window.low, 1));
+  private async around(view: View, seq: number, before: number = this.pageSize >> 1): Promise<MessageWindow | undefined> {
+    const window = new MessageWindow(this.size, Math.max(1, seq - before), this.filterOf(view));
+    window.append(await view.page(window.low, 1, this.pageSize));
     if (window.high >= seq) return window;
-    return window.hasNewer ? this.around(seq, 0) : undefined; // Large messages cut a page short.
+    return window.hasNewer ? this.around(view, seq, 0) : undefined; // Large messages cut a page short.
   }
 
-  private async newest(): Promise<MessageWindow> {
-    const { messages, more } = await this.page(0, 0);
-    const window = new MessageWindow(this.size, more ? messages[0]?.messageSeq : 1, this.hides);
+  private async newest(view: View): Promise<MessageWindow> {
+    const { messages, more } = await view.page(0, 0, this.pageSize);
+    const window = new MessageWindow(this.size, more ? messages[0]?.messageSeq : 1, this.filterOf(view));
     window.append({ messages, more: false });
     return window;
   }

@@ -1,26 +1,41 @@
 // A run of a chat's messages without a hole. This file does no I/O.
 import type * as wk from 'wukongimjssdk';
 import type { Update } from './context.js';
+import type { MessageRow } from './messages.js';
+import { type ThreadMessage, type ThreadSummary, keepRoot } from './threads.js';
 
 const COMMAND = 99;
 
 export interface Page {
   messages: wk.Message[];
   more: boolean;
+  /** In one of the server's views, the last sequence number that the page covers in its direction. */
+  through?: number;
 }
 
-interface Entry {
+export interface Entry {
   /** The sequence number. An unstored message stands half a step behind the one that it followed. */
   at: number;
-  message: wk.Message;
+  message: ThreadMessage;
+  /** As it was when the message was read. */
+  thread?: ThreadSummary;
+  /** The root of the thread whose new replies this one stands for. */
+  lineOf?: number;
+}
+
+export interface Filter {
+  /** Such a message is passed over, and so takes no room from the others. */
+  hides(message: wk.Message): boolean;
+  /** Of such replies, only the newest of each thread stays. */
+  isLine(message: wk.Message): boolean;
 }
 
 export function isStored({ header }: wk.Message): boolean {
   return !header.noPersist && !header.syncOnce;
 }
 
-function entriesOf({ messages }: Page): Entry[] {
-  return messages.filter(({ contentType }) => contentType !== COMMAND).map((message) => ({ at: message.messageSeq, message }));
+function messagesOf({ messages }: Page): wk.Message[] {
+  return messages.filter(({ contentType }) => contentType !== COMMAND);
 }
 
 export class MessageWindow {
@@ -29,15 +44,17 @@ export class MessageWindow {
   high: number;
   hasNewer = false;
 
-  /** A message that `hides` picks is passed over, and so takes no room from the others. */
-  constructor(private readonly size: number, public low: number = 1, private readonly hides?: (message: wk.Message) => boolean) {
+  constructor(private readonly size: number, public low: number = 1, private readonly filter?: Filter) {
     this.high = low - 1;
   }
 
   /** Takes the page that ends below `low`. */
   prepend(page: Page): void {
     this.low = page.more && page.messages.length ? page.messages[0].messageSeq : 1;
-    this.entries.unshift(...entriesOf(page).filter(({ message }) => !this.hides?.(message)));
+    for (const message of messagesOf(page).reverse()) {
+      const entry = this.entryOf(message, message.messageSeq);
+      if (!this.filter?.hides(message) && this.lineIndex(entry) < 0) this.entries.unshift(entry);
+    }
     if (this.entries.length <= this.size) return;
     this.high = Math.ceil(this.entries.splice(this.size)[0].at) - 1;
     this.hasNewer = true;
@@ -45,7 +62,7 @@ export class MessageWindow {
 
   /** Takes the page that starts above `high`. It stops short rather than push out the surroundings of `anchor`. */
   append(page: Page, anchor?: number): void {
-    if (!entriesOf(page).every(({ message }) => this.push(message, anchor))) return;
+    if (!messagesOf(page).every((message) => this.push(message, anchor))) return;
     this.high = page.messages[page.messages.length - 1]?.messageSeq ?? this.high;
     this.hasNewer = page.more && page.messages.length > 0;
   }
@@ -53,10 +70,13 @@ export class MessageWindow {
   /** Adds the next message, and returns whether there was room. */
   push(message: wk.Message, anchor: number = Infinity): boolean {
     const { entries, size } = this;
-    if (this.hides?.(message)) {
+    if (this.filter?.hides(message)) {
       if (isStored(message)) this.high = message.messageSeq;
       return true;
     }
+    const entry = this.entryOf(message, isStored(message) ? message.messageSeq : this.high + 0.5);
+    const replaced = this.lineIndex(entry);
+    if (replaced >= 0) entries.splice(replaced, 1);
     if (entries.length >= size) {
       if (anchor < Math.floor(entries[size >> 1].at)) {
         this.hasNewer = true;
@@ -65,7 +85,7 @@ export class MessageWindow {
       this.low = Math.floor((entries.shift() as Entry).at) + 1;
     }
     if (isStored(message)) this.high = message.messageSeq;
-    entries.push({ at: isStored(message) ? this.high : this.high + 0.5, message });
+    entries.push(entry);
     return true;
   }
 
@@ -79,7 +99,22 @@ export class MessageWindow {
     if (this.low <= deletedToSeq + 1) this.low = 1;
     for (const message of messages) {
       const entry = this.entries.find(({ at }) => at === message.messageSeq);
-      if (entry && message.remoteExtra.extraVersion >= (entry.message.remoteExtra.extraVersion ?? 0)) entry.message = message;
+      if (entry && message.remoteExtra.extraVersion >= (entry.message.remoteExtra.extraVersion ?? 0)) entry.message = keepRoot(message, entry.message);
     }
+  }
+
+  /** Whether it shows every number that it covers as an ordinary message without replies. */
+  isPlain(): boolean {
+    return this.entries.filter(({ message, thread, lineOf }) => isStored(message) && !thread && !lineOf).length > this.high - this.low;
+  }
+
+  private entryOf(message: ThreadMessage, at: number): Entry {
+    const row = (message.remoteExtra.extra as MessageRow | undefined)?.thread;
+    return { at, message, thread: row && { count: row.count, lastSeq: row.last_seq },
+      lineOf: this.filter?.isLine(message) ? message.rootSeq : undefined };
+  }
+
+  private lineIndex({ lineOf }: Entry): number {
+    return lineOf ? this.entries.findIndex((entry) => entry.lineOf === lineOf) : -1;
   }
 }

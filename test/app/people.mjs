@@ -75,7 +75,7 @@ async function founding({ anna, ben, chen, shot }) {
     await shows(ben, '.panel .choice', en.notifications, en.leave);
     await manage(anna, 'ben', 'promote');
     await shows(ben, '.member-list .role', en.owner, en.admin);
-    await shows(ben, '.panel .choice', en.notifications, en.sendMessages, en.addPeople, en.addMembers, en.bannedPeople, en.leave);
+    await shows(ben, '.panel .choice', en.notifications, en.sendMessages, en.addPeople, en.inviteLink, en.addMembers, en.bannedPeople, en.leave);
     await memberMenu(ben, 'anna');
     await shows(ben, '.menu .choice', en.writeTo, en.block);
     await ben.keyboard.press('Escape');

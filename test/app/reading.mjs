@@ -1,4 +1,4 @@
-// Long chats, the keyboard and the end of a session in the demo, and the React example. The steps build on each other.
+// Long chats, the keyboard, a community and the end of a session in the demo, and the React example. The steps build on each other.
 // usage: node reading.mjs [MESSAGES [SCROLLED]]
 import assert from 'node:assert/strict';
 import { mkdir, readFile } from 'node:fs/promises';
@@ -12,6 +12,7 @@ import { demoServer } from '../browser/server.mjs';
 import { act, search } from '../browser/updates.mjs';
 import { repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
+import { stranger } from './stranger.mjs';
 
 const { en } = TEXTS;
 const [MESSAGES = 800, SCROLLED = 300] = process.argv.slice(2).map(Number);
@@ -42,11 +43,11 @@ const focus = (page) => page.evaluate(() => document.activeElement.closest('.mes
 const readBy = async (uid, id) => Number((await server.post('/channel/reads', { ...TEAM, channel_id: id, login_uid: 'anna' })).reads
   .find((row) => row.uid === uid)?.message_seq ?? 0);
 
-async function signIn(page, uid) {
+async function signIn(page, uid, shown) {
   await page.fill('#uid', uid);
   await page.fill('#password', await server.token(uid, 1));
   await page.click('form.login .primary');
-  await online(page);
+  await (shown ? page.waitForSelector(shown) : online(page));
 }
 
 async function accessible(page, name) {
@@ -300,10 +301,17 @@ try {
   await Promise.all([server.start(), mkdir(pictures, { recursive: true })]);
   await fill();
   await withBrowser(async (context) => {
-    const page = await context.newPage();
-    page.on('pageerror', (error) => errors.push(error.stack));
-    page.on('request', (request) => requests.push(new URL(request.url()).pathname));
-    await page.goto(server.demo);
+    const newPage = async (url, size) => {
+      const page = await context.newPage();
+      page.on('pageerror', (error) => errors.push(error.stack));
+      // A chat that opens also reads its pins, which is no part of a jump.
+      page.on('request', (request) => request.postData()?.includes('"view":"pinned"') || requests.push(new URL(request.url()).pathname));
+      if (size) await page.setViewportSize(size);
+      await page.goto(url);
+      return page;
+    };
+    await stranger({ server, newPage, signIn, accessible, shot: (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`), animations: 'disabled' }) });
+    const page = await newPage(server.demo);
     await signIn(page, 'ben');
     for (const part of [longChats, writing, answers, endings, react]) await part(page);
   });

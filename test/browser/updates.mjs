@@ -9,7 +9,7 @@ const all = (page, selector) => page.locator(selector).allTextContents();
 
 export async function act(page, text, choice) {
   await page.locator('.message', { hasText: text }).locator('.actions').click();
-  await page.locator('dialog').getByRole('button', { name: choice }).click();
+  await page.locator('dialog').getByRole('button', { name: choice, exact: true }).click();
 }
 
 export async function edit(page, text, replacement) {

@@ -7,6 +7,7 @@ import { t } from './i18n.js';
 import { labelsOf, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { fullName } from './person.js';
+import { pinChoice } from './pins.js';
 import { senderChoices } from './room.js';
 import { reportDialog } from './safety.js';
 import { textOf } from './stream.js';
@@ -33,7 +34,9 @@ export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message
   const recall = () => store.connection.recall(m);
   const copy = () => navigator.clipboard.writeText(textOf(m)).then(() => store.emit('notice', t('copied')));
   menu(event, t('actions'), [
-    writes && choice('reply', 'reply', () => store.emit('reply', m)),
+    writes && choice('reply', 'reply', () => store.emit('reply', { c, m })),
+    writes && store.communities && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),
+    pinChoice(store, c, m),
     Boolean(navigator.clipboard && textOf(m)) && choice('copy', 'copy', () => store.attempt(copy())),
     writes && mine && m.kind === 'text' && !m.stream && choice('edit', 'edit', () => editDialog(store, c, m)),
     !mine && Boolean(m.from) && store.directory.writable && choice('report', 'flag', () => reportDialog(store, m)),

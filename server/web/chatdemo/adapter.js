@@ -35,6 +35,9 @@ function plain(m) {
     version: stored?.extraVersion,
     recalled: Boolean(stored?.revoke),
     reactions: m.reactions ?? [],
+    rootSeq: m.rootSeq,
+    thread: m.thread,
+    threadLine: m.threadLine,
     picture: undefined,
     ...references(m.content),
     ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
@@ -108,14 +111,19 @@ export class Link {
   // Sends the text now, or as soon as there is a connection.
   send(c, text, { mention, reply } = {}) {
     const content = Object.assign(new sdk.MessageText(text), { mention, reply: this.quote(reply) });
-    return this.chat.im.chatManager.send(content, channelOf(c));
+    return this.queue(c, content);
+  }
+
+  queue(c, content) {
+    return c.rootSeq ? this.chat.replyInThread({ channel: channelOf(c), messageSeq: c.rootSeq }, content)
+      : this.chat.im.chatManager.send(content, channelOf(c));
   }
 
   async sendPicture(c, file, { width, height }, reply) {
     const picture = new sdk.MessageImage(undefined, width, height);
     picture.reply = this.quote(reply);
     picture.url = await this.chat.upload(channelOf(c), file);
-    await this.chat.im.chatManager.send(picture, channelOf(c));
+    await this.queue(c, picture);
   }
 
   // The same number again: the server stores it once, whatever became of the first try.
@@ -128,9 +136,9 @@ export class Link {
   }
 
   // A message stays one object for as long as the timeline holds it. The window is several screens high.
-  timeline(c, onChange) {
+  timeline(c, options, onChange) {
     const timeline = this.chat.timeline(channelOf(c), { maxMessages: Math.max(180, Math.ceil(innerHeight / 8)),
-      ...c.type === ROOM && { at: 'newest', hideBlocked: true } });
+      ...c.type === ROOM && { at: 'newest', hideBlocked: true }, ...options });
     let known = new Map();
     const stop = timeline.subscribe(() => {
       const { messages, ...view } = timeline.getSnapshot();
@@ -185,6 +193,7 @@ export class Link {
   settings(c, changes) { return this.chat.settings(channelOf(c), changes); }
   fileUrl(c, file) { return this.chat.fileUrl(channelOf(c), file); }
   stopStream(m) { return this.chat.stopStream(m.source); }
+  pin(m, on) { return this.chat.pin(m.source, on); }
   recall(m) { return this.chat.recall(m.source); }
   react(m, emoji, on) { return this.chat.react(m.source, emoji, on); }
 }

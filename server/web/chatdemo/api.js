@@ -13,7 +13,8 @@ const OPEN_TOKEN = 'default111111';
 const REFUSALS = { window_over: 'tooLate', version_conflict: 'changedElsewhere', resource_exhausted: 'limitReached',
   channel_not_accessible: 'noAccess', forbidden: 'forbidden', name_locked: 'nameLocked', group_full: 'groupFull',
   moderation_refused: 'moderated', member_not_found: 'memberGone', message_not_found: 'quoteGone', too_large: 'limitReached',
-  limit_reached: 'limitReached', budget_exceeded: 'tooMuch', rate_limited: 'tooMuch', unavailable: 'unavailable' };
+  limit_reached: 'limitReached', budget_exceeded: 'tooMuch', rate_limited: 'tooMuch', unavailable: 'unavailable',
+  approval_required: 'approvalNeeded' };
 
 export function errorText(error) {
   return REFUSALS[error?.code] ? t(REFUSALS[error.code]) : error?.message ?? String(error);

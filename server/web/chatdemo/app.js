@@ -1,7 +1,8 @@
 // The demo: signs people in, and shows the chats of one of them.
-import { apiOf, defaultBase, loadConfig, PERSON, ROOM } from './api.js';
+import { apiOf, defaultBase, GROUP, loadConfig, PERSON, ROOM } from './api.js';
 import { h, icon } from './dom.js';
 import { currentLanguage, t } from './i18n.js';
+import { invitationView } from './invitation.js';
 import { linkSpoken } from './link.js';
 import { loginView } from './login.js';
 import { dropSession, go, loadSession, route } from './session.js';
@@ -38,7 +39,8 @@ function clearViews() {
 function showLogin(problem) {
   clearViews();
   document.title = t('title');
-  const { params } = route();
+  const { path, params } = route();
+  const invited = path === '/join';
   const peer = params.get('with') ?? '';
   const room = params.get('room') ?? (Number(params.get('type')) === ROOM ? params.get('channel') : null);
   root.replaceChildren(loginView({
@@ -46,10 +48,11 @@ function showLogin(problem) {
     uid: params.get('uid') ?? '',
     peer,
     room,
+    invited,
     problem,
     onSignedIn: (s) => {
       const chat = room ? { channel: room, type: ROOM } : peer && peer !== s.uid ? { channel: peer, type: PERSON } : {};
-      go('/chat', { uid: s.uid, ...chat });
+      if (!invited) go('/chat', { uid: s.uid, ...chat });
       enter(s);
       welcome();
     },
@@ -62,7 +65,7 @@ function showLogin(problem) {
 }
 
 function showMiddle(pane) {
-  const { params } = route();
+  const { path, params } = route();
   const id = params.get('channel');
   const type = Number(params.get('type')) || 1;
   middle?.stop();
@@ -72,6 +75,11 @@ function showMiddle(pane) {
     store.close();
     pane.replaceChildren(h('div', { class: 'nothing' },
       h('img', { src: 'favicon.svg', width: 72, height: 72, alt: '' }), h('p', null, t('choose'))));
+    return;
+  }
+  if (path === '/join') {
+    store.close();
+    pane.replaceChildren(invitationView(store, id, params.get('code') ?? '', openChat, () => openChat(id, GROUP, true)));
     return;
   }
   const c = store.openConversation(id, type);
@@ -151,7 +159,7 @@ function navigated() {
   const uid = params.get('uid');
   if (path === '/watch' && config.visitor_suffix && params.get('channel') && Number(params.get('type')) === ROOM) {
     watchAnonymously();
-  } else if (path !== '/chat') {
+  } else if (path !== '/chat' && path !== '/join') {
     if (store) signOut();
     else showLogin();
   } else if (store && !store.visitor && (!uid || uid === store.uid)) {

@@ -1,6 +1,6 @@
 // The field to write in, or the reason why the user cannot write.
 import { PERSON, ROOM } from './api.js';
-import { toolButton } from './controls.js';
+import { idIn, toolButton } from './controls.js';
 import { isMuted, rank } from './directory.js';
 import { h, icon, setText } from './dom.js';
 import { momentText, reasonText, t } from './i18n.js';
@@ -38,10 +38,10 @@ export function whyLocked(store: Store, c: Chat): string {
 }
 
 function lockView(store: Store, c: Chat, onSignIn: () => void): View {
-  const text = h('span', { id: 'locked' });
+  const text = h('span', { id: idIn(c, 'locked') });
   const unblock = h('button', { class: 'link', type: 'button', onclick: () => store.attempt(store.directory.block(c.id, false)) }, t('unblock'));
-  const rejoin = h('button', { class: 'link', type: 'button', id: 'rejoin', onclick: () => store.live.enter(c) }, t('rejoin'));
-  const signIn = h('button', { class: 'link', type: 'button', id: 'sign-in', onclick: onSignIn }, t('signInToWrite'));
+  const rejoin = h('button', { class: 'link', type: 'button', id: idIn(c, 'rejoin'), onclick: () => store.live.enter(c) }, t('rejoin'));
+  const signIn = h('button', { class: 'link', type: 'button', id: idIn(c, 'sign-in'), onclick: onSignIn }, t('signInToWrite'));
   const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, unblock, rejoin, signIn);
   return {
     node,
@@ -57,13 +57,14 @@ function lockView(store: Store, c: Chat, onSignIn: () => void): View {
 
 export function composer(store: Store, c: Chat, onSignIn: () => void): View & { focus(): void; reply(to?: Message): void } {
   const { draft } = c;
-  const field: HTMLTextAreaElement = h('textarea', { id: 'compose', rows: 1, value: draft.text,
-    'aria-label': t('message'), 'aria-controls': 'completion' });
-  const button = h('button', { class: 'round', type: 'submit', id: 'send', 'aria-label': t('send'), title: t('send') }, icon('send'));
+  const prompt = c.rootSeq ? 'replyInThread' : 'message';
+  const field: HTMLTextAreaElement = h('textarea', { id: idIn(c, 'compose'), rows: 1, value: draft.text,
+    'aria-label': t(prompt), 'aria-controls': idIn(c, 'completion') });
+  const button = h('button', { class: 'round', type: 'submit', id: idIn(c, 'send'), 'aria-label': t('send'), title: t('send') }, icon('send'));
   const [lock, names, quote] = [lockView(store, c, onSignIn), completion(store, c, field), quoteView(store, c, () => draft.reply)];
   const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
-  const excess = h('p', { class: 'why excess', id: 'too-long', role: 'alert' });
-  const wait = h('p', { class: 'soft small wait', id: 'wait', role: 'timer' });
+  const excess = h('p', { class: 'why excess', id: idIn(c, 'too-long'), role: 'alert' });
+  const wait = h('p', { class: 'soft small wait', id: idIn(c, 'wait'), role: 'timer' });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
     h('div', { class: 'entry' }, names.node, replying, excess, wait,
       h('div', { class: 'row' }, field, store.config.files ? attachButton(store, c) : null)), button);
@@ -74,7 +75,7 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): View & { 
     field.style.height = `${Math.min(field.scrollHeight, HEIGHT_MAX_PX)}px`;
     setText(excess, tooLong(field.value.trim()));
     button.disabled = !sendable();
-    if (store.open === c) store.drafts.save(c);
+    if (store.shows(c)) store.drafts.save(c);
   }
   function sendable(): boolean {
     return Boolean(field.value.trim()) && !tooLong(field.value.trim()) && !waitOf(c);
@@ -86,7 +87,7 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): View & { 
     replying.hidden = !draft.reply;
     setText(wait, waitOf(c) ? t('slowWait', { s: waitOf(c) }) : '');
     button.disabled = !sendable();
-    field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : 'message');
+    field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : prompt);
   }
   function reply(to?: Message): void {
     draft.reply = to;

@@ -2,7 +2,7 @@
 import { errorText } from './api.js';
 import { h, icon, modal } from './dom.js';
 import { t } from './i18n.js';
-import type { Store, View } from './model.js';
+import type { Chat, Store, View } from './model.js';
 
 const EDGE_PX = 8;
 
@@ -12,6 +12,11 @@ export interface Choice {
   text: string;
   danger?: boolean;
   action(event: MouseEvent): unknown;
+}
+
+/** A thread's panel repeats the controls of its chat, and their ids must differ. */
+export function idIn(c: Chat, id: string): string {
+  return c.rootSeq ? `thread-${id}` : id;
 }
 
 export function toolButton(sign: string, label: string, onclick: (event: MouseEvent) => void, props?: object): HTMLButtonElement {

@@ -133,7 +133,7 @@ export class Directory {
     const { connection } = this.store;
     try {
       const [group, members] = await Promise.all(
-        [this.readable ? connection.group('info', c).catch(unlessOff) : undefined,
+        [this.readable ? connection.group('info', c, { joining: this.store.communities }).catch(unlessOff) : undefined,
           known ?? connection.members(c, c.inspected ? undefined : MEMBERS_MAX)]);
       Object.assign(c, { group, outside: false, members: members.sort(byRank) });
     } catch (error) {

@@ -16,7 +16,7 @@ export function handleOf(store, uid) {
   return uid === store.robot || nameOf(store, uid) === uid ? '' : `@${uid}`;
 }
 
-function initials(name) {
+export function initials(name) {
   return name.split(/\s+/, 2).map((word) => /[\p{L}\p{N}]/u.exec(word)?.[0] ?? '').join('').toUpperCase() || ([...name][0] ?? '?');
 }
 

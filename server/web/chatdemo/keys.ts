@@ -1,5 +1,5 @@
 // The message list as one tab stop. Up and Down move between messages, Left and Right between a message's controls,
-// and Enter opens its menu.
+// and Enter opens its menu, or the thread that a line tells of.
 const CONTROLS = 'a, button';
 const ROW = '[data-key]';
 
@@ -46,7 +46,7 @@ export function listKeys(scroller: HTMLElement, list: HTMLElement, inView: () =>
       const stops = [row, ...row.querySelectorAll<HTMLElement>(CONTROLS)].filter((el) => el.offsetParent && !el.matches(':disabled'));
       stops[(stops.indexOf(target) + right + stops.length) % stops.length].focus();
     } else if (event.key === 'Enter' && target === row) {
-      row.querySelector<HTMLElement>('.actions:not([hidden])')?.click();
+      row.querySelector<HTMLElement>('.actions:not([hidden]), .thread-line > button')?.click();
     } else {
       return;
     }

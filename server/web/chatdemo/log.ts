@@ -1,11 +1,12 @@
 // The scrolling list of a chat's timeline. It keeps the reader's place, asks for pages, and reports what is on the screen.
 import { errorText } from './api.js';
-import { toolButton } from './controls.js';
+import { idIn, toolButton } from './controls.js';
 import { batched, h, icon, place, setText } from './dom.js';
 import { dayText, t } from './i18n.js';
 import { type Keys, listKeys } from './keys.js';
 import { messageRow } from './message.js';
 import type { Chat, Message, OpenChat, Place, Store, View } from './model.js';
+import { threadLine } from './replies.js';
 
 const TOGETHER_S = 300; // Messages of one sender closer than this form a block.
 const NEAR_PX = 80;
@@ -22,7 +23,7 @@ interface Row {
 
 export class Log {
   readonly node: HTMLElement;
-  readonly draw: () => void = batched(() => this.store.open === this.c && this.redraw());
+  readonly draw: () => void = batched(() => this.store.shows(this.c) && this.redraw());
   private rows = new Map<string, Row>();
   private readonly list: HTMLElement = h('ol', { class: 'messages' });
   private readonly head: HTMLElement = h('p', { class: 'soft small note top' });
@@ -47,7 +48,7 @@ export class Log {
       this.head, this.list, help.node);
     this.toEnd = h('button', { class: 'to-end', type: 'button', hidden: true, onclick: () => this.jump('newest') }, icon('down'), this.endText);
     this.toMention = toolButton('at', t('toMention'), () => { this.jump(c.mention); store.sawMention(c); },
-      { class: 'to-mention', id: 'to-mention', hidden: true });
+      { class: 'to-mention', id: idIn(c, 'to-mention'), hidden: true });
     this.retry = h('button', { class: 'load-failed', type: 'button', hidden: true,
       onclick: () => c.timeline?.[this.scroller.scrollTop < AHEAD_PX ? 'older' : 'newer']() });
     this.node = h('div', { class: 'log' }, this.scroller, this.retry, this.toEnd, this.toMention);
@@ -59,8 +60,13 @@ export class Log {
   look(): void {
     this.frame ||= requestAnimationFrame(() => {
       this.frame = 0;
-      if (this.store.open === this.c) this.inspect();
+      if (this.store.shows(this.c)) this.inspect();
     });
+  }
+
+  /** Puts the focus on the message, or on the list if that does not have it. */
+  focus(m?: Message): void {
+    ((m && this.rows.get(m.key)?.node) || this.scroller).focus({ preventScroll: true });
   }
 
   stop(): void {
@@ -96,8 +102,9 @@ export class Log {
     const dayOf = (m: Message): string => new Date(m.at * 1000).toDateString();
     this.rows = new Map();
     c.messages.forEach((m, i) => {
-      const [known, before, version] = [old.get(m.key), c.messages[i - 1], m.version ?? 0];
-      const row: Row = known?.m === m && known.version === version ? known : { ...messageRow(store, c, m, this.onOpen), m, version };
+      const [known, before, version] = [old.get(m.key), c.messages[i - 1], m.threadLine ? -1 : m.version ?? 0];
+      const row: Row = known?.m === m && known.version === version ? known
+        : { ...m.threadLine ? threadLine(store, c, m) : messageRow(store, c, m, this.onOpen), m, version };
       const newDay = !before || dayOf(before) !== dayOf(m);
       const unread = m.seq > 0 && m.seq === c.view.firstUnread;
       if (newDay) {
@@ -106,7 +113,8 @@ export class Log {
       }
       if (unread) nodes.push(this.divider);
       if (row !== known) Object.assign(row.node.dataset, { key: m.key });
-      row.draw(!newDay && !unread && before.from === m.from && m.at - before.at < TOGETHER_S && before.kind !== 'system' && !before.recalled);
+      row.draw(!newDay && !unread && before.from === m.from && m.at - before.at < TOGETHER_S && before.kind !== 'system'
+        && !before.recalled && !before.threadLine && !before.thread);
       nodes.push(row.node);
       this.rows.set(m.key, row);
     });
@@ -115,7 +123,8 @@ export class Log {
 
   private drawNotes(): void {
     const { store, c, c: { view: { loading, hasOlder, error } } } = this;
-    const edge = c.messages.length ? t('beginning') : c.id === store.robot || c.left !== undefined ? '' : t(store.visitor ? 'noMessages' : 'empty');
+    const edge = c.rootSeq ? (c.messages.length ? '' : t('noReplies')) : c.messages.length ? t('beginning')
+      : c.id === store.robot || c.left !== undefined ? '' : t(store.visitor ? 'noMessages' : 'empty');
     setText(this.head, c.outside ? t('noAccess') : loading === 'older' ? t('older') : !c.loaded || hasOlder ? '' : edge);
     setText(this.retry, error ? t('loadFailed', { why: errorText(error) }) : '');
     this.retry.hidden = !error || Boolean(c.outside) || c.left !== undefined || store.link.state !== 'online';
@@ -155,6 +164,7 @@ export class Log {
     const row = typeof target === 'number' && [...this.rows.values()].find(({ m }) => m.seq >= target);
     c.target = undefined;
     this.list.querySelector('.found')?.classList.remove('found');
+    if (typeof target === 'number' && (!row || row.m.seq !== target || row.m.threadLine)) this.store.attempt(this.store.reveal(c, target));
     if (row) {
       scroller.scrollTop = row.node.offsetTop - Math.max(0, scroller.clientHeight - row.node.offsetHeight) / 2;
       row.node.classList.toggle('found', row.m.seq === target);

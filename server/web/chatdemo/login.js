@@ -19,8 +19,8 @@ function proposed(peer) {
   return peer ? free[crypto.getRandomValues(new Uint32Array(1))[0] % free.length] : '';
 }
 
-// room: the live room that the link leads to, if any.
-export function loginView({ config, uid, peer, room, problem, onSignedIn, onWatch, onRedraw }) {
+// room: the live room that the link leads to, if any.  invited: the link is an invitation to a group.
+export function loginView({ config, uid, peer, room, invited, problem, onSignedIn, onWatch, onRedraw }) {
   const open = !config.client_api_port;
   const name = h('input', { id: 'uid', name: 'uid', autocomplete: 'username', maxlength: open && 40,
     autocapitalize: 'none', spellcheck: 'false', placeholder: t('uidHint'), value: uid || proposed(open && peer),
@@ -62,7 +62,7 @@ export function loginView({ config, uid, peer, room, problem, onSignedIn, onWatc
     onsubmit: (e) => { e.preventDefault(); signIn(name.value.trim()); } },
     h('img', { src: 'favicon.svg', width: 52, height: 52, alt: '' }),
     h('h1', null, t('title')),
-    h('p', { class: 'soft' }, room ? t('taglineRoom', { name: room })
+    h('p', { class: 'soft' }, invited ? t('taglineInvited') : room ? t('taglineRoom', { name: room })
       : peer ? t('taglinePeer', { name: peer }) : t(open ? 'tagline' : 'taglinePublic')),
     h('label', { for: 'uid' }, t('uid')), name,
     !open && [h('label', { for: 'password' }, t(config.backend_url ? 'password' : 'token')), password],

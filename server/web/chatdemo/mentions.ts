@@ -1,5 +1,6 @@
 // Mentions: completing them, finding them in a draft, and marking them in a message.
 import { GROUP } from './api.js';
+import { idIn } from './controls.js';
 import { avatar, h, icon, linked } from './dom.js';
 import { nameOf } from './face.js';
 import { t } from './i18n.js';
@@ -67,7 +68,7 @@ function labelFor(store: Store, c: Chat, uid: string): string {
 
 /** The list above the composer. `key` returns whether it has used the key. */
 export function completion(store: Store, c: Chat, field: HTMLTextAreaElement): View & { key(name: string): boolean } {
-  const node: HTMLElement = h('div', { class: 'completion', id: 'completion', role: 'listbox', 'aria-label': t('members'),
+  const node: HTMLElement = h('div', { class: 'completion', id: idIn(c, 'completion'), role: 'listbox', 'aria-label': t('members'),
     onmousedown: (event: Event) => event.preventDefault() });
   const show = rowsIn(node, (uid) => {
     const props = { role: 'option', id: `option-${encodeURIComponent(uid)}`, tabindex: -1, onclick: () => pick(uid) };

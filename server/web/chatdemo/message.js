@@ -10,6 +10,7 @@ import { clockText, reasonText, t } from './i18n.js';
 import { labelsOf, marked } from './mentions.js';
 import { pictureView } from './pictures.js';
 import { originalOf, quoteView } from './quote.js';
+import { replyCount } from './replies.js';
 import { textOf } from './stream.js';
 
 const SIGNS = { sending: 'clock', sent: 'check', read: 'read', failed: 'alert' };
@@ -30,9 +31,10 @@ function stateOf(c, m) {
   return m.state === 'sent' && m.seq > 0 && (m.seq <= c.readTo || readersOf(c, m).length) ? 'read' : m.state;
 }
 
-function systemRow(text) {
-  const node = h('li', { class: 'system' });
-  return { node, draw: () => setText(node, text()) };
+// A notice and a recalled message can have a thread too.
+function systemRow(store, m, text) {
+  const [words, replies] = [h('span'), replyCount(store, m)];
+  return { node: h('li', { class: 'system' }, words, replies.node), draw() { setText(words, text()); replies.draw(); } };
 }
 
 function senderLine(store, c, uid, onOpen) {
@@ -50,7 +52,7 @@ function senderLine(store, c, uid, onOpen) {
 }
 
 // It changes as the names of those it mentions arrive.
-function textView(store, c, m) {
+export function textView(store, c, m) {
   const node = h('span', { class: 'text' }, m.picture && pictureView(store, c, m.picture));
   let drawn;
   return {
@@ -71,14 +73,14 @@ function failure(store, c, m) {
 }
 
 export function messageRow(store, c, m, onOpen) {
-  if (m.recalled) return systemRow(() => t('recalled', { name: nameOf(store, m.from) }));
-  if (m.kind === 'system') return systemRow(() => textOf(m));
+  if (m.recalled) return systemRow(store, m, () => t('recalled', { name: nameOf(store, m.from) }));
+  if (m.kind === 'system') return systemRow(store, m, () => textOf(m));
   const mine = m.from === store.uid;
   const named = !mine && c.type !== PERSON;
   const state = h('span', { class: 'state', role: 'img' });
   const picture = named ? face(store, m.from, PERSON, 'small') : null;
   const parts = [named && m.from && senderLine(store, c, m.from, onOpen),
-    m.replySeq && quoteView(store, c, () => originalOf(store, c, m)),
+    m.replySeq && quoteView(store, c, () => originalOf(store, c, m.replySeq)),
     ...m.stream ? [reasoningView(m), answerView(store, c, m)] : [textView(store, c, m)]].filter(Boolean);
   const stop = m.stream && stopButton(store, c, m);
   const actions = toolButton('more', t('actions'), (e) => actionsMenu(e, store, c, m), { class: 'tool actions' });
@@ -88,13 +90,14 @@ export function messageRow(store, c, m, onOpen) {
     actionsMenu(e, store, c, m);
   };
   const reactions = reactionBar(store, m);
+  const replies = replyCount(store, m);
   const receipt = h('span', { class: 'receipt' });
   const bubble = h('div', { class: `bubble ${textOf(m) === null ? 'odd' : ''}`, oncontextmenu }, parts.map((part) => part.node),
     h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
       h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });
   const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}` },
-    picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, why, stop?.node), actions);
+    picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, replies.node, why, stop?.node), actions);
   let drawn;
 
   const tell = (now) => {
@@ -113,7 +116,7 @@ export function messageRow(store, c, m, onOpen) {
         setText(why, ENDS[m.stream.state] ? t(ENDS[m.stream.state]) : '');
       }
       actions.hidden = store.config.level < 2 || !m.seq || store.visitor;
-      for (const part of [...parts, picture, reactions, stop]) part?.draw();
+      for (const part of [...parts, picture, reactions, replies, stop]) part?.draw();
       const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');
       setText(receipt, readers.length ? t('readBy', { n: readers.length }) : '');

@@ -24,6 +24,8 @@ export interface Group {
   member_count: number;
   who_adds: 'all' | 'admins';
   who_sends: 'all' | 'admins';
+  history?: 'all' | 'joined';
+  invite?: { code: string; expires_at: number; approval: boolean };
 }
 
 export interface RoomStatus extends Pick<Group, 'role' | 'mute_until' | 'who_sends'> {
@@ -71,6 +73,12 @@ export interface Message {
   mention?: Mention;
   /** The message that it answers. */
   replySeq?: number;
+  /** The root of its thread. */
+  rootSeq?: number;
+  /** Its own replies. */
+  thread?: { count: number };
+  /** It stands for the new replies of its thread. */
+  threadLine?: boolean;
 }
 
 export type Place = 'unread' | 'newest' | number;
@@ -85,6 +93,12 @@ export interface Chat {
   mute: boolean;
   top: boolean;
   messages: Message[];
+  pins: Message[];
+  /** Set if this is not the chat itself, but one of its threads. */
+  rootSeq?: number;
+  /** The chat of a thread. */
+  chat?: Chat;
+  openThread?: Chat;
   timeline?: { older(): Promise<void>; newer(): Promise<void> };
   /** The rest of the timeline's snapshot. */
   view: { hasOlder?: boolean; hasNewer?: boolean; firstUnread?: number; loading?: string; error?: unknown };

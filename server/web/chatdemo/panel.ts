@@ -5,6 +5,7 @@ import { rank } from './directory.js';
 import { h, icon } from './dom.js';
 import { infoTitle, nameOf, otherTab, portrait } from './face.js';
 import { t } from './i18n.js';
+import { joiningSection } from './invitation.js';
 import type { Chat, OpenChat, Role, Store, View } from './model.js';
 import { profileDialog } from './profile.js';
 import { moderation } from './room.js';
@@ -41,6 +42,7 @@ function groupSections(store: Store, c: Chat, onOpen: OpenChat): View[] {
   return [
     forRole(store, c, 'admin', section(t('membersMay'),
       permission('who_sends', 'send', t('sendMessages')), permission('who_adds', 'group', t('addPeople')))),
+    ...store.communities ? [joiningSection(store, c)] : [],
     roster(store, c, onOpen),
     forRole(store, c, 'member', section('', exit('member', 'leave', 'leave'), exit('owner', 'disband', 'trash'))),
   ];

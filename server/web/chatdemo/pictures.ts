@@ -1,4 +1,5 @@
 // Pictures in messages. They go to the bucket and come from it directly.
+import { idIn } from './controls.js';
 import { h, icon } from './dom.js';
 import { t } from './i18n.js';
 import type { Chat, Picture, Store } from './model.js';
@@ -28,9 +29,9 @@ export function attachButton(store: Store, c: Chat): HTMLElement[] {
       input.value = '';
     }
   }
-  const input = h('input', { type: 'file', id: 'file', accept: 'image/*', hidden: true,
+  const input = h('input', { type: 'file', id: idIn(c, 'file'), accept: 'image/*', hidden: true,
     onchange: () => input.files.length && store.attempt(send(input.files[0])) });
-  const button = h('button', { class: 'tool attach', type: 'button', id: 'attach', 'aria-label': t('attach'),
+  const button = h('button', { class: 'tool attach', type: 'button', id: idIn(c, 'attach'), 'aria-label': t('attach'),
     title: t('attach'), onclick: () => input.click() }, icon('picture'));
   return [button, input];
 }

@@ -14,8 +14,7 @@ export function summary(m: Message): string {
     ?? (m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type }));
 }
 
-export function originalOf(store: Store, c: Chat, reply: Message): Message | null | undefined {
-  const seq = reply.replySeq as number;
+export function originalOf(store: Store, c: Chat, seq: number): Message | null | undefined {
   const loaded = c.messages.find((m) => m.seq === seq);
   if (loaded || c.quoted.has(seq)) return loaded ?? c.quoted.get(seq);
   c.quoted.set(seq, undefined);

@@ -1,6 +1,6 @@
 // What the page knows: conversations, their messages, the state of the link. It changes only here;
 // views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready',
-// 'reply', 'notice' and 'problem'.
+// 'reply', 'thread', 'notice' and 'problem'.
 import { Link } from './adapter.js';
 import { errorText, GROUP, PERSON, robotUid, ROOM } from './api.js';
 import { Directory } from './directory.js';
@@ -33,6 +33,7 @@ export class Store extends EventTarget {
     this.updates = new Updates(this);
     this.live = new Live(this);
     this.robot = robot;
+    this.communities = config.level >= 6; // invitations, pins and threads
     this.ready = false;
     this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor }, {
       onState: (s) => this.linkChanged(s),
@@ -42,6 +43,7 @@ export class Store extends EventTarget {
       onUpdate: (update) => {
         const c = this.conversations.get(keyOf(update.id, update.type));
         if (c) this.updates.apply(c, update);
+        if (c?.openThread) this.updates.applyToQuotes(c.openThread, update);
       },
       onProfile: ({ id, type }, profile) => this.directory.received(id, type, profile),
       onGroup: ({ id, type }, change) => this.open?.key === keyOf(id, type) && this.directory.refresh(this.open, change),
@@ -112,7 +114,7 @@ export class Store extends EventTarget {
     let c = this.conversations.get(key);
     if (!c) {
       const { text = '', named, replySeq } = this.drafts.get(key);
-      c = { key, id, type, unread: 0, at: 0, last: null, messages: [], view: {},
+      c = { key, id, type, unread: 0, at: 0, last: null, messages: [], pins: [], view: {},
         mute: false, top: false, reads: new Map(), quoted: new Map(), typing: [], mention: 0, mentionSeen: 0,
         draft: { text, named: new Map(named) }, replySeq, seen: 0, readTo: 0, known: true, loaded: false };
       this.conversations.set(key, c);
@@ -156,12 +158,48 @@ export class Store extends EventTarget {
       Object.assign(old, { timeline: undefined, messages: [], view: {}, loaded: false });
     }
     if (c.timeline) return;
-    c.timeline = this.connection.timeline(c, (messages, view) => {
+    this.load(c, this.communities ? { view: 'main' } : {});
+    this.updates.load(c);
+  }
+
+  load(c, options) {
+    c.timeline = this.connection.timeline(c, options, (messages, view) => {
       Object.assign(c, { messages, view, loaded: view.loading !== 'jump' && !view.error });
-      for (const seq of c.quoted.keys()) if (!messages.some((m) => m.replySeq === seq)) c.quoted.delete(seq);
+      for (const seq of c.quoted.keys()) {
+        if (seq !== c.rootSeq && !messages.some((m) => m.replySeq === seq || m.rootSeq === seq)) c.quoted.delete(seq);
+      }
       this.emit('messages', c);
     });
-    this.updates.load(c);
+  }
+
+  // A thread has its own messages and draft, and inherits everything else from its chat.
+  openThread(chat, rootSeq, at = 'newest') {
+    const key = `${chat.key}:${rootSeq}`;
+    const { text = '', named, replySeq } = this.drafts.get(key);
+    const c = chat.openThread = Object.assign(Object.create(chat), { key, chat, rootSeq, messages: [], view: {}, loaded: false,
+      quoted: new Map(), unread: 0, mention: 0, seen: 0, target: at, draft: { text, named: new Map(named) }, replySeq });
+    this.load(c, { view: 'thread', rootSeq, at });
+    if (replySeq) this.attempt(this.restoreReply(c));
+    return c;
+  }
+
+  closeThread(chat) {
+    chat.openThread?.timeline.stop();
+    chat.openThread = undefined;
+  }
+
+  // Whether the chat or the thread is on the screen.
+  shows(c) {
+    return this.open === c || this.open?.openThread === c;
+  }
+
+  // Follows a jump to a message that the list does not have: into its thread, or out of one.
+  async reveal(c, seq) {
+    const m = this.communities && await this.connection.original(c, seq);
+    if (m === null) this.problem({ code: 'message_not_found' });
+    if (!m || m.rootSeq === c.rootSeq || !this.shows(c)) return;
+    this.emit('thread', { rootSeq: m.rootSeq, at: seq });
+    if (!m.rootSeq) this.jump(c.chat, seq);
   }
 
   // at: 'unread', 'newest' or a message_seq

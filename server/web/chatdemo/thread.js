@@ -8,6 +8,8 @@ import { t } from './i18n.js';
 import { linkLine } from './link.js';
 import { Log } from './log.js';
 import { panel } from './panel.js';
+import { pinnedBar } from './pins.js';
+import { threadPanel } from './replies.js';
 import { noticeView } from './room.js';
 import { settingsButton } from './settings.js';
 
@@ -75,33 +77,51 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
   const messages = new Log(store, c, onOpen, guide(store, c));
   const write = composer(store, c, onSignOut);
   const notice = noticeView(c);
+  const pins = pinnedBar(store, c);
   const title = heading({ store, c, onBack, onInfo, onSignOut });
   const node = h('div', { class: 'columns' },
-    h('section', { class: 'thread', 'aria-labelledby': 'thread-name' }, title.node, notice.node, messages.node, write.node));
+    h('section', { class: 'thread', 'aria-labelledby': 'thread-name' }, title.node, notice.node, pins.node, messages.node, write.node));
   const drawFrame = batched(() => {
     if (store.open !== c) return;
-    for (const view of [title, notice, write, side]) view?.draw();
+    for (const view of [title, notice, pins, write, side]) view?.draw();
     messages.look();
   });
   const drawAll = (e) => {
-    if (e?.detail && e.detail !== c) return;
+    if (e?.detail && !store.shows(e.detail)) return;
     drawFrame();
+    side?.drawMessages?.();
     messages.draw();
   };
   const listeners = Object.entries({ messages: drawAll, people: drawAll, list: drawFrame, link: drawAll,
-    reply: (e) => write.reply(e.detail) });
+    reply: ({ detail }) => (detail.c === c ? write : side).reply(detail.m), thread: ({ detail }) => onThread(detail) });
   let side = null;
 
-  function onInfo() {
+  // The column beside the chat holds its panel or one of its threads.
+  function showBeside(make) {
+    side?.stop?.();
     side?.node.remove();
-    side = side ? null : panel(store, c, onOpen, onInfo);
-    c.inspected = node.classList.toggle('with-panel', Boolean(side));
+    side = make?.();
+    c.inspected = Boolean(side) && !c.openThread;
+    node.classList.toggle('with-panel', Boolean(side));
     messages.look();
-    if (!side) return node.querySelector('.status').focus();
+    if (!side) return;
     node.append(side.node);
     side.draw();
+  }
+
+  function onInfo() {
+    showBeside(c.inspected ? null : () => panel(store, c, onOpen, onInfo));
+    if (!side) return node.querySelector('.status').focus();
     side.node.focus();
     return store.directory.refresh(c);
+  }
+
+  // Without a root, it closes the thread.
+  function onThread({ rootSeq, at }) {
+    const from = c.messages.find((m) => m.seq === c.openThread?.rootSeq);
+    showBeside(rootSeq ? () => threadPanel(store, store.openThread(c, rootSeq, at), onOpen, onSignOut) : null);
+    if (side) side.focus();
+    else messages.focus(from);
   }
 
   for (const [cause, listener] of listeners) store.addEventListener(cause, listener);
@@ -112,7 +132,9 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
     stop() {
       for (const [cause, listener] of listeners) store.removeEventListener(cause, listener);
       c.inspected = false;
+      side?.stop?.();
       title.stop();
+      pins.stop();
       messages.stop();
     },
   };

@@ -13,12 +13,16 @@ interface Update {
 export class Updates {
   constructor(private readonly store: Store) {}
 
-  apply(c: Chat, { messages, deletedSeqs, deletedToSeq, reads, reset }: Update): void {
+  apply(c: Chat, update: Update): void {
+    this.applyToQuotes(c, update);
+    this.addReads(c, update.reads);
+    if (update.reset) this.load(c);
+  }
+
+  applyToQuotes(c: Chat, { messages, deletedSeqs, deletedToSeq, reset }: Update): void {
     const gone = (seq: number) => reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
     for (const seq of c.quoted.keys()) if (gone(seq)) c.quoted.delete(seq);
     for (const m of messages) if (c.quoted.has(m.seq)) c.quoted.set(m.seq, m);
-    this.addReads(c, reads);
-    if (reset) this.load(c);
   }
 
   load(c: Chat): void {

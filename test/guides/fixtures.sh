@@ -121,6 +121,9 @@ link_packages() { ln -s "$REPOSITORY/examples/app/node_modules" .; }
 # Does the "Try it" steps of the tutorial or a guide in Chromium.
 drive() { node "$REPOSITORY/test/guides/drive.mjs" "$1"; }
 
+# Runs the client code of a recipe with the adapter.
+recipe() { node "$REPOSITORY/test/guides/recipes.mjs" "$1"; }
+
 # Runs the webhook receiver of backend.md until it has the message that the page has sent.
 receive_webhook() {
     python3 receiver.py >received.txt &

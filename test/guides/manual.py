@@ -38,6 +38,7 @@ PAGES = [
     "features/pins",
     "features/access",
     "features/groups",
+    "features/people",
     "features/rooms",
 ]
 STEP = re.compile(r"^<!-- (test|save|serve|instead|setup): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)

@@ -1,12 +1,15 @@
 // Does the "Try it" steps of the tutorial or of a guide in Chromium. manual.py has saved that page's code blocks into
 // the current directory, and has started its node and back-end.  usage: drive.mjs NAME
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { withBrowser } from '../browser/browser.mjs';
 
 const SITE = 'http://127.0.0.1:3000';
 const PASSWORDS = { anna: 'apple', ben: 'banana', chen: 'cherry' };
 const SCREENSHOTS = fileURLToPath(new URL('../../build/test/guides/', import.meta.url));
+const PHONE = { width: 390, height: 844 };
 const WAIT_MS = 90000; // The adapter finds a lost hint within a minute.
 
 class Tab {
@@ -55,7 +58,7 @@ class Tab {
   }
 
   shoot(name) {
-    return this.page.screenshot({ path: `${SCREENSHOTS}${name}.png` });
+    return this.page.screenshot({ path: `${SCREENSHOTS}${name}.png`, fullPage: true });
   }
 }
 
@@ -85,31 +88,69 @@ async function tutorial(open) {
 }
 
 async function community(open) {
-  assert.equal(await status('/join', { id: 'hiking' }), 401);
   const anna = await open('community.html', 'anna');
-  await anna.click('nav button', 'Hiking');
-  await anna.send('Who comes on Sunday?');
-  await anna.sees('li button', 'Like'); // It is stored before Ben joins.
-  const ben = await open('community.html', 'ben');
-  const join = async () => {
-    await ben.page.selectOption('#join select', 'hiking');
-    await ben.submit('#join');
+  const newLink = async () => {
+    const before = await anna.page.textContent('#link');
+    await anna.page.click('#invite');
+    await anna.page.waitForFunction((old) => document.querySelector('#link').textContent !== old, before);
+    return (await anna.page.getAttribute('#link', 'href')).replace(`${SITE}/`, '');
   };
-  await join();
-  for (const tab of [anna, ben]) await tab.sees('li', 'ben has joined');
+  await anna.submit('#create', { name: 'Hiking' });
+  await anna.sees('h2', 'Hiking');
+  await anna.send('Be kind');
+  await anna.send('Who comes on Sunday?');
+  await anna.clickBeside('Be kind', 'Pin');
+  await anna.sees('#pins li', 'Be kind');
+  await anna.sees('#messages li', /Who comes.*Like/); // It is stored before Ben joins.
+  const link = await newLink();
+
+  const ben = await open(link, 'ben');
+  await ben.page.setViewportSize(PHONE);
+  await ben.sees('#join', 'Hiking. Members: 1');
+  await ben.submit('#join');
+  await ben.sees('#pins li', /^anna Be kind\s*$/);
+  await anna.send('Welcome');
+  await ben.sees('#messages li', 'Welcome');
+  assert.equal(await ben.page.locator('#messages li').count(), 1);
+  assert.ok(await ben.page.isHidden('#tools'));
+  await anna.page.check('#history');
   await ben.clickBeside('Who comes', 'Like');
   await anna.sees('li button', 'Like 1');
+
+  await ben.clickBeside('Who comes', 'Reply');
+  await ben.submit('#reply', { text: 'I do' });
+  await anna.sees('#messages li', /Who comes.*Replies: 1/);
+  await anna.clickBeside('I do', 'Replied in a thread');
+  await anna.sees('#root', 'Who comes on Sunday?');
+  await anna.sees('#replies li', 'ben I do');
+  await anna.submit('#reply', { text: 'See you at nine' });
+  await ben.sees('#replies li', 'anna See you at nine');
+  await ben.sees('#messages li', /Who comes.*Replies: 2/);
+  assert.equal(await ben.page.locator('#messages li', { hasText: 'I do' }).count(), 0);
+  assert.ok(await ben.page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+  await ben.sees('nav button', /^Hiking$/); // The reply counts as read.
+  await ben.shoot('community-phone');
+
   await ben.send('Buy my boots');
   await anna.accepted('/group/member', () => anna.clickBeside('Buy my boots', 'Mute'));
   await ben.send('They are cheap');
   await ben.sees('li', 'not sent, reason 25');
   await anna.shoot('community');
+  await anna.clickBeside('Be kind', 'Unpin');
+  await ben.loses('#pins li', 'Be kind');
   await anna.clickBeside('Buy my boots', 'Ban');
   await ben.loses('nav button', 'Hiking');
-  await join();
-  await ben.sees('#error', 'You are banned');
+  await (await open(link, 'ben')).sees('#error', 'This invitation does not work');
   await anna.clickBeside('Buy my boots', 'Remove');
   await anna.sees('li', 'ben (removed)');
+
+  const replacement = await newLink();
+  const chen = await open(link, 'chen');
+  await chen.sees('#error', 'This invitation does not work');
+  await chen.page.goto(`${SITE}/${replacement}`); // Only the hash changes, so he stays signed in.
+  await chen.submit('#join');
+  await chen.clickBeside('Who comes', 'Replies: 2');
+  await chen.sees('#replies li', 'ben I do');
 }
 
 async function liveStream(open) {
@@ -166,18 +207,31 @@ async function assistant(open) {
   await anna.shoot('assistant');
 }
 
+// The number of messages that the desk's node has stored in a group, whoever may read them.
+async function storedIn(channel_id) {
+  const token = /^managerToken: (.*)$/m.exec(readFileSync('desk.yaml', 'utf8'))[1];
+  const response = await fetch('http://127.0.0.1:5001/channel/messagesync',
+    { method: 'POST', headers: { token }, body: JSON.stringify({ login_uid: 'ben', channel_id, channel_type: 2, limit: 10 }) });
+  assert.equal(response.status, 200);
+  return (await response.json()).messages.length;
+}
+
 async function supportDesk(open) {
+  assert.equal(await status('/tickets/open', { subject: 'No token' }), 401);
   const ben = await open('agent.html', 'ben');
   const anna = await open('help.html', 'anna');
-  await anna.submit('#new', { subject: 'My parcel is late' });
+  const [opened] = await Promise.all([anna.page.waitForResponse(`${SITE}/tickets/open`), anna.submit('#new', { subject: 'My parcel is late' })]);
+  const { channel_id: ticket } = await opened.json();
+  const stored = () => Promise.all([ticket, ticket.replace('ticket_', 'notes_')].map(storedIn));
   await ben.click('nav button', 'My parcel is late (1)');
   await ben.submit('#note', { text: 'The courier lost it' });
-  await ben.send('We will send a new one');
-  await anna.sees('li', 'ben We will send a new one');
   const chen = await open('agent.html', 'chen');
   await chen.click('nav button', 'My parcel is late');
   await chen.sees('li.note', 'ben The courier lost it');
-  await chen.sees('li:not(.note)', 'ben We will send a new one');
+  await sleep(1100); // The page sorts by whole seconds, and the reply must come after the note.
+  await ben.send('We will send a new one');
+  await anna.sees('li', 'ben We will send a new one');
+  await chen.sees('li.note + li:not(.note)', 'ben We will send a new one');
   await chen.shoot('agent');
   await anna.shoot('help');
   assert.equal(await anna.page.locator('li').count(), 2);
@@ -189,9 +243,11 @@ async function supportDesk(open) {
   assert.equal(await customer.page.locator('li.note').count(), 0);
   await customer.submit('#delete');
   await customer.sees('#error', 'Only agents');
+  assert.deepEqual(await stored(), [2, 1]);
   await ben.submit('#delete');
   for (const tab of [anna, ben, chen]) await tab.loses('nav button', 'My parcel is late');
   await chen.loses('li', 'The courier lost it');
+  while (String(await stored()) !== '0,0') await sleep(100); // manual.py limits the time.
 }
 
 const steps = { tutorial, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];

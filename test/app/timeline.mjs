@@ -221,6 +221,17 @@ async function reading() {
     }
   });
 
+  await check('a busy thread does not crowd the other messages out of the main view', async () => {
+    await server.group('busy', ['eve', 'busy']);
+    await sayMany('busy', 2);
+    for (let i = 1; i <= 4 * PAGE; i++) await say('busy', `r${i}`, { topic: 're:1' });
+    const c = await open('busy', 'busy');
+    for (const at of ['newest', 'unread']) {
+      const main = await shown(c, { view: 'main', at });
+      const { hasOlder, hasNewer, messages: [root] } = main.getSnapshot();
+      same([texts(main), root.thread?.count, hasOlder, hasNewer], [['m1', 'm2', `r${4 * PAGE}`], 4 * PAGE, false, false]);
+    }
+  });
   await check('only what was seen is read, and a jump passes over nothing', async () => {
     const c = await member('reader', 40);
     const unread = (n) => eventually(`${n} unread`, () => c.sdk.conversationManager.findConversation(c.room).unread === n);

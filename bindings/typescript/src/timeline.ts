@@ -12,6 +12,7 @@ import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName } fr
 import { type Filter, MessageWindow, isStored } from './window.js';
 
 const PAGE_MAX = 200; // of the client API
+const EXTRA_PAGES = 8; // that the main view may read when it opens
 const READ_MS = 500;
 const RETRY_MS = 3000;
 const QUIET_MS = 10_000;
@@ -458,8 +459,10 @@ export class Timeline {
     const recounted = this.counts?.mark();
     const seq = at === 'unread' ? unread : at === 'newest' ? undefined : at;
     const window = (seq && await this.around(view, seq)) || await this.newest(view);
+    const later = main ? await this.widen(view, window, seq) : [];
     return () => {
       recounted?.();
+      later.forEach((message) => this.counts?.note(message));
       this.window = window;
       this.view = view;
       this.anchor = seq && seq <= window.high ? seq : undefined;
@@ -470,6 +473,23 @@ export class Timeline {
       this.firstUnread = window.entries.find((entry) => unread && entry.at >= unread)?.at ?? 0;
       this.readSeq = unread ? unread - 1 : 0;
     };
+  }
+
+  /**
+   * The unread replies of a thread become one line, so a page of the main view can be nearly empty. This reads on until
+   * there is over half a page to show, and returns the messages that it has read after the first page's end.
+   */
+  private async widen(view: View, window: MessageWindow, anchor?: number): Promise<wk.Message[]> {
+    const { pageSize } = this;
+    const later: wk.Message[] = [];
+    for (let i = 0; i < EXTRA_PAGES && window.entries.length <= pageSize >> 1; i++) {
+      if (window.hasNewer) {
+        const page = await view.page(window.high + 1, 1, pageSize);
+        later.push(...page.messages);
+        window.append(page, anchor);
+      } else if (window.low > 1) window.prepend(await view.page(window.low - 1, 0, pageSize));
+    }
+    return later;
   }
 
   // The listed row may predate the user's own messages, which move the read position without a hint.

@@ -11,8 +11,8 @@
 struct wk_probe {
     struct wk_store store;
     struct wk_row_cache *row_cache; /* of the real store, or NULL; a probe adds nothing to it */
-    struct wk_txn *txn;   /* of `store`; it is never committed */
-    struct wk_buf misses; /* incomplete after oom */
+    struct wk_txn *txn;             /* of `store`; it is never committed */
+    struct wk_buf misses;           /* incomplete after oom */
 };
 /* The store must have a `cached` view. */
 int wk_probe_init(struct wk_probe *p, struct wk_store *of);

@@ -128,7 +128,7 @@ static void counts_encode(const struct im_count *first, struct wk_buf *request)
 {
     const struct im_unread head = { .enforce = first->of->enforce,
                                     .background = first->of->background };
-    wkim_slice uids[IM_UNREAD_USERS_MAX];
+    wkim_slice uids[IM_UNREAD_USERS_MAX] = { 0 };
     size_t n_uids = 0;
     uint8_t user = 0;
 

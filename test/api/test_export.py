@@ -116,7 +116,7 @@ class Export(srv.Running, unittest.TestCase):
         bundle = move(server)
         self.assertEqual({r["t"] for r in records(bundle)}, set(
             "push_device user device channel member log message conversation system_uid plugin_user channel_state deleted sent "
-            "event_state event_delta commands_handed conversations_left reaction receipt".split()))
+            "event_state event_delta commands_handed conversations_left reaction receipt group pin".split()))
         self.assertIn("were here already", run(server, "import", bundle, "--merge"))
         same_records(bundle, export(server))
         server.start()

@@ -28,7 +28,9 @@ C_FLAGS = ["-D_GNU_SOURCE", '-DWKIM_COMMIT=""', "-Iinclude", "-Ilib", "-Iserver"
 BINDING = Path("bindings/cpp")
 FILES_PER_PROCESS = 12
 PASSED = CACHE / "passed"  # an empty file for each key
-PASSED_MAX = 20000  # about 2 MB of directory entries
+# This bounds the cache at about 8 MB on ext4. An empty file has no data block, so it takes only an inode of
+# 256 bytes and a directory entry of 72 bytes, in blocks that are at least half full.
+PASSED_MAX = 20000
 
 
 def compiler_flags(path):

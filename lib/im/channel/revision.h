@@ -13,7 +13,8 @@ wkim_slice im_key_of_reaction(struct wk_key *k, const struct wk_channel_key *ch,
                               wkim_slice emoji, wkim_slice uid);
 /* The committed revision; 0: nothing has ever changed.  Any thread. */
 int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);
-/* The same with one read less, for a channel whose row has no folded revision.  Any thread. */
+/* Returns the committed revision without falling back on the channel's row, which saves a read.
+ * Use it only if that row is known to have no folded_revision.  Any thread. */
 int im_revision_unfolded(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);
 /* The revision up to which the index may lack a trim (im/history/sweep_rules.c).  Any thread. */
 int im_revision_folded(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);

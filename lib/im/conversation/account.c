@@ -183,8 +183,10 @@ void im_account_tidied(struct im_slot *is, wkim_slice uid)
     im_cache_leave(im_shard_of(is)->summaries, e);
 }
 
-/* A pass costs several times as much as the read that starts it.  Where rows must be idle for a day
- * first, an early one would find nothing new. */
+/* Returns how long to wait between two passes that make an account's idle conversations dormant.
+ * A pass costs several times as much as the read that starts it, so the pause grows with the number
+ * of awake rows.  In an account that is not crowded, a row must be idle for a day first.  An early
+ * second pass would find nothing new there, so it waits for hours. */
 static uint64_t account_tidy_pause_ms(const struct im_account *a, bool tidied, size_t awake)
 {
     if (!im_account_awake_max(a->is->im))

@@ -5,9 +5,11 @@
 #include "cluster/scatter.h"
 #include "im/conversation/index.h"
 
-#define IM_ACCOUNT_SMALL 128    /* up to so many awake rows, none is made dormant */
-#define IM_ACCOUNT_CROWDED 1024 /* with more awake or dormant ones, they need not be idle first */
-#define IM_ACCOUNT_CHUNK 8192   /* rows that a request works on at a time */
+#define IM_ACCOUNT_SMALL 128  /* up to so many awake rows, none is made dormant */
+#define IM_ACCOUNT_CHUNK 8192 /* rows that a request works on at a time */
+/* Keeps the reads of a large account cheap.  An account is crowded if it has more than this many
+ * awake rows, or as many dormant ones.  Its rows then become dormant without a day of idleness. */
+#define IM_ACCOUNT_CROWDED 1024
 
 /* Zeros, and the uid. */
 struct im_account {

@@ -179,7 +179,8 @@ static int history_scan_cached(const struct im_gaps *g, struct collect *col)
     return rc >= 0 && !col->out->oom ? im_history_reverse(col->out) : rc;
 }
 
-/* c->stage and c->mark keep what the events need, which are added twice. */
+/* Events are added in two later steps, on the reader thread and on the shard.  So that both know
+ * the request, c->stage keeps events_basic, and c->mark the page's limit in bytes with events. */
 size_t im_history_page_room(struct wk_call *c, const struct im_range *r)
 {
     const uint64_t asked = r->max_bytes;

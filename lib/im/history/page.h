@@ -7,7 +7,8 @@
 #define IM_PAGE_QUICK 1000 /* messages; a longer page is a slow job */
 /* A page of the plain history, as the answer of c.  Reader thread */
 int im_history_page(struct im_slot *is, struct wk_call *c, const struct im_range *r);
-/* Begins another page, and returns the bytes that its messages may have. */
+/* Returns how many bytes the messages of a page may take, for a reader that builds the page itself.
+ * It also prepares c for im_history_page_events, so call it first. */
 size_t im_history_page_room(struct wk_call *c, const struct im_range *r);
 /* Adds the events of its streams: those in the store, and then, on the shard, those in memory. */
 int im_history_page_events(struct im_slot *is, struct wk_call *c, wkim_slice reader, bool memory);

@@ -9,6 +9,7 @@ struct part {
     struct wk_scatter *scatter;
     struct wk_buf request;
     struct wk_cursor answer;
+    void *mark;
 };
 
 struct wk_scatter {
@@ -72,6 +73,16 @@ struct wk_buf *wk_scatter_request(struct wk_scatter *s, uint32_t slot)
         (void)wk_buf_reserve(&s->parts[slot]->request, REQUEST_BYTES_FIRST);
     }
     return &s->parts[slot]->request;
+}
+
+void *wk_scatter_swap_mark(struct wk_scatter *s, uint32_t slot, void *mark)
+{
+    if (wk_scatter_request(s, slot) == &s->lost)
+        return NULL;
+    void *previous = s->parts[slot]->mark;
+
+    s->parts[slot]->mark = mark;
+    return previous;
 }
 
 static void scatter_step(struct wk_scatter *s);

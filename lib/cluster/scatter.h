@@ -14,6 +14,9 @@ int wk_scatter_new(struct wk_scatter **out, struct wk_cluster *c, struct wk_shar
 void wk_scatter_free(struct wk_scatter *s); /* before send, or when done has run; NULL allowed */
 /* The request to a slot, empty on first use; append to it.  Out of memory is told by the code. */
 struct wk_buf *wk_scatter_request(struct wk_scatter *s, uint32_t slot);
+/* Keeps a pointer of the caller's with the request to a slot, and returns the previous one, which
+ * is NULL at first.  The slot is then asked.  Out of memory is told by the code. */
+void *wk_scatter_swap_mark(struct wk_scatter *s, uint32_t slot, void *mark);
 /* A node below WK_NODES_MAX, not the leaders: wk_call_send_node. */
 void wk_scatter_ask_node(struct wk_scatter *s, uint16_t node);
 /* Asks the slots in so many steps, between which the shards serve others.  The first failure ends

@@ -10,11 +10,6 @@
 
 #define SHARED_COUNTS_MAX 4096 /* of a round that others may join */
 
-/* The counts for one slot, in the order of the round. */
-struct questions {
-    struct im_count *first, *last;
-};
-
 struct im_count_round {
     struct wk_deferred send;
     struct im_counts *first, *last;
@@ -96,17 +91,21 @@ static void counts_answered(struct wk_scatter *answers)
     counts_end(r, WKIM_OK);
 }
 
-void im_counts_begin_request(struct wk_buf *request, struct im_unread head, const wkim_slice *uids,
-                             size_t n)
+/* Takes the buffer of uids. */
+static void counts_put_head(struct wk_buf *request, struct im_unread head, struct wk_buf *uids)
 {
-    struct wk_buf list = WK_BUF_INIT;
-
-    for (size_t i = 0; i < n; i++)
-        wk_buf_str(&list, uids[i]);
-    head.uids = wk_buf_slice(&list);
+    head.uids = wk_buf_slice(uids);
     im_unread_encode(request, &head);
-    request->oom |= list.oom;
-    wk_buf_fini(&list);
+    request->oom |= uids->oom;
+    wk_buf_fini(uids);
+}
+
+void im_counts_begin_request(struct wk_buf *request, wkim_slice uid)
+{
+    struct wk_buf uids = WK_BUF_INIT;
+
+    wk_buf_str(&uids, uid);
+    counts_put_head(request, (struct im_unread){ .enforce = false }, &uids);
 }
 
 void im_counts_put_item(struct wk_buf *request, uint8_t user, const struct im_state_item *item)
@@ -128,35 +127,37 @@ static void counts_encode(const struct im_count *first, struct wk_buf *request)
 {
     const struct im_unread head = { .enforce = first->of->enforce,
                                     .background = first->of->background };
-    wkim_slice uids[IM_UNREAD_USERS_MAX] = { 0 };
-    size_t n_uids = 0;
+    struct wk_buf uids = WK_BUF_INIT;
     uint8_t user = 0;
 
     for (const struct im_count *q = first; q; q = q->next) {
-        WK_ASSERT(n_uids < IM_UNREAD_USERS_MAX);
         if (counts_ends_user(q))
-            uids[n_uids++] = q->of->uids[q->user];
+            wk_buf_str(&uids, q->of->uids[q->user]);
     }
-    im_counts_begin_request(request, head, uids, n_uids);
+    counts_put_head(request, head, &uids);
     for (const struct im_count *q = first; q; q = q->next) {
         const wkim_slice id = wk_slice(q->of->ids.p + q->id_at, q->id_bytes);
         const struct im_state_item item = {
             .key = { q->type, id }, .read = q->read, .forced = q->forced, .hidden = q->hidden
         };
+        WK_ASSERT(user < IM_UNREAD_USERS_MAX);
         im_counts_put_item(request, user, &item);
         user += counts_ends_user(q);
     }
 }
 
-static void counts_group(struct im_counts *c, struct questions *by_slot)
+/* Links the counts of each slot in the order of the round.  A slot's mark is its last count. */
+static void counts_group(struct im_counts *c, struct wk_scatter *answers)
 {
     for (size_t i = 0; i < c->n; i++) {
         struct im_count *count = &c->all[i];
-        struct questions *q = &by_slot[count->slot];
+        struct im_count *previous = wk_scatter_swap_mark(answers, count->slot, count);
+
         count->of = c;
         count->next = NULL;
-        *(q->last ? &q->last->next : &q->first) = count;
-        q->last = count;
+        count->first_of_slot = !previous;
+        if (previous)
+            previous->next = count;
     }
 }
 
@@ -164,25 +165,22 @@ static void counts_send(struct wk_shard *shard, struct wk_deferred *send)
 {
     struct im_count_round *r = WK_CONTAINER(send, struct im_count_round, send);
     struct im_slot *is = r->first->is;
-    struct wk_cluster *cluster = wk_slot_cluster(is->slot);
-    const uint32_t slots = wk_cluster_slot_count(cluster);
-    struct questions *by_slot = wk_calloc(slots, sizeof(*by_slot));
     struct wk_scatter *answers;
 
     if (im_shard_of(is)->badges == r)
         im_shard_of(is)->badges = NULL;
-    if (!by_slot || wk_scatter_new(&answers, cluster, shard) != WKIM_OK) {
-        wk_free(by_slot);
+    if (wk_scatter_new(&answers, wk_slot_cluster(is->slot), shard) != WKIM_OK) {
         counts_end(r, WKIM_ENOMEM);
         return;
     }
     for (struct im_counts *c = r->first; c; c = c->next)
-        counts_group(c, by_slot);
-    for (uint32_t slot = 0; slot < slots; slot++) {
-        if (by_slot[slot].first)
-            counts_encode(by_slot[slot].first, wk_scatter_request(answers, slot));
+        counts_group(c, answers);
+    for (const struct im_counts *c = r->first; c; c = c->next) {
+        for (size_t i = 0; i < c->n; i++) {
+            if (c->all[i].first_of_slot)
+                counts_encode(&c->all[i], wk_scatter_request(answers, c->all[i].slot));
+        }
     }
-    wk_free(by_slot);
     wk_scatter_send(answers, IM_UNREAD, counts_answered, r);
 }
 

@@ -11,6 +11,7 @@ struct im_count {
     bool muted;      /* for the caller */
     /* private */
     uint8_t type;
+    bool first_of_slot;
     uint32_t slot, id_at, id_bytes;
     uint64_t read, forced, hidden;
     const struct im_counts *of;
@@ -43,8 +44,7 @@ void im_counts_fini(struct im_counts *c);
  * that has one of these conversations. */
 void im_counts_ask(struct im_counts *c);
 
-/* Any thread.  An IM_UNREAD is these n uids, which replace head.uids, and then its items. */
-void im_counts_begin_request(struct wk_buf *request, struct im_unread head, const wkim_slice *uids,
-                             size_t n);
+/* Any thread.  An IM_UNREAD for one user, without enforce, is this head and then its items. */
+void im_counts_begin_request(struct wk_buf *request, wkim_slice uid);
 void im_counts_put_item(struct wk_buf *request, uint8_t user, const struct im_state_item *item);
 #endif

@@ -134,7 +134,7 @@ static int rounds_take_newest(const struct im_conv_view *v, struct im_conv_item 
 
 static void rounds_begin_unread(const struct im_conv_view *v, struct wk_buf *request)
 {
-    im_counts_begin_request(request, (struct im_unread){ .enforce = false }, &v->uid, 1);
+    im_counts_begin_request(request, v->uid);
 }
 
 static void rounds_put_unread(const struct im_conv_view *v, const struct im_state_item *item,

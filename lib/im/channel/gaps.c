@@ -208,6 +208,23 @@ static int gaps_load_holes(struct walk *w)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
+int im_gaps_read(const struct im_gaps *g, uint64_t seq, struct wk_buf *row)
+{
+    wk_buf_clear(row);
+    if (seq < g->bounds.first)
+        return WKIM_OK;
+    const int rc =
+        wk_message_get(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), &g->key, seq, row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_gaps_decode(const struct im_gaps *g, wkim_slice record, struct wk_record *out)
+{
+    const int rc = record.n ? wk_record_decode(out, record) : WKIM_ENOTFOUND;
+
+    return rc == WKIM_OK && im_hidden(g->is->im, out, g->now_ms) ? WKIM_ENOTFOUND : rc;
+}
+
 static int gaps_take_message(void *arg, uint64_t seq, wkim_slice record)
 {
     struct walk *w = arg;

@@ -24,6 +24,10 @@ bool im_gaps_possible(const struct im_gaps *g);
 /* As wk_message_scan within the bounds.  It may leave out messages that are im_hidden. */
 int im_gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool descending,
                  wk_message_each each, void *arg);
+/* Replaces *row with a message's record, or with nothing if it is gone or below the bounds. */
+int im_gaps_read(const struct im_gaps *g, uint64_t seq, struct wk_buf *row);
+/* Decodes a record.  WKIM_ENOTFOUND: it is empty, or the history does not show the message. */
+int im_gaps_decode(const struct im_gaps *g, wkim_slice record, struct wk_record *out);
 
 struct im_gap_count {
     uint64_t gaps;

@@ -89,17 +89,11 @@ int im_pins_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool desce
 int im_pins_message(const struct im_gaps *g, uint64_t seq, struct wk_buf *record)
 {
     struct wk_record r;
+    int rc = im_gaps_read(g, seq, record);
 
-    if (seq < g->bounds.first)
-        return WKIM_ENOTFOUND;
-    wk_buf_clear(record);
-    int rc =
-        wk_message_get(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), &g->key, seq, record);
     if (rc == WKIM_OK)
-        rc = wk_record_decode(&r, wk_buf_slice(record));
-    if (rc != WKIM_OK)
-        return rc;
-    return r.revoker.n || im_hidden(g->is->im, &r, g->now_ms) ? WKIM_ENOTFOUND : WKIM_OK;
+        rc = im_gaps_decode(g, wk_buf_slice(record), &r);
+    return rc == WKIM_OK && r.revoker.n ? WKIM_ENOTFOUND : rc;
 }
 
 int im_pins_current(struct im_slot *is, const struct wk_channel_key *key, struct im_pins *out)

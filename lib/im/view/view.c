@@ -38,24 +38,6 @@ struct view {
     } roots[ROOTS];
 };
 
-/* Reads a message into v->row, which is empty if the message is gone. */
-static int view_read_row(struct view *v, uint64_t seq)
-{
-    const struct im_slot *is = v->g.is;
-
-    wk_buf_clear(&v->row);
-    const int rc =
-        wk_message_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &v->g.key, seq, &v->row);
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-}
-
-/* Decodes a record.  False: the history does not show it. */
-static bool view_decode(const struct view *v, wkim_slice record, struct wk_record *r)
-{
-    return record.n && wk_record_decode(r, record) == WKIM_OK &&
-           !im_hidden(v->g.is->im, r, v->g.now_ms);
-}
-
 /* ---- the main view --------------------------------------------------------------------------- */
 
 /* 1, 0 or an error.  A recalled root is visible, and so keeps its thread. */
@@ -66,13 +48,13 @@ static int view_root_is_visible(struct view *v, uint64_t root)
     if (root < v->g.bounds.first)
         return 0;
     if (v->roots[root % ROOTS].seq != root) {
-        const int rc = view_read_row(v, root);
+        const int rc = im_gaps_read(&v->g, root, &v->row);
 
         if (rc != WKIM_OK)
             return rc;
         v->skip_bytes += v->row.n;
         v->roots[root % ROOTS].seq = root;
-        v->roots[root % ROOTS].visible = view_decode(v, wk_buf_slice(&v->row), &r);
+        v->roots[root % ROOTS].visible = im_gaps_decode(&v->g, wk_buf_slice(&v->row), &r) == WKIM_OK;
     }
     return v->roots[root % ROOTS].visible;
 }
@@ -90,7 +72,7 @@ static int view_copy_record(void *arg, uint64_t seq, wkim_slice record)
     struct view *v = arg;
     struct wk_record r;
 
-    if (!view_decode(v, record, &r))
+    if (im_gaps_decode(&v->g, record, &r) != WKIM_OK)
         return 0;
     wk_buf_str(&v->batch, record);
     if (v->batch.n >= BATCH_BYTES)
@@ -125,7 +107,8 @@ static int view_offer(struct view *v, wkim_slice record)
 {
     struct wk_record r;
     const uint8_t view = v->request->view;
-    int skip = !view_decode(v, record, &r) || (view == WKIM_VIEW_PINNED && r.revoker.n);
+    int skip =
+        im_gaps_decode(&v->g, record, &r) != WKIM_OK || (view == WKIM_VIEW_PINNED && r.revoker.n);
 
     if (skip || (view == WKIM_VIEW_MAIN && im_reply_root(&r))) {
         v->more = v->skips == SKIPS_MAX ||
@@ -163,7 +146,7 @@ static int view_take_batch(struct view *v)
 
     for (uint32_t i = 0; rc == WKIM_OK && !v->more && i < v->seqs.n; i++) {
         if (!v->batch.n)
-            rc = view_read_row(v, v->seqs.seq[i]);
+            rc = im_gaps_read(&v->g, v->seqs.seq[i], &v->row);
         if (rc == WKIM_OK)
             rc = view_offer(v, v->batch.n ? wk_cursor_str(&records) : wk_buf_slice(&v->row));
         if (!v->more)

@@ -89,7 +89,10 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual(stranger.say(g["channel_id"], 2, b"hello")["reasonCode"], 1)
         self.assertEqual(self.history(self.cat), [2])
         self.assertEqual([row["channel_id"] for row in self.cat.ok("/conversation/list")["conversations"]], [g["channel_id"]])
-        self.assertEqual(self.server.call("POST", "/group/join", {**link, "login_uid": "dan"}, headers=root.headers)[0], 200)
+        self.assertEqual(self.server.call("POST", "/group/join?code=" + link["code"], {**link, "login_uid": "dan"},
+                                          headers=root.headers)[0], 200)
+        root.post("user/kick?code=ticket-7", uid="nobody")
+        self.assertEqual(root.get("audit")["items"][0]["details"], {"code": "ticket-7", "uid": "nobody"})
         self.ann.ok("/group/settings", **g, history="all")
         srv.eventually(lambda: self.assertEqual(
             [(e["action"], e["operator"], e["uids"], e.get("history")) for _, body in hook.all("group.change") for e in body][1:],

@@ -58,7 +58,7 @@ static bool audit_is_private(const char *name)
     for (size_t i = 0; i < WK_COUNT(words); i++)
         if (strcasestr(name, words[i]))
             return true;
-    return strcasecmp(name, "code") == 0; /* of an invitation */
+    return false;
 }
 
 static json_t *audit_value(const char *name, json_t *value)

@@ -200,7 +200,7 @@ public:
     }
     Call<GroupJoining> joining(std::string_view id)
     {
-        return caller_.call<GroupJoining>(wkim_group_get, uid_, id);
+        return caller_.call<GroupJoining>(wkim_group_joining, uid_, id);
     }
 
 private:

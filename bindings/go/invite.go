@@ -82,7 +82,7 @@ func (g Groups) SetHistory(ctx context.Context, id string, h GroupHistory) error
 // Joining returns the group's history setting and its invitation.
 func (g Groups) Joining(ctx context.Context, id string) (GroupJoining, error) {
 	return call(ctx, g.node, request(func(a *arguments) C.int {
-		return C.wkim_group_get(g.node.c, a.text(g.uid), a.text(id), a.queue, a.tag)
+		return C.wkim_group_joining(g.node.c, a.text(g.uid), a.text(id), a.queue, a.tag)
 	}), func(r *C.wkim_reply) GroupJoining {
 		c := C.wkim_reply_group(r)
 		return GroupJoining{History: GroupHistory(c.history), Code: text(c.code),

@@ -100,8 +100,8 @@ typedef struct wkim_group {
     int32_t who_adds;
     int32_t who_sends;
     uint32_t max_members; /* 0: no limit */
-    int32_t history;      /* enum wkim_group_history.  Below feature level 6 it may be 0 */
-    /* The invitation, if there is one and login_uid may add people.  Otherwise code is empty. */
+    int32_t history;      /* enum wkim_group_history; 0 from wkim_group_get */
+    /* The invitation, from wkim_group_joining.  Without one, code is empty. */
     int32_t approval;
     int64_t expires_at;
     wkim_slice code;
@@ -118,6 +118,10 @@ WKIM_API int wkim_group_change(wkim_node *n, const wkim_group_request *request, 
  * wkim_channel_list_get lists all members. */
 WKIM_API int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                             wkim_queue *q, uint64_t tag);
+/* As wkim_group_get, from feature level 6.  The wkim_group also has history, and the invitation if
+ * login_uid may add people. */
+WKIM_API int wkim_group_joining(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                                wkim_queue *q, uint64_t tag);
 /* Shows a group to a user who has its invitation, from feature level 6.  Answers a wkim_group with
  * only member_count, history, approval and the profile, and with approval the owner.  A wrong or
  * ended code, an unknown group and a banned user all get "channel_not_accessible". */

@@ -48,6 +48,9 @@ IM_REQUEST(im_room_state, IM_ROOM_STATE_FIELDS)
     X(varint, member_count) X(u8, history) X(flag, approval) X(str, owner) \
     X(str, name) X(str, avatar) X(str, extra)
 IM_REQUEST(im_group_preview, IM_GROUP_PREVIEW_FIELDS)
+/* roles: an im_roles, or nothing for the defaults.  It is last, and ends with `invite`. */
+#define IM_GROUP_JOINING_FIELDS(X) X(varint, member_count) X(u8, history) X(bytes, roles)
+IM_REQUEST(im_group_joining, IM_GROUP_JOINING_FIELDS)
 
 /* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members.
  * part: 0, or for a room from level 6 IM_ROLES_SPLIT or a bucket's number (channel/mutes.h).

@@ -27,6 +27,17 @@ class Invitations(three.Running, unittest.TestCase):
         self.assertEqual(status, 200, (path, answer))
         return answer
 
+    def test_plain_reads_of_a_group_with_a_code_do_not_need_the_slot_of_the_reader(self):
+        cluster = self.cluster = self.serve({"cluster": {"slotCount": 6, "slotReplicaCount": 1}}).settle()
+        group = {"channel_id": self.ok("/group/create", login_uid="ann", request_id="1")["channel_id"]}
+        reader = next(uid for uid in map(str, range(100)) if cluster.leader_of(uid) is not cluster.leader_of(group["channel_id"]))
+        self.ok("/group/add", **group, uids=[reader])
+        self.ok("/group/member", **group, member=reader, role="admin")
+        code = self.ok("/group/invite", **group)["code"]
+        self.assertEqual(self.ok("/group/info", **group, login_uid=reader, include=["joining"])["invite"]["code"], code)
+        cluster.lose(cluster.leader_of(reader))
+        self.assertEqual(self.ok("/group/info", **group, login_uid=reader)["role"], "admin")
+
     def test_joins_survive_the_leader_and_a_replaced_code_stays_ended(self):
         cluster = self.cluster = self.serve({"cluster": {"slotCount": 4}, "clients": {"newChatsPerHour": 100}}).settle()
         group = {"channel_id": self.ok("/group/create", login_uid="ann", request_id="1")["channel_id"]}

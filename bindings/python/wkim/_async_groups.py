@@ -100,4 +100,4 @@ class Groups:
         await self._change(GroupAction.SETTINGS, login_uid, channel_id, history=history)
 
     async def joining(self, channel_id: str, *, login_uid: Optional[str] = None) -> GroupJoining:
-        return await self._node._call(read_joining, LIB.wkim_group_get, actor(login_uid), put(channel_id))
+        return await self._node._call(read_joining, LIB.wkim_group_joining, actor(login_uid), put(channel_id))

@@ -7,7 +7,6 @@
 #include "http/api/profile.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/level.h"
 #include "node/rooms.h"
 
 #include <wkim/group.h>
@@ -284,8 +283,9 @@ static int group_get(struct wk_req *r, const struct group_body *b)
 {
     wkim_node *n = wk_req_node(r);
 
-    if (group_includes_joining(b) && wk_api_require_level(n, WK_LEVEL_6, "joining") != WKIM_OK)
-        return WKIM_EUNSUPPORTED;
+    if (group_includes_joining(b))
+        return wkim_group_joining(n, b->login_uid, b->channel_id, wk_req_queue(r),
+                                  WKIM_TAG(&r->call));
     if (b->channel_type == WKIM_CHANNEL_GROUP)
         return wkim_group_get(n, b->login_uid, b->channel_id, wk_req_queue(r), WKIM_TAG(&r->call));
     if (r->route->body == &wk_body_group_bans && wk_bans_are_stored(n) != WKIM_OK)

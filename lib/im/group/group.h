@@ -16,6 +16,7 @@ int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
 bool im_group_applied(struct im_slot *is, const struct im_command *cmd);
 /* read.c */
 enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_group_joining_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_group_preview_handle(struct im_slot *is, struct wk_call *c);
 /* query.c: IM_GROUP_MUTES, IM_LIVE_STATE and IM_LIVE_SENDERS */
 enum wk_call_result im_group_query_handle(struct im_slot *is, struct wk_call *c);

@@ -1,4 +1,4 @@
-/* IM_GROUP_GET for members, and IM_GROUP_PREVIEW for those who have an invitation. */
+/* IM_GROUP_GET and IM_GROUP_JOINING for members, and IM_GROUP_PREVIEW for the invited. */
 #include "im/group/internal.h"
 #include "im/actor.h"
 #include "im/message/check.h"
@@ -16,39 +16,71 @@ static uint8_t read_history(const struct im *im, const struct wk_row_channel *ro
                : WKIM_GROUP_HISTORY_ALL;
 }
 
-/* Cuts the invitation off the row, of which it is the last field, unless the user may have it. */
-static void read_hide_invite(struct wk_buf *bytes, const struct wk_row_channel *row, wkim_slice uid,
-                             uint64_t now_ms)
+/* Reads the channel's row and the bytes of its roles, if the request's user is a member.  Sets the
+ * call's result, and returns whether it is WKIM_OK. */
+static bool read_as_member(struct im_slot *is, struct wk_call *c, struct im_group_user *r,
+                           struct wk_row_channel *row, struct wk_buf *roles)
 {
-    const struct im_roles roles = im_roles_from(wk_buf_slice(bytes));
+    struct wk_store *store = wk_slot_store(is->slot);
+    uint64_t first_seq;
+    int rc = im_group_user_decode(r, wk_blob_slice(c->in));
 
-    if (roles.invite.n && uid.n && !im_group_may_add(row, roles, uid, now_ms))
-        bytes->n -= roles.invite.n;
+    if (rc == WKIM_OK && r->uid.n)
+        rc = im_check_stored(is, &r->key, r->uid, &first_seq);
+    if (rc == WKIM_OK)
+        rc = wk_channel_get(store, c->slot, &r->key, row);
+    if (rc == WKIM_OK && row->disband)
+        rc = WKIM_ENOTFOUND;
+    if (rc == WKIM_OK && row->has_roles)
+        rc = im_roles_read(store, c->slot, &r->key, roles);
+    im_group_result(c, rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND ? IM_GROUP_NO_ACCESS : rc);
+    return c->code == WKIM_OK;
 }
 
 static void read_group(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_store *store = wk_slot_store(is->slot);
     struct wk_row_channel row = { 0 };
     struct im_group_user r;
-    uint64_t first_seq;
-    int rc = im_group_user_decode(&r, wk_blob_slice(c->in));
 
-    if (rc == WKIM_OK && r.uid.n)
-        rc = im_check_stored(is, &r.key, r.uid, &first_seq);
-    if (rc == WKIM_OK)
-        rc = wk_channel_get(store, c->slot, &r.key, &row);
-    if (rc == WKIM_OK && row.has_roles)
-        rc = im_roles_read(store, c->slot, &r.key, &c->out);
-    c->number[0] = row.n_subscribers;
-    im_group_result(
-        c, rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND || row.disband ? IM_GROUP_NO_ACCESS : rc);
-    if (c->code != WKIM_OK) {
+    if (read_as_member(is, c, &r, &row, &c->out))
+        c->out.n -= im_roles_from(wk_buf_slice(&c->out)).invite.n; /* the row's last field */
+    else
         wk_buf_clear(&c->out);
-        return;
+    c->number[0] = row.n_subscribers;
+}
+
+enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read_small(is, c, WK_LIT(""), read_group, NULL);
+}
+
+static void read_joining(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_row_channel row = { 0 };
+    struct wk_buf bytes = WK_BUF_INIT;
+    struct im_group_user r;
+
+    if (read_as_member(is, c, &r, &row, &bytes)) {
+        const struct im_roles roles = im_roles_from(wk_buf_slice(&bytes));
+        struct im_group_joining answer = { .member_count = row.n_subscribers,
+                                           .history = read_history(is->im, &row),
+                                           .roles = wk_buf_slice(&bytes) };
+
+        if (roles.invite.n && r.uid.n && !im_group_may_add(&row, roles, r.uid, im_wall_ms(is->im)))
+            answer.roles.n -= roles.invite.n;
+        im_group_joining_encode(&c->out, &answer);
+        c->code = c->out.oom ? WKIM_ENOMEM : WKIM_OK;
     }
-    read_hide_invite(&c->out, &row, r.uid, im_wall_ms(is->im));
-    c->number[1] = read_history(is->im, &row);
+    wk_buf_fini(&bytes);
+}
+
+/* The size of the invitation with which an answer of IM_GROUP_JOINING ends; 0: it has none. */
+static size_t read_invite_bytes(const struct wk_call *c)
+{
+    struct im_group_joining answer;
+
+    (void)im_group_joining_decode(&answer, wk_buf_slice(&c->out));
+    return im_roles_from(answer.roles).invite.n;
 }
 
 static void read_got_account(struct wk_call *question)
@@ -59,7 +91,7 @@ static void read_got_account(struct wk_call *question)
 
     wk_free(held);
     if (rc == WKIM_EDENIED) {
-        c->out.n -= im_roles_from(wk_buf_slice(&c->out)).invite.n;
+        c->out.n -= read_invite_bytes(c);
     } else if (rc != WKIM_OK) {
         c->code = rc;
         wk_buf_clear(&c->out);
@@ -72,7 +104,7 @@ static void read_check_account(struct im_slot *is, struct wk_call *c)
 {
     struct im_group_user r;
 
-    if (c->code != WKIM_OK || !im_roles_from(wk_buf_slice(&c->out)).invite.n ||
+    if (c->code != WKIM_OK || !read_invite_bytes(c) ||
         im_group_user_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || !r.uid.n) {
         wk_call_finish(c);
         return;
@@ -88,9 +120,9 @@ static void read_check_account(struct im_slot *is, struct wk_call *c)
     im_actor_ask(is->im, wk_slot_shard(is->slot), &held->question, r.uid, read_got_account);
 }
 
-enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c)
+enum wk_call_result im_group_joining_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read_small(is, c, WK_LIT(""), read_group, read_check_account);
+    return im_read_small(is, c, WK_LIT(""), read_joining, read_check_account);
 }
 
 static int read_describe(struct im_slot *is, struct wk_call *c, const struct wk_channel_key *key,

@@ -104,7 +104,13 @@ static wkim_group_member group_member(struct im_standing s, uint64_t now_ms)
 /* a->text has the login_uid. */
 static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
 {
-    const struct im_roles roles = im_roles_from(wk_buf_slice(&r->bytes));
+    struct im_group_joining info = { .member_count = a->call.number[0],
+                                     .roles = wk_buf_slice(&r->bytes) };
+
+    if (a->call.op == IM_GROUP_JOINING &&
+        im_group_joining_decode(&info, wk_buf_slice(&r->bytes)) != WKIM_OK)
+        return WKIM_EPROTO;
+    const struct im_roles roles = im_roles_from(info.roles);
     const uint64_t now_ms = wk_clock_wall_ms(a->node->clock);
     const wkim_group_member own =
         group_member(im_roles_find(roles, wk_buf_slice(&a->text)), now_ms);
@@ -122,11 +128,11 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
         return WKIM_ENOMEM;
     r->n_items = members.n / sizeof(own);
     WK_REPLY_ANSWER(r, GROUP, group, .owner = im_roles_owner(roles),
-                    .member_count = a->call.number[0], .mute_until = own.mute_until,
+                    .member_count = info.member_count, .mute_until = own.mute_until,
                     .role = a->text.n ? own.role : 0, .max_members = roles.max_members,
                     .who_adds = roles.all_add ? WKIM_GROUP_ALL : WKIM_GROUP_ADMINS,
                     .who_sends = roles.admins_send ? WKIM_GROUP_ADMINS : WKIM_GROUP_ALL,
-                    .history = (int32_t)a->call.number[1], .approval = invite.approval,
+                    .history = info.history, .approval = invite.approval,
                     .expires_at = (int64_t)invite.expires_s, .code = invite.code);
     return WKIM_OK;
 }
@@ -193,9 +199,10 @@ static void group_fill_refusal(struct wk_api_call *a, struct wkim_reply *r)
 
 static void group_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
+    const bool reads = a->call.op == IM_GROUP_GET || a->call.op == IM_GROUP_JOINING;
+
     if (r->code == WKIM_OK)
-        wk_reply_result(
-            r, a->call.op == IM_GROUP_GET ? group_fill_info(a, r) : group_fill_result(a, r), 0);
+        wk_reply_result(r, reads ? group_fill_info(a, r) : group_fill_result(a, r), 0);
     else
         group_fill_refusal(a, r);
 }
@@ -506,10 +513,9 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
     return rc;
 }
 
-int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
-                   uint64_t tag)
+static int group_get(wkim_node *n, uint16_t op, wkim_slice login_uid, wkim_slice channel_id,
+                     wkim_queue *q, uint64_t tag)
 {
-    WK_REMOTE_READ(&login_uid, &channel_id);
     struct wk_api_target t;
     int rc = group_ready(n, login_uid, false);
 
@@ -519,8 +525,23 @@ int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wk
         return rc;
     im_group_user_encode(&t.request, &(struct im_group_user){ .key = t.key, .uid = login_uid });
     wk_buf_fini(&t.id);
-    return wk_api_send(n, IM_GROUP_GET, t.slot, &t.request, WK_REPLY_NONE, group_fill, login_uid, q,
-                       tag);
+    return wk_api_send(n, op, t.slot, &t.request, WK_REPLY_NONE, group_fill, login_uid, q, tag);
+}
+
+int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
+                   uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id);
+    return group_get(n, IM_GROUP_GET, login_uid, channel_id, q, tag);
+}
+
+int wkim_group_joining(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
+                       uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id);
+    const int rc = wk_api_require_level(n, WK_LEVEL_6, "joining");
+
+    return rc == WKIM_OK ? group_get(n, IM_GROUP_JOINING, login_uid, channel_id, q, tag) : rc;
 }
 
 /* `query` has the channel and the user as the caller named them. */

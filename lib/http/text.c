@@ -30,6 +30,15 @@ int wk_text_blank(wkim_slice s)
     return wk_text_trim(s).n == 0;
 }
 
+int32_t wk_text_choice(const char *const *names, wkim_slice given)
+{
+    for (int32_t i = 1; names[i]; i++) {
+        if (wk_text_equal(given, names[i]))
+            return i;
+    }
+    return given.p ? -1 : 0;
+}
+
 int wk_text_same(wkim_slice a, wkim_slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);

@@ -8,6 +8,9 @@ wkim_slice wk_text_slice(const char *s); /* NULL: empty */
 wkim_slice wk_text_trim(wkim_slice s);   /* white space at both ends */
 int wk_text_blank(wkim_slice s);         /* empty after trimming */
 int wk_text_equal(wkim_slice s, const char *t);
+/* The index of `given` in `names`, which end with NULL and of which the first stands for an absent
+ * field (given.p is NULL).  -1: it is none of the others. */
+int32_t wk_text_choice(const char *const *names, wkim_slice given);
 int wk_text_same(wkim_slice a, wkim_slice b);
 int wk_text_ends(wkim_slice s, const char *suffix);
 /* Split at the first c: 1 with the two parts, 0 when there is no c. */

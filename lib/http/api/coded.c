@@ -3,6 +3,7 @@
 #include "http/answer.h"
 #include "http/decode.h"
 #include "node/charged.h"
+#include "node/level.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -43,6 +44,15 @@ bool wk_coded_require(struct wk_req *r, bool valid, const char *text)
     if (!valid)
         wk_coded_refuse(r, WKIM_EINVAL, NULL, text);
     return valid;
+}
+
+bool wk_coded_require_level(struct wk_req *r, uint32_t level, const char *feature)
+{
+    const bool reached = wk_api_require_level(wk_req_node(r), level, feature) == WKIM_OK;
+
+    if (!reached)
+        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+    return reached;
 }
 
 static void coded_refuse_over_budget(struct wk_req *r, const wkim_reply *reply, uint64_t retry_s)

@@ -12,13 +12,9 @@
 
 bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid)
 {
-    if (enforce && wk_text_blank(uid))
-        wk_answer_coded(r, 400, "invalid_request", "enforce needs the reader: login_uid or uid");
-    else if (enforce && wk_api_require_level(wk_req_node(r), WK_LEVEL_3, "enforce") != WKIM_OK)
-        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
-    else
-        return true;
-    return false;
+    return !enforce ||
+           (wk_coded_require(r, !wk_text_blank(uid), "enforce needs the reader: login_uid or uid") &&
+            wk_coded_require_level(r, WK_LEVEL_3, "enforce"));
 }
 
 bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid)
@@ -92,6 +88,11 @@ bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
     }
     return wk_coded_require(r, named || !unclear,
                             "login_uid must name the acting user; the back-end leaves it out");
+}
+
+wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise)
+{
+    return login_uid.n || json_object_get(r->root, "login_uid") ? login_uid : otherwise;
 }
 
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply)

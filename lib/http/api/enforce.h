@@ -11,6 +11,9 @@ bool wk_enforce_query(struct wk_req *r, bool *enforce);
 /* Decodes the body of a route on which the back-end acts unless a user is named, into `out`.  One
  * that meant to name a user must not get its own rights by mistake.  False: it is answered. */
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid);
+/* The acting user: the decoded login_uid, or `otherwise` if the body lacks that member.  One that
+ * is null, empty or no string names nobody, so that a mistake does not act as somebody else. */
+wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise);
 /* Answers 403 and returns true if the access rule has refused the call. */
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply);
 /* As wk_enforce_ready, for reads that WuKongIM 3 checks: gives *enforce the default of compat. */

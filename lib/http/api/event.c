@@ -144,8 +144,7 @@ void wk_api_message_event(struct wk_req *r)
     if (enforce && wk_req_options(r)->compat[WK_COMPAT_CHECKED_EVENT_USER] &&
         !wk_decode_with_actor(r, &b, false))
         return;
-    const bool named = b.login_uid.n || json_object_get(r->root, "login_uid");
-    const wkim_slice actor = !enforce ? WK_LIT("") : named ? b.login_uid : b.from_uid;
+    const wkim_slice actor = enforce ? wk_enforce_actor(r, b.login_uid, b.from_uid) : WK_LIT("");
 
     if (!wk_coded_require(r, !enforce || !wk_text_blank(actor),
                           "enforce needs the user: login_uid or from_uid") ||

@@ -5,6 +5,7 @@
 #include "http/api/coded.h"
 #include "http/api/enforce.h"
 #include "http/api/profile.h"
+#include "http/api/reactions.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "node/rooms.h"
@@ -71,16 +72,6 @@ const char *wk_group_who(int who)
     return whos[who];
 }
 
-/* 0 if the field is absent; -1, which the library refuses, if it has no such value. */
-static int32_t group_choice(const char *const *names, wkim_slice given)
-{
-    for (int32_t i = 1; names[i]; i++) {
-        if (wk_text_equal(given, names[i]))
-            return i;
-    }
-    return given.p ? -1 : 0;
-}
-
 static bool group_decode(struct wk_req *r, struct group_body *b)
 {
     *b = (struct group_body){ .channel_type = WKIM_CHANNEL_GROUP,
@@ -135,7 +126,7 @@ static void group_on_added(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_group_change(struct wk_req *r)
 {
-    const int32_t action = group_choice(routes, wk_str(r->route->path + strlen("/group/")));
+    const int32_t action = wk_text_choice(routes, wk_str(r->route->path + strlen("/group/")));
     const bool adds = action == WKIM_GROUP_CREATE || action == WKIM_GROUP_ADD;
     struct group_body b;
 
@@ -163,15 +154,15 @@ void wk_api_group_change(struct wk_req *r)
         .n_uids = b.uids.n,
         .member = b.member,
         .mute_until = mutes ? b.mute_until : 0,
-        .role = group_choice(roles, b.role),
-        .who_adds = group_choice(whos, b.who_adds),
-        .who_sends = group_choice(whos, b.who_sends),
+        .role = wk_text_choice(roles, b.role),
+        .who_adds = wk_text_choice(whos, b.who_adds),
+        .who_sends = wk_text_choice(whos, b.who_sends),
         .max_members = limits ? (uint32_t)b.max_members : 0,
         .ban = json_is_true(b.ban) || json_is_true(b.stay_out),
         .slow_mode = !slows        ? 0
                      : b.slow_mode ? b.slow_mode
                                    : -1,
-        .history = group_choice(histories, b.history),
+        .history = wk_text_choice(histories, b.history),
     };
 
     group_call(r, adds ? group_on_added : wk_coded_then_ok,
@@ -221,11 +212,7 @@ static void group_put_room(struct wk_jsonbuf *b, const wkim_room_state *room)
 
 static bool group_includes_joining(const struct group_body *b)
 {
-    for (size_t i = 0; i < b->include.n; i++) {
-        if (wk_text_equal(b->include.p[i], "joining"))
-            return true;
-    }
-    return false;
+    return wk_include_bits(&b->include) & WK_INCLUDE_JOINING;
 }
 
 static void group_put_joining(struct wk_jsonbuf *b, const wkim_group *g)

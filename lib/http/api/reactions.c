@@ -18,6 +18,10 @@ unsigned wk_include_bits(const struct wk_strs *include)
             bits |= WKIM_INCLUDE_STREAMS;
         else if (wk_text_equal(include->p[i], "pins"))
             bits |= WKIM_INCLUDE_PINS;
+        else if (wk_text_equal(include->p[i], "threads"))
+            bits |= WK_INCLUDE_THREADS;
+        else if (wk_text_equal(include->p[i], "joining"))
+            bits |= WK_INCLUDE_JOINING;
         else
             bits |= WK_INCLUDE_UNKNOWN;
     }

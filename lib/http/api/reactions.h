@@ -6,8 +6,9 @@
 
 #include <wkim/update.h>
 
-enum { WK_INCLUDE_UNKNOWN = 0x100 };
-/* The WKIM_INCLUDE_* bits that the list names, and WK_INCLUDE_UNKNOWN for any other word. */
+/* Words of `include` that the update cursor does not take.  Its own bits fit into one byte. */
+enum { WK_INCLUDE_THREADS = 0x100, WK_INCLUDE_JOINING = 0x200, WK_INCLUDE_UNKNOWN = 0x400 };
+/* The WKIM_INCLUDE_* and WK_INCLUDE_* bits of the words in the list. */
 unsigned wk_include_bits(const struct wk_strs *include);
 
 /* Zeroed at first; the request's state_free must call wk_reactions_fini. */

@@ -38,7 +38,7 @@ BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS), F(
 BODY(message_reaction, F(message_id, DECIMAL), F(emoji, STR), F(on, BOOL), F(enforce, BOOL));
 BODY(message_reactions, F(message_id, DECIMAL), F(emoji, STR), F(after, STR), F(limit, U32),
      F(enforce, BOOL));
-BODY(message_pin, F(message_id, DECIMAL), F(on, BOOL));
+BODY(message_pin, F(message_id, DECIMAL), F(on, BOOL), F(enforce, BOOL));
 BODY(channel_read, F(message_seq, DECIMAL));
 BODY(channel_reads, );
 #undef BODY
@@ -48,10 +48,8 @@ BODY(channel_reads, );
  * back-end may leave out login_uid. */
 static const struct update_body *update_decode_fields(struct wk_req *r, bool needs_user)
 {
-    if (wk_api_require_level(wk_req_node(r), WK_LEVEL_2, "this route") != WKIM_OK) {
-        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+    if (!wk_coded_require_level(r, WK_LEVEL_2, "this route"))
         return NULL;
-    }
     struct update_body *b = r->state = wk_req_alloc(r, sizeof(*b));
 
     if (!b) {
@@ -228,8 +226,7 @@ void wk_api_message_pin(struct wk_req *r)
 
     if (!b || !update_require_message(r, b) ||
         !wk_coded_require(r, b->on != NULL, "on is required") ||
-        !wk_coded_require(r, b->login_uid.n || !json_is_true(json_object_get(r->root, "enforce")),
-                          "enforce needs login_uid"))
+        !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce), "enforce needs login_uid"))
         return;
     const wkim_pin pin = { .size = sizeof(pin),
                            .login_uid = b->login_uid,
@@ -354,7 +351,7 @@ void wk_api_message_updates(struct wk_req *r)
     const struct update_body *b = update_decode(r);
 
     if (!b ||
-        !wk_coded_require(r, !(wk_include_bits(&b->include) & WK_INCLUDE_UNKNOWN),
+        !wk_coded_require(r, wk_include_bits(&b->include) <= UINT8_MAX,
                           "include may contain only reactions, reads, deletions, streams and pins"))
         return;
     const wkim_updates_query query = { .size = sizeof(query),

@@ -316,6 +316,21 @@ static int decode_get_plain(struct decoding *d, const struct wk_field *f, const 
     }
 }
 
+bool wk_decode_is_lenient(const struct wk_req *r)
+{
+    return !wk_req_options(r)->compat[WK_COMPAT_CHECKED_FIELDS];
+}
+
+static int decode_get_member(struct decoding *d, const struct wk_field *f, const json_t *v,
+                             char *out)
+{
+    const int rc = decode_get_plain(d, f, v, out + f->at);
+
+    return rc == WKIM_EPROTO && f->flags & WK_FIELD_ADDED_0_6 && wk_decode_is_lenient(d->r)
+               ? WKIM_OK
+               : rc;
+}
+
 /* Fields of an object that holds no objects. */
 static int decode_get_leaf(struct decoding *d, const struct wk_field *f, const json_t *object,
                            char *out)
@@ -332,7 +347,7 @@ static int decode_get_leaf(struct decoding *d, const struct wk_field *f, const j
         for (size_t i = 0; i < f->sub_count; i++) {
             if (json_is_null(v) || strcasecmp(key, fields[i].name) != 0)
                 continue;
-            int rc = decode_get_plain(d, &fields[i], v, out + fields[i].at);
+            int rc = decode_get_member(d, &fields[i], v, out);
 
             if (rc != WKIM_OK)
                 return rc;
@@ -379,7 +394,7 @@ static int decode_get_field(struct decoding *d, const struct wk_field *f, const 
         return decode_get_leaf(d, f, v, out + f->at);
     if (f->kind == WK_FIELD_OBJECTS)
         return decode_get_objects(d, f, v, (struct wk_objects *)(void *)(out + f->at));
-    const int rc = decode_get_plain(d, f, v, out + f->at);
+    const int rc = decode_get_member(d, f, v, out);
 
     return rc == WKIM_EPROTO && (f->flags & WK_FIELD_ADDED) ? WKIM_OK : rc;
 }

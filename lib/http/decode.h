@@ -55,7 +55,11 @@ enum wk_field_flag {
      * of another type is ignored. */
     WK_FIELD_ADDED = 2,
     /* A U32 that may also be a string of digits, or have a fraction, which is rounded up. */
-    WK_FIELD_SECONDS = 4
+    WK_FIELD_SECONDS = 4,
+    /* The route had no such field in 0.5.0, so callers may use its name for something else.  While
+     * wk_decode_is_lenient, a value of another type is ignored, and the handler must ignore one
+     * that means nothing to it. */
+    WK_FIELD_ADDED_0_6 = 8
 };
 
 struct wk_field {
@@ -86,6 +90,8 @@ struct wk_body {
 /* Decode the body as an object into the zeroed struct at out, to which the fields of `body` belong.
  * WKIM_OK, or the request has been answered. */
 int wk_decode_object(struct wk_req *r, const struct wk_body *body, void *out);
+/* Whether wrong values of WK_FIELD_ADDED_0_6 are ignored: without the switch checkedFields. */
+bool wk_decode_is_lenient(const struct wk_req *r);
 /* Parses a long body on another thread and runs `then` afterwards.  0: the body is short,
  * nothing was done. */
 int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r));

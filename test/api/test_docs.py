@@ -7,6 +7,7 @@ A route without purpose, example or a meaning for each of its names fails, and s
 answer that the description does not have.
 """
 import base64
+import copy
 import json
 import re
 import unittest
@@ -79,6 +80,33 @@ def request(path, op):
             query[p["name"]] = p["example"]
     body = op["requestBody"]["content"]["application/json"]["example"] if "requestBody" in op else None
     return path, query, body
+
+
+def json_body(op):
+    return op.get("requestBody", {}).get("content", {}).get("application/json", {})
+
+
+def request_fields(op):
+    """The fields of the request's body; those of a nested object or a list of objects as outer.inner."""
+    outer = json_body(op).get("schema", {}).get("properties", {})
+    return {*outer, *(f"{name}.{inner}" for name, schema in outer.items() for inner in schema.get("items", schema).get("properties", ()))}
+
+
+def with_field(op, field, value):
+    op = copy.deepcopy(op)
+    place = json_body(op)["example"]
+    *outer, name = field.split(".")
+    for step in outer:
+        place = place[step][0] if isinstance(place.get(step), list) else place.setdefault(step, {})
+    place[name] = value
+    return op
+
+
+def outline(answer):
+    """The names in an answer, without its values."""
+    if isinstance(answer, dict):
+        return {name: outline(value) for name, value in answer.items()}
+    return [outline(item) for item in answer[:1]] if isinstance(answer, list) else None
 
 
 class Docs(srv.Running, unittest.TestCase):
@@ -200,6 +228,20 @@ class Docs(srv.Running, unittest.TestCase):
                     self.assertEqual(bool(answer), bool(shown["example"]), "an example with nothing in it")
                 else:
                     self.assertIsInstance(answer, str)
+
+    def test_a_field_that_a_released_route_has_gained_may_be_the_callers_own(self):
+        self.begin()
+        lines = (srv.ROOT / "test/api/released_fields.txt").read_text().splitlines()
+        released = {(path, method): set(fields) for method, path, *fields in (line.split() for line in lines if line[0] != "#")}
+        tried = []
+        for path, method, op in operations(self.spec):
+            for field in sorted(request_fields(op) - released.get((path, method), request_fields(op))):
+                plain = self.example(path, method, op)
+                for value in "own", 7, -1.5, ["own"], {"own": 1}:
+                    status, answer = self.example(path, method, with_field(op, field, value))
+                    self.assertEqual((status, outline(answer)), (200, outline(plain[1])), (path, field, value, answer))
+                tried.append(field)
+        self.assertIn("view", tried)
 
     def test_not_found_with_status_200_fits_the_schema(self):
         self.server = self.serve({"mode": "debug"})

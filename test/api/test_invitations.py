@@ -241,7 +241,7 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual((self.joining(self.bob), self.history(self.bob)), ({"history": "all"}, [1]))
 
     def test_bad_input_names_its_field(self):
-        self.start()
+        self.start(compat=["checkedFields"])
         g, link = self.create(), self.invite()
         self.backend("/channel", channel_id="stage", channel_type=9, open=1)
         room = {"channel_id": "stage", "channel_type": 9, "code": link["code"], "history": "all", "include": ["joining"]}

@@ -93,8 +93,24 @@ class Views(Case):
         empty = self.backend.ok(SYNC, channel_id="nothing", view="main")
         self.assertEqual((empty["messages"], empty["more"]), ([], 0))
 
-    def test_bad_requests_name_their_cause(self):
+    def test_each_item_of_a_batch_has_its_own_view(self):
         self.start()
+        self.say(self.say())
+        self.backend.ok("/message/pin", message_id=self.id_of(2), on=True)
+        views = [{}, {"view": "main"}, {"view": "thread", "root_seq": 1}, {"view": "pinned"}]
+        items = self.bob.ok(SYNC + "batch", items=[{**ROOM, **view} for view in views], include=["reactions"])["items"]
+        self.assertEqual([seqs(item["messages"]) for item in items], [[1, 2], [1], [2], [2]])
+        self.assertEqual(items, [{**ROOM, **self.bob.ok(SYNC, **ROOM, **view, include=["reactions"])} for view in views])
+        self.assertEqual(self.bob.refusal(SYNC + "batch", items=[ROOM, {**ROOM, "view": "thread"}]), (400, "invalid_request"))
+
+    def test_an_app_may_have_fields_of_its_own_with_these_names(self):
+        self.start()
+        self.say(self.say())
+        for own in {"view": "list"}, {"View": "list"}, {"view": list(range(300))}, {"root_seq": 1}, {"view": 1, "root_seq": "a"}:
+            self.assertEqual(self.bob.ok(SYNC, **ROOM, **own), self.bob.ok(SYNC, **ROOM), own)
+
+    def test_bad_requests_name_their_cause(self):
+        self.start(compat=["checkedFields"])
         for body, cause in [({"view": "Main"}, "view must be"), ({"view": "thread"}, "needs root_seq"), ({"view": 1}, "view"),
                             ({"view": "main", "root_seq": 1}, "root_seq is for"), ({"root_seq": 1}, "root_seq is for"),
                             ({"view": "thread", "root_seq": "1"}, "root_seq"), ({"view": "thread", "root_seq": -1}, "root_seq")]:

@@ -28,6 +28,7 @@ struct group_body {
 };
 
 #define F(name, kind) WK_FIELD(struct group_body, name, kind)
+#define ADDED(name, kind) WK_FIELD_WITH(struct group_body, name, kind, WK_FIELD_ADDED_0_6)
 #define GROUP F(login_uid, STR), F(channel_id, STR), F(channel_type, U8)
 static const struct wk_field name_fields[] = { GROUP };
 static const struct wk_field create_fields[] = { F(login_uid, STR), F(name, STR), F(uids, STRS),
@@ -37,13 +38,13 @@ static const struct wk_field remove_fields[] = { GROUP, F(uids, STRS), F(ban, BO
 static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, STR),
                                                  F(mute_until, I64) };
 static const struct wk_field settings_fields[] = {
-    GROUP,          F(who_adds, STR), F(who_sends, STR), F(max_members, I64), F(slow_mode, I64),
-    F(history, STR)
+    GROUP,          F(who_adds, STR), F(who_sends, STR), F(max_members, I64), ADDED(slow_mode, I64),
+    ADDED(history, STR)
 };
 static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
 static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
 static const struct wk_field clear_fields[] = { GROUP, F(through_seq, U64) };
-static const struct wk_field info_fields[] = { GROUP, F(include, STRS) };
+static const struct wk_field info_fields[] = { GROUP, ADDED(include, STRS) };
 static const struct wk_field invite_fields[] = { GROUP, F(on, BOOL), F(expires_at, I64),
                                                  F(approval, BOOL) };
 static const struct wk_field code_fields[] = { GROUP, F(code, STR) };
@@ -124,6 +125,16 @@ static void group_on_added(struct wk_http_call *c, const wkim_reply *reply)
     wk_answer_json(c->req, &b);
 }
 
+/* In 0.5.0, a request could have these two as fields of the caller's own. */
+static void group_drop_foreign_settings(struct group_body *b)
+{
+    if (b->channel_type != WKIM_CHANNEL_GROUP)
+        return;
+    b->slow_mode = ABSENT;
+    if (wk_text_choice(histories, b->history) < 0)
+        b->history = (wkim_slice){ 0 };
+}
+
 void wk_api_group_change(struct wk_req *r)
 {
     const int32_t action = wk_text_choice(routes, wk_str(r->route->path + strlen("/group/")));
@@ -132,6 +143,8 @@ void wk_api_group_change(struct wk_req *r)
 
     if (!group_decode(r, &b))
         return;
+    if (wk_decode_is_lenient(r))
+        group_drop_foreign_settings(&b);
     const bool mutes = b.mute_until != ABSENT, limits = b.max_members != ABSENT;
     const bool slows = b.slow_mode != ABSENT;
     if (!wk_coded_require(r, action != WKIM_GROUP_ROLE || mutes == !b.role.p,

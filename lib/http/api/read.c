@@ -36,8 +36,9 @@ struct range_body {
 static const struct wk_field range_fields[] = {
     F(login_uid, STR),         F(channel_id, STR),         F(channel_type, U8),
     F(start_message_seq, U64), F(end_message_seq, U64),    F(limit, I64),
-    F(pull_mode, I64),         F(enforce, BOOL),          F(view, STR),
-    F(root_seq, U64),
+    F(pull_mode, I64),         F(enforce, BOOL),
+    WK_FIELD_WITH(struct range_body, view, STR, WK_FIELD_ADDED_0_6),
+    WK_FIELD_WITH(struct range_body, root_seq, U64, WK_FIELD_ADDED_0_6),
     WK_FIELD_WITH(struct range_body, event_summary_mode, STR, WK_FIELD_TEXT),
     WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED),
     WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED),
@@ -48,6 +49,7 @@ WK_BODY(messagesync, "channelMessageSyncReq", range_fields);
 struct range_state {
     uint64_t start, end;
     struct range_body body; /* of /channel/messagesync */
+    struct wk_view chosen;
     struct wk_reactions reactions;
 };
 
@@ -65,8 +67,7 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
     wk_jsonbuf_char(b, '{');
     wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts,
                         wk_req_reader(c->req, s->body.login_uid));
-    if (s->body.view.n)
-        wk_jsonbuf_member_u64(b, "through_seq", reply ? wkim_reply_page(reply)->through_seq : 0);
+    wk_view_put_through(b, s->chosen, reply);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -170,9 +171,9 @@ void wk_api_messagesync(struct wk_req *r)
                                  .max_bytes = r->user.n ? wk_quotas[WK_CLASS_USER].page_bytes : 0,
                                  .pull_up = b.pull_mode == 1 };
 
-    if (!wk_view_choose(r, &range, b.view, b.root_seq))
+    if (!wk_view_choose(r, &s->chosen, b.view, b.root_seq))
         return;
-    wk_view_include(r, &range, &b.include);
+    wk_view_apply(r, &range, s->chosen, &b.include);
     if (!enforce && ((b.channel_type == WKIM_CHANNEL_PERSON && stored) ||
                      (b.channel_type == WKIM_CHANNEL_AGENT && !stored))) {
         read_answer_empty_range(r);

@@ -33,11 +33,13 @@
 
 /* One channel of either request; unused members stay 0. */
 struct item {
-    wkim_slice channel_id, login_uid;
-    uint64_t last_msg_seq, start_message_seq, end_message_seq;
+    wkim_slice channel_id, login_uid, view;
+    uint64_t last_msg_seq, start_message_seq, end_message_seq, root_seq;
     int64_t limit, pull_mode;
     uint8_t channel_type;
-    struct wk_reactions reactions; /* not decoded */
+    /* What follows is not decoded. */
+    struct wk_view chosen;
+    struct wk_reactions reactions;
 };
 
 struct many {
@@ -67,6 +69,8 @@ static const struct wk_field item_fields[] = {
     WK_FIELD(struct item, login_uid, STR),         WK_FIELD(struct item, start_message_seq, U64),
     WK_FIELD(struct item, end_message_seq, U64),   WK_FIELD(struct item, limit, I64),
     WK_FIELD(struct item, pull_mode, I64),
+    WK_FIELD_WITH(struct item, view, STR, WK_FIELD_ADDED_0_6),
+    WK_FIELD_WITH(struct item, root_seq, U64, WK_FIELD_ADDED_0_6),
 };
 static const struct wk_field sync_fields[] = {
     WK_FIELD(struct many, uid, STR),
@@ -178,6 +182,7 @@ static void many_put_ranged(struct wk_jsonbuf *b, const struct many *m, const st
     wk_jsonbuf_char(b, ',');
     wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply, it->reactions.counts,
                         m->viewer.n && it->login_uid.n ? it->login_uid : m->viewer);
+    wk_view_put_through(b, it->chosen, reply);
     if (error) {
         wk_jsonbuf_lit(b, ",\"error\":");
         wk_jsonbuf_cstr(b, error);
@@ -287,7 +292,7 @@ static int many_start_range(struct wk_req *r, struct wk_http_call *c)
                                 .enforce = json_is_true(m->enforce),
                                 .pull_up = it->pull_mode == 1};
 
-    wk_view_include(r, &range, &m->include);
+    wk_view_apply(r, &range, it->chosen, &m->include);
     if (m->reader.n)
         range.max_bytes = wk_quotas[WK_CLASS_USER].page_bytes / m->n;
     /* Start and end 0 mean the newest messages, which is what order_by_last asks for. */
@@ -391,6 +396,17 @@ void wk_api_conversation_sync_messages(struct wk_req *r)
         many_start(r, m, &m->channels, 1);
 }
 
+static bool many_choose_views(struct wk_req *r, const struct wk_objects *list)
+{
+    struct item *items = list->p;
+
+    for (size_t i = 0; i < list->n; i++) {
+        if (!wk_view_choose(r, &items[i].chosen, items[i].view, items[i].root_seq))
+            return false;
+    }
+    return true;
+}
+
 void wk_api_messagesync_batch(struct wk_req *r)
 {
     struct many *m = wk_req_alloc(r, sizeof(*m));
@@ -403,6 +419,6 @@ void wk_api_messagesync_batch(struct wk_req *r)
         return;
     else if (wk_text_blank(m->login_uid))
         wk_answer_error(r, "login_uid不能为空！");
-    else if (wk_enforce_by_default(r, &m->enforce, m->login_uid))
+    else if (wk_enforce_by_default(r, &m->enforce, m->login_uid) && many_choose_views(r, &m->items))
         many_start(r, m, &m->items, 0);
 }

@@ -13,10 +13,13 @@ static const char *const names[] = {
     NULL,
 };
 
-bool wk_view_choose(struct wk_req *r, wkim_message_range *range, wkim_slice name, uint64_t root_seq)
+bool wk_view_choose(struct wk_req *r, struct wk_view *out, wkim_slice name, uint64_t root_seq)
 {
     const int32_t view = name.n ? wk_text_choice(names, name) : WKIM_VIEW_ALL;
 
+    *out = (struct wk_view){ .view = WKIM_VIEW_ALL };
+    if (view <= WKIM_VIEW_ALL && wk_decode_is_lenient(r))
+        return true;
     if (!wk_coded_require(r, view >= 0, "view must be main, thread or pinned") ||
         !wk_coded_require(r, root_seq || view != WKIM_VIEW_THREAD,
                           "the view thread needs root_seq, the message_seq of its root") ||
@@ -24,17 +27,24 @@ bool wk_view_choose(struct wk_req *r, wkim_message_range *range, wkim_slice name
                           "root_seq is for the view thread only") ||
         (view && !wk_coded_require_level(r, WK_LEVEL_6, "a view")))
         return false;
-    range->view = (uint32_t)view;
-    range->root_seq = root_seq;
+    *out = (struct wk_view){ .view = (uint32_t)view, .root_seq = root_seq };
     return true;
 }
 
-void wk_view_include(const struct wk_req *r, wkim_message_range *range,
-                     const struct wk_strs *include)
+void wk_view_apply(const struct wk_req *r, wkim_message_range *range, struct wk_view chosen,
+                   const struct wk_strs *include)
 {
     const unsigned bits = wk_include_bits(include);
 
+    range->view = chosen.view;
+    range->root_seq = chosen.root_seq;
     /* Below level 6 no message is a reply, so the plain page is the right answer. */
     range->with_threads = bits & WK_INCLUDE_THREADS && wkim_node_level(wk_req_node(r)) >= WK_LEVEL_6;
     range->with_reactions = (range->view || range->with_threads) && bits & WKIM_INCLUDE_REACTIONS;
+}
+
+void wk_view_put_through(struct wk_jsonbuf *b, struct wk_view chosen, const wkim_reply *reply)
+{
+    if (chosen.view)
+        wk_jsonbuf_member_u64(b, "through_seq", reply ? wkim_reply_page(reply)->through_seq : 0);
 }

@@ -101,7 +101,8 @@ class Pins(srv.Running, unittest.TestCase):
         for change, word in (({"login_uid": ""}, "login_uid"), ({"login_uid": None}, "login_uid"), ({"login_uid": " "}, "login_uid"),
                              ({"loginUid": "bob"}, "login_uid"), ({"uid": "bob"}, "login_uid"), ({"enforce": True}, "login_uid"),
                              ({"login_uid": "____system"}, "login_uid"), ({"on": None}, "on is"), ({"message_id": "0"}, "message_id"),
-                             ({"channel_id": ""}, "channel_id"), ({"channel_id": "bob", "channel_type": 1}, "a@b")):
+                             ({"enfroce": True}, "enforce"), ({"channel_id": ""}, "channel_id"),
+                             ({"channel_id": "bob", "channel_type": 1}, "a@b")):
             status, answer = self.server.post("/message/pin", {**body, **change})
             self.assertEqual((status, word in answer.get("msg", "")), (400, True), (change, answer))
         self.assertEqual([self.ann.pin("12345", on) for on in (True, False)], [NO_MESSAGE] * 2)

@@ -1,6 +1,7 @@
 #include "http/api/enforce.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -9,6 +10,8 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/level.h"
+
+#define WORD_BYTES 32 /* more than the name of any field */
 
 bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid)
 {
@@ -51,18 +54,57 @@ static bool enforce_is_near(const char *a, const char *b)
            (a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0);
 }
 
+/* Copies the letters and digits of a name in lower case, as far as they fit. */
+static void enforce_letters(char word[WORD_BYTES], const char *name)
+{
+    size_t n = 0;
+
+    for (const char *at = name; *at && n + 1 < WORD_BYTES; at++)
+        if (isalnum((unsigned char)*at))
+            word[n++] = (char)tolower((unsigned char)*at);
+    word[n] = 0;
+}
+
 /* Whether the key is a spelling of login_uid or uid.  Case and punctuation do not count.  A
  * back-end's own fields, such as login_ip, log_uuid and operator_uid, stay ignored. */
 static bool enforce_means_actor(const char *key)
 {
-    char word[16] = "";
-    size_t n = 0;
+    char word[WORD_BYTES];
 
-    for (const char *at = key; *at && n + 1 < sizeof(word); at++)
-        if (isalnum((unsigned char)*at))
-            word[n++] = (char)tolower((unsigned char)*at);
+    enforce_letters(word, key);
     return strcasecmp(key, "uid") == 0 || enforce_is_near(word, "loginuid") ||
            strcmp(word, "loginuser") == 0 || strcmp(word, "loginuserid") == 0;
+}
+
+/* The field of which the key is a misspelling, or NULL. */
+static const char *enforce_field_meant(const struct wk_body *body, const char *key)
+{
+    char word[WORD_BYTES], known[WORD_BYTES];
+    const char *meant = NULL;
+
+    enforce_letters(word, key);
+    for (size_t i = 0; i < body->n; i++) {
+        if (strcasecmp(key, body->fields[i].name) == 0)
+            return NULL;
+        enforce_letters(known, body->fields[i].name);
+        if (enforce_is_near(word, known))
+            meant = body->fields[i].name;
+    }
+    return meant;
+}
+
+bool wk_enforce_spelling(struct wk_req *r)
+{
+    for (void *it = json_object_iter(r->root); it; it = json_object_iter_next(r->root, it)) {
+        const char *meant = enforce_field_meant(r->route->body, json_object_iter_key(it));
+        char text[100];
+
+        if (!meant || json_object_get(r->root, meant))
+            continue;
+        (void)snprintf(text, sizeof(text), "the body has a misspelling of the field %s", meant);
+        return wk_coded_require(r, false, text);
+    }
+    return true;
 }
 
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)

@@ -11,6 +11,9 @@ bool wk_enforce_query(struct wk_req *r, bool *enforce);
 /* Decodes the body of a route on which the back-end acts unless a user is named, into `out`.  One
  * that meant to name a user must not get its own rights by mistake.  False: it is answered. */
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid);
+/* After decoding, refuses a member that misspells an absent field, such as expire_at for
+ * expires_at.  Only for routes that had it from their first release.  False: it is answered. */
+bool wk_enforce_spelling(struct wk_req *r);
 /* The acting user: the decoded login_uid, or `otherwise` if the body lacks that member.  One that
  * is null, empty or no string names nobody, so that a mistake does not act as somebody else. */
 wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise);

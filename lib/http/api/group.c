@@ -186,7 +186,7 @@ void wk_client_room_clear(struct wk_req *r)
 {
     struct group_body b;
 
-    if (!group_decode(r, &b))
+    if (!group_decode(r, &b) || !wk_enforce_spelling(r))
         return;
     const wkim_group_request request = { .size = sizeof(request),
                                          .action = WKIM_GROUP_CLEAR,
@@ -332,7 +332,7 @@ void wk_api_group_mutes(struct wk_req *r)
 {
     struct group_body b;
 
-    if (group_decode(r, &b))
+    if (group_decode(r, &b) && wk_enforce_spelling(r))
         group_call(r, group_on_mutes,
                    wkim_group_mutes(wk_req_node(r), b.login_uid, b.channel_id, b.channel_type,
                                     b.cursor, b.limit && b.limit < PAGE_MAX ? b.limit : PAGE_MAX,
@@ -363,7 +363,7 @@ void wk_api_group_invitation(struct wk_req *r)
 {
     struct group_body b;
 
-    if (!group_decode(r, &b) || !group_require_no_room(r, &b))
+    if (!group_decode(r, &b) || !wk_enforce_spelling(r) || !group_require_no_room(r, &b))
         return;
     const wkim_group_request request = {
         .size = sizeof(request),
@@ -404,7 +404,7 @@ void wk_api_group_preview(struct wk_req *r)
 {
     struct group_body b;
 
-    if (group_decode(r, &b) && group_require_no_room(r, &b))
+    if (group_decode(r, &b) && wk_enforce_spelling(r) && group_require_no_room(r, &b))
         group_call(r, group_on_preview,
                    wkim_group_preview(wk_req_node(r), b.login_uid, b.channel_id, b.code,
                                       wk_req_queue(r), WKIM_TAG(&r->call)));

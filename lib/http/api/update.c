@@ -224,7 +224,7 @@ void wk_api_message_pin(struct wk_req *r)
 {
     const struct update_body *b = update_decode_fields(r, false);
 
-    if (!b || !update_require_message(r, b) ||
+    if (!b || !wk_enforce_spelling(r) || !update_require_message(r, b) ||
         !wk_coded_require(r, b->on != NULL, "on is required") ||
         !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce), "enforce needs login_uid"))
         return;

@@ -1,5 +1,8 @@
 // The adapter's invitations, pins, threads and notices for some members; part of adapter.mjs.
 import assert from 'node:assert/strict';
+import { readdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { Server } from '../sdk/server.mjs';
 import { eventually, test } from '../sdk/suite.mjs';
 import { App, same } from './client.mjs';
 import { shownInThreads } from './watcher.mjs';
@@ -14,6 +17,41 @@ function follow(c, channel, options) {
     shows: (wanted) => eventually(wanted, () => !timeline.getSnapshot().loading && text() === wanted, 30000)
       .catch(() => assert.fail(`expected "${wanted}", not "${text()}" (${timeline.getSnapshot().error})`)),
   };
+}
+
+export async function belowLevel6(run) {
+  const server = await Server.one({ clientApi: { addr: '127.0.0.1:5401' }, cluster: { slotCount: 2 }, storage: { sync: false } });
+  try {
+    await server.start();
+    await server.stop();
+    const { rootDir } = server.options;
+    const format = readdirSync(rootDir, { recursive: true }).find((name) => name.endsWith('state/FORMAT'));
+    writeFileSync(path.join(rootDir, format), 'wkim store 7\n'); // As release 0.5.0 leaves it.
+    await server.start();
+    await server.group('old', ['uma']);
+    let refusals = 0;
+    const counting = (url, init) => fetch(url, init).then((response) => {
+      refusals += url.endsWith('/messagesync') && response.status === 503;
+      return response;
+    });
+    const uma = await new App(run, server).install('uma', { fetch: counting }).synced();
+    for (const options of [{ view: 'main' }, { view: 'thread', rootSeq: 1 }, { view: 'pinned' }]) {
+      refusals = 0;
+      const timeline = uma.chat.timeline(uma.channel('old', 2), options);
+      const error = await new Promise((resolve) => {
+        const stop = timeline.subscribe(() => {
+          if (!timeline.getSnapshot().error) return;
+          resolve(timeline.getSnapshot().error);
+          stop();
+        });
+      });
+      assert.match(error.message, /needs feature level 6.*wkim-server upgrade/);
+      assert.equal(refusals, 1);
+    }
+    uma.chat.close();
+  } finally {
+    await server.end();
+  }
 }
 
 export async function communities(run, server) {
@@ -88,6 +126,8 @@ export async function communities(run, server) {
     main.stop();
     await assert.rejects(uma.chat.replyInThread({ channel: club, messageSeq: 0 }, text(uma, 'x')), /only a stored message/);
     for (const bad of [{ view: 'pins' }, { view: 'thread' }, { rootSeq: 1 }]) assert.throws(() => vic.chat.timeline(theirs, bad), /view|rootSeq/);
+    assert.throws(() => vic.chat.timeline(theirs, { view: 'thread', rootSeq: '1' }), /rootSeq must be an integer .* not the string '1'/);
+    await assert.rejects(uma.chat.groups.settings(club, { history: 'al', who_adds: 'admins' }), /history must be/);
   });
   await check('a reply stays in its thread when it is refused, saved, resent, uploaded, edited and recalled', async () => {
     const root = { channel: theirs, messageSeq: (await say('topic')).messageSeq };

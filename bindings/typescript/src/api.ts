@@ -45,13 +45,18 @@ export function succeeded({ status }: HttpResponse): boolean {
   return status >= 200 && status < 300;
 }
 
+/** The cluster lacks the feature until its operator upgrades it. The server has no code of its own for that. */
+function needsUpgrade({ status, message }: ApiError): boolean {
+  return status === 503 && message.includes('needs feature level');
+}
+
 /** Repeats an idempotent action after temporary failures. */
 export async function retrying<T>(action: () => Promise<T>, tries: number = TRIES): Promise<T> {
   for (let failures = 0; ; failures++) {
     try {
       return await action();
     } catch (error) {
-      if (failures + 1 >= tries || !(error instanceof ApiError && error.temporary)) throw error;
+      if (failures + 1 >= tries || !(error instanceof ApiError && error.temporary) || needsUpgrade(error)) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, backoffMs(failures)));
   }

@@ -146,6 +146,8 @@ export class Groups {
 
   /** Only a room has a `slow_mode`, and only a group's owner changes `history`. */
   async settings(channel: wk.Channel, changes: Partial<GroupSettings> & { slow_mode?: number; history?: GroupHistory }): Promise<void> {
+    // A server without `defaults: 0.6` would ignore a wrong value.
+    if (![undefined, 'all', 'joined'].includes(changes.history)) throw new RangeError(`history must be 'all' or 'joined', not ${changes.history}`);
     await this.change('settings', channel, changes);
     if (changes.history) this.sync.historyIs(channel, changes.history, true);
   }

@@ -44,7 +44,7 @@ interface Load {
 
 function checkInteger(name: string, value: unknown, min: number, max: number = Number.MAX_SAFE_INTEGER): void {
   if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max) {
-    throw new RangeError(`${name} must be an integer from ${min} to ${max}, not ${value}`);
+    throw new RangeError(`${name} must be an integer from ${min} to ${max}, not ${typeof value === 'string' ? `the string '${value}'` : value}`);
   }
 }
 

@@ -88,5 +88,19 @@ async function presence() {
   assert.deepEqual(await api('/message/sync', { uid: 'ben', limit: 10 }), []);
 }
 
-await { notices, presence }[process.argv[2]]();
+async function joins() {
+  const { channel_id } = await api('/group/create', { login_uid: 'anna' });
+  const group = { channel_id, channel_type: 2 };
+  const history = async () => (await api('/channel/messagesync', { ...group, login_uid: 'anna', enforce: true })).messages;
+  await api('/group/join', { ...group, ...await api('/group/invite', group), login_uid: 'ben' });
+  while (!(await history()).length) await sleep(50);
+  const [{ client_msg_no: number }] = await history();
+  const repeat = [{ action: 'add', ...group, uids: ['ben', 'chen'], timestamp_ms: Number(number.split('-')[1]) }];
+  assert.equal((await fetch('http://127.0.0.1:8090', { method: 'POST', body: JSON.stringify(repeat) })).status, 200);
+  while ((await history()).length < 2) await sleep(50);
+  assert.deepEqual((await history()).map(({ from_uid, payload }) => [from_uid, JSON.parse(atob(payload))]),
+    ['ben', 'chen'].map((uid) => ['', { type: 1002, content: `${uid} has joined` }]));
+}
+
+await { notices, presence, joins }[process.argv[2]]();
 process.exit(0); // The clients are still connected.

@@ -18,6 +18,7 @@ import wkproto
 from receiver import Endpoint, Receiver
 
 GROUP = {"channel_id": "room", "channel_type": 2}
+RELEASED = srv.ROOT / "test/api/released_fields.txt"
 HELLO = base64.b64encode(b'{"type":1,"content":"hello"}').decode()
 KINDS = {"string": str, "integer": int, "number": (int, float), "boolean": bool, "array": list, "object": dict,
          "null": type(None)}
@@ -90,6 +91,18 @@ def request_fields(op):
     """The fields of the request's body; those of a nested object or a list of objects as outer.inner."""
     outer = json_body(op).get("schema", {}).get("properties", {})
     return {*outer, *(f"{name}.{inner}" for name, schema in outer.items() for inner in schema.get("items", schema).get("properties", ()))}
+
+
+def write_released_fields():
+    """Run it with a release as WKIM_SERVER."""
+    server = srv.Server({"mode": "debug", "cluster": {"slotCount": 1}})
+    try:
+        spec = server.start().call("GET", "/docs/openapi.json")[1]
+    finally:
+        server.close()
+    rows = sorted(" ".join([method, path, *sorted(request_fields(op))]) for path, method, op in operations(spec) if method != "GET")
+    RELEASED.write_text(f"# The request fields of release {spec['info']['version']}. With that release as WKIM_SERVER, this writes them:\n"
+                        "# cd test/api && python3 -c 'import test_docs; test_docs.write_released_fields()'\n" + "\n".join(rows) + "\n")
 
 
 def with_field(op, field, value):
@@ -231,17 +244,15 @@ class Docs(srv.Running, unittest.TestCase):
 
     def test_a_field_that_a_released_route_has_gained_may_be_the_callers_own(self):
         self.begin()
-        lines = (srv.ROOT / "test/api/released_fields.txt").read_text().splitlines()
+        lines = RELEASED.read_text().splitlines()
         released = {(path, method): set(fields) for method, path, *fields in (line.split() for line in lines if line[0] != "#")}
-        tried = []
+        self.assertIn("login_uid", released["/channel/messagesync", "POST"])
         for path, method, op in operations(self.spec):
             for field in sorted(request_fields(op) - released.get((path, method), request_fields(op))):
                 plain = self.example(path, method, op)
                 for value in "own", 7, -1.5, ["own"], {"own": 1}:
                     status, answer = self.example(path, method, with_field(op, field, value))
                     self.assertEqual((status, outline(answer)), (200, outline(plain[1])), (path, field, value, answer))
-                tried.append(field)
-        self.assertIn("view", tried)
 
     def test_not_found_with_status_200_fits_the_schema(self):
         self.server = self.serve({"mode": "debug"})

@@ -249,7 +249,7 @@ class Invitations(srv.Running, unittest.TestCase):
                 *(("/group/invite", {**g, "expires_at": value}, "expires_at") for value in (-1, 3600, "soon", int(time.time()) - 1)),
                 *(("/group/invite", {**g, field: "yes"}, field) for field in ("on", "approval")),
                 *(("/group/invite", {**g, typo: 4_000_000_000}, "expires_at") for typo in ("expire_at", "expiresAt", "expireAt")),
-                ("/group/invite", {**g, "aproval": True}, "approval"), ("/group/invite", {**g, "onn": False}, "field on"),
+                ("/group/invite", {**g, "aproval": True}, "approval"),
                 *((path, {"channel_id": g["channel_id"], "code": link["code"], "channelType": 9}, "channel_type")
                   for path in (*BY_CODE, "/group/mutes")),
                 *(("/group/settings", {**g, "history": value}, "history") for value in ("default", "", 1)),
@@ -262,7 +262,7 @@ class Invitations(srv.Running, unittest.TestCase):
         self.backend("/channel", channel_id="class", channel_type=2, subscribers=["ann"])
         self.assertEqual(self.server.post("/group/invite", {"channel_id": "class"})[1]["code"], "owner_required")
         self.assertEqual(self.joining(self.ann)["invite"]["code"], link["code"])
-        self.bob.ok("/group/join", **link, mode="link", trace_id="7")    # fields of the app's own
+        self.bob.ok("/group/join", **self.invite(os="ios", trace_id="7"), mode="link")    # fields of the app's own
 
     def test_a_data_source_keeps_the_members(self):
         self.start(datasource=data_source(self)[0])

@@ -69,7 +69,7 @@ class Moderation(srv.Running, unittest.TestCase):
             show.mod.ok(path, **STAGE, **body)
 
     def test_bad_requests_name_their_cause(self) -> None:
-        show = self.start(compat=[*OPTIONS.get("compat", []), "checkedFields"])
+        show = self.start(compat=[*OPTIONS["compat"], "checkedFields"])
         group = show.mod.ok("/group/create")
         cases: list[tuple[str, dict[str, Any], str]] = [
             *(("/group/settings", {"slow_mode": value}, "slow_mode") for value in (-1, 3601, "5")),

@@ -86,7 +86,7 @@ class GroupInfo:
 @growing(frozen=True)
 class GroupJoining:
     """What newcomers see, and the invitation."""
-    history: Optional[GroupHistory]  # None is possible below feature level 6
+    history: GroupHistory
     code: str  # "": there is no invitation, or the user may not add people
     expires_at: int  # Unix time in seconds; 0: never
     approval: bool
@@ -183,7 +183,7 @@ def read_code(reply: int) -> str:
 
 def read_joining(reply: int) -> GroupJoining:
     group = _abi.read_group(LIB.wkim_reply_group(reply))
-    return GroupJoining(history=GroupHistory(group.history) if group.history else None, code=group.code,
+    return GroupJoining(history=GroupHistory(group.history), code=group.code,
                         expires_at=group.expires_at, approval=bool(group.approval))
 
 

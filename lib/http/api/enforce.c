@@ -11,13 +11,14 @@
 #include "http/text.h"
 #include "node/level.h"
 
-#define WORD_BYTES 32 /* more than the name of any field */
+#define WORD_BYTES 32       /* more than the name of any field */
+#define SPELT_LETTERS_MIN 5 /* shorter names are close to other words, as `on` is to `os` */
 
 bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid)
 {
-    return !enforce ||
-           (wk_coded_require(r, !wk_text_blank(uid), "enforce needs the reader: login_uid or uid") &&
-            wk_coded_require_level(r, WK_LEVEL_3, "enforce"));
+    return !enforce || (wk_coded_require(r, !wk_text_blank(uid),
+                                         "enforce needs the reader: login_uid or uid") &&
+                        wk_coded_require_level(r, WK_LEVEL_3, "enforce"));
 }
 
 bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid)
@@ -87,7 +88,7 @@ static const char *enforce_field_meant(const struct wk_body *body, const char *k
         if (strcasecmp(key, body->fields[i].name) == 0)
             return NULL;
         enforce_letters(known, body->fields[i].name);
-        if (enforce_is_near(word, known))
+        if (strlen(known) >= SPELT_LETTERS_MIN && enforce_is_near(word, known))
             meant = body->fields[i].name;
     }
     return meant;

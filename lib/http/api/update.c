@@ -226,7 +226,8 @@ void wk_api_message_pin(struct wk_req *r)
 
     if (!b || !wk_enforce_spelling(r) || !update_require_message(r, b) ||
         !wk_coded_require(r, b->on != NULL, "on is required") ||
-        !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce), "enforce needs login_uid"))
+        !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce),
+                          "enforce needs login_uid"))
         return;
     const wkim_pin pin = { .size = sizeof(pin),
                            .login_uid = b->login_uid,

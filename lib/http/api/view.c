@@ -39,7 +39,8 @@ void wk_view_apply(const struct wk_req *r, wkim_message_range *range, struct wk_
     range->view = chosen.view;
     range->root_seq = chosen.root_seq;
     /* Below level 6 no message is a reply, so the plain page is the right answer. */
-    range->with_threads = bits & WK_INCLUDE_THREADS && wkim_node_level(wk_req_node(r)) >= WK_LEVEL_6;
+    range->with_threads =
+        bits & WK_INCLUDE_THREADS && wkim_node_level(wk_req_node(r)) >= WK_LEVEL_6;
     range->with_reactions = (range->view || range->with_threads) && bits & WKIM_INCLUDE_REACTIONS;
 }
 

@@ -54,7 +54,8 @@ static int view_root_is_visible(struct view *v, uint64_t root)
             return rc;
         v->skip_bytes += v->row.n;
         v->roots[root % ROOTS].seq = root;
-        v->roots[root % ROOTS].visible = im_gaps_decode(&v->g, wk_buf_slice(&v->row), &r) == WKIM_OK;
+        v->roots[root % ROOTS].visible =
+            im_gaps_decode(&v->g, wk_buf_slice(&v->row), &r) == WKIM_OK;
     }
     return v->roots[root % ROOTS].visible;
 }

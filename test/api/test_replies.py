@@ -96,7 +96,7 @@ class Views(Case):
     def test_each_item_of_a_batch_has_its_own_view(self):
         self.start()
         self.say(self.say())
-        self.backend.ok("/message/pin", message_id=self.id_of(2), on=True)
+        self.assertEqual(self.server.post("/message/pin", {**ROOM, "message_id": self.id_of(2), "on": True})[0], 200)
         views = [{}, {"view": "main"}, {"view": "thread", "root_seq": 1}, {"view": "pinned"}]
         items = self.bob.ok(SYNC + "batch", items=[{**ROOM, **view} for view in views], include=["reactions"])["items"]
         self.assertEqual([seqs(item["messages"]) for item in items], [[1, 2], [1], [2], [2]])

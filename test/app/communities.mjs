@@ -20,7 +20,7 @@ function follow(c, channel, options) {
 }
 
 export async function belowLevel6(run) {
-  const server = await Server.one({ clientApi: { addr: '127.0.0.1:5401' }, cluster: { slotCount: 2 }, storage: { sync: false } });
+  const server = await Server.one({ tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401' }, cluster: { slotCount: 2 }, storage: { sync: false } });
   try {
     await server.start();
     await server.stop();
@@ -29,24 +29,24 @@ export async function belowLevel6(run) {
     writeFileSync(path.join(rootDir, format), 'wkim store 7\n'); // As release 0.5.0 leaves it.
     await server.start();
     await server.group('old', ['uma']);
+    await server.send('uma', 'old', 2, { type: 1, content: 'read' }, { wait: 1 }); // The unread part needs no view.
     let refusals = 0;
     const counting = (url, init) => fetch(url, init).then((response) => {
       refusals += url.endsWith('/messagesync') && response.status === 503;
       return response;
     });
     const uma = await new App(run, server).install('uma', { fetch: counting }).synced();
+    await uma.chat.read(uma.channel('old', 2), 1);
     for (const options of [{ view: 'main' }, { view: 'thread', rootSeq: 1 }, { view: 'pinned' }]) {
       refusals = 0;
       const timeline = uma.chat.timeline(uma.channel('old', 2), options);
-      const error = await new Promise((resolve) => {
-        const stop = timeline.subscribe(() => {
-          if (!timeline.getSnapshot().error) return;
-          resolve(timeline.getSnapshot().error);
-          stop();
-        });
+      let failed;
+      const stop = timeline.subscribe(() => {
+        if (timeline.getSnapshot().error) failed ??= { message: timeline.getSnapshot().error.message, refusals };
       });
-      assert.match(error.message, /needs feature level 6.*wkim-server upgrade/);
-      assert.equal(refusals, 1);
+      await eventually(`the view ${options.view} fails`, () => failed).finally(stop);
+      assert.match(failed.message, /needs feature level 6.*wkim-server upgrade/);
+      assert.equal(failed.refusals, 1);
     }
     uma.chat.close();
   } finally {

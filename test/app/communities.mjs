@@ -29,15 +29,15 @@ export async function belowLevel6(run) {
     writeFileSync(path.join(rootDir, format), 'wkim store 7\n'); // As release 0.5.0 leaves it.
     await server.start();
     await server.group('old', ['uma']);
-    await server.send('uma', 'old', 2, { type: 1, content: 'read' }, { wait: 1 }); // The unread part needs no view.
+    await server.send('uma', 'old', 2, { type: 1, content: 'read' }, { wait: 1 });
     let refusals = 0;
     const counting = (url, init) => fetch(url, init).then((response) => {
       refusals += url.endsWith('/messagesync') && response.status === 503;
       return response;
     });
     const uma = await new App(run, server).install('uma', { fetch: counting }).synced();
-    await uma.chat.read(uma.channel('old', 2), 1);
-    for (const options of [{ view: 'main' }, { view: 'thread', rootSeq: 1 }, { view: 'pinned' }]) {
+    await uma.chat.read(uma.channel('old', 2), 1); // The main view reads its newest and unread pages from the plain history.
+    for (const options of [{ view: 'main', at: 1 }, { view: 'thread', rootSeq: 1 }, { view: 'pinned' }]) {
       refusals = 0;
       const timeline = uma.chat.timeline(uma.channel('old', 2), options);
       let failed;

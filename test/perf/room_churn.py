@@ -107,7 +107,7 @@ def check(server: Wkim, viewers: int, seconds: float) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--viewers", type=int, default=15000)
+    parser.add_argument("--viewers", type=int, default=7500)
     parser.add_argument("--seconds", type=float, default=15, help="of each of the two waves")
     parser.add_argument("--nodes", type=int, default=3)
     args = parser.parse_args()

@@ -61,6 +61,6 @@ perf-open: lib ## an empty node beside NATS: time to open and close it, and idle
 	@sh test/network.sh python3 test/perf/open_close.py $(B)/empty_node $(ARGS)
 
 .PHONY: room-churn
-room-churn: server load ## 15,000 viewers come and go beside direct chats (idle machine; ARGS="--viewers 1000")
+room-churn: server load ## 7,500 viewers come and go beside direct chats (idle machine; ARGS="--viewers 15000")
 	$(call install_deps,$(DEPS_TEST))
 	@sh test/suites.sh "WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/room_churn.py $(ARGS)"

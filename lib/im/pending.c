@@ -14,7 +14,7 @@ static uint8_t pending_table(enum im_pending what)
 
     if (what == IM_PENDING_REPORT) /* an erasure scans it */
         return IM_TABLE_REPORT_QUEUE;
-    return what < sizeof(first) ? first[what] : (uint8_t)(IM_TABLE_PENDING + what);
+    return what < sizeof(first) ? first[what] : (uint8_t)(IM_TABLE_PENDING + (int)what);
 }
 
 /* Its rows name a message, which is read with them. */

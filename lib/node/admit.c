@@ -183,7 +183,7 @@ static void admit_count(struct wk_node_shard *ns, const struct wk_admit *a,
                         enum wk_check_result result)
 {
     if (a != ns->node->admit_login && result != WK_CHECK_RESULTS)
-        wk_count(&ns->count.send_checks[a->stage * WK_CHECK_RESULTS + result], 1);
+        wk_count(&ns->count.send_checks[(size_t)a->stage * WK_CHECK_RESULTS + result], 1);
 }
 
 /* Replaces an accepted offer by one to the next stage.  False: its verdict is final. */

@@ -126,7 +126,7 @@ struct wk_node_counters {
     uint64_t logins, refused_logins, kicks, flood_closes;
     uint64_t failed_logins; /* closed without a CONNACK, because the slot gave no verdict */
     uint64_t retries_exhausted;
-    uint64_t send_checks[WK_SEND_STAGES * WK_CHECK_RESULTS];
+    uint64_t send_checks[(size_t)WK_SEND_STAGES * WK_CHECK_RESULTS];
     uint64_t rate_limited[WK_LIMIT_SCOPES];
     uint64_t outbound_queue;                /* bytes that wait for their transports */
     uint64_t opened[WK_LISTENERS], closed[WK_LISTENERS * WK_CLOSE_REASONS];

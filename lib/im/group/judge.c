@@ -119,7 +119,7 @@ static int judge_standing(const struct wk_row_channel *row, struct im_roles role
 
     if (row->ban || (needs_voice && im_is_muted(actor, r->now_ms)))
         return IM_GROUP_SILENCED;
-    return actor.role >= judge_role_needed(roles, r) ? WKIM_OK : IM_GROUP_ROLE_TOO_LOW;
+    return actor.role >= judge_role_needed(roles, r) ? WKIM_OK : (int)IM_GROUP_ROLE_TOO_LOW;
 }
 
 bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles, wkim_slice member,
@@ -154,7 +154,7 @@ static int judge_joins(const struct im_channel *ch, wkim_slice uids)
 
     for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);)
         n += im_group_may_join(ch, uid);
-    return n && max && ch->row.n_subscribers + n > max ? IM_GROUP_FULL : WKIM_OK;
+    return n && max && ch->row.n_subscribers + n > max ? (int)IM_GROUP_FULL : WKIM_OK;
 }
 
 /* The code comes first, so that every refusal without it is the same. */
@@ -191,7 +191,7 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
         if (!s.absent && (s.role > WKIM_ROLE_MEMBER || im_is_muted(s, r->now_ms)))
             bytes += s.uid.n + ENTRY_BYTES;
     }
-    return bytes > IM_ROLES_BYTES_MAX ? IM_GROUP_MANY_ENTRIES : WKIM_OK;
+    return bytes > IM_ROLES_BYTES_MAX ? (int)IM_GROUP_MANY_ENTRIES : WKIM_OK;
 }
 
 /* These entries have room of their own, so that admins cannot crowd them out. */
@@ -202,7 +202,7 @@ static int judge_staying_out(const struct im_channel *ch, wkim_slice uid)
 
     for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_standing_next(&s, &c);)
         bytes += s.absent == IM_STAYS_OUT && !wk_slice_eq(s.uid, uid) ? s.uid.n + ENTRY_BYTES : 0;
-    return bytes > IM_ROLES_BYTES_MAX / 2 ? IM_GROUP_MANY_ENTRIES : WKIM_OK;
+    return bytes > IM_ROLES_BYTES_MAX / 2 ? (int)IM_GROUP_MANY_ENTRIES : WKIM_OK;
 }
 
 int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
@@ -213,7 +213,7 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
     if (im_key_id(&r->key).command)
         return IM_GROUP_NO_ACCESS;
     if (r->action == WKIM_GROUP_CREATE)
-        return ch->row_stored || ch->last_seq ? IM_GROUP_NO_ACCESS : WKIM_OK;
+        return ch->row_stored || ch->last_seq ? (int)IM_GROUP_NO_ACCESS : WKIM_OK;
     if (!im_roles_apply(ch->type, &ch->row))
         return IM_GROUP_NOT_OPEN;
     if (ch->row.disband || !(ch->row.exists || ch->row.n_subscribers))
@@ -226,7 +226,7 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
     if (r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
         return judge_entry(ch, r);
     if (r->action == WKIM_GROUP_INVITE)
-        return im_roles_owner(im_roles_of(ch)).n ? WKIM_OK : IM_GROUP_NEEDS_OWNER;
+        return im_roles_owner(im_roles_of(ch)).n ? WKIM_OK : (int)IM_GROUP_NEEDS_OWNER;
     if (r->action == WKIM_GROUP_STAY_OUT)
         return r->ban ? judge_staying_out(ch, r->actor) : WKIM_OK;
     if (r->ban && r->actor.n &&

@@ -241,7 +241,7 @@ static int apply_recount(struct change *x, bool on)
     }
     return on && (kinds > WKIM_REACTION_KINDS_MAX || total >= WKIM_REACTIONS_MAX ||
                   own >= WKIM_REACTIONS_PER_USER_MAX)
-               ? IM_UPDATE_EXHAUSTED
+               ? (int)IM_UPDATE_EXHAUSTED
                : WKIM_OK;
 }
 

@@ -357,6 +357,7 @@ int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req)
     if (x) {
         x->next = *req;
         x->superseded = true; /* seen by the next step */
+        x->forgets = !req->index;
         return WKIM_OK;
     }
     x = wk_calloc(1, sizeof(*x));
@@ -364,6 +365,7 @@ int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req)
         return WKIM_ENOMEM;
     x->slot = s;
     x->req = *req;
+    x->forgets = !req->index;
     x->since_ms = s->shard->now_ms;
     s->seed = x;
     wk_standing_update(s);

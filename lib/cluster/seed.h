@@ -71,6 +71,7 @@ struct wk_seed {
     struct wk_wal_submit reset;
     bool superseded;            /* by `next`: the core wants another state */
     struct wk_raft_snapshot_req next;
+    bool forgets;               /* the latest request is for nothing; a reader may be writing req */
 };
 
 /* copy.c: the next step with the rows; its result in x->rc.  On a reader. */
@@ -88,9 +89,7 @@ int wk_seed_begin(struct wk_slot *s, const struct wk_raft_snapshot_req *req);
 int wk_slot_forget(struct wk_slot *s, uint64_t left_at);
 static inline bool wk_slot_forgets(const struct wk_slot *s)
 {
-    const struct wk_seed *x = s->seed;
-
-    return x && (x->superseded ? x->next.index : x->req.index) == 0;
+    return s->seed && s->seed->forgets;
 }
 bool wk_seed_resume(struct wk_slot *s); /* at a start; true: the slot is still being forgotten */
 void wk_seed_free(struct wk_slot *s);   /* the threads are gone */

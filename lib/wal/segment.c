@@ -165,7 +165,9 @@ static int segment_head_write(struct wk_wal *l, const struct wk_wal_seg *s, uint
 
     wk_wal_seg_head_encode(block, &h);
     wk_wal_seg_head_encode(block + WK_WAL_HEAD_COPY_OFF, &h);
+    pthread_mutex_lock(&l->mu);
     l->bytes_written += sizeof(block);
+    pthread_mutex_unlock(&l->mu);
     return l->fs.pwritev(l->fs.user, s->fd, &part, 1, 0);
 }
 

@@ -42,6 +42,8 @@ class SmallNode(unittest.TestCase):
         self.server = srv.Server(config, prefix=enter, files=16384)
         self.addCleanup(self.server.close)
         self.server.start()
+        if srv.SANITIZED:  # the node has sized its budgets by now, and the sanitizer needs memory of its own
+            (group / limit).write_text(str(1 << 40))
 
     def burst(self, listener, senders, window, size):
         done = subprocess.run(

@@ -4,6 +4,7 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include "entries.h"
 #include "reexec.h"
@@ -393,7 +394,8 @@ static int die(const char *how, const char *path, uint64_t n)
         write_many(&f, n);
     else
         write_many_while_flushing(&f, n);
-    _exit(0);
+    /* ThreadSanitizer's _exit would report the threads that a crash does not join. */
+    return (int)syscall(SYS_exit_group, 0);
 }
 
 int main(int argc, char **argv)

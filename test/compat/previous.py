@@ -7,6 +7,7 @@ SUITE is api/test_NAME, python, go, go/client or cpp.  --long adds the slow API 
 import argparse
 import os
 import signal
+import subprocess
 import sys
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
@@ -21,10 +22,18 @@ DIFFERENCES = ROOT / "test/compat/differences.toml"
 ROUNDS = 3
 
 
+def has_header(name: str) -> bool:
+    """Whether the compiler finds it, and so whether this build has the optional library that it belongs to."""
+    return not subprocess.run(["cc", "-E", "-include", name, "-xc", os.devnull], capture_output=True, check=False).returncode
+
+
 def read_differences() -> dict[str, list[str]]:
     """For each listed SUITE:TEST, the texts that it fails with."""
     listed = {}
     for name, row in tomllib.loads(DIFFERENCES.read_text()).items():
+        optional = row.pop("unless_header", None)
+        if optional and has_header(optional):
+            continue
         if set(row) not in ({"fails_with", "corrected"}, {"fails_with", "internals"}) or not all(row.values()) \
                 or not isinstance(row["fails_with"], list) or not all(row["fails_with"]) or not name.partition(":")[2]:
             sys.exit(f'{DIFFERENCES}: "{name}" must be SUITE:TEST, with a list `fails_with` and either '

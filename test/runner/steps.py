@@ -1,6 +1,6 @@
 """Runs the make targets that test/suites.txt assigns to a run, and prints the time of each.
 
-KEEP_GOING=1 goes on after a failed step. STEP_JOBS (3 in CI, otherwise 2) limits the steps that run at a time,
+KEEP_GOING=1 goes on after a failed step. STEP_JOBS (4 in CI, otherwise 2) limits the steps that run at a time,
 besides one idle step. The output of a running step is in build/logs. A release run leaves out the steps that have
 passed on this commit, unless AGAIN=1.
 """
@@ -148,7 +148,7 @@ def main() -> int:
         steps = [replace(step, mode="alone") for step in steps if step.target in arguments.target]
     if not steps:
         parser.error(f"{table.TABLE} has no step for {arguments.run}")
-    limit = os.environ.get("STEP_JOBS") or ("3" if arguments.run == "ci" else "2")
+    limit = os.environ.get("STEP_JOBS") or ("4" if arguments.run == "ci" else "2")
     if not limit.isdecimal() or int(limit) < 1:
         parser.error(f"STEP_JOBS must be a positive number, not {limit}")
     run = Run(steps, int(limit), clean_commit() if arguments.run == "release" else "")

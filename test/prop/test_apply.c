@@ -14,11 +14,7 @@
 #include "tmpdir.h"
 
 #define MACHINES 3
-#ifdef __SANITIZE_THREAD__ /* which is slow, and has only one thread to watch here */
-#define COMMANDS 4000
-#else
 #define COMMANDS 60000 /* of a run that nobody asked to be longer */
-#endif
 #define EPOCH 2000     /* commands before everything starts again from nothing */
 #define BUSY_EPOCH 26000 /* enough for the window of repeated numbers to move on */
 

@@ -139,12 +139,14 @@ async function reached(c, messages) {
   return found;
 }
 
-async function linesCoverUnread(c, messages) {
+async function linesCoverUnread(c, messages, what) {
   const rows = await history(c.room.channelID);
   const { conversations: [{ read_seq: read }] } = await c.chat.api.post('/conversation/retry', { channels: [group(c.room.channelID)] });
   const { main } = threadsOf(rows);
   const unread = rows.filter((row) => row.message_seq > read && !main.includes(row));
-  same(unread.filter((row) => !messages.some((m) => m.threadLine && `re:${m.rootSeq}` === row.topic && m.messageSeq >= row.message_seq)), []);
+  const missed = unread.filter((row) => !messages.some((m) => m.threadLine && `re:${m.rootSeq}` === row.topic && m.messageSeq >= row.message_seq));
+  const lines = messages.filter((m) => m.threadLine).map((m) => `${m.messageSeq} re:${m.rootSeq}`);
+  assert.ok(!missed.length, `read to ${read}, no line for ${missed.map((row) => `${row.message_seq} ${row.topic}`)}; lines ${lines}; ${what}`);
 }
 
 async function walk(seed, threads) {
@@ -198,7 +200,7 @@ async function walk(seed, threads) {
   for (const [from, turn, more] of [['newest', 'older', 'hasOlder'], [1, 'newer', 'hasNewer']]) {
     const met = await pagedThrough(timeline, from, turn, more);
     same((await reached(c, met)).map((m) => m.messageSeq).sort((a, b) => a - b), all);
-    if (threads) await linesCoverUnread(c, met);
+    if (threads) await linesCoverUnread(c, met, `paged from ${from} after ${trace}`);
   }
   same([faults, all.at(-1) - all[0] > 1000], [[], true]);
 }

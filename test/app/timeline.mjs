@@ -197,6 +197,10 @@ async function walk(seed, threads) {
   }
   if (threads) await changes.reply().then(() => agrees(timeline, id, trace, views[0])); // so that some reply is unread
   const all = (await history(id)).map((row) => row.message_seq);
+  if (threads) { // `agrees` does not wait for lines.
+    await timeline.jump('newest');
+    await eventually('the line of the last reply', () => timeline.getSnapshot().messages.some((m) => m.messageSeq === all.at(-1)), 90000);
+  }
   for (const [from, turn, more] of [['newest', 'older', 'hasOlder'], [1, 'newer', 'hasNewer']]) {
     const met = await pagedThrough(timeline, from, turn, more);
     same((await reached(c, met)).map((m) => m.messageSeq).sort((a, b) => a - b), all);

@@ -165,8 +165,8 @@ $(B)/libtestsupport.a: $(SUPPORT_OBJ)
 	@mkdir -p $(@D); rm -f $@
 	$(Q)$(AR) rcs $@ $(SUPPORT_OBJ)
 # There are some 200 of these programs, and most take longer to optimise and to link with ld than to run.
-# mold 1.10 can begin the RELRO segment in an unmapped page, and such a program does not load.
-TEST_LINKER := $(if $(shell command -v ld.mold),$(if $(CROSS),-B/usr/libexec/mold,-fuse-ld=mold) -z norelro)
+# mold is no alternative: version 1.10 loops for ever on some of them, and writes others that do not load.
+TEST_LINKER := $(if $(CROSS),,$(if $(shell command -v ld.lld),-fuse-ld=lld))
 $(B)/test/unit/%.o: CFLAGS_ALL += -O0 -Wno-format-truncation
 $(TEST_BIN): $(B)/%: $(B)/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) $(TEST_LINKER) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)

@@ -1,7 +1,7 @@
 # Steps of test/suites.txt that prepare what the steps after them share.
 .PHONY: test-deps check-build unit-build ci-deps ci-build
 test-deps: deps
-	$(call install_deps,$(DEPS_TEST),mold)
+	$(call install_deps,$(DEPS_TEST),lld)
 
 check-build:
 	@$(MAKE) -j$(JOBS) --no-print-directory all $(B)/libwkim-internal.a
@@ -10,7 +10,7 @@ unit-build:
 
 ci-deps:
 	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_PUSH) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) $(DEPS_FUZZ) $(DEPS_BROWSER) \
-	  $(DEPS_HOSTS) $(DEPS_DOCS) btrfs-progs e2fsprogs xfsprogs libpq-dev mold ccache cmake curl fonts-wqy-microhei haproxy libnginx-mod-stream nginx pgbouncer postgresql prometheus python3-botocore wget))
+	  $(DEPS_HOSTS) $(DEPS_DOCS) btrfs-progs e2fsprogs xfsprogs libpq-dev lld ccache cmake curl fonts-wqy-microhei haproxy libnginx-mod-stream nginx pgbouncer postgresql prometheus python3-botocore wget))
 ci-build:
 	@$(MAKE) -s -j$(JOBS) --no-print-directory web app-packages mirror etcd-program $(B)/test/flood/strangers $(B)/test/fault/shim.so
 	@sh test/sdk/npm.sh

@@ -1,15 +1,18 @@
 """Runs the make targets that test/suites.txt assigns to a run, and prints the time of each.
 
 KEEP_GOING=1 goes on after a failed step. STEP_JOBS (4 in CI, otherwise 2) limits the steps that run at a time,
-besides one idle step. The output of a running step is in build/logs. A release run leaves out the steps that have
-passed on this commit, unless AGAIN=1.
+besides one idle step. The output of a running step is in build/logs. A step fails after STEP_SECONDS (one hour, or four
+in a release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
 """
 import argparse
 import os
 import re
+import signal
 import subprocess
 import sys
+import threading
 import time
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -24,6 +27,7 @@ class Job:
     log: Path
     process: subprocess.Popen[bytes]
     began: float
+    watchdog: threading.Timer
 
 
 def clean_commit() -> str:
@@ -51,10 +55,32 @@ def first_failure(output: str) -> list[str]:
     return ["    | " + line[:160] for line in lines]
 
 
+def process_tree(pid: int) -> dict[int, str]:
+    """The command lines of a process and its descendants, parents first."""
+    found = {}
+    with suppress(OSError):  # the process has ended
+        found[pid] = Path(f"/proc/{pid}/cmdline").read_text(errors="replace").replace("\0", " ")
+        for children in Path(f"/proc/{pid}/task").glob("*/children"):
+            for child in children.read_text().split():
+                found |= process_tree(int(child))
+    return found
+
+
+def end_overdue(pid: int, log: Path, seconds: int) -> None:
+    """Ends a step that hangs, and lists its processes in its log, the innermost first."""
+    processes = process_tree(pid)
+    with log.open("a") as output:
+        print(f"\nFAILED: the step did not end within {seconds} s. These processes were running:",
+              *(command[:300] for command in reversed(processes.values())), sep="\n", file=output)
+    for each in processes:
+        with suppress(OSError):
+            os.kill(each, signal.SIGKILL)
+
+
 class Run:
-    def __init__(self, steps: list[Step], limit: int, commit: str) -> None:
+    def __init__(self, steps: list[Step], limit: int, seconds: int, commit: str) -> None:
         """With a commit, it records the steps that pass."""
-        self.steps, self.limit, self.commit = steps, limit, commit
+        self.steps, self.limit, self.seconds, self.commit = steps, limit, seconds, commit
         self.running: dict[int, Job] = {}
         self.ended: dict[Step, Counts] = {}
         self.summary: dict[Step, str] = {}
@@ -92,13 +118,18 @@ class Run:
         with log.open("w") as output:
             process = subprocess.Popen([*priority, "make", "--no-print-directory", step.target, *step.arguments],
                                        stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        self.running[process.pid] = Job(step, log, process, time.monotonic())
+        watchdog = threading.Timer(self.seconds, end_overdue, (process.pid, log, self.seconds))
+        watchdog.daemon = True
+        watchdog.start()
+        self.running[process.pid] = Job(step, log, process, time.monotonic(), watchdog)
 
     def wait_for_one(self) -> None:
         pid, status, usage = os.wait4(-1, 0)
         job = self.running.pop(pid, None)
         if not job:  # inherited from the shell that became this process
             return
+        job.watchdog.cancel()
+        job.watchdog.join()  # one that has fired first ends all processes of the step
         job.process.returncode = os.waitstatus_to_exitcode(status)
         output = job.log.read_text(errors="replace")
         reports = re.search(r"^\d+ passed, \d+ failed", output, re.M)
@@ -131,6 +162,13 @@ class Run:
         return finish(self.total()) if self.total() != Counts() else 0
 
 
+def positive_setting(name: str, default: int) -> int:
+    value = os.environ.get(name) or str(default)
+    if not value.isdecimal() or int(value) < 1:
+        raise ValueError(f"{name} must be a positive number, not {value}")
+    return int(value)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("run", choices=table.RUNS)
@@ -138,6 +176,8 @@ def main() -> int:
     arguments = parser.parse_args()
     try:
         steps = [step for step in table.read(Path()) if step.run == arguments.run]
+        limit = positive_setting("STEP_JOBS", 4 if arguments.run == "ci" else 2)
+        seconds = positive_setting("STEP_SECONDS", 4 * 3600 if arguments.run == "release" else 3600)
     except ValueError as error:
         parser.error(str(error))
     known = [step.target for step in steps]
@@ -148,10 +188,7 @@ def main() -> int:
         steps = [replace(step, mode="alone") for step in steps if step.target in arguments.target]
     if not steps:
         parser.error(f"{table.TABLE} has no step for {arguments.run}")
-    limit = os.environ.get("STEP_JOBS") or ("4" if arguments.run == "ci" else "2")
-    if not limit.isdecimal() or int(limit) < 1:
-        parser.error(f"STEP_JOBS must be a positive number, not {limit}")
-    run = Run(steps, int(limit), clean_commit() if arguments.run == "release" else "")
+    run = Run(steps, limit, seconds, clean_commit() if arguments.run == "release" else "")
     if os.environ.get("AGAIN") != "1":
         run.resume()
     return run.complete(os.environ.get("KEEP_GOING") == "1")

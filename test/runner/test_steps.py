@@ -28,6 +28,8 @@ counted:
 \t@echo >>build/runs; echo 2 passed, 0 failed
 mended:
 \t@test -f build/mended
+hangs:
+\t@echo 2 passed, 0 failed; sh -c 'echo $$$$ >pid; exec sleep 600'; true
 second:
 \t@test -f ready
 """
@@ -56,6 +58,13 @@ class Steps(unittest.TestCase):
         self.assertEqual(self.run_rows(rows, KEEP_GOING="1"), (1, "2 passed, 1 failed"))
         self.assertEqual(self.run_rows(rows, "good"), (0, "2 passed, 0 failed"))
         self.assertIn("god is not a step of ci", self.run_rows(rows, "god")[1])
+
+    def test_a_step_that_hangs_is_ended_and_its_processes_are_named(self):
+        self.assertEqual(self.run_rows(["idle - hangs"], STEP_SECONDS="5"), (1, "2 passed, 1 failed"))
+        self.assertRegex(self.output.split("==== summary")[1], "did not end within 5 s.*\n.*sleep 600")
+        command = Path("/proc", (self.root / "pid").read_text().strip(), "cmdline")
+        self.assertFalse(command.exists() and command.read_text())
+        self.assertIn("STEP_SECONDS must be a positive number", self.run_rows(["own - good"], STEP_SECONDS="1h")[1])
 
     def test_skips_are_counted_and_fail_in_ci(self):
         self.assertEqual(self.run_rows(["own - skips"]), (0, "1 passed, 0 failed, 1 skipped"))

@@ -18,7 +18,7 @@ class Heavy(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(self.nodes[0].post("/message/send", body)[0], 200), 60)
 
     def read(self, path, **body):
-        answers = [node.post(path, body, 60) for node in self.nodes]
+        answers = [node.post(path, body, 60 * srv.PATIENCE) for node in self.nodes]
         self.assertEqual([status for status, _ in answers], [200] * 3, path)
         self.assertTrue(answers[0] == answers[1] == answers[2], path)
         return answers[0][1]
@@ -39,7 +39,7 @@ class Heavy(three.Running, unittest.TestCase):
         rows = self.read("/conversation/syncMessages", uid="ben", channels=channels)
         self.assertEqual([(len(r["messages"]), r.get("more")) for r in rows], [(0, 1)] * 70 + [(1, None)])
         for node in self.nodes:
-            rows = node.post("/conversation/list", {"uid": "ben"}, 60)[1]["conversations"]
+            rows = node.post("/conversation/list", {"uid": "ben"}, 60 * srv.PATIENCE)[1]["conversations"]
             self.assertEqual([r["unread"] for r in rows], [1] * 71)
 
     def test_a_page_that_is_cut_says_more(self):

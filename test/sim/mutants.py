@@ -22,6 +22,7 @@ NODES = "nodes/mutants.txt", 6000, {"nodes": ("test/sim/nodes/*.o",)}
 VIEWERS = "nodes/viewers.txt", 100, NODES[2], "--viewers", "12", "--clients", "1", "--length", "25000"
 
 DELIVERIES = "deliveries.txt", 2000, {"delivery": ("test/unit/im/holder/test_delivery.o",)}
+LISTS = CORE, NODES, VIEWERS, DELIVERIES
 
 
 def mutants(name):
@@ -80,7 +81,7 @@ def hunt(folder, programs, seeds, options):
 
 def main():
     out, only, failed, passed = os.path.abspath(sys.argv[1]), sys.argv[2:], 0, 0
-    for (name, *mutant), most, programs, *options in [(m, *rest) for listed, *rest in (CORE, NODES, VIEWERS, DELIVERIES)
+    for (name, *mutant), most, programs, *options in [(m, *rest) for listed, *rest in LISTS
                                                       for m in mutants(listed)]:
         seeds = int(os.environ.get("SEEDS") or most)
         if only and name not in only:

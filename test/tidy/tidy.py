@@ -11,7 +11,8 @@ import re
 import sys
 import tomllib
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
+sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("runner", "sim")]
+import mutants
 import table as suite_table
 
 ROOT = os.path.abspath(sys.argv[1] if __name__ == "__main__" and len(sys.argv) > 1 else
@@ -690,6 +691,14 @@ def public_functions():
 def suites():
     for text in suite_table.problems(pathlib.Path(ROOT)):
         yield suite_table.TABLE, 0, text
+
+
+@check("each planted fault of make mutants still matches the code")
+def planted_faults():
+    for listed, *_ in mutants.LISTS:
+        for name, path, old, _ in mutants.mutants(listed):
+            if path not in FILES or read(path).count(old) != 1:
+                yield "test/sim/" + listed, 0, "the text of %s is not in %s exactly once" % (name, path)
 
 
 @check("TOML files parse")

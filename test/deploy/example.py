@@ -55,8 +55,14 @@ class ExampleTest(HostsTest):
 
         eventually(healthy, "the health checks")
 
-    def start_proxy(self, name, service):
+    def launch_proxy(self, name, service):
         setup, command = proxy_command(service, self.dir / name)
-        proxy = self.start_host(name, command, setup=setup)
+        return self.start_host(name, command, setup=setup)
+
+    def wait_for_proxy(self, name):
         eventually(lambda: http(f"http://{self.addresses[name]}:15001/readyz")[0] == 200, name)
+
+    def start_proxy(self, name, service):
+        proxy = self.launch_proxy(name, service)
+        self.wait_for_proxy(name)
         return proxy

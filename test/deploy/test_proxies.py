@@ -124,7 +124,10 @@ class BothProxies(ExampleTest):
         self.services["haproxy"] = haproxy["services"]["nginx"]
 
     def start_proxies(self):
-        self.proxies = [self.start_proxy(name, self.services[name]) for name in PROXIES]
+        """Both start before either is asked, because a request that reaches a hung node takes longer than GRACE."""
+        self.proxies = [self.launch_proxy(name, self.services[name]) for name in PROXIES]
+        for name in PROXIES:
+            self.wait_for_proxy(name)
 
 
 class Faults(BothProxies):

@@ -62,13 +62,16 @@ static bool is_disabled(const struct gray *g, unsigned node)
                                                    d->resource == WK_RESOURCE_SHARDS)));
 }
 
-/* Its only thread stands still, so it has no way to answer anybody. */
+/* Every thread that has a slot stands still, so the node has no way to answer anybody. */
 static bool serves_nothing(const struct gray *g, unsigned node)
 {
-    const struct wk_sim_host *h = &g->world->nodes[node]->host;
+    const struct world *w = g->world;
+    const struct wk_sim_host *h = &w->nodes[node]->host;
 
-    return g->world->plan.shards == 1 &&
-           h->turns[0].held_until + WK_SIM_S / 2 > g->world->time.now_us;
+    for (uint32_t slot = 0; slot < w->plan.slots; slot++)
+        if (h->turns[slot % w->plan.shards].held_until + WK_SIM_S / 2 <= w->time.now_us)
+            return false;
+    return true;
 }
 
 /* A fault is an excuse only for the one node that has it. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/cores.h"
 #include "base/level.h"
 #include "cluster/survey.h"
 #include "defect.h"
@@ -68,9 +69,12 @@ static bool serves_nothing(const struct gray *g, unsigned node)
     const struct world *w = g->world;
     const struct wk_sim_host *h = &w->nodes[node]->host;
 
-    for (uint32_t slot = 0; slot < w->plan.slots; slot++)
-        if (h->turns[slot % w->plan.shards].held_until + WK_SIM_S / 2 <= w->time.now_us)
+    for (uint32_t slot = 0; slot < w->plan.slots; slot++) {
+        const uint32_t shard = wk_shard_of_slot(slot, (uint32_t)w->plan.shards);
+
+        if (h->turns[shard].held_until + WK_SIM_S / 2 <= w->time.now_us)
             return false;
+    }
     return true;
 }
 

@@ -71,7 +71,9 @@ struct wk_seed {
     struct wk_wal_submit reset;
     bool superseded;            /* by `next`: the core wants another state */
     struct wk_raft_snapshot_req next;
-    bool forgets;               /* the latest request is for nothing; a reader may be writing req */
+    /* The latest request removes the replica.  The shard reads this flag instead of req, which a
+     * reader may be writing. */
+    bool forgets;
 };
 
 /* copy.c: the next step with the rows; its result in x->rc.  On a reader. */

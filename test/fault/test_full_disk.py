@@ -229,12 +229,14 @@ class Calendar(SmallDisks):
 
         for day in range(1, 5):
             (disk_of(node) / f"other{day}").write_bytes(bytes(8 * MIB))
+            self.disks[node].sync()  # btrfs counts a file only once it is written out
             self.restart_at(day * DAY)
         srv.eventually(lambda: self.assertEqual(warnings(), [("degraded", 7)]))
         self.assertRegex(node.call("GET", "/metrics", port="manager")[1], r"wkim_disk_time_left_seconds\S* 6\d{5}\n")
         status = [str(srv.PROGRAM), "status", "--config", str(node.config)]
         srv.wait_for(lambda: subprocess.run(status, capture_output=True, check=False).returncode == 0)
         (disk_of(node) / "other4").unlink()
+        self.disks[node].sync()
         srv.eventually(lambda: self.assertEqual(warnings(), []))
 
 

@@ -2,6 +2,7 @@
  * reason, and the store goes on by itself when the disk does. */
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -125,14 +126,39 @@ static bool is_table(int fd)
     return readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, ".sst");
 }
 
-/* RocksDB calls this one.  A merge that was held fails; a flush goes on. */
+/* A store's thread for flushes names itself before it takes its first job. */
+__attribute__((visibility("default"))) int pthread_setname_np(pthread_t thread, const char *name)
+{
+    if (strcmp(name, "rocksdb:high") == 0)
+        pass(&flush_gate);
+    return pthread_equal(thread, pthread_self()) ? prctl(PR_SET_NAME, name) : 0;
+}
+
+static bool has_flush_thread(void)
+{
+    bool found = false;
+    glob_t threads;
+
+    assert_int_equal(glob("/proc/self/task/*/comm", 0, NULL, &threads), 0);
+    for (size_t i = 0; i < threads.gl_pathc; i++) {
+        FILE *file = fopen(threads.gl_pathv[i], "r");
+        char name[32];
+
+        if (!file)
+            continue; /* the thread has ended */
+        found |= fgets(name, sizeof(name), file) && strstr(name, "rocksdb:high");
+        fclose(file);
+    }
+    globfree(&threads);
+    return found;
+}
+
+/* RocksDB calls this one.  A merge that was held fails. */
 __attribute__((visibility("default"))) int fdatasync(int fd)
 {
     char thread[16] = "";
 
     prctl(PR_GET_NAME, thread);
-    if (strstr(thread, "rocksdb:high"))
-        pass(&flush_gate);
     if (strstr(thread, "rocksdb:low") && is_table(fd) && pass(&merge_gate)) {
         errno = EIO;
         return -1;
@@ -153,29 +179,27 @@ static uint64_t memtables(struct fixture *f)
     return stats.memtables;
 }
 
-/* All stores of a process share the thread for flushes, so another store can keep it busy. */
+/* The thread for flushes ends when it is idle.  The next one is held before it takes its job. */
 static void a_merge_fails_before_a_flush_begins(void **state)
 {
-    struct fixture *f = *state, other;
+    struct fixture *f = *state;
     const uint64_t usual = memtables(f);
-    pthread_t busy, waiting;
+    pthread_t waiting;
     void *flushed;
     int n = 0;
 
     alarm(120); /* a store that hangs cannot be closed */
-    fixture_init(&other, true);
     merge_gate = CLOSED;
     while (merge_gate != REACHED) {
         put(f, n++);
         commit(f);
         assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
     }
-    flush_gate = CLOSED;
-    assert_int_equal(pthread_create(&busy, NULL, flush_main, other.store), 0);
-    while (flush_gate != REACHED)
+    while (has_flush_thread())
         rest();
+    flush_gate = CLOSED;
     assert_int_equal(pthread_create(&waiting, NULL, flush_main, f->store), 0);
-    while (memtables(f) == usual)
+    while (flush_gate != REACHED || memtables(f) == usual)
         rest();
     put(f, n++); /* not part of the flush that waits */
     commit(f);
@@ -186,9 +210,6 @@ static void a_merge_fails_before_a_flush_begins(void **state)
     flush_gate = OPEN;
     pthread_join(waiting, &flushed);
     assert_null(flushed);
-    pthread_join(busy, &flushed);
-    assert_non_null(flushed);
-    fixture_fini(&other);
 
     until_fault(f, false);
     for (int i = 0; i < 3; i++) {

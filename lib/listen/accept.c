@@ -80,17 +80,20 @@ uint16_t wk_accept_port(const struct wk_accept *a)
     return a->port;
 }
 
-/* A socket with a reserved number takes that of the oldest silent one, if there is any. */
+/* A socket with a reserved number takes that of the oldest silent one, if there is any.  The number
+ * is never free in between, because another thread could open a file and get it. */
 static int accept_lower(struct wk_accept *a, int fd)
 {
-    if (fd < a->clients_below || !wk_filter_spare(a->filter))
-        return fd;
-    const int lower = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    const int silent = fd < a->clients_below ? -1 : wk_filter_take_oldest(a->filter);
 
-    if (lower < 0)
+    if (silent < 0)
         return fd;
+    if (dup3(fd, silent, O_CLOEXEC) < 0) {
+        (void)close(silent);
+        return fd;
+    }
     (void)close(fd);
-    return lower;
+    return silent;
 }
 
 /* Whether an accepted socket may stay.  If not, the log says so once a minute. */

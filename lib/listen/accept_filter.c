@@ -179,20 +179,17 @@ void wk_filter_add(struct wk_filter *f, int fd)
     h->filter = f;
     h->fd = fd;
     h->accepted_ms = wk_now_ms();
-    if (f->pool.n >= f->most)
-        (void)wk_filter_spare(f);
+    if (f->pool.n && f->pool.n >= f->most)
+        (void)close(wk_filter_take_oldest(f));
     wk_pool_set(&f->pool, &h->wait, WK_WAIT_CLIENT, 0);
     if (event_add(&h->readable, NULL) != 0)
         (void)close(filter_release(h));
     filter_arm(f);
 }
 
-int wk_filter_spare(struct wk_filter *f)
+int wk_filter_take_oldest(struct wk_filter *f)
 {
-    if (f->pool.n == 0)
-        return 0;
-    (void)close(filter_release(filter_oldest(f)));
-    return 1;
+    return f->pool.n ? filter_release(filter_oldest(f)) : -1;
 }
 
 struct wk_filter *wk_filter_new(struct event_base *base, enum wk_filter_kind kind,

@@ -27,7 +27,7 @@ typedef void (*wk_filter_fn)(void *user, int fd, uint64_t accepted_ms);
 struct wk_filter *wk_filter_new(struct event_base *base, enum wk_filter_kind kind,
                                 uint64_t timeout_ms, size_t most, wk_filter_fn fn, void *user);
 void wk_filter_add(struct wk_filter *f, int fd); /* takes fd */
-int wk_filter_spare(struct wk_filter *f);        /* closes the oldest; 0: there is none */
+int wk_filter_take_oldest(struct wk_filter *f);  /* the caller owns the socket; -1: there is none */
 void wk_filter_free(struct wk_filter *f);        /* closes what it holds; NULL allowed */
 
 /* Whether n bytes hold the complete first message, perhaps after a PROXY header.  Pure. */

@@ -4,6 +4,7 @@
 usage: python3 test/api/test_limits.py
 """
 import base64
+import os
 import select
 import time
 import unittest
@@ -167,6 +168,10 @@ class Limits(Limited, unittest.TestCase):
         server = self.serve({"tokenAuthOn": True, "managerToken": "m", "limits": {"loginTimeout": "60s"}},
                             token="m", files=800)
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        # Clients get 600 descriptors, less those of the server itself, whose number depends on the cores.
+        # Strangers may hold 416, and ten are left for files that the server opens for a moment.
+        users = 600 - len(os.listdir("/proc/%d/fd" % server.process.pid)) - 416 - 10
+        self.assertGreater(users, 0)
         for i in range(300):
             self.opened(server.tcp, request("connect", uid="v%d___vstr" % i), True)
         for _ in range(200):
@@ -177,7 +182,7 @@ class Limits(Limited, unittest.TestCase):
             self.opened(server.tcp, b'{"a":{}')
         for _ in range(200):                        # refused, and deaf to the goodbye
             self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="nobody", token="x")), True)
-        for i in range(120):
+        for i in range(users):
             login = request("connect", uid="ann", token="t", deviceFlag=0, deviceId="d%d" % i)
             self.assertIn(b'"reasonCode":1', self.opened(server.tcp, login, True)[1], i)
 

@@ -331,12 +331,10 @@ export const chatdemo = {
     await eventually(async () => (await texts(alice))[0], 'News number 1');
     const first = await texts(alice);
     assert.ok(first.length < 75, 'one page is not everything');
-    const limit = Date.now() + 20000;
-    while ((await texts(alice)).length < 75 && Date.now() < limit) {
+    await eventually(async () => {
       await alice.$eval('.scroller', (e) => { e.scrollTop = e.scrollHeight; });
-      await sleep(100);
-    }
-    assert.deepEqual(await texts(alice), Array.from({ length: 75 }, (_, i) => `News number ${i + 1}`));
+      return texts(alice);
+    }, Array.from({ length: 75 }, (_, i) => `News number ${i + 1}`));
     await eventually(() => alice.textContent('.note.top'), TEXTS.en.beginning);
   },
 
@@ -346,8 +344,8 @@ export const chatdemo = {
     await server.post('/message/send', { header: { red_dot: 1 }, from_uid: 'news', channel_id: 'alice',
       channel_type: 1, client_msg_no: 'news-76', payload: payload('News number 76') });
     await alice.waitForSelector(`.to-end:has-text("${TEXTS.en.toEnd}")`);
-    assert.ok(await alice.$eval('.scroller', (e) => e.scrollTop < 100));
     await eventually(() => lastText(alice), 'News number 76');
+    assert.ok(await alice.$eval('.scroller', (e) => e.scrollTop < 100));
     await alice.click('.to-end');
     await alice.waitForSelector('.to-end', { state: 'hidden' });
   },
@@ -421,7 +419,7 @@ export const chatdemo = {
   async a_kicked_user_stays_out_until_signing_in_again(world) {
     const { server, pages: { bob } } = world;
     await server.post('/user/device_quit', { uid: 'bob', device_flag: 1 });
-    await bob.waitForSelector('.link-line[data-state="kicked"]', { timeout: 15000 });
+    await bob.waitForSelector('.link-line[data-state="kicked"]');
     await sleep(4000); // the SDK alone would be back after 3 s
     assert.equal(await bob.getAttribute('.link-line', 'data-state'), 'kicked');
     await bob.click('.link-line button');

@@ -28,6 +28,7 @@ export const operator = {
     await page.reload();
     await page.waitForSelector('#nodes tr');
     await page.click('#leave');
+    await page.waitForSelector('#login');
     assert.ok(await page.isVisible('#login') && !await page.isVisible('#cluster'));
     assert.deepEqual(problems, []);
     await page.close();

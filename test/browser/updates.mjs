@@ -122,6 +122,7 @@ async function forgeries(ben, server) {
   const expected = [['ann', 'Pay to 1111'], ['eve', 'Pay to 6666'], ['ann', ''], ['', 'eve joined'], ['eve', 'Sign in again']];
   await eventually(rows, expected);
   await ben.reload();
+  await online(ben); // The history comes by HTTP, but an unstored message needs the socket.
   await eventually(rows, expected);
 
   const unstored = { header: { no_persist: 1 } };

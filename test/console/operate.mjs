@@ -42,7 +42,7 @@ export const operations = {
 
 export const membership = {
   async a_slot_gets_another_leader({ ui }) {
-    await ui.go('/slot?id=3');
+    await ui.load('/slot?id=3'); // With `go`, the table would first show the roles that an earlier page has cached.
     const follower = await ui.row('Follower').first().getByRole('link').innerText();
     await ui.act('Change leader');
     await ui.sees(follower, ui.row('Leader'));
@@ -103,8 +103,11 @@ export const membership = {
     assert.match(await ui.act('Drain', row), /Moves the node’s \d+ replicas/);
     await ui.sees('Drained', row);
     await ui.screenshot('drained');
-    const { nodes } = await (await fetch(`${site.cluster.nodes[0].api}/cluster/status`)).json();
-    assert.equal(nodes.find((node) => node.id === 1003).replicas, 0);
+    // The page may have heard it from a node that is ahead of this one.
+    await eventually('node 1001 sees no replicas on 1003', async () => {
+      const { nodes } = await (await fetch(`${site.cluster.nodes[0].api}/cluster/status`)).json();
+      return nodes.find((node) => node.id === 1003).replicas === 0;
+    });
     await site.cluster.nodes[2].stop();
     await ui.act('Remove', row, { confirmation: '1003' });
     await row.waitFor({ state: 'detached' });

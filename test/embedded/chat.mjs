@@ -80,7 +80,7 @@ async function conversations() {
       const message = await clients[0].send(id, type, text);
       await eventually('the push', () => pushes.has(`${ABSENT} ${message.clientMsgNo}`));
       // Only the acknowledgement promises that a new direct chat has its conversation.
-      await eventually('the acknowledgement', () => clients[0].acks.some((ack) => ack.clientSeq === message.clientSeq));
+      await clients[0].acked(message);
     }
     const channel = { channel_id: type === GROUP ? id : 'user0', channel_type: type };
     const row = async () =>

@@ -123,6 +123,8 @@ const CASES = {
     await Promise.all([losePage(w), room.recall(0)]);
     await room.recall(1);
     await w.shows('recalled recalled c');
+    // The read may have overtaken the second page, which must not be the next one to be lost.
+    await eventually('the second page', () => w.pages.some(({ from, to }) => from !== to));
     await Promise.all([losePage(w), room.recall(2)]);
     await w.shows('recalled recalled recalled');
     assert.deepEqual(w.requests, ['/channel/messageupdates', '/channel/messageupdates']);

@@ -33,7 +33,7 @@ server.post = (route, body) => new Promise((done, fail) => {
 });
 
 const write = (from, id, content, more) => server.send(from, id, 2, { type: 1, content, ...more }, { wait: 1 });
-const inView = (page) => page.$eval('.scroller', (scroller) => {
+const inView = (page) => page.locator('.scroller').first().evaluate((scroller) => {
   const view = scroller.getBoundingClientRect();
   return [...scroller.querySelectorAll('.message')].filter((row) => row.getBoundingClientRect().bottom > view.top
     && row.getBoundingClientRect().top < view.bottom).map((row) => row.querySelector('.text').textContent);

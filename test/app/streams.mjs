@@ -185,6 +185,10 @@ async function finishesInRooms(run) {
   const { api, im: { chatManager } } = app.chat;
   const [{ onPacket }, post] = [chatManager, api.post.bind(api)];
   let [reads, lost, finish] = [0];
+  // Five seconds of silence cause a read too, and a stall must not pass for the effect of an event.
+  const { streams: followed } = app.chat.context;
+  const readLater = followed.readLater.bind(followed);
+  followed.readLater = (stream, ms) => readLater(stream, ms < 5000 ? ms : Infinity);
   api.post = (path, body, ...rest) => {
     reads += path === '/channel/messagesync' && body.limit === 1;
     return post(path, body, ...rest);

@@ -129,6 +129,8 @@ $(filter $(B)/lib/outbound/%,$(LIB_OBJ)): | $(B)/gen/wkhook.pb-c.h
 $(B)/lib/outbound/%.o: CFLAGS_ALL += -I$(B)/gen
 $(B)/lib/http/api/docs.o: lib/http/pages/docs/index.html
 $(B)/lib/http/api/cluster.o: lib/http/pages/console/index.html
+# These objects embed files with .incbin. In its depend mode, ccache does not notice when those files change.
+$(B)/lib/http/api/docs.o $(B)/lib/http/api/cluster.o $(B)/bindings/postgres/schema.o: export CCACHE_DISABLE = 1
 # What protoc-c makes of a .proto is never committed.
 $(B)/gen/wkhook.pb-c.c $(B)/gen/wkhook.pb-c.h &: lib/outbound/wkhook.proto
 	@mkdir -p $(@D)

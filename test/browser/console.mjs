@@ -34,6 +34,29 @@ export const operator = {
     await page.close();
   },
 
+  async a_refresh_that_ends_after_signing_out_shows_nothing(world) {
+    for (const fails of [false, true]) {
+      const { page } = await open(world);
+      await page.waitForSelector('#nodes tr');
+      // The next refresh gets its headers, and its body only when the test says so.
+      await page.evaluate(() => new Promise((held) => {
+        const json = Response.prototype.json;
+        Response.prototype.json = async function () {
+          const body = await json.call(this);
+          return new Promise((resolve, reject) => {
+            window.endRefresh = (failed) => failed ? reject(new Error('cut off')) : resolve(body);
+            held();
+          });
+        };
+      }));
+      await page.click('#leave');
+      await page.waitForSelector('#login');
+      await page.evaluate((failed) => window.endRefresh(failed), fails);
+      assert.ok(!await page.isVisible('#cluster'), fails ? 'after a failure' : 'after an answer');
+      await page.close();
+    }
+  },
+
   async a_wrong_password_is_told(world) {
     const { page } = await open(world, { password: 'wrong' });
     await page.waitForSelector('#refused:not(:empty)');

@@ -1,4 +1,4 @@
-# Links libwkim and its two subsets, libwkim-node and libwkim-codec (docs/linking.md).
+# Links libwkim and its two subsets, libwkim-node and libwkim-codec (docs/features/linking.md).
 NM ?= nm
 OBJCOPY ?= objcopy
 SERVICE_OBJ := $(filter $(SERVICE_ROOMS:%=$(B)/lib/%/%) $(B)/gen/%,$(LIB_OBJ))

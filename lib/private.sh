@@ -18,7 +18,7 @@ for name; do
 done
 if ! $CC -shared -o "$folder/probe" "$object" -Wl,-z,text,--exclude-libs,ALL,--whole-archive "$@" \
     -Wl,--no-whole-archive 2>>"$log"; then
-    echo "warning: no private copy of$names ($log says why); see docs/linking.md" >&2
+    echo "warning: no private copy of$names ($log says why); see docs/features/linking.md" >&2
     rm -f "$@"
 fi
 rm -f "$folder/probe"

@@ -163,4 +163,4 @@ groups:
         for: 26h
         labels: {severity: warning}
         annotations:
-          summary: "The cluster has never had a complete backup; see docs/backup.md"
+          summary: "The cluster has never had a complete backup; see docs/operations/backup.md"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares what WuKongIM 2 or 3 and libwkim show the same users: their conversations and histories.
 
-It only reads. Run it after an import, while neither server takes messages. See docs/migration.md.
+It only reads. Run it after an import, while neither server takes messages. See docs/operations/migration.md.
 A server's managerToken goes into the environment variable WKIM_OLD_TOKEN or WKIM_NEW_TOKEN.
 
 Exit status: 0 no differences, 1 differences, 2 the comparison is incomplete."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Converts the configuration and the data of WuKongIM 3 for libwkim. See docs/migration.md.
+"""Converts the configuration and the data of WuKongIM 3 for libwkim. See docs/operations/migration.md.
 
 Exit status: 0 converted, 1 converted with warnings to act on, 2 not converted."""
 

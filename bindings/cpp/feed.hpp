@@ -8,7 +8,7 @@
 namespace wkim {
 
 struct FeedPage {
-    std::vector<std::string> changes; // JSON objects, described in docs/feed.md
+    std::vector<std::string> changes; // JSON objects, described in docs/features/feed.md
     std::string cursor;
     bool more = false;
     bool expired = false;       // copy the slot again

@@ -49,7 +49,7 @@ public:
         return "";
     }
 
-    // Searches message text.  The request and the result are the JSON of docs/search.md.
+    // Searches message text.  The request and the result are the JSON of docs/features/search.md.
     Result<std::string> search(const std::string &request, wkim_scope scope = WKIM_SCOPE_USER)
     {
         if (!native())

@@ -177,7 +177,7 @@ func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan 
 	r := &reader{in: make(chan any), gone: gone, receiving: func() bool { return hasReceiver(out) }}
 	if n.remote {
 		n.log.Print("wkim: error: a remote node has no events: use wkim/client for a bot, ReadFeed or webhooks " +
-			"for all messages, or read them in the service's process (docs/remote.md)")
+			"for all messages, or read them in the service's process (docs/features/remote.md)")
 	}
 	if n.remote || !n.events.change(n, r, true) {
 		close(out)

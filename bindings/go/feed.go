@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 )
 
-// Change is one entry of the change feed. docs/feed.md lists the Key and Data of each Kind.
+// Change is one entry of the change feed. docs/features/feed.md lists the Key and Data of each Kind.
 type Change struct {
 	Position    uint64          `json:"position,string"`
 	Kind        string          `json:"kind"`

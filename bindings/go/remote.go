@@ -21,7 +21,7 @@ type RemoteOptions struct {
 }
 
 // Connect is Start for a node that runs in another process. It returns when a service has answered.
-// Events, listeners, backups and changes of the cluster need an embedded node: see docs/remote.md.
+// Events, listeners, backups and changes of the cluster need an embedded node: see docs/features/remote.md.
 func Connect(ctx context.Context, o RemoteOptions) (*Node, error) {
 	urls := strings.Join(o.URLs, ",")
 	if _, err := terminated(urls, o.CAFile); err != nil {
@@ -61,7 +61,7 @@ func (n *Node) requireEmbedded() error {
 		return nil
 	}
 	return &Error{Code: ErrUnsupported, Text: "a remote node cannot do this: call it in the process that runs " +
-		"the service, or use wkim-server (docs/remote.md)"}
+		"the service, or use wkim-server (docs/features/remote.md)"}
 }
 
 // query makes a C call without a queue that also works on a remote node. There it waits for the

@@ -87,7 +87,7 @@ func TestRemoteNodeBehavesAsEmbeddedOrTheMethodIsListed(t *testing.T) {
 		}
 		logged.Reset()
 		got := callWithSamples(reflect.ValueOf(remote).Method(i), samples...)
-		if strings.Contains(got+logged.String(), "docs/remote.md") {
+		if strings.Contains(got+logged.String(), "docs/features/remote.md") {
 			refused = append(refused, name)
 		} else if want := callWithSamples(reflect.ValueOf(embedded).Method(i), samples...); got != want {
 			t.Errorf("%s: %q, not %q", name, got, want)

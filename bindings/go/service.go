@@ -178,7 +178,7 @@ const (
 	ScopeChannels SearchScope = C.WKIM_SCOPE_CHANNELS // the request's channels; no user is checked
 )
 
-// Search searches message text and needs search.on. It encodes request as JSON; docs/search.md
+// Search searches message text and needs search.on. It encodes request as JSON; docs/features/search.md
 // describes the request and the result.
 func (s *Service) Search(ctx context.Context, scope SearchScope, request any) (json.RawMessage, error) {
 	if err := ctx.Err(); err != nil {

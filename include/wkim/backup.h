@@ -1,4 +1,4 @@
-/* Backup of a running cluster, and a new data directory made from it.  See docs/backup.md.
+/* Backup of a running cluster, and a new data directory made from it (docs/operations/backup.md).
  *
  * A backup is one file, node-<id>.backup in a folder, or the same bytes as a stream.  It holds all
  * that slots store (messages, channels, lists, conversations, tokens, webhooks not delivered yet),

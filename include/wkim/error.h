@@ -52,7 +52,7 @@ WKIM_API const char *wkim_err_name(int code);
  * that the call was refused: wkim_err_outcome tells. */
 WKIM_API int wkim_err_retryable(int code);
 
-/* What became of a call.  docs/calls.md lists the codes of each outcome. */
+/* What became of a call.  docs/reference/calls.md lists the codes of each outcome. */
 enum wkim_outcome {
     WKIM_OUTCOME_DONE = 0,
     WKIM_OUTCOME_REFUSED = 1, /* for good: a rule or an argument is against it, not an outage */

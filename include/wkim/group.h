@@ -1,4 +1,4 @@
-/* Groups (channel type 2) with an owner, admins and muted members; docs/groups.md has the rules.
+/* Groups (channel type 2) with an owner, admins and muted members (docs/features/groups.md).
  * Call rules: node.h.  All of this needs feature level 4, and fails with WKIM_ECONFIG if a data
  * source supplies the members.
  *

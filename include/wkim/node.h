@@ -15,7 +15,7 @@
  * wkim_node_stop and wkim_node_free do nothing, calls that take a queue are WKIM_EUNSUPPORTED, and
  * no others are allowed.  A child that lives on keeps neither the data directory nor the ports of
  * a node that its parent has freed.  It can start a node only if its parent had not opened a node
- * or a store before the fork.  docs/linking.md also covers signals and other libraries. */
+ * or a store before the fork.  docs/features/linking.md also covers signals and other libraries. */
 #ifndef WKIM_NODE_H
 #define WKIM_NODE_H
 
@@ -218,9 +218,9 @@ WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
 /* Removes from this node's files all that has been deleted in the cluster so far, and answers when
  * that is done.  It rewrites the tables, so it can take long.  WKIM_EBUSY: a scrub is running. */
 WKIM_API int wkim_node_scrub(wkim_node *n, wkim_queue *q, uint64_t tag);
-/* The feature level of the cluster: level N allows the features of release 0.N (docs/upgrade.md).
- * It is 0 until the node has started and has a cluster.  A call that needs a higher level fails
- * with WKIM_EUNSUPPORTED.  Any thread. */
+/* The feature level of the cluster: level N allows the features of release 0.N
+ * (docs/operations/upgrade.md).  It is 0 until the node has started and has a cluster.  A call that
+ * needs a higher level fails with WKIM_EUNSUPPORTED.  Any thread. */
 WKIM_API uint32_t wkim_node_level(const wkim_node *n);
 /* What is to change; the cluster then moves towards it by itself, one step at a time, and tells in
  * wkim_node_cluster what is left.  Who is refused hears why in wkim_reply_error. */

@@ -1,5 +1,5 @@
 /* A remote node: the calls of a node, carried out by a service over its HTTP API.
- * docs/remote.md describes retries, ordering and what stays local.
+ * docs/features/remote.md describes retries, ordering and what stays local.
  *
  * Calls with a queue work as on an embedded node, except backups, scrubs, cluster changes, plugin
  * bindings and diagnostics, which return WKIM_EUNSUPPORTED.  The server checks the arguments, so

@@ -1,4 +1,4 @@
-/* Live rooms: channels of type 9 that anybody may watch; docs/rooms.md has the rules.  Call rules:
+/* Live rooms: channels of type 9 that anybody may watch (docs/features/rooms.md).  Call rules:
  * node.h.  All of this needs feature level 5.  Rooms are moderated with wkim/group.h. */
 #ifndef WKIM_ROOM_H
 #define WKIM_ROOM_H

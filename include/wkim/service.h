@@ -28,7 +28,7 @@ typedef int (*wkim_service_prepare_fn)(void *user, wkim_node *node);
 typedef void (*wkim_service_release_fn)(void *user, wkim_node *node);
 /* Bytes that the program's allocator has handed out, for /metrics.  Called from any thread. */
 typedef uint64_t (*wkim_service_heap_fn)(void *user);
-/* The first start after an upgrade may convert large tables (docs/upgrade.md), and
+/* The first start after an upgrade may convert large tables (docs/operations/upgrade.md), and
  * wkim_service_start does not return meanwhile.  It calls this often, from any thread.  A result
  * other than 0 ends the start with WKIM_ESTOPPED, and a later start continues the conversion. */
 typedef int (*wkim_service_cancel_fn)(void *user);
@@ -85,8 +85,8 @@ enum wkim_scope {
     WKIM_SCOPE_CHANNELS = 1 /* the request's `channels`; no user is checked */
 };
 /* Searches message text and waits for the result.  Request and result are the JSON of
- * docs/search.md.  Owned: wkim_text_free.  WKIM_EINVAL: a bad request.  WKIM_ETIMEOUT: it took two
- * seconds.  WKIM_EUNSUPPORTED: search.on is not set, or the feature level is below 2. */
+ * docs/features/search.md.  Owned: wkim_text_free.  WKIM_EINVAL: a bad request.  WKIM_ETIMEOUT: it
+ * took two seconds.  WKIM_EUNSUPPORTED: search.on is not set, or the feature level is below 2. */
 WKIM_API int wkim_service_search(wkim_service *s, int scope, const char *request, char **out);
 
 /* Closes the ports, finishes HTTP requests under way and stops the node within timeout_ms, as

@@ -1,5 +1,5 @@
 /* Storage: the application's own records in a running cluster, and a reader for the data of a
- * stopped node or a backup.  docs/storage.md has examples. */
+ * stopped node or a backup.  docs/internals/storage.md has examples. */
 #ifndef WKIM_STORE_H
 #define WKIM_STORE_H
 

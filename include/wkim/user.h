@@ -29,9 +29,9 @@ WKIM_API int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag
 WKIM_API int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
                             uint64_t tag);
 
-/* Erases a user with their messages and memberships, for good (docs/manager-api.md).  Answers once
- * the task is stored; the cluster then carries it out, also across restarts.  A repeat leaves a
- * running task alone.  The call is recorded in the node's audit log.  Needs feature level 2. */
+/* Erases a user with their messages and memberships, for good (docs/reference/manager-api.md).
+ * Answers once the task is stored; the cluster then carries it out, also across restarts.  A repeat
+ * leaves a running task alone.  The node's audit log records the call.  Needs feature level 2. */
 WKIM_API int wkim_user_erase(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
 typedef struct wkim_erasure {
     size_t size;

@@ -1,5 +1,5 @@
 /* Text as a reader compares it: without case, accents, width or invisible characters.
- * docs/search.md has the rules.  A change to them needs a new FORMAT in fulltext/index.c. */
+ * docs/features/search.md has the rules.  Changing them needs a new FORMAT in fulltext/index.c. */
 #ifndef WK_BASE_FOLD_H
 #define WK_BASE_FOLD_H
 #include "base/buf.h"

@@ -224,7 +224,7 @@ static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
                "text=\"a call passed unchecked, because the thread that takes offers waited for "
                "it: %s\"",
                o->admit->withdrawal == WK_WITHDRAW_LAST_TAKER
-                   ? "compat has uncheckedOwnCalls, see docs/embedding.md#admission"
+                   ? "compat has uncheckedOwnCalls, see docs/features/embedding.md#admission"
                    : "set wkim_admit_options.own_calls");
     if (!admit_pass_on(o, s->user))
         o->done(o);
@@ -292,8 +292,8 @@ static void admit_on_timer(struct wk_timer *t)
         a->withdrawal != WK_WITHDRAW_LAST_TAKER)
         admit_log(&a->own_call_logged_ms, o->shard->user, "timeout_ms", a->opt.timeout_ms,
                   "a thread that takes offers made this call, and nobody answered its offer: see "
-                  "own_calls in docs/embedding.md#admission; a program written for 0.4.0 needs "
-                  "compat: [0.4], or its switch uncheckedOwnCalls");
+                  "own_calls in docs/features/embedding.md#admission; a program written for "
+                  "0.4.0 needs compat: [0.4], or its switch uncheckedOwnCalls");
     else
         admit_warn(a, o->shard->user, causes[a->stage].timeout, "timeout_ms", a->opt.timeout_ms);
 }

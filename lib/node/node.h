@@ -379,8 +379,9 @@ static inline int wk_node_refuse_simulated(const char *what)
 
 static inline int wk_node_refuse_remote(void)
 {
-    return wk_refuse(WKIM_EUNSUPPORTED, "a remote node cannot do this: call it in the process that "
-                                        "runs the service, or use wkim-server (docs/remote.md)");
+    return wk_refuse(WKIM_EUNSUPPORTED,
+                     "a remote node cannot do this: call it in the process that runs the service, "
+                     "or use wkim-server (docs/features/remote.md)");
 }
 
 /* lock.c: creates and locks the data directory without waiting.  May be repeated. */

@@ -80,7 +80,7 @@ tests:
         eval_time: 27h
         exp_alerts:
           - exp_labels: {job: never, severity: warning}
-            exp_annotations: {summary: "The cluster has never had a complete backup; see docs/backup.md"}
+            exp_annotations: {summary: "The cluster has never had a complete backup; see docs/operations/backup.md"}
   # Links, readiness, storage, connections and certificates.
   - interval: 1m
     input_series:

@@ -12,7 +12,7 @@ import checksums
 
 OPTIONS = {"cluster": {"joinToken": "secret", "slotCount": 4}}
 ROOMS = ["room%d" % i for i in range(12)]
-WAY_OUT = "docs/operations.md"
+WAY_OUT = "docs/operations/recovery.md"
 
 
 class Majority(three.Running, unittest.TestCase):

@@ -35,7 +35,7 @@ Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, 
 `wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source. It refuses what the
 start would refuse, and loads every certificate file. They must be PEM, and keys must have no passphrase. The `inProcess`
 keys get only a warning, so that it can also check the file of a program that embeds a node.
-Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-the-configuration).
+Most changes need a restart; some keys can be [reloaded](../operations/monitoring.md#reload-the-configuration).
 
 - `_FILE` works after the variable of any key, and is meant for secrets. The file holds the value on one line, or a list's
   items on several. A reload reads it again. It is an error if the file is missing or empty, or if the plain variable is
@@ -63,22 +63,9 @@ A key that you set wins, even if you set it to 0 or to an empty list. To turn of
 COMPATIBILITY = """\
 `compat` selects behaviours that cannot hold together with the default ones. It lists presets and switches. A `-` before
 a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_COMPAT=0.3,-plainSync`. Give all nodes the
-same list: the [verdict](operations.md#check-the-cluster) has the notice `behaviour_differs` for a node whose switches or `defaults`
+same list: the [verdict](../operations/health.md#check-the-cluster) has the notice `behaviour_differs` for a node whose switches or `defaults`
 differ from the others'. Nodes of 0.5.0 and earlier are not compared. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
 """
-
-
-def relink(text: str) -> str:
-    """The tables name a page by its file name alone.  This adds its folder, or follows its forwarding page."""
-    def address(link: re.Match[str]) -> str:
-        name, anchor = link[1], link[2] or ""
-        old = ROOT / "docs" / name
-        if anchor and old.exists() and (moved := re.search(rf"\]\(([\w/-]+\.md{anchor})\)", old.read_text())):
-            return f"](../{moved[1]})"
-        pages = [page.relative_to(ROOT / "docs") for page in ROOT.glob(f"docs/*/{name}")]
-        return f"](../{pages[0] if pages else name}{anchor})"
-
-    return re.sub(r"\]\(([\w-]+\.md)(#[\w-]+)?\)", address, text)
 
 
 def value(argument: str) -> str:
@@ -177,7 +164,7 @@ def render() -> str:
     sections["Keys without effect"] = (
         "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored
     )
-    return relink(INTRODUCTION + "".join(f"\n## {name}\n\n{body}" for name, body in sections.items()))
+    return INTRODUCTION + "".join(f"\n## {name}\n\n{body}" for name, body in sections.items())
 
 
 def render_reload() -> str:
@@ -190,7 +177,7 @@ def render_reload() -> str:
             raise ValueError(f"lib/node/live.def has unknown keys: {unknown}")
         table += f"| `{'`, `'.join(keys)}` | {remark.removeprefix('/*').strip()} |\n"
     before, after = re.split(r"(?<=live\.def\. -->\n)(?:\|.*\n)*", RELOAD_PAGE.read_text())
-    return before + relink(table) + after
+    return before + table + after
 
 
 if __name__ == "__main__":

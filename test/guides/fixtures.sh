@@ -97,7 +97,7 @@ client() { # UID TOKEN EXPECTED [TEXT]
 can_login() { client "$1" "$2" '"reasonCode":1'; }
 cannot_login() { client "$1" "$2" '"code":2,'; }
 
-# Runs the program of embedding.md and chats with it.
+# Runs the program of features/embedding.md and chats with it.
 chat_with_bot() {
     python3 bot.py &
     trap 'kill $!; wait' EXIT
@@ -105,7 +105,7 @@ chat_with_bot() {
     client anna apple '"fromUid":"robot"' hello
 }
 
-# Runs the viewer of rooms.md, which gets one message from the history and one live.
+# Runs the viewer of features/rooms.md, which gets one message from the history and one live.
 watch_room() {
     node examples/app/room.js anna apple launch >viewer.txt &
     trap 'kill $!' EXIT
@@ -124,7 +124,7 @@ drive() { node "$REPOSITORY/test/guides/drive.mjs" "$1"; }
 # Runs the client code of a recipe with the adapter.
 recipe() { node "$REPOSITORY/test/guides/recipes.mjs" "$1"; }
 
-# Runs the webhook receiver of backend.md until it has the message that the page has sent.
+# Runs the webhook receiver of features/backend.md until it has the message that the page has sent.
 receive_webhook() {
     python3 receiver.py >received.txt &
     trap 'kill $!' EXIT

@@ -46,6 +46,10 @@ def resolves(target, anchor):
     return target.exists() and (not anchor or page.exists() and anchor in anchors(page.resolve()))
 
 
+def forwards(page):
+    return page.suffix == ".md" and page.read_text().startswith("# This page has moved")
+
+
 def links_resolve():
     for page in files(".md"):
         prose = re.sub(r"`[^`]*`", "", BLOCK.sub("", page.read_text()))
@@ -53,10 +57,12 @@ def links_resolve():
             path, _, anchor = unquote(link).partition("#")
             if not resolves(page.parent / path if path else page, anchor):
                 yield f"{page.relative_to(ROOT)}: broken link {link}"
+            elif path and forwards(page.parent / path):
+                yield f"{page.relative_to(ROOT)}: {path} has moved, so link to the page that it leads to"
 
 
 def addresses_in_the_source_exist():
-    """Messages, headers, alerts and comments name pages.  So do the releases, whose addresses addresses.txt lists."""
+    """Messages, headers, alerts and comments name pages.  Only addresses.txt, for the releases, names forwarding ones."""
     for source in files(*SOURCES):
         text = source.read_text(errors="replace")
         if source.name == "problems.def":
@@ -64,6 +70,8 @@ def addresses_in_the_source_exist():
         for path, anchor in re.findall(r"(?<![/\w])(docs/[\w./-]+\.md)(?:#([\w-]+))?", text):
             if not resolves(ROOT / path, anchor):
                 yield f"{source.relative_to(ROOT)}: no such page or section {path}#{anchor}"
+            elif forwards(ROOT / path) and source.name != "addresses.txt":
+                yield f"{source.relative_to(ROOT)}: {path} has moved, so name the page that it leads to"
 
 
 def index_lists_every_page():
@@ -103,7 +111,7 @@ def stamp(translation):
 
 def configuration_reference_is_current():
     if config_reference.PAGE.read_text() != config_reference.render():
-        yield "docs/configuration.md is out of date: run make config-docs"
+        yield "docs/reference/configuration.md is out of date: run make config-docs"
     if config_reference.RELOAD_PAGE.read_text() != config_reference.render_reload():
         yield "docs/operations/monitoring.md is out of date: run make config-docs"
 

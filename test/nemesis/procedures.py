@@ -50,7 +50,7 @@ def grow_from(site: Installation, first: Node):
 
 
 def install(site: Installation, count: int):
-    """cluster.md#start-three-nodes, cluster.md#add-a-node, discovery.md#start-a-cluster"""
+    """operations/cluster.md#start-three-nodes, operations/cluster.md#add-a-node, operations/discovery.md#start-a-cluster"""
     site.way = site.rng.choice(("initNodes", "--join", *WAYS))
     site.say(f"{count} nodes with {site.slots} slots, by {site.way}")
     first, *_ = [site.machine(i == 0 or site.way == "initNodes" or site.rng.random() < 0.7) for i in range(count)]
@@ -68,7 +68,7 @@ def install(site: Installation, count: int):
 
 @step(2, lambda site: len(site.nodes) < NODES_MAX)
 def add_node(site: Installation, book: Book):
-    """cluster.md#add-a-node"""
+    """operations/cluster.md#add-a-node"""
     members = list(site.nodes)
     node = site.machine(with_id=site.rng.random() < 0.7)
     site.join(node, members)
@@ -80,7 +80,7 @@ def add_node(site: Installation, book: Book):
 
 @step(2, lambda site: len(site.nodes) > 1)
 def remove_node(site: Installation, book: Book):
-    """cluster.md#remove-a-node"""
+    """operations/cluster.md#remove-a-node"""
     node, asked = site.rng.sample(site.nodes, 2)
     asked.ask(f"/cluster/nodes/{node.id}/leave", {})
     book.write()
@@ -102,7 +102,7 @@ def replace(site: Installation, node: Node):
 
 @step(3, is_redundant)
 def replace_node(site: Installation, book: Book):
-    """operations.md#replace-a-dead-node"""
+    """operations/recovery.md#replace-a-dead-node"""
     node, slowly = site.any(), site.rng.random() < 0.4
     book.holders()
     site.say(f"  {node} dies")
@@ -123,7 +123,7 @@ def replace_node(site: Installation, book: Book):
 
 @step(1, is_redundant)
 def discard_node(site: Installation, book: Book):
-    """operations.md#replace-a-dead-node, for a node that does not return"""
+    """operations/recovery.md#replace-a-dead-node, for a node that does not return"""
     node = site.any()
     book.holders()
     node.kill()
@@ -135,7 +135,7 @@ def discard_node(site: Installation, book: Book):
 
 @step(1.5, lambda site: len(site.nodes) > 1)
 def change_replicas(site: Installation, book: Book):
-    """cluster.md#change-the-replica-count"""
+    """operations/cluster.md#change-the-replica-count"""
     now = site.view()["replication"]["count"]
     count = site.rng.choice([count for count in (1, 3, 3, 5) if count != now])
     if site.rng.random() < 0.5:
@@ -147,7 +147,7 @@ def change_replicas(site: Installation, book: Book):
 
 @step(0.5, lambda site: len(site.nodes) > 2)
 def move_slot(site: Installation, book: Book):
-    """cluster.md#move-a-slot"""
+    """operations/cluster.md#move-a-slot"""
     slot = site.rng.choice(site.view()["slots"])
     source = site.rng.choice(slot["replicas"])
     target = site.rng.choice([node.id for node in site.nodes if node.id != source])
@@ -167,7 +167,7 @@ def move_slot(site: Installation, book: Book):
 # ---- restarts ------------------------------------------------------------------------------------------
 
 def stop_in_turn(site: Installation, book: Book, node: Node):
-    """cluster.md#restart-a-node. With fewer than three replicas, the operator accepts an outage."""
+    """operations/cluster.md#restart-a-node. With fewer than three replicas, the operator accepts an outage."""
     if not is_redundant(site) or "--ok-to-stop" not in node.run("help", program=site.program).stdout:
         site.stop(node)
         return
@@ -187,7 +187,7 @@ def restart(site: Installation, book: Book, node: Node):
 
 @step(1)
 def change_storage(site: Installation, book: Book):
-    """cluster.md#restart-a-node, with other keys of `storage`"""
+    """operations/cluster.md#restart-a-node, with other keys of `storage`"""
     choices = {"compression": ("lz4", "zstd", "none"), "memtableSize": ("1MiB", "4MiB"), "cacheSize": ("1MiB", "8MiB"),
                "writeThreads": (1, 2), "verifyInterval": ("168h", "20s")}
     for node in site.some():
@@ -229,7 +229,7 @@ def retention_differs(site: Installation, book: Book):
 
 
 def upgrade(site: Installation, book: Book, program: str):
-    """upgrade.md#rolling-upgrade and upgrade.md#rollback"""
+    """operations/upgrade.md#rolling-upgrade and operations/upgrade.md#rollback"""
     previous, site.program = site.program, program
     site.say("upgrade")
     order = site.rng.sample(site.nodes, len(site.nodes))
@@ -244,7 +244,7 @@ def upgrade(site: Installation, book: Book, program: str):
 # ---- backups -------------------------------------------------------------------------------------------
 
 def back_up(site: Installation, book: Book, node: Node) -> tuple[str, list[set[str]]]:
-    """backup.md#back-up. Returns the copy on another machine, and what it must hold."""
+    """operations/backup.md#back-up. Returns the copy on another machine, and what it must hold."""
     name, held = f"backup{next(site.numbers)}", book.copy()
     site.must(node, "backup", name)
     return shutil.move(node.disk / "backups" / name, site.folder), held
@@ -268,7 +268,7 @@ def restore(site: Installation, book: Book, backup: str, held: list[set[str]], d
 
 @step(3)
 def restore_online(site: Installation, book: Book):
-    """backup.md#restore-a-backup"""
+    """operations/backup.md#restore-a-backup"""
     backup, held = back_up(site, book, site.any())
     book.write()
     restore(site, book, backup, held, disks_lost=site.rng.random() < 0.25)
@@ -285,7 +285,7 @@ def begin_anew(site: Installation, first: Node, *command):
 
 @step(1)
 def restore_offline(site: Installation, book: Book):
-    """backup.md#restore-without-a-running-node"""
+    """operations/backup.md#restore-without-a-running-node"""
     backup, book.owed = back_up(site, book, site.any())
     site.stop(*site.nodes)
     for node in site.nodes:
@@ -295,7 +295,7 @@ def restore_offline(site: Installation, book: Book):
 
 @step(1, lambda site: 1 < len(site.nodes) == site.per_slot())
 def recover_from_survivor(site: Installation, book: Book):
-    """operations.md#recover-from-one-survivor"""
+    """operations/recovery.md#recover-from-one-survivor"""
     survivor, bundle = site.any(), site.folder / f"bundle{next(site.numbers)}"
     book.holders()
     applied = book.copy()
@@ -325,7 +325,7 @@ def verify_all(site: Installation, seconds: float = 20):
 
 @step(0.5)
 def verify(site: Installation, book: Book):
-    """operations.md#verify-the-data"""
+    """operations/repair.md#verify-the-data"""
     site.must(site.any(), "verify")
     book.write()
     verify_all(site)
@@ -372,7 +372,7 @@ def treat(site: Installation, book: Book, found: list[dict], damaged: list[Node]
 
 
 def cure(site: Installation, book: Book, damaged: list[Node], may_replace: bool):
-    """operations.md#corrupt-data-in-a-cluster and operations.md#replicas-differ"""
+    """operations/repair.md#corrupt-data-in-a-cluster and operations/repair.md#replicas-differ"""
     def damage():
         return [p for p in advice.problems(site) if p["key"] in DAMAGE_KEYS]
 

@@ -139,7 +139,7 @@ class Remote(Served):
         refused = set()
         for name, method in methods(remote):
             with self.subTest(name):
-                if "docs/remote.md" in (result := outcome(method, samples)):
+                if "docs/features/remote.md" in (result := outcome(method, samples)):
                     refused.add(name)
                 else:
                     self.assertEqual(result, outcome(twins[name], samples))

@@ -9,7 +9,7 @@ from ._library import LIB, put
 
 
 class Feed:
-    """The changes of each slot, in order.  Needs feed.on; docs/feed.md describes a page."""
+    """The changes of each slot, in order.  Needs feed.on; docs/features/feed.md describes a page."""
 
     def __init__(self, node: Caller) -> None:
         self._node = node

@@ -1,4 +1,4 @@
-"""Fetches what a client has missed from the client API (docs/client-api.md)."""
+"""Fetches what a client has missed from the client API (docs/features/client-api.md)."""
 from __future__ import annotations
 
 import asyncio

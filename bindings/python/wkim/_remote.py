@@ -43,7 +43,7 @@ class NativeRemote(Native):
         """Takes no lock, because it waits for the network."""
         if function.__name__ not in QUERIES:
             raise Error(Err.EUNSUPPORTED, "a remote node cannot do this: call it in the process that runs the "
-                                          "service, or use wkim-server (docs/remote.md)")
+                                          "service, or use wkim-server (docs/features/remote.md)")
         with self:
             result = call(function, self.address, *arguments)
             if not result and function.__name__ == "wkim_node_level":

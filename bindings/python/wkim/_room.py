@@ -1,4 +1,7 @@
-"""The messages of a live room (docs/rooms.md), apart from the client's chats so that they cannot crowd those out."""
+"""The messages of a live room (docs/features/rooms.md).
+
+They are kept apart from the client's chats, so that they cannot crowd those out.
+"""
 from __future__ import annotations
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Writes a streamed answer through the client API (docs/streams.md).
+"""Writes a streamed answer through the client API (docs/features/streams.md).
 
 All answers of a client share the user's request rate.  They take turns in order, and a delta holds whatever has been
 written when its turn comes.  So a busy bot posts fewer and longer deltas, and no answer starves until the server

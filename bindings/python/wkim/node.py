@@ -478,7 +478,7 @@ class ServiceCalls(Node):
 
     async def search(self, uid: Optional[str], **request: Any) -> dict[str, Any]:
         """Searches what uid may read, as in search("bob", text="hello").  With None, it searches
-        `channels` and checks no user.  Needs search.on; docs/search.md describes the request and the result."""
+        `channels` and checks no user.  Needs search.on; docs/features/search.md describes the request and the result."""
         scope = _abi.Scope.CHANNELS if uid is None else _abi.Scope.USER
         native = cast(Union[NativeService, NativeRemote], self._running())
         text = await self._aside(native.search, scope, json.dumps({**request, "uid": uid}))
@@ -553,7 +553,7 @@ class RemoteNode(ServiceCalls):
     addition to the system's.  timeout limits a call, including its retries.
 
     `with` waits until a service answers.  Without it the node connects on its first call, and again after a fork.
-    Events, listeners, backups and changes of the cluster raise EUNSUPPORTED: see docs/remote.md.
+    Events, listeners, backups and changes of the cluster raise EUNSUPPORTED: see docs/features/remote.md.
     """
 
     def __init__(self, urls: Union[str, Iterable[str]], *, token: str = "", ca_file: Path = "",
@@ -595,4 +595,4 @@ class RemoteNode(ServiceCalls):
 
     def _stream(self, mask: int, limit: int, keep: Callable[[Event], bool]) -> Stream[Any]:
         raise Error(Err.EUNSUPPORTED, "a remote node has no events: use wkim.client for a bot, node.feed or webhooks "
-                                      "for all messages, or read them in the service's process (docs/remote.md)")
+                                      "for all messages, or read them in the service's process (docs/features/remote.md)")

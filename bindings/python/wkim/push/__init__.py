@@ -1,4 +1,4 @@
-"""Sends msg.push through APNs, FCM and Web Push.  Needs `pip install "wkim[push]"`; see docs/push.md."""
+"""Sends msg.push through APNs, FCM and Web Push.  Needs `pip install "wkim[push]"`; see docs/features/push.md."""
 from ._config import ConfigError
 from ._pusher import Overloaded, Pusher
 

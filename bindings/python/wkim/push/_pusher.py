@@ -52,7 +52,7 @@ def _source_of(unregister: Unregister, node: Any) -> Source | None:
 
 
 class Pusher:
-    """Sends the notifications of an asyncio node.  config has the keys of docs/push.md.
+    """Sends the notifications of an asyncio node.  config has the keys of docs/features/push.md.
 
         pusher = Pusher({"fcm": {"credentialsFile": "firebase.json"}})
         node = Node("data", on_push=lambda push: pusher.send(push, node.push.unregister))

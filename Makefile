@@ -239,7 +239,7 @@ check: test-deps ## install what is missing, build, pass the tests
 
 .PHONY: api references sim-short examples-test
 api: all examples test-deps ## one real server, over its sockets (ONLY="test_wire ...")
-	@python3 test/api/run.py --quick $(ONLY)
+	@sh test/network.sh --if-root python3 test/api/run.py --quick $(ONLY)
 
 references: server ## the bindings and the manual cover the whole API, and the generated pages are current
 	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \

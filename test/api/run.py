@@ -121,7 +121,19 @@ def run(ports, suite, quick, slow):
             server.close()
     except AssertionError as e:
         text, code = text + str(e), 1
-    return name, results.count(text, code), time.monotonic() - began, text
+    counts = results.count(text, code)
+    if counts.failed:
+        text += "\n" + failure_note(name, text, fast if quick else full)
+    return name, counts, time.monotonic() - began, text
+
+
+def failure_note(name, text, arguments):
+    """Its command runs the first failed test alone, unless the suite needs this runner or names no test."""
+    tests = results.failed_tests(text)
+    alone = tests and re.fullmatch(r"\w+(\.\w+)?", tests[0]) and name not in NEED_SERVER
+    options = arguments if arguments and arguments[0].startswith("--") else []     # the others name classes
+    command = ["python3", f"test/api/{name}.py", *options, tests[0]] if alone else ["python3", "test/api/run.py", name]
+    return results.failure_note(" ".join([name, *tests[:1]]), text, "sh test/network.sh " + " ".join(command))
 
 
 def notes(text):

@@ -21,6 +21,12 @@ def main():
         sys.path.insert(0, str(HERE))   # an import may have put test/api, with modules of the same names, in front
         suite.addTest(unittest.defaultTestLoader.loadTestsFromName(name))
     done = unittest.TextTestRunner(stream=sys.stdout, verbosity=2 if "-v" in sys.argv else 1).run(suite)
+    for test, report in done.failures + done.errors:
+        name = getattr(test, "test_case", test).id()        # of a subtest: the whole test
+        name = name.rpartition("(")[2].rstrip(")")          # of setUpClass: its class
+        names_one = not name.startswith("unittest.")        # a module that cannot be imported does not
+        again = "sh test/network.sh python3 test/cluster/cluster.py " + (name if names_one else " ".join(names))
+        print(results.failure_note(name, report, again))
     return results.finish_unittest(done)
 
 

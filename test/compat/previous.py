@@ -16,7 +16,7 @@ from previous_suites import WHOLE, Run, Trees, all_suites
 from releases import PREVIOUS, ROOT
 
 # isort: split
-from results import Counts, finish, skip_notes
+from results import Counts, failure_note, finish, skip_notes
 
 DIFFERENCES = ROOT / "test/compat/differences.toml"
 ROUNDS = 3
@@ -86,8 +86,13 @@ class Comparison:
         return Counts(skipped=1)
 
     def count(self, run: Run) -> Counts:
-        return sum((self.judge(run, test) for test in self.tests_to_judge(run)),
-                   Counts(passed=run.counts.passed, skipped=run.counts.skipped))
+        total = Counts(passed=run.counts.passed, skipped=run.counts.skipped)
+        for test in self.tests_to_judge(run):
+            counts, name = self.judge(run, test), f"{run.suite}:{test}"
+            if not counts.passed:
+                print(failure_note(name, run.output, f"python3 test/compat/previous.py {name}"))
+            total += counts
+        return total
 
 
 def main() -> int:

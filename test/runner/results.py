@@ -5,8 +5,16 @@ usage: results.py skip REASON        report that a whole suite cannot run
 """
 import os
 import re
+import shlex
 import sys
 from dataclasses import dataclass
+
+# The variables by which a make target chooses what its suites do.
+SETTINGS = re.compile(r"PYTHONPATH|(WKIM|WK|FUZZ)_\w+|\w*SEEDS?|\w+_TOOLS|LONG")
+# How unittest, cmocka, Go, `node --test` and our own rigs name a failed test.
+FAILED_TEST = re.compile(r"^(?:(?:FAIL|ERROR): \w+ \((?:__main__\.)?([\w.]+)\)|\[  FAILED  \] (\w+)$|--- FAIL: (\S+)"
+                         r"|not ok \d+ - (.*)|FAILED:? +(?![ (]|[\d.]+ s )(.*))", re.M)
+FAILURE_NOTE = re.compile(r"^failed: .*\n  seed: .*\n again: .*", re.M)
 
 
 @dataclass(frozen=True)
@@ -61,6 +69,35 @@ def count(text, status):
 def skip_notes(text):
     """The lines that name a skipped test or give the reason."""
     return re.findall(r"^(?:(?:.* \.\.\. )?skipped[ :]|\[  SKIPPED \] | *--- SKIP: ).*", text, re.M)
+
+
+def failed_tests(text):
+    """The names of the tests that failed, in the order of the output."""
+    return list(dict.fromkeys("".join(groups) for groups in FAILED_TEST.findall(text)))
+
+
+def seed_of(text):
+    """The seed that a failure names, or else the last one that the suite has printed."""
+    named = re.findall(r"^(?:FAIL|ERROR).*?\bseed[ =](\d+)", text, re.M)
+    printed = re.findall(r"^(?:seed |SEED=)(\d+)", text, re.M)
+    return next(iter(named + printed[::-1]), None)
+
+
+def failure_note(test, text, command, environment=os.environ):
+    """Three lines that name a failed test, its seed and the command that runs it again from the checkout's root."""
+    settings = {name: value for name, value in environment.items() if SETTINGS.fullmatch(name)}
+    if drawn := re.findall(r"^SEED=(\d+)", text, re.M):
+        settings["SEED"] = drawn[-1]
+    seed = seed_of(text) or settings.get("WKIM_TEST_SEED") or "the test's own, which is fixed"
+    words = [f"{name}={shlex.quote(value)}" for name, value in sorted(settings.items())]
+    if words and re.search(r"[;&|]", command):
+        command = "sh -c " + shlex.quote(command)
+    return f"failed: {test[:200]}\n  seed: {seed}\n again: {' '.join([*words, command.strip()])}"
+
+
+def failure_notes(text):
+    """The notes in an output.  A runner that finds some adds none, because the inner one knows the test better."""
+    return list(dict.fromkeys(FAILURE_NOTE.findall(text)))
 
 
 def finish(counts):

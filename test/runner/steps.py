@@ -3,6 +3,9 @@
 KEEP_GOING=1 goes on after a failed step. STEP_JOBS (4 in CI, otherwise 2) limits the steps that run at a time,
 besides one idle step. The output of a running step is in build/logs. A step fails after STEP_SECONDS (one hour, or four
 in a release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
+
+A failed run ends with each failed test, its seed and the command that runs it again. Nothing is retried.
+Each step has a mount namespace of its own, so its mounts end with it, even if it is killed.
 """
 import argparse
 import os
@@ -17,8 +20,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import table
-from results import Counts, count, finish, skip_notes
+from results import Counts, count, failed_tests, failure_note, failure_notes, finish, skip_notes
 from table import Step
+
+OWN_MOUNTS = ["unshare", "--mount", "--propagation", "private"]
+NOTES_OF_A_STEP = 3  # one fault often fails many tests
 
 
 @dataclass
@@ -55,6 +61,19 @@ def first_failure(output: str) -> list[str]:
     return ["    | " + line[:160] for line in lines]
 
 
+def notes_of(step: Step, output: str) -> list[str]:
+    """What the step's suites say about their failures, or else the step as a whole."""
+    again = f"CI=true {step}" if os.environ.get("CI") == "true" else str(step)
+    notes = failure_notes(output) or [failure_note([*failed_tests(output), str(step)][0], output, again)]
+    more = len(notes) - NOTES_OF_A_STEP
+    return notes[:NOTES_OF_A_STEP] + ([f"and {more} more in the log of {step}"] if more > 0 else [])
+
+
+def can_have_own_mounts() -> bool:
+    """Whoever may not create the namespace may not mount either."""
+    return subprocess.run(["env", *OWN_MOUNTS, "true"], capture_output=True, check=False).returncode == 0
+
+
 def process_tree(pid: int) -> dict[int, str]:
     """The command lines of a process and its descendants, parents first."""
     found = {}
@@ -84,6 +103,8 @@ class Run:
         self.running: dict[int, Job] = {}
         self.ended: dict[Step, Counts] = {}
         self.summary: dict[Step, str] = {}
+        self.notes: list[str] = []
+        self.prefix = OWN_MOUNTS if can_have_own_mounts() else []
 
     def record(self, step: Step) -> Path:
         return Path("build/passed", self.commit, file_name(step))
@@ -116,7 +137,7 @@ class Run:
         # make check must also end beside other programs, which would starve such a step.
         priority = ["nice", "-n", "19"] if step.mode == "idle" and step.run != "check" else []
         with log.open("w") as output:
-            process = subprocess.Popen([*priority, "make", "--no-print-directory", step.target, *step.arguments],
+            process = subprocess.Popen([*self.prefix, *priority, "make", "--no-print-directory", step.target, *step.arguments],
                                        stdin=subprocess.DEVNULL, stdout=output, stderr=output)
         watchdog = threading.Timer(self.seconds, end_overdue, (process.pid, log, self.seconds))
         watchdog.daemon = True
@@ -141,6 +162,7 @@ class Run:
             self.record(job.step).parent.mkdir(parents=True, exist_ok=True)
             self.record(job.step).write_text(f"{counts}\n")
         failures = first_failure(output) if counts.failed else []
+        self.notes += notes_of(job.step, output) if counts.failed else []
         self.summary[job.step] = "\n".join([line, *dict.fromkeys(skip_notes(output)), *failures])
         print(f"==== {job.step}\n{output}==== {line}", flush=True)
 
@@ -159,6 +181,8 @@ class Run:
         used = os.times()
         print("==== summary", *(self.summary.get(step, f"{'not run':27} {step}") for step in self.steps), sep="\n")
         print(f"total  {time.monotonic() - began:5.0f} s {used.children_user + used.children_system:5.0f} s CPU")
+        for note in self.notes:
+            print(note)
         return finish(self.total()) if self.total() != Counts() else 0
 
 

@@ -1,6 +1,7 @@
 """Runs suites or cmocka programs, prints the result and duration of each, and adds them up."""
 import argparse
 import os
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -8,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 
-from results import Counts, count, finish, skip_notes
+from results import Counts, count, failed_tests, failure_note, failure_notes, finish, skip_notes
 
 # Unlike network.sh, this never maps the user to root, which would change what the suites test.
 ISOLATE = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -21,6 +22,13 @@ class Outcome:
     status: int
     counts: Counts
     seconds: float
+    isolated: bool
+
+    def notes(self):
+        if not self.counts.failed:
+            return []
+        again = f"sh test/network.sh sh -c {shlex.quote(self.name)}" if self.isolated else self.name
+        return failure_notes(self.output) or [failure_note([*failed_tests(self.output), self.name][0], self.output, again)]
 
     def __str__(self):
         name = self.name if len(self.name) <= 90 else self.name[:87] + "..."
@@ -36,7 +44,7 @@ def run(name, command):
         status = subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         log.seek(0)
         output = log.read()
-    return Outcome(name, output, status, count(output, status), time.monotonic() - began)
+    return Outcome(name, output, status, count(output, status), time.monotonic() - began, command[0] == ISOLATE[0])
 
 
 def run_parallel(names, prefix, jobs):
@@ -61,10 +69,8 @@ def run_programs(programs):
 
 def run_suites(serial, parallel):
     jobs = int(os.environ.get("SUITE_JOBS") or 1)
-    if parallel and jobs > 1 and run("probe", ["env", *ISOLATE, "true"]).status:
+    if parallel and run("probe", ["env", *ISOLATE, "true"]).status:
         print("cannot create a network namespace, so the suites run one at a time")
-        jobs = 1
-    if jobs == 1:
         serial, parallel = serial + parallel, []
     for suite in serial:
         print(f"== {suite}", flush=True)
@@ -86,6 +92,9 @@ def main():
     suites = list(run_suites(arguments.suite, arguments.parallel))
     if suites:
         print("== all suites", *suites, sep="\n")
+    for outcome in programs + suites:
+        for note in outcome.notes():
+            print(note)
     return finish(sum((outcome.counts for outcome in programs + suites), Counts()))
 
 

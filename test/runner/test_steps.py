@@ -30,8 +30,21 @@ mended:
 \t@test -f build/mended
 hangs:
 \t@echo 2 passed, 0 failed; sh -c 'echo $$$$ >pid; exec sleep 600'; true
+suite:
+\t@WKIM_TEST_SHARDS=7 sh $(SUITES) "python3 drawn.py"
+mounts:
+\t@mkdir disk && mount -t tmpfs none disk && touch disk/file && false
 second:
 \t@test -f ready
+"""
+DRAWN = """
+import os, random, unittest
+class Drawn(unittest.TestCase):
+    def test_it(self):
+        seed = os.environ.get("SEED") or random.randrange(10**9)
+        print(f"SEED={seed}", flush=True)
+        self.fail(f"<{seed} on {os.environ['WKIM_TEST_SHARDS']} shards>")
+unittest.main()
 """
 
 
@@ -51,6 +64,25 @@ class Steps(unittest.TestCase):
     def test_the_summary_names_the_failure(self):
         self.run_rows(["host - named"])
         self.assertRegex(self.output.split("==== summary")[1], "FAILED the_test\n.*its cause")
+
+    def test_the_last_lines_say_how_to_repeat_the_failure(self):
+        (self.root / "drawn.py").write_text(DRAWN)
+        self.run_rows(["host - suite", "host - good"], SUITES=str(STEPS.parents[1] / "suites.sh"), KEEP_GOING="1")
+        test, seed, again = (line.partition(": ")[2] for line in self.output.splitlines()[-4:-1])
+        self.assertEqual(test, "Drawn.test_it")
+        repeated = subprocess.run(["sh", "-c", again], cwd=self.root, text=True, capture_output=True, timeout=300)
+        for output in self.output, repeated.stderr:
+            self.assertIn(f"<{seed} on 7 shards>", output)
+        self.run_rows(["host - named"])
+        self.assertRegex(self.output, r"failed: the_test\n.*\n again: make named\n0 passed, 1 failed\n$")
+
+    def test_a_failed_step_leaves_no_mount(self):
+        if subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode:
+            self.skipTest("mounts need root")
+        self.addCleanup(subprocess.run, ["umount", self.root / "disk"], capture_output=True)
+        self.assertEqual(self.run_rows(["own - mounts"]), (1, "0 passed, 1 failed"))
+        self.assertNotIn("mount:", self.output)
+        self.assertEqual(list((self.root / "disk").iterdir()), [])
 
     def test_a_failure_stops_the_run_unless_it_keeps_going(self):
         rows = ["host - bad", "host - good"]

@@ -9,6 +9,9 @@ here=$(dirname "$0")
 run() {
     rc=0
     if out=$("$@" 2>&1); then :; else rc=1; echo "$out" | grep -v '^seed .* ok' | tail -20; fi
+    seed=$(echo "$out" | sed -n 's/^FAILED seed \([0-9]*\).*/\1/p' | head -1)
+    [ -z "$seed" ] || printf 'failed: %s\n  seed: %s\n again: %s\n' "$1" "$seed" \
+        "$(echo "$*" | sed "s/--seed [0-9]*/--seed $seed/; s/ --seeds [0-9]*//")"
     line=$(echo "$out" | grep -E '^[0-9]+ passed, [0-9]+ failed' | tail -1)
     p=${line%% passed*} f=${line#*passed, }
     f=${f%% failed*}

@@ -44,7 +44,8 @@ static void set(wkim_config *cfg, const char *key, const char *value)
     }
 }
 
-/* Each cluster has a network of its own below 127.0.0.0/8: no port is in use there. */
+/* Each cluster has a network of its own below 127.0.0.0/8.  The port is not the default one, which
+ * a server on this machine may hold on all addresses. */
 static wkim_node *node_up(char **argv)
 {
     char text[PROCESSES_MAX * 40] = "", addr[64];
@@ -54,9 +55,9 @@ static wkim_node *node_up(char **argv)
     if (wkim_config_new(&cfg) != WKIM_OK)
         give_up("memory");
     for (int i = 1; i <= atoi(argv[4]); i++)
-        snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s%d@%s.%d", i > 1 ? "," : "",
-                 i, argv[6], i);
-    snprintf(addr, sizeof(addr), "tcp://%s.%s:11110", argv[6], argv[3]);
+        snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s%d@%s.%d:25110",
+                 i > 1 ? "," : "", i, argv[6], i);
+    snprintf(addr, sizeof(addr), "tcp://%s.%s:25110", argv[6], argv[3]);
     set(cfg, "cluster.nodeId", argv[3]);
     set(cfg, atoi(argv[3]) <= atoi(argv[4]) ? "cluster.initNodes" : "cluster.seed", text);
     set(cfg, "cluster.serverAddr", addr + strlen("tcp://"));

@@ -52,8 +52,8 @@ static void start_first_of_three(void)
     wkim_config *cfg;
 
     snprintf(at, sizeof(at), "127.%d.%d", 1 + getpid() / 256 % 254, getpid() % 256);
-    snprintf(addr, sizeof(addr), "tcp://%s.1:11110", at);
-    snprintf(nodes, sizeof(nodes), "1@%s.1,2@%s.2,3@%s.3", at, at, at);
+    snprintf(addr, sizeof(addr), "tcp://%s.1:25110", at);
+    snprintf(nodes, sizeof(nodes), "1@%s.1:25110,2@%s.2:25110,3@%s.3:25110", at, at, at);
     assert_int_equal(wkim_config_new(&cfg), WKIM_OK);
     set(cfg, "cluster.nodeId", "1");
     set(cfg, "cluster.addr", addr);

@@ -243,9 +243,9 @@ static void records_move_with_their_slot(void **state)
     node_stop(&t);
     tmpdir_path(&t.dir, data, sizeof(data), "restored");
     assert_int_equal(wkim_backup_restore(saved, data, NULL), WKIM_OK);
-    snprintf(first, sizeof(first), "tcp://127.%d.%d.1:11110", 1 + getpid() / 256 % 254,
+    snprintf(first, sizeof(first), "tcp://127.%d.%d.1:25110", 1 + getpid() / 256 % 254,
              getpid() % 256);
-    snprintf(second, sizeof(second), "tcp://127.%d.%d.2:11110", 1 + getpid() / 256 % 254,
+    snprintf(second, sizeof(second), "tcp://127.%d.%d.2:25110", 1 + getpid() / 256 % 254,
              getpid() % 256);
     node_start(&t, (const char *[]){ "dataDir", data, "cluster.nodeId", "1", "cluster.addr", first,
                                      "cluster.joinToken", "secret", "cluster.slotReplicaCount", "1",

@@ -6,6 +6,8 @@ import type { Context } from './context.js';
 export class Blocks {
   /** Told after each change. `lifted` means that somebody is no longer blocked. */
   readonly listeners: ((lifted: boolean) => void)[] = [];
+  /** The option `hideBlocked` of `install`. */
+  hidden = false;
   private uids = new Set<string>();
   private loading?: Promise<unknown>;
   private changes = 0;
@@ -16,6 +18,10 @@ export class Blocks {
       this.loading = undefined;
       if (this.listeners.length) this.load().catch((error) => context.emit('error', error));
     });
+  }
+
+  get isEmpty(): boolean {
+    return !this.uids.size;
   }
 
   has(uid: string): boolean {

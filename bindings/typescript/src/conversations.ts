@@ -3,6 +3,7 @@ import type * as wk from 'wukongimjssdk';
 import { type ChannelFields, type Context, channelFields } from './context.js';
 import { Mentions } from './mentions.js';
 import { type MessageRow, toMessage } from './messages.js';
+import { Previews } from './previews.js';
 import type { ProfileRow, Profiles } from './profiles.js';
 
 const PAGE = 200;
@@ -21,6 +22,8 @@ export interface ConversationRow extends ChannelFields, Partial<Settings> {
   deleted_to_seq?: number;
   unread?: number;
   last_message?: MessageRow | null;
+  /** With `hideBlocked`, what to show if a blocked person wrote `last_message`. */
+  preview?: MessageRow | null;
   /** The first unread message that mentions the user. */
   mention_seq?: number;
   profile?: ProfileRow;
@@ -51,6 +54,7 @@ export class Conversations {
   private readonly manager: wk.ConversationManager;
   private readonly rows = new Map<string, ConversationRow>();
   private readonly mentions: Mentions;
+  private readonly previews: Previews;
   /** The newest stored message of a conversation whose preview shows an unsent one. */
   private readonly covered = new WeakMap<wk.Conversation, wk.Message>();
   private coverage = 0;
@@ -59,6 +63,7 @@ export class Conversations {
 
   constructor(private readonly context: Context, private readonly profiles: Profiles, private readonly observer: Observer) {
     this.mentions = new Mentions(context);
+    this.previews = new Previews(context);
     this.manager = context.im.conversationManager;
     const count = this.manager.updateOrAddConversation.bind(this.manager);
     context.replace(this.manager, 'conversations', []);
@@ -68,6 +73,7 @@ export class Conversations {
       if (!message.channel.channelID) return; // The server keeps no conversation with the system account.
       if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
       this.meanwhile?.push(message);
+      if (this.previews.takes(message)) return;
       this.cover(this.manager.findConversation(message.channel)?.lastMessage);
       count(message);
       this.mentions.received(message);
@@ -143,7 +149,7 @@ export class Conversations {
     const meanwhile: wk.Message[] = this.meanwhile = [];
     const askedAt = Date.now();
     const page = await this.context.post<Page>(path, null, { ...body, include_profiles: true })
-      .finally(() => { this.meanwhile = undefined; });
+      .then((listed) => this.previews.correct(listed)).finally(() => { this.meanwhile = undefined; });
     for (const row of page.conversations) {
       this.profiles.put(this.channel(row), row.profile, askedAt);
       if (row.last_message) this.profiles.put(this.context.person(row.last_message.from_uid), row.sender_profile, askedAt);
@@ -164,11 +170,12 @@ export class Conversations {
     const { sdk, im: { channelManager } } = this.context;
     const channel = this.channel(row);
     const known = this.manager.findConversation(channel);
+    const last = row.preview === undefined ? row.last_message : row.preview;
     const conversation = Object.assign(known ?? new sdk.Conversation(), {
       channel,
       unread: row.unread,
       timestamp: Math.floor((row.active_at ?? 0) / 1000),
-      lastMessage: row.last_message ? toMessage(this.context, channel, row.last_message) : undefined,
+      lastMessage: last ? toMessage(this.context, channel, last) : undefined,
       extra: row,
     });
     this.rows.set(channel.getChannelKey(), row);

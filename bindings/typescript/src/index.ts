@@ -12,6 +12,7 @@ import { Liveness } from './liveness.js';
 import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
 import { People } from './people.js';
 import type { FileData } from './platform.js';
+import { hideBlocked } from './previews.js';
 import { type ChannelProfile, Profiles } from './profiles.js';
 import { installReceiving } from './receiving.js';
 import { Replies } from './replies.js';
@@ -47,6 +48,8 @@ export interface Options extends ApiOptions {
   commands?: boolean;
   /** Keeps unsent messages across a reload, separately for each `url` and `uid`. */
   store?: Store;
+  /** A blocked person's message is neither a conversation's preview nor a mention. It is also the default for timelines. */
+  hideBlocked?: boolean;
   /** After this much silence, an open answer has the `streamState` 'abandoned'. The default is 60,000, and 0 means never. */
   streamTimeoutMs?: number;
 }
@@ -125,6 +128,7 @@ class Chat {
     this.statuses = new RoomStatuses(this.context, this.sync, this.profiles);
     this.rooms = new Rooms(this.context, this.sync, this.statuses);
     this.replies = new Replies(this.context);
+    if (options.hideBlocked) hideBlocked(this.context, (channel) => this.sync.touch(channel));
     this.installProviders();
     this.installEditing();
     void Promise.resolve().then(() => this.context.closed || this.im.connect()); // after the caller has added its listeners
@@ -298,6 +302,11 @@ class Chat {
   /** The message that a reply answers, as it is now. Undefined if it is gone or hidden from the user. */
   original(reply: wk.Message): Promise<wk.Message | undefined> {
     return this.replies.original(reply);
+  }
+
+  /** The message with this sequence number, such as a thread's root. Undefined if it is gone or hidden from the user. */
+  message(channel: wk.Channel, messageSeq: number): Promise<wk.Message | undefined> {
+    return this.replies.message(channel, messageSeq);
   }
 
   async report(message: wk.Message, reason: string): Promise<void> {

@@ -2,6 +2,16 @@
 import type * as wk from 'wukongimjssdk';
 import type { Context } from './context.js';
 
+/** Whether the message counts as a mention of the user, by the rules of the server. */
+export function mentionsUser({ im: { config } }: Context, { content, header, send, remoteExtra }: wk.Message): boolean {
+  const { mention, contentObj } = content;
+  if (!mention || send || !header.reddot || remoteExtra.revoke) return false;
+  const names = (uids: unknown): boolean => Array.isArray(uids) && uids.some((uid) => String(uid) === config.uid);
+  const visibles: unknown = contentObj?.visibles;
+  const visible = !Array.isArray(visibles) || !visibles.length || names(visibles);
+  return visible && (Boolean(mention.all) || names(mention.uids));
+}
+
 export class Mentions {
   private readonly reminders = new Map<string, wk.Reminder>();
   private version = 0;
@@ -26,9 +36,8 @@ export class Mentions {
   }
 
   /** A live message counts at once; the server's next row has the last word. */
-  received({ channel, content: { mention }, messageSeq, send }: wk.Message): void {
-    const named = mention?.all || (Array.isArray(mention?.uids) && mention.uids.includes(this.context.im.config.uid));
-    if (named && !send && !this.seq(channel)) this.set(channel, messageSeq);
+  received(message: wk.Message): void {
+    if (mentionsUser(this.context, message) && !this.seq(message.channel)) this.set(message.channel, message.messageSeq);
   }
 
   /** 0: there is none. */

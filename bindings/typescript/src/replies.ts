@@ -7,6 +7,10 @@ import { type MessageRow, toMessage } from './messages.js';
 const PAGE = 5; // Five of the largest messages fit into a response.
 const EXCERPT = 200;
 
+function isSeq(seq: number): boolean {
+  return Number.isInteger(seq) && seq >= 1 && seq < 2 ** 32;
+}
+
 export class Replies {
   private readonly batches = new Map<string, Batch<number, wk.Message | undefined>>();
 
@@ -32,7 +36,11 @@ export class Replies {
 
   async original({ channel, content }: wk.Message): Promise<wk.Message | undefined> {
     const seq = content.reply?.messageSeq;
-    if (!Number.isInteger(seq) || seq < 1 || seq >= 2 ** 32) return undefined;
+    return isSeq(seq) ? this.message(channel, seq) : undefined;
+  }
+
+  async message(channel: wk.Channel, seq: number): Promise<wk.Message | undefined> {
+    if (!isSeq(seq)) throw new RangeError(`messageSeq must be an integer from 1 to ${2 ** 32 - 1}, not ${JSON.stringify(seq)}`);
     const batch = this.batches.get(channel.getChannelKey()) ?? new Batch(PAGE, (seqs: number[]) => this.read(channel, seqs));
     this.batches.set(channel.getChannelKey(), batch);
     return batch.get(seq);

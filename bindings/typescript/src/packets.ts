@@ -23,8 +23,10 @@ export function encodeSend({ sdk, im }: Context, packet: wk.SendPacket): { frame
     payload: new Uint8Array(0),
     veritifyString: () => `${packet.clientSeq}${packet.clientMsgNo}${packet.channelID}${packet.channelType}${payload}`,
   })).slice(0, -EMPTY_PAYLOAD_BYTES);
+  // DUP tells the server that the message comes from a queue, so that it marks nothing as read.
+  const header = Object.assign(new sdk.SendPacket(), packet, { dup: !packet.noPersist });
   const bodyLength = fields.length + payload.length;
-  return { frame: concat(proto.encodeFramer(packet, bodyLength).concat(fields), fromLatin1(payload)), bodyLength };
+  return { frame: concat(proto.encodeFramer(header, bodyLength).concat(fields), fromLatin1(payload)), bodyLength };
 }
 
 /** The encoded SEND, or the reason code for one that cannot be sent. */

@@ -12,9 +12,11 @@ export type TimelineMessage = StreamMessage & ThreadMessage & {
   readonly thread?: ThreadSummary;
   /** In the main view, on the newest reply of a thread that has new replies. Draw it as one line that leads to the thread. */
   readonly threadLine?: true;
+  /** On a `threadLine` that mentions the user. Later replies do not replace it. Show its text, because `seen` reads it. */
+  readonly mentionLine?: true;
 };
 
-export interface Row extends Pick<TimelineMessage, 'reason' | 'thread' | 'threadLine'> {
+export interface Row extends Pick<TimelineMessage, 'reason' | 'thread' | 'threadLine' | 'mentionLine'> {
   message: wk.Message;
 }
 
@@ -44,14 +46,14 @@ export function nextSnapshot(before: TimelineSnapshot | undefined, rows: Row[],
   state: Omit<TimelineSnapshot, 'messages'>): TimelineSnapshot {
   const known = new Map(before?.messages.map((message) => [message.key, message]));
   const keys = new Set<string>();
-  const copies = rows.map(({ message, reason, thread, threadLine }): TimelineMessage => {
+  const copies = rows.map(({ message, reason, thread, threadLine, mentionLine }): TimelineMessage => {
     const key = keys.has(keyOf(message)) ? message.messageID : keyOf(message);
     const copy = known.get(key);
     keys.add(key);
     const sameThread = copy?.thread?.count === thread?.count && copy?.thread?.lastSeq === thread?.lastSeq;
-    if (copy && sameThread && hasAll(copy, { reason, threadLine }) && hasAll(copy, message)) return copy;
+    if (copy && sameThread && hasAll(copy, { reason, threadLine, mentionLine }) && hasAll(copy, message)) return copy;
     return Object.freeze(Object.assign(Object.create(Object.getPrototypeOf(message)), message, { key, reason },
-      thread && { thread }, threadLine && { threadLine }));
+      thread && { thread }, threadLine && { threadLine }, mentionLine && { mentionLine }));
   });
   const same = before?.messages.length === copies.length && hasAll(before.messages, copies);
   const next = { ...state, messages: same ? before.messages : Object.freeze(copies) };

@@ -1,6 +1,7 @@
 // What makes a message a reply in a thread: the topic "re:" and its root's sequence number. The SDK's messages have no
 // topic, so the root is noted on each message that is made from a packet or from a row of the history.
 import type * as wk from 'wukongimjssdk';
+import type { Context } from './context.js';
 
 export type ThreadMessage = wk.Message & {
   /** The root's `messageSeq`. Only a reply in a thread has this field. */
@@ -39,4 +40,15 @@ export function withRoot<T extends ThreadMessage>(message: T, topic?: string): T
 export function keepRoot<T extends ThreadMessage>(changed: T, { rootSeq }: ThreadMessage): T {
   if (rootSeq) changed.rootSeq = rootSeq;
   return changed;
+}
+
+const standIns = new WeakMap<wk.Message, ThreadMessage>();
+
+/** A message without a sender or a text that leads to the thread of a root which must not be shown. */
+export function standIn({ sdk }: Context, root: wk.Message): ThreadMessage {
+  const { channel, messageID, messageSeq, timestamp, status } = root;
+  const known = standIns.get(root) ?? Object.assign(new sdk.Message(),
+    { channel, messageID, messageSeq, timestamp, status, fromUID: '', content: new sdk.MessageText(''), rootSeq: messageSeq });
+  standIns.set(root, known);
+  return known;
 }

@@ -5,15 +5,17 @@ import { ApiError } from './api.js';
 import { type Context, type Update, channelFields } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
 import type { Expired } from './expiry.js';
+import { mentionsUser } from './mentions.js';
+import { ReadPosition } from './position.js';
 import type { Sending } from './sending.js';
 import { type Row, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
+import { standIn } from './threads.js';
 import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName } from './views.js';
 import { type Filter, MessageWindow, isStored } from './window.js';
 
 const PAGE_MAX = 200; // of the client API
 const EXTRA_PAGES = 8; // that the main view may read when it opens
-const READ_MS = 500;
 const RETRY_MS = 3000;
 const QUIET_MS = 10_000;
 
@@ -27,7 +29,7 @@ export interface TimelineOptions {
   pageSize?: number;
   /** The most messages that it holds, apart from unsent ones. At least two pages; the default is four. */
   maxMessages?: number;
-  /** Leaves out the messages of people whom the user has blocked. */
+  /** Leaves out the messages of people whom the user has blocked. The default is the option of `install`. */
   hideBlocked?: boolean;
   /** Leaves out the system account's messages whose `visibles` do not name the user. A list names further such senders. */
   respectVisibles?: boolean | string[];
@@ -92,10 +94,7 @@ export class Timeline {
   private doubts = 0;
   private answered = 0;
   private firstUnread = 0;
-  private readSeq = 0;
-  private seenSeq = 0;
-  private reportedSeq = 0;
-  private readTimer?: ReturnType<typeof setTimeout>;
+  private readonly position: ReadPosition;
   private retryTimer?: ReturnType<typeof setTimeout>;
   private scheduled = false;
 
@@ -107,7 +106,9 @@ export class Timeline {
     checkInteger('maxMessages', maxMessages, 2 * pageSize);
     this.pageSize = pageSize;
     this.size = maxMessages;
-    this.options = { ...options };
+    this.options = { ...options, hideBlocked: options.hideBlocked ?? context.blocks.hidden };
+    this.position = new ReadPosition(context, channel, {
+      hideBlocked: Boolean(this.options.hideBlocked), row: () => this.conversation(), moved: () => sync.touch(channel) });
     this.noticeSenders = respectVisibles ? ['', ...Array.isArray(respectVisibles) ? respectVisibles : []] : [];
     if (view === 'main' || view === 'thread') this.counts = new ReplyCounts();
     this.view = this.viewFrom(1);
@@ -141,17 +142,15 @@ export class Timeline {
 
   readonly newer = (): Promise<void> => this.turn('newer');
 
-  /** Takes the last message on the screen, and marks the chat as read up to it unless a jump has passed over unread ones. */
-  readonly seen = (seq: number): void => {
-    const { low, high, hasNewer, entries } = this.window;
+  /**
+   * Takes the last message on the screen, and marks the chat as read up to it unless a jump has passed over unread ones.
+   * That stops before a mention that has not been shown. Without `first`, the loaded messages up to `seq` count as shown.
+   */
+  readonly seen = (seq: number, first?: number): void => {
+    const { low, high } = this.window;
     if (!this.removers.length || this.wanted || !(seq >= low && seq <= high)) return;
-    const row: ConversationRow | undefined = this.context.im.conversationManager.findConversation(this.channel)?.extra;
-    const read = Math.max(this.readSeq, this.seenSeq, row?.read_seq ?? 0, row?.deleted_to_seq ?? 0);
     this.anchor = seq;
-    if (!this.marksRead) return;
-    if (!hasNewer && !entries.some(({ at, message }) => at > seq && isStored(message))) this.seenSeq = high;
-    else if (seq > read && low <= read + 1) this.seenSeq = seq;
-    if (this.seenSeq > this.reportedSeq) this.readTimer ??= setTimeout(() => this.report(), READ_MS);
+    if (this.marksRead) this.position.seen(this.window, typeof first === 'number' ? first : low, seq);
   };
 
   /** A chat has one read position, and a thread or the pins show too little of it to move that. */
@@ -179,7 +178,8 @@ export class Timeline {
   }
 
   private filterOf(view: View): Filter {
-    return { hides: (message) => this.hides(message) || view.hides(message), isLine: (message) => view.isLine(message) };
+    return { hides: (message) => view.hides(message), conceals: (message) => this.hides(message),
+      isLine: (message) => view.isLine(message), mentions: (message) => mentionsUser(this.context, message) };
   }
 
   private readonly pinsChanged = (): void => this.doubt();
@@ -215,7 +215,7 @@ export class Timeline {
       context.on('members', here(() => this.error && this.doubt())),
       context.on('room', here(({ state }) => state === 'joined' && this.doubt())),
       context.on('synced', () => {
-        this.report();
+        this.position.report();
         this.doubt();
       }),
       context.onClose(() => this.stop()),
@@ -228,8 +228,11 @@ export class Timeline {
   private followBlocks(): void {
     const { listeners } = this.context.blocks;
     const changed = (lifted: boolean): void => {
-      this.window.entries = this.window.entries.filter(({ message }) => !this.hides(message));
-      if (lifted) this.invalidate(); // The window has passed over that person's messages.
+      const { window } = this;
+      const gone = window.entries.filter(({ message, hidden }) => !hidden && this.hides(message));
+      window.entries = window.entries.filter((entry) => !gone.includes(entry));
+      // The window has passed over that person's messages, or has lost the way to a thread.
+      if (lifted || gone.some((entry) => entry.lineOf || this.counts?.summary(entry))) this.reload();
       this.schedule();
     };
     listeners.push(changed);
@@ -239,36 +242,29 @@ export class Timeline {
   private stop(): void {
     this.removers.splice(0).forEach((remove) => remove());
     clearTimeout(this.retryTimer);
-    this.report();
+    this.position.report();
     this.invalidate();
   }
 
   private invalidate(): void {
+    this.reload();
+    this.changedTo = 0; // A restore reuses sequence numbers.
+    this.position.reset();
+  }
+
+  /** Reads the window again, without taking back what the user has seen. */
+  private reload(): void {
     const { hasNewer, high, entries } = this.window;
     this.wanted ??= this.anchor ?? (hasNewer ? Math.ceil(entries[entries.length >> 1]?.at ?? high + 1) : 'newest');
     this.stale = true;
     this.load = this.error = undefined;
     this.arrived = [];
-    this.changedTo = this.readSeq = this.seenSeq = this.reportedSeq = 0; // A restore reuses sequence numbers.
   }
 
   private doubt(): void {
     this.doubts++;
     this.error = undefined;
     this.schedule();
-  }
-
-  private report(): void {
-    const { context, channel, seenSeq } = this;
-    clearTimeout(this.readTimer);
-    this.readTimer = undefined;
-    if (seenSeq <= this.reportedSeq || context.isRoom(channel)) return;
-    this.reportedSeq = seenSeq;
-    context.post('/conversations/read', channel, { message_seq: seenSeq }).then(() => this.sync.touch(channel), (error) => {
-      if (error instanceof ApiError && !error.temporary) return;
-      this.reportedSeq = 0;
-      context.emit('error', error);
-    });
   }
 
   private received(message: wk.Message): void {
@@ -296,26 +292,22 @@ export class Timeline {
 
   /**
    * Whether an update changes more than the messages that it names. A removal can lower a thread's count, or move
-   * its replies into the main view. An edit can show a notice to other users.
+   * its replies into the main view. An edit can show a notice to other users, or add a mention to a reply.
    */
   private reaches({ messages, deletedSeqs, deletedToSeq }: Update): boolean {
     const { window, counts } = this;
     const cut = deletedToSeq > this.deletedTo;
     this.deletedTo = Math.max(this.deletedTo, deletedToSeq);
     if (messages.some((message) => this.noticeSenders.includes(message.fromUID) && message.remoteExtra.isEdit
-      && this.hides(message) === window.entries.some(({ at }) => at === message.messageSeq))) return true;
+      && this.hides(message) === window.entries.some(({ at, hidden }) => at === message.messageSeq && !hidden))) return true;
     if (!counts) return this.pinned && cut;
+    const lacksLine = (message: wk.Message): boolean => message.remoteExtra.isEdit && mentionsUser(this.context, message) && !this.hides(message)
+      && message.messageSeq >= window.low && message.messageSeq <= window.high && !window.entries.some(({ at }) => at === message.messageSeq);
+    if (this.options.view === 'main' && messages.some(lacksLine)) return true;
     if (!cut && !deletedSeqs.length) return false;
     if (this.load) return true;
     const alone = (seq: number): boolean => window.entries.some((entry) => entry.at === seq && !entry.lineOf && !counts.summary(entry));
     return (cut || !deletedSeqs.every(alone)) && (window.hasNewer || !window.isPlain());
-  }
-
-  /** Reads the window again, without taking back what the user has seen. */
-  private reload(): void {
-    const { changedTo, readSeq, seenSeq, reportedSeq } = this;
-    this.invalidate();
-    Object.assign(this, { changedTo, readSeq, seenSeq, reportedSeq });
   }
 
   /** A window that loses all its messages moves to the nearest ones that remain. */
@@ -375,8 +367,12 @@ export class Timeline {
     // The line of a thread moves on to its newest reply.
     const firstUnread = (this.counts && this.firstUnread && low <= this.firstUnread
       && entries.find(({ at, message }) => at >= this.firstUnread && isStored(message))?.at) || this.firstUnread;
-    const rows = entries.map((entry): Row =>
-      ({ message: entry.message, thread: this.counts?.summary(entry), threadLine: entry.lineOf ? true : undefined }));
+    const rows = entries.map((entry): Row => ({
+      message: entry.hidden ? standIn(this.context, entry.message) : entry.message,
+      thread: this.counts?.summary(entry),
+      threadLine: entry.lineOf || entry.hidden ? true : undefined,
+      mentionLine: entry.lineOf && entry.mentions ? true : undefined,
+    }));
     const stored = new Set(entries.map(({ message }) => keyOf(message)));
     const own = hasNewer ? [] : [...this.arrived.filter((message) => message.clientSeq), ...this.sending.list(this.channel)];
     const tail = own.filter((message) => this.view.lists(message) && !stored.has(keyOf(message)))
@@ -471,7 +467,7 @@ export class Timeline {
       this.wanted = undefined;
       if (at !== 'unread') return;
       this.firstUnread = window.entries.find((entry) => unread && entry.at >= unread)?.at ?? 0;
-      this.readSeq = unread ? unread - 1 : 0;
+      this.position.read = unread ? unread - 1 : 0;
     };
   }
 

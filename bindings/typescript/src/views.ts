@@ -2,8 +2,8 @@
 // says what becomes of each message. Loading, ordering and changes are the same for all, and belong to timeline.ts.
 //
 // The main view leaves replies to their threads, which have no read position of their own. So that no unread message is
-// invisible, the newest unread reply of each thread stays as a line. The server's main view skips those replies, and
-// so the unread part is read without a view.
+// invisible, the newest unread reply of each thread stays as a line, and so does each one that mentions the user. The
+// server's main view skips those replies, and so the unread part is read without a view.
 import type * as wk from 'wukongimjssdk';
 import type { History } from './history.js';
 import { COUNT_MAX, type ThreadMessage, type ThreadSummary } from './threads.js';

@@ -21,13 +21,20 @@ export interface Entry {
   thread?: ThreadSummary;
   /** The root of the thread whose new replies this one stands for. */
   lineOf?: number;
+  /** The message mentions the user, so as a line it is never replaced. */
+  mentions: boolean;
+  /** An option hides the message, and the entry only leads to its replies. */
+  hidden: boolean;
 }
 
 export interface Filter {
   /** Such a message is passed over, and so takes no room from the others. */
   hides(message: wk.Message): boolean;
-  /** Of such replies, only the newest of each thread stays. */
+  /** Such a message is passed over too, unless it has replies. */
+  conceals(message: wk.Message): boolean;
+  /** Of such replies, only the newest of each thread stays, and those that mention the user. */
   isLine(message: wk.Message): boolean;
+  mentions(message: wk.Message): boolean;
 }
 
 export function isStored({ header }: wk.Message): boolean {
@@ -53,7 +60,8 @@ export class MessageWindow {
     this.low = page.more && page.messages.length ? page.messages[0].messageSeq : 1;
     for (const message of messagesOf(page).reverse()) {
       const entry = this.entryOf(message, message.messageSeq);
-      if (!this.filter?.hides(message) && this.lineIndex(entry) < 0) this.entries.unshift(entry);
+      const replaced = entry.lineOf && !entry.mentions && this.entries.some(({ lineOf }) => lineOf === entry.lineOf);
+      if (!this.passesOver(entry) && !replaced) this.entries.unshift(entry);
     }
     if (this.entries.length <= this.size) return;
     this.high = Math.ceil(this.entries.splice(this.size)[0].at) - 1;
@@ -70,12 +78,12 @@ export class MessageWindow {
   /** Adds the next message, and returns whether there was room. */
   push(message: wk.Message, anchor: number = Infinity): boolean {
     const { entries, size } = this;
-    if (this.filter?.hides(message)) {
+    const entry = this.entryOf(message, isStored(message) ? message.messageSeq : this.high + 0.5);
+    if (this.passesOver(entry)) {
       if (isStored(message)) this.high = message.messageSeq;
       return true;
     }
-    const entry = this.entryOf(message, isStored(message) ? message.messageSeq : this.high + 0.5);
-    const replaced = this.lineIndex(entry);
+    const replaced = entry.lineOf ? entries.findIndex(({ lineOf, mentions }) => lineOf === entry.lineOf && !mentions) : -1;
     if (replaced >= 0) entries.splice(replaced, 1);
     if (entries.length >= size) {
       if (anchor < Math.floor(entries[size >> 1].at)) {
@@ -99,7 +107,10 @@ export class MessageWindow {
     if (this.low <= deletedToSeq + 1) this.low = 1;
     for (const message of messages) {
       const entry = this.entries.find(({ at }) => at === message.messageSeq);
-      if (entry && message.remoteExtra.extraVersion >= (entry.message.remoteExtra.extraVersion ?? 0)) entry.message = keepRoot(message, entry.message);
+      if (entry && message.remoteExtra.extraVersion >= (entry.message.remoteExtra.extraVersion ?? 0)) {
+        entry.message = keepRoot(message, entry.message);
+        entry.mentions = !entry.hidden && Boolean(this.filter?.mentions(message));
+      }
     }
   }
 
@@ -110,11 +121,13 @@ export class MessageWindow {
 
   private entryOf(message: ThreadMessage, at: number): Entry {
     const row = (message.remoteExtra.extra as MessageRow | undefined)?.thread;
-    return { at, message, thread: row && { count: row.count, lastSeq: row.last_seq },
-      lineOf: this.filter?.isLine(message) ? message.rootSeq : undefined };
+    const hidden = Boolean(this.filter?.conceals(message));
+    return { at, message, thread: row && { count: row.count, lastSeq: row.last_seq }, hidden,
+      mentions: !hidden && Boolean(this.filter?.mentions(message)),
+      lineOf: !hidden && this.filter?.isLine(message) ? message.rootSeq : undefined };
   }
 
-  private lineIndex({ lineOf }: Entry): number {
-    return lineOf ? this.entries.findIndex((entry) => entry.lineOf === lineOf) : -1;
+  private passesOver({ message, hidden, thread }: Entry): boolean {
+    return (hidden && !thread) || Boolean(this.filter?.hides(message));
   }
 }

@@ -38,6 +38,7 @@ function plain(m) {
     rootSeq: m.rootSeq,
     thread: m.thread,
     threadLine: m.threadLine,
+    mentionLine: m.mentionLine,
     picture: undefined,
     ...references(m.content),
     ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),

@@ -6,7 +6,7 @@ import { dayText, t } from './i18n.js';
 import { type Keys, listKeys } from './keys.js';
 import { messageRow } from './message.js';
 import type { Chat, Message, OpenChat, Place, Store, View } from './model.js';
-import { threadLine } from './replies.js';
+import { sawReply, threadLine } from './replies.js';
 
 const TOGETHER_S = 300; // Messages of one sender closer than this form a block.
 const NEAR_PX = 80;
@@ -183,7 +183,8 @@ export class Log {
     if (!c.target && !document.hidden && getComputedStyle(this.scroller).visibility === 'visible') {
       const seqs = this.inView().map(({ m }) => m.seq).filter(Boolean);
       if (seqs.includes(c.mention)) store.sawMention(c);
-      if (seqs.length) store.saw(c, Math.max(...seqs));
+      if (seqs.length) store.saw(c, Math.max(...seqs), Math.min(...seqs));
+      sawReply(store, c, Math.max(0, ...seqs));
     }
     this.toMention.hidden = !c.mention || !c.loaded;
     this.toEnd.hidden = this.atEnd;

@@ -78,9 +78,11 @@ export interface Message {
   /** The root of its thread. */
   rootSeq?: number;
   /** Its own replies. */
-  thread?: { count: number };
+  thread?: { count: number; lastSeq: number };
   /** It stands for the new replies of its thread. */
   threadLine?: boolean;
+  /** Such a line that mentions the user. */
+  mentionLine?: boolean;
 }
 
 export type Place = 'unread' | 'newest' | number;

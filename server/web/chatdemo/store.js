@@ -132,7 +132,7 @@ export class Store extends EventTarget {
     if (c === this.open && c.type === GROUP && removed !== Boolean(c.outside)) this.directory.refresh(c);
     c.removed = removed;
     if (removed && c !== this.open) this.conversations.delete(c.key);
-    if (c === this.open && last?.seq && last.seq === c.seen && !document.hidden) c.unread = 0; // The server hears of it shortly.
+    if (c === this.open && last?.seq && last.seq === c.seen && !c.mention && !document.hidden) c.unread = 0; // The server hears of it shortly.
     this.emit('list');
   }
 
@@ -217,10 +217,11 @@ export class Store extends EventTarget {
     else onOpen(c.id, c.type);
   }
 
-  saw(c, seq) {
-    c.timeline.seen(seq);
+  // first, seq: the first and the last message on the screen
+  saw(c, seq, first) {
+    c.timeline.seen(seq, first);
     c.seen = Math.max(c.seen, seq);
-    if (!c.unread || seq < this.newestSeq(c)) return;
+    if (!c.unread || c.mention || seq < this.newestSeq(c)) return;
     c.unread = 0;
     this.emit('list');
   }

@@ -135,7 +135,8 @@ export const TEXTS = {
     pinnedMessages: 'Pinned messages', noPins: 'No message is pinned.', showInChat: 'Show in chat',
     tooManyPins: 'A chat can have 20 pinned messages. Unpin one first.',
     thread: 'Thread', replyInThread: 'Reply in thread', oneReply: '1 reply', replyCount: '{n} replies',
-    noReplies: 'No replies yet.', repliedIn: '{name} replied to',
+    noReplies: 'No replies yet.', repliedIn: '{name} replied to', mentionedIn: '{name} mentioned you in',
+    newReplies: 'New', hiddenRoot: 'Replies to a hidden message',
   },
   zh: {
     title: 'WuKongIM 聊天',
@@ -258,7 +259,8 @@ export const TEXTS = {
     pinnedMessages: '置顶消息', noPins: '没有置顶消息。', showInChat: '在聊天中查看',
     tooManyPins: '每个会话最多置顶 20 条消息，请先取消一条。',
     thread: '消息串', replyInThread: '在消息串中回复', oneReply: '1 条回复', replyCount: '{n} 条回复',
-    noReplies: '还没有回复。', repliedIn: '{name} 回复了',
+    noReplies: '还没有回复。', repliedIn: '{name} 回复了', mentionedIn: '{name} 提到了你：',
+    newReplies: '新回复', hiddenRoot: '对一条已隐藏消息的回复',
   },
 };
 

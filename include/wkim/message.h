@@ -49,7 +49,7 @@ typedef struct wkim_send {
     size_t n_subscribers;
     uint32_t expire_s;        /* 0: never */
     uint8_t channel_type;     /* 0: WKIM_CHANNEL_PERSON */
-    uint8_t flags;            /* WKIM_FLAG_NO_PERSIST | RED_DOT | SYNC_ONCE */
+    uint8_t flags;            /* WKIM_FLAG_NO_PERSIST | RED_DOT | SYNC_ONCE | KEEP_UNREAD */
     uint8_t setting;
     uint8_t keep_type_zero;   /* 1: channel_type 0 is a type of its own, as in the HTTP API */
     int64_t message_id;       /* 0: made by the node; else of wkim_message_id_make, used once */

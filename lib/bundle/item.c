@@ -99,6 +99,7 @@ static const struct field {
     FIELD("timestamp_ms", K(REPORT), U64, timestamp_ms),
     FIELD("payload", K(REPORT), BASE64, payload),
     FIELD("truncated", K(REPORT), BOOL, truncated),
+    OPTIONAL(flags, K(SENT), U8),
     OPTIONAL(stream_data, K(REPORT), BASE64),
     OPTIONAL(version, MESSAGES, U64),
     OPTIONAL(updated_ms, MESSAGES | RESPONSES | K(PIN), U64),

@@ -43,7 +43,7 @@ void im_row_a(struct wk_buf *out, wkim_slice s, uint64_t a, uint64_t b, uint64_t
 #define IM_HEAD_FIELDS(X) \
     X(tagged, mention_seq) /* the first unread one; there is none below feature level 4 */ \
     X(u64, last) X(u64, own) X(u64, floor) \
-    X(u64, holes)      /* deleted ones above what is read, hidden or below the floor */ \
+    X(u64, holes)      /* deleted and own ones above what is read, hidden or below the floor */ \
     X(u64, newest_seq) /* of those asked for, also if it had no room; 0: none */ \
     X(u64, newest_ms) X(str, newest_no) \
     X(flag, cut)       /* something had no room */ \

@@ -201,6 +201,7 @@ struct im_slot {
     struct im_fresh *fresh;
     size_t n_fresh, cap_fresh;
     struct wk_map round;       /* rows, round.c */
+    struct im_senders *senders; /* rows of recent senders (channel/sent.c); may be NULL */
     struct wk_list sent;       /* channels whose sent_uid is to be written */
     _Atomic bool new_holes;    /* messages were deleted (channel/gaps.c); read by any thread */
 
@@ -499,6 +500,7 @@ enum im_round_kind {
     IM_ROUND_PUSH,
     IM_ROUND_PUSH_OWNER,
     IM_ROUND_CONVERSATION,
+    IM_ROUND_SENT,
     IM_ROUND_RECORD
 };
 int im_round_get(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice *value);

@@ -79,6 +79,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
     s->refuse_impaired = wk_compat(cfg, WK_COMPAT_REFUSE_WHILE_IMPAIRED);
+    s->reads_only_seen = wk_defaults(cfg) >= WK_DEFAULTS_0_7;
     s->suspends_when_full = wk_defaults(cfg) >= WK_DEFAULTS_0_7;
     s->room_updates = wk_compat(cfg, WK_COMPAT_ROOM_UPDATES);
     s->easy_sdk = wk_compat(cfg, WK_COMPAT_EASY_SDK);

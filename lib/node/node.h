@@ -223,6 +223,7 @@ struct wk_node_settings {
     uint64_t connect_ms, auth_ms;
     bool refuse_impaired;          /* the switch refuseWhileImpaired */
     bool suspends_when_full;       /* its client ports, with `defaults: 0.7` */
+    bool reads_only_seen;          /* `defaults: 0.7`: see wk_send_read_flag */
     bool room_updates;             /* the switch roomUpdates */
     bool easy_sdk;                 /* the switch easySdk */
     bool easy_sdk_binary;          /* the same for JSON-RPC in binary frames */

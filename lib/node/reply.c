@@ -81,7 +81,7 @@ wkim_message wk_reply_message_of(const struct wk_record *rec)
                            .message_seq = rec->message_seq,
                            .timestamp_ms = rec->timestamp_ms,
                            .expire_s = rec->expire_s,
-                           .flags = rec->flags,
+                           .flags = rec->flags & (uint8_t)~WKIM_FLAG_KEEP_UNREAD,
                            .setting = rec->setting,
                            .channel_type = rec->channel_type,
                            .channel_id = rec->channel_id,

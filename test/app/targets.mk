@@ -18,7 +18,8 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	  "sh test/network.sh node test/app/streams.mjs" \
 	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py" \
 	  "sh test/network.sh node test/app/timeline.mjs" "sh test/network.sh node test/app/reading.mjs" \
-	  "sh test/network.sh node test/app/changes.mjs" "sh test/network.sh node test/app/crowd.mjs"
+	  "sh test/network.sh node test/app/changes.mjs" "sh test/network.sh node test/app/crowd.mjs" \
+	  "sh test/network.sh node test/app/unread.mjs"
 
 app-long: server web app-packages ## the demo on a chat of 100,000 messages, more random walks of the timeline, and 5,000 viewers (root)
 	$(call install_deps,$(DEPS_BROWSER))
@@ -26,6 +27,7 @@ app-long: server web app-packages ## the demo on a chat of 100,000 messages, mor
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh node test/app/reading.mjs 100000 10000" \
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/timeline.mjs" \
+	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/unread.mjs" \
 	  "sh test/network.sh env VIEWERS=5000 node test/app/crowd.mjs"
 
 app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; each SDK in its other runtime (root)

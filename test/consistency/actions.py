@@ -33,6 +33,8 @@ def post(w, channel, uid, **more):
     word, number = w.word(), next(w.counter)
     request = {**channel.address(uid), "from_uid": uid, "client_msg_no": f"no{number}", "wait": 1,
                "header": {"red_dot": int(number % 3 > 0)}, "payload": payload(word), **more}
+    if number % 4 == 1:
+        request["keep_unread"] = True
     sent = w.change("/message/send", request)["data"]
     w.log[-1] += f" -> {channel.id} {sent['message_seq']} {sent['message_id']}"
     assert sent["message_seq"] == channel.last + 1, f"{sent} follows {channel.last}"
@@ -220,7 +222,7 @@ def mark_unread(w):
     if channel.messages[-1].gone or not channel.messages[-1].counts:
         raise NotNow
     w.change("/conversations/setUnread", {**address, "unread": 1})
-    row.read = channel.last - 1
+    row.read, row.forced = channel.last - 1, channel.last
 
 
 @action(1)

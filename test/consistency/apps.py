@@ -161,7 +161,7 @@ class Apps(Follower):
         for c in self.w.model.channels:
             row = c.conversations.get(uid)
             if row and c.admits(uid) and ((messages := views.readable(c, uid)) or row.listed):
-                unread = sum(m.seq > row.read and m.counts for m in messages)
+                unread = sum(row.has_unread(m, uid) for m in messages)
                 wanted[c.name(uid), "row"] = unread, max((m.seq for m in messages), default=0), row.settings
                 reactions = views.expected_reactions(c)
                 wanted.update({(c.name(uid), str(m.seq)): ([m.word] * m.intact, m.recalled, reactions[m.seq]) for m in messages})

@@ -83,6 +83,10 @@ class Conversation:
     hidden: bool = False    # deleted, and not cleared since
     listed: bool = False    # even without a message
     settings: dict = field(default_factory=lambda: {"mute_until": 0, "pinned": False, "extra": ""})
+    forced: int = 0         # the last message when the user marked it as unread; own ones up to there count
+
+    def has_unread(self, message, uid):
+        return message.seq > self.read and message.counts and (message.sender != uid or message.seq <= self.forced)
 
 
 @dataclass(frozen=True)
@@ -192,7 +196,7 @@ class Channel:
                 and not message.is_quiet and message.seq > max(row.read, row.deleted))
 
     def unread(self, uid, enforce=False):
-        return sum(m.seq > self.conversations[uid].read and m.counts
+        return sum(self.conversations[uid].has_unread(m, uid)
                    and (not enforce or (self.admits(uid) and not self.hides(m, uid))) for m in self.shown(uid))
 
     def mention(self, uid):
@@ -221,7 +225,8 @@ class Channel:
         if self.type == PERSON:
             self.follow_membership()
         self.messages.append(message)
-        self.conversations[message.sender].read = self.last
+        if not message.request.get("keep_unread"):
+            self.conversations[message.sender].read = self.last
 
 
 @dataclass

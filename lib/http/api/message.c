@@ -1,7 +1,9 @@
 /* Sending: /message/send, /message/sendbatch. */
 #include "http/answer.h"
 #include "base/hash.h"
+#include "base/level.h"
 #include "http/api/channel_body.h"
+#include "http/api/coded.h"
 #include "http/decode.h"
 #include "http/api/many.h"
 #include "http/route.h"
@@ -31,7 +33,7 @@ struct send_body {
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
     struct wk_strs subscribers;
     int64_t is_stream, no_persist, red_dot, sync_once, wait;
-    const json_t *enforce;
+    const json_t *enforce, *keep_unread;
     uint32_t expire;
     uint8_t channel_type, setting;
 };
@@ -66,6 +68,7 @@ static const struct wk_field send_fields[] = {
     ADDED(device_id, STR),
     ADDED(wait, I64),
     WK_FIELD_WITH(struct send_body, sender_uid, STR, WK_FIELD_ADDED(5)),
+    WK_FIELD_WITH(struct send_body, keep_unread, BOOL, WK_FIELD_ADDED(7)),
 };
 #undef ADDED
 #undef F
@@ -111,6 +114,8 @@ static uint8_t message_flags_of(const struct send_body *b)
         flags |= WKIM_FLAG_RED_DOT;
     if (b->header.sync_once == 1 || b->sync_once == 1)
         flags |= WKIM_FLAG_SYNC_ONCE;
+    if (json_is_true(b->keep_unread))
+        flags |= WKIM_FLAG_KEEP_UNREAD;
     return (uint8_t)flags;
 }
 
@@ -420,7 +425,8 @@ void wk_api_message_send(struct wk_req *r)
         s.subscribers = b.subscribers.p;
         s.n_subscribers = b.subscribers.n;
     }
-    if (!message_enforce_ready(r, s))
+    if (!message_enforce_ready(r, s) ||
+        (s.flags & WKIM_FLAG_KEEP_UNREAD && !wk_coded_require_level(r, WK_LEVEL_7, "keep_unread")))
         return;
     const int async = wk_req_options(r)->send_async || wk_req_query_i64(r, "async") == 1;
 

@@ -17,7 +17,7 @@ static inline struct im_bounds im_bounds_of(const struct wk_row_channel *row, ui
 }
 int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key,
                   struct im_bounds *out); /* from the store; any thread */
-/* What counts as read to a user whose last own message is `own`: own messages count from the number
+/* What counts as read to a user whose last send that reads is `own`: it counts from the number
  * on that was the last when a number of unread ones was set (`forced`). */
 uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own);
 void im_hole_key(struct wk_buf *out, const struct wk_channel_key *key, uint64_t seq);

@@ -81,7 +81,7 @@ struct im_unread_terms {
     uint64_t read, forced, own; /* as for im_read_to */
     uint64_t hidden;            /* the user has deleted these messages, or may not see them */
     uint64_t floor, last;       /* the channel has the numbers above floor, up to last */
-    uint64_t gaps;              /* im_gaps_count above im_unread_after */
+    uint64_t gaps;              /* im_gaps_count and im_sent_count above im_unread_after */
 };
 
 /* No message up to this one is unread. */

@@ -144,6 +144,9 @@ void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,
     }
     im_red_dots_add(&s->red_dots, r->message_seq - 1, r->message_seq);
     struct im_user_summary *sender = im_user_summary_get(is, s, key, r->from_uid, false);
-    if (sender)
-        sender->has_own = false;
+    if (!sender)
+        return;
+    sender->has_own = false;
+    if (r->flags & WKIM_FLAG_KEEP_UNREAD)
+        sender->until_ms = 0;
 }

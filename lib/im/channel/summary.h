@@ -27,9 +27,10 @@ struct im_summary {
 
 /* Of one user in one channel. */
 struct im_user_summary {
-    uint64_t own;         /* the user's last message, if has_own */
+    uint64_t own, sent;   /* as im_sent_get says, if has_own */
     uint64_t first_seq;   /* earlier messages are hidden, if has_access */
-    uint64_t after, gaps; /* im_gaps_count ... */
+    uint64_t after, gaps; /* im_gaps_count plus im_sent_count ... */
+    uint64_t forced;      /* ... with this term ... */
     uint64_t until_ms;    /* ... before this time; 0: not known */
     bool has_own, has_access, denied;
 };

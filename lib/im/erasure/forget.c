@@ -1,5 +1,6 @@
 #include "im/erasure/erasure.h"
 #include "im/channel/channel.h"
+#include "im/channel/sent.h"
 #include "im/channel/summary.h"
 #include "im/conversation/account.h"
 #include "im/message/message.h"
@@ -33,9 +34,8 @@ int im_sent_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     if (c.bad || !wk_uid_fits(uid))
         return WKIM_EPROTO;
     im_sent_write(is, txn); /* or the end of the round could bring the row back */
-    wk_sent_delete(txn, wk_slot_id(is->slot), &key, uid);
     im_summary_drop(is, &key);
-    return WKIM_OK;
+    return im_sent_delete(is, txn, &key, uid);
 }
 
 int im_chat_hide_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

@@ -2,6 +2,7 @@
 #include "im/channel/cache.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
+#include "im/channel/sent.h"
 #include "im/channel/summary.h"
 #include "store/small_read.h"
 
@@ -89,24 +90,24 @@ bool im_head_page_repeats(struct im_slot *is, const struct wk_channel_key *key)
     return repeats;
 }
 
-int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid, uint64_t *seq)
+int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid, uint64_t *own,
+                uint64_t *sent)
 {
     struct im_summary *s = wk_small_read_is_on() ? im_summary_get(is, key, false) : NULL;
     struct im_user_summary *u = s ? im_user_summary_get(is, s, key, uid, true) : NULL;
 
     if (u && u->has_own) {
-        *seq = u->own;
+        *own = u->own;
+        *sent = u->sent;
         return WKIM_OK;
     }
-    *seq = 0;
-    const int rc = wk_sent_get(wk_slot_store(is->slot), wk_slot_id(is->slot), key, uid, seq);
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
-        return rc;
-    if (u) {
-        u->own = *seq;
+    const int rc = im_sent_get(is, key, uid, own, sent);
+    if (rc == WKIM_OK && u) {
+        u->own = *own;
+        u->sent = *sent;
         u->has_own = true;
     }
-    return WKIM_OK;
+    return rc;
 }
 
 int im_head_mention(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,

@@ -11,9 +11,9 @@ int im_head_bounds(struct im_slot *is, const struct wk_channel_key *key, struct 
 /* Notes that the newest page is wanted.  True: that is not the first time since the last change,
  * so it is worth caching with im_head_scan. */
 bool im_head_page_repeats(struct im_slot *is, const struct wk_channel_key *key);
-/* The user's last message; 0: none. */
-int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
-                uint64_t *seq);
+/* As im_sent_get. */
+int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid, uint64_t *own,
+                uint64_t *sent);
 /* As im_mention_first. */
 int im_head_mention(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
                     uint64_t seen, uint64_t *seq);

@@ -2,6 +2,7 @@
 #include "im/history/summaries.h"
 #include <sys/param.h>
 #include "im/channel/gaps.h"
+#include "im/channel/sent.h"
 #include "im/event/event.h"
 #include "im/history/head_cache.h"
 #include "im/history/shown.h"
@@ -64,17 +65,24 @@ static int heads_read_unread(struct im_slot *is, struct filling *f, const struct
                                  .hidden = e->item.hidden,
                                  .floor = b.first - 1,
                                  .last = b.last };
+    const struct im_gaps g = { is, *key, b, s->now_ms };
     struct im_gap_count count;
-    int rc = b.last ? im_head_own(is, key, s->uid, &t.own) : WKIM_OK;
+    struct im_own_count own = { 0 };
+    uint64_t sent = 0;
+    int rc = b.last ? im_head_own(is, key, s->uid, &t.own, &sent) : WKIM_OK;
 
     if (rc != WKIM_OK)
         return rc;
     const uint64_t after = im_unread_after(&t);
-    rc = im_gaps_count(&(struct im_gaps){ is, *key, b, s->now_ms }, after, f->red_dots, &count);
+    rc = im_gaps_count(&g, after, f->red_dots, &count);
+    if (rc == WKIM_OK)
+        rc = im_sent_count(&g, s->uid, sent, &t, &count, &own);
+    if (own.leading) /* nothing unread precedes them, so the read position passes them */
+        t.own = after + own.leading;
     h->last = t.last;
     h->floor = t.floor;
     h->own = t.own;
-    h->holes = t.gaps = count.gaps;
+    h->holes = t.gaps = count.gaps + own.count - own.leading;
     s->messages += count.scanned;
     if (rc == WKIM_OK && e->count && im_unread_count(&t))
         rc = im_head_mention(is, key, s->uid, after, &h->mention_seq);

@@ -9,6 +9,7 @@
 #include "im/deliver/deliver.h"
 #include "im/history/shown.h"
 #include "im/outbox.h"
+#include "store/sent.h"
 
 static uint64_t idle_stamp(const struct wk_row_channel *row, uint64_t last, uint64_t revision)
 {
@@ -26,13 +27,16 @@ static bool idle_take_newest(void *arg, const struct wk_record *r, wkim_slice by
 static int idle_state(struct im_slot *is, wkim_slice uid, const struct im_idle_item *item,
                       const struct im_newest *newest)
 {
-    uint64_t own = 0;
+    struct wk_row_sent sent;
     const int rc =
-        wk_sent_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &item->key, uid, &own);
+        wk_sent_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &item->key, uid, &sent);
 
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+    if (rc != WKIM_OK)
         return rc;
-    if (newest->seq > im_read_to(item->read, item->forced, own))
+    const uint64_t read = im_read_to(item->read, item->forced, sent.read);
+    const bool rest_is_own = sent.n_runs && sent.runs[sent.n_runs - 1].first <= read + 1 &&
+                             newest->seq <= sent.seq && item->forced <= read;
+    if (newest->seq > read && !rest_is_own)
         return IM_DORMANT_UNREAD;
     return newest->seq > item->read || newest->changed ? IM_DORMANT_AHEAD : IM_DORMANT_READ;
 }

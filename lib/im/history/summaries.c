@@ -10,6 +10,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
+#include "im/channel/sent.h"
 #include "im/channel/summary.h"
 #include "im/deliver/deliver.h"
 #include "im/event/event.h"
@@ -196,7 +197,8 @@ static enum need summaries_find_unread(const struct request *r, struct lookup *l
         t.hidden = access.denied ? t.last : access.first_seq - 1;
     l->seen = im_unread_after(&t);
     if (l->seen < t.last && !l->counted &&
-        (u->until_ms <= r->now_ms || u->after > l->seen || (u->after < l->seen && u->gaps)))
+        (u->until_ms <= r->now_ms || u->after > l->seen || (u->after < l->seen && u->gaps) ||
+         u->forced != t.forced))
         return NEED_COUNT;
     t.gaps = u->gaps;
     e->facts.unread = im_unread_count(&t);
@@ -289,6 +291,26 @@ static int summaries_read_channel(const struct request *r, struct lookup *l)
     return rc;
 }
 
+static int summaries_read_count(const struct request *r, struct job *j, struct lookup *l)
+{
+    const struct im_gaps g = { r->is, l->entry.item.key, l->channel.bounds, r->now_ms };
+    const struct im_unread_terms t = { .read = l->seen, .forced = l->entry.item.forced };
+    struct im_user_summary *u = &l->user;
+    struct im_gap_count count;
+    struct im_own_count own = { 0 };
+    int rc = im_gaps_count(&g, l->seen, &l->channel.red_dots, &count);
+
+    if (rc == WKIM_OK)
+        rc = im_sent_count(&g, r->query.uids[l->entry.user], u->sent, &t, &count, &own);
+    u->after = l->seen;
+    u->forced = t.forced;
+    u->gaps = count.gaps + own.count;
+    u->until_ms = count.until_ms;
+    l->counted = true;
+    j->scanned += count.scanned;
+    return rc;
+}
+
 static int summaries_read_user(const struct request *r, struct job *j, struct lookup *l,
                                enum need need)
 {
@@ -298,22 +320,11 @@ static int summaries_read_user(const struct request *r, struct job *j, struct lo
     struct im_slot *is = r->is;
     int rc;
 
-    if (need == NEED_COUNT) {
-        struct im_gap_count count;
-        rc = im_gaps_count(&(struct im_gaps){ is, *key, l->channel.bounds, r->now_ms }, l->seen,
-                           &l->channel.red_dots, &count);
-        u->after = l->seen;
-        u->gaps = count.gaps;
-        u->until_ms = count.until_ms;
-        l->counted = true;
-        j->scanned += count.scanned;
-        return rc;
-    }
+    if (need == NEED_COUNT)
+        return summaries_read_count(r, j, l);
     if (need == NEED_OWN) {
         u->has_own = true;
-        u->own = 0;
-        rc = wk_sent_get(wk_slot_store(is->slot), wk_slot_id(is->slot), key, uid, &u->own);
-        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+        return im_sent_get(is, key, uid, &u->own, &u->sent);
     }
     rc = im_check_stored(is, key, uid, &u->first_seq);
     u->has_access = true;
@@ -459,6 +470,7 @@ static void summaries_adopt(const struct request *r, const struct lookup *l)
     if (kept.has_own) { /* reading the head may have added it */
         u->has_own = true;
         u->own = kept.own;
+        u->sent = kept.sent;
     }
 }
 

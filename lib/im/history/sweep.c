@@ -1,6 +1,7 @@
 #include "im/history/sweep.h"
 #include "base/hash.h"
 #include "im/channel/channel.h"
+#include "im/channel/sent.h"
 #include "im/history/internal.h"
 #include "im/message/message.h"
 #include "im/outbox.h"

@@ -6,6 +6,7 @@
 #include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
+#include "im/channel/sent.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/erasure_row.h"
@@ -96,9 +97,8 @@ static int rule_remove_row(const struct im_swept *r)
 
 static int rule_remove_sent(const struct im_swept *r)
 {
-    wk_sent_delete(r->txn, wk_slot_id(r->is->slot), &r->channel, r->rest);
     im_summary_drop(r->is, &r->channel);
-    return WKIM_OK;
+    return im_sent_delete(r->is, r->txn, &r->channel, r->rest);
 }
 
 static int rule_remove_receipt(const struct im_swept *r)

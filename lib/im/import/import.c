@@ -8,6 +8,7 @@
 #include "im/channel/due.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
+#include "im/channel/sent.h"
 #include "im/channel/thread.h"
 #include "im/channel/mutes.h"
 #include "im/channel/sleepers.h"
@@ -358,10 +359,8 @@ static int import_sent(struct import *i)
     const uint64_t seq = wk_cursor_u64(&i->row);
     if (i->row.bad || !wk_uid_fits(uid))
         return WKIM_EPROTO;
-    im_sent_write(i->is, i->txn); /* or an earlier message would overwrite it at the batch's end */
-    wk_sent_put(i->txn, wk_slot_id(i->is->slot), &key, uid, seq);
     im_summary_drop(i->is, &key);
-    return WKIM_OK;
+    return im_sent_import(i->is, i->txn, &key, uid, seq, wk_cursor_left(&i->row) != 0);
 }
 
 /* The request of another command, here so that many share one entry of the log. */

@@ -1,5 +1,6 @@
 /* The slot machine: which operation is whose, before the log, in apply and after it. */
 #include "im/machine/internal.h"
+#include "im/channel/sent.h"
 #include "im/cutoff.h"
 #include "base/clock.h"
 #include "base/cores.h"
@@ -84,6 +85,7 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
 static void machine_state_fini(struct im_slot *is)
 {
     im_events_close(is);
+    im_sent_forget(is);
     im_channel_drop_all(is);
     im_round_clear(is);
     wk_map_fini(&is->round);
@@ -466,7 +468,7 @@ static enum wk_call_kind machine_kind(void *user, uint16_t op, wkim_slice in)
 static void machine_batch_end(void *user, struct wk_slot *slot, struct wk_txn *txn)
 {
     (void)user;
-    im_sent_write(im_slot_of(slot), txn);
+    im_sent_end_round(im_slot_of(slot), txn);
     im_notices_write(im_slot_of(slot), txn, NULL);
     if (im_slot_of(slot)->changes.dirty)
         im_changes_save(im_slot_of(slot), txn);
@@ -485,6 +487,7 @@ static void machine_forget_rows(struct im_slot *is)
     is->mentions = is->replies = is->due.loaded = false;
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
+    im_sent_forget(is);
     im_channel_drop_all(is);
 }
 

@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
 #include "im/channel/mention.h"
+#include "im/channel/sent.h"
 #include "im/channel/thread.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
@@ -158,45 +159,6 @@ static int message_compare(void *arg, uint64_t seq)
     if (rc != WKIM_ENOTFOUND || (trimmed && (rc = im_msgno_floor(k->is, k->ch, &from)) != WKIM_OK))
         return rc;
     return seq < from ? WKIM_ENOTFOUND : message_compare_stored(k, seq);
-}
-
-/* ---- last numbers per sender: one row per sender and batch ----------------------------------- */
-
-static void message_sent_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)
-{
-    struct wk_channel_key key = im_channel_key(ch);
-
-    wk_sent_put(txn, wk_slot_id(is->slot), &key, wk_buf_slice(&ch->sent_uid), ch->sent_seq);
-}
-
-void im_sent_write(struct im_slot *is, struct wk_txn *txn)
-{
-    struct wk_list *n;
-
-    while ((n = wk_list_pop(&is->sent))) {
-        struct im_channel *ch = WK_CONTAINER(n, struct im_channel, sent_link);
-        message_sent_put(is, txn, ch);
-        wk_buf_clear(&ch->sent_uid);
-    }
-}
-
-static int message_sent_note(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
-                             wkim_slice uid, uint64_t seq)
-{
-    bool waiting = !wk_list_empty(&ch->sent_link);
-
-    if (waiting && wk_slice_eq(wk_buf_slice(&ch->sent_uid), uid)) {
-        ch->sent_seq = seq;
-        return WKIM_OK;
-    }
-    if (waiting)
-        message_sent_put(is, txn, ch);
-    else
-        wk_list_push(&is->sent, &ch->sent_link);
-    wk_buf_clear(&ch->sent_uid);
-    wk_buf_bytes(&ch->sent_uid, uid.p, uid.n);
-    ch->sent_seq = seq;
-    return ch->sent_uid.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 /* ---- on the leader, before the log ----------------------------------------------------------- */
@@ -596,7 +558,7 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
     if (rc == WKIM_OK)
         rc = im_replies_put(is, txn, ch, r);
     if (rc == WKIM_OK && r->from_uid.n && !wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID)))
-        rc = message_sent_note(is, txn, ch, r->from_uid, r->message_seq);
+        rc = im_sent_note(is, txn, ch, r);
     if (rc != WKIM_OK)
         return rc;
     im_due_append(is, txn, ch, r->message_seq);

@@ -14,7 +14,6 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
 #define IM_PAYLOAD_DIGEST_BYTES 36
 void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload);
 void im_fresh_clear(struct im_slot *is);
-void im_sent_write(struct im_slot *is, struct wk_txn *txn);
 /* enforce.c */
 enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_members_as_handle(struct im_slot *is, struct wk_call *c);

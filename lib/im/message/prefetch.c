@@ -3,6 +3,7 @@
 #include "cluster/prefetch.h"
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
+#include "im/channel/sent.h"
 #include "im/channel/thread.h"
 #include "im/channel/msgno.h"
 #include "im/channel/mutes.h"
@@ -131,6 +132,7 @@ void im_send_apply_prefetch(struct im_slot *is, wkim_slice in)
         is, &s, delivers || s.id.command ? im_receiver_parts(is->im, s.record.channel_type) : 0);
     im_mentions_prefetch(is, s.record.payload);
     im_replies_prefetch(is, s.record.topic);
+    im_sent_prefetch(is, &s.record);
     if (!is->changes.loaded)
         (void)im_changes_head(wk_slot_store(is->slot), wk_slot_id(is->slot),
                               &(struct im_feed_head){ 0 });

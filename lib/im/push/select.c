@@ -10,6 +10,7 @@
 #include "im/message/audience.h"
 #include "im/profile.h"
 #include "proto/content.h"
+#include "store/sent.h"
 
 #define TITLE_BYTES_MAX 400
 #define SHARD_DEVICES_MAX 16
@@ -360,7 +361,7 @@ static int select_put(struct selection *s, struct im_push_target t)
 static int select_keep(struct selection *s, wkim_slice target)
 {
     struct im_push_target t;
-    uint64_t own_seq = 0;
+    struct wk_row_sent sent;
     int rc = im_push_target_decode(&t, target);
 
     if (rc == WKIM_OK && !t.json.n) {
@@ -373,9 +374,9 @@ static int select_keep(struct selection *s, wkim_slice target)
         return rc == WKIM_EDENIED ? WKIM_OK : rc;
     if (s->newest)
         return select_put(s, t);
-    rc = im_push_optional(wk_sent_get(s->store, s->call->slot, &s->request.key, t.uid, &own_seq));
-    /* Whoever has written since has read it. */
-    return rc == WKIM_OK && own_seq < s->request.seq ? select_put(s, t) : rc;
+    rc = wk_sent_row_get(s->store, s->call->slot, &s->request.key, t.uid, &sent);
+    /* A later send has read it, unless that kept the chat unread. */
+    return rc == WKIM_OK && sent.read < s->request.seq ? select_put(s, t) : rc;
 }
 
 static struct wk_cursor select_targets_of(const struct selection *s, uint32_t slot)

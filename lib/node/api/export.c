@@ -13,6 +13,7 @@
 #include "im/update/update.h"
 #include "node/data.h"
 #include "store/browse.h"
+#include "store/sent.h"
 
 #define FILE_BYTES (256u << 20)
 #define PROGRESS_MS 250
@@ -230,20 +231,34 @@ static int export_conversation(void *arg, const struct wk_browse_row *k)
 }
 
 /* Where the message is exported, it makes this row by itself. */
-static int export_sent(void *arg, const struct wk_browse_row *k)
+static int export_sent_number(struct exporting *e, const struct wk_browse_row *k, uint64_t seq,
+                              uint8_t flags)
 {
-    struct exporting *e = arg;
     struct wk_item item = export_item(WK_ITEM_SENT, k);
     struct wk_row_channel row;
     int rc = export_channel_row(e, &k->channel, &row);
 
-    item.seq = k->u.sent_seq;
+    item.seq = seq;
+    item.flags = flags;
     wk_buf_clear(&e->bytes);
     if (rc == WKIM_OK && item.seq < row.retained_from)
         rc = WKIM_ENOTFOUND;
     else if (rc == WKIM_OK && item.seq <= row.holed_to)
         rc = wk_message_get(e->store, e->slot, &k->channel, item.seq, &e->bytes);
     return rc == WKIM_ENOTFOUND ? export_put(e, &item) : rc;
+}
+
+static int export_sent(void *arg, const struct wk_browse_row *k)
+{
+    struct exporting *e = arg;
+    struct wk_row_sent sent;
+    int rc = wk_sent_row_get(e->store, e->slot, &k->channel, k->uid, &sent);
+
+    if (rc == WKIM_OK && sent.read)
+        rc = export_sent_number(e, k, sent.read, 0);
+    if (rc == WKIM_OK && sent.n_runs)
+        rc = export_sent_number(e, k, sent.seq, WKIM_FLAG_KEEP_UNREAD);
+    return rc;
 }
 
 /* ---- generic rows ---------------------------------------------------------------------------- */

@@ -247,6 +247,9 @@ static int import_check_item(void *node, const struct wk_item *item)
         return WKIM_EUNSUPPORTED;
     if ((item->first_hidden_to || item->second_hidden_to) && wkim_node_level(node) < WK_LEVEL_7)
         return WKIM_EUNSUPPORTED;
+    if (item->kind != WK_ITEM_PROFILE && item->flags & WKIM_FLAG_KEEP_UNREAD &&
+        wkim_node_level(node) < WK_LEVEL_7)
+        return WKIM_EUNSUPPORTED;
     if (item->kind == WK_ITEM_PIN && wkim_node_level(node) < WK_LEVEL_6)
         return WKIM_EUNSUPPORTED;
     if ((item->command == WK_CONVERSATION_SUSPENDED || item->kind > WK_ITEM_PUSH_DEVICE) &&

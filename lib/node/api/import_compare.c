@@ -7,6 +7,7 @@
 #include "im/push_requests.h"
 #include "im/report_requests.h"
 #include "store/browse.h"
+#include "store/sent.h"
 
 uint32_t import_slot_among(uint32_t count, const struct wk_item *item)
 {
@@ -154,11 +155,11 @@ static int compare_conversation(struct place *p, const struct wk_item *item)
 /* A lower number is no conflict: it is that of the sender's last message that is still there. */
 static int compare_sent(struct place *p, const struct wk_item *item)
 {
-    uint64_t seq = 0;
-    const int rc = wk_sent_get(p->store, p->slot, &p->key, item->uid, &seq);
+    struct wk_row_sent sent;
+    const int rc = wk_sent_row_get(p->store, p->slot, &p->key, item->uid, &sent);
 
-    p->same = seq <= item->seq;
-    return rc;
+    p->same = (item->flags & WKIM_FLAG_KEEP_UNREAD ? sent.seq : sent.read) <= item->seq;
+    return rc == WKIM_OK && !sent.seq ? WKIM_ENOTFOUND : rc;
 }
 
 static int compare_row(struct place *p, const struct wk_item *item)

@@ -446,6 +446,8 @@ static int import_number(struct importing *i, const struct wk_item *item)
     if (item->kind == WK_ITEM_SENT)
         wk_buf_str(&i->row, item->uid);
     wk_buf_u64(&i->row, item->seq);
+    if (item->kind == WK_ITEM_SENT && item->flags & WKIM_FLAG_KEEP_UNREAD)
+        wk_buf_u8(&i->row, 1);
     return import_put(i, item, item->kind == WK_ITEM_SENT ? IM_IMPORT_SENT : IM_IMPORT_HOLE);
 }
 

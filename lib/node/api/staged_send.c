@@ -235,7 +235,7 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
                               .uid = r->from_uid,
                               .device_id = c->head.device_id,
                               .channel_type = r->channel_type,
-                              .flags = r->flags,
+                              .flags = r->flags & (uint8_t)~WKIM_FLAG_KEEP_UNREAD,
                               .setting = r->setting,
                               .expire_s = r->expire_s,
                               .channel_id = staged_as_written(s).channel_id,

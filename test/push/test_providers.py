@@ -110,8 +110,8 @@ class Providers(three.Running, unittest.TestCase):
                 await pusher.send(push, node.push.unregister)
                 tried.put_nowait(push)
 
-            async def send(payload, to="away", sender="ann"):
-                await node.send(to, json.dumps(payload).encode(), from_uid=sender, flags=wkim.Flag.RED_DOT)
+            async def send(payload, to="away", sender="ann", topic=""):
+                await node.send(to, json.dumps(payload).encode(), from_uid=sender, flags=wkim.Flag.RED_DOT, topic=topic)
                 return await tried.get()
 
             node = wkim.Node(folder, {"push.badge": True, "cluster.slotCount": SLOTS, **(options or {})}, on_push=on_push)
@@ -132,9 +132,9 @@ class Providers(three.Running, unittest.TestCase):
             push = await send({"content": "unused", "push": {"title": "Ann", "body": "own"}})
             await pusher.send(push, node.push.unregister)  # a repeated event shows nothing
             await node.conversation_read("away", "ann", 1)
-            await send({"content": ["no text"], "push": 7})
+            await send({"content": ["no text"], "push": 7}, topic="re:1")
             await node.conversation_clear("away", "ann", 2)
-            await send({"content": "half \ud83d"})
+            await send({"content": "half \ud83d"}, topic="字" * 43)
             await send({"content": '😀"字' * 3000})
             await node.conversation_configure("away", "ann", mute_until=wkim.MUTE_ALWAYS, extra="draft")
             self.assertEqual(await node.unread_total("away"), wkim.UnreadTotal(0, 2, 0))
@@ -148,6 +148,7 @@ class Providers(three.Running, unittest.TestCase):
             self.assertRegex(long, '^[😀"字]{1200,1400}…$')
         payloads = self.mocks["apns"].payloads("away")
         self.assertEqual([(p["channel_id"], p["aps"]["badge"]) for p in payloads], [("ann", n) for n in (1, 1, 1, 2)])
+        self.assertEqual([p.get("topic") for p in payloads], [None, "re:1", None, None])
         self.assertEqual((payloads[0]["aps"]["alert"]["title"], proxy.reached), ("Ann", proxy.allowed))
 
     def test_failures_keep_their_tokens_and_repeat_no_other_device(self):

@@ -122,17 +122,31 @@ func (c *Client) Close() error {
 }
 
 // Send returns when the message is stored. A refusal is a Reason. If ctx ends, the outcome is unknown.
-func (c *Client) Send(ctx context.Context, m Outgoing) (Sent, error) { return c.send(ctx, m, nil) }
+func (c *Client) Send(ctx context.Context, m Outgoing) (Sent, error) { return c.send(ctx, m, "", false) }
 
-func (c *Client) send(ctx context.Context, m Outgoing, setting fields) (Sent, error) {
+// SendTopic is Send with a topic. That of a received Message keeps the answer in its thread, and
+// ThreadTopic starts one. An empty topic is none.
+func (c *Client) SendTopic(ctx context.Context, m Outgoing, topic string) (Sent, error) {
+	return c.send(ctx, m, topic, false)
+}
+
+// ThreadTopic is the topic of a reply to the message with this Seq.
+func ThreadTopic(root uint64) string { return fmt.Sprintf("re:%d", root) }
+
+func (c *Client) send(ctx context.Context, m Outgoing, topic string, stream bool) (Sent, error) {
+	var setting fields
+	if topic != "" || stream {
+		setting = fields{"topic": topic != "", "stream": stream}
+	}
 	if m.ClientMsgNo == "" {
 		m.ClientMsgNo = randomID()
 	}
 	sent, id := Sent{ClientMsgNo: m.ClientMsgNo}, randomID()
 	text := encode(id, "send", struct {
 		Outgoing
+		Topic   string `json:"topic,omitempty"`
 		Setting fields `json:"setting,omitempty"`
-	}{m, setting})
+	}{m, topic, setting})
 	if len(text) > requestBytesMax {
 		return sent, fmt.Errorf("wkim: the encoded message has %d bytes, at most %d fit", len(text), requestBytesMax)
 	}

@@ -137,6 +137,10 @@ func TestClientsChatReconnectAndEnd(t *testing.T) {
 	if seq, text := (<-stored).Seq, ok(ann.Receive(ctx)).Text(); seq != 1 || text != "back" {
 		t.Fatal(seq, text)
 	}
+	ok(bob.SendTopic(ctx, client.Outgoing{Channel: m.Channel, Payload: client.Text("aside")}, client.ThreadTopic(m.Seq)))
+	if topic := ok(ann.Receive(ctx)).Topic; topic != "re:1" {
+		t.Fatal(topic)
+	}
 
 	s.await("POST", "/user/device_quit", `{"uid": "bob", "device_flag": 0}`, "")
 	failsWith(client.ReasonKick)(bob.Receive(ctx))

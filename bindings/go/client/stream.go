@@ -54,13 +54,18 @@ type lane struct {
 // or left out. If the stream ends early, produce's context ends and its writes fail; Stream waits
 // for it.
 func (c *Client) Stream(ctx context.Context, to Channel, produce func(context.Context, io.Writer) error) error {
+	return c.StreamTopic(ctx, to, "", produce)
+}
+
+// StreamTopic is Stream with a topic, as in SendTopic.
+func (c *Client) StreamTopic(ctx context.Context, to Channel, topic string, produce func(context.Context, io.Writer) error) error {
 	if c.catchUp == nil {
 		return errors.New("wkim: Stream needs the client API: use DialWithCatchUp")
 	}
 	api, err := c.ownAPI(ctx)
 	a := &answer{api: api, turns: c.turns, to: to}
 	if err == nil {
-		a.sent, err = c.begin(ctx, to)
+		a.sent, err = c.begin(ctx, to, topic)
 	}
 	if err != nil {
 		return err

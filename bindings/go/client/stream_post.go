@@ -38,14 +38,14 @@ func pause(ctx context.Context, most time.Duration) bool {
 
 // begin sends the opening message, and repeats it while the server is busy. It does not wait for a
 // room's slow mode.
-func (c *Client) begin(ctx context.Context, to Channel) (Sent, error) {
+func (c *Client) begin(ctx context.Context, to Channel, topic string) (Sent, error) {
 	m := Outgoing{Channel: to, ClientMsgNo: randomID(), Payload: Text(""), Header: Header{RedDot: true}}
 	for began := time.Now(); ; {
 		if c.turns.waiting.Add(1) > waitingMax {
 			c.turns.waiting.Add(-1)
 			began = time.Now()
 		} else {
-			sent, err := c.send(ctx, m, fields{"stream": true})
+			sent, err := c.send(ctx, m, topic, true)
 			c.turns.waiting.Add(-1)
 			busy := errors.Is(err, ReasonRateLimit) && to.Type != liveChannel && time.Since(began) < throttledTimeMax ||
 				errors.Is(err, ReasonSystemError) && time.Since(began) < eventTimeout

@@ -37,9 +37,10 @@ func TestAStreamSurvivesACrashFailsAndIsStopped(t *testing.T) {
 	shows(`"completed":true`)
 	shows(`"text":"hm"`)
 
-	if err := bot.Stream(ctx, client.Person("ann"), func(context.Context, io.Writer) error { return io.EOF }); !errors.Is(err, io.EOF) {
+	if err := bot.StreamTopic(ctx, client.Person("ann"), "re:1", func(context.Context, io.Writer) error { return io.EOF }); !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
+	shows(`"topic":"re:1"`)
 	shows(`"status":"error"`)
 
 	bob := ok(client.Dial(ctx, client.Options{URLs: []string{s.ws}, UID: "bob", Token: "t"}))

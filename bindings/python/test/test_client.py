@@ -53,6 +53,20 @@ class Clients(Served):
         self.assertRegex(bot.communicate(timeout=LIMIT)[0], "EDENIED: .*NOT_ALLOW_SEND False\n.*none.so.*only wkim.client")
         self.assertEqual([m.text for m in service.history("bot", login_uid="ann")], ["好", "好好"])
 
+    def test_a_send_a_reply_and_a_stream_take_a_topic(self):
+        service = self.serve({"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0", "clientApi.streams": True})
+        for uid in "ann", "bot":
+            service.token_set(uid, "t")
+        ann, bot = (self.enter(SyncClient(service.address("wsAddr"), uid, token="t", catch_up=service.address("clientApi.addr")))
+                    for uid in ("ann", "bot"))
+        topic = f"re:{bot.send('ann', 'root').message_seq}"
+        ann.send("bot", "question", topic=topic)
+        question = bot.receive(LIMIT)
+        bot.reply(question, "answer", topic=question.topic)
+        bot.stream("ann", ["more"], topic=topic)
+        bot.reply(question, "outside")
+        self.assertEqual([ann.receive(LIMIT).topic for _ in range(4)], ["", topic, topic, ""])
+
     def test_errors_read_as_in_the_library(self):
         for code in range(-99, 2):
             error = wkim.Error(code, "x")

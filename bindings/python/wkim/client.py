@@ -163,12 +163,14 @@ class Client:
             await asyncio.wait([self._task])
 
     async def send(self, channel_id: str, payload: Payload, *, channel_type: int = ChannelType.PERSON,
-                   client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0) -> Sent:
-        """Returns when the message is stored.  Raises Refused, or ETIMEOUT if the outcome is unknown."""
-        return await self._send_message(channel_id, payload, channel_type, client_msg_no, flags, expire_s)
+                   client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0, topic: str = "") -> Sent:
+        """Returns when the message is stored.  Raises Refused, or ETIMEOUT if the outcome is unknown.
+
+        The topic "re:7" makes it a reply in the thread of message 7."""
+        return await self._send_message(channel_id, payload, channel_type, client_msg_no, flags, expire_s, topic)
 
     async def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
-                     channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
+                     channel_type: int = ChannelType.PERSON, client_msg_no: str = "", topic: str = "") -> bool:
         """Sends a message whose text appears piece by piece.  Returns False if it was stopped before its end.
 
         A piece is text of the answer, or (lane, text) for another lane, such as "reasoning".  None adds nothing.
@@ -181,12 +183,13 @@ class Client:
             raise self._ended
         number = client_msg_no or uuid.uuid4().hex
         sent = await self.__turns.begin(lambda: self._send_message(
-            channel_id, "", channel_type, number, Flag.RED_DOT, 0, setting={"stream": True}), self._timeout, channel_type == ChannelType.LIVE)
+            channel_id, "", channel_type, number, Flag.RED_DOT, 0, topic, stream=True), self._timeout, channel_type == ChannelType.LIVE)
         return await Answer(self._catch_up, self.__turns, self._timeout, channel_id=channel_id, client_msg_no=number,
                             channel_type=channel_type or ChannelType.PERSON, message_id=sent.message_id).write(pieces)
 
     async def _send_message(self, channel_id: str, payload: Payload, channel_type: int, client_msg_no: str, flags: int,
-                            expire_s: int, **more: object) -> Sent:
+                            expire_s: int, topic: str, stream: bool = False) -> Sent:
+        more = {"topic": topic, "setting": {"topic": bool(topic), "stream": stream}} if topic or stream else {}
         client_msg_no = client_msg_no or uuid.uuid4().hex
         result = await self._request("send", not flags & Flag.NO_PERSIST, {
             "channelId": channel_id, "channelType": channel_type or ChannelType.PERSON, "clientMsgNo": client_msg_no,
@@ -196,11 +199,13 @@ class Client:
             self._joined[channel_id]._sent.append(result["messageSeq"])
         return Sent(int(result["messageId"]), result["messageSeq"], client_msg_no)
 
-    async def reply(self, message: Message, payload: Payload) -> Sent:
-        """Answers in the chat of the message; a notice without a sender is answered to the system account."""
+    async def reply(self, message: Message, payload: Payload, *, topic: str = "") -> Sent:
+        """Answers in the chat of the message; a notice without a sender is answered to the system account.
+
+        With topic=message.topic, the answer stays in the message's thread."""
         to_sender = message.channel_type == ChannelType.PERSON and message.to == self.uid
         return await self.send((message.from_uid if to_sender else message.to) or SYSTEM_UID, payload,
-                               channel_type=message.channel_type)
+                               channel_type=message.channel_type, topic=topic)
 
     async def receive(self, timeout: Optional[float] = None) -> Message:
         """The next message.  Raises ETIMEOUT, or what ended the client once all messages are read."""
@@ -514,19 +519,19 @@ class SyncClient:
             future.cancel()
 
     def send(self, channel_id: str, payload: Payload, *, channel_type: int = ChannelType.PERSON,
-             client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0) -> Sent:
+             client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0, topic: str = "") -> Sent:
         return self._wait(self._client.send(channel_id, payload, channel_type=channel_type,
-                                            client_msg_no=client_msg_no, flags=flags, expire_s=expire_s))
+                                            client_msg_no=client_msg_no, flags=flags, expire_s=expire_s, topic=topic))
 
     def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
-               channel_type: int = ChannelType.PERSON, client_msg_no: str = "") -> bool:
-        return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no))
+               channel_type: int = ChannelType.PERSON, client_msg_no: str = "", topic: str = "") -> bool:
+        return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no, topic=topic))
 
     def join(self, channel_id: str, *, history: int = 0) -> SyncRoom:
         return SyncRoom(self._wait(self._client.join(channel_id, history=history)), self._wait)
 
-    def reply(self, message: Message, payload: Payload) -> Sent:
-        return self._wait(self._client.reply(message, payload))
+    def reply(self, message: Message, payload: Payload, *, topic: str = "") -> Sent:
+        return self._wait(self._client.reply(message, payload, topic=topic))
 
     def receive(self, timeout: Optional[float] = None) -> Message:
         return self._wait(self._client.receive(timeout))

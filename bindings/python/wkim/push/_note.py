@@ -13,6 +13,7 @@ from ._provider import Json, Rejected
 
 PERSON = 1
 TITLE_CHARS, BODY_CHARS, THREAD_CHARS = 100, 4096, 64
+TOPIC_BYTES = 128  # a longer one is left out, because the sender chooses it and a notification has little room
 TTL_S = 86400  # how long a provider keeps trying a device that is switched off
 
 
@@ -59,6 +60,8 @@ class Note:
                 for name in ("message_id", "message_seq", "channel_id", "channel_type", "from_uid")}
         if event["channel_type"] == PERSON:
             data["channel_id"] = data["from_uid"]
+        if 0 < len(event.get("topic", "").encode("utf-8", "replace")) <= TOPIC_BYTES:
+            data["topic"] = _text(event["topic"], TOPIC_BYTES)
         expires = min(time.time() + TTL_S, event["timestamp"] + (event["expire"] or float("inf")))
         note = cls(data["message_id"], Chat(data["channel_id"], event["channel_type"]), event["message_seq"], data, expires)
         return note.showing(base64.b64decode(event["payload"]), config)

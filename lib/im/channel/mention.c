@@ -1,6 +1,6 @@
 #include "im/channel/mention.h"
 #include "crypto/crypto.h"
-#include "im/channel/index.h"
+#include "im/channel/index_scan.h"
 #include "im/channel/revision.h"
 #include "im/level.h"
 #include "proto/content.h"
@@ -37,22 +37,31 @@ static uint64_t mention_sender(wkim_slice uid)
 /* ---- reading --------------------------------------------------------------------------------- */
 
 struct search {
-    uint64_t reader, now_ms, first;
+    uint64_t reader, first;
 };
 
-static int mention_take(void *arg, wkim_slice key, wkim_slice value)
+static int mention_expiry(const struct im *im, wkim_slice value, uint64_t *ms)
+{
+    struct wk_cursor v = wk_cursor(value);
+    const uint64_t expires_ms = wk_cursor_u64(&v);
+    (void)im;
+
+    *ms = expires_ms ? expires_ms : UINT64_MAX;
+    return v.bad ? WKIM_ECORRUPT : WKIM_OK;
+}
+
+static int mention_take(void *arg, uint64_t seq, wkim_slice value)
 {
     struct search *s = arg;
-    struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
+    struct wk_cursor v = wk_cursor(value);
 
-    (void)wk_cursor_bytes(&k, PREFIX_BYTES);
-    const uint64_t seq = wk_cursor_u64(&k), expires_ms = wk_cursor_u64(&v);
+    (void)wk_cursor_u64(&v);
     const uint64_t sender = wk_cursor_u64(&v);
-    if (k.bad || v.bad)
+    if (v.bad)
         return WKIM_ECORRUPT;
-    if (seq < s->first && sender != s->reader && (!expires_ms || expires_ms > s->now_ms))
+    if (sender != s->reader)
         s->first = seq;
-    return seq >= s->first;
+    return sender != s->reader;
 }
 
 int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
@@ -69,14 +78,23 @@ int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_
     *seq = 0;
     if (newest <= seen)
         return rc;
-    struct search s = { mention_sender(uid), im_wall_ms(is->im), UINT64_MAX };
+    struct search s = { mention_sender(uid), UINT64_MAX };
+    struct im_seq_scan scan = { .is = is,
+                                .index = &mentions,
+                                .channel = key,
+                                .from = seen + 1,
+                                .now_ms = im_wall_ms(is->im),
+                                .expiry = mention_expiry,
+                                .each = mention_take,
+                                .arg = &s };
     const wkim_slice names[] = { uid, EVERYBODY };
     for (int red_dot = is->im->opt.quiet_uncounted; red_dot < 2; red_dot++) {
         for (size_t i = 0; rc >= 0 && i < 2; i++) {
             uint8_t entry[32];
-            const wkim_slice from = mention_entry(entry, key, names[i], red_dot, seen + 1);
-            rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_MENTION,
-                             wk_slice(entry, PREFIX_BYTES), from, mention_take, &s);
+
+            scan.name = wk_slice(mention_entry(entry, key, names[i], red_dot, 0).p, PREFIX_BYTES);
+            scan.to = s.first - 1;
+            rc = im_seq_scan(&scan);
         }
     }
     *seq = s.first == UINT64_MAX ? 0 : s.first;

@@ -1,9 +1,8 @@
 #include "im/channel/thread.h"
-#include "im/channel/index.h"
+#include "im/channel/index_scan.h"
 #include "im/channel/revision.h"
 #include "im/level.h"
 #include "proto/topic.h"
-#include "store/row_range.h"
 
 #define SENDER_BYTES 48 /* of its end: enough to tell a visitor, whose messages do not expire */
 
@@ -33,46 +32,42 @@ int im_reply_newest(struct im_slot *is, const struct wk_channel_key *key, uint64
     return im_seq_index_newest(is, &replies, key, seq);
 }
 
-struct scan {
-    const struct im_gaps *g;
-    struct im_seqs *out;
-};
-
-static int thread_take(void *arg, wkim_slice key, wkim_slice value)
+static int thread_expiry(const struct im *im, wkim_slice value, uint64_t *ms)
 {
-    const struct scan *s = arg;
-    struct wk_cursor k = wk_cursor(wk_slice(key.p + key.n - 8, 8)), v = wk_cursor(value);
-    struct wk_record r = { .message_seq = wk_cursor_u64(&k) };
+    struct wk_cursor v = wk_cursor(value);
+    struct wk_record r = { .expire_s = 0 };
 
     if (value.n) {
         r.timestamp_ms = wk_cursor_u64(&v);
         r.expire_s = wk_cursor_u32(&v);
         r.from_uid = wk_cursor_rest(&v);
     }
-    if (v.bad)
-        return WKIM_ECORRUPT;
-    return !im_hidden(s->g->is->im, &r, s->g->now_ms) && im_seqs_add(s->out, r.message_seq);
+    *ms = im_hidden(im, &r, UINT64_MAX) ? im_expires_ms(im->opt.clock, &r) : UINT64_MAX;
+    return v.bad ? WKIM_ECORRUPT : WKIM_OK;
 }
 
-static wkim_slice thread_key(struct wk_key *k, const struct wk_channel_key *channel, uint64_t root,
-                             uint64_t seq)
+static int thread_take(void *out, uint64_t seq, wkim_slice value)
 {
-    const struct entry entry = { htobe64(root), htobe64(seq) };
-
-    return im_key_with_name(k, channel, wk_slice(&entry, sizeof(entry)));
+    (void)value;
+    return im_seqs_add(out, seq);
 }
 
 int im_thread_scan(const struct im_gaps *g, uint64_t root, uint64_t from, uint64_t to,
                    bool descending, struct im_seqs *out)
 {
-    struct wk_key first, last;
-    const struct wk_row_range range = { thread_key(&first, &g->key, root, from),
-                                        thread_key(&last, &g->key, root, to), descending };
-    const int rc =
-        wk_row_scan_range(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), IM_TABLE_THREAD,
-                          &range, thread_take, &(struct scan){ g, out });
+    const uint64_t name = htobe64(root);
 
-    return rc < 0 ? rc : WKIM_OK;
+    return im_seq_scan(&(struct im_seq_scan){ .is = g->is,
+                                              .index = &replies,
+                                              .channel = &g->key,
+                                              .name = wk_slice(&name, sizeof(name)),
+                                              .from = from,
+                                              .to = to,
+                                              .descending = descending,
+                                              .now_ms = g->now_ms,
+                                              .expiry = thread_expiry,
+                                              .each = thread_take,
+                                              .arg = out });
 }
 
 /* ---- the switch ------------------------------------------------------------------------------ */

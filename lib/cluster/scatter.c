@@ -19,6 +19,7 @@ struct wk_scatter {
     void *user;
     _Atomic uint32_t waiting; /* calls under way + 1 while they are being sent */
     _Atomic size_t bytes;     /* of the answers that are there */
+    size_t bytes_max;         /* 0: no limit */
     struct wk_buf lost;       /* takes what is written when there is no memory for a part */
     struct wk_arena arena;    /* of the parts */
     bool oom, to_node;
@@ -100,9 +101,13 @@ static void scatter_one_less(struct wk_scatter *s)
 static void scatter_answered(struct wk_call *c)
 {
     struct part *p = WK_CONTAINER(c, struct part, call);
+    const size_t bytes = atomic_fetch_add(&p->scatter->bytes, c->out.n) + c->out.n;
 
+    if (p->scatter->bytes_max && bytes > p->scatter->bytes_max) {
+        wk_buf_fini(&c->out);
+        c->code = WKIM_ETOOBIG;
+    }
     p->answer = wk_cursor(wk_buf_slice(&c->out));
-    atomic_fetch_add(&p->scatter->bytes, c->out.n);
     scatter_one_less(p->scatter);
 }
 
@@ -141,6 +146,11 @@ void wk_scatter_in_steps(struct wk_scatter *s, uint32_t steps)
 {
     WK_ASSERT(!s->origin); /* or calls to its own shard would run without a pause */
     s->per_step = (s->slots + steps - 1) / steps;
+}
+
+void wk_scatter_limit(struct wk_scatter *s, size_t bytes_max)
+{
+    s->bytes_max = bytes_max;
 }
 
 void wk_scatter_ask_node(struct wk_scatter *s, uint16_t node)

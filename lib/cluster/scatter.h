@@ -22,6 +22,9 @@ void wk_scatter_ask_node(struct wk_scatter *s, uint16_t node);
 /* Asks the slots in so many steps, between which the shards serve others.  The first failure ends
  * it, and then only wk_scatter_code is valid.  Needs origin NULL. */
 void wk_scatter_in_steps(struct wk_scatter *s, uint32_t steps);
+/* Answers beyond so many bytes in all are dropped as they come, and get WKIM_ETOOBIG. */
+void wk_scatter_limit(struct wk_scatter *s, size_t bytes_max);
+#define WK_SCATTER_LIST_BYTES_MAX (48u << 20) /* of a list that a caller gets at once */
 /* done(user) runs once, at the earliest before this returns; it owns s. */
 void wk_scatter_send(struct wk_scatter *s, uint16_t op, void (*done)(struct wk_scatter *s),
                      void *user);

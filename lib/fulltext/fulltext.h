@@ -18,8 +18,10 @@ int wk_fulltext_start(struct wk_fulltext *f); /* once the node is ready; NULL is
 void wk_fulltext_free(struct wk_fulltext *f); /* before the node stops; NULL is allowed */
 /* Why the index is not being written.  NULL is allowed. */
 enum wk_fulltext_trouble wk_fulltext_trouble(const struct wk_fulltext *f);
-/* As wkim_service_search. */
-int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, char **out);
+/* As wkim_service_search.  Unless bytes_max is 0, it ends with WKIM_ETOOBIG as soon as the payloads
+ * make the answer longer than that. */
+int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, size_t bytes_max,
+                       char **out);
 /* A wk_scrub_fn: returns when the files are deleted and a rebuild has begun.  NULL is allowed. */
 int wk_fulltext_scrub(void *fulltext, wkim_error *err);
 #endif

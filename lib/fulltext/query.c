@@ -33,7 +33,8 @@ static int query_answer(const struct ft_query *q, json_t *messages, char **out)
     return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
-int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, char **out)
+int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, size_t bytes_max,
+                       char **out)
 {
     *out = NULL;
     if (!f)
@@ -41,7 +42,9 @@ int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, cha
     if (wkim_node_level(f->node) < 2)
         return wk_refuse(WKIM_EUNSUPPORTED,
                          "search needs feature level 2: run `wkim-server upgrade`");
-    struct ft_query q = { .owner = f, .deadline_ms = wk_now_ms() + FT_TIMEOUT_MS };
+    struct ft_query q = { .owner = f,
+                          .deadline_ms = wk_now_ms() + FT_TIMEOUT_MS,
+                          .bytes_max = bytes_max };
     json_t *messages = json_array();
 
     (void)wk_error_begin();

@@ -5,6 +5,7 @@
 #include "node/reply.h"
 
 #define PAGE_BYTES_MAX (32U << 20)
+#define MESSAGE_BYTES (1U << 20) /* that one under way counts for against ft_query.bytes_max */
 
 struct access {
     struct ft_query *query;
@@ -16,7 +17,8 @@ struct page {
     struct ft_query *query;
     struct ft_hit *hits;
     json_t **messages; /* one for each hit; NULL: it is outdated */
-    size_t bytes;
+    size_t bytes;      /* of the payloads */
+    size_t text_bytes; /* the answer will have at least so many */
 };
 
 /* The channel as `uid` names it. */
@@ -230,6 +232,11 @@ static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_s
         return WKIM_ENOMEM;
     if (m->version && json_object_update_new(p->messages[i], verify_version(m)) != 0)
         return WKIM_ENOMEM;
+    p->text_bytes += json_string_length(json_object_get(p->messages[i], "payload")) +
+                     json_string_length(json_object_get(p->messages[i], "payload_json")) +
+                     json_string_length(json_object_get(p->messages[i], "stream_data"));
+    if (p->query->bytes_max && p->text_bytes > p->query->bytes_max)
+        return wk_refuse(WKIM_ETOOBIG, "the page is too long: lower limit");
     return p->messages[i] ? WKIM_OK : WKIM_ENOMEM;
 }
 
@@ -263,8 +270,10 @@ int ft_read_page(struct ft_query *q, json_t *messages)
 
     while (rc == WKIM_OK && next < q->n_hits && json_array_size(messages) < q->limit) {
         const size_t missing = q->limit - json_array_size(messages);
-        const size_t count = missing < q->n_hits - next ? missing : q->n_hits - next;
+        size_t count = missing < q->n_hits - next ? missing : q->n_hits - next;
 
+        if (q->bytes_max && count > q->bytes_max / MESSAGE_BYTES + 1)
+            count = q->bytes_max / MESSAGE_BYTES + 1;
         p.hits = q->hits + next;
         next += count;
         rc = ft_calls(q->owner, count, verify_ask_message, verify_on_message, &p, q->deadline_ms);

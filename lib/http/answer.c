@@ -153,6 +153,16 @@ int wk_answer_has_field(const struct wk_req *r, const char *name)
     return r->fields.n && memmem(r->fields.p, r->fields.n, name, strlen(name)) != NULL;
 }
 
+size_t wk_answer_bytes_max(const struct wk_req *r)
+{
+    return wk_quotas[wk_req_is_client(r) ? WK_CLASS_USER : WK_CLASS_BACKEND].response_bytes;
+}
+
+void wk_answer_too_long(struct wk_req *r)
+{
+    wk_answer_coded(r, 413, "too_large", "the response would be too long: ask for fewer items");
+}
+
 /* client/cors.c has added the CORS headers. */
 static void answer_client(struct wk_req *r, int status, struct wk_jsonbuf *b)
 {
@@ -161,9 +171,9 @@ static void answer_client(struct wk_req *r, int status, struct wk_jsonbuf *b)
         r->answered = 1;
         return;
     }
-    if (b->n > wk_quotas[WK_CLASS_USER].response_bytes) {
+    if (b->n > wk_answer_bytes_max(r)) {
         wk_jsonbuf_fini(b);
-        wk_answer_coded(r, 413, "too_large", "the response would be too long: ask for fewer items");
+        wk_answer_too_long(r);
         return;
     }
     if ((status == 429 || status == 503) && !wk_answer_has_field(r, "Retry-After: "))
@@ -190,12 +200,17 @@ void wk_answer_buf(struct wk_req *r, int status, const char *type, struct wk_jso
 
 void wk_answer_json(struct wk_req *r, struct wk_jsonbuf *b)
 {
-    if (b->failed) {
-        wk_jsonbuf_fini(b);
-        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    const bool too_long = b->too_long;
+
+    if (!b->failed) {
+        wk_answer_buf(r, 200, WK_JSON_TYPE, b);
         return;
     }
-    wk_answer_buf(r, 200, WK_JSON_TYPE, b);
+    wk_jsonbuf_fini(b);
+    if (too_long)
+        wk_answer_too_long(r);
+    else
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
 }
 
 void wk_answer_text(struct wk_req *r, int status, const char *type, const char *text)
@@ -204,7 +219,7 @@ void wk_answer_text(struct wk_req *r, int status, const char *type, const char *
 
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, text);
-    wk_answer_buf(r, status, type, &b);
+    wk_answer_buf(r, b.failed && status < 400 ? 503 : status, type, &b); /* it has no body then */
 }
 
 /* The log says why a request was refused, because its caller may not tell the operator.  It names

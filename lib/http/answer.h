@@ -17,7 +17,10 @@ void wk_answer_no_request(struct wk_jsonbuf *b, int status);
 
 /* Takes the bytes of b (b is empty afterwards); type NULL: no Content-Type. */
 void wk_answer_buf(struct wk_req *r, int status, const char *type, struct wk_jsonbuf *b);
-/* JSON in b with status 200, or 503 when b ran out of memory.  Takes b. */
+/* The most bytes that the response may have, for wk_jsonbuf.max; 0: its route sets the limit. */
+size_t wk_answer_bytes_max(const struct wk_req *r);
+void wk_answer_too_long(struct wk_req *r); /* 413, for a response that would have more */
+/* JSON in b with status 200; 413 if b is too long, or 503 if it ran out of memory.  Takes b. */
 void wk_answer_json(struct wk_req *r, struct wk_jsonbuf *b);
 void wk_answer_text(struct wk_req *r, int status, const char *type, const char *text);
 /* Without CORS headers: the 401 of a missing managerToken. */

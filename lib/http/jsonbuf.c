@@ -16,10 +16,13 @@ void wk_jsonbuf_init(struct wk_jsonbuf *b)
 void wk_jsonbuf_fini(struct wk_jsonbuf *b)
 {
     wk_buf_fini(&b->buf);
+    b->too_long = false;
 }
 
 char *wk_jsonbuf_room(struct wk_jsonbuf *b, size_t n)
 {
+    if (b->max && b->n > b->max)
+        b->failed = b->too_long = true;
     if (!b->failed && b->cap - b->n < n)
         b->failed = n > SIZE_MAX / 4 ||
                     wk_buf_reserve(&b->buf, n < FIRST_CAP ? FIRST_CAP : n) != WKIM_OK;

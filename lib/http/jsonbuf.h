@@ -15,6 +15,8 @@ struct wk_jsonbuf {
         };
         struct wk_buf buf;
     };
+    size_t max;    /* not 0: a write fails once the text is longer */
+    bool too_long; /* that is why it has failed */
 };
 _Static_assert(offsetof(struct wk_jsonbuf, failed) == offsetof(struct wk_buf, oom), "one layout");
 

@@ -95,6 +95,7 @@ static int render_hand_over(struct wk_http_call *c, wk_render_fn *render, wk_ren
                              .call = c,
                              .reply = t->reply,
                              .bytes = bytes,
+                             .text.max = wk_answer_bytes_max(c->req),
                              .render = render,
                              .then = then };
     if (!wk_work_add(&t->http->workers, WK_WORK_ANSWER, &g->work))
@@ -111,6 +112,7 @@ void wk_render(struct wk_http_call *c, const wkim_reply *reply, wk_render_fn *re
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
+    b.max = wk_answer_bytes_max(c->req);
     if (c->req->conn) { /* else nobody will read it */
         if (render_hand_over(c, render, then))
             return;

@@ -1,5 +1,6 @@
 /* Makes JSON of a reply with messages, conversations or connections.  Clients decide how long these
- * are, so a long one is rendered on a worker while the thread goes on. */
+ * are, so a long one is rendered on a worker while the thread goes on.  The text stops growing
+ * at wk_answer_bytes_max. */
 #ifndef WK_HTTP_RENDER_H
 #define WK_HTTP_RENDER_H
 

@@ -26,10 +26,11 @@ IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_MEMBERS_DEFAULT 1000 /* the limit of a group that a user has made */
 /* current: always set, so it is false for a command of level 4.  accounts: see channel/roles.h.
  * buckets: from level 6, a room's mute is stored as channel/mutes.h describes.
- * applications: from level 7, a JOIN that needs approval ends the actor's staying out. */
+ * applications: from level 7, a JOIN that needs approval ends the actor's staying out.
+ * entry_rows: from level 7, entries may get rows of their own (channel/entries.h). */
 #define IM_GROUP_RULES_FIELDS(X) \
     X(flag, current) X(flag, admins_mute) X(str, accounts) X(tagged, buckets) \
-    X(tagged, applications)
+    X(tagged, applications) X(tagged, entry_rows)
 IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 
 /* A change answers with str id and (str uid)* of those who were not added.  From level 7, an empty
@@ -39,6 +40,14 @@ enum im_skipped { IM_SKIPPED_PRIVATE, IM_SKIPPED_BANNED, IM_SKIPPED_STAYS_OUT, I
 /* mute_until: what IM_GROUP_FORGET leaves of an entry in a live channel. */
 #define IM_GROUP_USER_FIELDS(X) X(key, key) X(str, uid) X(tagged, mute_until)
 IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
+
+/* IM_GROUP_GET and IM_GROUP_JOINING.  range: nothing for all entries, or from level 7 an
+ * im_uid_range.  The answer then has at least the entries in it, those of the owner and of uid, and
+ * one role or mute if the group has any.  They are in no order. */
+#define IM_GROUP_READ_FIELDS(X) X(key, key) X(str, uid) X(bytes, range)
+IM_REQUEST(im_group_read, IM_GROUP_READ_FIELDS)
+#define IM_UID_RANGE_FIELDS(X) X(str, first) X(str, last)
+IM_REQUEST(im_uid_range, IM_UID_RANGE_FIELDS)
 
 /* uid: who asks, or empty for the back-end.  IM_GROUP_MUTES reads after and limit, and
  * IM_LIVE_SENDERS reads uids, which is (str uid)*.  IM_GROUP_PREVIEW reads code. */
@@ -60,10 +69,13 @@ IM_REQUEST(im_group_joining, IM_GROUP_JOINING_FIELDS)
 
 /* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members.
  * part: 0, or for a room from level 6 IM_ROLES_SPLIT or a bucket's number (channel/mutes.h).
+ * From level 7 also IM_ROLES_LISTED, or IM_ROLES_ENTRY in the row of one entry (channel/entries.h).
  * invite: nothing, or for an owned group from level 6 an im_invite. */
 #define IM_ROLES_SPLIT 1
 #define IM_ROLES_FIRST_BUCKET 2
 #define IM_ROLES_BUCKETS 256
+#define IM_ROLES_LISTED (IM_ROLES_FIRST_BUCKET + IM_ROLES_BUCKETS)
+#define IM_ROLES_ENTRY (IM_ROLES_LISTED + 1)
 #define IM_ROLES_FIELDS(X) \
     X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries) \
     X(tagged, part) X(bytes, invite)

@@ -9,10 +9,11 @@
     X(opt_flag, events_basic) X(opt_u64, max_bytes) X(viewer, viewer)
 IM_REQUEST(im_range, IM_RANGE_FIELDS)
 
-/* pinned_from: not 0 admits pinned messages from this number on, in spite of the viewer. */
+/* pinned_from: not 0 admits pinned messages from this number on, in spite of the viewer.
+ * payload_max: from level 7, not 0 refuses an answer whose payloads have more bytes together. */
 #define IM_LOOKUP_FIELDS(X) \
-    X(key, key) X(flag, oldest) X(u64s, seqs) X(u64s, ids) X(strs, client_msg_nos) \
-    X(viewer, viewer) X(tagged, pinned_from)
+    X(key, key) X(tagged, payload_max) X(flag, oldest) X(u64s, seqs) X(u64s, ids) \
+    X(strs, client_msg_nos) X(viewer, viewer) X(tagged, pinned_from)
 IM_REQUEST(im_lookup, IM_LOOKUP_FIELDS)
 
 #define IM_LAST_FIELDS(X) X(key, key) X(flag, with_message) X(opt_u64, count) X(tagged, asks_open)

@@ -74,6 +74,7 @@ struct im_channel {
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
     struct wk_blob *roles;       /* channel/roles.h; NULL unless row.has_roles */
+    struct im_entries *entries;  /* channel/entries.h; NULL while they are in `roles` */
     struct im_undenied *undenied; /* NULL unless a delivery has left out denied members */
     struct im_readers *readers;  /* channel/readers.c; NULL until a live event needs it */
     uint64_t joined_to;          /* no member's join position is above this */

@@ -430,6 +430,9 @@ bool im_members_have_room(const struct im_members *m, wkim_slice uids, size_t n_
             bytes += uid.n;
         }
     }
+    /* The text may also hold uids that were removed, so it can only prove that there is room. */
+    if (n <= n_max && bytes + im_members_text_bytes(m) <= bytes_max)
+        return true;
     while (n <= n_max && im_members_next(m, &at, &uid))
         bytes += uid.n;
     return n == m->n || (n <= n_max && bytes <= bytes_max);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
+#include <wkim/channel.h>
 #include "commands.h"
 #include "im/channel/mutes.h"
 #include "im/import/import.h"
@@ -299,7 +300,15 @@ static void room_begin(struct run *x)
     wk_buf_fini(&body);
 }
 
-static void room_change(struct run *x, struct im_group_change r, wkim_slice uid, bool level_6)
+static void put_rules(struct wk_buf *body, int level)
+{
+    im_group_rules_encode(body, &(struct im_group_rules){ .current = true,
+                                                          .buckets = level >= 6,
+                                                          .applications = level >= 7,
+                                                          .entry_rows = level >= 7 });
+}
+
+static void room_change(struct run *x, struct im_group_change r, wkim_slice uid, int level)
 {
     struct wk_buf uids = WK_BUF_INIT, body = WK_BUF_INIT;
 
@@ -308,7 +317,7 @@ static void room_change(struct run *x, struct im_group_change r, wkim_slice uid,
     r.now_ms = 1000;
     r.uids = wk_buf_slice(&uids);
     im_group_change_encode(&body, &r);
-    im_group_rules_encode(&body, &(struct im_group_rules){ .current = true, .buckets = level_6 });
+    put_rules(&body, level);
     apply_everywhere(x, IM_GROUP_CHANGE, wk_buf_slice(&body));
     wk_buf_fini(&uids);
     wk_buf_fini(&body);
@@ -316,7 +325,7 @@ static void room_change(struct run *x, struct im_group_change r, wkim_slice uid,
 
 static void room_check_mutes(struct replica *r, const uint64_t until[VIEWERS])
 {
-    struct wk_buf row = WK_BUF_INIT;
+    struct wk_buf row = WK_BUF_INIT, index = WK_BUF_INIT;
     struct im_standing s;
     char uid[8];
 
@@ -326,11 +335,19 @@ static void room_check_mutes(struct replica *r, const uint64_t until[VIEWERS])
         assert_int_equal(im_standing_get(r->store, 0, &ROOM, roles, viewer_uid(uid, i), &s),
                          WKIM_OK);
         assert_int_equal(s.mute_until, until[i]);
+        const bool indexed =
+            roles.part == IM_ROLES_LISTED && !im_roles_find(roles, s.uid).mute_until;
+        wk_buf_clear(&index);
+        assert_int_equal(im_entry_rows_get(r->store, 0, &ROOM, s.uid, &index), WKIM_OK);
+        const struct im_roles copy = { .entries = wk_buf_slice(&index) };
+        assert_int_equal(im_roles_find(copy, s.uid).mute_until, indexed ? until[i] : 0);
     }
+    wk_buf_fini(&index);
     wk_buf_fini(&row);
 }
 
-/* Commands of level 5 come first, and later from a leader that has not yet heard of level 6. */
+/* Commands of level 5 come first, and later from a leader that has not yet heard of level 6.
+ * Two of the shows end at level 7. */
 static void a_room_has_the_mutes_that_were_set_last(void **state)
 {
     static struct run x;
@@ -353,12 +370,118 @@ static void a_room_has_the_mutes_that_were_set_last(void **state)
                 r.action = WKIM_GROUP_MUTE;
                 r.mute_until = until[viewer] = 100 * wk_rng_below(&rng, 3);
             }
-            room_change(&x, r, viewer_uid(uid, viewer), i >= 100 * show && wk_rng_below(&rng, 4));
+            const int level = show != 1 && i >= 750 * show ? 7 : 6;
+            room_change(&x, r, viewer_uid(uid, viewer),
+                        i >= 100 * show && wk_rng_below(&rng, 4) ? level : 5);
         }
         room_check_mutes(&x.r[0], until);
     }
     assert_false(rows_differ(&x));
     run_free(&x);
+}
+
+#define CROWD ((struct wk_channel_key){ WKIM_CHANNEL_GROUP, WK_LIT("crowd") })
+#define CROWD_USERS 60
+
+/* Appends a random change of the group.  Returns its operation. */
+static uint16_t crowd_change(struct wk_buf *body, struct wk_rng *rng, uint64_t now_s, int uid_bytes)
+{
+    static const uint8_t actions[] = { WKIM_GROUP_MUTE,   WKIM_GROUP_MUTE,     WKIM_GROUP_MUTE,
+                                       WKIM_GROUP_ROLE,   WKIM_GROUP_ADD,      WKIM_GROUP_ADD,
+                                       WKIM_GROUP_REMOVE, WKIM_GROUP_STAY_OUT, WKIM_GROUP_UNBAN };
+    char text[2][2048];
+    wkim_slice users[2];
+    struct wk_buf uids = WK_BUF_INIT;
+    struct im_group_change r = { .key = CROWD,
+                                 .action = actions[wk_rng_below(rng, sizeof(actions))],
+                                 .ban = wk_rng_below(rng, 3) == 0,
+                                 .now_ms = now_s * 1000 };
+    const bool of_back_end = !wk_rng_below(rng, 8), hands_over = !wk_rng_below(rng, 10);
+
+    for (int i = 0; i < 2; i++) {
+        (void)sprintf(text[i], "%0*u", uid_bytes, (unsigned)wk_rng_below(rng, CROWD_USERS));
+        users[i] = wk_str(text[i]);
+    }
+    wk_buf_str(&uids, users[0]);
+    if (r.action == WKIM_GROUP_MUTE && wk_rng_below(rng, 6))
+        r.mute_until = now_s + 1 + wk_rng_below(rng, 60);
+    if (r.action == WKIM_GROUP_ROLE)
+        r.role = hands_over ? WKIM_ROLE_OWNER : (uint8_t)(1 + wk_rng_below(rng, 2));
+    if (r.action == WKIM_GROUP_STAY_OUT || !wk_rng_below(rng, 4))
+        r.actor = users[r.action != WKIM_GROUP_STAY_OUT];
+    r.uids = wk_buf_slice(&uids);
+    r.admitted = r.action == WKIM_GROUP_ADD ? r.uids : WK_LIT("");
+    if (of_back_end || now_s < 2) {
+        const bool sets = !wk_rng_below(rng, 100), adds = now_s < 2 || wk_rng_below(rng, 3);
+        const uint8_t op = adds ? WKIM_LIST_OP_ADD : WKIM_LIST_OP_REMOVE;
+
+        im_channel_key_encode(body, CROWD.type, CROWD.id);
+        wk_buf_u8(body, WK_LIST_SUBSCRIBER);
+        wk_buf_u8(body, sets ? WKIM_LIST_OP_SET : op);
+        wk_buf_u64(body, r.now_ms);
+        wk_buf_str(body, users[0]);
+        wk_buf_str(body, users[1]);
+    } else {
+        im_group_change_encode(body, &r);
+    }
+    wk_buf_fini(&uids);
+    return of_back_end || now_s < 2 ? IM_LIST_CHANGE : IM_GROUP_CHANGE;
+}
+
+/* Replaces *out with the group's roles as a bundle has them.  True: its entries have rows. */
+static bool crowd_roles(struct replica *r, struct wk_buf *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    wk_buf_clear(out);
+    assert_int_equal(im_roles_read(r->store, 0, &CROWD, &row), WKIM_OK);
+    assert_int_equal(im_roles_whole(r->store, 0, &CROWD, wk_buf_slice(&row), out), WKIM_OK);
+    const struct im_roles stored = im_roles_from(wk_buf_slice(&row));
+    const struct im_roles whole = im_roles_from(wk_buf_slice(out));
+    assert_true(wk_slice_eq(im_roles_owner(stored), im_roles_owner(whole)));
+    wk_buf_fini(&row);
+    return stored.part == IM_ROLES_LISTED;
+}
+
+/* One machine stays at level 6, where all entries share a row, and is the model for the others. */
+static void entries_with_rows_of_their_own_follow_the_same_rules(void **state)
+{
+    static struct run x;
+    static struct replica model;
+    struct wk_buf body = WK_BUF_INIT, ours = WK_BUF_INIT, theirs = WK_BUF_INIT;
+    struct wk_rng rng;
+    unsigned listed = 0;
+    (void)state;
+
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        run_new(&x, seed);
+        rp_new(&model, NULL);
+        wk_rng_seed(&rng, seed);
+        for (uint64_t i = 0; i < 1500; i++) {
+            wk_buf_clear(&body);
+            const uint16_t op = crowd_change(&body, &rng, i / 20, 200 * (int)seed);
+            const size_t without_rules = body.n;
+
+            if (op == IM_GROUP_CHANGE)
+                put_rules(&body, 6);
+            assert_int_equal(rp_apply(&model, op, wk_buf_slice(&body), NULL), WKIM_OK);
+            assert_int_equal(rp_commit(&model), WKIM_OK);
+            body.n = without_rules;
+            if (op == IM_GROUP_CHANGE)
+                put_rules(&body, i > 300 * (seed - 1) && i % 7 ? 7 : 6);
+            apply_everywhere(&x, op, wk_buf_slice(&body));
+            listed += crowd_roles(&x.r[0], &ours);
+            assert_false(crowd_roles(&model, &theirs));
+            assert_true(wk_slice_eq(wk_buf_slice(&ours), wk_buf_slice(&theirs)));
+        }
+        assert_false(rows_differ(&x));
+        rp_free(&model);
+        run_free(&x);
+    }
+    assert_true(listed > 2000);
+    wk_buf_fini(&body);
+    wk_buf_fini(&ours);
+    wk_buf_fini(&theirs);
 }
 
 static void every_operation_of_the_log_is_drawn(void **state)
@@ -385,6 +508,7 @@ int main(void)
         cmocka_unit_test(an_import_that_leaves_out_numbers_is_one_of_them),
         cmocka_unit_test(a_group_with_members_has_one_owner),
         cmocka_unit_test(a_room_has_the_mutes_that_were_set_last),
+        cmocka_unit_test(entries_with_rows_of_their_own_follow_the_same_rules),
         cmocka_unit_test(the_store_on_disk_has_the_same_rows),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

@@ -15,10 +15,12 @@ struct head {
 
 static _Atomic uint64_t count, fail_first, fail_last;
 static _Atomic bool hit;
-static _Atomic size_t live, live_bytes;
+static _Atomic size_t live, live_bytes, peak_bytes, counted_bytes;
 
-static bool must_fail(void)
+static bool must_fail(size_t n)
 {
+    if (n < atomic_load(&counted_bytes))
+        return false;
     const uint64_t nth = atomic_fetch_add(&count, 1) + 1;
     const uint64_t first = atomic_load(&fail_first);
 
@@ -31,7 +33,7 @@ static bool must_fail(void)
 static void *oom_malloc(size_t n, void *user)
 {
     (void)user;
-    if (must_fail() || n > SIZE_MAX - HEAD_BYTES)
+    if (must_fail(n) || n > SIZE_MAX - HEAD_BYTES)
         return NULL;
     uint8_t *raw = malloc(n + HEAD_BYTES);
     if (!raw)
@@ -39,7 +41,10 @@ static void *oom_malloc(size_t n, void *user)
     const struct head h = { HEAD_MAGIC, n };
     memcpy(raw, &h, sizeof(h));
     atomic_fetch_add(&live, 1);
-    atomic_fetch_add(&live_bytes, n);
+    const size_t now = atomic_fetch_add(&live_bytes, n) + n;
+    size_t peak = atomic_load(&peak_bytes);
+    while (peak < now && !atomic_compare_exchange_weak(&peak_bytes, &peak, now))
+        continue;
     return raw + HEAD_BYTES;
 }
 
@@ -101,9 +106,10 @@ void oom_install(void)
     wkim_mem_set(&mem);
 }
 
-static void arm(uint64_t first, uint64_t last)
+static void arm(uint64_t first, uint64_t last, size_t bytes)
 {
     atomic_store(&fail_first, 0);
+    atomic_store(&counted_bytes, bytes);
     atomic_store(&count, 0);
     atomic_store(&hit, false);
     atomic_store(&fail_last, last);
@@ -112,12 +118,17 @@ static void arm(uint64_t first, uint64_t last)
 
 void oom_fail_at(uint64_t n)
 {
-    arm(n, n);
+    arm(n, n, 0);
 }
 
 void oom_fail_from(uint64_t n)
 {
-    arm(n, UINT64_MAX);
+    arm(n, UINT64_MAX, 0);
+}
+
+void oom_fail_large_from(uint64_t n, size_t bytes)
+{
+    arm(n, UINT64_MAX, bytes);
 }
 
 uint64_t oom_count(void)
@@ -133,6 +144,11 @@ bool oom_hit(void)
 size_t oom_live(void)
 {
     return atomic_load(&live);
+}
+
+size_t oom_peak_bytes(void)
+{
+    return atomic_exchange(&peak_bytes, atomic_load(&live_bytes));
 }
 
 size_t oom_live_bytes(void)

@@ -12,9 +12,12 @@ void oom_install(void);
 void oom_fail_at(uint64_t n);
 /* As oom_fail_at, but every allocation from number n on fails. */
 void oom_fail_from(uint64_t n);
+/* As oom_fail_from, but smaller allocations are neither counted nor failed. */
+void oom_fail_large_from(uint64_t n, size_t bytes);
 /* Allocations tried (each malloc, calloc and realloc) since oom_fail_at or oom_fail_from. */
 uint64_t oom_count(void);
 bool oom_hit(void);       /* one has failed on purpose since then */
 size_t oom_live(void);    /* blocks allocated and not freed, over the whole life of the process */
 size_t oom_live_bytes(void);
+size_t oom_peak_bytes(void); /* the most that were live since the last call */
 #endif

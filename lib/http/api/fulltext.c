@@ -22,6 +22,7 @@ struct search {
     struct wk_work work;
     struct wk_req *req;
     int scope, code;
+    size_t bytes_max;
     char *answer;
     wkim_error error;
 };
@@ -30,8 +31,9 @@ static void fulltext_run(struct wk_work *work)
 {
     struct search *s = (struct search *)work;
 
-    s->code = wk_fulltext_search(work->thread->http->host.fulltext, s->scope,
-                                 wk_slice(s->req->body.p, s->req->body.n), &s->answer);
+    s->code =
+        wk_fulltext_search(work->thread->http->host.fulltext, s->scope,
+                           wk_slice(s->req->body.p, s->req->body.n), s->bytes_max, &s->answer);
     s->error = *wkim_last_error();
 }
 
@@ -47,6 +49,8 @@ static void fulltext_done(struct wk_work *work)
 
     if (s->code == WKIM_OK)
         wk_answer_text(r, 200, WK_JSON_TYPE, s->answer);
+    else if (s->code == WKIM_ETOOBIG && s->bytes_max)
+        wk_answer_too_long(r);
     else
         wk_answer_problem(r, s->code == WKIM_EINVAL ? 400 : 503, WK_JSON_TYPE, s->error.text, NULL);
     fulltext_drop(work);
@@ -71,6 +75,7 @@ bool wk_api_fulltext(struct wk_req *r)
         .thread = r->thread, .run = fulltext_run, .done = fulltext_done, .drop = fulltext_drop
     };
     s->req = r;
+    s->bytes_max = wk_answer_bytes_max(r);
     s->scope = user ? WKIM_SCOPE_USER : WKIM_SCOPE_CHANNELS;
     if (wk_work_add(&r->thread->http->workers, WK_WORK_SEARCH, &s->work))
         r->calls++;

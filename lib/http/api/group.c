@@ -8,6 +8,7 @@
 #include "http/api/reactions.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/client.h"
 #include "node/rooms.h"
 
 #include <wkim/group.h>
@@ -302,12 +303,12 @@ static void group_on_asker_of_bans(struct wk_http_call *c, const wkim_reply *rep
 static int group_get(struct wk_req *r, const struct group_body *b)
 {
     wkim_node *n = wk_req_node(r);
+    const struct wk_group_part part = { .login_uid = b->login_uid,
+                                        .channel_id = b->channel_id,
+                                        .joining = group_includes_joining(b) };
 
-    if (group_includes_joining(b))
-        return wkim_group_joining(n, b->login_uid, b->channel_id, wk_req_queue(r),
-                                  WKIM_TAG(&r->call));
-    if (b->channel_type == WKIM_CHANNEL_GROUP)
-        return wkim_group_get(n, b->login_uid, b->channel_id, wk_req_queue(r), WKIM_TAG(&r->call));
+    if (part.joining || b->channel_type == WKIM_CHANNEL_GROUP)
+        return wk_group_get_part(n, &part, wk_req_queue(r), WKIM_TAG(&r->call));
     if (r->route->body == &wk_body_group_bans && wk_bans_are_stored(n) != WKIM_OK)
         return WKIM_ECONFIG;
     return wkim_room_state_get(n, b->login_uid, b->channel_id, wk_req_queue(r), WKIM_TAG(&r->call));
@@ -450,8 +451,13 @@ static void group_on_loaded(struct wk_http_call *c, const wkim_reply *reply)
     ((struct loading *)c)->then(r);
 }
 
-void wk_group_load(struct wk_req *r, void (*then)(struct wk_req *r))
+void wk_group_load(struct wk_req *r, wkim_slice first, wkim_slice last,
+                   void (*then)(struct wk_req *r))
 {
+    const struct wk_group_part part = { .login_uid = r->user,
+                                        .channel_id = wk_req_query(r, "channel_id"),
+                                        .first = first,
+                                        .last = last };
     struct loading *l = wk_req_alloc(r, sizeof(*l));
 
     if (!l) {
@@ -459,10 +465,10 @@ void wk_group_load(struct wk_req *r, void (*then)(struct wk_req *r))
         return;
     }
     *l = (struct loading){ .call.req = r, .then = then };
-    const int rc = wk_req_query_u8(r, "channel_type") != WKIM_CHANNEL_GROUP
-                       ? WKIM_EUNSUPPORTED
-                       : wkim_group_get(wk_req_node(r), r->user, wk_req_query(r, "channel_id"),
-                                        wk_req_queue(r), WKIM_TAG(&l->call));
+    const int rc =
+        wk_req_query_u8(r, "channel_type") != WKIM_CHANNEL_GROUP
+            ? WKIM_EUNSUPPORTED
+            : wk_group_get_part(wk_req_node(r), &part, wk_req_queue(r), WKIM_TAG(&l->call));
     /* What is wrong with the channel's name is for the route to say. */
     if (rc == WKIM_EUNSUPPORTED || rc == WKIM_ECONFIG || rc == WKIM_EINVAL || rc == WKIM_ETOOBIG)
         then(r);

@@ -7,6 +7,8 @@ void wk_many_next(struct wk_many *m, struct wk_http_call *c)
     struct wk_req *r = c->req;
 
     while (!r->answered && m->next < m->n) {
+        if (m->has_room && r->calls && !m->has_room(r, r->calls))
+            return;
         c->index = m->next++;
         int rc = m->start(r, c, c->index);
 

@@ -10,6 +10,9 @@ struct wk_many {
     int (*start)(struct wk_req *r, struct wk_http_call *c, size_t i);
     void (*failed)(struct wk_req *r, size_t i, int code); /* it could not be started */
     void (*end)(struct wk_req *r); /* all items are done: answer the request */
+    /* May be NULL.  Whether another item may start beside so many others, of which there is one at
+     * least.  If not, it waits until one of them is done. */
+    bool (*has_room)(const struct wk_req *r, size_t under_way);
     /* What follows is set by wk_many_start. */
     size_t n, next;
     struct wk_http_call *calls;

@@ -12,6 +12,7 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/client.h"
 
 #include <wkim/access.h>
 #include <wkim/message.h>
@@ -336,6 +337,10 @@ static void read_on_found(struct wk_http_call *c, const wkim_reply *reply)
     struct range_state *s = r->state;
     const bool sorts = wk_req_options(r)->preset[WK_PRESET_WUKONGIM3] && !wk_req_is_client(r);
 
+    if (wkim_reply_code(reply) == WKIM_ETOOBIG && wk_answer_bytes_max(r)) {
+        wk_answer_too_long(r);
+        return;
+    }
     if (!sorts || wkim_reply_code(reply) != WKIM_OK || wkim_reply_count(reply) < 2) {
         read_on_range(c, reply);
         return;
@@ -374,9 +379,11 @@ void wk_api_messages(struct wk_req *r)
         return;
     }
     const wkim_message_find find = wk_find_body_of(&b);
+    const size_t payload_max = wk_answer_bytes_max(r) / 4 * 3; /* before base64 */
 
     wk_req_call(&r->call, read_on_found,
-                wkim_message_get(wk_req_node(r), &find, wk_req_queue(r), WKIM_TAG(&r->call)));
+                wk_message_get_within(wk_req_node(r), &find, payload_max, wk_req_queue(r),
+                                      WKIM_TAG(&r->call)));
 }
 
 void wk_api_message(struct wk_req *r)

@@ -57,7 +57,7 @@ static int64_t rpc_metrics(struct rpc *s)
 static int64_t rpc_search(struct rpc *s)
 {
     return wk_fulltext_search(s->req->thread->http->host.fulltext, (int)s->value.number,
-                              s->value.text, &s->text);
+                              s->value.text, 0, &s->text);
 }
 
 /* Functions without a queue run on a worker. */

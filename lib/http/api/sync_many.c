@@ -1,6 +1,9 @@
 /* Messages of several channels in one request: /conversation/syncMessages and
  * /channel/messagesyncbatch.  Some channels are asked at a time, each answer is written as it comes
- * and they are put together in request order. */
+ * and they are put together in request order.
+ *
+ * A page always has one message, however small its share is.  So a client's batch is refused as
+ * soon as its pages are too long together, and only as many are under way as could still fit. */
 #include "http/answer.h"
 #include "http/api/enforce.h"
 #include "http/api/epoch.h"
@@ -8,6 +11,7 @@
 #include "http/api/many.h"
 #include "http/api/reactions.h"
 #include "http/api/view.h"
+#include "http/memory.h"
 #include "http/message_json.h"
 #include "http/render.h"
 #include "http/reply_json.h"
@@ -30,6 +34,8 @@
 #define BYTES_MAX ((size_t)64 << 20)
 /* Of the pages under way: they may all come over one link between nodes. */
 #define WINDOW_BYTES ((size_t)32 << 20)
+#define PAGE_BYTES ((size_t)1 << 20) /* that a client's page under way counts for: one message */
+#define PAGES_ALWAYS 2               /* under way, whatever room is left */
 
 /* One channel of either request; unused members stay 0. */
 struct item {
@@ -40,6 +46,7 @@ struct item {
     /* What follows is not decoded. */
     struct wk_view chosen;
     struct wk_reactions reactions;
+    size_t rendering; /* its part of many.rendering */
 };
 
 struct many {
@@ -56,6 +63,9 @@ struct many {
     size_t n;
     struct wk_jsonbuf *out; /* one per channel, freed with the request */
     size_t bytes;           /* that were written to out */
+    size_t rendering;       /* at least so many will be, for the pages that have arrived */
+    size_t charged;         /* to limits.maxHttpMemory */
+    struct wk_http *http;
     uint64_t *own;          /* syncMessages: newest message of the user, by channel */
 };
 
@@ -98,6 +108,7 @@ static void many_free(void *state)
         wk_jsonbuf_fini(&m->out[i]);
         wk_reactions_fini(&m->list[i].reactions);
     }
+    wk_http_memory_release(m->http, m->charged);
 }
 
 static int32_t many_limit(const struct many *m, const struct item *it)
@@ -220,14 +231,74 @@ static void many_render(struct wk_jsonbuf *b, const struct wk_http_call *c, cons
         many_put_ranged(b, m, it, reply, NULL);
 }
 
+static bool many_has_room(const struct wk_req *r, size_t under_way)
+{
+    const struct many *m = r->state;
+    const size_t max = wk_answer_bytes_max(r);
+
+    return !max || under_way < PAGES_ALWAYS || m->bytes + (under_way + 1) * PAGE_BYTES <= max;
+}
+
+/* Counts what a client's batch holds against the memory that all requests share, of which it
+ * leaves half to their bodies.  Where that is too little for one response, nothing is counted. */
+static bool many_charge(const struct wk_req *r, struct many *m)
+{
+    const size_t share = (size_t)wk_req_options(r)->memory_max / 4, max = wk_answer_bytes_max(r);
+    const size_t held = m->bytes + m->rendering;
+    const bool counts = wk_req_options(r)->defaults >= WK_DEFAULTS_0_7 && share >= max;
+
+    if (!counts || held <= PAGE_BYTES || held <= m->charged)
+        return true;
+    if (!wk_http_memory_charge(m->http, held - m->charged, share))
+        return false;
+    m->charged = held;
+    return true;
+}
+
+/* Refuses a client's batch that has become too long, or for which there is no memory. */
+static void many_check_size(struct wk_req *r, struct many *m)
+{
+    const size_t max = wk_answer_bytes_max(r);
+
+    if (r->answered || !max)
+        return;
+    if (m->bytes + m->rendering > max)
+        wk_answer_too_long(r);
+    else if (!many_charge(r, m))
+        wk_answer_code(r, WKIM_EBUSY, "too many long responses are being built: try again");
+}
+
 static void many_on_rendered(struct wk_http_call *c, struct wk_jsonbuf *b)
 {
-    struct many *m = c->req->state;
+    struct wk_req *r = c->req;
+    struct many *m = r->state;
 
-    m->out[c->index] = *b;
+    m->rendering -= m->list[c->index].rendering;
     wk_reactions_fini(&m->list[c->index].reactions);
-    many_count(m, c->index);
+    if (r->answered) {
+        wk_jsonbuf_fini(b);
+    } else if (b->failed) {
+        wk_answer_json(r, b); /* with the cause */
+    } else {
+        m->out[c->index] = *b;
+        many_count(m, c->index);
+        many_check_size(r, m);
+    }
     wk_many_next(&m->many, c);
+}
+
+/* The page is not rendered if its payloads alone, in base64, make the response too long. */
+static void many_take_page(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct many *m = c->req->state;
+    struct item *it = &m->list[c->index];
+
+    for (size_t i = 0; i < wkim_reply_count(reply); i++)
+        it->rendering += wkim_reply_message(reply, i)->payload.n / 3 * 4;
+    m->rendering += it->rendering;
+    many_check_size(c->req, m);
+    if (!c->req->answered)
+        wk_render(c, reply, many_render, many_on_rendered);
 }
 
 static void many_answer(struct wk_req *r)
@@ -237,10 +308,15 @@ static void many_answer(struct wk_req *r)
 
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, m->own ? "[" : "{\"items\":[");
+    size_t bytes = m->n + sizeof("]}");
+    for (size_t i = 0; i < m->n; i++)
+        bytes += m->out[i].n;
+    (void)wk_jsonbuf_room(&b, bytes);
     for (size_t i = 0; i < m->n; i++) {
         b.failed |= m->out[i].failed;
         wk_jsonbuf_raw(&b, m->out[i].p, m->out[i].n);
         wk_jsonbuf_char(&b, ',');
+        wk_jsonbuf_fini(&m->out[i]);
     }
     wk_jsonbuf_chop(&b, ',');
     wk_jsonbuf_lit(&b, m->own ? "]" : "]}");
@@ -254,6 +330,8 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
     struct item *it = &m->list[c->index];
     int code = wkim_reply_code(reply);
 
+    if (r->answered)
+        return;
     if (code == WKIM_OK && !m->own && m->bytes > BYTES_MAX)
         code = WKIM_ETOOBIG;
     if (code == WKIM_OK)
@@ -263,14 +341,14 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
     if (code > 0)
         return;
     if (code == WKIM_OK) {
-        wk_render(c, reply, many_render, many_on_rendered);
+        many_take_page(c, reply);
         return;
     }
     if (code == WKIM_ENOTFOUND || wkim_reply_refusal(reply))
         many_put_empty(m, c->index, wkim_reply_refusal(reply));
     else if (!m->own)
         many_put_empty(m, c->index, wkim_strerror(code));
-    else if (!r->answered)
+    else
         wk_answer_code(r, code, wkim_reply_error(reply));
     wk_many_next(&m->many, c);
 }
@@ -368,6 +446,7 @@ static void many_start(struct wk_req *r, struct many *m, const struct wk_objects
                                      !many_has_one_reader(r, m, list)))
         return;
     r->state = m;
+    m->http = r->thread->http;
     m->reader = r->user;
     m->viewer = wk_req_reader(r, m->login_uid);
     m->list = list->p;
@@ -383,6 +462,7 @@ static void many_start(struct wk_req *r, struct many *m, const struct wk_objects
     m->many.start = many_start_item;
     m->many.failed = many_not_started;
     m->many.end = many_answer;
+    m->many.has_room = many_has_room;
     wk_many_start(r, &m->many, m->n, WINDOW);
 }
 

@@ -129,6 +129,11 @@ static int members_ask_online(struct wk_req *r, const struct members *all)
     return wkim_user_online(node, uids, all->n, wk_req_queue(r), WKIM_TAG(&r->call));
 }
 
+static void members_on_roles(struct wk_req *r)
+{
+    wk_req_call(&r->call, members_on_online, members_ask_online(r, r->state));
+}
+
 static void members_free(void *state)
 {
     wkim_reply_free(((struct members *)state)->list);
@@ -151,12 +156,13 @@ static void members_on_list(struct wk_http_call *c, const wkim_reply *reply)
     r->state = all;
     r->state_free = members_free;
     if (all->n)
-        wk_req_call(c, members_on_online, members_ask_online(r, all));
+        wk_group_load(r, wkim_reply_member(all->list, 0)->uid,
+                      wkim_reply_member(all->list, all->n - 1)->uid, members_on_roles);
     else
         members_answer(r, NULL);
 }
 
-static void members_list(struct wk_req *r)
+void wk_client_subscribers(struct wk_req *r)
 {
     const uint32_t max = wk_quotas[WK_CLASS_USER].page_items;
     const int64_t asked = wk_req_query_i64(r, "limit");
@@ -173,9 +179,4 @@ static void members_list(struct wk_req *r)
                                     wk_req_queue(r), WKIM_TAG(&r->call))
                     : wkim_channel_list_get(wk_req_node(r), WKIM_LIST_SUBSCRIBER, id, type, cursor,
                                             limit, wk_req_queue(r), WKIM_TAG(&r->call)));
-}
-
-void wk_client_subscribers(struct wk_req *r)
-{
-    wk_group_load(r, members_list);
 }

@@ -102,7 +102,7 @@ static void channels_find_one(struct wk_req *r)
 
 void wk_manager_channel(struct wk_req *r)
 {
-    wk_group_load(r, channels_find_one);
+    wk_group_load(r, WK_LIT(""), WK_LIT(""), channels_find_one);
 }
 
 bool wk_flag_change_add(struct wk_page *page, const char *name, const json_t *value, uint32_t flag)
@@ -189,17 +189,15 @@ static int channels_list(struct wk_req *r, wkim_slice name)
     return 0;
 }
 
-static void channels_members_received(struct wk_http_call *c, const wkim_reply *reply)
+static void channels_answer_members(struct wk_req *r)
 {
-    struct wk_page *page = c->req->state;
-    const wkim_page *rest = wkim_reply_page(reply);
+    struct wk_page *page = r->state;
+    const wkim_page *rest = wkim_reply_page(page->reply);
     const wkim_member *member;
 
-    if (wk_answer_failed(c, reply))
-        return;
-    for (size_t i = 0; (member = wkim_reply_member(reply, i)); i++) {
+    for (size_t i = 0; (member = wkim_reply_member(page->reply, i)); i++) {
         int64_t mute_until = 0;
-        const char *role = wk_group_role(c->req, member->uid, &mute_until);
+        const char *role = wk_group_role(r, member->uid, &mute_until);
 
         if (!wk_page_add(page, json_pack("{s:o, s:I, s:s*, s:o*}", "uid", wk_doc_text(member->uid),
                                          "created_ms", (json_int_t)member->created_ms, "role", role,
@@ -210,7 +208,24 @@ static void channels_members_received(struct wk_http_call *c, const wkim_reply *
         wk_page_answer_items(page);
 }
 
-static void channels_read_members(struct wk_req *r)
+static void channels_members_received(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_req *r = c->req;
+    struct wk_page *page = r->state;
+    const size_t n = wkim_reply_count(reply);
+
+    if (wk_answer_failed(c, reply))
+        return;
+    page->reply = r->thread->reply;
+    r->thread->reply = NULL;
+    if (n && channels_list(r, wk_req_query(r, "list")) == WKIM_LIST_SUBSCRIBER)
+        wk_group_load(r, wkim_reply_member(reply, 0)->uid, wkim_reply_member(reply, n - 1)->uid,
+                      channels_answer_members);
+    else
+        channels_answer_members(r);
+}
+
+void wk_manager_members(struct wk_req *r)
 {
     const int list = channels_list(r, wk_req_query(r, "list"));
     wkim_search_query query;
@@ -226,16 +241,6 @@ static void channels_read_members(struct wk_req *r)
         rc = wkim_channel_list_get(wk_req_node(r), list, query.channel_id, query.channel_type,
                                    query.cursor, query.limit, wk_req_queue(r), WKIM_TAG(&r->call));
     wk_page_call(r, channels_members_received, rc);
-}
-
-void wk_manager_members(struct wk_req *r)
-{
-    const int list = channels_list(r, wk_req_query(r, "list"));
-
-    if (list == WKIM_LIST_SUBSCRIBER)
-        wk_group_load(r, channels_read_members);
-    else if (list)
-        channels_read_members(r);
 }
 
 static void channels_change_members(struct wk_req *r, int op)

@@ -22,6 +22,7 @@ static void page_free(void *state)
     json_decref(page->rows);
     json_decref(page->response);
     json_decref(page->parts);
+    wkim_reply_free(page->reply);
 }
 
 struct wk_page *wk_page_new(struct wk_req *r, size_t own_bytes)

@@ -16,12 +16,13 @@
 struct wk_page;
 typedef void wk_page_step(struct wk_page *page);
 
-/* The state of a request (wk_req.state).  It owns its JSON values. */
+/* The state of a request (wk_req.state).  It owns its JSON values and the reply. */
 struct wk_page {
     struct wk_req *req;
     json_t *rows;       /* an array */
     json_t *response;   /* an object; holds next_cursor if there are more rows */
     json_t *parts;      /* an array of partial results, or NULL */
+    wkim_reply *reply;  /* that a later step needs, or NULL */
     wk_page_step *next; /* runs when the current call has succeeded */
     struct wk_many many;
     void *own; /* the handler's zeroed bytes */

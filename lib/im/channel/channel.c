@@ -28,6 +28,7 @@ static size_t channel_user_bytes(const struct im_channel *ch)
     if (!ch->roles && ch->type != WKIM_CHANNEL_PERSON)
         return 0;
     return wk_blob_slice(ch->roles).n + (denied ? im_members_bytes(denied) : 0) +
+           (ch->entries ? ch->entries->bytes.cap + ch->entries->starts.cap : 0) +
            im_readers_bytes(ch) +
            (members && members->n <= IM_GROUP_MEMBERS_DEFAULT ? im_members_bytes(members) : 0);
 }
@@ -60,6 +61,7 @@ void im_channel_free(struct im_channel *ch)
     for (int i = 0; i < WK_LIST_KINDS; i++)
         im_members_unref(ch->lists[i]);
     wk_blob_unref(ch->roles);
+    im_entries_unref(ch->entries);
     wk_list_remove(&ch->sent_link);
     im_msgnos_fini(&ch->msgnos);
     wk_buf_fini(&ch->sent_uid);
@@ -126,15 +128,8 @@ int im_channel_read(struct im_slot *is, struct im_channel *ch)
 
     int rc = wk_channel_get(st, slot, &key, &ch->row);
     ch->row_stored = rc == WKIM_OK;
-    if (ch->row.has_roles) {
-        struct wk_buf row = WK_BUF_INIT;
-
-        rc = im_roles_read(st, slot, &key, &row);
-        im_count_read(is, row.n);
-        if (rc == WKIM_OK && !(ch->roles = wk_blob_copy(row.p, row.n)))
-            rc = WKIM_ENOMEM;
-        wk_buf_fini(&row);
-    }
+    if (ch->row.has_roles)
+        rc = im_roles_load(is, ch);
     return rc == WKIM_OK || rc == WKIM_ENOTFOUND ? im_tail_find(is, ch) : rc;
 }
 
@@ -180,6 +175,7 @@ void im_channel_copy_head(struct im_channel *to, const struct im_channel *from)
 {
     to->row = from->row;
     to->roles = from->roles ? wk_blob_ref(from->roles) : NULL;
+    to->entries = im_entries_ref(from->entries);
     to->row_stored = from->row_stored;
     to->last_seq = from->last_seq;
     to->newest = from->newest;

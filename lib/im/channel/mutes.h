@@ -6,12 +6,16 @@
  * like the main row.  Buckets are not kept in memory.
  *
  * The main row has IM_ROLES_SPLIT once a bucket may exist.  It keeps the admins, and mutes from
- * before level 6 until they change.  A mute there takes precedence over one in a bucket. */
+ * before level 6 until they change.  A mute there takes precedence over one in a bucket.
+ *
+ * From level 7 the next change of a mute adds an index in the order of the uids, so that a page
+ * need not read every bucket.  The main row then has IM_ROLES_LISTED, and each entry of a bucket
+ * has a copy in a row of its own (entries.h). */
 #ifndef WK_IM_CHANNEL_MUTES_H
 #define WK_IM_CHANNEL_MUTES_H
 #include "im/channel/roles.h"
 
-/* The user's role and mute.  `roles` is the channel's main row.  Any thread; may read the disk. */
+/* The user's role and mute.  `roles` is the stored main row.  Any thread; may read the disk. */
 int im_standing_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
                     struct im_roles roles, wkim_slice uid, struct im_standing *out);
 

@@ -7,25 +7,25 @@
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
-/* Tells the feed of each user whose entry differs.  Entries are sorted by uid. */
-static void roles_feed(const struct im_roles_edit *e, wkim_slice before, wkim_slice after)
+static int roles_feed(void *arg, struct im_standing before, struct im_standing after)
 {
-    struct wk_cursor old = wk_cursor(before), new = wk_cursor(after);
-    struct im_standing a = { .role = 0 }, b = { .role = 0 };
-    bool has_a = im_standing_next(&a, &old), has_b = im_standing_next(&b, &new);
+    const struct im_roles_edit *e = arg;
 
-    while (has_a || has_b) {
-        const int order = !has_a ? 1 : !has_b ? -1 : wk_slice_cmp(a.uid, b.uid);
-        if (order || a.role != b.role || a.mute_until != b.mute_until)
-            IM_CHANGED(e->is, e->txn, .kind = IM_CHANGE_MEMBER, .channel = im_channel_key(e->ch),
-                       .list = WK_LIST_SUBSCRIBER, .uid = order <= 0 ? a.uid : b.uid);
-        if (order <= 0)
-            has_a = im_standing_next(&a, &old);
-        if (order >= 0)
-            has_b = im_standing_next(&b, &new);
-    }
+    if (before.role != after.role || before.mute_until != after.mute_until)
+        IM_CHANGED(e->is, e->txn, .kind = IM_CHANGE_MEMBER, .channel = im_channel_key(e->ch),
+                   .list = WK_LIST_SUBSCRIBER, .uid = after.uid);
+    return WKIM_OK;
 }
 
+static void roles_tell_feed(const struct im_roles_edit *e, wkim_slice before, wkim_slice after)
+{
+    struct im_roles_edit edit = *e;
+
+    if (e->ch->type != WKIM_CHANNEL_LIVE) /* its entries belong to no member */
+        (void)im_entries_diff(before, after, roles_feed, &edit);
+}
+
+/* Writes the main row, unless it is the same. */
 static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
 {
     const struct wk_channel_key key = im_channel_key(e->ch);
@@ -38,8 +38,6 @@ static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
     wk_buf_fini(&row);
     if (!blob)
         return same ? WKIM_OK : WKIM_ENOMEM;
-    if (key.type != WKIM_CHANNEL_LIVE) /* its entries belong to no member */
-        roles_feed(e, im_roles_of(e->ch).entries, roles.entries);
     wk_row_put(e->txn, wk_slot_id(e->is->slot), IM_TABLE_GROUP,
                im_key_with_name(&k, &key, WK_LIT("")), wk_blob_slice(blob));
     wk_blob_unref(e->ch->roles);
@@ -47,6 +45,40 @@ static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
     e->ch->row.has_roles = true;
     im_channel_save(e->is, e->txn, e->ch);
     return WKIM_OK;
+}
+
+/* The main row of a group whose entries have rows of their own. */
+static int roles_save_listed(const struct im_roles_edit *e, struct im_roles roles, wkim_slice owner)
+{
+    const bool rules = im_standing_of(e->ch, owner).role == WKIM_ROLE_OWNER;
+
+    roles.part = IM_ROLES_LISTED;
+    roles.entries = rules ? im_entries_find(e->ch->entries, owner) : WK_LIT("");
+    return roles_save(e, roles);
+}
+
+/* Stores all entries, in the form that the group has or now needs. */
+static int roles_save_all(const struct im_roles_edit *e, struct im_roles roles)
+{
+    const struct wk_channel_key key = im_channel_key(e->ch);
+    const wkim_slice before = im_roles_of(e->ch).entries;
+    const bool outgrows =
+        e->entry_rows && key.type == WKIM_CHANNEL_GROUP && roles.entries.n > IM_ROLES_INLINE_BYTES;
+
+    roles_tell_feed(e, before, roles.entries);
+    if (!e->ch->entries && !outgrows)
+        return roles_save(e, roles);
+    const int rc = im_entry_rows_write(e->is, e->txn, &key, e->ch->entries ? before : WK_LIT(""),
+                                       roles.entries);
+    struct im_entries *entries = rc == WKIM_OK ? im_entries_new(roles.entries) : NULL;
+    if (!entries)
+        return WKIM_ENOMEM;
+    const bool differs = !wk_slice_eq(before, roles.entries);
+    im_entries_unref(e->ch->entries);
+    e->ch->entries = entries;
+    if (differs)
+        im_channel_save(e->is, e->txn, e->ch);
+    return roles_save_listed(e, roles, im_roles_owner(roles));
 }
 
 /* A mute outlasts the membership while there is room, so that rejoining does not end it. */
@@ -66,17 +98,15 @@ static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct
         im_standing_encode(out, &s);
 }
 
-int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change)
+/* Passes over all entries. */
+static int roles_rewrite(const struct im_roles_edit *e, struct im_roles roles,
+                         struct im_standing change)
 {
     const bool crowded = roles.entries.n > IM_ROLES_BYTES_MAX;
     struct wk_buf entries = WK_BUF_INIT;
     bool placed = !change.uid.n;
-    struct im_members *members;
     struct im_standing s;
-    int rc = im_channel_list(e->is, e->ch, WK_LIST_SUBSCRIBER, &members);
 
-    if (rc != WKIM_OK)
-        return rc;
     for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
         if (!placed && wk_slice_cmp(change.uid, s.uid) <= 0) {
             roles_keep(e, &entries, change, crowded);
@@ -91,9 +121,70 @@ int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct 
         roles_keep(e, &entries, change, crowded);
     roles.owned |= change.role == WKIM_ROLE_OWNER;
     roles.entries = wk_buf_slice(&entries);
-    rc = entries.oom ? WKIM_ENOMEM : roles_save(e, roles);
+    const int rc = entries.oom ? WKIM_ENOMEM : roles_save_all(e, roles);
     wk_buf_fini(&entries);
     return rc;
+}
+
+/* Does for one entry with a row of its own what roles_rewrite would. */
+static int roles_put(const struct im_roles_edit *e, struct im_standing s)
+{
+    const struct wk_channel_key key = im_channel_key(e->ch);
+    const wkim_slice before = im_entries_find(e->ch->entries, s.uid);
+    struct wk_buf entry = WK_BUF_INIT;
+
+    roles_keep(e, &entry, s, false);
+    const wkim_slice after = wk_buf_slice(&entry);
+    int rc = entry.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (rc == WKIM_OK && !wk_slice_eq(before, after)) {
+        roles_tell_feed(e, before, after);
+        rc = im_entry_rows_write(e->is, e->txn, &key, before, after);
+        if (rc == WKIM_OK)
+            rc = im_entries_set(&e->ch->entries, s.uid, after);
+        im_channel_save(e->is, e->txn, e->ch);
+    }
+    wk_buf_fini(&entry);
+    return rc;
+}
+
+/* Whether roles_rewrite would leave all entries alone, but for the users whom a change names. */
+static bool roles_others_stay(const struct im_roles_edit *e, struct im_roles roles,
+                              struct im_standing change)
+{
+    struct im_entries *entries = e->ch->entries;
+
+    if (!entries || roles.entries.p != entries->bytes.p) /* an import brings its own */
+        return false;
+    return roles.entries.n <= IM_ROLES_BYTES_MAX && change.role != WKIM_ROLE_OWNER &&
+           !im_entries_have_ended_mute(entries, e->now_ms);
+}
+
+/* changed: as for im_roles_settle. */
+static int roles_update(const struct im_roles_edit *e, struct im_roles roles,
+                        struct im_standing change, const wkim_slice *changed)
+{
+    struct im_members *members;
+    int rc = im_channel_list(e->is, e->ch, WK_LIST_SUBSCRIBER, &members);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (!changed || !roles_others_stay(e, roles, change))
+        return roles_rewrite(e, roles, change);
+    if (change.uid.n)
+        rc = roles_put(e, change);
+    for (struct wk_cursor uids = wk_cursor(*changed); rc == WKIM_OK && wk_cursor_left(&uids);) {
+        const wkim_slice uid = wk_cursor_str(&uids);
+
+        rc = uids.bad ? WKIM_EPROTO : roles_put(e, im_standing_of(e->ch, uid));
+    }
+    return rc == WKIM_OK ? roles_save_listed(e, roles, im_owner_of(e->ch)) : rc;
+}
+
+int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change)
+{
+    const wkim_slice nobody = WK_LIT("");
+
+    return roles_update(e, roles, change, &nobody);
 }
 
 /* ---- the next owner -------------------------------------------------------------------------- */
@@ -179,10 +270,10 @@ static int roles_elect(const struct im_roles_edit *e, struct election *v)
     return rc;
 }
 
-int im_roles_settle(const struct im_roles_edit *e)
+int im_roles_settle(const struct im_roles_edit *e, const wkim_slice *changed)
 {
     struct im_roles roles = im_roles_of(e->ch);
-    const wkim_slice owner = im_roles_owner(roles);
+    const wkim_slice owner = im_owner_of(e->ch);
     struct election v = { .rank = UINT32_MAX, .accounts = e->accounts };
     struct im_standing heir = { .role = 0 };
     struct im_members *members = NULL;
@@ -202,7 +293,7 @@ int im_roles_settle(const struct im_roles_edit *e)
     if (vacant && !heir.role)
         roles.invite.n = 0;
     if (rc == WKIM_OK)
-        rc = im_roles_store(e, roles, heir);
+        rc = roles_update(e, roles, heir, changed);
     wk_buf_fini(&v.heir);
     return rc == WKIM_OK ? heir.role != 0 : rc;
 }

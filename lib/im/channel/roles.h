@@ -1,8 +1,8 @@
-/* The settings, roles and mutes of a group: one row, which is in memory whenever its channel is. */
+/* The settings, roles and mutes of a group, which are in memory whenever its channel is.  They are
+ * one row, unless the group has many entries (entries.h). */
 #ifndef WK_IM_CHANNEL_ROLES_H
 #define WK_IM_CHANNEL_ROLES_H
-#include "im/group_requests.h"
-#include "im/internal.h"
+#include "im/channel/entries.h"
 #include "store/key.h"
 
 #define IM_ROLES_BYTES_MAX (256u << 10) /* of the entries */
@@ -18,7 +18,12 @@ uint64_t im_roles_bucket_of(wkim_slice uid); /* the `part` for this user's mute 
 /* Appends the stored main row, if there is one. */
 int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
                   struct wk_buf *row);
-/* The mute in a room may be elsewhere: see im_standing_get in mutes.h. */
+/* Appends a stored main row or bucket as a bundle has it: a group's with all its entries. */
+int im_roles_whole(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                   wkim_slice stored, struct wk_buf *out);
+/* Fills ch->roles and ch->entries from the store. */
+int im_roles_load(struct im_slot *is, struct im_channel *ch);
+/* Looks at this one row.  See im_standing_of below, and im_standing_get in mutes.h. */
 struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid);
 wkim_slice im_roles_owner(struct im_roles roles); /* empty: none */
 /* Appends who_adds, who_sends and max_members to an open JSON object that has members. */
@@ -34,11 +39,10 @@ static inline bool im_roles_apply(uint8_t channel_type, const struct wk_row_chan
     return channel_type != WKIM_CHANNEL_LIVE || row->open;
 }
 
-/* Valid until the next change. */
-static inline struct im_roles im_roles_of(const struct im_channel *ch)
-{
-    return im_roles_from(wk_blob_slice(ch->roles));
-}
+/* These three are valid until the next change.  They lack the mutes in a room's buckets. */
+struct im_roles im_roles_of(const struct im_channel *ch); /* with all entries */
+struct im_standing im_standing_of(const struct im_channel *ch, wkim_slice uid);
+wkim_slice im_owner_of(const struct im_channel *ch); /* empty: none */
 
 /* What the leader has learnt about a candidate for owner.  From level 5, a command that may need
  * one carries an array of these, sorted as bytes.  Whoever it lacks counts as IM_HEIR_UNSEEN. */
@@ -57,10 +61,12 @@ struct im_roles_edit {
     struct im_channel *ch;
     uint64_t now_ms;
     wkim_slice accounts; /* (struct im_heir)*; empty: only roles and the deny list count */
+    bool entry_rows;     /* of im_group_rules */
 };
 /* Stores `roles`, with `change` in place of its user's entry unless the uid is empty. */
 int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change);
 /* Must follow every change of the subscribers or the deny list.  1: the group has a new owner.
- * The invitation ends with the last member, or a stranger could take the empty group over. */
-int im_roles_settle(const struct im_roles_edit *e);
+ * The invitation ends with the last member, or a stranger could take the empty group over.
+ * changed: (str uid)* of all who may have joined or left, or NULL if that can be anybody. */
+int im_roles_settle(const struct im_roles_edit *e, const wkim_slice *changed);
 #endif

@@ -1,5 +1,6 @@
 /* Reads the row of a group's roles.  Any thread. */
 #include "im/channel/roles.h"
+#include "im/channel/channel.h"
 #include "im/channel/revision.h"
 
 struct im_roles im_roles_from(wkim_slice row)
@@ -56,6 +57,74 @@ bool im_roles_valid(uint8_t channel_type, wkim_slice row)
            (channel_type == WKIM_CHANNEL_LIVE
                 ? !roles.owned && roles.part < IM_ROLES_FIRST_BUCKET + IM_ROLES_BUCKETS
                 : channel_type == WKIM_CHANNEL_GROUP && !roles.part);
+}
+
+int im_roles_whole(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                   wkim_slice stored, struct wk_buf *out)
+{
+    struct im_roles roles = im_roles_from(stored);
+    struct wk_buf entries = WK_BUF_INIT;
+    int rc = WKIM_OK;
+
+    if (roles.part != IM_ROLES_LISTED) {
+        wk_buf_bytes(out, stored.p, stored.n);
+    } else if (key->type == WKIM_CHANNEL_LIVE) {
+        roles.part = IM_ROLES_SPLIT;
+        im_roles_encode(out, &roles);
+    } else {
+        rc = im_entry_rows_read(store, slot, key, &entries);
+        roles.part = 0;
+        roles.entries = wk_buf_slice(&entries);
+        im_roles_encode(out, &roles);
+    }
+    wk_buf_fini(&entries);
+    return out->oom ? WKIM_ENOMEM : rc;
+}
+
+int im_roles_load(struct im_slot *is, struct im_channel *ch)
+{
+    struct wk_store *store = wk_slot_store(is->slot);
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct wk_buf row = WK_BUF_INIT, entries = WK_BUF_INIT;
+    int rc = im_roles_read(store, wk_slot_id(is->slot), &key, &row);
+    const bool listed =
+        key.type == WKIM_CHANNEL_GROUP && im_roles_from(wk_buf_slice(&row)).part == IM_ROLES_LISTED;
+
+    if (rc == WKIM_OK && listed)
+        rc = im_entry_rows_read(store, wk_slot_id(is->slot), &key, &entries);
+    im_count_read(is, row.n + entries.n);
+    if (rc == WKIM_OK && !(ch->roles = wk_blob_copy(row.p, row.n)))
+        rc = WKIM_ENOMEM;
+    if (rc == WKIM_OK && listed && !(ch->entries = im_entries_new(wk_buf_slice(&entries))))
+        rc = WKIM_ENOMEM;
+    wk_buf_fini(&row);
+    wk_buf_fini(&entries);
+    return rc;
+}
+
+struct im_roles im_roles_of(const struct im_channel *ch)
+{
+    struct im_roles roles = im_roles_from(wk_blob_slice(ch->roles));
+
+    if (ch->entries)
+        roles.entries = wk_buf_slice(&ch->entries->bytes);
+    return roles;
+}
+
+struct im_standing im_standing_of(const struct im_channel *ch, wkim_slice uid)
+{
+    struct im_roles roles = im_roles_of(ch);
+
+    if (ch->entries)
+        roles.entries = im_entries_find(ch->entries, uid);
+    struct im_standing s = im_roles_find(roles, uid);
+    s.uid = uid; /* a change moves the entries */
+    return s;
+}
+
+wkim_slice im_owner_of(const struct im_channel *ch)
+{
+    return im_roles_owner(im_roles_from(wk_blob_slice(ch->roles)));
 }
 
 int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,

@@ -59,6 +59,8 @@ static int find_mute(struct finding *f, const struct wk_browse_row *row)
 
     im_channel_key_decode(&key, &r.key);
     const struct im_roles roles = im_roles_from(row->u.record);
+    if (r.key.type == WKIM_CHANNEL_LIVE && roles.part == IM_ROLES_ENTRY) /* it follows its bucket */
+        return WKIM_OK;
     struct im_standing s = im_roles_find(roles, f->uid);
     /* The command that takes a role also sets the mute, which may be in another row. */
     const int rc = s.role > WKIM_ROLE_MEMBER

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "im/channel/bounds.h"
 #include "im/channel/pins.h"
-#include "im/channel/roles.h"
+#include "im/channel/mutes.h"
 #include "im/event/event.h"
 #include "im/profile.h"
 #include "proto/jsonrpc.h"
@@ -228,9 +228,11 @@ static int change_roles(struct im_feed_page *p, const struct im_change *c, struc
 static int change_standing(struct im_feed_page *p, const struct im_change *c)
 {
     struct im_roles roles;
-    const int rc = change_roles(p, c, &roles);
-    const struct im_standing s = im_roles_find(roles, c->uid);
+    struct im_standing s = { .role = 0 };
+    int rc = change_roles(p, c, &roles);
 
+    if (rc == WKIM_OK)
+        rc = im_standing_get(p->store, p->cursor.slot, &c->channel, roles, c->uid, &s);
     if (s.role > WKIM_ROLE_MEMBER)
         change_text(&p->json, "role", wk_str(im_role_name(s.role)));
     if (s.mute_until)

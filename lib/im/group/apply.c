@@ -120,7 +120,7 @@ static int apply_remove(struct change *x, bool ban)
 
 static int apply_stay_out(struct change *x)
 {
-    struct im_standing s = im_roles_find(im_roles_of(x->e.ch), x->r.actor);
+    struct im_standing s = im_standing_of(x->e.ch, x->r.actor);
     const int rc = apply_remove(x, false);
 
     s.absent = x->r.ban ? IM_STAYS_OUT : 1;
@@ -129,7 +129,7 @@ static int apply_stay_out(struct change *x)
 
 static int apply_application(struct change *x)
 {
-    struct im_standing s = im_roles_find(im_roles_of(x->e.ch), x->r.actor);
+    struct im_standing s = im_standing_of(x->e.ch, x->r.actor);
 
     s.absent = 1;
     const int rc = im_roles_store(&x->e, im_roles_of(x->e.ch), s);
@@ -139,7 +139,7 @@ static int apply_application(struct change *x)
 static int apply_member(struct change *x)
 {
     const struct im_roles roles = im_roles_of(x->e.ch);
-    const struct im_standing old = im_roles_find(roles, im_group_subject(&x->r));
+    const struct im_standing old = im_standing_of(x->e.ch, im_group_subject(&x->r));
     struct im_standing s = old;
 
     if (x->r.action == WKIM_GROUP_MUTE)
@@ -231,7 +231,7 @@ static int apply_judged(struct change *x)
     done.uids = wk_buf_slice(&x->affected);
     if (done.action == WKIM_GROUP_JOIN)
         done.action = WKIM_GROUP_ADD;
-    rc = im_roles_settle(&x->e);
+    rc = im_roles_settle(&x->e, done.action == WKIM_GROUP_DISBAND ? NULL : &done.uids);
     return rc < 0 ? rc : im_group_notify(&x->e, x->cmd, &done, rc || done.role == WKIM_ROLE_OWNER);
 }
 
@@ -255,7 +255,7 @@ static int apply_unless_repeated(struct change *x)
 /* Only those who may list the bans learn of one. */
 static enum im_skipped apply_why_skipped(const struct change *x, wkim_slice uid)
 {
-    const struct im_standing actor = im_roles_find(im_roles_of(x->e.ch), x->r.actor);
+    const struct im_standing actor = im_standing_of(x->e.ch, x->r.actor);
     const bool sees_bans = !x->r.actor.n || actor.role >= WKIM_ROLE_ADMIN;
 
     if (sees_bans && im_members_has(x->e.ch->lists[WK_LIST_DENY], uid))
@@ -298,7 +298,7 @@ int im_group_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
         return rc;
     if (cmd->call)
         cmd->call->number[0] = 0;
-    x.e = (struct im_roles_edit){ is, txn, NULL, x.r.now_ms, x.rules.accounts };
+    x.e = (struct im_roles_edit){ is, txn, NULL, x.r.now_ms, x.rules.accounts, x.rules.entry_rows };
     rc = x.r.action == WKIM_GROUP_CREATE ? apply_unless_repeated(&x) : apply_judged(&x);
     if (x.affected.oom || x.request.oom)
         rc = WKIM_ENOMEM;
@@ -320,9 +320,10 @@ int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct i
     if (rc == WKIM_OK)
         rc = im_channel_get(is, r.key.type, r.key.id, &e.ch);
     if (rc != WKIM_OK || !e.ch->roles ||
-        (r.key.type != WKIM_CHANNEL_LIVE && !im_roles_find(im_roles_of(e.ch), r.uid).absent))
+        (r.key.type != WKIM_CHANNEL_LIVE && !im_standing_of(e.ch, r.uid).absent))
         return rc;
-    if (im_roles_of(e.ch).part == IM_ROLES_SPLIT && (rc = im_mute_store(&e, r.uid, 0)) < 0)
+    const bool has_buckets = r.key.type == WKIM_CHANNEL_LIVE && im_roles_of(e.ch).part;
+    if (has_buckets && (rc = im_mute_store(&e, r.uid, 0)) < 0)
         return rc;
     struct im_standing s = { .uid = r.uid, .role = WKIM_ROLE_MEMBER, .mute_until = r.mute_until };
     return im_roles_store(&e, im_roles_of(e.ch), s);
@@ -351,10 +352,11 @@ int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
         return rc;
     e.now_ms = c.now_ms;
     e.accounts = c.accounts;
-    const int handed_over = im_roles_settle(&e);
+    const bool names_all = c.op == WKIM_LIST_OP_ADD || c.op == WKIM_LIST_OP_REMOVE;
+    const int handed_over = im_roles_settle(&e, names_all ? &c.uids : NULL);
     if (handed_over < 0)
         return handed_over;
-    wk_buf_str(&heir, im_roles_owner(im_roles_of(e.ch)));
+    wk_buf_str(&heir, im_owner_of(e.ch));
     const struct im_group_change done = { .key = c.key,
                                           .action = WKIM_GROUP_ROLE,
                                           .role = WKIM_ROLE_OWNER,

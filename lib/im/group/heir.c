@@ -15,11 +15,11 @@ struct asking {
 bool im_heirs_needed(const struct im_channel *ch, wkim_slice leaving)
 {
     const struct im_roles roles = im_roles_of(ch);
-    const wkim_slice owner = im_roles_owner(roles);
+    const wkim_slice owner = im_owner_of(ch);
 
     /* A handover to an admin may be under way. */
     return roles.owned && (!owner.n || im_members_has(ch->lists[WK_LIST_DENY], owner) ||
-                           im_group_highest_role(roles, leaving) >= WKIM_ROLE_ADMIN);
+                           im_group_highest_role(ch, leaving) >= WKIM_ROLE_ADMIN);
 }
 
 static void heir_got_relations(void *user, int code, const uint8_t *relations)

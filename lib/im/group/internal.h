@@ -23,7 +23,7 @@ static inline bool im_group_may_join(const struct im_channel *ch, wkim_slice uid
 }
 static inline bool im_group_stays_out(const struct im_channel *ch, wkim_slice uid)
 {
-    return im_roles_find(im_roles_of(ch), uid).absent == IM_STAYS_OUT;
+    return im_standing_of(ch, uid).absent == IM_STAYS_OUT;
 }
 static inline bool im_group_leaves(const struct im_group_change *r)
 {
@@ -39,7 +39,7 @@ static inline bool im_group_mutes_in_bucket(const struct im_channel *ch,
                                             struct im_group_rules rules)
 {
     return r->action == WKIM_GROUP_MUTE && ch->type == WKIM_CHANNEL_LIVE &&
-           (rules.buckets || im_roles_of(ch).part == IM_ROLES_SPLIT);
+           (rules.buckets || im_roles_of(ch).part);
 }
 
 /* Whether a user who stays out has applied to come back.  The join is refused until somebody
@@ -63,9 +63,9 @@ void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice jo
 /* Whether the code opens this group now, for a user who is not on its deny list.  Any thread. */
 bool im_group_code_admits(const struct wk_row_channel *row, struct im_roles roles, wkim_slice code,
                           uint64_t now_ms);
-bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles, wkim_slice member,
-                      uint64_t now_ms);
-int im_group_highest_role(struct im_roles roles, wkim_slice uids);
+bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles,
+                      struct im_standing member, uint64_t now_ms);
+int im_group_highest_role(const struct im_channel *ch, wkim_slice uids);
 int im_group_parse(struct im_group_change *out, wkim_slice in);
 /* The channel, with its subscribers and its deny list in memory. */
 int im_group_open(struct im_slot *is, const struct wk_channel_key *key, struct im_channel **out);

@@ -4,7 +4,6 @@
 
 #define BANS_MAX 10000 /* that users can put on a deny list */
 #define BAN_BYTES_MAX (512u << 10)
-#define ENTRY_BYTES 14 /* at most, beside the uid */
 
 static bool judge_uids_valid(wkim_slice uids)
 {
@@ -68,15 +67,15 @@ void im_group_result(struct wk_call *c, int result)
     c->number[1] = result > 0 ? (uint64_t)result : 0;
 }
 
-int im_group_highest_role(struct im_roles roles, wkim_slice uids)
+int im_group_highest_role(const struct im_channel *ch, wkim_slice uids)
 {
     int highest = WKIM_ROLE_MEMBER;
-    struct im_standing s;
     wkim_slice uid;
 
-    for (struct wk_cursor entries = wk_cursor(roles.entries); im_standing_next(&s, &entries);) {
-        for (struct wk_cursor c = wk_cursor(uids); s.role > highest && im_uid_next(&uid, &c);)
-            highest = wk_slice_eq(uid, s.uid) ? s.role : highest;
+    for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);) {
+        const int role = im_standing_of(ch, uid).role;
+
+        highest = role > highest ? role : highest;
     }
     return highest;
 }
@@ -89,8 +88,9 @@ bool im_group_code_admits(const struct wk_row_channel *row, struct im_roles role
     return wk_slice_eq_ct(invite.code, code) && code.n && !row->disband && !row->ban;
 }
 
-/* The lowest role that may make the change.  Above the owner: only the back-end. */
-static int judge_role_needed(struct im_roles roles, const struct im_group_change *r)
+/* The lowest role that may make the change.  Above the owner: only the back-end.
+ * highest: the highest role among the users whom it names. */
+static int judge_role_needed(struct im_roles roles, const struct im_group_change *r, int highest)
 {
     switch (r->action) {
     case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
@@ -102,34 +102,30 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
     case WKIM_GROUP_END_INVITE:
     case WKIM_GROUP_CLEAR: return WKIM_ROLE_ADMIN;
     case WKIM_GROUP_UNBAN: /* in a room a banned admin keeps the role, and would have it again */
-        return r->key.type == WKIM_CHANNEL_LIVE ? im_group_highest_role(roles, r->uids) + 1
-                                                : WKIM_ROLE_ADMIN;
+        return r->key.type == WKIM_CHANNEL_LIVE ? highest + 1 : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_REMOVE:
-    case WKIM_GROUP_MUTE: return im_group_highest_role(roles, r->uids) + 1;
+    case WKIM_GROUP_MUTE: return highest + 1;
     default: return WKIM_ROLE_OWNER;
     }
 }
 
 /* Whether a user who may read the group, and is not leaving it, has the standing for the change. */
-static int judge_standing(const struct wk_row_channel *row, struct im_roles roles,
-                          const struct im_group_change *r)
+static int judge_standing(const struct wk_row_channel *row, struct im_standing actor,
+                          const struct im_group_change *r, int role_needed)
 {
-    const struct im_standing actor = im_roles_find(roles, r->actor);
     const bool needs_voice = r->action == WKIM_GROUP_ADD || im_group_sets_invite(r);
 
     if (row->ban || (needs_voice && im_is_muted(actor, r->now_ms)))
         return IM_GROUP_SILENCED;
-    return actor.role >= judge_role_needed(roles, r) ? WKIM_OK : (int)IM_GROUP_ROLE_TOO_LOW;
+    return actor.role >= role_needed ? WKIM_OK : (int)IM_GROUP_ROLE_TOO_LOW;
 }
 
-bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles, wkim_slice member,
-                      uint64_t now_ms)
+bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles,
+                      struct im_standing member, uint64_t now_ms)
 {
-    const struct im_group_change r = { .action = WKIM_GROUP_ADD,
-                                       .actor = member,
-                                       .now_ms = now_ms };
+    const struct im_group_change r = { .action = WKIM_GROUP_ADD, .now_ms = now_ms };
 
-    return judge_standing(row, roles, &r) == WKIM_OK;
+    return judge_standing(row, member, &r, judge_role_needed(roles, &r, 0)) == WKIM_OK;
 }
 
 static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
@@ -143,7 +139,10 @@ static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct i
         return IM_GROUP_NO_ACCESS;
     if (!roles.owned && !ch->row.open && !(admins_mute && r->action == WKIM_GROUP_MUTE))
         return IM_GROUP_UNOWNED;
-    return im_group_leaves(r) ? WKIM_OK : judge_standing(&ch->row, roles, r);
+    if (im_group_leaves(r))
+        return WKIM_OK;
+    return judge_standing(&ch->row, im_standing_of(ch, r->actor), r,
+                          judge_role_needed(roles, r, im_group_highest_role(ch, r->uids)));
 }
 
 static int judge_joins(const struct im_channel *ch, wkim_slice uids)
@@ -175,21 +174,23 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
     const struct im_roles roles = im_roles_of(ch);
     const wkim_slice uid = im_group_subject(r);
     const bool mutes = r->action == WKIM_GROUP_MUTE;
-    size_t bytes = uid.n + ENTRY_BYTES;
+    size_t bytes = uid.n + IM_ENTRY_BYTES;
     struct im_standing s;
 
     if (!(ch->row.open || im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid)) ||
         (!mutes && r->role == WKIM_ROLE_OWNER && im_members_has(ch->lists[WK_LIST_DENY], uid)))
         return IM_GROUP_NO_MEMBER;
-    if (!mutes && r->role != WKIM_ROLE_OWNER && wk_slice_eq(uid, im_roles_owner(roles)))
+    if (!mutes && r->role != WKIM_ROLE_OWNER && wk_slice_eq(uid, im_owner_of(ch)))
         return IM_GROUP_OWNER_REQUIRED;
     if (mutes ? !r->mute_until : r->role == WKIM_ROLE_MEMBER)
+        return WKIM_OK;
+    if (ch->entries && bytes + ch->entries->members_bytes <= IM_ROLES_BYTES_MAX)
         return WKIM_OK;
     for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
         if (wk_slice_eq(s.uid, uid))
             return WKIM_OK;
         if (!s.absent && (s.role > WKIM_ROLE_MEMBER || im_is_muted(s, r->now_ms)))
-            bytes += s.uid.n + ENTRY_BYTES;
+            bytes += s.uid.n + IM_ENTRY_BYTES;
     }
     return bytes > IM_ROLES_BYTES_MAX ? (int)IM_GROUP_MANY_ENTRIES : WKIM_OK;
 }
@@ -197,11 +198,15 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
 /* These entries have room of their own, so that admins cannot crowd them out. */
 static int judge_staying_out(const struct im_channel *ch, wkim_slice uid)
 {
-    size_t bytes = uid.n + ENTRY_BYTES;
+    size_t bytes = uid.n + IM_ENTRY_BYTES;
     struct im_standing s;
 
-    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_standing_next(&s, &c);)
-        bytes += s.absent == IM_STAYS_OUT && !wk_slice_eq(s.uid, uid) ? s.uid.n + ENTRY_BYTES : 0;
+    if (ch->entries && bytes + ch->entries->staying_out_bytes <= IM_ROLES_BYTES_MAX / 2)
+        return WKIM_OK;
+    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_standing_next(&s, &c);) {
+        if (s.absent == IM_STAYS_OUT && !wk_slice_eq(s.uid, uid))
+            bytes += s.uid.n + IM_ENTRY_BYTES;
+    }
     return bytes > IM_ROLES_BYTES_MAX / 2 ? (int)IM_GROUP_MANY_ENTRIES : WKIM_OK;
 }
 
@@ -226,7 +231,7 @@ int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_gr
     if (r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
         return judge_entry(ch, r);
     if (r->action == WKIM_GROUP_INVITE)
-        return im_roles_owner(im_roles_of(ch)).n ? WKIM_OK : (int)IM_GROUP_NEEDS_OWNER;
+        return im_owner_of(ch).n ? WKIM_OK : (int)IM_GROUP_NEEDS_OWNER;
     if (r->action == WKIM_GROUP_STAY_OUT)
         return r->ban ? judge_staying_out(ch, r->actor) : WKIM_OK;
     if (r->ban && r->actor.n &&

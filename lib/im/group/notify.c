@@ -39,7 +39,7 @@ static void notify_json(struct wk_buf *b, const struct im_roles_edit *e,
             wk_buf_u8(b, ',');
     }
     wk_buf_printf(b, "],\"owner\":");
-    wk_json_string(b, im_roles_owner(roles));
+    wk_json_string(b, im_owner_of(e->ch));
     if (r->action == WKIM_GROUP_REMOVE)
         wk_buf_printf(b, ",\"ban\":%s", r->ban ? "true" : "false");
     else if (r->action == WKIM_GROUP_ROLE)
@@ -100,7 +100,7 @@ static void notify_member(struct wk_buf *b, const struct im_channel *ch, wkim_sl
 {
     if (b->oom || b->n > MEMBERS_BYTES_MAX)
         return;
-    const struct im_standing s = im_roles_find(im_roles_of(ch), uid);
+    const struct im_standing s = im_standing_of(ch, uid);
     wk_buf_printf(b, "%s{\"uid\":", b->p[b->n - 1] == '[' ? "" : ",");
     wk_json_string(b, uid);
     if (im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid))
@@ -123,15 +123,14 @@ static void notify_hint(struct im_slot *is, const struct im_command *cmd,
     wkim_slice uids, uid;
 
     if (notify_concerned(cmd->call, &uids) && im_group_open(is, key, &ch) == WKIM_OK) {
-        const struct im_roles roles =
-            im_roles_from(new_owner ? wk_blob_slice(ch->roles) : WK_LIT(""));
+        const wkim_slice admins = new_owner ? im_roles_of(ch).entries : WK_LIT("");
 
         wk_buf_printf(&b, ",\"member_count\":%" PRIu64 ",\"members\":[", ch->row.n_subscribers);
         for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);) {
-            if (im_roles_find(roles, uid).role == WKIM_ROLE_MEMBER)
+            if (!new_owner || im_standing_of(ch, uid).role == WKIM_ROLE_MEMBER)
                 notify_member(&b, ch, uid, now_ms);
         }
-        for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        for (struct wk_cursor c = wk_cursor(admins); im_standing_next(&s, &c);) {
             if (s.role > WKIM_ROLE_MEMBER)
                 notify_member(&b, ch, s.uid, now_ms);
         }

@@ -52,14 +52,16 @@ static int query_senders(struct im_slot *is, struct wk_call *c, const struct que
     return WKIM_OK;
 }
 
-/* Mutes are stored by a hash of the uid, so a page has to look at all.  It keeps only the first
- * ones so far, which spares it sorting the others. */
+/* A page reads the rows of entries from its cursor on.  A room without them has its mutes by a hash
+ * of the uid, so there it has to look at all.  It keeps only the first ones so far, which spares it
+ * sorting the others. */
 struct mutes {
     wkim_slice after;
     uint64_t now_ms;
     size_t wanted;         /* the page, and one more */
     struct wk_buf entries; /* (im_standing)*, about twice as many at most */
     size_t n;
+    size_t in_order;    /* of these, from the rows of entries */
     struct wk_buf last; /* the uid of the last wanted one, once there are enough */
 };
 
@@ -93,40 +95,86 @@ static int query_keep_first(struct mutes *m)
     return kept.oom || m->last.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static int query_collect(void *arg, wkim_slice key, wkim_slice row)
+static bool query_lists(const struct mutes *m, struct im_standing s)
 {
-    struct mutes *m = arg;
-    struct im_standing s;
-    (void)key;
+    return !s.absent && im_is_muted(s, m->now_ms) && wk_slice_cmp(s.uid, m->after) > 0;
+}
 
-    for (struct wk_cursor c = wk_cursor(im_roles_from(row).entries); im_standing_next(&s, &c);) {
-        if (!s.absent && im_is_muted(s, m->now_ms) && wk_slice_cmp(s.uid, m->after) > 0 &&
-            (!m->last.n || wk_slice_cmp(s.uid, wk_buf_slice(&m->last)) < 0)) {
-            im_standing_encode(&m->entries, &s);
-            m->n++;
-        }
+static int query_offer(struct mutes *m, struct im_standing s)
+{
+    if (query_lists(m, s) && (!m->last.n || wk_slice_cmp(s.uid, wk_buf_slice(&m->last)) < 0)) {
+        im_standing_encode(&m->entries, &s);
+        m->n++;
     }
     return m->n >= 2 * m->wanted ? query_keep_first(m) : WKIM_OK;
 }
 
+static int query_offer_all(struct mutes *m, wkim_slice entries)
+{
+    struct im_standing s;
+    int rc = WKIM_OK;
+
+    for (struct wk_cursor c = wk_cursor(entries); rc == WKIM_OK && im_standing_next(&s, &c);)
+        rc = query_offer(m, s);
+    return rc;
+}
+
+/* The rows of entries come last.  They may have been added since the main row was read. */
+static int query_take_row(void *arg, wkim_slice key, wkim_slice row)
+{
+    const struct im_roles roles = im_roles_from(row);
+    (void)key;
+
+    return roles.part == IM_ROLES_ENTRY ? 1 : query_offer_all(arg, roles.entries);
+}
+
+static int query_take_entry(void *arg, struct im_standing s)
+{
+    struct mutes *m = arg;
+    const int rc = query_offer(m, s);
+
+    m->in_order += query_lists(m, s);
+    return rc == WKIM_OK ? m->in_order == m->wanted : rc;
+}
+
+static int query_collect(struct wk_store *store, uint32_t slot, const struct query *q,
+                         struct mutes *m)
+{
+    const struct wk_channel_key *key = &q->request.key;
+    struct wk_key k;
+
+    if (!q->roles.part)
+        return query_offer_all(m, q->roles.entries);
+    if (q->roles.part == IM_ROLES_SPLIT)
+        return wk_row_scan(store, slot, IM_TABLE_GROUP, im_roles_key(&k, key, 0), WK_LIT(""),
+                           query_take_row, m);
+    /* A room's main row may have mutes from before level 6. */
+    const int rc = key->type == WKIM_CHANNEL_LIVE ? query_offer_all(m, q->roles.entries) : WKIM_OK;
+    return rc == WKIM_OK ? im_entry_rows_scan(store, slot, key, m->after, query_take_entry, m) : rc;
+}
+
 static int query_mutes(struct im_slot *is, struct wk_call *c, const struct query *q)
 {
+    struct wk_store *store = wk_slot_store(is->slot);
     struct mutes m = { .after = q->request.after,
                        .now_ms = im_wall_ms(is->im),
                        .wanted = (size_t)q->request.limit + 1 };
-    struct im_standing s;
-    struct wk_key k;
+    struct im_standing s = { .role = WKIM_ROLE_OWNER };
+    int rc = q->request.uid.n
+                 ? im_standing_get(store, c->slot, &q->request.key, q->roles, q->request.uid, &s)
+                 : WKIM_OK;
 
-    if (q->request.uid.n && im_roles_find(q->roles, q->request.uid).role < WKIM_ROLE_ADMIN)
+    if (rc == WKIM_OK && s.role < WKIM_ROLE_ADMIN)
         return IM_GROUP_ROLE_TOO_LOW;
-    int rc = wk_row_scan(wk_slot_store(is->slot), c->slot, IM_TABLE_GROUP,
-                         im_roles_key(&k, &q->request.key, 0), WK_LIT(""), query_collect, &m);
+    if (rc == WKIM_OK)
+        rc = query_collect(store, c->slot, q, &m);
     if (rc >= 0)
         rc = query_keep_first(&m);
     struct wk_cursor entries = wk_cursor(wk_buf_slice(&m.entries));
     for (size_t i = 0; rc == WKIM_OK && i < q->request.limit && im_standing_next(&s, &entries);
          i++) {
-        s.role = im_roles_find(q->roles, s.uid).role;
+        if (q->request.key.type == WKIM_CHANNEL_LIVE) /* a bucket has no roles */
+            s.role = im_roles_find(q->roles, s.uid).role;
         im_standing_encode(&c->out, &s);
     }
     c->number[0] = rc == WKIM_OK && m.n > q->request.limit;

@@ -16,14 +16,82 @@ static uint8_t read_history(const struct im *im, const struct wk_row_channel *ro
                : WKIM_GROUP_HISTORY_ALL;
 }
 
+/* The entries that an answer needs of a group that has them in rows of their own. */
+struct selection {
+    struct im_uid_range range;
+    uint64_t now_ms;
+    struct wk_buf entries;
+};
+
+static int read_take_in_range(void *arg, struct im_standing s)
+{
+    struct selection *x = arg;
+
+    if (wk_slice_cmp(s.uid, x->range.last) > 0)
+        return 1;
+    if (!s.absent)
+        im_standing_encode(&x->entries, &s);
+    return 0;
+}
+
+static int read_take_any(void *arg, struct im_standing s)
+{
+    struct selection *x = arg;
+    const bool shown = !s.absent && (s.role > WKIM_ROLE_MEMBER || im_is_muted(s, x->now_ms));
+
+    if (shown)
+        im_standing_encode(&x->entries, &s);
+    return shown;
+}
+
+/* Appends the roles of a group that has the part IM_ROLES_LISTED, as im_group_read describes. */
+static int read_selected(struct im_slot *is, const struct im_group_read *r, struct im_roles roles,
+                         struct wk_buf *out)
+{
+    struct wk_store *store = wk_slot_store(is->slot);
+    const uint32_t slot = wk_slot_id(is->slot);
+    struct selection x = { .now_ms = im_wall_ms(is->im) };
+    int rc = im_uid_range_decode(&x.range, r->range);
+
+    wk_buf_bytes(&x.entries, roles.entries.p, roles.entries.n); /* the owner */
+    if (rc == WKIM_OK && !roles.entries.n)
+        rc = im_entry_rows_scan(store, slot, &r->key, WK_LIT(""), read_take_any, &x);
+    if (rc == WKIM_OK && r->uid.n)
+        rc = im_entry_rows_get(store, slot, &r->key, r->uid, &x.entries);
+    if (rc == WKIM_OK && x.range.last.n)
+        rc = im_entry_rows_scan(store, slot, &r->key, x.range.first, read_take_in_range, &x);
+    roles.part = 0;
+    roles.entries = wk_buf_slice(&x.entries);
+    im_roles_encode(out, &roles);
+    if (x.entries.oom || out->oom)
+        rc = WKIM_ENOMEM;
+    wk_buf_fini(&x.entries);
+    return rc;
+}
+
+static int read_roles(struct im_slot *is, const struct im_group_read *r, struct wk_buf *out)
+{
+    struct wk_store *store = wk_slot_store(is->slot);
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = im_roles_read(store, wk_slot_id(is->slot), &r->key, &row);
+    const struct im_roles roles = im_roles_from(wk_buf_slice(&row));
+
+    if (rc == WKIM_OK && r->range.n && roles.part == IM_ROLES_LISTED)
+        rc = read_selected(is, r, roles, out);
+    else if (rc == WKIM_OK)
+        rc = im_roles_whole(store, wk_slot_id(is->slot), &r->key, wk_buf_slice(&row), out);
+    wk_buf_fini(&row);
+    return rc;
+}
+
 /* Reads the channel's row and the bytes of its roles, if the request's user is a member.  Sets the
  * call's result, and returns whether it is WKIM_OK. */
-static bool read_as_member(struct im_slot *is, struct wk_call *c, struct im_group_user *r,
+static bool read_as_member(struct im_slot *is, struct wk_call *c, struct im_group_read *r,
                            struct wk_row_channel *row, struct wk_buf *roles)
 {
     struct wk_store *store = wk_slot_store(is->slot);
     uint64_t first_seq;
-    int rc = im_group_user_decode(r, wk_blob_slice(c->in));
+    int rc = im_group_read_decode(r, wk_blob_slice(c->in));
 
     if (rc == WKIM_OK && r->uid.n)
         rc = im_check_stored(is, &r->key, r->uid, &first_seq);
@@ -32,7 +100,7 @@ static bool read_as_member(struct im_slot *is, struct wk_call *c, struct im_grou
     if (rc == WKIM_OK && row->disband)
         rc = WKIM_ENOTFOUND;
     if (rc == WKIM_OK && row->has_roles)
-        rc = im_roles_read(store, c->slot, &r->key, roles);
+        rc = read_roles(is, r, roles);
     im_group_result(c, rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND ? IM_GROUP_NO_ACCESS : rc);
     return c->code == WKIM_OK;
 }
@@ -40,7 +108,7 @@ static bool read_as_member(struct im_slot *is, struct wk_call *c, struct im_grou
 static void read_group(struct im_slot *is, struct wk_call *c)
 {
     struct wk_row_channel row = { 0 };
-    struct im_group_user r;
+    struct im_group_read r;
 
     if (read_as_member(is, c, &r, &row, &c->out))
         c->out.n -= im_roles_from(wk_buf_slice(&c->out)).invite.n; /* the row's last field */
@@ -58,7 +126,7 @@ static void read_joining(struct im_slot *is, struct wk_call *c)
 {
     struct wk_row_channel row = { 0 };
     struct wk_buf bytes = WK_BUF_INIT;
-    struct im_group_user r;
+    struct im_group_read r;
 
     if (read_as_member(is, c, &r, &row, &bytes)) {
         const struct im_roles roles = im_roles_from(wk_buf_slice(&bytes));
@@ -66,7 +134,8 @@ static void read_joining(struct im_slot *is, struct wk_call *c)
                                            .history = read_history(is->im, &row),
                                            .roles = wk_buf_slice(&bytes) };
 
-        if (roles.invite.n && r.uid.n && !im_group_may_add(&row, roles, r.uid, im_wall_ms(is->im)))
+        if (roles.invite.n && r.uid.n &&
+            !im_group_may_add(&row, roles, im_roles_find(roles, r.uid), im_wall_ms(is->im)))
             answer.roles.n -= roles.invite.n;
         im_group_joining_encode(&c->out, &answer);
         c->code = c->out.oom ? WKIM_ENOMEM : WKIM_OK;
@@ -102,10 +171,10 @@ static void read_got_account(struct wk_call *question)
 /* A user with ban or send_ban may not add people either, which only the user's own slot knows. */
 static void read_check_account(struct im_slot *is, struct wk_call *c)
 {
-    struct im_group_user r;
+    struct im_group_read r;
 
     if (c->code != WKIM_OK || !read_invite_bytes(c) ||
-        im_group_user_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || !r.uid.n) {
+        im_group_read_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || !r.uid.n) {
         wk_call_finish(c);
         return;
     }

@@ -340,10 +340,21 @@ int im_history_each(struct im_slot *is, wkim_slice in, bool over,
     return rc;
 }
 
+struct answer {
+    struct wk_call *call;
+    uint64_t payload_bytes, payload_max;
+};
+
 static int history_add_answer(void *arg, wkim_slice record)
 {
-    struct wk_call *c = arg;
+    struct answer *a = arg;
+    struct wk_call *c = a->call;
+    struct wk_record r;
 
+    if (a->payload_max && wk_record_decode(&r, record) == WKIM_OK)
+        a->payload_bytes += r.payload.n;
+    if (a->payload_bytes > a->payload_max)
+        return WKIM_ETOOBIG;
     wk_buf_str(&c->out, record);
     if (c->out.oom)
         return WKIM_ENOMEM;
@@ -355,10 +366,15 @@ static int history_add_answer(void *arg, wkim_slice record)
 static void history_get_read(struct im_slot *is, struct wk_call *c)
 {
     struct im_lookup l;
-    int rc = im_history_each(is, wk_blob_slice(c->in), false, history_add_answer, c);
+    int rc = im_lookup_decode(&l, wk_blob_slice(c->in));
+    struct answer a = { .call = c, .payload_max = l.payload_max };
 
-    if (rc == WKIM_OK && im_lookup_decode(&l, wk_blob_slice(c->in)) == WKIM_OK)
+    if (rc == WKIM_OK)
+        rc = im_history_each(is, wk_blob_slice(c->in), false, history_add_answer, &a);
+    if (rc == WKIM_OK)
         rc = im_events_annotate_for(is, &c->out, l.viewer.uid, false, false, im_page_room(c));
+    if (rc < 0)
+        wk_buf_clear(&c->out);
     c->code = rc < 0 ? rc : WKIM_OK;
 }
 

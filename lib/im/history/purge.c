@@ -37,14 +37,16 @@ static void purge_roles(const struct purge *p)
 {
     struct wk_key k;
 
-    if (im_roles_of(p->ch).part == IM_ROLES_SPLIT)
+    if (im_roles_of(p->ch).part)
         wk_row_delete_prefix(p->txn, wk_slot_id(p->is->slot), IM_TABLE_GROUP,
                              im_roles_key(&k, &p->key, 0));
     else if (p->ch->roles)
         wk_row_delete(p->txn, wk_slot_id(p->is->slot), IM_TABLE_GROUP,
                       im_key_with_name(&k, &p->key, WK_LIT("")));
     wk_blob_unref(p->ch->roles);
+    im_entries_unref(p->ch->entries);
     p->ch->roles = NULL;
+    p->ch->entries = NULL;
     p->ch->row.has_roles = false;
 }
 

@@ -191,7 +191,12 @@ static int import_member(struct import *i)
     im_list_count(&ch->row, list, ch->lists[list]->n);
     ch->row.members_version++;
     im_channel_save(i->is, i->txn, ch);
-    rc = im_roles_settle(&(struct im_roles_edit){ .is = i->is, .txn = i->txn, .ch = ch });
+    const struct im_roles_edit e = { .is = i->is, .txn = i->txn, .ch = ch };
+    struct wk_buf uids = WK_BUF_INIT;
+    wk_buf_str(&uids, uid);
+    const wkim_slice changed = wk_buf_slice(&uids);
+    rc = uids.oom ? WKIM_ENOMEM : im_roles_settle(&e, &changed);
+    wk_buf_fini(&uids);
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -209,11 +214,11 @@ static int import_group(struct import *i)
     if (roles.part >= IM_ROLES_FIRST_BUCKET)
         return im_mutes_import(&e, roles);
     roles.owned |= here.owned;
-    roles.part |= here.part;
+    roles.part = here.part > roles.part ? here.part : roles.part;
     const wkim_slice kept_owner = im_roles_owner(roles).n ? WK_LIT("") : im_roles_owner(here);
     rc = im_roles_store(&e, roles, im_roles_find(here, kept_owner));
     if (rc == WKIM_OK)
-        rc = im_roles_settle(&e);
+        rc = im_roles_settle(&e, NULL);
     return rc < 0 ? rc : WKIM_OK;
 }
 

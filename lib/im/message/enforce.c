@@ -87,12 +87,10 @@ enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c)
 static void enforce_page_of_source(struct wk_call *c, const struct im_members *members,
                                    struct im_members_as r)
 {
-    struct im_members_at at = { 0 };
+    struct im_members_at at = im_members_after(members, r.after);
     wkim_slice uid;
 
     while (!c->number[1] && im_members_next(members, &at, &uid)) {
-        if (wk_slice_cmp(uid, r.after) <= 0)
-            continue;
         c->number[1] = r.limit-- == 0;
         if (!c->number[1])
             im_row_a(&c->out, uid, 0, 0, 0);

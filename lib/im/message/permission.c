@@ -152,19 +152,32 @@ static enum im_refusal permission_to_read(const struct im_actor *s)
     return permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
 }
 
+static int permission_standing(const struct im_actor *a, struct im_roles roles,
+                               enum wkim_action action, struct im_standing *out)
+{
+    const struct wk_channel_key key = { a->id->channel_type, a->id->base };
+    const bool needs_no_bucket = key.type == WKIM_CHANNEL_LIVE && action == IM_ACTION_ADMINISTER;
+
+    if (!roles.part || needs_no_bucket)
+        *out = im_roles_find(roles, a->uid);
+    else if (a->ch && a->ch->entries)
+        *out = im_standing_of(a->ch, a->uid);
+    else
+        return im_standing_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), &key, roles,
+                               a->uid, out);
+    return WKIM_OK;
+}
+
 static enum im_refusal permission_of_role(const struct im_actor *a, struct im_roles roles,
                                           enum wkim_action action)
 {
-    const struct wk_channel_key key = { a->id->channel_type, a->id->base };
     struct im_standing s;
 
-    if (action == IM_ACTION_ADMINISTER)
-        return (roles.owned || a->row->open) && im_roles_find(roles, a->uid).role >= WKIM_ROLE_ADMIN
-                   ? IM_PERMITTED
-                   : IM_REFUSED_ROLE;
-    if (im_standing_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), &key, roles, a->uid,
-                        &s) != WKIM_OK)
+    if (permission_standing(a, roles, action, &s) != WKIM_OK)
         return IM_REFUSED_LIST_UNREADABLE;
+    if (action == IM_ACTION_ADMINISTER)
+        return (roles.owned || a->row->open) && s.role >= WKIM_ROLE_ADMIN ? IM_PERMITTED
+                                                                          : IM_REFUSED_ROLE;
     if (s.mute_until && im_is_muted(s, im_wall_ms(a->is->im)))
         return IM_REFUSED_MUTED;
     const bool admins_only = roles.admins_send || action == IM_ACTION_PIN;

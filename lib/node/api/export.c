@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "bundle/bundle.h"
 #include "im/channel/pins.h"
+#include "im/channel/roles.h"
 #include "im/conversation/state.h"
 #include "im/erasure/erasure.h"
 #include "im/event/lane.h"
@@ -177,12 +178,20 @@ static int export_member(void *arg, const struct wk_browse_row *k)
 
 static int export_group(void *arg, const struct wk_browse_row *at)
 {
+    struct exporting *e = arg;
+    struct wk_buf row = WK_BUF_INIT;
     struct wk_cursor c = wk_cursor(at->key);
     struct wk_channel_key key;
 
+    if (im_roles_from(at->u.record).part == IM_ROLES_ENTRY) /* it goes with the main row */
+        return WKIM_OK;
     im_channel_key_decode(&c, &key);
-    return export_put(arg, &(struct wk_item){ .kind = WK_ITEM_GROUP, .channel_type = key.type,
-                                              .channel_id = key.id, .value = at->u.record });
+    int rc = im_roles_whole(e->store, e->slot, &key, at->u.record, &row);
+    if (rc == WKIM_OK)
+        rc = export_put(e, &(struct wk_item){ .kind = WK_ITEM_GROUP, .channel_type = key.type,
+                                              .channel_id = key.id, .value = wk_buf_slice(&row) });
+    wk_buf_fini(&row);
+    return rc;
 }
 
 /* A user is who has a device. */

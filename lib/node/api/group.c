@@ -8,6 +8,7 @@
 #include "crypto/crypto.h"
 #include "im/channel/roles.h"
 #include "im/profile.h"
+#include "node/client.h"
 #include "node/level.h"
 #include "node/people.h"
 #include "node/rooms.h"
@@ -548,17 +549,22 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
     return rc;
 }
 
+/* range: NULL for all entries. */
 static int group_get(wkim_node *n, uint16_t op, wkim_slice login_uid, wkim_slice channel_id,
-                     wkim_queue *q, uint64_t tag)
+                     const struct im_uid_range *range, wkim_queue *q, uint64_t tag)
 {
     struct wk_api_target t;
-    int rc = group_ready(n, login_uid, false);
+    int rc = op == IM_GROUP_JOINING ? wk_api_require_level(n, WK_LEVEL_6, "joining") : WKIM_OK;
 
+    if (rc == WKIM_OK)
+        rc = group_ready(n, login_uid, false);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, WKIM_CHANNEL_GROUP, channel_id, login_uid);
     if (rc != WKIM_OK)
         return rc;
-    im_group_user_encode(&t.request, &(struct im_group_user){ .key = t.key, .uid = login_uid });
+    im_group_read_encode(&t.request, &(struct im_group_read){ .key = t.key, .uid = login_uid });
+    if (range && wkim_node_level(n) >= WK_LEVEL_7)
+        im_uid_range_encode(&t.request, range);
     wk_buf_fini(&t.id);
     return wk_api_send(n, op, t.slot, &t.request, WK_REPLY_NONE, group_fill, login_uid, q, tag);
 }
@@ -567,16 +573,21 @@ int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wk
                    uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id);
-    return group_get(n, IM_GROUP_GET, login_uid, channel_id, q, tag);
+    return group_get(n, IM_GROUP_GET, login_uid, channel_id, NULL, q, tag);
 }
 
 int wkim_group_joining(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
                        uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id);
-    const int rc = wk_api_require_level(n, WK_LEVEL_6, "joining");
+    return group_get(n, IM_GROUP_JOINING, login_uid, channel_id, NULL, q, tag);
+}
 
-    return rc == WKIM_OK ? group_get(n, IM_GROUP_JOINING, login_uid, channel_id, q, tag) : rc;
+int wk_group_get_part(wkim_node *n, const struct wk_group_part *part, wkim_queue *q, uint64_t tag)
+{
+    return group_get(n, part->joining ? IM_GROUP_JOINING : IM_GROUP_GET, part->login_uid,
+                     part->channel_id,
+                     &(struct im_uid_range){ .first = part->first, .last = part->last }, q, tag);
 }
 
 /* `query` has the channel and the user as the caller named them. */

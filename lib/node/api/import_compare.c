@@ -162,20 +162,30 @@ static int compare_sent(struct place *p, const struct wk_item *item)
     return rc == WKIM_OK && !sent.seq ? WKIM_ENOTFOUND : rc;
 }
 
+static int compare_group(struct place *p, const struct wk_item *item)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    int rc = wk_row_get(p->store, p->slot, IM_TABLE_GROUP,
+                        im_roles_key(&k, &p->key, im_roles_from(item->value).part), &row);
+
+    if (rc == WKIM_OK)
+        rc = im_roles_whole(p->store, p->slot, &p->key, wk_buf_slice(&row), &p->bytes);
+    p->same = wk_slice_eq(wk_buf_slice(&p->bytes), item->value);
+    wk_buf_fini(&row);
+    return rc;
+}
+
 static int compare_row(struct place *p, const struct wk_item *item)
 {
     const uint8_t table = item->kind == WK_ITEM_EVENT_STATE       ? IM_TABLE_LANE
                           : item->kind == WK_ITEM_EVENT_DELTA     ? IM_TABLE_CHUNK
-                          : item->kind == WK_ITEM_GROUP           ? IM_TABLE_GROUP
                           : item->kind == WK_ITEM_COMMANDS_HANDED ? IM_TABLE_HANDED
                                                                   : IM_TABLE_LEFT;
     struct wk_buf event = WK_BUF_INIT;
-    struct wk_key k;
 
     import_event_key(&event, item);
-    wkim_slice key = item->uid.n ? item->uid : wk_buf_slice(&event);
-    if (table == IM_TABLE_GROUP)
-        key = im_roles_key(&k, &p->key, im_roles_from(item->value).part);
+    const wkim_slice key = item->uid.n ? item->uid : wk_buf_slice(&event);
     const int rc = event.oom ? WKIM_ENOMEM : wk_row_get(p->store, p->slot, table, key, &p->bytes);
     if (table == IM_TABLE_LANE || table == IM_TABLE_CHUNK)
         im_lane_strip_ids(&p->bytes, table == IM_TABLE_CHUNK);
@@ -223,7 +233,7 @@ int import_compare(const struct wkim_node *n, const struct wk_item *item)
     static int (*const kinds[WK_ITEM_KINDS])(struct place *p, const struct wk_item *item) = {
         [WK_ITEM_DEVICE] = compare_device,
         [WK_ITEM_CHANNEL] = compare_channel,
-        [WK_ITEM_GROUP] = compare_row,
+        [WK_ITEM_GROUP] = compare_group,
         [WK_ITEM_MESSAGE] = compare_message,
         [WK_ITEM_CONVERSATION] = compare_conversation,
         [WK_ITEM_DELETED] = compare_message,

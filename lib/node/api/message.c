@@ -7,6 +7,8 @@
 #include "im/repeat.h"
 #include "node/admit.h"
 #include "node/api/view.h"
+#include "node/client.h"
+#include "node/level.h"
 #include "node/message_call.h"
 
 #include <stdio.h>
@@ -196,10 +198,12 @@ int wkim_message_sync(wkim_node *n, const wkim_message_range *given, wkim_queue 
     return wk_api_target_send(&t, IM_MESSAGE_SYNC, WK_REPLY_RECORDS, message_fill_more, q, tag);
 }
 
-static void message_put_names(const wkim_message_find *f, struct wk_api_target *t)
+static void message_put_names(const wkim_message_find *f, uint64_t payload_max,
+                              struct wk_api_target *t)
 {
     const struct im_lookup lookup = {
-        .key = t->key, .oldest = f->oldest, .seqs = { .n = f->n_seqs, .array = f->seqs },
+        .key = t->key, .payload_max = payload_max, .oldest = f->oldest,
+        .seqs = { .n = f->n_seqs, .array = f->seqs },
         .ids = { .n = f->n_ids, .array = f->ids },
         .client_msg_nos = { .n = f->n_client_msg_nos, .array = f->client_msg_nos }
     };
@@ -222,7 +226,7 @@ static int message_check_lists(const wkim_message_find *f)
 
 /* The request of IM_MESSAGE_GET and IM_DELETE; WKIM_OK or why not. */
 static int message_put_find(struct wkim_node *n, const wkim_message_find *f, size_t max,
-                            struct wk_api_target *t)
+                            uint64_t payload_max, struct wk_api_target *t)
 {
     int rc = wk_api_ready(n, f->channel_id);
 
@@ -239,7 +243,7 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
     if (rc == WKIM_OK && f->enforce)
         rc = wk_api_target_enforce(t, f->login_uid, WKIM_ACTION_READ, IM_MESSAGE_GET);
     if (rc == WKIM_OK)
-        message_put_names(f, t);
+        message_put_names(f, wkim_node_level(n) >= WK_LEVEL_7 ? payload_max : 0, t);
     return rc;
 }
 
@@ -280,21 +284,27 @@ int wkim_message_trace(wkim_node *n, const wkim_message_find *given, wkim_queue 
     if (rc != WKIM_OK)
         return rc;
     if (message_names_channel(f))
-        rc = message_put_find(n, f, 1, &t);
+        rc = message_put_find(n, f, 1, 0, &t);
     else
-        message_put_names(f, &t);
+        message_put_names(f, 0, &t);
     return rc ? rc : wk_api_target_send(&t, IM_TRACE, WK_REPLY_JSON, message_fill_trace, q, tag);
 }
 
 int wkim_message_get(wkim_node *n, const wkim_message_find *given, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&given);
+    return wk_message_get_within(n, given, 0, q, tag);
+}
+
+int wk_message_get_within(wkim_node *n, const wkim_message_find *given, uint64_t payload_max,
+                          wkim_queue *q, uint64_t tag)
+{
     struct wk_api_target t;
     wkim_message_find f;
     int rc = WK_SIZED_IN(&f, given, "wkim_message_find");
 
     if (rc == WKIM_OK)
-        rc = message_put_find(n, &f, WK_LIST_UIDS_MAX, &t);
+        rc = message_put_find(n, &f, WK_LIST_UIDS_MAX, payload_max, &t);
     return rc ? rc : wk_api_target_send(&t, IM_MESSAGE_GET, WK_REPLY_RECORDS, NULL, q, tag);
 }
 
@@ -369,7 +379,7 @@ int wkim_message_delete(wkim_node *n, const wkim_message_find *given, wkim_queue
     if (rc == WKIM_OK && f.enforce)
         rc = wk_refuse(WKIM_EINVAL, "enforce is for wkim_message_get only");
     if (rc == WKIM_OK)
-        rc = message_put_find(n, &f, IM_DELETE_MAX, &t);
+        rc = message_put_find(n, &f, IM_DELETE_MAX, 0, &t);
     return rc ? rc : wk_api_target_send(&t, IM_DELETE, WK_REPLY_NONE, message_fill_deleted, q, tag);
 }
 

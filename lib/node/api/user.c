@@ -137,6 +137,8 @@ static int user_gather_new(struct gather **out, struct wkim_node *n, uint8_t lay
         wk_api_leave(n);
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     }
+    if (wk_defaults(n->cfg) >= WK_DEFAULTS_0_7) /* otherwise only each slot's answer has a limit */
+        wk_scatter_limit(g->slots, WK_SCATTER_LIST_BYTES_MAX);
     g->node = n;
     g->queue = wk_queue_ref(q);
     g->tag = tag;

@@ -24,6 +24,7 @@ import time
 from collections.abc import Sequence
 
 import machine
+import rows_bounds
 from programs import BUILD, Api, Failed, Node, Wkim, read, stop_all
 
 PEERS = 100  # channels of a sender; one request writes a message to each
@@ -33,7 +34,7 @@ PAGE = 20
 READS = 300
 FEW_REPLIES = 1000
 THREAD = 50  # replies to each root
-SERIES = ("channels", "messages", "replies")
+SERIES = ("channels", "messages", "replies", *rows_bounds.ROWS)
 
 Figures = dict[str, float]
 
@@ -222,6 +223,8 @@ class Forum:
 
 
 def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dict[str, object]:
+    if name in rows_bounds.ROWS:
+        return rows_bounds.run(folder, name)
     node = GrowingNode(folder, name, args.sample)
     if name == "replies":
         sizes = FEW_REPLIES, args.replies
@@ -241,7 +244,7 @@ def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dic
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("series", nargs="*", help="channels, messages, replies (default: all)")
+    parser.add_argument("series", nargs="*", help=", ".join(SERIES) + " (default: all)")
     parser.add_argument("--channels", type=int, default=1_000_000, help="full size of the first series")
     parser.add_argument("--messages", type=int, default=10_000_000, help="full size of the second series")
     parser.add_argument("--message-channels", type=int, default=10_000, help="channels of the second series")
@@ -249,7 +252,7 @@ def main() -> None:
     parser.add_argument("--sample", type=int, default=10_000, help="messages of each send measurement")
     args = parser.parse_args()
     if not set(args.series) <= set(SERIES):
-        parser.error("the series are channels, messages and replies")
+        parser.error("the series are " + ", ".join(SERIES))
     if args.replies < FEW_REPLIES:
         parser.error(f"--replies must be at least {FEW_REPLIES}")
     if min(args.channels // 10, args.message_channels, args.sample) < PEERS:

@@ -1,0 +1,160 @@
+"""Rows of `make perf-growth` for long lists and large responses. Each has a node of its own, and a limit."""
+
+import base64
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from programs import Api, Failed, Node, Wkim
+
+SETTINGS = {"defaults": "0.7", "storage.sync": "false", "clientApi.addr": "", "clientApi.requestsPerSecond": 0,
+            "clientApi.selfService": "true", "clients.adminsModerate": "true", "managerToken": "back-end",
+            "cluster.slotCount": 4}
+FEW, MANY = 400, 4000  # a group has room for about 5,000 UUIDs
+LIST_RATIO_MAX, THREAD_RATIO_MAX, BATCHES_MIB_MAX = 15, 3, 64
+LISTINGS = 10
+
+Body = dict[str, Any]
+Figure = tuple[str, float, float]  # its name, its value, and the most that is allowed
+
+
+class Rig:
+    """A node, its back-end, and the user ann."""
+
+    def __init__(self, node: Node) -> None:
+        self.node, self.api, self.channels = node, Api(node.http, "back-end"), 0
+        self.api.post("/user/token", {"uid": "ann", "token": "t", "device_flag": 1})
+        self.ann = self.client()
+
+    def client(self) -> Api:
+        api = Api(self.node.client_api)
+        api.headers.update({"Authorization": "Bearer t", "X-WK-Uid": "ann", "X-WK-Device-Flag": "1"})
+        return api
+
+    def channel(self, members: list[str], room: bool = False) -> Body:
+        """A group that ann owns, or an open room."""
+        self.channels += 1
+        channel: Body = {"channel_id": f"c{self.channels}", "channel_type": 9 if room else 2}
+        self.api.post("/channel", {**channel, **({"open": 1} if room else {"subscribers": ["ann", *members]})})
+        self.api.post("/group/member", {**channel, "member": "ann", "role": "admin" if room else "owner"})
+        return channel
+
+    def send(self, channel: Body, payload: bytes, **more: object) -> None:
+        self.api.post("/message/send", {**channel, "from_uid": "ann", "wait": 1,
+                                        "payload": base64.b64encode(payload).decode(), **more})
+
+    def cpu_s(self, work: Callable[[], object], times: int = 1) -> float:
+        before = self.node.cpu_s()
+        for _ in range(times):
+            work()
+        return float(self.node.cpu_s() - before)
+
+
+@contextlib.contextmanager
+def started(folder: pathlib.Path, name: str) -> Iterator[Rig]:
+    server = Wkim(folder, name, settings=SETTINGS)
+    yield Rig(server.nodes[0])
+    server.stop()
+
+
+def list_costs(rig: Rig, count: int, change: Callable[[str], tuple[str, Body]], listing: str, room: bool) -> list[float]:
+    """The CPU time to put so many users on a list one by one, and to read all its pages."""
+    uids = [os.urandom(18).hex() for _ in range(count)]
+    channel = rig.channel(uids, room)
+
+    def fill() -> None:
+        for path, body in map(change, uids):
+            rig.api.post(path, {**channel, **body})
+
+    def read() -> None:
+        page: Body = {"more": 1, "next_cursor": ""}
+        listed = 0
+        while page["more"]:
+            page = rig.ann.post(listing, {**channel, "cursor": page["next_cursor"]})
+            listed += sum(len(value) for value in page.values() if isinstance(value, list))
+        if listed != count:
+            raise Failed(f"{listing} has {listed} of {count}")
+
+    return [rig.cpu_s(fill), *([rig.cpu_s(read, LISTINGS)] if listing else [])]
+
+
+def lists(folder: pathlib.Path) -> Iterator[Figure]:
+    """Ten times the entries."""
+    def mute(uid: str) -> tuple[str, Body]:
+        return "/group/member", {"login_uid": "ann", "member": uid, "mute_until": int(time.time()) + 3600}
+
+    kinds: list[tuple[str, Callable[[str], tuple[str, Body]], str]] = [
+        ("mutes", mute, "/group/mutes"),
+        ("room_mutes", mute, "/group/mutes"),
+        ("admins", lambda uid: ("/group/member", {"login_uid": "ann", "member": uid, "role": "admin"}), ""),
+        ("bans", lambda uid: ("/group/remove", {"login_uid": "ann", "uids": [uid], "ban": True}), "/group/bans"),
+        ("allowed", lambda uid: ("/channel/whitelist_add", {"uids": [uid]}), ""),
+    ]
+    with started(folder, "lists") as rig:
+        for name, change, listing in kinds:
+            few, many = (list_costs(rig, count, change, listing, name == "room_mutes") for count in (FEW, MANY))
+            for step, small, large in zip(("set", "list"), few, many, strict=False):
+                yield f"{name}_{step}_ratio", large / small, LIST_RATIO_MAX
+
+
+def expired_thread_cost(rig: Rig, count: int) -> float:
+    channel = rig.channel([])
+    rig.send(channel, b"root")
+    for _ in range(count):
+        rig.send(channel, b"reply", topic="re:1", expire=1)
+    time.sleep(2)
+
+    def read() -> None:
+        [root] = rig.ann.post("/channel/messagesync",
+                              {**channel, "include": ["threads"], "start_message_seq": 1, "limit": 1})["messages"]
+        if "thread" in root or rig.ann.post("/channel/messagesync", {**channel, "view": "thread", "root_seq": 1})["messages"]:
+            raise Failed("a reply has not expired")
+
+    return rig.cpu_s(read, 100)
+
+
+def expired_replies(folder: pathlib.Path) -> Iterator[Figure]:
+    """A root and its empty thread after ten times the replies, including the first read."""
+    with started(folder, "expired") as rig:
+        few, many = (expired_thread_cost(rig, count) for count in (800, 8000))
+        yield "expired_replies_ratio", many / few, THREAD_RATIO_MAX
+
+
+def oversized_batches(folder: pathlib.Path) -> Iterator[Figure]:
+    """Four of a user's batches at once, each for 200 pages of a message of 700 kB."""
+    with started(folder, "batches") as rig:
+        channel = rig.channel([])
+        rig.send(channel, b"log line " * 78000)
+
+        def ask(_: int) -> None:
+            try:
+                rig.client().post("/channel/messagesyncbatch", {"items": [{**channel, "view": "main"}] * 200})
+            except Failed as error:
+                if ": 413 " not in str(error):
+                    raise
+            else:
+                raise Failed("an oversized batch was answered")
+
+        before = rig.node.proc("status", "VmRSS")
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(ask, range(4)))
+        yield "four_batches_mib", (rig.node.proc("status", "VmHWM") - before) / 1024, BATCHES_MIB_MAX
+
+
+ROWS = {"lists": lists, "expired": expired_replies, "batches": oversized_batches}
+
+
+def run(folder: pathlib.Path, name: str) -> dict[str, object]:
+    """Prints the figures of a row, and fails afterwards if one is above its limit."""
+    figures = list(ROWS[name](folder))
+    print(name)
+    for key, value, most in figures:
+        print(f"  {key:26} {value:12.1f}   at most {most}")
+    print(flush=True)
+    if missed := [key for key, value, most in figures if value > most]:
+        raise Failed("above the limit: " + ", ".join(missed))
+    return {key: value for key, value, _ in figures}

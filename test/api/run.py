@@ -57,6 +57,7 @@ SUITES = [
     ("test_client_rules", None, [], 300),
     ("test_attachments", None, [], 300),
     ("test_visibility", ["Coverage", "LiveEvents"], [], 300),
+    ("test_long_lists", None, [], 300),
     ("test_pins", None, [], 300),
     ("test_readers", None, [], 300),
     ("test_offline_commands", None, [], 300),

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/rank.h"
+#include "cluster/standing.h"
 #include "store/key.h"
 #include "store/part.h"
 
@@ -225,12 +226,6 @@ static int checksum_begin(struct wk_slot *s, const struct question *q)
     return rc;
 }
 
-/* Such a replica has no say: it is neither a source nor part of a majority. */
-static bool checksum_lacks_rows(const struct wk_slot *s)
-{
-    return s->repair.unreadable || s->standing.lossy.is;
-}
-
 void wk_checksum_applied(struct wk_slot *s)
 {
     const struct wk_cluster *c = s->cluster;
@@ -240,7 +235,7 @@ void wk_checksum_applied(struct wk_slot *s)
     while (c->verify && c->wire && checksum_decode(&q, wk_cursor_str(&all))) {
         if (c->refusing || !checksum_reaches(c, q.asker))
             continue;
-        const int rc = checksum_lacks_rows(s) ? WKIM_ECORRUPT : checksum_begin(s, &q);
+        const int rc = wk_standing_has_say(s) ? checksum_begin(s, &q) : WKIM_ECORRUPT;
         if (rc != WKIM_OK)
             checksum_fail(s, &q, ITEM_CHECKSUM, rc);
     }
@@ -265,7 +260,7 @@ static void checksum_on_question(struct wk_slot *s, wkim_slice bytes)
 
     if (!checksum_decode(&q, bytes))
         return;
-    if (s->seed || checksum_lacks_rows(s) || s->trouble.code == WKIM_ECORRUPT)
+    if (s->seed || !wk_standing_has_say(s) || s->trouble.code == WKIM_ECORRUPT)
         checksum_fail(s, &q, ITEM_CHECKSUM, WKIM_ECORRUPT); /* it may never apply the question */
     if (q.leader != s->cluster->opt.node_id)
         return;

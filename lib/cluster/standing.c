@@ -92,6 +92,13 @@ static enum wk_replica_standing standing_judge(const struct wk_slot *s)
                                                                     : WK_REPLICA_BEHIND;
 }
 
+/* A replica that lacks rows has no say.  An outvoted one counts as damaged elsewhere, but it still
+ * has all its rows, and a new comparison may find that they agree. */
+bool wk_standing_has_say(const struct wk_slot *s)
+{
+    return !s->repair.unreadable && !s->standing.lossy.is;
+}
+
 /* What always holds of a replica's record. */
 static void standing_check(const struct wk_slot *s, enum wk_replica_standing standing)
 {

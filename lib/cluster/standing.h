@@ -37,6 +37,8 @@ struct wk_lagging wk_standing_lagging(const struct wk_cluster *c);
 /* ---- on the slot's shard --------------------------------------------------------------------- */
 
 bool wk_standing_is_lossy(const struct wk_slot *s);
+/* Whether this replica counts when replicas are compared, as a source or as part of a majority. */
+bool wk_standing_has_say(const struct wk_slot *s);
 /* Adjusts what the leader knows and wants before it changes the group's members.  A learner that is
  * not whole has not caught up.  If no wanted voter is whole, a member that is takes the place of
  * one, which becomes a learner until it is repaired.  Returns whether `wanted` was changed. */

@@ -1,6 +1,7 @@
 #include "http/reply_json.h"
 
 #include "base/mem.h"
+#include "base/settings.h"
 #include "http/message_json.h"
 #include "http/request.h"
 
@@ -129,7 +130,8 @@ void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
         const wkim_conversation_settings *s = wkim_reply_conversation_settings(r, i);
 
         json_put_conversation(b, c);
-        if (s->mute_until || s->pinned || s->extra.n) /* otherwise it is version 2's object */
+        /* Without settings it is version 2's object. */
+        if (wk_conversation_has_settings(s->mute_until, s->pinned, s->extra.n))
             wk_reply_json_settings(b, s);
         extras(b, r, i, req);
         json_put_recents(b, r, i, c->n_recents, req->user);

@@ -241,7 +241,7 @@ bool wk_req_answer_health(struct wk_req *r)
 
     if (!status)
         return false;
-    if (wk_text_equal(r->head.path, "/readyz"))
+    if (wk_health_check_of(r->head.path) == WK_HEALTH_READY)
         wk_answer_text(r, status, WK_JSON_TYPE,
                        status == 200 ? "{\"ready\":true}" : "{\"ready\":false}");
     else

@@ -1,6 +1,7 @@
 #include "http/route.h"
 
 #include "http/text.h"
+#include "node/ready.h"
 
 #include <string.h>
 
@@ -73,12 +74,7 @@ static int route_decode_params(struct wk_req *r)
 
 bool wk_route_is_health(const struct wk_route *route)
 {
-    static const char *const paths[] = { "/health", "/healthz", "/livez", "/readyz" };
-
-    for (size_t i = 0; route && i < sizeof(paths) / sizeof(paths[0]); i++)
-        if (strcmp(route->path, paths[i]) == 0)
-            return true;
-    return false;
+    return route && wk_health_check_of(wk_text_slice(route->path)) != WK_HEALTH_NONE;
 }
 
 const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)

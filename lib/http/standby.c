@@ -11,8 +11,10 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/slice.h"
 #include "base/thread.h"
 #include "http/listen.h"
+#include "node/ready.h"
 #include "proto/proxy.h"
 
 #define QUIET_MS 10000
@@ -44,24 +46,16 @@ static void standby_close(struct pollfd *p)
     p->fd = -1;
 }
 
-static bool standby_asks_for(const char *target, const char *path)
-{
-    const size_t n = strlen(path);
-
-    return strncmp(target, path, n) == 0 && (target[n] == ' ' || target[n] == '?');
-}
-
 static void standby_answer(int fd, const char *head)
 {
     const bool no_body = strncmp(head, "HEAD ", 5) == 0;
     const bool probe =
         no_body || strncmp(head, "GET ", 4) == 0 || strncmp(head, "OPTIONS ", 8) == 0;
     const char *target = probe ? strchr(head, ' ') + 1 : "";
-    const bool retried = strcasestr(head, "\nX-WK-Retry: 425\r") &&
-                         !standby_asks_for(target, "/readyz") &&
-                         !standby_asks_for(target, "/health");
+    const enum wk_health_check check = wk_health_check_of(wk_slice(target, strcspn(target, " ?")));
+    const bool retried = check == WK_HEALTH_NONE && strcasestr(head, "\nX-WK-Retry: 425\r");
     const char *refusal = retried ? "425 Too Early" : "503 Service Unavailable";
-    const bool alive = standby_asks_for(target, "/livez") || standby_asks_for(target, "/healthz");
+    const bool alive = check == WK_HEALTH_ALIVE;
     const char *body = alive ? "{\"status\":\"ok\"}"
                              : "{\"ready\":false,\"reason\":\"the node is opening its data\","
                                "\"slots\":{\"ready\":0,\"total\":0}}";

@@ -13,6 +13,13 @@
     X(uid, uid) X(u8, budget) X(varint, count) X(varint, limit) X(bytes, next)
 IM_REQUEST(im_charge, IM_CHARGE_FIELDS)
 
+/* What a message or a stream's event costs its user, whichever way it comes.  quota: that of uid.
+ * With a limit of 0 it is free, and the charge is not to be sent.  Any thread */
+struct wk_quota;
+struct im_charge im_charge_for_send(const struct wk_quota *quota, wkim_slice uid);
+/* The same for an edit, a reaction, a pin or a name, which only uniformRules charges. */
+struct im_charge im_charge_for_change(const struct im *im, wkim_slice uid);
+
 /* Initialises c and sends it; done() runs on s, maybe before this returns, and owes wk_call_fini.
  * Charges of one shard for one user are answered in order.  System accounts pay nothing, and
  * the limit is multiplied for a user of limits.userBudgets.
@@ -28,7 +35,6 @@ void im_charge_send_pair(struct im *im, struct wk_shard *s, struct wk_call *c,
                          void (*done)(struct wk_call *c));
 /* Whether a read may begin before its user's charge has passed, to save a round trip.  Any thread
  */
-struct wk_quota;
 bool im_charge_may_overlap(const struct im *im, const struct wk_quota *quota);
 /* What that code means for a request.  Counts refusals, so call it once for each.  Any thread */
 enum im_refusal im_charge_verdict(struct im *im, enum wk_budget budget, int code);

@@ -10,16 +10,16 @@
  * name.  The leader sets the fields from now_ms to admitted, and from level 5 the im_group_rules of
  * any other action.  slow_mode is one more than the new value, and 0 keeps the old one.  A CLEAR
  * enters the log as IM_TRIM.
- * checked, for a CREATE from level 6 and never in the log: the entry node has found the actor
- * unbanned and has set `admitted`, without the actor.  It is one more than the number of those who
- * have not written to the actor.
+ * strangers_plus_1, for a CREATE from level 6 and never in the log: the entry node has found the
+ * actor unbanned and has set `admitted`, without the actor.  It is one more than the number of
+ * those who have not written to the actor.
  * From level 6, JOIN has the actor in uids and the code that they gave, and INVITE has the
  * im_invite to store.  history is an enum wkim_group_history, or 0 to keep it. */
 #define IM_GROUP_CHANGE_FIELDS(X) \
     X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role, history) \
     X(u64, mute_until, slow_mode, through_seq) \
     X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) \
-    X(str, request, code, invite) X(u64, content) X(tagged, checked) \
+    X(str, request, code, invite) X(u64, content) X(tagged, strangers_plus_1) \
     X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile, rules)
 IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_DIGEST_BYTES 16

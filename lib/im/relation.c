@@ -46,6 +46,25 @@ static void relation_add(struct asking *a, struct wk_scatter *s, uint32_t slot, 
     wk_buf_u32(&a->slots, slot);
 }
 
+struct im_admitted im_relations_admit(wkim_slice invited, const uint8_t *relations,
+                                      struct wk_buf *admitted)
+{
+    struct im_admitted result = { 0 };
+
+    for (struct wk_cursor uids = wk_cursor(invited); wk_cursor_left(&uids); relations++) {
+        const wkim_slice uid = wk_cursor_str(&uids);
+
+        if (uids.bad)
+            break;
+        if (!im_relation_admits(*relations))
+            continue;
+        wk_buf_str(admitted, uid);
+        result.count++;
+        result.strangers += !(*relations & IM_RELATION_WROTE);
+    }
+    return result;
+}
+
 void im_relations_ask(struct im *im, struct wk_shard *origin, wkim_slice uid, wkim_slice others,
                       bool with_chats, wkim_slice group, im_relations_fn *done, void *user)
 {

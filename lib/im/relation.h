@@ -22,6 +22,15 @@ static inline bool im_relation_admits(uint8_t r)
            (!(r & IM_RELATION_KNOWN_ONLY) || r & IM_RELATION_WROTE);
 }
 
+/* Appends to `admitted` those of the invited whom a user may add to a group.  Both lists are
+ * (str uid)*, and relations has one entry for each of the invited. */
+struct im_admitted {
+    uint64_t count;
+    uint64_t strangers; /* those of them who have not written to the user */
+};
+struct im_admitted im_relations_admit(wkim_slice invited, const uint8_t *relations,
+                                      struct wk_buf *admitted);
+
 #define IM_RELATIONS_FIELDS(X) X(uid, uid) X(bytes, items)
 IM_REQUEST(im_relations, IM_RELATIONS_FIELDS)
 /* Without a chat it asks the other's slot; with the stored id of their chat, the slot of that.

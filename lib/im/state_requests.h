@@ -11,13 +11,18 @@ enum im_conv_action { IM_CONV_CONFIGURE = 1, IM_CONV_CLEAR_TO = 2, IM_CONV_READ_
 
 /* clang-format off */
 /* The leader sets now_ms, last_seq and open.  fields: enum wkim_conversation_field.
- * checked, from level 6 and never in the log: the entry node has set last_seq and open, after it
+ * resolved, from level 6 and never in the log: the entry node has set last_seq and open, after it
  * has checked the access, and it sets the receipt itself. */
 #define IM_CONV_STATE_FIELDS(X) \
     X(uid, uid) X(key, key) X(u8, action) X(u64, seq) \
-    X(tagged, checked) X(u64, now_ms) X(u64, last_seq) \
+    X(tagged, resolved) X(u64, now_ms) X(u64, last_seq) \
     X(flag, enforce) X(u8, fields) X(u64, mute_until) X(flag, pinned) X(str, extra) X(tagged, open)
 IM_REQUEST(im_conv_state, IM_CONV_STATE_FIELDS)
+
+static inline bool im_conv_state_sets_receipt(const struct im_conv_state *r)
+{
+    return r->action == IM_CONV_READ_TO && r->seq;
+}
 
 /* Follows an im_conv_row whose `state` has this bit, which happens only from feature level 3. */
 #define IM_CONV_HAS_SETTINGS 0x80

@@ -14,7 +14,7 @@
 
 #include "base/level.h"
 #include "im/access_requests.h"
-#include "im/client.h"
+#include "im/charge.h"
 #include "im/group_requests.h"
 #include "im/history_requests.h"
 #include "im/relation.h"
@@ -308,11 +308,8 @@ static void checks_ask_position(struct checks *x)
 /* Either write may have failed alone; repeating the call repairs that. */
 static void checks_end_position(struct checks *x)
 {
-    const uint64_t refusal = x->channel.number[1];
-    const bool has_none = refusal == IM_UPDATE_NO_ACCESS || refusal == IM_UPDATE_CHANNEL_LARGE;
-
-    if (x->user.code == WKIM_OK && !has_none)
-        x->user.code = x->channel.code;
+    if (x->user.code == WKIM_OK)
+        x->user.code = im_receipt_code(&x->channel);
     checks_answer(x, &x->user);
 }
 
@@ -326,11 +323,11 @@ static void checks_write_position(struct checks *x)
         checks_fail(x, x->channel.code);
         return;
     }
-    r.checked = 1;
+    r.resolved = 1;
     r.last_seq = x->channel.number[0];
     r.open = x->channel.out.n;
     im_conv_state_encode(&position, &r);
-    if (r.action != IM_CONV_READ_TO || !r.seq || !r.last_seq || r.open) {
+    if (!im_conv_state_sets_receipt(&r) || !r.last_seq || r.open) {
         checks_send(x, &position);
         return;
     }
@@ -351,16 +348,10 @@ static void checks_write_position(struct checks *x)
 static void checks_on_relations(void *user, int code, const uint8_t *relations)
 {
     struct checks *x = user;
-    struct wk_cursor invited = wk_cursor(wk_buf_slice(&x->invited));
+    const wkim_slice invited = wk_buf_slice(&x->invited);
 
-    for (size_t i = 0; relations && wk_cursor_left(&invited); i++) {
-        const wkim_slice uid = wk_cursor_str(&invited);
-
-        if (im_relation_admits(relations[i])) {
-            wk_buf_str(&x->admitted, uid);
-            x->strangers += !(relations[i] & IM_RELATION_WROTE);
-        }
-    }
+    if (relations)
+        x->strangers = im_relations_admit(invited, relations, &x->admitted).strangers;
     x->relations_code = code;
     checks_leave(x);
 }
@@ -396,7 +387,7 @@ static void checks_create_group(struct checks *x)
     }
     (void)im_group_change_decode(&r, checks_request(x));
     r.admitted = wk_buf_slice(&x->admitted);
-    r.checked = x->strangers + 1;
+    r.strangers_plus_1 = x->strangers + 1;
     im_group_change_encode(&in, &r);
     checks_send(x, &in);
 }
@@ -486,8 +477,8 @@ bool wk_checks_take(struct wk_api_call *a, bool publishes)
     x->check.uid = wk_slice(x->credentials, caller->uid.n);
     x->check.token = wk_slice(x->credentials + caller->uid.n, caller->token.n);
     x->check.device_flag = caller->device_flag;
-    if (publishes && im_client_is_uniform(a->node->im))
-        x->check.sends_limit = im_quota_of(a->node->im, caller->uid)->budgets[WK_BUDGET_SENDS];
+    if (publishes)
+        x->check.sends_limit = im_charge_for_change(a->node->im, caller->uid).limit;
     x->api = a;
     x->node = a->node;
     x->queue = wk_queue_ref(a->queue);

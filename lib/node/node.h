@@ -461,9 +461,9 @@ int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *
 /* The same without sending: the caller owes wk_call_send, or sets a result and calls call.done. */
 int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, uint32_t slot,
                    struct wk_buf *in_take, wkim_slice text, wkim_queue *q, uint64_t tag);
-/* api/charged.c: sends a prepared check that answers no bytes, and charges uid if it passes. */
-void wk_api_send_charged(struct wk_api_call *a, wkim_slice uid, enum wk_budget budget,
-                         uint64_t count);
+/* api/charged.c: sends a prepared check that answers no bytes, and the charge if it passes. */
+struct im_charge;
+void wk_api_send_charged(struct wk_api_call *a, struct im_charge charge);
 /* api/staged_send.c: sends a prepared IM_SEND once the stages have allowed it. */
 void wk_api_send_staged(struct wk_api_call *a);
 /* The same for an enforced send, whose sender names the channel so. */

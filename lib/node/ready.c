@@ -195,13 +195,29 @@ int wkim_node_check_ready(wkim_node *n)
     return why ? wk_refuse(WKIM_EAGAIN, "the node %s", why) : WKIM_OK;
 }
 
-int wk_node_health_status(wkim_node *n, wkim_slice path)
+enum wk_health_check wk_health_check_of(wkim_slice path)
 {
     if (wk_slice_eq(path, WK_LIT("/readyz")))
-        return wk_node_unready(n) ? 503 : 200;
+        return WK_HEALTH_READY;
     if (wk_slice_eq(path, WK_LIT("/health")))
+        return WK_HEALTH_SERVES_ALL;
+    if (wk_slice_eq(path, WK_LIT("/livez")) || wk_slice_eq(path, WK_LIT("/healthz")))
+        return WK_HEALTH_ALIVE;
+    return WK_HEALTH_NONE;
+}
+
+int wk_node_health_status(wkim_node *n, wkim_slice path)
+{
+    switch (wk_health_check_of(path)) {
+    case WK_HEALTH_ALIVE:
+        return 200;
+    case WK_HEALTH_READY:
+        return wk_node_unready(n) ? 503 : 200;
+    case WK_HEALTH_SERVES_ALL:
         return wk_node_serves_all(n) ? 200 : 500;
-    return wk_slice_eq(path, WK_LIT("/livez")) || wk_slice_eq(path, WK_LIT("/healthz")) ? 200 : 0;
+    default:
+        return 0;
+    }
 }
 
 /* Every slot has been out of reach for some seconds, and no election can change that. */

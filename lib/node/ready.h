@@ -17,6 +17,14 @@ const char *wk_node_unready(wkim_node *n);
 const char *wk_node_refusal(wkim_node *n, bool retried);
 /* WuKongIM's /health: clients can connect, and no slot lacks a leader. */
 bool wk_node_serves_all(const wkim_node *n);
+/* What a health check asks.  wk_health_check_of is the only list of their paths. */
+enum wk_health_check {
+    WK_HEALTH_NONE, /* it is not a health path */
+    WK_HEALTH_ALIVE,
+    WK_HEALTH_READY,     /* wk_node_unready */
+    WK_HEALTH_SERVES_ALL /* wk_node_serves_all */
+};
+enum wk_health_check wk_health_check_of(wkim_slice path);
 /* The HTTP status for a health check of this path; 0: it is not a health path. */
 int wk_node_health_status(wkim_node *n, wkim_slice path);
 /* A starting node has reached every slot that can have a leader, so it may accept clients although

@@ -2,6 +2,7 @@
  * tell its rows (README). */
 #include "im/conversation/account.h"
 #include <sys/param.h>
+#include "base/settings.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
 #include "im/outbox.h"
@@ -24,10 +25,11 @@ uint64_t im_conv_digest(const struct wk_row_conversation *r)
 static int dormant_forget(struct im_slot *is, struct wk_txn *txn, const struct im_notice *n,
                           const struct wk_row_conversation *row)
 {
+    const bool has_settings = wk_conversation_has_settings(im_conv_is_muted(row, n->changed_ms),
+                                                           row->pinned, row->has_extra);
     int rc = WKIM_OK;
 
-    if (row->activated || row->pinned || row->has_extra || im_conv_is_muted(row, n->changed_ms) ||
-        row->kind == WK_CONVERSATION_SUSPENDED)
+    if (row->activated || has_settings || row->kind == WK_CONVERSATION_SUSPENDED)
         return WKIM_OK;
     if (row->kind == 0)
         rc = row->deleted && row->updated_ms > n->changed_ms

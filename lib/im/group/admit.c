@@ -44,7 +44,7 @@ static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group
         im_propose_next(is, c, IM_TRIM, &in);
         return;
     }
-    r.checked = 0;
+    r.strangers_plus_1 = 0;
     r.now_ms = im_wall_ms(is->im);
     r.quiet = is->im->opt.conversations_off;
     r.webhook = im_pending_wanted(is->im, IM_PENDING_GROUP);
@@ -115,27 +115,35 @@ static void admit_charge(struct admission *a, int result)
     admit_end(a, result, WK_LIT(""));
 }
 
+/* All of the invited, because the entry node has left out the others. */
+static struct im_admitted admit_as_told(struct admission *a)
+{
+    struct im_admitted result = { .strangers = a->r.strangers_plus_1 - 1 };
+    struct wk_cursor invited = wk_cursor(wk_buf_slice(&a->invited));
+
+    for (wkim_slice uid; im_uid_next(&uid, &invited); result.count++)
+        wk_buf_str(&a->admitted, uid);
+    return result;
+}
+
 /* relations is NULL if there are no invited, or if the entry node has checked them. */
 static void admit_got_relations(void *user, int code, const uint8_t *relations)
 {
     struct admission *a = user;
     const bool own_budget = im_quota_of(a->is->im, a->r.actor)->budgets[WK_BUDGET_GROUP_ADDS];
-    struct wk_cursor invited = wk_cursor(wk_buf_slice(&a->invited));
-    wkim_slice uid;
+    struct im_admitted added = { 0 };
 
     if (a->r.action == WKIM_GROUP_CREATE) {
         wk_buf_str(&a->admitted, a->r.actor);
         a->costs[WK_BUDGET_NEW_CHATS]++;
     }
-    for (size_t i = 0; (relations || a->r.checked) && im_uid_next(&uid, &invited); i++) {
-        if (relations && !im_relation_admits(relations[i]))
-            continue;
-        wk_buf_str(&a->admitted, uid);
-        a->costs[WK_BUDGET_GROUP_ADDS] += relations && !(relations[i] & IM_RELATION_WROTE);
-        a->costs[WK_BUDGET_NEW_CHATS] += !own_budget;
-    }
-    if (a->r.checked)
-        a->costs[WK_BUDGET_GROUP_ADDS] = a->r.checked - 1;
+    if (a->r.strangers_plus_1)
+        added = admit_as_told(a);
+    else if (relations)
+        added = im_relations_admit(wk_buf_slice(&a->invited), relations, &a->admitted);
+    a->costs[WK_BUDGET_GROUP_ADDS] += added.strangers;
+    if (!own_budget)
+        a->costs[WK_BUDGET_NEW_CHATS] += added.count;
     a->r.admitted = wk_buf_slice(&a->admitted);
     admit_charge(a, a->invited.oom || a->admitted.oom ? WKIM_ENOMEM : code);
 }
@@ -181,7 +189,7 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_chan
                 !im_group_stays_out(ch, uid))
                 wk_buf_str(&a->invited, uid);
         }
-        if (r->checked)
+        if (r->strangers_plus_1)
             admit_got_relations(a, WKIM_OK, NULL);
         else
             im_actor_ask(is->im, wk_slot_shard(is->slot), &a->question, r->actor, admit_got_actor);
@@ -238,7 +246,7 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
     if (rc == WKIM_OK && (adds || r->action == WKIM_GROUP_JOIN) && r->actor.n &&
         !im_type_is_offered(is->im, r->key.type))
         rc = IM_GROUP_NOT_OFFERED;
-    if (r->checked)
+    if (r->strangers_plus_1)
         r->admitted = checked;
     return rc == WKIM_OK ? admit_ask(is, c, ch, r) : rc;
 }

@@ -1,6 +1,7 @@
 /* The buckets behind im/charge.h. */
 #include "im/charge.h"
 #include "im/actor.h"
+#include "im/client.h"
 #include "im/level.h"
 #include "quota/factors.h"
 
@@ -40,6 +41,22 @@ void im_charges_fini(struct im *im)
     wk_rates_fini(&im->slow_mode);
     for (int cls = 0; cls < WK_UID_CLASSES; cls++)
         wk_rates_fini(&im->typists[cls]);
+}
+
+struct im_charge im_charge_for_send(const struct wk_quota *quota, wkim_slice uid)
+{
+    return (struct im_charge){
+        .uid = uid, .budget = WK_BUDGET_SENDS, .count = 1, .limit = quota->budgets[WK_BUDGET_SENDS]
+    };
+}
+
+struct im_charge im_charge_for_change(const struct im *im, wkim_slice uid)
+{
+    struct im_charge charge = im_charge_for_send(im_quota_of(im, uid), uid);
+
+    if (!im_client_is_uniform(im))
+        charge.limit = 0;
+    return charge;
 }
 
 static void charge_take(struct im *im, const struct wk_shard *s, struct wk_call *c,

@@ -35,11 +35,9 @@ static void user_check_charged(struct wk_call *charge)
 static void user_check_charge(struct im_slot *is, struct wk_call *c)
 {
     struct checking *x = c->mark;
-    const struct im_charge one = { .uid = x->request.uid,
-                                   .budget = WK_BUDGET_SENDS,
-                                   .count = 1,
-                                   .limit = x->request.sends_limit };
+    struct im_charge one = im_charge_for_change(is->im, x->request.uid);
 
+    one.limit = x->request.sends_limit; /* by the configuration of the node that asks */
     if (c->code == WKIM_OK && one.limit && !x->facts.send_ban)
         im_charge_send(is->im, wk_slot_shard(is->slot), &x->charge, &one, user_check_charged);
     else

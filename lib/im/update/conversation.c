@@ -23,7 +23,7 @@ static void conversation_end(struct admission *a, int code)
 
     a->call->code = code;
     if (code == WKIM_OK) {
-        a->request.checked = 0;
+        a->request.resolved = 0;
         a->request.now_ms = im_wall_ms(a->is->im);
         im_conv_state_encode(&in, &a->request);
         im_propose_next(a->is, a->call, IM_CONV_STATE, &in);
@@ -126,16 +126,22 @@ static void conversation_ask_access(struct admission *a)
     conversation_ask(a, IM_ACCESS, &in, conversation_got_access);
 }
 
+int im_receipt_code(const struct wk_call *mark)
+{
+    const uint64_t refusal = mark->number[1];
+    const bool has_none = refusal == IM_UPDATE_NO_ACCESS || refusal == IM_UPDATE_CHANNEL_LARGE;
+
+    return has_none ? WKIM_OK : mark->code;
+}
+
 static void conversation_got_receipt(struct wk_call *q)
 {
     struct admission *a = WK_CONTAINER(q, struct admission, question);
     struct wk_cursor answer = wk_cursor(wk_buf_slice(&q->out));
-    const bool has_none =
-        q->number[1] == IM_UPDATE_NO_ACCESS || q->number[1] == IM_UPDATE_CHANNEL_LARGE;
 
     (void)wk_cursor_bytes(&answer, 4 * sizeof(uint64_t)); /* as of any update */
     a->request.last_seq = wk_cursor_u64(&answer);
-    a->receipt_code = has_none ? WKIM_OK : q->code;
+    a->receipt_code = im_receipt_code(q);
     if (q->code == WKIM_OK ? !answer.bad : wkim_err_retryable(q->code))
         conversation_end(a, q->code);
     else
@@ -154,9 +160,9 @@ enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c)
     }
     a->call = c;
     a->is = is;
-    if (a->request.checked) {
+    if (a->request.resolved) {
         conversation_end(a, WKIM_OK);
-    } else if (a->request.action == IM_CONV_READ_TO && a->request.seq) {
+    } else if (im_conv_state_sets_receipt(&a->request)) {
         const struct im_channel *own =
             im_channel_peek(is, &(struct wk_channel_key){ WKIM_CHANNEL_PERSON, a->request.uid });
 

@@ -103,6 +103,9 @@ int im_reactions_read(struct im_slot *is, const struct wk_channel_key *key, uint
                       wkim_slice uid, struct wk_buf *items);
 /* conversation.c */
 enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c);
+/* What an answered IM_READ_MARK means for marking a chat as read.  That the user has no receipt in
+ * this channel is no failure. */
+int im_receipt_code(const struct wk_call *mark);
 /* sdk_command.c: tells the user's mobile SDKs the state that the conversation has now. */
 void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_channel_key *key);
 /* hint.c */

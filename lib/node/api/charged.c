@@ -104,12 +104,11 @@ static void charged_on_checked(struct wk_call *c)
                    charged_on_verdict);
 }
 
-void wk_api_send_charged(struct wk_api_call *a, wkim_slice uid, enum wk_budget budget,
-                         uint64_t count)
+void wk_api_send_charged(struct wk_api_call *a, struct im_charge charge)
 {
-    const uint64_t limit = im_quota_of(a->node->im, uid)->budgets[budget];
+    const wkim_slice uid = charge.uid;
 
-    if (!count) {
+    if (!charge.count) {
         wk_call_send(a->node->cluster, &a->call);
         return;
     }
@@ -121,9 +120,8 @@ void wk_api_send_charged(struct wk_api_call *a, wkim_slice uid, enum wk_budget b
     }
     memcpy(x->uid, uid.p, uid.n);
     x->api = a;
-    x->charge = (struct im_charge){
-        .uid = wk_slice(x->uid, uid.n), .budget = (uint8_t)budget, .count = count, .limit = limit
-    };
+    x->charge = charge;
+    x->charge.uid = wk_slice(x->uid, uid.n);
     wk_call_init(&x->call, a->call.op, wk_blob_ref(a->call.in), charged_on_checked);
     x->call.slot = a->call.slot;
     wk_call_send(a->node->cluster, &x->call);

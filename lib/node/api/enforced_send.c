@@ -92,10 +92,7 @@ void wk_enforced_send(struct wk_enforced *e)
 {
     struct im *im = e->ns->node->im;
     const wkim_slice from = enforced_sender(e, &(wkim_channel_id){ 0 });
-    const struct im_charge one = { .uid = from,
-                                   .budget = WK_BUDGET_SENDS,
-                                   .count = 1,
-                                   .limit = im_quota_of(im, from)->budgets[WK_BUDGET_SENDS] };
+    const struct im_charge one = im_charge_for_send(im_quota_of(im, from), from);
 
     if (one.limit)
         im_charge_send(im, e->ns->shard, &e->step, &one, enforced_on_charged);

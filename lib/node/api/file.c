@@ -13,6 +13,7 @@
 #include "crypto/crypto.h"
 #include "crypto/sigv4.h"
 #include "im/answer.h"
+#include "im/charge.h"
 #include "im/file_requests.h"
 #include "im/profile.h"
 #include "node/charged.h"
@@ -105,6 +106,16 @@ static int file_begin_avatar(struct asking *s, wkim_node *n, wkim_slice uid)
     return WKIM_OK;
 }
 
+static struct im_charge file_charge(const struct asking *s)
+{
+    const struct wk_quota *quota = im_quota_of(s->target.node->im, s->payer);
+
+    return (struct im_charge){ .uid = s->payer,
+                               .budget = WK_BUDGET_UPLOAD_BYTES,
+                               .count = s->charged_bytes,
+                               .limit = quota->budgets[WK_BUDGET_UPLOAD_BYTES] };
+}
+
 /* Asks the access rule unless rc is a failure, and frees s. */
 static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *, wkim_reply *),
                     wkim_queue *q, uint64_t tag)
@@ -121,7 +132,7 @@ static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *,
         if (s->op == IM_CHANNEL_GET && !s->charged_bytes)
             a->call.done(&a->call);
         else
-            wk_api_send_charged(a, s->payer, WK_BUDGET_UPLOAD_BYTES, s->charged_bytes);
+            wk_api_send_charged(a, file_charge(s));
     }
     wk_buf_fini(&t->request);
     wk_buf_fini(&t->id);

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <wkim/import.h>
 #include "base/limits.h"
+#include "base/settings.h"
 #include "bundle/item.h"
 #include "im/import/import.h"
 #include "im/records/records.h"
@@ -91,7 +92,8 @@ struct importing {
 };
 static inline bool import_has_settings(const struct wk_item *item)
 {
-    return item->state_ms || item->mute_until || item->pinned || item->extra.n;
+    return item->state_ms ||
+           wk_conversation_has_settings(item->mute_until, item->pinned, item->extra.n);
 }
 int import_item(struct importing *i, const struct wk_item *item);
 int import_start_erasures(struct importing *i);

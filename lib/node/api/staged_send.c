@@ -122,12 +122,10 @@ static void staged_on_charged(struct wk_call *c)
 static void staged_leave(struct staged_send *s, enum im_refusal why, uint8_t reason)
 {
     struct im *im = s->api->node->im;
-    struct im_charge one = { .uid = s->content.record.from_uid,
-                             .budget = WK_BUDGET_SENDS,
-                             .count = 1 };
+    struct im_charge one = { .limit = 0 };
 
-    if (why == IM_PERMITTED && s->content.way->charged && im_client_is_uniform(im))
-        one.limit = im_quota_of(im, one.uid)->budgets[WK_BUDGET_SENDS];
+    if (why == IM_PERMITTED && s->content.way->charged)
+        one = im_charge_for_change(im, s->content.record.from_uid);
     if (one.limit) {
         im_charge_send(im, s->ns->shard, &s->charge, &one, staged_on_charged);
     } else if (why == IM_PERMITTED && s->name_len) {

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "im/charge.h"
 #include "im/event/lane.h"
 #include "node/admit.h"
 #include "node/api/target.h"
@@ -102,7 +103,7 @@ int wk_user_event_send(wkim_node *n, wkim_slice request, wkim_queue *q, uint64_t
     rc = wk_api_prepare(&a, n, IM_READ_AS, t.slot, &t.request, request, q, tag);
     if (a) {
         a->call.done = user_event_on_charged;
-        wk_api_send_charged(a, e.actor, WK_BUDGET_SENDS, 1);
+        wk_api_send_charged(a, im_charge_for_send(im_quota_of(n->im, e.actor), e.actor));
     }
     return rc;
 }

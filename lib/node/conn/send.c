@@ -267,16 +267,13 @@ static void send_on_charged(struct wk_call *call)
 /* Sends op->call, after the charge for limits.sendPerSecondPerUser. */
 static void send_start(struct wk_conn *c, struct send_op *op)
 {
-    const uint64_t limit = c->quota->budgets[WK_BUDGET_SENDS];
-    struct send_charge *charge = limit ? wk_malloc(sizeof(*charge)) : NULL;
+    const struct im_charge one = im_charge_for_send(c->quota, c->im.uid);
+    struct send_charge *charge = one.limit ? wk_malloc(sizeof(*charge)) : NULL;
 
     if (!charge) {
-        send_go_unless(op, limit ? IM_REFUSED_MEMORY : IM_PERMITTED);
+        send_go_unless(op, one.limit ? IM_REFUSED_MEMORY : IM_PERMITTED);
         return;
     }
-    const struct im_charge one = {
-        .uid = c->im.uid, .budget = WK_BUDGET_SENDS, .count = 1, .limit = limit
-    };
     charge->op = op;
     op->unanswered = 0;
     if (op->call.op == IM_SEND_PEER && im_charge_may_overlap(c->node->im, c->quota)) {

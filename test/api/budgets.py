@@ -13,8 +13,8 @@ OK, DENIED, NOT_ALLOWED, RATE_LIMIT = 1, 4, 11, 22
 PERSON, GROUP, SERVICE = 1, 2, 3
 UNSTORED, COMMAND = 1, 4
 CHATS, MIB = 4, 1 << 20         # a chat is earned back in 15 minutes
-OPTIONS = {"clients": {"newChatsPerHour": CHATS}, "files": {"bytesPerDay": 10 * MIB}, "search": {"on": False},
-           "api": {"metrics": True}}
+OPTIONS = {"clients": {"newChatsPerHour": CHATS, "channelTypes": [], "systemContent": True},
+           "files": {"bytesPerDay": 10 * MIB}, "search": {"on": False}, "api": {"metrics": True}}
 
 
 def to(uid):

@@ -33,7 +33,7 @@ def open_port(node):
 
 def serve(test, options=None, **more):
     """A started server or cluster with a client port on each node."""
-    server = test.serve(srv.merged(OPTIONS, options or {}), start=False, token="manager", **more)
+    server = test.serve(srv.merged(srv.app_profile_of(test), srv.merged(OPTIONS, options or {})), start=False, token="manager", **more)
     for node in getattr(server, "nodes", [server]):
         open_port(node)
     return server.start()

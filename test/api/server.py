@@ -29,6 +29,8 @@ SEED = os.environ.get("WKIM_TEST_SEED", "1")
 SEED = random.randrange(1 << 30) if SEED == "fresh" else int(SEED)
 TAGS = os.environ.get("WKIM_TEST_TAGS", "privileged").split(",")
 TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates and resident memory count
+# The profile of apps' servers: the newest `defaults`, with room for tests that are faster or slower than people (../README).
+NEWEST = json.loads((ROOT / "test/api/newest.json").read_text())
 # What a broken invariant and the sanitizers say.
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")
@@ -46,6 +48,17 @@ def timed(test):
 def privileged(test):
     """Tags a test or class that needs root, namespaces or IPv6: CI runs it, make check does not."""
     return test if "privileged" in TAGS else None
+
+
+def without_defaults(test):
+    """Marks a test of how a server behaves without `defaults`, in a suite that otherwise runs with NEWEST."""
+    test.app_profile = {}
+    return test
+
+
+def app_profile_of(case):
+    method = getattr(case, case._testMethodName, None)
+    return getattr(method, "app_profile", case.app_profile)
 
 
 def free_ports(count, span=None):
@@ -291,6 +304,8 @@ class Server:
 
 class Running:
     """Mix-in for unittest.TestCase: servers that end with the test and show their log if it failed."""
+
+    app_profile = NEWEST    # of the servers that client_api.serve starts
 
     def serve(self, options=None, start=True, **more):
         server = Server(options, **more)

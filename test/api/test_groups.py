@@ -60,7 +60,7 @@ class Groups(srv.Running, unittest.TestCase):
                            ("remove", {"uids": ['d"n'], "ban": True}), ("leave", {})):
             self.ann.ok("/group/" + path, **g, **body)
             self.assertTrue(device.wait("EVENT", event="group_updated"), path)
-        self.assertEqual(self.cat.ok("/group/add", uids=['d"n', "bob"], **g), {"skipped": ['d"n']})
+        self.assertEqual(self.cat.ok("/group/add", uids=['d"n', "bob"], **g), {"skipped": ['d"n'], "skipped_because": ["banned"]})
         self.backend("/channel/subscriber_remove", subscribers=["cat"])
         self.assertTrue(device.wait("EVENT", event="group_updated"))
         self.bob.ok("/group/disband", **g)
@@ -124,6 +124,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.backend("/channel/subscriber_add", subscribers=many, reset=1)
         self.assertEqual(self.roles(), dict.fromkeys(many, "member") | {"u000": "owner"})
 
+    @srv.without_defaults
     def test_erasure_hands_over_and_forgets_mutes(self):
         self.start()
         g = self.create("bob", "dan")
@@ -137,6 +138,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.roles(), {"dan": "owner", "cat": "member", "bob": "member"})
         self.assertEqual(self.backend("/group/info", login_uid="bob")["mute_until"], 0)
 
+    @srv.without_defaults
     def test_a_repeat_finds_the_same_group_and_is_free(self):
         self.start(clients={"newChatsPerHour": 4})
         request = {"uids": ["bob", "cat"], "request_id": "1"}
@@ -159,7 +161,7 @@ class Groups(srv.Running, unittest.TestCase):
         User(self.server, "dan", channel_id="ann", channel_type=1).send("hello")
         self.group = self.ann.ok("/group/create", uids=["bob", "cat", "dan"])
         self.assertEqual((self.group["skipped"], self.roles()), (["bob", "cat"], {"ann": "owner", "dan": "member"}))
-        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "eve"], **self.group), {"skipped": ["bob"]})
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "eve"], **self.group), {"skipped": ["bob"], "skipped_because": ["refused"]})
         self.backend("/channel/info", channel_id="ann", channel_type=1, send_ban=1)
         self.assertEqual(self.ann.refusal("/group/create"), FORBIDDEN)
 
@@ -260,6 +262,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.connect(self.ann).say("bob", 1, b"hi")["reasonCode"], SENT)
         self.assertEqual(self.ann.refusal("/group/create"), (429, "budget_exceeded"))
 
+    @srv.without_defaults
     def test_by_default_only_the_back_end_lifts_a_ban(self):
         self.start()
         g = self.create("bob")
@@ -268,6 +271,7 @@ class Groups(srv.Running, unittest.TestCase):
             self.assertEqual(self.ann.refusal(path, uids=["cat"], **g), (404, "not_configured"))
         self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
 
+    @srv.without_defaults
     def test_by_default_only_the_back_end_mutes_in_its_groups(self):
         self.start()
         g = self.group = {"channel_id": "room", "channel_type": 2}
@@ -290,6 +294,7 @@ class Groups(srv.Running, unittest.TestCase):
                 "/group/remove", ban=True, uids=[f"{n}{i:02000}" for i in range(200)]), range(4))
         self.assertEqual(sorted(answers), [(200, None)] + [(409, "limit_reached")] * 3)
 
+    @srv.without_defaults
     def test_who_stays_out_is_not_added_again(self):
         self.start(clients={"adminsModerate": True})
         g = self.create("bob")
@@ -308,6 +313,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
         self.assertEqual(self.backend("/group/add", uids=["cat"]), {"skipped": []})
 
+    @srv.without_defaults
     def test_who_has_gone_can_stay_out_later(self):
         self.start()
         g = self.create("bob", "cat")
@@ -327,6 +333,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
         self.assertEqual(self.say(self.connect(self.bob)), MUTED)
 
+    @srv.without_defaults
     def test_any_time_in_the_past_unmutes(self):
         self.start()
         g, bob = self.create("bob"), self.connect(self.bob)

@@ -21,7 +21,7 @@ def texts(messages: list[dict[str, Any]]) -> list[str]:
 class Heads(srv.Running, unittest.TestCase):
     def start(self, cache: str = "1MiB", **options: Any) -> None:
         self.server = client_api.serve(self, {"api": {"metrics": True}, "search": {"on": False}, **options,
-                                              "clientApi": {"selfService": True}, "conversation": {"cacheSize": cache}})
+                                              "clientApi": {"selfService": True}, "conversation": {"cacheSize": cache, "countQuiet": True}})
         self.ann, self.bob = User(self.server, "ann"), User(self.server, "bob")
         self.ann.ok("/channel", subscribers=["ann", "bob"])
 

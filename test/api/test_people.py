@@ -37,6 +37,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
             time.sleep(backoff)
         return test_export.export(self.server)
 
+    @srv.without_defaults
     def test_from_profile_to_erasure(self):
         self.start()
         self.check_profiles()
@@ -208,6 +209,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
         admin.post("reports/dismiss", ids=ids[1:])
         self.assertEqual(guest.column("id", "reports"), ids[:1])
 
+    @srv.without_defaults
     def test_a_late_webhook_keeps_a_recalled_text_and_drops_an_erased_one(self):
         for tries in 1, 100:
             self.start(webhook={"msgNotifyEventRetryMaxCount": tries})

@@ -13,7 +13,7 @@ from test_datasource import Source
 from updates import ROOM, User, b64, edit, enable_hints
 
 OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "storage": {"sync": False}, "feed": {"on": True},
-           "cluster": {"slotCount": 2}, "compat": ["visitorsReadRooms"]}
+           "cluster": {"slotCount": 2}, "customerService": {"visitorsOn": True}}
 STAGE = {"channel_id": "stage", "channel_type": 9}
 FORBIDDEN, NO_ACCESS, NO_MESSAGE = (403, "forbidden"), (403, "channel_not_accessible"), (404, "message_not_found")
 DONE = (200, {"status": 200})

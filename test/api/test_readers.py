@@ -27,7 +27,7 @@ def version_now():
 
 class Case(srv.Running, unittest.TestCase):
     def start(self, environment=None, **options):
-        self.server = client_api.serve(self, options, environment=environment)
+        self.server = client_api.serve(self, srv.merged({"conversation": {"countQuiet": True}}, options), environment=environment)
         self.bob = Caller(self.server, "bob")
 
     def group(self, name="room", count=3):

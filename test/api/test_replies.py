@@ -103,6 +103,7 @@ class Views(Case):
         self.assertEqual(items, [{**ROOM, **self.bob.ok(SYNC, **ROOM, **view, include=["reactions"])} for view in views])
         self.assertEqual(self.bob.refusal(SYNC + "batch", items=[ROOM, {**ROOM, "view": "thread"}]), (400, "invalid_request"))
 
+    @srv.without_defaults
     def test_an_app_may_have_fields_of_its_own_with_these_names(self):
         self.start()
         self.say(self.say())
@@ -153,7 +154,7 @@ class Views(Case):
         self.assertEqual((outline(self.ann), self.thread(root)), ({recalled: 0}, [recalled]))
 
     def test_the_reply_of_a_visitor_counts_as_long_as_the_history_shows_it(self):
-        self.start()
+        self.start(customerService={"visitorsOn": True})
         root = self.say()
         kept = self.say(root, uid="x" * 100 + VISITOR, expire=1)
         self.say(root, expire=1)
@@ -187,7 +188,7 @@ class Views(Case):
         self.assertEqual([message["topic"] for message in whole(self.ann, view="thread", root_seq=root)], ["re:1"] * 3)
 
     def test_direct_chats_and_rooms_have_threads(self):
-        self.start(compat=["visitorsReadRooms"])
+        self.start(customerService={"visitorsOn": True})
         stage = {"channel_id": "stage", "channel_type": 9}
         self.backend.ok("/channel", **stage, open=1)
         for sent, read, reader in (({"channel_id": "bob", "channel_type": 1}, {"channel_id": "ann", "channel_type": 1}, self.bob),

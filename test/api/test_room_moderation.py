@@ -220,6 +220,7 @@ class Moderation(srv.Running, unittest.TestCase):
         show.mod.ok("/message/revoke", **STAGE, message_id=ids[2])
         self.assertEqual([row["message_seq"] for row in event(viewer, "messages_changed")["updates"]], ["3"])
 
+    @srv.without_defaults
     def test_visitors_need_the_operators_consent_and_share_one_rate(self) -> None:
         self.assertEqual(self.start(customerService={"visitorsOn": False}).guest.refusal("/group/info", **STAGE), NO_TOKEN)
         self.assertEqual(self.start(compat=[]).guest.refusal("/group/info", **STAGE), NO_TOKEN)

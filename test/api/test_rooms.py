@@ -93,6 +93,7 @@ class Rooms(srv.Running, unittest.TestCase):
         info = self.get("/channel/info")
         return {flag for flag in FLAGS if info[flag]}
 
+    @srv.without_defaults
     def test_omitted_flags_are_cleared_without_the_recommended_defaults(self) -> None:
         self.start()
         self.ok("/channel/info", **dict.fromkeys(FLAGS, 1))
@@ -183,7 +184,7 @@ class Rooms(srv.Running, unittest.TestCase):
         self.assertEqual(self.say(bob), MUTED)
         self.assertEqual(self.bob.refusal("/message/reaction", **STAGE, message_id=message, emoji="x", on=True), NO_ACCESS)
         self.ann.ok("/message/revoke", **STAGE, message_id=message)
-        self.assertEqual(ann.wait("EVENT", 30)["event"], "message_updated")
+        self.assertTrue(ann.wait("EVENT", 30, event="message_updated"))
         self.ann.ok("/group/member", **STAGE, member="bob", mute_until=0)
         self.ok("/channel", slow_mode=3600)
         self.assertEqual([self.say(client) for client in (ann, ann, bob, bob)], [SENT, SENT, SENT, TOO_FAST])

@@ -201,7 +201,7 @@ class Table(srv.Running, unittest.TestCase):
                     self.check(path, case, create)
 
     def flag_owner(self, **flags):
-        self.ok("/channel/info", {"channel_id": "owner", "channel_type": 1, **flags})
+        self.ok("/channel/info", {"channel_id": "owner", "channel_type": 1, "ban": 0, "send_ban": 0, **flags})
 
     def owned_group(self, **flags):
         self.flag_owner()

@@ -15,7 +15,7 @@ from test_exact_streams import delta, whole
 from test_streams import EVENT_IDS, ROOM
 from updates import b64
 
-NEW = {"defaults": "0.6", "limits": {"sendPerSecondPerUser": 0}}
+NEW = {"defaults": srv.NEWEST["defaults"], "limits": {"sendPerSecondPerUser": 0}}
 TIMEOUT = "chunkInactivityTimeout"
 
 
@@ -86,6 +86,7 @@ def ended(hook):
 
 
 class Text(Case):
+    @srv.without_defaults
     def test_no_event_erases_text(self):
         self.start()
         ann = self.listen("ann")
@@ -160,6 +161,7 @@ class Ends(Case):
         self.assertEqual(self.post("a", "cancel", channel_id="ann", **forged), "cancelled")   # a back-end passes the stop on
         self.assertEqual(self.seen("a", channel_id="bot", channel_type=1)[0], "cancelled")
 
+    @srv.without_defaults
     def test_the_writer_ends_all_lanes_only_with_the_new_defaults(self):
         for options, follows in ({}, False), (NEW, True):
             self.start(options)
@@ -178,6 +180,7 @@ class Ends(Case):
                 self.assertEqual(sync.get("stream_state"), state if follows else None)
                 self.assertEqual(sync["events"][0]["payload"]["text"], "hm")
 
+    @srv.without_defaults
     def test_abandoned_answers_end_after_a_crash(self):
         for options, status in ({}, "closed"), (NEW, "error"):
             hook = self.receiver()

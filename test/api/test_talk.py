@@ -25,7 +25,8 @@ def naming(*uids):
 
 class Case(srv.Running, unittest.TestCase):
     def start(self, on=True, **options):
-        self.server = client_api.serve(self, {"clientApi": {"selfService": on}, "search": {"on": False}, **options})
+        self.server = client_api.serve(self, {"clientApi": {"selfService": on}, "search": {"on": False},
+                                              "conversation": {"countQuiet": True}, **options})
         self.open_room()
 
     def open_room(self):

@@ -29,7 +29,7 @@ TABLE = [
     ("c", f"caller {OFFER}", "block", CHECKED),
     ("c", f"caller {FAIL}", "block", FAILS),
     ("c", f"caller {PASS}", "block", UNCHECKED),  # the one exception
-    ("c", f"caller {PASS}:0.6", "block", FAILS),  # which `defaults: 0.6` removes
+    ("c", f"caller {PASS}:0.6", "block", FAILS),  # which checkedOwnCalls, a switch of `defaults: 0.6`, removes
     ("c", f"caller {OFFER}:0.6", "block", CHECKED),
     *(("cpp", taker, "get wait then co_await caller thread moved nested", CHECKED) for taker in ("now", "later")),
     *(("python", taker, "direct batch nested remote", CHECKED) for taker in ("asyncio", "threads")),

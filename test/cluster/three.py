@@ -113,6 +113,8 @@ class Cluster:
 class Running(srv.Running):
     """Mix-in: `serve` gives a cluster, which ends with the test."""
 
+    app_profile = {}
+
     def serve(self, options=None, start=True, **more):
         cluster = Cluster(options, **more)
         self.addCleanup(self.end, cluster)

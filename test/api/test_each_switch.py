@@ -1,0 +1,170 @@
+"""Each switch of the key `compat` changes a result by itself.  test_version3.py has the preset as a whole."""
+
+import json
+import os
+import re
+import subprocess
+import unittest
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import receiver
+import server as srv
+import wkproto
+from test_version3 import ROOM, Node
+
+STREAM = {"channel_id": "bob", "channel_type": 1, "from_uid": "ann", "client_msg_no": "s"}
+# Switches whose test needs a release, a cluster, a program or the fixtures of a feature.
+ELSEWHERE = {
+    "compat/test_switches.py": "plainSync noSdkCommands keepPushDevices exactLinkExpiry prependBucket strictStatus nullLoginUid",
+    "compat/test_programs.py": "uncheckedOwnCalls",
+    "compat/test_defaults.py": "roomUpdates visitorsReadRooms checkedEventUser finalOverBudget",
+    "api/test_publishing.py": "uniformRules shortRoomMessages",
+    "api/test_before_send.py": "uncheckedSend503",
+    "api/test_replies.py": "checkedFields",
+    "bindings/admission.py": "checkedOwnCalls",
+    "cluster/test_stalls.py": "refuseWhileImpaired",
+    "sdk/run.mjs": "easySdk",
+}
+
+
+class Switches(Node):
+    def check(self, switch: str, probe: Callable[[], Any], without: Any, with_it: Any, **options: Any) -> None:
+        for compat, expected in ([], without), ([switch], with_it):
+            self.start(*compat, cluster={"slotCount": 1}, storage={"sync": False}, **options)
+            self.assertEqual(probe(), expected, compat)
+            self.node.stop()
+
+    def reason_of_login(self, uid: str) -> int:
+        client = wkproto.Client(self.node.tcp, uid, flag=1, token="")
+        self.addCleanup(client.close)
+        return int(client.wait("CONNACK")["reasonCode"])
+
+    def delta(self) -> Any:
+        self.send("ann", "bob", 1, is_stream=1, wait=1, client_msg_no="s")
+        return self.ok("/message/event", **STREAM, event_id="1", event_type="stream.delta", payload={"kind": "text", "delta": "x"})
+
+    def hooks(self) -> receiver.Receiver:
+        hooks = receiver.Receiver()
+        self.addCleanup(hooks.close)
+        return hooks
+
+    def test_every_switch_has_a_test(self) -> None:
+        switches = re.findall(r'^WK_SWITCH\(\w+, "(\w+)"', (srv.ROOT / "lib/config/compat.def").read_text(), re.M)
+        here = re.findall(r'self\.check\("(\w+)"', Path(__file__).read_text())
+        self.assertCountEqual([*here, "v3Variables", *" ".join(ELSEWHERE.values()).split()], switches)
+        for file, names in ELSEWHERE.items():
+            text = (srv.ROOT / "test" / file).read_text()
+            self.assertEqual([name for name in names.split() if name not in text], [], file)
+
+    def test_send_result(self) -> None:
+        self.check("sendResult", lambda: self.send("ann").get("reason"), None, 1)
+
+    def test_checked_sends(self) -> None:
+        body = {**ROOM, "from_uid": "eve", "payload": "e30=", "wait": 1}
+        self.check("checkedSends", lambda: self.node.post("/message/send", body)[0] == 200, True, False)
+
+    def test_checked_reads(self) -> None:
+        self.check("checkedReads", lambda: self.node.post("/channel/messagesync", {**ROOM, "login_uid": "eve"})[0], 200, 400)
+
+    def test_peer_channel_ids(self) -> None:
+        def id_in_the_history() -> Any:
+            self.send("ann", "bob", 1, wait=1)
+            return self.history("ann", "channel_id", "bob", 1) == ["bob"], self.history("bob", "channel_id", "ann", 1) == ["ann"]
+
+        def id_of_a_command() -> Any:
+            self.send("ann", sync_once=1)
+            return srv.wait_for(lambda: self.ok("/message/sync", uid="bob"))[0]["channel_id"]
+
+        self.check("peerChannelIds", lambda: (all(id_in_the_history()), id_of_a_command()), (False, "room____cmd"), (True, "room"))
+
+    def test_pair_channel_ids(self) -> None:
+        hooks = self.hooks()
+
+        def notified_id() -> Any:
+            number = self.send("ann", "bob", 1)["data"]["client_msg_no"]
+            return srv.wait_for(lambda: [m["channel_id"] for m in hooks.messages() if m["client_msg_no"] == number])[0]
+
+        self.check("pairChannelIds", notified_id, "bob", "bob@ann", webhook={"httpAddr": hooks.url})
+
+    def test_string_event_ids(self) -> None:
+        def type_of_the_id() -> type:
+            bob = self.login("bob")
+            self.delta()
+            return type(json.loads(bob.wait("EVENT")["data"])["message_id"])
+
+        self.check("stringEventIds", type_of_the_id, int, str)
+
+    def test_any_device_online(self) -> None:
+        hooks = self.hooks()
+
+        def offline() -> list[str]:
+            number = self.send("ann")["data"]["client_msg_no"]
+            bodies = srv.wait_for(lambda: [body for _, body in hooks.all("msg.offline") if body["client_msg_no"] == number])
+            return sorted(bodies[0]["to_uids"])
+
+        self.check("anyDeviceOnline", offline, ["bob"], ["ann", "bob"], webhook={"httpAddr": hooks.url})
+
+    def flag_after_an_update(self, flag: str) -> Any:
+        self.ok("/channel/info", **ROOM, **{flag: 1})
+        self.ok("/channel/info", **ROOM)
+        return self.ok("/channel/info?channel_id=room&channel_type=2")[flag]
+
+    def test_keep_bans(self) -> None:
+        self.check("keepBans", lambda: self.flag_after_an_update("disband"), 0, 1)
+
+    def test_keep_flags(self) -> None:
+        self.check("keepFlags", lambda: self.flag_after_an_update("ban"), 0, 1)
+
+    def test_protocol_6(self) -> None:
+        def version() -> Any:
+            self.login("ann", version=6)
+            return self.connack["serverVersion"]
+
+        self.check("protocol6", version, 5, 6)
+
+    def test_joined_history(self) -> None:
+        def seen_by_a_newcomer() -> list[Any]:
+            self.send("ann", wait=1)
+            self.ok("/channel/subscriber_add", **ROOM, subscribers=["cat"])
+            self.send("ann", wait=1)
+            return self.history("cat", "message_seq", enforce=True)
+
+        self.check("joinedHistory", seen_by_a_newcomer, [1, 2], [2])
+
+    def test_known_groups(self) -> None:
+        body = {"channel_id": "nowhere", "channel_type": 2, "from_uid": "ann", "payload": "e30=", "wait": 1}
+        self.check("knownGroups", lambda: self.node.post("/message/send", body)[0] == 200, True, False)
+
+    def test_no_visitors(self) -> None:
+        self.check("noVisitors", lambda: self.reason_of_login("guest___vstr"), 1, 2, tokenAuthOn=True)
+
+    def test_manager_needs_token(self) -> None:
+        self.check("managerNeedsToken", lambda: self.reason_of_login("____manager"), 1, 2, tokenAuthOn=True)
+
+    def test_stream_life(self) -> None:
+        def state_at_the_end() -> Any:
+            self.delta()
+            return self.ok("/message/event", **STREAM, event_id="2", event_type="stream.finish")["data"].get("stream_state")
+
+        self.check("streamLife", state_at_the_end, None, "finished")
+
+    def test_checked_profiles(self) -> None:
+        def change_of_a_locked_name() -> Any:
+            self.ok("/profile/set", uid="ann", name="Ann", name_locked=True)
+            return self.node.post("/profile/set", {"login_uid": "ann", "name": "Bo"})[1].get("code")
+
+        self.check("checkedProfiles", change_of_a_locked_name, None, "name_locked")
+
+    def test_v3_variables(self) -> None:
+        def obeys_the_variable(compat: str) -> bool:
+            environment = {**os.environ, "WK_COMPAT": compat, "WK_NODE_ID": "77"}
+            shown = subprocess.check_output([srv.PROGRAM, "check-config", "-v"], env=environment, text=True, stderr=subprocess.STDOUT)
+            return "cluster.nodeId: 77" in shown
+
+        self.assertEqual([obeys_the_variable(""), obeys_the_variable("v3Variables")], [False, True])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -124,6 +124,8 @@ struct im_client_rules {
     bool direct_stops_only;  /* only in a direct chat can a reader stop a stream, as in 0.5.0 */
     bool retries_refused;    /* a refusal is not looked up as a repeat, as in 0.5.0 */
     bool hides_cleared_files; /* defaults 0.7: no link to a file of a cleared message */
+    bool applicants_return;   /* defaults 0.7: applying to a group ends staying out of it */
+    bool drops_cleared_pins;  /* defaults 0.7: pins that nobody can see give way to a new one */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };

@@ -321,6 +321,8 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
                                      .direct_stops_only = wk_preset(cfg, WK_PRESET_V0_5),
                                      .retries_refused = wk_preset(cfg, WK_PRESET_V0_5),
                                      .hides_cleared_files = wk_defaults(cfg) >= WK_DEFAULTS_0_7,
+                                     .applicants_return = wk_defaults(cfg) >= WK_DEFAULTS_0_7,
+                                     .drops_cleared_pins = wk_defaults(cfg) >= WK_DEFAULTS_0_7,
                                      .live_copies_per_s =
                                          node_number(cfg, "limits.roomCopiesPerSecond"),
                                      .plain_content =

@@ -216,6 +216,13 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.ok("/group/add", **g, uids=["bob"]), {"skipped": []})
         self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], -1)
 
+    def test_an_applicant_stays_out_in_earlier_defaults(self):
+        self.start(defaults="0.6")
+        g, link = self.create("bob"), self.invite(approval=True)
+        self.bob.ok("/group/leave", **g, stay_out=True)
+        self.assertEqual(self.bob.refusal("/group/join", **link), (403, "approval_required"))
+        self.assertEqual(self.ann.ok("/group/add", **g, uids=["bob"]), {"skipped": ["bob"]})
+
     def test_with_approval_the_owner_adds_the_applicant(self):
         self.start()
         g, link = self.create(), self.invite(approval=True)

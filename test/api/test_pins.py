@@ -138,14 +138,22 @@ class Pins(srv.Running, unittest.TestCase):
         self.assertEqual([self.ann.pin(messages[0]), self.ann.pin(extra)], [(422, "message_not_updatable"), DONE])
         self.assertEqual(self.bob.pins()[:2], [1, 3])
 
-    def test_pins_that_both_users_have_hidden_make_room(self):
-        self.start()
+    def fill_a_direct_chat(self, **options):
+        self.start(**options)
         ann, bob = (Client(self.server, uid, {"channel_id": peer, "channel_type": 1}) for uid, peer in (("ann", "bob"), ("bob", "ann")))
         messages = [User(self.server, "ann", **ann.channel).send(str(i)) for i in range(23)]
         self.assertEqual([ann.pin(message) for message in messages[:20]], [DONE] * 20)
         ann.ok("/conversations/clear", message_seq=20)
         self.assertEqual(ann.pin(messages[20]), (409, "limit_reached"))
         bob.ok("/conversations/clear", message_seq=2)
+        return ann, bob, messages
+
+    def test_pins_that_both_users_have_hidden_count_in_earlier_defaults(self):
+        ann, _, messages = self.fill_a_direct_chat(defaults="0.6")
+        self.assertEqual(ann.pin(messages[20]), (409, "limit_reached"))
+
+    def test_pins_that_both_users_have_hidden_make_room(self):
+        ann, bob, messages = self.fill_a_direct_chat(defaults="0.7")
         self.assertEqual([ann.pin(messages[20]), bob.pin(messages[21]), bob.pin(messages[22])], [DONE, DONE, (409, "limit_reached")])
         self.assertEqual([ann.pins(), bob.pins()], [[21, 22], list(range(3, 23))])
 

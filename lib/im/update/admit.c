@@ -232,10 +232,9 @@ static void admit_found_stale_pins(struct im_slot *is, struct wk_call *c)
     const bool lacks_room = l->u.flags & IM_UPDATE_ON && l->other_pins.n == WKIM_PINS_MAX &&
                             !im_pins_has(&l->other_pins, l->u.seq);
     const bool is_direct = l->u.key.type == WKIM_CHANNEL_PERSON && im_key_id(&l->u.key).n_uids;
-    (void)is;
 
     l->hidden_seq = UINT64_MAX;
-    if (c->code == WKIM_OK && lacks_room && is_direct)
+    if (c->code == WKIM_OK && lacks_room && is_direct && is->im->opt.clients.drops_cleared_pins)
         admit_ask_hidden(l);
     else
         admit_end_pin(l, c->code);

@@ -18,6 +18,8 @@ int wk_fulltext_start(struct wk_fulltext *f); /* once the node is ready; NULL is
 void wk_fulltext_free(struct wk_fulltext *f); /* before the node stops; NULL is allowed */
 /* Why the index is not being written.  NULL is allowed. */
 enum wk_fulltext_trouble wk_fulltext_trouble(const struct wk_fulltext *f);
+/* For how long the index has lacked a log entry that an earlier call saw.  NULL is allowed. */
+uint64_t wk_fulltext_lag_ms(struct wk_fulltext *f);
 /* As wkim_service_search.  Unless bytes_max is 0, it ends with WKIM_ETOOBIG as soon as the payloads
  * make the answer longer than that. */
 int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, size_t bytes_max,

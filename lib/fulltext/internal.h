@@ -98,9 +98,10 @@ struct ft_slot {
     struct ft_read read;
     struct ft_progress written;
     /* Under lock: */
-    struct ft_progress shown;   /* committed */
-    uint64_t reset_us;          /* when its rows last began to go */
-    _Atomic uint64_t wanted_us; /* a search waits for this complete_us */
+    struct ft_progress shown;           /* committed */
+    uint64_t reset_us;                  /* when its rows last began to go */
+    _Atomic uint64_t wanted_us;         /* a search waits for this complete_us */
+    uint64_t awaited, awaited_since_ms; /* a log entry that `shown` lacked, and when that was */
     struct wk_members_place place;
     bool foreign; /* other nodes index it */
 };

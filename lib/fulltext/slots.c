@@ -55,6 +55,7 @@ void ft_slot_reset(struct wk_fulltext *f, uint32_t slot)
 {
     pthread_mutex_lock(&f->lock);
     f->slots[slot].shown = f->slots[slot].written = (struct ft_progress){ 0 };
+    f->slots[slot].awaited = 0;
     f->slots[slot].reset_us = wk_now_us();
     pthread_mutex_unlock(&f->lock);
 }
@@ -66,6 +67,32 @@ void ft_slots_publish(struct wk_fulltext *f)
         f->slots[i].shown = f->slots[i].written;
     pthread_cond_broadcast(&f->progress);
     pthread_mutex_unlock(&f->lock);
+}
+
+/* The caller samples, and not the indexer, so that an indexer that hangs shows too. */
+uint64_t wk_fulltext_lag_ms(struct wk_fulltext *f)
+{
+    uint64_t lag_ms = 0;
+
+    if (!f || !f->started)
+        return 0;
+    pthread_mutex_lock(&f->lock);
+    const uint64_t now_ms = wk_now_ms();
+
+    for (uint32_t i = 0; i < f->n_slots; i++) {
+        struct ft_slot *s = &f->slots[i];
+        const uint64_t applied = s->foreign ? 0 : ft_applied(f, i);
+        const bool still_lacks = s->shown.applied < s->awaited && s->awaited <= applied;
+
+        if (!still_lacks) {
+            s->awaited = applied;
+            s->awaited_since_ms = now_ms;
+        }
+        if (now_ms - s->awaited_since_ms > lag_ms)
+            lag_ms = now_ms - s->awaited_since_ms;
+    }
+    pthread_mutex_unlock(&f->lock);
+    return lag_ms;
 }
 
 /* Needs f->lock.  True if the indexer is about to bring the slot up to date. */

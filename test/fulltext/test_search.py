@@ -3,6 +3,7 @@ import base64
 import contextlib
 import hashlib
 import json
+import re
 import sqlite3
 
 import kit
@@ -158,8 +159,13 @@ class Search(Case):
                   expected_content_epoch="0", request_id="1", payload=b64('{"content":"final"}'))
         self.assertEqual(self.ids("draft", limit=1), [kept])
         self.assertTrue(self.search("final")["partial"])
+
+        def lag():
+            return float(re.search(r"^wkim_search_lag_seconds (.+)", self.node.call("GET", "/metrics", port="manager")[1], re.M)[1])
+        srv.wait_for(lambda: lag() > 0)
         lock.close()
         self.finds("final", [edited])
+        srv.wait_for(lambda: lag() == 0)
         self.finds("", [edited, kept])
 
     def test_expired_and_deleted_messages(self):

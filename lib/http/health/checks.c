@@ -23,6 +23,7 @@
 #define DELIVERY_PACED_MS 250 /* while senders are paced */
 #define DELIVERY_LATE_MS 5000 /* otherwise */
 #define WEBHOOK_LAG_S 60
+#define SEARCH_LAG_S 60
 #define REFUSALS_END_MS 20000 /* after the last one */
 #define REPAIR_PERIOD_MS 10000
 #define REPAIR_STALLED_MS 45000
@@ -381,15 +382,19 @@ void wk_check_figures(const wkim_node *own, const json_t *report, long long id, 
                        id, dead);
 }
 
-static void checks_search(const struct wk_fulltext *index, long long id, json_t *list)
+static void checks_search(struct wk_fulltext *index, long long id, json_t *list)
 {
     const enum wk_fulltext_trouble trouble = wk_fulltext_trouble(index);
+    const long long lag = (long long)(wk_fulltext_lag_ms(index) / 1000);
 
     if (trouble != WK_FULLTEXT_WELL)
         wk_problem_add(list, WK_PROBLEM_SEARCH_STOPPED, id, 0,
                        "node %lld has stopped indexing messages: %s", id,
                        trouble == WK_FULLTEXT_NO_SPACE ? "free space is close to storage.reserve"
                                                        : "it cannot write the search index");
+    else if (lag > SEARCH_LAG_S)
+        wk_problem_add(list, WK_PROBLEM_SEARCH_BEHIND, id, lag,
+                       "the search indexer of node %lld has not caught up for %lld s", id, lag);
 }
 
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,

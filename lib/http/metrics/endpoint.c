@@ -36,6 +36,7 @@ void wk_api_metrics(struct wk_req *r)
         wk_answer_code(r, rc, NULL);
         return;
     }
+    wk_metrics_threads(&b);
     endpoint_put_verdict(&b, r->thread->http);
     wk_answer_buf(r, b.failed ? 503 : 200, METRICS_TYPE, &b);
 }

@@ -1,6 +1,7 @@
 /* Metrics of what goes wrong: failed sends, certificates and the node's own problems. */
 #include "http/metrics/metrics.h"
 
+#include "fulltext/fulltext.h"
 #include "http/health/monitor.h"
 #include "http/manager/operator.h"
 #include "http/manager/respond.h"
@@ -43,6 +44,10 @@ void wk_metrics_health(struct wk_jsonbuf *b, struct wk_http *h)
                    (double)wk_node_failed_sends(h->node));
     health_put_row(b, "wkim_send_failures_total{source=", "api",
                    (double)atomic_load(&h->failed_sends));
+    wk_metric_head(b, "wkim_search_lag_seconds", "gauge",
+                   "For how long the search indexer has not caught up with the messages.");
+    wk_jsonbuf_lit(b, "wkim_search_lag_seconds ");
+    wk_metric_f64(b, (double)wk_fulltext_lag_ms(h->host.fulltext) / 1000);
     pthread_mutex_lock(&m->lock);
     health_put_monitor(b, m);
     pthread_mutex_unlock(&m->lock);

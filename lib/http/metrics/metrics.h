@@ -20,6 +20,8 @@ void wk_metrics_webhook(struct wk_jsonbuf *b, struct wk_http *h);
 void wk_metrics_plugins(struct wk_jsonbuf *b, const struct wk_http *h);
 /* All of /metrics; WKIM_OK, or why there is nothing. */
 int wk_metrics_text(struct wk_http *h, struct wk_jsonbuf *b);
+/* Only for a scrape, because it reads two files for each thread. */
+void wk_metrics_threads(struct wk_jsonbuf *b);
 void wk_metrics_process(struct wk_jsonbuf *b, struct wk_http *h);
 
 #endif

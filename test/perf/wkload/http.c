@@ -125,12 +125,18 @@ static int read_answer(struct http *h)
 
 int http_post(struct http *h, const char *path, const char *json, size_t json_n)
 {
-    char head[400];
+    const char *token = getenv("WKIM_TOKEN");
+    char head[2000];
     int n = snprintf(head, sizeof(head),
                      "POST %s HTTP/1.1\r\nHost: %s:%s\r\nContent-Type: application/json\r\n"
-                     "Content-Length: %zu\r\n\r\n",
-                     path, h->host, h->port, json_n);
+                     "%s%s%sContent-Length: %zu\r\n\r\n",
+                     path, h->host, h->port, token ? "token: " : "", token ? token : "",
+                     token ? "\r\n" : "", json_n);
 
+    if ((size_t)n >= sizeof(head)) {
+        snprintf(h->error, sizeof(h->error), "WKIM_TOKEN is too long");
+        return -1;
+    }
     if (write_all(h, head, (size_t)n) || write_all(h, json, json_n))
         return -1;
     return read_answer(h);

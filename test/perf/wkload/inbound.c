@@ -156,8 +156,8 @@ static void verify(struct worker *w, struct conn *c, const wkim_packet *p, const
         }
     }
     uint32_t size = l->options.size;
-    if (plain.n != size || memcmp(plain.p, p->client_msg_no.p, STAMP_CHARS) != 0 ||
-        memcmp(plain.p + STAMP_CHARS, stamp_filler(l, st), size - STAMP_CHARS) != 0)
+    stamp_payload(l, st, w->expected);
+    if (plain.n != size || memcmp(plain.p, w->expected, size) != 0)
         load_fail(l, FAIL_VERIFY, "%s: message %lld has other content than was sent", c->uid,
                   (long long)p->message_id);
     COUNT(w->counters.verified, 1);

@@ -140,6 +140,7 @@ static int start_worker(struct load *l, struct worker *w, uint32_t index)
     w->senders = load_alloc(l->n_senders, sizeof(*w->senders));
     w->read_buf = load_alloc(FRAME_BYTES_MAX + READ_BYTES, 1);
     w->plain = load_alloc(l->options.size + 2, 1);
+    w->expected = load_alloc(l->options.size, 1);
     for (uint32_t i = 0; i < l->n_conns; i++)
         if (worker_of(l, &l->conns[i]) == index)
             w->conns[w->n_conns++] = &l->conns[i];
@@ -195,6 +196,7 @@ void load_free(struct load *l)
         free(w->senders);
         free(w->read_buf);
         free(w->plain);
+        free(w->expected);
     }
     for (uint32_t i = 0; i < l->n_conns; i++) {
         struct conn *c = &l->conns[i];

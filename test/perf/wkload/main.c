@@ -245,7 +245,10 @@ static int prepare(struct load *l)
     if (getrandom(&l->run, sizeof(l->run), 0) != sizeof(l->run))
         return -1;
     l->run = (l->run & 0xffffffu) | 1u;
-    snprintf(l->prefix, sizeof(l->prefix), "%s%06x", l->options.prefix, l->run);
+    if (l->options.step)
+        snprintf(l->prefix, sizeof(l->prefix), "%ss%u", l->options.prefix, l->options.step);
+    else
+        snprintf(l->prefix, sizeof(l->prefix), "%s%06x", l->options.prefix, l->run);
     l->warm_us = (uint64_t)(l->options.warmup_s * 1e6);
     l->end_us = l->warm_us + (uint64_t)(l->options.duration_s * 1e6);
     if (l->scenario->build(l) || (l->options.token && http_give_tokens(l)))

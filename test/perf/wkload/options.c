@@ -32,6 +32,7 @@ enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRE
     X("window", COUNT32, window, 1, 65536, "unacknowledged SENDs per sender, without --rate (16)") \
     X("rate", SECONDS, rate, 0, 0, "messages (connect: logins) per second in all, open loop")      \
     X("size", COUNT32, size, 32, 1000000, "payload bytes (256)")                                   \
+    X("text", FLAG, text, 0, 0, "payloads are JSON with eight words, which search indexes")        \
     X("duration", SECONDS, duration_s, 0, 0, "measured seconds (10)")                              \
     X("warmup", SECONDS, warmup_s, 0, 0, "seconds before that (2)")                                \
     X("drain", SECONDS, drain_s, 0, 0, "seconds to wait for the last messages (10)")               \
@@ -44,6 +45,8 @@ enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRE
       "decrypt and check one RECV in so many (64); all = 1, 0 = none")                             \
     X("token", TEXT, token, 0, 0, "give every user this token (HTTP API), log in with it")         \
     X("prefix", TEXT, prefix, 0, 0, "start of all names, at most 12 characters (w)")               \
+    X("step", COUNT32, step, 1, 1000000,                                                           \
+      "groups: of several runs with the same users, PREFIXuN; the groups are PREFIXsSTEPgN")       \
     X("proto", COUNT32, proto, 1, 6, "protocol version to offer (5)")                              \
     X("threads", COUNT32, threads, 1, 64, "client threads (1)")                                    \
     X("pid", PID, pids, 0, 0,                                                                      \
@@ -76,7 +79,8 @@ static void usage(const struct scenario *const *all)
     printf("\n");
     for (size_t i = 0; i < ROWS; i++)
         printf("  --%-13s %s\n", rows[i].name, rows[i].text);
-    printf("\nExit code: 0 all checks held, 1 something failed (the report says what), 2 usage.\n");
+    printf("\nThe server's managerToken goes into the environment variable WKIM_TOKEN.\n");
+    printf("Exit code: 0 all checks held, 1 something failed (the report says what), 2 usage.\n");
 }
 
 static int add_address(struct options *o, const char *text)
@@ -163,6 +167,10 @@ static const char *contradiction(const struct options *o)
         return "live cannot be combined with --jsonrpc, nor --churn with --token";
     if (strcmp(o->scenario, "live") == 0 && (o->senders > 1 || (o->threads > 1 && !o->apart)))
         return "live has one sender, so it takes no --senders, and --threads needs --apart";
+    if (o->text && (o->size < TEXT_BYTES_MIN || o->n_nats))
+        return "--text needs --size 82 or more, and cannot be combined with --nats";
+    if (o->step && strcmp(o->scenario, "groups") != 0)
+        return "--step needs the scenario groups";
     if (o->apart && o->threads < 2)
         return "--apart needs --threads 2 or more";
     if (o->senders > o->members)

@@ -55,6 +55,7 @@ void conn_send(struct worker *w, struct sender *s, uint64_t intended_us)
     struct conn *c = s->conn;
     const struct stamp stamp = {l->run, s->id, s->counter + 1, intended_us};
     const uint32_t size = l->options.size;
+    uint8_t number[STAMP_CHARS];
     char key[32];
 
     if (c->state != CONN_READY)
@@ -68,8 +69,8 @@ void conn_send(struct worker *w, struct sender *s, uint64_t intended_us)
     }
     f->sender = s;
     f->intended_us = intended_us;
-    stamp_write(&stamp, w->plain);
-    memcpy(w->plain + STAMP_CHARS, stamp_filler(l, &stamp), size - STAMP_CHARS);
+    stamp_write(&stamp, number);
+    stamp_payload(l, &stamp, w->plain);
     wkim_packet p = {
         .size = sizeof(p),
         .type = WKIM_PACKET_SEND,
@@ -77,7 +78,7 @@ void conn_send(struct worker *w, struct sender *s, uint64_t intended_us)
         .channel_type = s->channel_type,
         .client_seq = f->seq,
         .channel_id = { (const uint8_t *)s->target, s->target_n },
-        .client_msg_no = { w->plain, STAMP_CHARS },
+        .client_msg_no = { number, STAMP_CHARS },
         .payload = { w->plain, size },
     };
     if (c->cipher && seal(l, c, &p, key)) {

@@ -78,7 +78,7 @@ static int build(struct load *l)
         o->users = o->groups * o->members;
     load_reserve(l, o->users, o->groups, o->groups * o->senders, o->groups * o->members);
     for (uint32_t u = 0; u < o->users; u++) {
-        snprintf(name, sizeof(name), "%su%u", l->prefix, u);
+        snprintf(name, sizeof(name), "%su%u", o->step ? o->prefix : l->prefix, u);
         load_conn_name(l, u, name);
     }
     for (uint32_t g = 0; g < o->groups; g++) {

@@ -1,5 +1,7 @@
 #include "wkload.h"
 
+#include <string.h>
+
 static const char digits[] = "0123456789abcdef";
 
 static void put(uint8_t *out, uint64_t v, uint32_t chars)
@@ -51,9 +53,43 @@ int stamp_read(struct stamp *s, wkim_slice text)
 
 /* Neighbouring messages start at different places of the pool, so that storage cannot compress one
  * by another. */
-const uint8_t *stamp_filler(const struct load *l, const struct stamp *s)
+static const uint8_t *stamp_filler(const struct load *l, const struct stamp *s)
 {
     uint32_t at = (s->counter * 2654435761u + s->sender * 40503u) >> 16;
 
     return l->filler + at % FILLER_BYTES;
+}
+
+/* Eight words of five letters, out of 16,384.  As in a language, a word's frequency falls with its
+ * rank, which decides what indexing costs. */
+static uint8_t *stamp_words(const struct stamp *s, uint8_t *out)
+{
+    uint64_t x = (uint64_t)s->sender << 32 | s->counter;
+
+    for (int word = 0; word < 8; word++) {
+        x = (x ^ x >> 29) * 6364136223846793005u + 1442695040888963407u;
+        const uint32_t rank = (uint32_t)(x >> 50) >> (x >> 32) % 14;
+        uint32_t letters = rank * 2654435761u;
+
+        if (word)
+            *out++ = ' ';
+        for (int i = 0; i < 5; i++, letters /= 26)
+            *out++ = (uint8_t)('a' + letters % 26);
+    }
+    return out;
+}
+
+void stamp_payload(const struct load *l, const struct stamp *s, uint8_t *out)
+{
+    static const char head[] = "{\"type\":1,\"content\":\"", middle[] = "\",\"filler\":\"";
+    const uint32_t size = l->options.size;
+
+    stamp_write(s, out);
+    memcpy(out + STAMP_CHARS, stamp_filler(l, s), size - STAMP_CHARS);
+    if (!l->options.text)
+        return;
+    memcpy(out, head, sizeof(head) - 1);
+    memcpy(stamp_words(s, out + sizeof(head) - 1), middle, sizeof(middle) - 1);
+    out[size - 2] = '"';
+    out[size - 1] = '}';
 }

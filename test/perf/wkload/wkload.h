@@ -20,6 +20,7 @@
 #include "sequence.h"
 
 #define STAMP_CHARS 32u            /* client_msg_no and head of the payload: 16 bytes as hex */
+#define TEXT_BYTES_MIN 82u         /* the smallest payload of --text */
 #define FILLER_BYTES 65536u
 #define READ_BYTES (256u * 1024u)
 #define FRAME_BYTES_MAX (1536u * 1024u) /* the largest packet, as JSON with base64 */
@@ -64,8 +65,9 @@ struct options {
     uint32_t n_pids;     /* 0: no server figures */
     bool both, apart, encrypt, persist, quiet, no_source_spread, jsonrpc;
     uint32_t n_nats; /* listeners that are nats-server's */
+    uint32_t step;   /* 0: all names are new */
     uint32_t churn;  /* viewers replaced per second */
-    bool no_recvack;
+    bool no_recvack, text;
 };
 
 /* What the main thread shows while the workers run. */
@@ -161,7 +163,7 @@ struct worker {
     uint64_t replaced;         /* viewers, by --churn */
     uint32_t until_verify;
     bool filled;
-    uint8_t *read_buf, *plain;
+    uint8_t *read_buf, *plain, *expected;
     struct histogram ack, recv, lateness, connect, second_ack, second_recv;
     struct counters counters;
 };
@@ -279,7 +281,8 @@ struct stamp {
 };
 void stamp_write(const struct stamp *s, uint8_t out[STAMP_CHARS]);
 int stamp_read(struct stamp *s, wkim_slice text); /* 0, -1 */
-const uint8_t *stamp_filler(const struct load *l, const struct stamp *s);
+/* Writes the options.size bytes of that message. */
+void stamp_payload(const struct load *l, const struct stamp *s, uint8_t *out);
 
 /* http.c: a blocking connection to the HTTP API, kept alive. */
 struct http {

@@ -168,7 +168,7 @@ warn_if_not_kept() {
 
 program=${0##*/}
 case ${1:-} in
-    wkim-server | wkim-backup | wkim-from-v3 | wkim-compare | wkload) program=$1 && shift ;;
+    wkim-server | wkim-backup | wkim-from-v3 | wkim-compare | wkim-capacity | wkload) program=$1 && shift ;;
 esac
 read_running_server
 read_arguments "$@"

@@ -39,6 +39,7 @@ SUITES = [
     ("test_input_bound", None, [], 600),
     ("test_budgets", None, [], 300),
     ("test_fair_use", None, [], 600),
+    ("test_capacity", None, [], 300),
     ("test_people", None, [], 300),
     ("test_invitations", None, [], 300),
     ("test_stream_model", None, [], 300),

@@ -1,0 +1,91 @@
+"""wkim-capacity, against a node with the limits that `init` sets."""
+
+import http.server
+import json
+import os
+import re
+import subprocess
+import sys
+import threading
+import unittest
+
+import server as srv
+
+TOKEN = "made-up-token"
+OPTIONS = {"defaults": "0.7", "managerToken": TOKEN, "disableEncryption": False}
+SMALL = "--groups", "3", "--seconds", "3", "--latency", "60000"  # no machine is too slow for that
+
+
+class Forgetful(http.server.BaseHTTPRequestHandler):
+    """Passes the HTTP API on, but leaves the first message out of each history."""
+
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        status, answer = self.server.node.post(self.path, json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+        if self.path == "/channel/messagesync":
+            del answer["messages"][0]
+        data = json.dumps(answer).encode()
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(data)))
+        self.end_headers()
+        self.wfile.write(data)
+
+    def log_message(self, *_):
+        pass
+
+
+class Capacity(srv.Running, unittest.TestCase):
+    def measure(self, node, *more, token=TOKEN, api=None):
+        at = {name: f"{node.host}:{port}" for name, port in node.ports.items()}
+        done = subprocess.run([sys.executable, srv.ROOT / "server" / "capacity.py", at["manager"], "--api", api or at["http"],
+                               "--tcp", at["tcp"], *SMALL, *more], capture_output=True, text=True, timeout=280,
+                              env={**os.environ, "WKIM_TOKEN": token})
+        return done.returncode, done.stdout + done.stderr
+
+    def history(self, node, channel, uid):
+        return node.post("/channel/messagesync", {"channel_id": channel, "channel_type": 2, "login_uid": uid})[1].get("messages")
+
+    def test_it_measures_and_removes_only_its_own_data(self):
+        node = self.serve(OPTIONS, token=TOKEN)
+        node.post("/channel", {"channel_id": "cap", "channel_type": 2, "subscribers": ["ann"]})
+        node.post("/message/send", {"channel_id": "cap", "channel_type": 2, "from_uid": "ann", "payload": "aGk="})
+        code, said = self.measure(node, "--start", "10", "--max-rate", "20")
+        self.assertEqual(code, 0, said)
+        self.assertIn("Capacity: at least 20 messages", said)
+        self.assertIn("all 150 acknowledged messages were in the history", said)
+        self.assertRegex(said, r"\n +20  #+.*\d% (a|the) .* of 127.0.0.1:")
+        prefix = re.search(r"start with (\w+)", said)[1]
+        for step in 1, 2:
+            self.assertFalse(self.history(node, f"{prefix}s{step}g0", f"{prefix}u0"))
+        self.assertEqual(len(self.history(node, "cap", "ann")), 1)
+
+    def test_a_limit_on_senders_is_not_called_the_capacity_of_a_thread(self):
+        node = self.serve(srv.merged(OPTIONS, {"limits": {"sendPerSecond": 1}}), token=TOKEN)
+        code, said = self.measure(node, "--start", "10", "--groups", "1")
+        self.assertEqual(code, 2, said)
+        self.assertIn("Saturated at 10: a limit on each sender", said)
+
+    def test_a_missing_message_fails_the_run(self):
+        proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Forgetful)
+        proxy.node = self.serve(OPTIONS, token=TOKEN)
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        self.addCleanup(proxy.server_close)
+        self.addCleanup(proxy.shutdown)
+        code, said = self.measure(proxy.node, "--start", "10", api=f"127.0.0.1:{proxy.server_address[1]}")
+        self.assertEqual(code, 1, said)
+        self.assertIn("50 messages were acknowledged, but the history has 47", said)
+
+    def test_what_keeps_it_from_starting_is_named(self):
+        node = self.serve(srv.merged(OPTIONS, {"limits": {"maxConnectionsPerIp": 2}, "proxyProtocol": {"trusted": ["127.0.0.9"]}}), token=TOKEN)
+        for arguments, token, cause in (((), "wrong", "needs its managerToken in WKIM_TOKEN"),
+                                        (("--api", "https://localhost"), TOKEN, "is not HOST[:PORT]"),
+                                        (("--size", "2000000"), TOKEN, "--size 2000000: not a proper value"),
+                                        ((), TOKEN, "Raise limits.maxConnectionsPerIp")):
+            code, said = self.measure(node, *arguments, token=token)
+            self.assertEqual(code, 2, said)
+            self.assertIn(cause, said)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/folder.h"
 
 #define THREADS_MAX 1024
 #define ROLES_MAX 64
@@ -118,13 +119,14 @@ static void threads_sample(uint64_t now_us)
 {
     DIR *tasks = opendir("/proc/self/task");
     struct thread_sample *next = &threads_next;
+    int error = 0;
 
     threads_roles.n = 0;
     if (!tasks)
         return;
     next->n = 0;
     next->at_us = now_us;
-    for (const struct dirent *e; next->n < THREADS_MAX && (e = readdir(tasks));) {
+    for (const struct dirent *e; next->n < THREADS_MAX && (e = wk_folder_next(tasks, &error));) {
         const long id = strtol(e->d_name, NULL, 10);
         char role[ROLE_BYTES] = "";
         uint64_t busy_us;
@@ -137,7 +139,10 @@ static void threads_sample(uint64_t now_us)
             threads_note(role, threads_ratio(id, busy_us, now_us));
     }
     (void)closedir(tasks);
-    threads_last = *next;
+    if (error)
+        threads_roles.n = 0; /* the busiest thread may be missing */
+    else
+        threads_last = *next;
 }
 
 void wk_metrics_threads(struct wk_jsonbuf *b)

@@ -130,8 +130,9 @@ class LongLists(srv.Running, unittest.TestCase):
         for server, words in (old, ["export", "--out"]), (self.server, ["import"]), (old, ["import", "--merge"]):
             subprocess.run([srv.PROGRAM, *words, old.root / "bundle", "--config", server.config], check=True,
                            capture_output=True, timeout=120)
-        for self.server in self.server, old:
-            self.ann = Caller(self.server.start(), "ann")
+        for server in self.server, old:
+            self.server = server.start()
+            self.ann = Caller(server, "ann")
             check()
         erase(self.server, UIDS[-1])
         self.assertEqual(self.ann.ok("/group/add", **GROUP, uids=UIDS[-1:])["skipped"], [])
@@ -139,6 +140,19 @@ class LongLists(srv.Running, unittest.TestCase):
         self.ok("/channel", subscribers=UIDS)
         self.mute(UIDS[200:])
         self.assertEqual(self.mutes(), UIDS[200:])
+
+    def test_a_whole_list_has_a_limit_with_defaults_0_7_only(self) -> None:
+        self.start(defaults="0.7")
+        uids = [f"{i:04}" + "\x01" * 2000 for i in range(5600)]  # JSON needs six bytes for each of these
+        for start in range(0, len(uids), 400):
+            self.ok("/channel/blacklist_add", uids=uids[start:start + 400])
+        path = "/cluster/channels/crowd/2/denylist"
+        self.assertEqual(self.server.call("GET", path, timeout=120)[0], 413)
+        self.assertEqual(self.server.call("GET", path + "?limit=2")[1]["members"], uids[:2])
+        self.server.stop()
+        self.server.options["defaults"] = "0.6"
+        self.server.write_config()
+        self.assertTrue(self.server.start().call("GET", path, timeout=120) == (200, uids))
 
     def test_expired_replies_and_mentions_are_read_once(self) -> None:
         self.start()

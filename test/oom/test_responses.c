@@ -121,7 +121,8 @@ static int setup(void **state)
         "httpAddr: 127.0.0.1:%d\nclientApi: {addr: '127.0.0.1:%d', requestsPerSecond: 0}\n"
         "manager: {addr: '127.0.0.1:%d'}\ndemo: {on: false}\nmanagerToken: back-end\n"
         "cluster: {slotCount: 2, addr: 'tcp://127.0.0.1:%d'}\nstorage: {sync: false}\n"
-        "tokenAuthOn: true\n",
+        "tokenAuthOn: true\ndefaults: '0.7'\n"
+                  "limits: {maxHttpBody: 4MiB, maxHttpMemory: 64MiB}\n",
         host.dir.path, host.port[TCP], host.port[WS], host.port[API], host.port[CLIENT],
         host.port[MANAGER], host.port[CLUSTER]);
     assert_int_equal(fclose(f), 0);
@@ -176,6 +177,8 @@ static void a_refused_response_is_not_built_first(void **state)
     }
 }
 
+/* The batches together exceed their share of maxHttpMemory, so each must have given its part back.
+ */
 static void a_response_up_to_the_limit_is_given_and_a_back_end_has_none(void **state)
 {
     const size_t fitting = 8 * MIB / (MESSAGE_BYTES / 3 * 4);

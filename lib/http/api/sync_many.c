@@ -240,12 +240,12 @@ static bool many_has_room(const struct wk_req *r, size_t under_way)
 }
 
 /* Counts what a client's batch holds against the memory that all requests share, of which it
- * leaves half to their bodies.  Where that is too little for one response, nothing is counted. */
+ * leaves half to their bodies.  Where that is too little for two responses, nothing is counted. */
 static bool many_charge(const struct wk_req *r, struct many *m)
 {
     const size_t share = (size_t)wk_req_options(r)->memory_max / 4, max = wk_answer_bytes_max(r);
     const size_t held = m->bytes + m->rendering;
-    const bool counts = wk_req_options(r)->defaults >= WK_DEFAULTS_0_7 && share >= max;
+    const bool counts = wk_req_options(r)->defaults >= WK_DEFAULTS_0_7 && share >= 2 * max;
 
     if (!counts || held <= PAGE_BYTES || held <= m->charged)
         return true;

@@ -27,10 +27,11 @@ IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 /* current: always set, so it is false for a command of level 4.  accounts: see channel/roles.h.
  * buckets: from level 6, a room's mute is stored as channel/mutes.h describes.
  * applications: from level 7, a JOIN that needs approval ends the actor's staying out.
- * entry_rows: from level 7, entries may get rows of their own (channel/entries.h). */
+ * entry_rows: from level 7, entries may get rows of their own (channel/entries.h).
+ * A tagged field has no bytes while it is 0, so it may be set only if those before it are. */
 #define IM_GROUP_RULES_FIELDS(X) \
     X(flag, current) X(flag, admins_mute) X(str, accounts) X(tagged, buckets) \
-    X(tagged, applications) X(tagged, entry_rows)
+    X(tagged, entry_rows) X(tagged, applications)
 IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 
 /* A change answers with str id and (str uid)* of those who were not added.  From level 7, an empty

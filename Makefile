@@ -181,7 +181,7 @@ $(B)/test/sim/sim: $(SIM_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a $(B)/libtests
 $(B)/test/scenario/raft_core: $(B)/test/scenario/raft_core.o $(B)/libwkim-internal.a
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS)
 $(B)/test/sim/nodes/nodes: $(NODES_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a
-	$(Q)$(CC) -o $@ $^ -Wl,--wrap=wk_call_answer $(LDFLAGS_ALL) $(LIB_LIBS)
+	$(Q)$(CC) -o $@ $^ -Wl,@test/sim/nodes/wrapped.txt $(LDFLAGS_ALL) $(LIB_LIBS)
 $(B)/test/perf/%: $(B)/test/perf/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
 
@@ -420,7 +420,7 @@ linear: server $(B)/test/fault/shim.so ## porcupine checks what clients of faili
 	@sh test/network.sh python3 test/linear/linear.py --rounds $(ROUNDS) --nodes $(or $(NODES),3) --replicas $(or $(REPLICAS),3) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(B)/linear/check $(FAULTS)
 
 .PHONY: mutants
-mutants: $(SIMS) $(B)/test/scenario/test_raft_scenario $(B)/test/unit/im/holder/test_delivery ## planted faults are found (SEEDS, MUTANTS="name ...")
+mutants: $(SIMS) $(B)/test/scenario/test_raft_scenario $(B)/test/unit/im/holder/test_delivery $(B)/test/prop/test_members_found ## planted faults are found (SEEDS, MUTANTS="name ...")
 	@CC="$(CC)" CFLAGS='$(filter-out -MMD -MP,$(CFLAGS_ALL))' LIBS="$(LDFLAGS_ALL) $(LIB_LIBS)" \
 	  SEEDS=$(SEEDS) python3 test/sim/mutants.py $(B) $(MUTANTS)
 

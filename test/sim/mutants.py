@@ -20,9 +20,11 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 CORE = "mutants.txt", 300, {"sim": ("test/sim/*.o",), "scenario": ("test/scenario/test_*.o",)}
 NODES = "nodes/mutants.txt", 6000, {"nodes": ("test/sim/nodes/*.o",)}
 VIEWERS = "nodes/viewers.txt", 100, NODES[2], "--viewers", "12", "--clients", "1", "--length", "25000"
+MERGES = "nodes/merges.txt", 100, NODES[2], "--merge", "2"
+FOUNDING = "founding.txt", 100, {"founding": ("test/prop/test_members_found.o",)}
 
 DELIVERIES = "deliveries.txt", 2000, {"delivery": ("test/unit/im/holder/test_delivery.o",)}
-LISTS = CORE, NODES, VIEWERS, DELIVERIES
+LISTS = CORE, NODES, VIEWERS, MERGES, FOUNDING, DELIVERIES
 
 
 def mutants(name):
@@ -54,7 +56,7 @@ def build(out, programs, name, path, old, new):
     commands = [cc + shlex.split(os.environ["CFLAGS"]) + ["-w", "-c", "-o", obj, source]]
     for program, patterns in programs.items():
         parts = [part for p in patterns for part in glob.glob(os.path.join(out, p))]
-        wrap = ["-Wl,--wrap=wk_call_answer"] if program == "nodes" else []
+        wrap = ["-Wl,@test/sim/nodes/wrapped.txt"] if program == "nodes" else []
         commands.append(cc + ["-o", os.path.join(folder, program), obj] + parts + wrap + libs)
     for command in commands:
         done = subprocess.run(command, cwd=ROOT, stderr=subprocess.PIPE, text=True)
@@ -71,6 +73,9 @@ def run(*command):
 def hunt(folder, programs, seeds, options):
     """What finds the fault, or None."""
     simulator = os.path.join(folder, next(iter(programs)))
+    if "founding" in programs:  # it draws its seeds itself
+        found = re.search(r".*lib/members/found.*|.*found\.c:\d+.*", run(simulator))
+        return found and found.group(0)
     out = run(simulator, "--seed", "1", "--seeds", str(seeds), "--first", *options)
     found = re.search(r"FAILED (seed .*|scenario .*)", out)
     if found or "scenario" not in programs:

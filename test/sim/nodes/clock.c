@@ -1,4 +1,5 @@
 #include "clock.h"
+#include "merge.h"
 #include <stdlib.h>
 
 #define DAY_MS 86400000LL
@@ -14,7 +15,7 @@ struct clock_fault {
 
 bool clock_goes_wrong(const struct world *w)
 {
-    return w->plan.seed % 4 == 2;
+    return w->plan.seed % 4 == 2 && w->plan.merge != MERGE_ON; /* retention would delete its rows */
 }
 
 struct im_retention clock_retention(const struct world *w)

@@ -1,6 +1,7 @@
 #include "fault.h"
 #include <stdlib.h>
 #include "clock.h"
+#include "merge.h"
 #include "node.h"
 #include "places.h"
 #include "quiet.h"
@@ -304,6 +305,7 @@ static void keep_frames(struct fault *f)
 
 /* ---- all of them ----------------------------------------------------------------------------- */
 
+#define KIND_PAUSE 5
 static const struct kind {
     const char *name;
     void (*begin)(struct fault *f);
@@ -315,7 +317,7 @@ static const struct kind {
     { "power cut of all", cut_all_power, NULL, ANY },
     { "stop", stop_node, NULL, ANY },
     { "hand-over", hand_over, NULL, MANY },
-    { "pause", pause_node, NULL, ANY },
+    [KIND_PAUSE] = { "pause", pause_node, NULL, ANY },
     { "wall clock steps", step_wall_clock, NULL, ANY },
     { "death at a write", die_at_write, NULL, ANY },
     { "death in a flush", die_in_flush, NULL, ANY },
@@ -413,6 +415,19 @@ struct fault *faults_new(struct world *w)
             wk_sim_arm(&w->time, &f->begin, at);
     }
     return all;
+}
+
+void faults_again(struct world *w)
+{
+    for (uint64_t i = 0; i < w->plan.faults; i++) {
+        struct fault *f = &w->faults[i];
+        const uint64_t at = draw(&f->rng, MERGE_FAULTS_MS * WK_SIM_MS);
+
+        if (i % 3 == 0) /* pauses once made replicas wait for each other in a circle */
+            f->kind = &kinds[KIND_PAUSE];
+        if (!(w->plan.without >> i & 1))
+            wk_sim_arm(&w->time, &f->begin, at);
+    }
 }
 
 void faults_free(struct fault *f)

@@ -7,5 +7,7 @@
 struct fault;
 struct fault *faults_new(struct world *w);
 void faults_free(struct fault *f);
+/* After the healing, the same kinds hit once more, within MERGE_FAULTS_MS. */
+void faults_again(struct world *w);
 void faults_heal(struct world *w); /* all end now, and every node starts */
 #endif

@@ -9,6 +9,7 @@
 #include "gray.h"
 #include "base/level.h"
 #include "live.h"
+#include "merge.h"
 #include "planner.h"
 #include "trial.h"
 
@@ -34,6 +35,7 @@ static const struct number {
     { "--level", offsetof(struct plan, level), WK_LEVEL_NEWEST },
     { "--gray", offsetof(struct plan, gray), GRAY_ON },
     { "--viewers", offsetof(struct plan, viewers), VIEWERS_MAX },
+    { "--merge", offsetof(struct plan, merge), MERGE_ON },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))
 
@@ -153,6 +155,12 @@ int main(int argc, char **argv)
     if (o.plan.viewers)
         printf("viewers joined %llu times, got %llu messages and were expelled %llu times\n",
                U(c.joined), U(c.viewed), U(c.expelled));
+    if (o.plan.merge == MERGE_ON)
+        printf("%llu merges; replicas kept %llu deletions\n", U(c.merged), U(c.deletions_kept));
+    if (!failed && n > 1 && o.plan.merge == MERGE_ON && !(c.merged && c.deletions_kept)) {
+        printf("FAILED: nothing was merged\n");
+        failed = 1;
+    }
     if (o.plan.moves == MOVES_PLANNED)
         printf("slots grew %llu times and shrank %llu times\n", U(c.grown), U(c.shrunk));
     if (!failed && n > 1 && o.plan.moves == MOVES_PLANNED && !(c.grown && c.shrunk)) {

@@ -8,6 +8,7 @@
 #include "quiet.h"
 #include "replicas.h"
 #include "rows.h"
+#include "verifier.h"
 
 #define STEP_US (2 * WK_SIM_S)  /* the most that each step of a stop takes */
 
@@ -18,14 +19,16 @@ static void on_log(void *user, int level, const char *room, const char *event, c
     static const char *const never[] = { "log_damaged", "slot_parked", "state_damaged",
                                          "message_refused" };
     struct node *n = user;
+    const bool refills = n->world->merges && strcmp(event, "state_damaged") == 0;
 
     n->world->count.seeded += strcmp(event, "slot_seeded") == 0;
+    n->world->count.merged += strcmp(event, "replicas_merged") == 0;
     world_trace(n->world, "n%u %s %s %s %s", n->id, level >= WK_LOG_ERROR ? "ERROR" : "log", room,
                 event, fields);
     clock_logged(n, event, fields);
     for (size_t i = 0; i < sizeof(never) / sizeof(never[0]); i++) {
         /* A file that was not begun is kept, should the log have forgotten that. */
-        if (strcmp(event, never[i]) == 0 && !strstr(fields, "is kept as"))
+        if (strcmp(event, never[i]) == 0 && !strstr(fields, "is kept as") && !refills)
             world_fail(n->world, never[i], "n%u %s", n->id, fields);
     }
 }
@@ -262,6 +265,8 @@ static void drain(struct node *n)
 static void tear_down(struct node *n, enum node_end how)
 {
     n->ending = true;
+    while (!verifier_stop(n))
+        drain(n);
     if (n->im)
         im_keep_stop(n->im);
     if (n->host.cluster)
@@ -311,6 +316,8 @@ void node_start(struct node *n)
         return;
     }
     im_set_cluster(n->im, n->host.cluster);
+    if (n->world->merges)
+        verifier_start(n);
     n->takes_calls = true;
     wk_sim_host_run(&n->host);
     wk_cluster_start(n->host.cluster);

@@ -49,6 +49,8 @@ void replicas_applied(struct node *n, uint32_t slot, uint64_t index, uint64_t ha
     struct state *s = list_at(&n->world->replicas->states[slot], index, sizeof(*s));
 
     world_note(n->world, slot, index, hash);
+    if (n->world->merges)
+        return;
     if (!s->node)
         *s = (struct state){ hash, n->id };
     else if (s->hash != hash)

@@ -10,6 +10,7 @@
 #include "fault.h"
 #include "gray.h"
 #include "live.h"
+#include "merge.h"
 #include "planner.h"
 #include "quiet.h"
 #include "refusals.h"
@@ -43,6 +44,14 @@ void plan_draw(struct plan *p)
     struct wk_rng r;
 
     world_rng(&w, &r, 'p', 0);
+    if (p->merge == MERGE_ON) {
+        plan_number(&p->nodes, p->seed % 8 == 7 ? 5 : 3);
+        plan_number(&p->slots, 1 + p->seed % 3);
+        plan_number(&p->clients, 1);
+        plan_number(&p->length, 500);
+        plan_number(&p->moves, 1);
+        plan_number(&p->level, WK_LEVEL_NEWEST);
+    }
     plan_number(&p->nodes, draw(&r, 3) ? 3 : 1);
     plan_number(&p->shards, 1 + draw(&r, 3));
     plan_number(&p->slots, 1 + draw(&r, draw(&r, 4) ? 4 : 12));
@@ -220,5 +229,6 @@ bool world_play(struct world *w)
     if (!w->rule)
         book_compare_order(w->book);
     gray_play(w);
+    merge_play(w);
     return !w->rule;
 }

@@ -23,6 +23,7 @@ struct plan {
     uint64_t level;   /* feature level; 3: it rises from 1 to 2, at another moment on each node */
     uint64_t gray;    /* 2: lasting faults of links and disks follow (gray.h) */
     uint64_t viewers; /* of live channels (live.h); never drawn */
+    uint64_t merge;   /* 2: in the end, replicas lose rows and are merged (merge.h) */
 };
 /* Numbers of *p that are not 0 stay. */
 void plan_draw(struct plan *p);
@@ -54,6 +55,8 @@ struct world {
     uint32_t leaves[SLOTS_MAX]; /* bit k: node k + 1 is to have no replica (places.h) */
     bool was_slow;      /* the net was: frames may be many seconds late */
     bool calm;          /* the faults are over, clients only end what they began */
+    bool merges;        /* replicas differ, and the nodes have verifiers (merge.h) */
+    uint64_t faults_before_merge;
     const char *rule;   /* what was broken; NULL: nothing */
     char why[400];
     int64_t ids;        /* of messages */
@@ -64,6 +67,7 @@ struct world {
         uint64_t quiet_faults; /* that hit a node which led a quiet group */
         uint64_t grown, shrunk; /* slots that reached another number of voters before the healing */
         uint64_t joined, viewed, expelled;
+        uint64_t merged, deletions_kept;
     } count;
 };
 

@@ -10,6 +10,9 @@
  * any slot names.  Commits by `t`. */
 int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint32_t slots,
                     wkim_error *err);
+/* Forgets the client_msg_nos of lost messages whose numbers will be given out again.  They would
+ * stand in for those of the new messages, on the replicas that load them.  Commits by `t`. */
+int wk_numbers_trim_fingerprints(struct wk_store *s, struct wk_txn *t, uint32_t slot);
 /* A channel may have lost its sleepers, so the indexes of conversations are built again. */
 void wk_indexes_drop(struct wk_txn *t, uint32_t slots);
 

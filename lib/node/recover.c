@@ -4,8 +4,11 @@
  * erasure.  A merge ends by removing every message that has such a proof.
  *
  * Messages that were set aside are checked against the same proofs, and then stored through the
- * slot's log, so the slot keeps serving and they get their index rows.  Other rows that were set
- * aside, such as members and tokens, are only listed for review: their removal leaves no proof. */
+ * slot's log, so the slot keeps serving and they get their index rows.
+ *
+ * The removal of a member leaves no such proof, but every change of a list stamps and recounts the
+ * channel's row.  So a member returns if that row shows that it was lost.  Other rows that were set
+ * aside, such as tokens, are only listed for review. */
 #include "node/recover.h"
 
 #include <stdlib.h>
@@ -14,11 +17,14 @@
 #include "cluster/review.h"
 #include "cluster/verify.h"
 #include "im/channel/bounds.h"
+#include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/erasure/erasure.h"
 #include "im/history_requests.h"
 #include "im/import/import.h"
+#include "im/message/unfound.h"
+#include "node/data.h"
 #include "node/task.h"
 #include "store/browse.h"
 
@@ -74,6 +80,8 @@ int wk_recover_settle(void *node, uint32_t slot)
         rc = wk_browse_table(s.store, slot, IM_TABLE_HOLE, recover_sweep_hole, &s);
     if (rc == WKIM_OK)
         rc = wk_browse_table(s.store, slot, WK_TABLE_CHANNEL, recover_sweep_floor, &s);
+    if (rc == WKIM_OK)
+        rc = wk_numbers_trim_fingerprints(s.store, s.txn, slot);
     if (rc == WKIM_OK) {
         /* The retention index is a mixture of several, and is built again. */
         wk_row_delete_prefix(s.txn, slot, IM_TABLE_DUE, WK_LIT(""));
@@ -99,6 +107,10 @@ struct put_back {
     struct wk_buf channel;  /* its key, encoded */
     struct wk_buf known;    /* int64_t, sorted: the messages that it has, or has lately deleted */
     struct wk_buf appended; /* int64_t: those that this pass appends */
+    /* Of the last member's list: */
+    struct wk_buf list; /* the channel's key, encoded, and the kind */
+    bool list_is_short; /* it has fewer rows than the channel's row counts */
+    uint64_t list_updated_ms; /* of the channel's row, when that was judged */
     struct wk_review review;
 };
 
@@ -179,15 +191,15 @@ static int recover_is_known(struct put_back *p, const struct wk_channel_key *cha
            bsearch(&id, p->known.p, p->known.n / sizeof(id), sizeof(id), recover_compare_ids);
 }
 
-/* 1, 0 or an error. */
-static int recover_is_erased(struct put_back *p, const struct wk_record *r)
+/* Whether the user has been erased since that time: 1, 0 or an error. */
+static int recover_is_erased(struct put_back *p, wkim_slice uid, uint64_t since_ms)
 {
     struct wk_buf in = WK_BUF_INIT, answer = WK_BUF_INIT;
     struct im_erasure erasure = { 0 };
 
-    if (!r->from_uid.n)
+    if (!uid.n)
         return 0;
-    wk_buf_str(&in, r->from_uid);
+    wk_buf_str(&in, uid);
     wk_task_send(&p->task, IM_ERASURE_GET, IM_ERASURE_SLOT, &in);
     int rc = wk_task_wait(&p->task, &answer);
 
@@ -196,7 +208,7 @@ static int recover_is_erased(struct put_back *p, const struct wk_record *r)
     wk_buf_fini(&answer);
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? 0 : rc;
-    return !erasure.finished_ms || r->timestamp_ms <= erasure.finished_ms;
+    return !erasure.finished_ms || since_ms <= erasure.finished_ms;
 }
 
 /* What this replica has at the message's number. */
@@ -267,7 +279,9 @@ static int recover_store(struct put_back *p, const struct wk_browse_row *row, en
     if (!left_out)
         left_out = recover_is_known(p, &row->channel, record.message_id);
     if (!left_out)
-        left_out = recover_is_erased(p, &record);
+        left_out = im_unfound_covers(p->rows, p->slot, &record);
+    if (!left_out)
+        left_out = recover_is_erased(p, record.from_uid, record.timestamp_ms);
     if (left_out)
         return left_out < 0 ? left_out : WKIM_OK;
     if (place == PLACE_TAKEN) /* two files may have it */
@@ -278,6 +292,109 @@ static int recover_store(struct put_back *p, const struct wk_browse_row *row, en
     wk_buf_bytes(&p->batch, row->u.record.p, row->u.record.n);
     return p->batch.n < BATCH_BYTES ? WKIM_OK : recover_send(p);
 }
+
+/* ---- channels and members that were set aside ------------------------------------------------ */
+
+/* Takes a row of IM_IMPORT, which counts only if the channel still has this updated_ms. */
+static int recover_put_if_unchanged(struct put_back *p, const struct wk_channel_key *channel,
+                                    uint64_t updated_ms, enum im_import what,
+                                    struct wk_buf *fields_take)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    im_channel_key_encode(&row, channel->type, channel->id);
+    wk_buf_u64(&row, updated_ms);
+    wk_buf_u8(&row, (uint8_t)what);
+    im_channel_key_encode(&row, channel->type, channel->id);
+    wk_buf_bytes(&row, fields_take->p, fields_take->n);
+    wk_buf_u8(&p->batch, IM_IMPORT_IF_UNCHANGED);
+    wk_buf_str(&p->batch, wk_buf_slice(&row));
+    p->batch.oom |= row.oom || fields_take->oom;
+    wk_buf_fini(&row);
+    wk_buf_fini(fields_take);
+    return p->batch.n < BATCH_BYTES ? WKIM_OK : recover_send(p);
+}
+
+static int recover_count_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
+{
+    (void)uid, (void)row;
+    ++*(uint64_t *)arg;
+    return WKIM_OK;
+}
+
+/* It is judged once for each list, because the first member that returns recounts it. */
+static int recover_judge_list(struct put_back *p, const struct wk_browse_row *row,
+                              const struct wk_row_channel *channel)
+{
+    const uint64_t counted[WK_LIST_KINDS] = { [WK_LIST_SUBSCRIBER] = channel->n_subscribers,
+                                              [WK_LIST_ALLOW] = channel->n_allow,
+                                              [WK_LIST_DENY] = channel->n_deny };
+    struct wk_buf name = WK_BUF_INIT;
+    uint64_t rows = 0;
+    int rc = WKIM_OK;
+
+    im_channel_key_encode(&name, row->channel.type, row->channel.id);
+    wk_buf_u8(&name, row->list);
+    if (!wk_slice_eq(wk_buf_slice(&name), wk_buf_slice(&p->list))) {
+        rc = wk_member_scan(p->rows, p->slot, &row->channel, row->list, WK_LIT(""),
+                            recover_count_member, &rows);
+        p->list_is_short = rows < counted[row->list];
+        p->list_updated_ms = channel->updated_ms;
+    }
+    wk_buf_fini(&p->list);
+    p->list = name;
+    return name.oom ? WKIM_ENOMEM : rc;
+}
+
+/* A removal would have left the channel's row newer than the member, and with the right count. */
+static int recover_member(struct put_back *p, const struct wk_browse_row *row)
+{
+    const struct wk_row_member *member = &row->u.member;
+    struct wk_row_channel channel = { 0 };
+    struct wk_buf fields = WK_BUF_INIT;
+    struct wk_row_member present;
+
+    if (row->list < WK_LIST_SUBSCRIBER || row->list > WK_LIST_DENY)
+        return WKIM_OK; /* a data source names its members again */
+    int rc = wk_channel_get(p->rows, p->slot, &row->channel, &channel);
+
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        rc = recover_judge_list(p, row, &channel);
+    const bool was_lost = p->list_is_short || p->list_updated_ms < member->updated_ms;
+
+    if (rc != WKIM_OK || !was_lost || channel.disband)
+        return rc;
+    rc = wk_member_get(p->rows, p->slot, &row->channel, row->list, row->uid, &present);
+    if (rc != WKIM_ENOTFOUND)
+        return rc;
+    rc = recover_is_erased(p, row->uid, member->created_ms);
+    if (rc != 0)
+        return rc < 0 ? rc : WKIM_OK;
+    wk_buf_u8(&fields, row->list);
+    wk_buf_str(&fields, row->uid);
+    wk_buf_u64(&fields, member->created_ms);
+    wk_buf_u64(&fields, member->updated_ms);
+    wk_buf_u64(&fields, member->join_seq);
+    wk_buf_u64(&fields, member->id);
+    return recover_put_if_unchanged(p, &row->channel, p->list_updated_ms, IM_IMPORT_MEMBER_ID,
+                                    &fields);
+}
+
+/* Its flags return, unless it has been given any since.  They come before its members, and so keep
+ * an updated_ms of 0. */
+static int recover_channel(struct put_back *p, const struct wk_browse_row *row)
+{
+    struct wk_buf fields = WK_BUF_INIT;
+
+    if (!row->u.channel.exists)
+        return WKIM_OK;
+    wk_buf_u64(&fields, im_channel_flags(&row->u.channel));
+    wk_buf_u64(&fields, row->u.channel.created_ms);
+    wk_buf_u64(&fields, 0);
+    return recover_put_if_unchanged(p, &row->channel, 0, IM_IMPORT_CHANNEL, &fields);
+}
+
+/* ---- the passes ------------------------------------------------------------------------------ */
 
 static int recover_row(void *user, const struct wk_aside_row *aside)
 {
@@ -291,7 +408,13 @@ static int recover_row(void *user, const struct wk_aside_row *aside)
         return WKIM_ESTOPPED;
     if (row.table != WK_TABLE_MESSAGE && last_pass)
         wk_review_add(&p->review, aside->key, aside->value);
-    if (row.table != WK_TABLE_MESSAGE || !aside->reported || wk_browse_decode(&row) != WKIM_OK)
+    if (row.table >= WK_TABLE_ROW_FIRST || wk_browse_decode(&row) != WKIM_OK)
+        return WKIM_OK;
+    if (row.table == WK_TABLE_CHANNEL && p->pass == PASS_OWN_NUMBERS)
+        return recover_channel(p, &row);
+    if (row.table == WK_TABLE_MEMBER && p->pass == PASS_OWN_NUMBERS)
+        return recover_member(p, &row);
+    if (row.table != WK_TABLE_MESSAGE || !aside->reported)
         return WKIM_OK;
     const int place = recover_find_place(p, &row);
 
@@ -334,6 +457,7 @@ int wk_recover_put_back(void *node, uint32_t slot)
     wk_buf_fini(&p.channel);
     wk_buf_fini(&p.known);
     wk_buf_fini(&p.appended);
+    wk_buf_fini(&p.list);
     wk_review_fini(&p.review);
     return rc;
 }

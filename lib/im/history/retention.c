@@ -20,6 +20,7 @@
 #include "im/channel/thread.h"
 #include "im/event/event.h"
 #include "im/message/tombstone.h"
+#include "im/message/unfound.h"
 #include "im/skipped.h"
 #include "store/txn.h"
 
@@ -360,6 +361,7 @@ struct found {
     const struct im *im;
     struct wk_buf out;  /* of IM_DROP */
     struct wk_buf tombstones;
+    struct wk_buf names; /* im_unfound_note_found */
     uint64_t *seqs;
     uint32_t n;
 };
@@ -378,6 +380,7 @@ static int retention_add_found(void *arg, wkim_slice record)
 
     if (wk_record_decode(&r, record) != WKIM_OK)
         return WKIM_OK;
+    im_unfound_note_found(&f->names, &r);
     for (uint32_t i = 0; i < f->n; i++) {
         if (f->seqs[i] == r.message_seq)
             return WKIM_OK; /* named twice */
@@ -403,6 +406,11 @@ static void retention_delete_read(struct im_slot *is, struct wk_call *c)
         im_channel_key_encode(&f.out, key.type, key.id);
         c->code = im_history_each(is, wk_blob_slice(c->in), true, retention_add_found, &f);
     }
+    if (c->code == WKIM_OK)
+        im_unfound_add(is->im, &f.tombstones, wk_blob_slice(c->in), wk_buf_slice(&f.names));
+    if (f.tombstones.oom || f.names.oom)
+        c->code = WKIM_ENOMEM;
+    wk_buf_fini(&f.names);
     c->number[0] = c->code == WKIM_OK ? f.n : 0;
     wk_buf_str(&c->out, wk_buf_slice(&f.tombstones));
     wk_buf_bytes(&c->out, f.out.p, f.out.n);
@@ -414,14 +422,22 @@ static void retention_delete_read(struct im_slot *is, struct wk_call *c)
 static void retention_delete_found(struct im_slot *is, struct wk_call *c)
 {
     struct wk_buf in = c->out;
+    struct wk_cursor found = wk_cursor(wk_buf_slice(&in));
+    const wkim_slice tombstones = wk_cursor_str(&found);
 
     c->out = (struct wk_buf)WK_BUF_INIT;
     if (c->code == WKIM_OK && c->number[0]) {
-        struct wk_cursor found = wk_cursor(wk_buf_slice(&in));
-
-        im_tombstones_propose(is, wk_cursor_str(&found));
+        im_tombstones_propose(is, tombstones);
         wk_buf_consume(&in, in.n - wk_cursor_left(&found));
         im_propose_next(is, c, IM_DROP, &in);
+        return;
+    }
+    if (c->code == WKIM_OK && tombstones.n) { /* of the names that were not found */
+        struct wk_buf request = WK_BUF_INIT;
+
+        wk_buf_bytes(&request, tombstones.p, tombstones.n);
+        wk_buf_fini(&in);
+        im_propose_next(is, c, IM_TOMBSTONES, &request);
         return;
     }
     wk_buf_fini(&in);

@@ -200,6 +200,21 @@ static int import_member(struct import *i)
     return rc < 0 ? rc : WKIM_OK;
 }
 
+/* A row that a repair had set aside must not undo a change since the sender's look. */
+static int import_if_unchanged(struct import *i)
+{
+    struct im_channel *ch;
+    const int rc = import_channel_of(i, &ch);
+    const uint64_t updated_ms = wk_cursor_u64(&i->row);
+
+    i->what = wk_cursor_u8(&i->row);
+    if (rc != WKIM_OK || ch->row.updated_ms != updated_ms)
+        return rc;
+    if (i->what == IM_IMPORT_MEMBER_ID)
+        return import_member(i);
+    return i->what == IM_IMPORT_CHANNEL ? import_channel(i) : WKIM_EPROTO;
+}
+
 /* A group that has an owner here keeps one, also if the row names none. */
 static int import_group(struct import *i)
 {
@@ -469,6 +484,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_PIN] = import_update,
         [IM_IMPORT_PUSH_DEVICE] = import_push_device,
         [IM_IMPORT_RECOVERED] = import_recovered,
+        [IM_IMPORT_IF_UNCHANGED] = import_if_unchanged,
         [IM_IMPORT_EPOCH] = import_epoch,
     };
     struct im_push_store registry = { .is = is, .txn = txn };

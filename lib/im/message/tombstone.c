@@ -5,6 +5,7 @@
 #include "im/channel/revision.h"
 #include "im/level.h"
 #include "im/message/message.h"
+#include "im/message/unfound.h"
 
 /* Retention must free the disk, so it leaves no identity of messages that are older. */
 #define RETRIED_MS 3600000
@@ -128,9 +129,13 @@ int im_tombstones_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
 
     im_channel_key_decode(&c, &key);
     int rc = c.bad ? WKIM_EPROTO : im_channel_get(is, key.type, key.id, &ch);
-    while (rc == WKIM_OK && ch->last_seq && im_tombstone_next(&t, &c)) {
+    while (rc == WKIM_OK && im_tombstone_next(&t, &c)) {
         const uint64_t through = htobe64(t.seq == WHOLE_CHANNEL ? ch->last_seq : t.seq);
 
+        if (im_tombstone_is_unfound(&t))
+            im_unfound_put(is, txn, &key, &t);
+        if (!ch->last_seq)
+            continue;
         if (t.withdrawn)
             wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_WITHDRAWN,
                        im_key_with_number(&k, &key, t.seq), wk_slice(&through, sizeof(through)));

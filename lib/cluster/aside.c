@@ -176,6 +176,7 @@ struct wk_aside_review wk_aside_review(struct wk_cluster *c)
             (void)unlinkat(dirfd(f.dir), file.name, 0);
             continue;
         }
+        out.review_lists += file.kind == KIND_REVIEW;
         if (file.slot >= c->opt.slot_count || file.kind > KIND_ROWS)
             continue;
         c->slots[file.slot].repair.has_aside = true;

@@ -23,7 +23,7 @@ int wk_aside_save_review(struct wk_cluster *c, uint32_t slot, const struct wk_bu
 
 /* For the verifier's thread. */
 struct wk_aside_review {
-    uint32_t reported_slots;
+    uint32_t reported_slots, review_lists;
     uint64_t until_ms; /* Unix time at which the first of their files expires */
 };
 /* Deletes the files that have expired, and sets repair.has_aside of each slot. */

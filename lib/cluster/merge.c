@@ -14,6 +14,7 @@
 #include "cluster/rank.h"
 
 #define CONTROL_WAIT_MS 10000 /* for a learner; the controller is needed to replace that node */
+#define HEAD_START_MS 3000    /* of the lossy replica on the lowest node */
 
 /* ---- on the slot's shard --------------------------------------------------------------------- */
 
@@ -22,6 +23,7 @@ struct plan {
     enum { WAIT, ACCEPT, REFILL, MERGE, MERGE_SNAPSHOT, RECOVER_LOG } action;
     uint64_t source;     /* member */
     uint64_t last_index; /* of its own log or rows */
+    bool second;         /* another lossy replica is to be refilled first */
     struct wk_raft_conf conf;
 };
 
@@ -64,6 +66,17 @@ static bool merge_is_heir(const struct wk_slot *s, uint64_t leader)
            wk_lossy_has(&s->standing.lossy, wk_member_node(leader));
 }
 
+/* Lossy replicas take turns (refill.c), but cannot see each other begin at the same moment. */
+static bool merge_is_second(const struct wk_slot *s, const struct wk_others *o)
+{
+    bool lower = false;
+
+    for (uint8_t i = 0; i < o->n_voters; i++)
+        lower |= o->record[i].standing == WK_REPLICA_LOSSY &&
+                 wk_member_node(o->member[i]) < wk_member_node(s->member);
+    return lower && o->count[WK_REPLICA_CURRENT] + o->count[WK_REPLICA_BEHIND] == 1;
+}
+
 static int merge_plan(struct wk_slot *s, const void *arg)
 {
     struct plan *p = *(struct plan *const *)arg;
@@ -83,6 +96,7 @@ static int merge_plan(struct wk_slot *s, const void *arg)
 
         p->source = leader;
         p->conf = s->conf;
+        p->second = merge_is_second(s, &o);
         if (source.standing == WK_REPLICA_LOSSY && !merge_is_heir(s, leader))
             p->action = needs_snapshot ? MERGE_SNAPSHOT : MERGE;
         else if (wk_record_is_whole(source) && wk_refill_outlook(s) == WK_OUTLOOK_REPAIRS)
@@ -200,6 +214,8 @@ int wk_lossy_mend(struct wk_slot *s, const struct wk_table_pace *pace)
         return merge_finish(s);
     if (plan.action != REFILL)
         return merge_pull(s, &plan);
+    if (plan.second && wk_now_ms() < s->cluster->verify->news_ms + HEAD_START_MS)
+        return WKIM_EBUSY;
     rc = wk_checksum_compare(s, false, pace, &found);
     if (rc == WKIM_ENOLEADER || rc == WKIM_ENOTLEADER)
         return WKIM_EBUSY;

@@ -229,7 +229,10 @@ static void peers_receive_led(struct wk_cluster *c, uint32_t slot, uint16_t node
         peers_refuse(s, node, WKIM_EPROTO);
         return;
     }
-    (void)wk_route_learn(s, term, node, leads);
+    /* An empty node may hear several clusters, whose terms cannot be compared.  When it has joined
+     * one, its links are made anew and the leaders tell it again. */
+    if (atomic_load(&c->belongs))
+        (void)wk_route_learn(s, term, node, leads);
 }
 
 /* ---- what all members have: no log has to keep it for another one (maintain.c) --------------- */

@@ -5,7 +5,9 @@
  * leader has applied that much, and then restarts as one whose transfer was interrupted.
  *
  * A lossy replica gives up its rows only to the leader of its own current term.  That leader can in
- * turn give up its rows only in a later term, so replicas never wait for each other in a circle. */
+ * turn give up its rows only in a later term, so replicas never wait for each other in a circle.
+ * While that leader is the only whole replica, the lossy ones take turns: if it were lost while all
+ * of them are being copied, no valid replica would be left. */
 #include "cluster/repair.h"
 #include "base/mem.h"
 #include "cluster/rank.h"
@@ -79,6 +81,18 @@ static int refill_hold_absent(struct wk_slot *s)
     return WKIM_EAGAIN;
 }
 
+/* This replica is lossy, and would be the last valid one if the only whole one were lost. */
+static bool refill_waits_turn(const struct wk_slot *s)
+{
+    const struct wk_others o = wk_rank_others(s);
+    bool voter_copies = false;
+
+    for (uint8_t i = 0; i < o.n_voters; i++)
+        voter_copies |= o.record[i].standing == WK_REPLICA_COPYING;
+    return voter_copies && wk_standing_own(s->cluster, s->id) == WK_REPLICA_LOSSY &&
+           o.count[WK_REPLICA_CURRENT] + o.count[WK_REPLICA_BEHIND] == 1;
+}
+
 static int refill_try_hold(struct wk_slot *s, const void *arg)
 {
     const struct source *from = arg;
@@ -88,6 +102,8 @@ static int refill_try_hold(struct wk_slot *s, const void *arg)
         return wk_seed_hold(s);
     if (!s->open)
         return refill_hold_absent(s);
+    if (refill_waits_turn(s))
+        return WKIM_EBUSY;
     /* Two voters are a passing state, in which the slot could not write without this one. */
     const bool needed = from->patient && s->conf.n_voters == 2;
     /* A sole voter that waits in front of its log has no leader, and asks its learner. */
@@ -132,8 +148,9 @@ enum wk_outlook wk_refill_outlook(const struct wk_slot *s)
         return WK_OUTLOOK_NEEDS_NODE;
     if (!whole && o.count[WK_REPLICA_DAMAGED])
         return WK_OUTLOOK_NEEDS_PEER;
-    return s->cluster->space.level && !s->repair.unreadable ? WK_OUTLOOK_NEEDS_SPACE
-                                                            : WK_OUTLOOK_REPAIRS;
+    if (s->cluster->space.level && !s->repair.unreadable)
+        return WK_OUTLOOK_NEEDS_SPACE;
+    return refill_waits_turn(s) ? WK_OUTLOOK_WAITS_TURN : WK_OUTLOOK_REPAIRS;
 }
 
 /* ---- on the verifier's thread ---------------------------------------------------------------- */

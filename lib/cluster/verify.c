@@ -164,6 +164,7 @@ static void verify_publish(struct wk_verify *v)
 
     now.outlook = v->outlook;
     now.aside_slots = v->aside.reported_slots;
+    now.review_lists = v->aside.review_lists;
     now.aside_until_ms = v->aside.until_ms;
     now.damaged_tables = (uint32_t)verify_n_damaged(v);
     for (uint32_t i = 0; i < c->n_groups; i++) {
@@ -364,8 +365,10 @@ static void verify_mend_lossy(struct wk_verify *v)
 
         refills += rc == WKIM_OK && s->repair.finding == WK_FINDING_REFILLING;
         failed |= rc != WKIM_OK && rc != WKIM_EBUSY;
-        if (rc == WKIM_OK)
+        if (rc == WKIM_OK) {
             verify_news(v);
+            v->aside_ms = 0; /* a merge may have left a list for review */
+        }
     }
     if (failed)
         v->lossy_ms = verify_retry_ms(v);

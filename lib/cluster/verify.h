@@ -25,6 +25,7 @@ void wk_verify_free(struct wk_cluster *c);
 /* What will become of this node's damaged and lossy replicas, from best to worst. */
 enum wk_outlook {
     WK_OUTLOOK_REPAIRS,     /* the node repairs them itself */
+    WK_OUTLOOK_WAITS_TURN,  /* it will, once another replica has been copied */
     WK_OUTLOOK_NEEDS_SPACE, /* it will, once it has space */
     WK_OUTLOOK_NEEDS_NODE,  /* it will, once a replica that is away is back or replaced */
     WK_OUTLOOK_NEEDS_PEER,  /* another replica needs `repair-data --lossy` first */
@@ -46,6 +47,7 @@ struct wk_verify_status {
     uint64_t bytes;          /* that passes and repairs have read, or snapshots have brought */
     uint32_t aside_slots;    /* messages of so many slots were set aside */
     uint64_t aside_until_ms; /* Unix time until which all of those are kept */
+    uint32_t review_lists;   /* files that merges have left for the operator (review.c) */
 };
 struct wk_verify_status wk_verify_status(struct wk_cluster *c);
 void wk_verify_now(struct wk_cluster *c); /* begins a new pass */

@@ -71,6 +71,8 @@ void wk_control_free(struct wk_control *k); /* behind wk_cluster_free and what i
 bool wk_control_wants_restart(const struct wk_control *k);
 /* It was removed, or other data has taken its id: it never serves again.  Any thread */
 bool wk_control_is_out(const struct wk_control *k);
+/* WKIM_ECONFIG: its data is that of a member with another id.  Any thread */
+int wk_control_check_id(struct wk_control *k, struct wkim_error *err);
 
 /* What an empty node waits for, as far as the operator can decide about it. */
 enum wk_control_wait_kind {

@@ -44,6 +44,7 @@ void wk_control_stand_aside(struct wk_control *k)
     if (!k->belongs || wk_control_member(k))
         return;
     const struct wk_members_node *n = wk_members_node(wk_control_m(k), k->own.id);
+    struct wkim_error wrong_id = { 0 };
 
     if (atomic_exchange(&k->is_out, true))
         return;
@@ -52,7 +53,11 @@ void wk_control_stand_aside(struct wk_control *k)
         wk_log(k->opt.log, WK_LOG_ERROR, "control", "node_removed",
                "text=\"this node was removed from its cluster: to join again it has to begin with "
                "empty data\"");
-    else if (wk_cluster_outdate(k->cluster))
+    else if (!wk_cluster_outdate(k->cluster))
+        return;
+    else if (wk_control_check_id(k, &wrong_id) != WKIM_OK)
+        wk_log(k->opt.log, WK_LOG_ERROR, "control", "data_outdated", "text=\"%s\"", wrong_id.text);
+    else
         wk_log(k->opt.log, WK_LOG_ERROR, "control", "data_outdated",
                "text=\"node %u has run with another folder since; " WK_CLUSTER_OUTDATED "\"",
                k->own.id);
@@ -295,18 +300,24 @@ void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
     }
 }
 
-/* Under another id the data would look outdated, and be given up although it is whole. */
-static int document_check_id(const struct wk_control *k, const struct wk_members *m,
-                             struct wkim_error *err)
+int wk_control_check_id(struct wk_control *k, struct wkim_error *err)
 {
-    for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
-        if (n->id != k->own.id && n->state != WK_MEMBERS_REMOVED &&
-            memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0)
-            return wk_fail(err, WKIM_ECONFIG,
-                           "cluster.nodeId is %u, but the dataDir belongs to node %u: set "
-                           "cluster.nodeId to %u, or mount the disk of node %u",
-                           k->own.id, n->id, n->id, k->own.id);
-    return WKIM_OK;
+    uint16_t owner = 0;
+
+    pthread_mutex_lock(&k->lock);
+    for (uint32_t i = 0; k->newest && i < k->newest->m.n_nodes; i++) {
+        const struct wk_members_node *n = &k->newest->m.nodes[i];
+
+        if (n->state != WK_MEMBERS_REMOVED && memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0)
+            owner = n->id;
+    }
+    pthread_mutex_unlock(&k->lock);
+    if (!owner || owner == k->own.id)
+        return WKIM_OK;
+    return wk_fail(err, WKIM_ECONFIG,
+                   "cluster.nodeId is %u, but the dataDir belongs to node %u: set cluster.nodeId "
+                   "to %u, or mount the disk of node %u",
+                   k->own.id, owner, owner, k->own.id);
 }
 
 int wk_control_document_read(struct wk_control *k, struct wkim_error *err)
@@ -317,8 +328,6 @@ int wk_control_document_read(struct wk_control *k, struct wkim_error *err)
 
     if (rc == WKIM_OK && b.n > 0) {
         rc = wk_members_decode(&m, NULL, wk_buf_slice(&b), err);
-        if (rc == WKIM_OK && (rc = document_check_id(k, &m, err)) != WKIM_OK)
-            wk_members_fini(&m);
         if (rc == WKIM_OK)
             wk_control_adopt(k, &m);
     }

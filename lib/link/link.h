@@ -107,6 +107,7 @@ struct wk_link_sought {
     bool discovered;       /* by wk_links_discover */
     uint16_t node;         /* who is there; 0: it is not known */
     bool foreign;          /* a node of another cluster */
+    bool refused;          /* as in wk_link_status */
     struct wkim_error why; /* it is not known; WKIM_OK: it was not tried yet */
 };
 bool wk_links_sought(struct wk_links *l, uint32_t i, struct wk_link_sought *out); /* false: no i */
@@ -114,6 +115,7 @@ bool wk_links_sought(struct wk_links *l, uint32_t i, struct wk_link_sought *out)
 struct wk_link_status {
     bool up;
     bool foreign;          /* dialled last, it answered as a node of another cluster */
+    bool refused;          /* dialled last, a member of some cluster answered, and gave no link */
     uint64_t since_ms;     /* monotonic: when it came or went; 0: it never was up */
     char address[64];      /* of the other side; last tried while it is down */
     struct wkim_error why; /* why it is down; WKIM_OK: it was not tried yet */

@@ -34,6 +34,20 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
     pthread_mutex_unlock(&l->lock);
 }
 
+/* c: a dial that has ended without a link; NULL: nobody answers, or the link is up. */
+static void node_note_refusal(struct wk_link_node *n, const struct wk_link_conn *c)
+{
+    static const struct wk_peer_hello none;
+    const enum wk_peer_refusal why = c && c->peer ? wk_peer_refusal(c->peer) : WK_PEER_SPARE;
+    struct wk_peer_hello h = none;
+
+    if (why && why != WK_PEER_SPARE)
+        wk_peer_theirs(c->peer, &h);
+    pthread_mutex_lock(&n->at->links->lock);
+    n->status.refused = memcmp(h.cluster, none.cluster, sizeof(h.cluster)) != 0;
+    pthread_mutex_unlock(&n->at->links->lock);
+}
+
 /* Only by dials of this node: who dials it has proved nothing when the clusters are compared. */
 static void node_note_foreign(struct wk_link_node *n, const struct wk_peer_hello *foreign)
 {
@@ -157,6 +171,7 @@ static bool node_connect(struct wk_link_node *n)
     wk_pair_fail(&n->pair);
     wk_dial_fail(&n->dial, n->at->shard->now_us);
     node_explain(n, &to, &why, "unreachable");
+    node_note_refusal(n, NULL);
     node_note_foreign(n, NULL);
     return false;
 }
@@ -321,6 +336,7 @@ static void node_up(struct wk_link_node *n)
     n->up_us = n->at->shard->now_us;
     n->said_ms = n->said = 0;
     node_note(n, &n->main->address, NULL);
+    node_note_refusal(n, NULL);
     node_note_foreign(n, NULL);
     wk_link_address_text(&n->main->address, address);
     wk_log(l->log, WK_LOG_INFO, "link", "up", "node=%u address=%s dialled=%d", n->id, address,
@@ -544,6 +560,7 @@ static void node_trial_ended(struct wk_link_node *n, const struct wk_link_conn *
 
     n->trial = NULL;
     wk_pair_fail(&n->pair);
+    node_note_refusal(n, c);
     if (!n->id && node_seek_ended(n, c))
         return;
     node_note_foreign(n, node_is_foreign(n, c, &h) ? &h : NULL);

@@ -11,6 +11,7 @@
 #include "node/links.h"
 #include "node/proceed.h"
 #include "node/relay.h"
+#include "node/refusals.h"
 #include "node/replication.h"
 #include "node/reply.h"
 #include "node/second_cluster.h"
@@ -88,8 +89,10 @@ static void cluster_listed(const struct wkim_node *n, const struct wk_members *m
     for (uint32_t i = 0; wk_members_founded(m) && (id = wk_node_listed(n, i)); i++)
         if (!wk_members_node(m, id) && id < WK_NODES_MAX && wk_cluster_linked(n->cluster, id))
             cluster_note(&(struct wk_note){ .kind = WK_NOTE_NODE_AWAITED, .node = id }, out);
-    if (other.n_nodes)
-        cluster_note(&other, out);
+    if (!other.n_nodes || out->oom)
+        return;
+    wk_buf_printf(out, "%s", cluster_comma(out));
+    wk_second_cluster_json(out, n, m, &other);
 }
 
 static void cluster_sick(const struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
@@ -155,8 +158,13 @@ static void cluster_own(struct wkim_node *n, const struct wk_members *m, struct 
     struct wk_slot_trouble first = { .reason = WK_CLUSTER_OUTDATED }, t;
     const bool outdated = wk_cluster_is_outdated(n->cluster);
     uint32_t count = outdated ? m->n_slots : 0;
+    struct wkim_error wrong_id = { 0 };
 
-    if (self && self->state == WK_MEMBERS_REMOVED && cluster_is_self(n, self))
+    if (outdated && wk_control_check_id(n->control, &wrong_id) != WKIM_OK)
+        snprintf(first.reason, sizeof(first.reason), "%.*s", (int)sizeof(first.reason) - 1,
+                 wrong_id.text);
+    if ((self && self->state == WK_MEMBERS_REMOVED && cluster_is_self(n, self)) ||
+        wk_node_is_told_removed(n))
         wk_buf_printf(out, "%s{\"key\":\"node_removed\",\"text\":\"this node was removed from its "
                            "cluster: stop it\"}", cluster_comma(out));
     if (wk_store_damaged(n->store))
@@ -228,11 +236,26 @@ static void cluster_warnings(const wkim_node *n, const struct wk_members *m, str
     wk_buf_fini(&list);
 }
 
+/* An empty node that is refused would otherwise ask for members that already run. */
+static void cluster_control(wkim_node *n, struct wk_buf *out)
+{
+    char text[512];
+
+    if (wk_control_wait(n->control).kind != WK_CONTROL_WAITS_FOR_NODES ||
+        !wk_node_is_refused(n, text, sizeof(text))) {
+        wk_control_waits(n->control, out);
+        return;
+    }
+    wk_buf_printf(out, "{\"key\":\"joining_refused\",\"text\":\"");
+    wk_json_escape(out, wk_str(text));
+    wk_buf_printf(out, "\"}");
+}
+
 static void cluster_waits(wkim_node *n, const struct wk_members *m, struct wk_buf *out)
 {
     wk_buf_u8(out, '[');
     if (n->control && !out->oom) {
-        wk_control_waits(n->control, out);
+        cluster_control(n, out);
         cluster_pending(n, m, out);
         cluster_listed(n, m, out);
         cluster_unreachable(n, m, out);

@@ -421,6 +421,8 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
     int rc = wk_backup_restored_replicas(n->store, &o.replicas, err);
     if (rc == WKIM_OK)
         rc = wk_control_new(&n->control, &o, err);
+    if (rc == WKIM_OK && wk_defaults(n->cfg) >= WK_DEFAULTS_0_7)
+        rc = wk_control_check_id(n->control, err);
     if (rc == WKIM_OK && seed && wk_control_holds(n->control))
         return wk_fail(err, WKIM_EDENIED,
                        "%.100s has data of a server of its own, which cannot join the cluster of "

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "control/control.h"
+#include "node/refusals.h"
 #include "node/reply.h"
 #include "node/second_cluster.h"
 
@@ -26,6 +27,9 @@ static void proceed_describe_empty(const wkim_node *n, const struct wk_control_w
 {
     char nodes[120];
 
+    if (wait->kind == WK_CONTROL_WAITS_FOR_NODES &&
+        wk_node_is_refused(n, out->text, sizeof(out->text)))
+        return;
     proceed_name_nodes(&wait->awaited, nodes, sizeof(nodes));
     if (n->lacks_id) {
         (void)snprintf(out->text, sizeof(out->text),

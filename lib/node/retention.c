@@ -351,11 +351,19 @@ static bool retention_expects_news(const struct wk_retention *r, uint16_t id, ui
     return r->exchanges[id].link != link || r->exchanges[id].version > r->version;
 }
 
+/* An empty node may have the metadata, but gets no member's settings. */
+static bool retention_is_member(const struct wk_retention *r, const struct wk_members *m)
+{
+    const struct wk_members_node *self = wk_members_node(m, r->self);
+
+    return self && memcmp(self->uuid, r->entries[r->self].uuid, sizeof(self->uuid)) == 0;
+}
+
 /* Proxies and founders that have not come yet hold no data, so they have no say. */
 static struct agreement retention_agree(const struct wk_retention *r, const struct wk_members *m,
                                         uint64_t now_ms)
 {
-    struct agreement a = { .awaited = wk_members_founded(m) ? 0 : r->self };
+    struct agreement a = { .awaited = retention_is_member(r, m) ? 0 : r->self };
 
     retention_count(&a, r->self, &r->entries[r->self]);
     for (const struct wk_members_node *o = m->nodes; o < m->nodes + m->n_nodes; o++) {
@@ -411,12 +419,10 @@ static void retention_tick(struct wk_timer *t)
     if (r->node->closing || wk_control_document(r->node->control, &m) != WKIM_OK)
         return;
     retention_update(r, &m, shard->now_ms);
-    const struct wk_members_node *self = wk_members_node(&m, r->self);
-    const bool is_member =
-        self && memcmp(self->uuid, r->entries[r->self].uuid, sizeof(self->uuid)) == 0;
+    const bool is_member = retention_is_member(r, &m);
 
     for (const struct wk_members_node *o = m.nodes; is_member && o < m.nodes + m.n_nodes; o++)
-        if (o != self)
+        if (o->id != r->self)
             retention_ask_if_due(r, o);
     retention_save_soon(r);
     r->updated(r->node, &m);

@@ -7,8 +7,11 @@
  *     has another cluster that does not await this one, as after a restore on each node.  Or it
  *     was not restored, and an older cluster has it as a member.
  *
- * Always: a cluster of several nodes that awaits no founder keeps serving, and so does a restored
- * node that lists no others.  A dial from outside never stops a cluster of several nodes.
+ * What is left of a cluster gives way too, while most of its members' addresses answer for another.
+ *
+ * Always: a cluster of several nodes that awaits no founder keeps serving while it has half of its
+ * members, and so does a restored node that lists no others.  A dial from outside never stops a
+ * cluster of several nodes.
  *
  * A cluster that began empty keeps giving way when the other node stops, since it would serve an
  * empty history.  A mark in the data directory names that node. */
@@ -94,6 +97,56 @@ static bool second_has_rival(const struct wkim_node *n, const struct wk_members 
     return has && m->n_nodes == 1 && !s->kept;
 }
 
+static bool second_is_outnumbered(const struct wkim_node *n, const struct wk_members *m)
+{
+    uint32_t members = 0, foreign = 0;
+
+    for (const struct wk_members_node *x = m->nodes; x < m->nodes + m->n_nodes; x++) {
+        if (x->state == WK_MEMBERS_REMOVED || wk_members_awaits(x))
+            continue;
+        members++;
+        foreign += x->id != n->set.node_id && wk_node_is_foreign(n, m, x->id);
+    }
+    return 2 * foreign > members && !n->second_cluster->kept;
+}
+
+static void second_list_nodes(struct wk_buf *out, const struct wk_note *note)
+{
+    for (uint32_t i = 0; i < note->n_nodes; i++)
+        wk_buf_printf(out, "%s%u", i ? ", " : "", note->nodes[i]);
+}
+
+/* An outnumbered node has founded nothing, and may have the older data. */
+static void second_text(struct wk_buf *out, const struct wkim_node *n, const struct wk_members *m,
+                        const struct wk_note *note)
+{
+    if (!second_is_outnumbered(n, m)) {
+        wk_note_text(out, note);
+        return;
+    }
+    wk_buf_printf(out, "most members of this node's cluster now belong to another: the nodes ");
+    second_list_nodes(out, note);
+    wk_buf_printf(out,
+                  " have other data, so this node refuses requests; its slots have had %u "
+                  "entries.  Stop one side and keep its data, or let this node serve with "
+                  "`wkim-server proceed`",
+                  note->n);
+}
+
+void wk_second_cluster_json(struct wk_buf *out, const struct wkim_node *n,
+                            const struct wk_members *m, const struct wk_note *note)
+{
+    if (note->kind != WK_NOTE_SECOND_CLUSTER || !second_is_outnumbered(n, m)) {
+        wk_note_json(out, note);
+        return;
+    }
+    wk_buf_printf(out, "{\"key\":\"second_cluster\",\"n\":%u,\"nodes\":[", note->n);
+    second_list_nodes(out, note);
+    wk_buf_printf(out, "],\"text\":\"");
+    second_text(out, n, m, note);
+    wk_buf_printf(out, "\"}");
+}
+
 static void second_store_mark(struct wkim_node *n, uint16_t id)
 {
     const uint64_t number = id;
@@ -109,7 +162,7 @@ static void second_log(const struct wkim_node *n, const struct wk_members *m)
     const struct wk_note note = wk_second_cluster_note(n, m);
     struct wk_buf text = WK_BUF_INIT;
 
-    wk_note_text(&text, &note);
+    second_text(&text, n, m, &note);
     wk_log(&n->log, WK_LOG_ERROR, "node", "second_cluster", "by=%u text=\"%.*s\"", note.nodes[0],
            (int)text.n, text.n ? (const char *)text.p : "");
     wk_buf_fini(&text);
@@ -123,7 +176,7 @@ static void second_decide(struct wk_read_job *job)
     pthread_mutex_lock(&n->second_cluster->deciding);
     if (!job->stopping && wk_control_document(n->control, &m) == WKIM_OK) {
         const uint16_t mark = second_find_mark(n, &m);
-        const bool gives_way = mark || second_has_rival(n, &m);
+        const bool gives_way = mark || second_has_rival(n, &m) || second_is_outnumbered(n, &m);
         const bool begins = gives_way && !wk_cluster_is_apart(n->cluster);
 
         wk_cluster_set_apart(n->cluster, gives_way);

@@ -18,6 +18,9 @@ void wk_second_cluster_claimed(void *node, const struct wk_peer_hello *by, bool 
 void wk_second_cluster_members_changed(struct wkim_node *n);
 /* SECOND_CLUSTER if this node gives way, else OTHER_CLUSTER.  It names no nodes if none was met. */
 struct wk_note wk_second_cluster_note(const struct wkim_node *n, const struct wk_members *m);
+/* That note as an element of `waits`. */
+void wk_second_cluster_json(struct wk_buf *out, const struct wkim_node *n,
+                            const struct wk_members *m, const struct wk_note *note);
 /* The operator has chosen this node's cluster. */
 void wk_second_cluster_keep(struct wkim_node *n);
 #endif

@@ -110,6 +110,36 @@ class Empty(Case):
         late.launch()
         self.assert_messages(late, 1)
 
+    def test_an_empty_node_that_members_refuse_creates_no_cluster(self) -> None:
+        first, _, third = self.serve({**OPTIONS, "defaults": "0.7"}).settle().nodes
+        third.stop()
+        shutil.rmtree(third.root / "data")
+        listed = [entry for entry in third.options["cluster"]["initNodes"] if entry.startswith("1001@")]
+        configure(third, {"cluster": {"nodeId": 1002, "initNodes": [*listed, f"1002@{address(third)}"]}})
+        third.launch()
+        srv.eventually(lambda: self.assertRegex(str(get(third, "/readyz").get("waits")), "refuses this node.*duplicate_node_id"), 60)
+        self.assertNotIn("proceed", str(get(third, "/readyz")["waits"]))
+        refused = command(third, "proceed", "--yes")
+        self.assertIn("duplicate_node_id", refused.stdout)
+        self.assertEqual((refused.returncode, third.ready()), (1, False))
+        self.send(first)
+
+    def test_an_empty_node_advises_no_emptying_and_a_discarded_one_no_waiting(self) -> None:
+        first, second, third = self.serve(srv.merged(OPTIONS, {"retention": {"on": True}})).settle().nodes
+        second.stop()
+        third.stop()
+        unmount(third)
+        third.launch()
+        srv.eventually(lambda: self.assertIn("node 1002 does not answer", command(third, "status").stdout), 60)
+        srv.wait_for(lambda: "node_starting" not in str(get(third, "/cluster/health")), 60)
+        for node in first, third:
+            self.assertNotRegex(command(node, "status").stdout, "with an empty data directory|retention is paused")
+        mount(third)
+        srv.wait_for(lambda: command(first, "discard", "1002").returncode == 0, 90)
+        second.launch()
+        self.await_problem(second, "node_removed")
+        self.assertNotIn("Start the missing nodes", command(second, "status").stdout)
+
     def test_join_needs_peers_in_the_file(self) -> None:
         node = srv.Running.serve(self, {**OPTIONS, "defaults": "0.7"}, start=False)
         refused = command(node, "--join", "127.0.0.1:1")
@@ -172,6 +202,23 @@ class TwoClusters(Case):
         unmount(old)
         old.launch()
         self.assert_messages(old, 0)
+
+    def test_what_is_left_of_a_cluster_gives_way_until_it_is_told(self) -> None:
+        old, *new = nodes = self.serve(OPTIONS).settle().nodes
+        for node in nodes:
+            node.kill()
+        for node in new:
+            unmount(node)
+            node.launch()
+        self.await_wait(new[0], "nodes 1001 of its last cluster")
+        self.assertEqual(command(new[0], "proceed", "--yes").returncode, 0)
+        self.assert_messages(new[1], 0)
+        old.launch()
+        self.await_wait(old, "most members .* the nodes 1002, 1003 have other data")
+        self.await_problem(old, "second_cluster")
+        self.send(new[0])
+        self.assertEqual(command(old, "proceed", "--yes").returncode, 0)
+        self.await_problem(old, "other_cluster")
 
     def test_listed_nodes_that_each_have_data_serve_only_on_command(self) -> None:
         cluster = self.serve(OPTIONS, start=False, count=2)

@@ -101,6 +101,12 @@ class Repair(Damage):
         self.assertEqual(command(nodes[0], "verify", "--merge").returncode, 0)
         self.await_repair()
         self.assertEqual(len({line["channel_id"] for line in reviews(*nodes)}), 2)
+        srv.eventually(lambda: self.assertIn("merge_needs_review", reasons(nodes[0])))
+        srv.wait_for(lambda: command(nodes[0], "status").returncode == 0, 60)  # a notice, with these defaults
+        for node in nodes:
+            for path in node.root.rglob("aside/*.review"):
+                path.unlink()
+        srv.eventually(lambda: self.assertNotIn("merge_needs_review", reasons(nodes[0])), 60)
         self.assert_whole(1)
 
     def test_messages_of_an_outvoted_replica_are_set_aside_and_come_back(self) -> None:
@@ -111,6 +117,8 @@ class Repair(Damage):
         self.say(whole, "third")
         self.say(whole, "erased", "eve")
         self.say(whole, "last")
+        self.say(whole, "unfound")
+        unfound_by_id = self.say(whole, "unfound by id")["message_id"]
         self.must(whole, "/message/send", from_uid="ann", channel_id="old", channel_type=2, payload="b2xk", wait=1)
         self.scrub(*nodes)
         with self.stopped(*nodes), self.unmarked(*others):
@@ -131,8 +139,7 @@ class Repair(Damage):
         self.must(whole, "/message/delete", client_msg_nos=["deleted"], **TEAM)
         self.must(whole, "/message/send", from_uid="ann", channel_id="old", channel_type=2, payload="bmV3", wait=1)
         self.must(whole, "/messages/retention", channel_id="old", channel_type=2, through_seq=1)
-        with self.stopped(*nodes):  # the majority's fingerprints in memory differ from its rows, which name lost messages
-            pass
+        self.must(whole, "/message/delete", client_msg_nos=["unfound"], message_ids=[unfound_by_id], **TEAM)
         with self.load():
             self.assertEqual(command(whole, "verify", "--merge").returncode, 0)
             self.await_repair(expired)
@@ -144,6 +151,29 @@ class Repair(Damage):
         self.renumbered = True
         self.assert_whole(1)
         self.assertEqual(sum(node.tail(100_000).count("replica_repaired slot=0") for node in nodes), 1)
+
+    def test_lost_subscribers_come_back_unless_their_list_has_changed(self) -> None:
+        whole, *others = nodes = self.fill(1)
+        self.must(whole, "/channel", subscribers=["ann", "bob"], **TEAM)
+        self.must(whole, "/channel", subscribers=["ann", "bob"], channel_id="changed", channel_type=2)
+        self.must(whole, "/channel/blacklist_add", uids=["eve"], **TEAM)
+        self.scrub(*nodes)
+        with self.stopped(*nodes), self.unmarked(*others):
+            for node in others:
+                table_of(node, "metadata").unlink()
+                self.assertEqual(command(node, "repair-data").returncode, 1)
+        whole.post("/cluster/verify", {})
+        srv.wait_for(lambda: logged(whole, "replica_repaired"), 120)
+        self.must(whole, "/channel/subscriber_remove", subscribers=["bob"], channel_id="changed", channel_type=2)
+        self.assertEqual(command(whole, "verify", "--merge").returncode, 0)
+        srv.wait_for(lambda: list(whole.root.rglob("aside/*.merged")), 60)
+
+        def listed(name: str, channel: str) -> list[str]:
+            return sorted(whole.call("GET", f"/cluster/channels/{channel}/2/{name}")[1])
+        self.assertEqual([listed("subscribers", "team"), listed("denylist", "team"), listed("subscribers", "changed")],
+                         [["ann", "bob"], ["eve"], []])
+        self.assertIn("changed", {line.get("channel_id") for line in reviews(whole)})
+        self.assert_whole(1)
 
     def test_a_single_node_resumes_its_pass_and_names_repair_data(self) -> None:
         node, = self.fill(1, count=1, verifyRate="64KiB")

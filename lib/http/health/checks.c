@@ -8,6 +8,7 @@
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/node.h"
+#include "node/refusals.h"
 #include "node/replication.h"
 #include "node/restore.h"
 
@@ -25,9 +26,6 @@
 #define WEBHOOK_LAG_S 60
 #define SEARCH_LAG_S 60
 #define REFUSALS_END_MS 20000 /* after the last one */
-#define REPAIR_PERIOD_MS 10000
-#define REPAIR_STALLED_MS 45000
-#define REPAIR_ROUNDS 16 /* tables are compressed, and a repair reads its rows more than once */
 
 bool wk_check_covers(const json_t *wait)
 {
@@ -42,7 +40,7 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
     wkim_slot_info slot = { .size = sizeof(slot) };
 
     if (wk_cluster_is_outdated(n->cluster))
-        return WK_PROBLEM_DATA_OUTDATED;
+        return wk_node_has_wrong_id(n) ? WK_PROBLEM_WRONG_NODE_ID : WK_PROBLEM_DATA_OUTDATED;
     if (wk_node_has_diverged(n))
         return WK_PROBLEM_DATA_DIVERGED;
     for (uint32_t i = 0; i < s->slot_count && wkim_node_slot(n, i, &slot) == WKIM_OK; i++)
@@ -53,49 +51,33 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
     return slot.code == WKIM_ECORRUPT ? damaged : WK_PROBLEM_DISK_FAILING;
 }
 
-/* A repair makes progress if less is damaged than before, or if it reads or receives data.  One
- * that has handled all data many times over is only repeating itself. */
 static bool checks_repair_stalls(struct wk_monitor *m, const struct wk_verify_status *found,
                                  const json_t *waits)
 {
-    struct wk_repair_progress *p = &m->repair;
-    const uint64_t damage =
-        (uint64_t)wk_doc_int(wk_problem_find(waits, "replicas_in_trouble", 0), "n") +
-        found->damaged_tables + found->damaged_slots + found->lossy_slots +
-        (wk_problem_find(waits, "state_damaged", 0) != NULL);
-    const uint64_t now_ms = wk_now_ms();
+    struct wk_repair_sample now = {
+        .now_ms = wk_now_ms(),
+        .damage = (uint64_t)wk_doc_int(wk_problem_find(waits, "replicas_in_trouble", 0), "n") +
+                  found->damaged_tables + found->damaged_slots + found->lossy_slots +
+                  (wk_problem_find(waits, "state_damaged", 0) != NULL),
+        .bytes = found->bytes,
+        .waits = found->outlook != WK_OUTLOOK_REPAIRS
+    };
     struct wk_store_stats store;
 
-    p->peak = damage > p->peak ? damage : p->peak;
-    bool restarts = found->outlook != WK_OUTLOOK_REPAIRS || (!p->peak && !p->damage);
-
-    /* A replica that keeps failing looks sound between its tries, so whole periods are compared. */
-    if (now_ms >= p->period_ms + REPAIR_PERIOD_MS) {
-        restarts |= p->peak < p->damage;
-        if (restarts || !p->damage)
-            p->damage = p->peak;
-        p->peak = damage;
-        p->period_ms = now_ms;
+    if (now.damage || m->repair.damage) {
+        wk_store_stats(m->http->node->store, &store);
+        now.stored_bytes = store.disk_bytes + store.memtable_bytes;
     }
-    if (restarts || !p->at_ms) {
-        p->first_bytes = p->bytes = found->bytes;
-        p->at_ms = now_ms;
-        return false;
-    }
-    wk_store_stats(m->http->node->store, &store);
-    if (found->bytes != p->bytes &&
-        found->bytes - p->first_bytes <= REPAIR_ROUNDS * (store.disk_bytes + store.memtable_bytes))
-        p->at_ms = now_ms;
-    p->bytes = found->bytes;
-    return now_ms >= p->at_ms + REPAIR_STALLED_MS;
+    return wk_repair_stalls(&m->repair, &now);
 }
 
 /* The advice promises a repair only if the node can make one, and while it gets on. */
-static enum wk_problem_kind checks_damage(const struct wk_status *s, enum wk_outlook outlook,
-                                          bool stalls)
+static enum wk_problem_kind checks_damage(const wkim_node *n, const struct wk_status *s,
+                                          enum wk_outlook outlook, bool stalls)
 {
     static const enum wk_problem_kind kinds[] = {
         [WK_OUTLOOK_REPAIRS] = WK_PROBLEM_DAMAGED,
+        [WK_OUTLOOK_WAITS_TURN] = WK_PROBLEM_DAMAGED,
         [WK_OUTLOOK_NEEDS_SPACE] = WK_PROBLEM_DAMAGED_NO_SPACE,
         [WK_OUTLOOK_NEEDS_NODE] = WK_PROBLEM_DAMAGED_NODE_AWAY,
         [WK_OUTLOOK_NEEDS_PEER] = WK_PROBLEM_DAMAGED_PEERS,
@@ -105,7 +87,8 @@ static enum wk_problem_kind checks_damage(const struct wk_status *s, enum wk_out
     };
 
     if (s->n_nodes <= 1)
-        return WK_PROBLEM_DAMAGED_ALONE;
+        return wk_standing_lagging(n->cluster).no_space ? WK_PROBLEM_DAMAGED_ALONE_NO_SPACE
+                                                        : WK_PROBLEM_DAMAGED_ALONE;
     return stalls ? WK_PROBLEM_DAMAGED_STALLED : kinds[outlook];
 }
 
@@ -137,6 +120,19 @@ static void checks_replicas(wkim_node *n, const struct wk_status *s,
             s->node, lagging.slots,
             "%u replicas of node %u are behind or being copied%s, first slot %u", lagging.slots,
             s->node, lagging.no_space ? " and lack space" : "", lagging.first);
+}
+
+/* Programs for earlier releases expect exit code 0 after a merge. */
+static void checks_review(const wkim_node *n, long long id, uint32_t lists, json_t *list)
+{
+    if (!lists)
+        return;
+    json_t *problem = wk_problem_add(list, WK_PROBLEM_MERGE_NEEDS_REVIEW, id, lists,
+                                     "a merge on node %lld has left %u %s for review", id, lists,
+                                     lists == 1 ? "list" : "lists");
+
+    if (wk_defaults(n->cfg) < WK_DEFAULTS_0_7)
+        wk_problem_set_severity(problem, WK_SEVERITY_NOTICE);
 }
 
 static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t *waits,
@@ -404,7 +400,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     const char *unready = wk_doc_str(report, "reason");
     const struct wk_verify_status found = wk_verify_status(m->http->node->cluster);
     const enum wk_problem_kind damaged =
-        checks_damage(s, found.outlook, checks_repair_stalls(m, &found, waits));
+        checks_damage(m->http->node, s, found.outlook, checks_repair_stalls(m, &found, waits));
 
     checks_storage(m->http->node, s, waits, damaged, list);
     json_decref(waits);
@@ -415,6 +411,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);
     checks_replicas(m->http->node, s, &found, damaged, list);
+    checks_review(m->http->node, s->node, found.review_lists, list);
     checks_disk_speed(m->http->node, s->node, list);
     checks_disk_growth(m->http->node, s->node, list);
     wk_check_clock(m->http->node, s, list);

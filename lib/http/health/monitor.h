@@ -4,6 +4,7 @@
 
 #include "http/health/certificates.h"
 #include "http/health/problem.h"
+#include "http/health/progress.h"
 #include "http/request.h"
 #include "node/cluster.h"
 #include "node/ready.h"
@@ -28,12 +29,7 @@ struct wk_monitor {
         uint64_t total, before; /* now, and when the present run of refusals began */
         uint64_t last_ms;
     } refusals[WK_REFUSED_KINDS];
-    struct wk_repair_progress {
-        uint64_t peak, period_ms;    /* the most damage in the present period, and its start */
-        uint64_t damage;             /* the lowest peak of an earlier one; 0: there was none */
-        uint64_t first_bytes, bytes; /* wk_verify_status.bytes when that was reached, and now */
-        uint64_t at_ms;              /* of the latest progress */
-    } repair;
+    struct wk_repair_progress repair;
 };
 
 /* Call these two while the HTTP threads do not run.  NULL: no memory. */

@@ -75,10 +75,17 @@ static bool verdict_misses_only_old_copies(const struct wk_status *s, const json
 }
 
 /* An empty node replaces a missing one only while every slot is served without it. */
-static enum wk_problem_kind verdict_absence(const json_t *waits, uint16_t node, const json_t *list)
+static enum wk_problem_kind verdict_absence(const struct wk_status *s, const json_t *waits,
+                                            uint16_t node, const json_t *list)
 {
+    bool knows_all_leaders = s->n_slots > 0;
+
+    for (uint32_t i = 0; i < s->n_slots; i++)
+        knows_all_leaders &= s->slots[i].leader != 0;
     if (wk_problem_find(list, "slots_without_leader", 0))
         return WK_PROBLEM_NODE_NEEDED;
+    if (!knows_all_leaders)
+        return WK_PROBLEM_NODE_UNJUDGED;
     return verdict_is_old_copy(waits, node) ? WK_PROBLEM_NODE_OUTDATED : WK_PROBLEM_NODE_OFFLINE;
 }
 
@@ -93,7 +100,7 @@ static void verdict_nodes(const wkim_node *own, const struct wk_status *s, const
 {
     for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
         const json_t *dial = wk_problem_find(waits, "node_unreachable", n->id);
-        const enum wk_problem_kind kind = verdict_absence(waits, n->id, list);
+        const enum wk_problem_kind kind = verdict_absence(s, waits, n->id, list);
 
         if (n->linked && wk_node_has_new_data(own, n->member)) {
             wk_problem_add(list, WK_PROBLEM_NODE_EMPTY, n->id, 0,

@@ -267,6 +267,30 @@ static void a_founding_is_given_up_whenever_a_node_stops(void **state)
     }
 }
 
+/* The second cluster is the younger one, so its terms are not lower. */
+static void who_has_met_two_clusters_follows_the_leader_of_its_own(void **state)
+{
+    (void)state;
+    world_new(3, 4);
+    world_found(1, 1);
+    nodes_kill(&n, 0, false);
+    list[0] = 2;
+    for (unsigned starts = 0; starts < 4; starts++) {
+        if (starts)
+            nodes_kill(&n, 1, false);
+        nodes_start(&n, 1);
+        world_settle();
+    }
+    world_list(0);
+    nodes_start(&n, 0);
+    nodes_start(&n, 2);
+    nodes_pass(&n, 2000);
+    assert_null(world_document(2));
+    nodes_kill(&n, 1, false);
+    world_settle();
+    assert_int_equal(wk_cluster_leader(n.node[2].cluster, WK_SLOT_CONTROL), 1);
+}
+
 /* It can join once its tables fit the cluster's slots. */
 static void takes_over_slots(unsigned node, uint32_t slots)
 {
@@ -398,6 +422,7 @@ int main(void)
         W(a_founder_that_was_removed_before_it_joined_comes_as_a_new_node),
         W(who_began_to_found_joins_a_cluster_of_its_list),
         W(a_founding_is_given_up_whenever_a_node_stops),
+        W(who_has_met_two_clusters_follows_the_leader_of_its_own),
         W(who_joins_takes_over_the_number_of_slots),
         W(founders_get_one_number_of_slots),
         W(an_old_copy_of_the_data_is_refused),

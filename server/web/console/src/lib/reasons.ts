@@ -95,6 +95,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   state_damaged: (r) => `${whichNode(r)}的数据已损坏`,
   replicas_behind: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个副本落后或正在复制`,
   rows_set_aside: (r) => `${whichNode(r)}在 ${r.n ?? 0} 个槽中有其他副本缺少的消息，已另行保存`,
+  merge_needs_review: (r) => `${whichNode(r)}有 ${r.n ?? 0} 份合并后需要核对的清单`,
   replicas_differ: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽的副本不一致，且没有多数副本相同`,
   node_removed: () => '本节点已从集群中移除：请停止它',
   replicas_in_trouble: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽出现故障：${r.reason}`,

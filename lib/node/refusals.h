@@ -1,0 +1,13 @@
+/* What a node learns about itself from the members that refuse it (refusals.c).  Any thread */
+#ifndef WK_NODE_REFUSALS_H
+#define WK_NODE_REFUSALS_H
+#include "node/node.h"
+
+/* Whether a member of some cluster answers this node, and gives it no link.  `text` then says who,
+ * why, and what to do. */
+bool wk_node_is_refused(const wkim_node *n, char *text, size_t cap);
+/* A member says that this node was removed while it was away. */
+bool wk_node_is_told_removed(const wkim_node *n);
+/* Its data is that of a member with another id. */
+bool wk_node_has_wrong_id(const wkim_node *n);
+#endif

@@ -57,6 +57,34 @@ class Tab {
     await Promise.all([this.page.waitForResponse((r) => r.url().endsWith(route) && r.request().method() === 'POST' && r.ok()), action()]);
   }
 
+  // Clicks two chats, of which the first is slow to open, because the request to `route` is held back.
+  async overtakes(route, first, second) {
+    await Promise.all([first, second].map((name) => this.sees('nav button', name)));
+    await this.page.evaluate(async ([path, ...names]) => {
+      const [{ fetch: plain }, { now }] = [window, Date];
+      const click = (name) => [...document.querySelectorAll('nav button')].find((button) => button.textContent.startsWith(name)).click();
+      const opens = (name) => new Promise((done) => new MutationObserver(() => document.querySelector('h2').textContent === name && done())
+        .observe(document.querySelector('h2'), { childList: true }));
+      const held = new Promise((done) => {
+        window.fetch = async (url, init) => {
+          if (!url.endsWith(path)) return plain(url, init);
+          window.fetch = plain;
+          const { status, headers, ...response } = await plain(url, init).then(async (r) => ({ status: r.status, headers: r.headers, body: await r.text() }));
+          return { status, headers, text: () => new Promise((release) => done(() => release(response.body))) };
+        };
+      });
+      const button = [...document.querySelectorAll('nav button')].find(({ textContent }) => textContent.startsWith(names[1]));
+      Date.now = () => now() + 120000; // The cached profile is too old for the first click.
+      click(names[0]);
+      Date.now = now;
+      const release = await held;
+      await Promise.all([opens(names[1]), button.click()]);
+      release();
+      await new Promise((done) => setTimeout(done)); // All that follows the response has run.
+    }, [route, first, second]);
+    assert.equal(await this.page.textContent('h2'), second);
+  }
+
   shoot(name) {
     return this.page.screenshot({ path: `${SCREENSHOTS}${name}.png`, fullPage: true });
   }
@@ -157,6 +185,10 @@ async function community(open) {
   await anna.clickBeside('Indeed', 'Purge');
   await chen.loses('li', 'Indeed');
   await chen.loses('li', 'ben I do');
+  await anna.submit('#create', { name: 'Rowing' });
+  await anna.sees('h2', 'Rowing');
+  await anna.send('Ahoy');
+  await anna.overtakes('/group/info', 'Hiking', 'Rowing');
 }
 
 async function liveStream(open) {
@@ -215,6 +247,7 @@ async function assistant(open) {
   await anna.send('Bread?'); // It joins the question that got no answer.
   await anna.sees('li', /message 3 of our chat. You wrote: fail\s+Bread\?\s*$/);
   await anna.shoot('assistant');
+  await anna.overtakes('/profiles', 'Travel', 'Cooking');
 }
 
 // The number of messages that the desk's node has stored in a group, whoever may read them.

@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import vm from 'node:vm';
 import * as adapter from '../../examples/app/node_modules/wkim-client/dist/index.js';
+import { cache } from '../../examples/app/node_modules/wkim-client/dist/cache/index.js';
 import { JsClient } from '../sdk/js_client.mjs';
 import { repository } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
@@ -25,7 +26,9 @@ const scripts = {};
 function bareScript(version) {
   return scripts[version] ??= new vm.Script(esbuild.buildSync({
     stdin: { resolveDir: path.join(repository, 'test/sdk'), contents: `export * as sdk from '${PACKAGES[version]}';
-      export * as adapter from '../../examples/app/node_modules/wkim-client/dist/index.js';` },
+      export * as adapter from '../../examples/app/node_modules/wkim-client/dist/index.js';
+      export const clock = Date;
+      export { cache } from '../../examples/app/node_modules/wkim-client/dist/cache/index.js';` },
     bundle: true, write: false, format: 'iife', globalName: 'bundle', platform: 'browser', logLevel: 'error',
   }).outputFiles[0].text);
 }
@@ -84,7 +87,7 @@ export class App extends JsClient {
     const [timers, intervals] = [[], []]; // of the bare runtime, so that a test need not wait for them
     const load = (Socket, console) => (bundle = loadBare(version, Socket, console, timers, intervals)).sdk;
     super({ sdk: version, load: bare && load });
-    Object.assign(this, { adapter: bundle?.adapter ?? adapter, bare, timers, intervals, node: server, tokens: 0 });
+    Object.assign(this, { adapter: bundle?.adapter ?? adapter, cache: bundle?.cache ?? cache, clock: bundle?.clock, bare, timers, intervals, node: server, tokens: 0 });
   }
 
   // Signs in, without waiting.

@@ -286,6 +286,19 @@ async function liveness(check, open) {
     same([c.links.at(-1), c.last.status], ['waiting', c.names.ConnectStatus.Disconnect]);
     await eventually('it catches up', () => c.texts().includes('missed'));
   });
+  await check('a hidden tab, whose timers run once a minute, gives up a silent connection at the second run', async () => {
+    const c = open('hidden', false);
+    const pass = livenessClock(c);
+    const { clock } = c;
+    await c.synced();
+    hold(c);
+    const { now } = clock;
+    for (const [minutes, state] of [[1, 'online'], [2, 'waiting']]) {
+      clock.now = () => now() + minutes * 60_000;
+      pass(5);
+      assert.equal(c.links.at(-1), state);
+    }
+  });
   await check('a large message on a slow link is given time', async () => {
     const c = open('uploader', false);
     const pass = livenessClock(c);

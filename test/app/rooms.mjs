@@ -43,6 +43,15 @@ export async function rooms(run, server) {
       restore();
       await assert.rejects(joining, { code: 'no_answer', message: /0\.5\.0/ });
     });
+    await check('a join survives a socket that falls silent before the first SUBACK', async () => {
+      await server.post('/channel', { channel_id: `silent-${run.name}`, channel_type: 9, open: 1 });
+      const other = await new App(run, server).install(`silent-${run.name}`).synced();
+      other.socket.send = () => {};
+      const joining = other.chat.rooms.join(`silent-${run.name}`);
+      other.timers.at(-1).fire();
+      other.socket.terminate(); // as the liveness check would
+      await joining.finally(() => other.chat.close());
+    });
   }
   await check('a room shows recent history, then live messages, and fills a gap', async () => {
     await assert.rejects(chat.rooms.join(id), { code: 'join_refused', reason: 3 });

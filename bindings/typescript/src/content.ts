@@ -2,7 +2,9 @@
 import type * as wk from 'wukongimjssdk';
 import { fromLatin1, toText } from './bytes.js';
 import type { Sdk } from './context.js';
+import type { FileData } from './platform.js';
 
+const FILE = 8;
 const QUOTES_MAX = 8; // A reply holds the payload that it quotes, which may be a reply.
 
 type Json = Record<string, unknown>;
@@ -13,6 +15,51 @@ function isObject(value: unknown): value is Json {
 
 function list(value: unknown): string[] | undefined {
   return Array.isArray(value) ? value : undefined;
+}
+
+export interface MessageFile extends wk.MediaMessageContent {
+  /** The file's id, for `fileUrl`. */
+  url: string;
+  name: string;
+  size: number;
+}
+
+export type MessageFileClass = new (file?: FileData & { name?: string }, name?: string) => MessageFile;
+
+const fileClasses = new WeakMap<object, MessageFileClass>();
+
+/** The SDK has no class for files. Ours must extend one of the SDK's, which the app supplies. */
+export function fileClass({ MediaMessageContent }: Sdk): MessageFileClass {
+  const known = fileClasses.get(MediaMessageContent) ?? class extends MediaMessageContent {
+    url = '';
+    size: number;
+
+    constructor(file?: FileData & { name?: string }, public name: string = file?.name ?? '') {
+      super();
+      this.file = file as File;
+      this.size = file?.size ?? 0;
+    }
+
+    override get contentType(): number {
+      return FILE;
+    }
+
+    override get conversationDigest(): string {
+      return this.name || '[文件]';
+    }
+
+    override encodeJSON(): Json {
+      return { url: this.url || this.remoteUrl, name: this.name, size: this.size };
+    }
+
+    override decodeJSON({ url, name, size }: Json): void {
+      this.url = this.remoteUrl = typeof url === 'string' ? url : '';
+      this.name = typeof name === 'string' ? name : '';
+      this.size = typeof size === 'number' && size > 0 ? size : 0;
+    }
+  };
+  fileClasses.set(MediaMessageContent, known);
+  return known;
 }
 
 /** Whether the SDK's own classes could give a conversationDigest for it. */
@@ -43,7 +90,8 @@ function fill(sdk: Sdk, content: wk.MessageContent, json: Json, depth: number): 
 function fromJson(sdk: Sdk, json: unknown, depth: number, bytes?: Uint8Array): wk.MessageContent {
   if (!isObject(json) || Array.isArray(json)) return new sdk.UnknownContent();
   try {
-    const content = sdk.WKSDK.shared().getMessageContent(json.type as number);
+    const registered = sdk.WKSDK.shared().getMessageContent(json.type as number);
+    const content = json.type === FILE && registered instanceof sdk.UnknownContent ? new (fileClass(sdk))() : registered;
     if (content.decode !== sdk.MessageContent.prototype.decode) { // The app's class reads the bytes itself.
       content.decode(bytes ?? fromLatin1(unescape(encodeURIComponent(JSON.stringify(json)))));
       return content;

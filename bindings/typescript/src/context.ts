@@ -2,6 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import { type ClientApi, retrying } from './api.js';
 import { Blocks } from './blocks.js';
+import type { Device } from './device.js';
 import type { GroupChange } from './groups.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
@@ -74,6 +75,8 @@ export class Context {
   /** The rooms whose messages stay on the page when the server refuses to read them, as it does once they are closed. */
   readonly transcripts = new Set<string>();
   readonly blocks: Blocks = new Blocks(this);
+  /** Only with the option `cache`. */
+  device?: Device;
   closed = false;
   readonly streams: Streams = new Streams(this);
 

@@ -7,6 +7,7 @@ import { Previews } from './previews.js';
 import type { ProfileRow, Profiles } from './profiles.js';
 
 const PAGE = 200;
+const PAGE_MAX = 1000;
 
 export interface Settings {
   /** Unix seconds; 0 is off and -1 is always. */
@@ -57,7 +58,9 @@ export class Conversations {
   private readonly previews: Previews;
   /** The newest stored message of a conversation whose preview shows an unsent one. */
   private readonly covered = new WeakMap<wk.Conversation, wk.Message>();
-  private coverage = 0;
+  coverage = 0;
+  /** Small pages show the first chats sooner, which is no gain while cached ones are shown. */
+  private pageSize = PAGE;
   /** Messages that arrive while a page is on its way, which it may not include. */
   private meanwhile?: wk.Message[];
 
@@ -114,13 +117,24 @@ export class Conversations {
     return this.manager.conversations.sort((a, b) => top(b) - top(a) || b.timestamp - a.timestamp);
   }
 
+  /** Shows a row that the device knows. The history does not hear of it, so nothing counts as missed since then. */
+  restore(row: ConversationRow, lastMessage?: wk.Message): void {
+    this.pageSize = PAGE_MAX;
+    this.put(row, { lastMessage });
+  }
+
+  /** Takes back all that `restore` has shown. */
+  removeAll(): void {
+    this.rows.forEach((row) => this.remove(row));
+  }
+
   /** Reads what has changed since the last call. */
   async list(): Promise<void> {
     const unlisted = new Map(this.coverage ? [] : this.rows);
     let page: Page | undefined;
     do {
       page = await this.read('/conversation/list',
-        { limit: PAGE, completed_coverage: this.coverage, cursor: page?.next_cursor });
+        { limit: this.pageSize, completed_coverage: this.coverage, cursor: page?.next_cursor });
       for (const row of [...page.conversations, ...page.unresolved]) unlisted.delete(this.channel(row).getChannelKey());
     } while (page.next_cursor && !page.reset_required);
     unlisted.forEach((row) => this.remove({ ...row, last_message: null }));
@@ -165,7 +179,7 @@ export class Conversations {
     return page;
   }
 
-  private put(row: ConversationRow): void {
+  private put(row: ConversationRow, restored?: { lastMessage?: wk.Message }): void {
     this.context.checkOpen();
     const { sdk, im: { channelManager } } = this.context;
     const channel = this.channel(row);
@@ -175,14 +189,14 @@ export class Conversations {
       channel,
       unread: row.unread,
       timestamp: Math.floor((row.active_at ?? 0) / 1000),
-      lastMessage: last ? toMessage(this.context, channel, last) : undefined,
+      lastMessage: last && !restored ? toMessage(this.context, channel, last) : undefined,
       extra: row,
-    });
+    }, restored);
     this.rows.set(channel.getChannelKey(), row);
     this.covered.delete(conversation);
     if (!known) this.manager.conversations.push(conversation);
     this.mentions.set(channel, Number(row.mention_seq ?? 0));
-    this.observer.changed(channel, row);
+    if (!restored) this.observer.changed(channel, row);
     const info = channelManager.getChannelInfo(channel);
     if (info) channelManager.notifyListeners(Object.assign(info, this.flags(channel)));
     this.manager.notifyConversationListeners(conversation, sdk.ConversationAction[known ? 'update' : 'add']);

@@ -32,7 +32,7 @@ export class Expiry {
   readonly listeners: ((expired: Expired) => void)[] = [];
   private readonly channels = new Map<string, Watched>();
   /** How far the server's clock is ahead. */
-  private offsetMs = 0;
+  offsetMs = 0;
   private timer?: ReturnType<typeof setTimeout>;
   private next = Infinity;
 
@@ -47,11 +47,17 @@ export class Expiry {
     context.onClose(() => clearTimeout(this.timer));
   }
 
+  /** When a message whose `expire` is `seconds` ends, by this device's clock. */
+  endOf(fromUID: string, timestamp: number, seconds: number = 0): number {
+    if (!(seconds > 0) || fromUID.endsWith(VISITOR)) return Infinity;
+    return (timestamp + 1 + seconds) * 1000 - this.offsetMs; // The timestamp is rounded down.
+  }
+
   /** `seconds` is the message's `expire`. Each time that the server still shows it too late, the wait doubles. */
   watch(channel: wk.Channel, { messageID, messageSeq, fromUID, timestamp }: Expiring, seconds: number = 0): void {
-    if (!(seconds > 0) || fromUID.endsWith(VISITOR) || this.context.closed) return;
+    const end = this.endOf(fromUID, timestamp, seconds);
+    if (end === Infinity || this.context.closed) return;
     const now = Date.now();
-    const end = (timestamp + 1 + seconds) * 1000 - this.offsetMs; // The timestamp is rounded down.
     const watched: Watched = this.channels.get(channel.getChannelKey()) ?? { channel, due: new Map() };
     if (now - end > OVERDUE_MS_MAX || watched.due.has(messageID)) return;
     const at = end > now ? end : now + Math.max(RECHECK_MS, now - end);

@@ -149,6 +149,16 @@ export class History {
     this.pinListeners.get(channel.getChannelKey())?.forEach((listener) => listener());
   }
 
+  cursorOf(channel: wk.Channel): string | undefined {
+    return this.positions.get(channel.getChannelKey())?.cursor;
+  }
+
+  /** Follows a listed channel's changes from an earlier cursor. A change that is told twice does no harm. */
+  resume(channel: wk.Channel, cursor: string): void {
+    const position = this.positions.get(channel.getChannelKey());
+    if (position) position.cursor = cursor;
+  }
+
   loaded(channel: wk.Channel): boolean {
     return this.positions.get(channel.getChannelKey())?.cursor !== undefined;
   }

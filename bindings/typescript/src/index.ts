@@ -4,12 +4,15 @@ import { ApiError, type ApiOptions, ClientApi, requestId } from './api.js';
 import { toBase64 } from './bytes.js';
 import { Channels, type Member, type Profile } from './channels.js';
 import { Connection } from './connection.js';
+import { type MessageFileClass, fileClass } from './content.js';
 import { type ChannelFields, Context, type Events, type Sdk } from './context.js';
 import type { Settings } from './conversations.js';
-import { fileUrl, upload, uploadTask } from './files.js';
+import type { Cache } from './device.js';
+import { fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
 import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
+import { Observe } from './observe.js';
 import { People } from './people.js';
 import type { FileData } from './platform.js';
 import { hideBlocked } from './previews.js';
@@ -30,6 +33,8 @@ export { ApiError, type ApiOptions, ClientApi, type Store };
 export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniPlatform } from './platform.js';
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
+export type { MessageFile } from './content.js';
+export type { ConversationSnapshot, Loaded, Observable } from './observe.js';
 export type { StreamState } from './lanes.js';
 export type { StreamMessage } from './streams.js';
 export type { GroupChange, GroupInfo, GroupPreview, GroupSettings, Invitation, Mute, Role, SkipCause } from './groups.js';
@@ -50,12 +55,14 @@ export interface Options extends ApiOptions {
   store?: Store;
   /** A blocked person's message is neither a conversation's preview nor a mention. It is also the default for timelines. */
   hideBlocked?: boolean;
+  /** Keeps the chats and the outbox on the device. It comes from 'wkim-client/cache'. */
+  cache?: Cache;
   /** After this much silence, an open answer has the `streamState` 'abandoned'. The default is 60,000, and 0 means never. */
   streamTimeoutMs?: number;
 }
 
 /** An anonymous viewer, who can watch live rooms and nothing else. */
-export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'commands' | 'store'> {
+export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'commands' | 'store' | 'cache'> {
   visitor: true;
   /** It has to end in `customerService.visitorsSuffix`. The default is random, and ends in "___vstr". */
   uid?: string;
@@ -80,6 +87,9 @@ const installed = new WeakMap<wk.WKSDK, Chat>();
 /** Fills in the SDK's providers and connects. The SDK is a singleton, so an earlier chat is closed. */
 export function install(sdk: Sdk, options: Options | VisitorOptions): Chat {
   const im = sdk.WKSDK.shared();
+  const { cache } = options as Options;
+  if (cache && typeof cache.attach !== 'function') throw new TypeError("the option cache takes the result of cache(storage), from 'wkim-client/cache'");
+  if (cache && (options as VisitorOptions).visitor) throw new TypeError('a visitor has no chats to keep, and so takes no cache');
   installed.get(im)?.close();
   const chat = 'visitor' in options && options.visitor
     ? new Chat(sdk, { ...options, uid: options.uid ?? `${requestId().replace(/\W/g, '')}___vstr`, token: 'visitor', commands: false }, true)
@@ -95,7 +105,11 @@ class Chat {
   readonly people: People;
   readonly groups: Groups;
   readonly rooms: Rooms;
+  readonly observe: Observe;
+  /** The content class for files: `new chat.MessageFile(file, name)`. */
+  readonly MessageFile: MessageFileClass;
   private readonly context: Context;
+  private readonly saved?: Saved;
   private readonly connection: Connection;
   private readonly sync: Sync;
   private readonly sending: Sending;
@@ -115,11 +129,14 @@ class Chat {
     this.sync = new Sync(this.context, this.profiles, options.commands ?? false);
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
+    const { url, uid } = options;
+    this.saved = options.store && new Saved(this.context, options.store, url, uid);
+    this.context.device = options.cache?.attach({ context: this.context, sync: this.sync, profiles: this.profiles, url, uid, saved: this.saved });
     this.sending = new Sending(this.context, (message) => {
       this.context.streams.attachSent(message);
       this.sync.history.note(message);
       this.sync.conversations.stored(message);
-    }, options.store && new Saved(this.context, options.store, options.url, options.uid));
+    }, this.context.device?.outbox ?? this.saved);
     this.context.outbox.push((message) => this.sync.conversations.withdraw(message, () => this.unsent(message.channel)));
     this.signals = new Typing(this.context); // after Sending, which must not see its SENDACKs
     this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
@@ -129,6 +146,9 @@ class Chat {
     this.rooms = new Rooms(this.context, this.sync, this.statuses);
     this.replies = new Replies(this.context);
     if (options.hideBlocked) hideBlocked(this.context, (channel) => this.sync.touch(channel));
+    this.observe = new Observe(this.context,
+      { sync: this.sync, profiles: this.profiles, groups: this.groups, channels: this.channels, typing: this.signals });
+    this.MessageFile = fileClass(sdk);
     this.installProviders();
     this.installEditing();
     void Promise.resolve().then(() => this.context.closed || this.im.connect()); // after the caller has added its listeners
@@ -145,6 +165,13 @@ class Chat {
     const closing = this.sending.handOver();
     this.context.close();
     closing.start();
+  }
+
+  /** Closes the chat, and removes the user's cache and saved messages from the device. Rejects if they may have stayed. */
+  async signOut(): Promise<void> {
+    const removals = [this.context.device?.clear(), this.saved?.clear()];
+    this.close();
+    await Promise.all(removals);
   }
 
   /** Tests the connection now, or reconnects without waiting. In a browser, the event `online` does this. */
@@ -184,7 +211,7 @@ class Chat {
   /** Marks the messages up to `seq` as read, on all devices and for the other members. */
   read(channel: wk.Channel, seq: number): Promise<void> {
     if (this.context.isRoom(channel)) return Promise.resolve(); // It has no read position.
-    return this.change('/conversations/read', channel, { message_seq: seq });
+    return this.sync.read(channel, seq);
   }
 
   /** Hides the messages up to `seq` from this user. The conversation stays listed. */
@@ -340,8 +367,11 @@ class Chat {
 
   private installProviders(): void {
     const { context, im: { config: { provider } } } = this;
-    context.onClose(() => this.im.receiptManager['channelMessagesMap'].clear());
-    context.replace(provider, 'messageUploadTaskCallback', (message) => uploadTask(context, message));
+    context.onClose(() => {
+      this.im.receiptManager['channelMessagesMap'].clear();
+      this.im.receiptManager['timer']?.unref?.(); // The SDK never stops it, and it would keep Node.js running.
+    });
+    context.replace(provider, 'messageUploadTaskCallback', (message) => this.sending.uploadTask(message));
     // The SDK's own channel argument is cut off at the first "-" of the id.
     context.replace(provider, 'messageReadedCallback', (_, messages) =>
       this.read(messages[0].channel, Math.max(...messages.map((message) => message.messageSeq))));

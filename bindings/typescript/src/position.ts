@@ -17,7 +17,7 @@ interface Owner {
   hideBlocked: boolean;
   /** The conversation as the server has it now. */
   row(): Promise<ConversationRow | undefined>;
-  moved(): void;
+  mark(seq: number): Promise<void>;
 }
 
 export class ReadPosition {
@@ -76,7 +76,7 @@ export class ReadPosition {
   }
 
   private async send(seq: number, leap: ReadPosition['leap'], shown: Set<number>): Promise<void> {
-    if (seq) await this.mark(seq);
+    if (seq) await this.owner.mark(seq);
     // The server names only the first mention, so each one that was shown is read before the next is asked for.
     while (leap) {
       const row = await this.owner.row();
@@ -85,13 +85,8 @@ export class ReadPosition {
       const passed = mention > 0 && mention < leap.low;
       const goesOn = passed && shown.delete(mention);
       const to = passed ? mention - Number(!goesOn) : leap.to;
-      if (to > (row?.read_seq ?? 0)) await this.mark(to);
+      if (to > (row?.read_seq ?? 0)) await this.owner.mark(to);
       if (!goesOn) return;
     }
-  }
-
-  private async mark(seq: number): Promise<void> {
-    await this.context.post('/conversations/read', this.channel, { message_seq: seq });
-    this.owner.moved();
   }
 }

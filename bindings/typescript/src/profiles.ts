@@ -22,7 +22,7 @@ export interface ChannelProfile extends ProfileRow {
   logo: string;
 }
 
-interface Link {
+export interface Link {
   file_id: string;
   url: string;
   expires_at: number;
@@ -34,6 +34,8 @@ interface Entry {
   /** When `row` was requested; 0 if it has to be read. */
   readAt: number;
   link?: Link;
+  /** `row` is from the device's cache. It is given without a request until the conversations have been read. */
+  cached?: boolean;
   /** What the app was last given. Undefined until it asks. */
   shown?: ChannelProfile;
 }
@@ -42,7 +44,14 @@ function expiring({ row, link }: Entry): boolean {
   return FILE_ID.test(row.avatar) && (link?.file_id !== row.avatar || link.expires_at * 1000 < Date.now() + 2 * FRESH_MS);
 }
 
+function profileOf({ channel, row, link }: Entry): ChannelProfile {
+  const linked = link?.file_id === row.avatar ? link.url : '';
+  return { channel, ...row, logo: /^https?:\/\//i.test(row.avatar) ? row.avatar : linked };
+}
+
 export class Profiles {
+  /** By channel. A list can have a listener for each of its rows, and only one of them is concerned. */
+  private readonly followers = new Map<string, Set<() => void>>();
   private readonly entries = new Map<string, Entry>();
   private readonly rows = new Batch(200, (entries: Entry[]) => this.readRows(entries));
   private readonly links = new Batch(100, (ids: string[]) => this.readLinks(ids));
@@ -54,13 +63,45 @@ export class Profiles {
     const timer = setInterval(() => context.im.connectManager.connected() && readDue(), FRESH_MS);
     context.onClose(() => clearInterval(timer));
     if (context.visitor) context.on('room', readDue);
+    context.on('synced', () => this.entries.forEach((entry) => {
+      if (!entry.cached) return;
+      entry.cached = false;
+      if (entry.shown) void this.resolve(entry);
+    }));
     context.onMessage(({ fromUID }) => this.renew(context.person(fromUID)));
     context.on('members', ({ channel, settings }) => settings && this.renew(channel, 0));
   }
 
   /** Never fails: without a response, it gives what is known. */
-  get(channel: wk.Channel, maxAgeMs?: number): Promise<ChannelProfile> {
+  async get(channel: wk.Channel, maxAgeMs?: number): Promise<ChannelProfile> {
+    if (this.context.device) await this.context.device.loaded;
     return this.resolve(this.entry(channel), maxAgeMs);
+  }
+
+  /** What is known now, without a request. */
+  known(channel: wk.Channel): ChannelProfile {
+    return profileOf(this.entry(channel));
+  }
+
+  /** Tells the listener of each change of a profile that has been asked for. Returns a function that stops it. */
+  follow(channel: wk.Channel, listener: () => void): () => void {
+    const key = channel.getChannelKey();
+    const listeners = this.followers.get(key) ?? new Set();
+    this.followers.set(key, listeners.add(listener));
+    return () => {
+      if (listeners.delete(listener) && !listeners.size) this.followers.delete(key);
+    };
+  }
+
+  /** What the device's cache keeps of a profile. */
+  stored(channel: wk.Channel): { row: ProfileRow; link?: Link } | undefined {
+    const entry = this.entries.get(channel.getChannelKey());
+    return entry && { row: entry.row, link: entry.link };
+  }
+
+  restore(channel: wk.Channel, row: ProfileRow, link?: Link): void {
+    const entry = this.entry(channel);
+    if (!entry.readAt) Object.assign(entry, { row, cached: true, link: link && link.expires_at * 1000 > Date.now() ? link : undefined });
   }
 
   /** Takes a profile that came with a list. */
@@ -87,19 +128,21 @@ export class Profiles {
 
   // A slow response must not replace that of a later request. The clock may have been set back.
   private store(entry: Entry, { name = '', avatar = '', extra = '' }: ProfileRow, readAt: number): void {
-    if (readAt >= entry.readAt || entry.readAt > Date.now()) Object.assign(entry, { row: { name, avatar, extra }, readAt });
+    if (readAt >= entry.readAt || entry.readAt > Date.now()) Object.assign(entry, { row: { name, avatar, extra }, readAt, cached: false });
   }
 
   private async resolve(entry: Entry, maxAgeMs: number = FRESH_MS): Promise<ChannelProfile> {
-    if (Math.abs(Date.now() - entry.readAt) >= maxAgeMs) await this.rows.get(entry);
-    if (expiring(entry)) {
+    const asks = !entry.cached || maxAgeMs === 0;
+    if (asks && Math.abs(Date.now() - entry.readAt) >= maxAgeMs) await this.rows.get(entry);
+    if (asks && expiring(entry)) {
       const link = await this.links.get(entry.row.avatar);
       if (link?.file_id === entry.row.avatar) entry.link = link;
     }
-    const { channel, row, link, shown } = entry;
-    const logo = /^https?:\/\//i.test(row.avatar) ? row.avatar : link?.file_id === row.avatar ? link.url : '';
-    const profile = entry.shown = { channel, ...row, logo };
-    if (JSON.stringify(shown) !== JSON.stringify(profile)) this.context.emit('profile', profile);
+    const { shown } = entry;
+    const profile = entry.shown = profileOf(entry);
+    if (JSON.stringify(shown) === JSON.stringify(profile)) return profile;
+    this.followers.get(entry.channel.getChannelKey())?.forEach((listener) => listener());
+    this.context.emit('profile', profile);
     return profile;
   }
 

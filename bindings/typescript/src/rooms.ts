@@ -9,6 +9,7 @@ import type { Sync } from './sync.js';
 const [JOIN, LEAVE] = [0, 1];
 const [NO_ANSWER, NOT_OPEN] = [0, 3];
 const REMOVALS = [4, 19, 24]; // The user is denied; the room is banned, or disbanded.
+const PONG = 8;
 const TRIES = 5; // of the first join; later ones go on
 const KNOWN_MAX = 1000;
 const PREFIX = 'wkim-'; // of our SUBs' numbers
@@ -57,16 +58,23 @@ export class Rooms {
   private watchdog?: ReturnType<typeof setTimeout>;
   /** A server has answered before, so silence is first blamed on the connection. */
   private supported = false;
+  /** The unanswered SUBs behind which a PING was sent. Its PONG proves that the server has ignored them. */
+  private doubted: (string | undefined)[] = [];
   private ended = false;
 
   constructor(private readonly context: Context, private readonly sync: Sync, private readonly statuses: RoomStatuses) {
-    const { channelManager, eventManager } = context.im;
+    const { channelManager, connectManager, eventManager } = context.im;
+    const onPacket = connectManager.onPacket.bind(connectManager);
     const passOn = channelManager.handleSuback.bind(channelManager);
     const told = ({ type, dataJson }: wk.WKEvent): void => {
       const room = type === 'room_left' && dataJson?.reason && this.rooms.get(dataJson.channel_id);
       if (room && !room.number) this.fail(room, dataJson.reason);
     };
     context.replace(channelManager, 'handleSuback', (ack) => (ack.clientMsgNo.startsWith(PREFIX) ? this.answered(ack) : passOn(ack)));
+    context.replace(connectManager, 'onPacket', (data) => {
+      onPacket(data);
+      if (data[0] >> 4 === PONG) this.ponged();
+    });
     context.on('connection', (state) => this.connectionChanged(state));
     eventManager.addEventListener(told);
     context.onClose(() => {
@@ -134,8 +142,14 @@ export class Rooms {
     const { supported, context: { im: { connectManager } } } = this;
     if (!connectManager.connected()) return;
     this.supported = false;
-    if (supported) connectManager.reConnect();
-    else this.unanswered().forEach((room) => this.fail(room, NO_ANSWER));
+    if (supported) return connectManager.reConnect();
+    this.doubted = this.unanswered().map(({ number }) => number);
+    connectManager.sendPing(); // If the socket is dead, the liveness check replaces it, and the SUBs are repeated.
+  }
+
+  private ponged(): void {
+    const doubted = this.doubted.splice(0);
+    this.unanswered().filter(({ number }) => doubted.includes(number)).forEach((room) => this.fail(room, NO_ANSWER));
   }
 
   private connectionChanged({ state }: ConnectionState): void {

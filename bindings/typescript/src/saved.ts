@@ -1,9 +1,13 @@
-// Keeps a user's unsent messages in the app's store.
+// How a user's unsent messages are kept, and the keeper that uses the app's store.
 import type * as wk from 'wukongimjssdk';
 import { fromBase64, toBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
+import type { FileData } from './platform.js';
 import { withRoot } from './threads.js';
+import { QueuedUpload } from './uploads.js';
+
+const DISCARDED_MAX = 1000;
 
 /** `localStorage`, `sessionStorage`, React Native's `AsyncStorage`, or the like. Each method may return a promise. */
 export interface Store {
@@ -17,74 +21,144 @@ export interface Unsent {
   message: wk.Message;
   /** Why it failed; undefined while it waits. */
   reason?: number;
+  upload?: QueuedUpload;
 }
 
 // Later releases read these rows.
-interface Row extends Pick<wk.SendPacket, 'clientMsgNo' | 'channelID' | 'channelType' | 'topic' | 'expire'> {
+export interface Row extends Pick<wk.SendPacket, 'clientMsgNo' | 'channelID' | 'channelType' | 'topic' | 'expire'> {
   payload: string;
   setting: number;
   timestamp: number;
   reason?: number;
+  /** With a file, the payload has a placeholder for `url`, which is set by the upload. Only a cache keeps such rows. */
+  file?: { size: number; type: string };
+  url?: string;
+}
+
+/** What has become of a message. Without `messageSeq`, it was given up. */
+export interface Outcome {
+  messageID?: string;
+  messageSeq?: number;
+  url?: string;
+}
+
+/** What the user's tabs have saved, including this tab's latest changes. The keys are client_msg_no. */
+export interface Kept {
+  rows: Row[];
+  ended: Map<string, Outcome>;
+  files?: Map<string, FileData>;
+}
+
+export interface Keeper {
+  /** Gets what was read. */
+  listener?: (kept: Kept) => void;
+  /** Tells the listener what is kept now. It never rejects. */
+  refresh(): Promise<void>;
+  put(unsent: Unsent): void;
+  remove(packet: wk.SendPacket, outcome: Outcome): void;
+  /** Whether the message will be there after a reload. */
+  holds(unsent: Unsent): boolean;
+  /** Only a keeper that lets one tab send at a time has this. It keeps files too. */
+  readonly turns?: {
+    /** Refreshes, and resolves with whether this tab may send the message now. */
+    take(packet: wk.SendPacket): Promise<boolean>;
+    release(packet: wk.SendPacket): void;
+    /** Resolves with the file id that the message has to use, which is that of the first tab to bring one. */
+    agree(unsent: Unsent, url: string): Promise<string>;
+  };
 }
 
 // One access at a time, so that a new installation reads what the closed one was still writing.
 let accesses: Promise<unknown> = Promise.resolve();
 
-function toRow({ packet, message: { timestamp }, reason }: Unsent): Row {
+export function toRow({ packet, message: { timestamp }, reason }: Unsent): Row {
   const { clientMsgNo, channelID, channelType, topic, expire } = packet;
   return { clientMsgNo, channelID, channelType, topic, expire, timestamp, reason,
     payload: toBase64(packet.payload), setting: packet.setting.toUint8() };
 }
 
-function isRow(row: Partial<Row> | null): row is Row {
+export function isRow(row: Partial<Row> | null): row is Row {
   return [row?.clientMsgNo, row?.channelID, row?.payload].every((text) => typeof text === 'string');
 }
 
-export class Saved {
+export function fromRow(context: Context, row: Row, file?: FileData): Unsent {
+  const { sdk, im } = context;
+  const { clientMsgNo, channelID, channelType, topic, expire, payload, setting, timestamp, reason } = row;
+  const packet = Object.assign(new sdk.SendPacket(), { clientMsgNo, channelID, channelType, topic, expire, reddot: true,
+    fromUID: im.config.uid, clientSeq: im.chatManager.getClientSeq(), payload: fromBase64(payload),
+    setting: sdk.Setting.fromUint8(setting) });
+  const message = Object.assign(sdk.Message.fromSendPacket(packet, toContent(sdk, packet.payload)), { timestamp });
+  const upload = row.file && new QueuedUpload(context, packet, message, packet.payload);
+  if (file) message.content.file = file;
+  if (row.url) upload?.finish(row.url);
+  return { packet, message: withRoot(message, topic), reason, upload };
+}
+
+export function scopeOf(url: string, uid: string): string {
+  return `${encodeURIComponent(url.replace(/\/+$/, ''))}:${encodeURIComponent(uid)}`;
+}
+
+// A row that is gone may have been sent, and sending it again is harmless. So discards are recorded, in an item of their own.
+export class Saved implements Keeper {
+  listener?: (kept: Kept) => void;
   private readonly key: string;
+  private readonly discardsKey: string;
   /** By client_msg_no; undefined removes the row. */
   private changes = new Map<string, Row | undefined>();
+  private discards: string[] = [];
   private scheduled = false;
+  private cleared = false;
 
-  constructor(private readonly context: Context, private readonly store: Store, url: string, private readonly uid: string) {
-    this.key = `wkim.unsent:${encodeURIComponent(url.replace(/\/+$/, ''))}:${encodeURIComponent(uid)}`;
+  constructor(private readonly context: Context, private readonly store: Store, url: string, uid: string) {
+    this.key = `wkim.unsent:${scopeOf(url, uid)}`;
+    this.discardsKey = `wkim.discarded:${scopeOf(url, uid)}`;
   }
 
-  async load(): Promise<Unsent[]> {
-    return (await this.access(() => this.read()) ?? []).map((row) => this.fromRow(row));
+  refresh(): Promise<void> {
+    return this.access(async () => {
+      const [rows, discards] = [await this.read<Row>(this.key, isRow), await this.readDiscards()];
+      this.listener?.({ rows: rows.filter((row) => !this.changes.has(row.clientMsgNo)), ended: new Map(discards.map((no) => [no, {}])) });
+    });
   }
 
   put(unsent: Unsent): void {
-    this.change(unsent.packet.clientMsgNo, toRow(unsent));
+    if (this.holds(unsent)) this.change(unsent.packet.clientMsgNo, toRow(unsent));
   }
 
-  remove(packet: wk.SendPacket): void {
-    this.change(packet.clientMsgNo, undefined);
+  remove({ clientMsgNo }: Pick<wk.SendPacket, 'clientMsgNo'>, outcome?: Outcome): void {
+    if (outcome && !outcome.messageID) this.discards.push(clientMsgNo);
+    this.change(clientMsgNo, undefined);
   }
 
-  private fromRow({ clientMsgNo, channelID, channelType, topic, expire, payload, setting, timestamp, reason }: Row): Unsent {
-    const { sdk, im } = this.context;
-    const packet = Object.assign(new sdk.SendPacket(), { clientMsgNo, channelID, channelType, topic, expire, reddot: true,
-      fromUID: this.uid, clientSeq: im.chatManager.getClientSeq(), payload: fromBase64(payload),
-      setting: sdk.Setting.fromUint8(setting) });
-    const message = Object.assign(sdk.Message.fromSendPacket(packet, toContent(sdk, packet.payload)), { timestamp });
-    return { packet, message: withRoot(message, topic), reason };
+  holds({ upload }: Unsent): boolean {
+    return !this.cleared && (!upload || !!upload.url);
   }
 
-  private access<T>(work: () => Promise<T>): Promise<T | void> {
+  /** Removes the user's items, and writes no more. */
+  async clear(): Promise<void> {
+    this.cleared = true;
+    await this.access(async () => undefined);
+    for (const key of [this.key, this.discardsKey]) await this.store.removeItem(key);
+  }
+
+  private access(work: () => Promise<void>): Promise<void> {
     const result = accesses.then(work).catch((error) => this.context.report(error));
     accesses = result;
     return result;
   }
 
-  private async read(): Promise<Row[]> {
-    const text = await this.store.getItem(this.key);
+  private async read<T>(key: string, isValid: (item: T) => boolean): Promise<T[]> {
+    const text = await this.store.getItem(key);
     try {
-      return JSON.parse(text || '[]').filter(isRow);
+      return JSON.parse(text || '[]').filter(isValid);
     } catch (error) {
-      this.context.report(new Error(`the store's item ${this.key} is damaged: ${error}`));
+      this.context.report(new Error(`the store's item ${key} is damaged: ${error}`));
       return [];
     }
+  }
+
+  private readDiscards(): Promise<string[]> {
+    return this.read<string>(this.discardsKey, (no) => typeof no === 'string');
   }
 
   private change(clientMsgNo: string, row?: Row): void {
@@ -96,11 +170,16 @@ export class Saved {
   // Tabs share a store, so only the changed rows are replaced. A write that fails is repeated with the next one.
   private async write(): Promise<void> {
     this.scheduled = false;
-    const kept = await this.read();
+    if (this.cleared) return;
+    const kept = await this.read<Row>(this.key, isRow);
     const changes = new Map(this.changes);
     const rows = kept.filter((row) => !changes.has(row.clientMsgNo));
     changes.forEach((row) => row && rows.push(row));
     await (rows.length ? this.store.setItem(this.key, JSON.stringify(rows)) : this.store.removeItem(this.key));
     changes.forEach((row, no) => this.changes.get(no) === row && this.changes.delete(no));
+    if (!this.discards.length) return;
+    const discards = [...this.discards];
+    await this.store.setItem(this.discardsKey, JSON.stringify([...new Set([...await this.readDiscards(), ...discards])].slice(-DISCARDED_MAX)));
+    this.discards.splice(0, discards.length);
   }
 }

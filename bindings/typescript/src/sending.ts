@@ -1,13 +1,23 @@
 // The queue of outgoing messages. Channels send side by side, but each has one message on the wire at a time: the
 // server may refuse a message and accept the next, so a retry could not keep the order otherwise.
+//
+// Tabs that share a keeper each hold the whole queue. The server stores a message once however many of them send it,
+// provided that the payload is the same. So the tabs agree on a file's id before any of them sends its message.
 import type * as wk from 'wukongimjssdk';
+import { ApiError } from './api.js';
 import { Closing } from './closing.js';
 import type { Context } from './context.js';
+import { uploadTask } from './files.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
-import type { Saved, Unsent } from './saved.js';
+import { type Keeper, type Kept, type Outcome, type Unsent, fromRow } from './saved.js';
 import { withRoot, withTopic } from './threads.js';
+import { QueuedUpload } from './uploads.js';
 
 const TRIES = 16; // about five minutes
+const UPLOAD_TRIES = 3; // They outlast the time in which a dead connection is noticed.
+const UPLOAD_FAILED = 0; // in place of a reason code
+const TURN_MS = 1000;
+const STORE_MS = 5000; // Messages wait no longer for the store to be read.
 const FAILED_MAX = 1000;
 const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
@@ -18,10 +28,16 @@ interface Entry {
   /** Its size, while it is on the wire. */
   sentBytes?: number;
   tries: number;
+  /** The steps before it is sent, if it needs this tab's turn or an upload. */
+  step?: 'asking' | 'uploading' | 'ready';
 }
 
 function laneOf(packet: wk.SendPacket): string {
   return `${packet.channelID}-${packet.channelType}`;
+}
+
+function outcomeOf({ message: { messageID, messageSeq }, upload }: Unsent): Outcome {
+  return messageID ? { messageID, messageSeq, url: upload?.url } : {};
 }
 
 export class Sending {
@@ -35,15 +51,18 @@ export class Sending {
   private readonly lanes = new Map<string, Entry[]>();
   /** The first entries of their lanes that can be sent now. */
   private readonly due = new Set<Entry>();
-  /** Messages whose file is not in the bucket yet. */
+  /** Messages that join the queue when their file is in the bucket. */
   private readonly uploading = new WeakSet<wk.SendPacket>();
+  /** Those that are in the queue already, and upload their file when they are first. */
+  private readonly uploads = new WeakMap<wk.SendPacket, QueuedUpload>();
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
-  private restoring = false;
+  /** The reads of the keeper that are under way. They may bring earlier messages, or discards. */
+  private restoring = 0;
 
   constructor(private readonly context: Context, private readonly onStored: (message: wk.Message) => void,
-    private readonly saved?: Saved) {
+    private readonly saved?: Keeper) {
     const { sdk, im: { chatManager, connectManager } } = context;
     const sendPacket = connectManager.sendPacket.bind(connectManager);
     this.manager = chatManager;
@@ -56,11 +75,26 @@ export class Sending {
     context.onClose(() => {
       clearTimeout(this.paceTimer);
       this.entries.forEach((entry) => clearTimeout(entry.timer));
+      this.unsent.forEach(({ upload }) => upload?.task.cancel());
       for (const all of [this.entries, this.lanes, this.due, this.unsent, this.failed, chatManager.sendingQueues]) all.clear();
     });
     this.followMessages();
     this.adopt();
-    if (saved) void this.restore(saved);
+    if (saved) saved.listener = (kept) => context.closed || this.reconcile(kept);
+    this.restore();
+  }
+
+  /** Without a cache, a file that can be uploaded now lets later messages pass, and joins the queue when it is done. */
+  uploadTask(message: wk.Message): wk.MessageTask {
+    const { context, manager } = this;
+    const keepsPlace = !!this.saved?.turns || !context.im.connectManager.connected();
+    if (!keepsPlace) return uploadTask(context, message);
+    const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
+    const upload = new QueuedUpload(context, packet, message);
+    const unsent = this.find(message);
+    this.uploads.set(packet, upload);
+    if (unsent) unsent.upload = upload;
+    return Object.assign(upload.task, { start: () => this.enqueue(packet) });
   }
 
   list(channel?: wk.Channel): wk.Message[] {
@@ -79,6 +113,7 @@ export class Sending {
     if (!packet || message.status !== sdk.MessageStatus.Fail) return false;
     message.status = sdk.MessageStatus.Wait;
     this.manager.sendingQueues.set(packet.clientSeq, packet);
+    if (!this.saved?.turns) this.restore(); // Another tab may have discarded it.
     const task = this.uploading.has(packet) && config.provider.messageUploadTask(message);
     if (task) taskManager.addTask(task);
     else this.enqueue(packet);
@@ -97,10 +132,12 @@ export class Sending {
   /** Passes on the waiting messages that the store does not keep. */
   handOver(): Closing {
     const { Wait } = this.context.sdk.MessageStatus;
+    const kept = ({ clientSeq }: wk.SendPacket): boolean => this.unsent.has(clientSeq) && this.keeps(this.unsent.get(clientSeq) as Unsent);
     const lanes = [...this.lanes.values()].map((lane) => lane
       .map(({ packet, sentBytes }) => ({ packet, message: this.unsent.get(packet.clientSeq)?.message, onWire: !!sentBytes }))
-      .filter(({ packet, message }) => this.manager.sendingQueues.has(packet.clientSeq) && !(message && this.keeps(packet))));
-    const uploads = [...this.unsent.values()].filter(({ packet, message }) => this.uploading.has(packet) && message.status === Wait);
+      .filter(({ packet }) => this.manager.sendingQueues.has(packet.clientSeq) && !kept(packet) && !this.lacksFile(packet)));
+    const uploads = [...this.unsent.values()].filter(({ packet, message }) =>
+      (this.uploading.has(packet) || this.lacksFile(packet)) && message.status === Wait && !kept(packet));
     return new Closing(this.context, lanes.filter((lane) => lane.length), uploads);
   }
 
@@ -131,7 +168,7 @@ export class Sending {
         message.header.noPersist = packet.noPersist; // Without it, the SDK would list the message.
         withRoot(message, packet.topic);
         if (!this.entries.has(packet.clientSeq)) this.uploading.add(packet);
-        this.unsent.set(packet.clientSeq, { packet, message });
+        this.unsent.set(packet.clientSeq, { packet, message, upload: this.uploads.get(packet) });
         this.save(packet.clientSeq);
         packet = undefined;
       }
@@ -148,42 +185,97 @@ export class Sending {
     early.filter(({ fromUID }) => !fromUID || fromUID === context.im.config.uid).forEach((packet) => this.enqueue(packet));
   }
 
-  private async restore(saved: Saved): Promise<void> {
-    this.restoring = true;
-    const restored = await saved.load();
-    if (this.context.closed) return;
-    const newer = [...this.entries.values()];
-    const announced = [...this.unsent];
-    for (const all of [this.entries, this.lanes, this.due, this.unsent]) all.clear();
-    for (const unsent of restored) {
-      this.unsent.set(unsent.packet.clientSeq, unsent);
-      if (unsent.reason === undefined) this.line(unsent.packet);
-    }
-    announced.forEach(([clientSeq, unsent]) => this.unsent.set(clientSeq, unsent));
-    newer.forEach(({ packet }) => this.line(packet));
-    // Listeners see what they would have seen the first time.
-    for (const { message, reason } of restored) {
-      if (this.context.closed) return;
-      this.manager.notifyMessageListeners(message);
-      if (reason !== undefined) this.settle(refusal(this.context, message.clientSeq, reason));
-    }
-    this.restoring = false;
-    this.pump();
+  private restore(): void {
+    const { saved, context } = this;
+    if (!saved) return;
+    let waits = true;
+    const done = (): void => {
+      if (waits) this.restoring--;
+      waits = false;
+      stop();
+      clearTimeout(timer);
+      if (!context.closed) this.pump();
+    };
+    const timer = setTimeout(done, STORE_MS);
+    const stop = context.onClose(done);
+    this.restoring++;
+    void saved.refresh().then(done);
   }
 
-  private keeps(packet: wk.SendPacket): boolean {
-    return !!this.saved && !packet.noPersist && !this.uploading.has(packet);
+  /** Follows what earlier installations and other tabs have done. */
+  private reconcile({ rows, ended, files }: Kept): void {
+    const { context } = this;
+    const own = new Map([...this.unsent.values()].map((unsent) => [unsent.packet.clientMsgNo, unsent]));
+    const places = new Map(rows.map((row, i) => [row.clientMsgNo, i]));
+    const added = rows.filter(({ clientMsgNo }) => !own.has(clientMsgNo) && !ended.has(clientMsgNo))
+      .map((row) => fromRow(context, row, files?.get(row.clientMsgNo)));
+    const placeOf = ({ clientMsgNo }: wk.SendPacket): number => places.get(clientMsgNo) ?? rows.length;
+    this.restoring++;
+    for (const { packet, upload, reason } of added) {
+      if (upload) this.uploads.set(packet, upload);
+      if (reason === undefined) this.line(packet, (other) => placeOf(other) > placeOf(packet));
+    }
+    if (added.length) {
+      const all = [...added, ...this.unsent.values()].sort((a, b) => placeOf(a.packet) - placeOf(b.packet));
+      this.unsent.clear();
+      all.forEach((unsent) => this.unsent.set(unsent.packet.clientSeq, unsent));
+    }
+    // Listeners see what they would have seen the first time.
+    for (const unsent of added) {
+      if (context.closed) return;
+      this.manager.notifyMessageListeners(unsent.message);
+      if (unsent.reason !== undefined) this.settle(refusal(context, unsent.packet.clientSeq, unsent.reason));
+    }
+    own.forEach((unsent, no) => {
+      if (context.closed || !this.find(unsent.message)) return;
+      const [outcome, row] = [ended.get(no), rows[places.get(no) ?? -1]];
+      const url = outcome?.url ?? row?.url;
+      if (url) unsent.upload?.finish(url);
+      if (outcome) this.end(unsent, outcome);
+      else if (row && this.saved?.turns) this.takeReason(unsent, row.reason);
+    });
+    this.restoring--;
+    if (!context.closed) this.pump();
+  }
+
+  private end({ message, packet }: Unsent, { messageID, messageSeq }: Outcome): void {
+    if (!messageID) return void this.discard(message);
+    const ack = refusal(this.context, packet.clientSeq, SUCCESS);
+    this.settle(Object.assign(ack, { messageID: ack.messageID.plus(messageID), messageSeq }));
+  }
+
+  /** Another tab has seen the message fail, or has queued it again. */
+  private takeReason(unsent: Unsent, reason?: number): void {
+    if (reason === unsent.reason) return;
+    if (reason === undefined) this.enqueue(unsent.packet);
+    else this.settle(refusal(this.context, unsent.packet.clientSeq, reason));
+  }
+
+  private lacksFile(packet: wk.SendPacket): boolean {
+    return this.uploads.has(packet) && !this.uploads.get(packet)?.url;
+  }
+
+  private saves({ packet }: Unsent): boolean {
+    return !packet.noPersist && !this.uploading.has(packet);
+  }
+
+  private keeps(unsent: Unsent): boolean {
+    return this.saves(unsent) && !!this.saved?.holds(unsent);
   }
 
   private save(clientSeq: number): void {
     const unsent = this.unsent.get(clientSeq);
-    if (unsent && this.keeps(unsent.packet)) this.saved?.put(unsent);
+    if (unsent && this.saves(unsent)) this.saved?.put(unsent);
   }
 
-  private line(packet: wk.SendPacket): void {
+  /** It goes before the first message that `follows` it, unless that one has been tried. */
+  private line(packet: wk.SendPacket, follows?: (packet: wk.SendPacket) => boolean): void {
     const entry = { packet, tries: 0 };
     const lane = this.lanes.get(laneOf(packet)) ?? [];
-    if (lane.push(entry) === 1) this.due.add(entry);
+    const next = follows ? lane.findIndex((one) => !one.sentBytes && !one.tries && one.step !== 'uploading' && follows(one.packet)) : -1;
+    if (next === 0) this.pause(lane[0]);
+    lane.splice(next < 0 ? lane.length : next, 0, entry);
+    if (lane[0] === entry) this.due.add(entry);
     this.lanes.set(laneOf(packet), lane);
     this.entries.set(packet.clientSeq, entry);
     this.manager.sendingQueues.set(packet.clientSeq, packet);
@@ -211,12 +303,27 @@ export class Sending {
     entry.timer = entry.sentBytes = undefined;
   }
 
+  private pause(entry: Entry): void {
+    this.stopWaiting(entry);
+    entry.step = undefined;
+    this.saved?.turns?.release(entry.packet);
+  }
+
+  private later(entry: Entry, ms: number): void {
+    this.stopWaiting(entry);
+    entry.step = undefined;
+    entry.timer = setTimeout(() => {
+      this.due.add(entry);
+      this.pump();
+    }, ms);
+  }
+
   private dequeue(clientSeq: number): void {
     const entry = this.entries.get(clientSeq);
     this.manager.sendingQueues.delete(clientSeq);
     if (!entry) return;
     const lane = this.lanes.get(laneOf(entry.packet)) as Entry[];
-    this.stopWaiting(entry);
+    this.pause(entry);
     this.entries.delete(clientSeq);
     if (lane[0] === entry && lane[1]) this.due.add(lane[1]);
     lane.splice(lane.indexOf(entry), 1);
@@ -228,7 +335,7 @@ export class Sending {
     this.dequeue(clientSeq);
     this.unsent.delete(clientSeq);
     if (unsent) this.failed.delete(unsent);
-    if (unsent && !unsent.packet.noPersist) this.saved?.remove(unsent.packet);
+    if (unsent && !unsent.packet.noPersist) this.saved?.remove(unsent.packet, outcomeOf(unsent));
     this.changed(unsent);
     void Promise.resolve().then(() => this.pump()); // The app may be about to discard the next one too.
   }
@@ -246,12 +353,57 @@ export class Sending {
       }
       if (!this.manager.sendingQueues.has(entry.packet.clientSeq)) return this.forget(entry.packet.clientSeq);
       this.due.delete(entry);
+      if (entry.step !== 'ready' && (this.saved?.turns || this.lacksFile(entry.packet))) {
+        void this.prepare(entry);
+        continue;
+      }
       this.transmit(entry);
       if (!paced || this.sentInInterval++) continue;
       this.paceTimer = setTimeout(() => {
         this.sentInInterval = 0;
         this.pump();
       }, config.sendFrequency);
+    }
+  }
+
+  private async prepare(entry: Entry): Promise<void> {
+    const { packet } = entry;
+    entry.step = 'asking';
+    await undefined; // The SDK announces a message after it has queued it.
+    const mine = await this.saved?.turns?.take(packet) ?? true;
+    if (entry.step !== 'asking' || this.context.closed) return this.saved?.turns?.release(packet);
+    if (!mine) return this.later(entry, TURN_MS);
+    if (this.lacksFile(packet) && !await this.upload(entry)) return;
+    entry.step = 'ready';
+    this.due.add(entry);
+    this.pump();
+  }
+
+  /** Returns whether the message can be sent now. */
+  private async upload(entry: Entry): Promise<boolean> {
+    const { context, context: { im: { connectManager } } } = this;
+    const unsent = this.unsent.get(entry.packet.clientSeq) as Unsent;
+    const upload = unsent.upload as QueuedUpload;
+    const wanted = (): boolean => entry.step === 'uploading' && !context.closed;
+    entry.step = 'uploading';
+    try {
+      const url = await upload.run();
+      const agreed = wanted() && (await this.saved?.turns?.agree(unsent, url) ?? url);
+      if (!agreed || !wanted()) return false;
+      upload.finish(agreed);
+      this.save(entry.packet.clientSeq);
+      return true;
+    } catch (error) {
+      if (!wanted()) return false;
+      const temporary = error instanceof ApiError && error.temporary;
+      if (temporary && (!connectManager.connected() || ++entry.tries < UPLOAD_TRIES)) {
+        this.later(entry, TURN_MS);
+      } else {
+        this.settle(refusal(context, entry.packet.clientSeq, UPLOAD_FAILED));
+        upload.tell(context.sdk.TaskStatus.fail);
+        context.emit('error', error);
+      }
+      return false;
     }
   }
 
@@ -271,9 +423,11 @@ export class Sending {
 
   private connected(): void {
     for (const [entry] of this.lanes.values()) {
-      this.stopWaiting(entry);
+      if (entry.step === 'asking' || entry.step === 'uploading') continue;
+      this.pause(entry);
       this.due.add(entry);
     }
+    this.restore();
     this.pump();
   }
 
@@ -281,11 +435,7 @@ export class Sending {
     const entry = this.entries.get(ack.clientSeq);
     if (!entry || !isRetried(this.context, entry.packet, ack.reasonCode) || ++entry.tries >= TRIES) return this.settle(ack);
     this.manager.sendingQueues.set(ack.clientSeq, entry.packet);
-    this.stopWaiting(entry);
-    entry.timer = setTimeout(() => {
-      this.due.add(entry);
-      this.pump();
-    }, retryMs(entry.tries));
+    this.later(entry, retryMs(entry.tries));
   }
 
   private settle(ack: wk.SendackPacket): void {
@@ -305,6 +455,6 @@ export class Sending {
     }
     this.dequeue(ack.clientSeq);
     this.pump();
-    this.tellStatus(ack);
+    if (!unsent?.upload || ack.reasonCode !== UPLOAD_FAILED) this.tellStatus(ack);
   }
 }

@@ -30,6 +30,8 @@ export interface TimelineSnapshot {
   readonly loading?: 'jump' | 'older' | 'newer';
   /** Why the last load failed. */
   readonly error?: unknown;
+  /** The messages come from the device's cache, and the server's have not arrived yet. */
+  readonly cached?: true;
 }
 
 // Senders choose their client_msg_no, so it identifies only one's own messages, which have no id at first.
@@ -37,7 +39,7 @@ export function keyOf(message: wk.Message): string {
   return message.send && message.clientMsgNo ? `own ${message.clientMsgNo}` : message.messageID;
 }
 
-function hasAll(object: object, fields: object): boolean {
+export function hasAll(object: object, fields: object): boolean {
   return Object.entries(fields).every(([name, value]) => Object.is((object as Record<string, unknown>)[name], value));
 }
 

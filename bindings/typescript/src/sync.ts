@@ -40,6 +40,8 @@ export class Sync {
   readonly rooms = new Pending();
   /** Told at each periodic catch-up. */
   readonly pollListeners: (() => void)[] = [];
+  /** Run at the end of each catch-up, before the next one starts. One that fails repeats the catch-up. */
+  readonly lastSteps: (() => Promise<void>)[] = [];
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
   private readonly staleGroups = new Map<string, GroupChange>();
@@ -97,6 +99,16 @@ export class Sync {
   touch(channel: wk.Channel): void {
     (this.context.isRoom(channel) ? this.staleHistory : this.staleRows).add(channel);
     this.schedule(HINT_MS);
+  }
+
+  /** Moves the read position. With a cache, that waits for the connection. */
+  read(channel: wk.Channel, seq: number): Promise<void> {
+    return this.context.device?.read(channel, seq) ?? this.postRead(channel, seq);
+  }
+
+  async postRead(channel: wk.Channel, seq: number): Promise<void> {
+    await this.context.post('/conversations/read', channel, { message_seq: seq });
+    this.touch(channel);
   }
 
   /** Follows the user's own change of a message. In a room, the server's event brings it. */
@@ -191,6 +203,7 @@ export class Sync {
   }
 
   private async list(): Promise<void> {
+    if (this.context.device) await this.context.device.loaded; // The server's list replaces the cached one.
     if (!this.context.visitor) await this.conversations.list();
     this.history.started = true;
     this.listedAt = Date.now();
@@ -221,6 +234,7 @@ export class Sync {
     for (const channel of [...this.staleHistory.values()]) {
       await this.staleHistory.process([channel], () => this.history.catchUp(channel));
     }
+    for (const step of this.lastSteps) await step();
     if (reconnected && this.commands) await this.fetchCommands();
     if (reconnected && !this.unresolved) {
       this.syncedConnects = connects;

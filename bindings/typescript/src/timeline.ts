@@ -4,6 +4,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { type Context, type Update, channelFields } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
+import type { CachedView } from './device.js';
 import type { Expired } from './expiry.js';
 import { mentionsUser } from './mentions.js';
 import { ReadPosition } from './position.js';
@@ -76,6 +77,8 @@ export class Timeline {
   /** That of the window. */
   private view: View;
   private stopPins?: () => void;
+  /** With a cache. Its page is shown until the window has been loaded. */
+  private cache?: CachedView;
   private deletedTo = 0;
   /** The window may have missed changes, so a jump cannot use it. */
   private stale = true;
@@ -108,7 +111,7 @@ export class Timeline {
     this.size = maxMessages;
     this.options = { ...options, hideBlocked: options.hideBlocked ?? context.blocks.hidden };
     this.position = new ReadPosition(context, channel, {
-      hideBlocked: Boolean(this.options.hideBlocked), row: () => this.conversation(), moved: () => sync.touch(channel) });
+      hideBlocked: Boolean(this.options.hideBlocked), row: () => this.conversation(), mark: (seq) => sync.read(channel, seq) });
     this.noticeSenders = respectVisibles ? ['', ...Array.isArray(respectVisibles) ? respectVisibles : []] : [];
     if (view === 'main' || view === 'thread') this.counts = new ReplyCounts();
     this.view = this.viewFrom(1);
@@ -147,6 +150,7 @@ export class Timeline {
    * That stops before a mention that has not been shown. Without `first`, the loaded messages up to `seq` count as shown.
    */
   readonly seen = (seq: number, first?: number): void => {
+    if (this.snapshot.cached && this.marksRead) return this.cache?.seen(seq, first);
     const { low, high } = this.window;
     if (!this.removers.length || this.wanted || !(seq >= low && seq <= high)) return;
     this.anchor = seq;
@@ -220,7 +224,9 @@ export class Timeline {
       }),
       context.onClose(() => this.stop()),
       () => this.stopPins?.(),
+      () => this.cache?.stop(),
     ];
+    this.cache = context.device?.view(this.channel, this.options, () => this.schedule());
     if (this.options.hideBlocked) this.followBlocks();
     this.schedule();
   }
@@ -342,6 +348,7 @@ export class Timeline {
       else if (this.pinned && this.doubts > this.answered) this.run(undefined, () => this.open('newest'));
       else if (!this.window.hasNewer && (this.arrived.length || this.doubts > this.answered)) this.run(undefined, () => this.fill());
     }
+    if (!this.load && !this.stale) this.cache?.keep({ ...this.window, entries: this.window.entries.map((entry) => ({ ...entry, thread: this.counts?.summary(entry) })) });
     this.publish();
   }
 
@@ -363,7 +370,10 @@ export class Timeline {
   }
 
   private publish(): void {
-    const { window: { entries, low, hasNewer }, snapshot: before, error } = this;
+    const { snapshot: before, error } = this;
+    const refused = error instanceof ApiError && !error.temporary;
+    const page = this.stale && !this.window.entries.length && !refused ? this.cache?.page() : undefined;
+    const { entries, low, hasNewer } = page ? { ...page, hasNewer: false } : this.window;
     // The line of a thread moves on to its newest reply.
     const firstUnread = (this.counts && this.firstUnread && low <= this.firstUnread
       && entries.find(({ at, message }) => at >= this.firstUnread && isStored(message))?.at) || this.firstUnread;
@@ -377,7 +387,8 @@ export class Timeline {
     const own = hasNewer ? [] : [...this.arrived.filter((message) => message.clientSeq), ...this.sending.list(this.channel)];
     const tail = own.filter((message) => this.view.lists(message) && !stored.has(keyOf(message)))
       .map((message) => ({ message, reason: this.sending.reason(message) }));
-    this.snapshot = nextSnapshot(before, [...rows, ...tail], { hasOlder: low > 1, hasNewer, firstUnread, loading: this.load?.kind, error });
+    this.snapshot = nextSnapshot(before, [...rows, ...tail], { hasOlder: low > 1, hasNewer, firstUnread: page?.firstUnread ?? firstUnread,
+      loading: this.load?.kind, error, ...this.cache && { cached: page && true } });
     if (this.snapshot !== before) this.context.notify(this.listeners);
   }
 

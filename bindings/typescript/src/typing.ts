@@ -44,6 +44,10 @@ export class Typing {
     connectManager.send(encodeSend(this.context, packet).frame);
   }
 
+  uids(channel: wk.Channel): string[] {
+    return [...this.typists.get(channel.getChannelKey())?.keys() ?? []];
+  }
+
   private set(message: wk.Message, typing: boolean): void {
     const { channel, fromUID } = message;
     const key = channel.getChannelKey();

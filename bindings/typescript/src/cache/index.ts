@@ -1,0 +1,55 @@
+// The entry point 'wkim-client/cache': keeps a user's chats and outbox on the device.
+import type { Cache, Device, Parts } from '../device.js';
+import { scopeOf } from '../saved.js';
+import { checkSpelling } from '../spelling.js';
+import { Copy } from './copy.js';
+import { Outbox } from './outbox.js';
+import { Pages } from './pages.js';
+import { Reads } from './reads.js';
+import { type DeviceStorage, Items } from './storage.js';
+
+export type { Cache, DeviceStorage };
+
+const BYTES_MIN = 1024;
+
+export interface CacheOptions {
+  /** The most that is kept of one user's conversations, profiles and messages. The default is 4 MiB. */
+  maxBytes?: number;
+  /** The most that is kept of one user's unsent messages and files, as base64. The default is 64 MiB. */
+  maxOutboxBytes?: number;
+}
+
+function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes }: Required<CacheOptions>): Device {
+  const { context, sync, url, uid, saved } = parts;
+  const items = new Items(context, storage, `wkim:${scopeOf(url, uid)}:`);
+  const reads: Reads = new Reads(context, sync, items, (channel, seq) => copy.showRead(channel, seq));
+  const pages: Pages = new Pages(context, sync, (removed) => copy.changed(removed), (channel) => {
+    const { epoch } = copy;
+    return (seq) => reads.add(channel, seq, epoch);
+  });
+  const copy: Copy = new Copy(parts, items, pages, maxBytes);
+  const loaded = copy.load().catch((error) => items.failed(error));
+  const outbox = new Outbox(context, items, maxOutboxBytes, loaded, saved);
+  void loaded.then(() => reads.load());
+  sync.pollListeners.push(() => void outbox.refresh()); // A tab may have died before it could tell of a message.
+  return {
+    loaded,
+    outbox,
+    view: (channel, options, changed) => pages.view(channel, options, changed),
+    read: (channel, seq) => loaded.then(() => reads.add(channel, seq, context.api.epoch)),
+    clear: () => items.clear(),
+  };
+}
+
+/** The value for the option `cache` of `install`. It can serve one user after another. */
+export function cache(storage: DeviceStorage, options: CacheOptions = {}): Cache {
+  const { maxBytes = 4 << 20, maxOutboxBytes = 64 << 20 } = options;
+  if (![storage?.get, storage?.update, storage?.keys].every((method) => typeof method === 'function')) {
+    throw new TypeError('the storage needs the methods get, update and keys, as indexedDb() has them');
+  }
+  checkSpelling(options, ['maxBytes', 'maxOutboxBytes']);
+  for (const [name, value] of Object.entries({ maxBytes, maxOutboxBytes })) {
+    if (!Number.isSafeInteger(value) || value < BYTES_MIN) throw new RangeError(`${name} must be an integer of at least ${BYTES_MIN}, not ${value}`);
+  }
+  return { attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes }) };
+}

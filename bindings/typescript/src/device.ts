@@ -1,0 +1,52 @@
+// What the adapter asks of a cache. This file has types only: the code is in cache/, which an app loads if it wants it.
+import type * as wk from 'wukongimjssdk';
+import type { Context } from './context.js';
+import type { Profiles } from './profiles.js';
+import type { Keeper, Saved } from './saved.js';
+import type { Sync } from './sync.js';
+import type { TimelineOptions } from './timeline.js';
+import type { Entry } from './window.js';
+
+export interface Parts {
+  context: Context;
+  sync: Sync;
+  profiles: Profiles;
+  url: string;
+  uid: string;
+  /** The app's `store`, whose messages the cache takes over. */
+  saved?: Saved;
+}
+
+/** Made by `cache` of 'wkim-client/cache'. */
+export interface Cache {
+  attach(parts: Parts): Device;
+}
+
+export interface CachedPage {
+  entries: Entry[];
+  /** As in a window. */
+  low: number;
+  high: number;
+}
+
+/** A timeline's page in the cache. */
+export interface CachedView {
+  page(): (CachedPage & { firstUnread: number }) | undefined;
+  /** Takes a window that has every change so far. */
+  keep(window: CachedPage & { hasNewer: boolean }): void;
+  /** As a timeline's `seen`, for the page. */
+  seen(seq: number, first?: number): void;
+  stop(): void;
+}
+
+/** The cache of one installation. */
+export interface Device {
+  /** Resolves when what the storage has is shown, or when the storage has failed. */
+  readonly loaded: Promise<void>;
+  readonly outbox: Keeper;
+  view(channel: wk.Channel, options: TimelineOptions, changed: () => void): CachedView;
+  /** Resolves when the server has the read position, or when it waits for the connection. */
+  read(channel: wk.Channel, seq: number): Promise<void>;
+  /** Removes all that the device has of this user, and writes no more. */
+  clear(): Promise<void>;
+}

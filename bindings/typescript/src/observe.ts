@@ -1,0 +1,203 @@
+// What a page draws beside its timelines, in the timeline's form: `subscribe` and `getSnapshot`. A snapshot is immutable,
+// and stays the same object until something in it changes. Nothing is requested or followed without a subscriber.
+import type * as wk from 'wukongimjssdk';
+import { ApiError } from './api.js';
+import type { Channels, Member } from './channels.js';
+import type { ConnectionState, Context } from './context.js';
+import type { ConversationRow } from './conversations.js';
+import type { GroupInfo, Groups } from './groups.js';
+import type { ChannelProfile, Profiles } from './profiles.js';
+import { type TimelineMessage, type TimelineSnapshot, hasAll, nextSnapshot } from './snapshot.js';
+import type { Sync } from './sync.js';
+import type { Typing } from './typing.js';
+
+const KEPT_MAX = 10_000;
+const RETRY_MS = 3000;
+
+export interface Observable<T> {
+  /** Returns a function that removes the listener. */
+  readonly subscribe: (listener: () => void) => () => void;
+  readonly getSnapshot: () => T;
+}
+
+export interface ConversationSnapshot {
+  readonly key: string;
+  readonly channel: wk.Channel;
+  readonly unread: number;
+  readonly timestamp: number;
+  readonly lastMessage?: TimelineMessage;
+  readonly mute: boolean;
+  readonly top: boolean;
+  /** The first unread message that mentions the user, or 0. */
+  readonly mentionSeq: number;
+  /** The server's record. */
+  readonly extra?: ConversationRow;
+}
+
+export interface Loaded<T> {
+  /** Undefined until it has been read, and when the server refuses it. */
+  readonly value?: T;
+  /** Why the last read failed. */
+  readonly error?: unknown;
+}
+
+type Stop = () => void;
+
+/** Returns `before` if it says the same. */
+function unlessSame<T>(before: T | undefined, next: T): T {
+  return JSON.stringify(before) === JSON.stringify(next) ? before as T : Object.freeze(next);
+}
+
+/** `follow` calls its argument whenever `read` may give something else. The changes of one turn make one notification. */
+function observable<T>(context: Context, read: (before?: T) => T, follow: (changed: () => void) => Stop[]): Observable<T> {
+  const listeners: (() => void)[] = [];
+  let stops: Stop[] = [];
+  let snapshot: T | undefined;
+  let told: T | undefined;
+  let [current, scheduled] = [false, false];
+  const getSnapshot = (): T => {
+    // After `close`, the SDK's objects belong to the next user.
+    if (!current && (!context.closed || snapshot === undefined)) snapshot = read(snapshot);
+    current = stops.length > 0;
+    return snapshot as T;
+  };
+  const changed = (): void => {
+    current = false;
+    if (scheduled) return;
+    scheduled = true;
+    void Promise.resolve().then(() => {
+      scheduled = false;
+      if (getSnapshot() === told) return;
+      told = snapshot;
+      context.notify(listeners);
+    });
+  };
+  const stop = (): void => {
+    stops.splice(0).forEach((one) => one());
+    current = false;
+  };
+  const subscribe = (listener: () => void): Stop => {
+    const call = (): void => listener();
+    if (listeners.push(call) === 1 && !context.closed) {
+      told = getSnapshot();
+      stops = [...follow(changed), context.onClose(stop)];
+    }
+    return () => {
+      if (listeners.includes(call)) listeners.splice(listeners.indexOf(call), 1);
+      if (!listeners.length) stop();
+    };
+  };
+  return { subscribe, getSnapshot };
+}
+
+interface Sources {
+  sync: Sync;
+  profiles: Profiles;
+  groups: Groups;
+  channels: Channels;
+  typing: Typing;
+}
+
+/** The same call gives the same object, so a component can make it while it renders. */
+export class Observe {
+  private readonly made = new Map<string, Observable<unknown>>();
+  private link: ConnectionState = Object.freeze({ state: 'connecting' });
+
+  constructor(private readonly context: Context, private readonly sources: Sources) {
+    context.on('connection', (link) => { this.link = unlessSame(this.link, { ...link }); });
+  }
+
+  connection(): Observable<ConnectionState> {
+    return this.once('connection', () => observable(this.context, () => this.link, (changed) => [this.context.on('connection', changed)]));
+  }
+
+  /** Pinned conversations first, then the newest. */
+  conversations(): Observable<readonly ConversationSnapshot[]> {
+    const { context, context: { outbox, im: { conversationManager } } } = this;
+    return this.once('conversations', () => observable<readonly ConversationSnapshot[]>(context, (before) => this.list(before), (changed) => {
+      conversationManager.addConversationListener(changed);
+      outbox.push(changed);
+      return [() => conversationManager.removeConversationListener(changed), () => outbox.splice(outbox.indexOf(changed), 1),
+        context.on('answer', changed)];
+    }));
+  }
+
+  /** The fields are empty until the profile is known. */
+  profile(channel: wk.Channel): Observable<ChannelProfile> {
+    const { context, sources: { profiles } } = this;
+    return this.once(`profile ${channel.getChannelKey()}`, () => observable<ChannelProfile>(context,
+      (before) => unlessSame(before, profiles.known(channel)), (changed) => {
+        const read = (): void => void profiles.get(channel).then(changed);
+        read();
+        return [profiles.follow(channel, changed), context.on('synced', read)];
+      }));
+  }
+
+  group(channel: wk.Channel): Observable<Loaded<GroupInfo>> {
+    return this.once(`group ${channel.getChannelKey()}`, () => this.loaded(channel, () => this.sources.groups.info(channel)));
+  }
+
+  members(channel: wk.Channel): Observable<Loaded<readonly Member[]>> {
+    return this.once(`members ${channel.getChannelKey()}`, () => this.loaded(channel, () => this.sources.channels.members(channel)));
+  }
+
+  /** The uids of those who are typing. */
+  typing(channel: wk.Channel): Observable<readonly string[]> {
+    return this.once(`typing ${channel.getChannelKey()}`, () => observable<readonly string[]>(this.context,
+      (before) => unlessSame(before, this.sources.typing.uids(channel)), (changed) => [this.context.on('typing', changed)]));
+  }
+
+  private once<T>(key: string, make: () => Observable<T>): Observable<T> {
+    const one = this.made.get(key) as Observable<T> | undefined ?? make();
+    this.made.delete(key);
+    if (this.made.set(key, one).size > KEPT_MAX) this.made.delete(this.made.keys().next().value as string);
+    return one;
+  }
+
+  private list(before: readonly ConversationSnapshot[] = []): readonly ConversationSnapshot[] {
+    const { conversations } = this.sources.sync;
+    const known = new Map(before.map((one) => [one.key, one]));
+    const all = this.context.closed ? [] : this.context.im.conversationManager.conversations;
+    const list = all.map(({ channel, unread, timestamp, lastMessage: message, simpleReminders, extra }): ConversationSnapshot => {
+      const key = channel.getChannelKey();
+      const old = known.get(key);
+      const state = { hasOlder: false, hasNewer: false, firstUnread: 0 };
+      const shown: TimelineSnapshot | undefined = old?.lastMessage && { ...state, messages: [old.lastMessage] };
+      const fields = { key, unread, timestamp, extra, lastMessage: message && nextSnapshot(shown, [{ message }], state).messages[0],
+        mentionSeq: simpleReminders[0]?.messageSeq ?? 0, ...conversations.flags(channel) };
+      return old && hasAll(old, fields) ? old : Object.freeze({ ...fields, channel: old?.channel ?? channel });
+    }).sort((a, b) => Number(b.top) - Number(a.top) || b.timestamp - a.timestamp);
+    return list.length === before.length && hasAll(before, list) ? before : Object.freeze(list);
+  }
+
+  /** Reads at first and after each change of the group. One read is on its way at a time, so the last answer is the newest. */
+  private loaded<T>(channel: wk.Channel, load: () => Promise<T>): Observable<Loaded<T>> {
+    const { context } = this;
+    let state: Loaded<T> = Object.freeze({});
+    return observable(context, () => state, (changed) => {
+      let [reading, again, stopped] = [false, false, false];
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const read = async (): Promise<void> => {
+        again = reading;
+        if (reading) return;
+        reading = true;
+        clearTimeout(timer);
+        const next: Loaded<T> = await load().then((value) => ({ value }), (error) => {
+          const refused = error instanceof ApiError && !error.temporary;
+          if (!refused && !stopped) timer = setTimeout(read, RETRY_MS);
+          return { value: refused ? undefined : state.value, error };
+        });
+        reading = false;
+        if (stopped) return;
+        state = unlessSame(state, next);
+        changed();
+        if (again) void read();
+      };
+      void read();
+      return [context.on('group', (one) => channel.isEqual(one) && void read()), () => {
+        stopped = true;
+        clearTimeout(timer);
+      }];
+    });
+  }
+}

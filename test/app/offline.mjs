@@ -1,0 +1,444 @@
+// The adapter's cache, its shared outbox and its observables: single cases, and then a seeded random model with reloads,
+// two tabs, offline periods and a failing storage. SEEDS, FIRST_SEED and STEPS vary the model, and ONLY selects by name.
+import assert from 'node:assert/strict';
+import { execFile, execFileSync } from 'node:child_process';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { isDeepStrictEqual, promisify } from 'node:util';
+import { Server, repository } from '../sdk/server.mjs';
+import { eventually, summary, test } from '../sdk/suite.mjs';
+import { RUNS, same } from './client.mjs';
+import { Device, mockBucket, sendFile, show, watch, wordsOf } from './device.mjs';
+
+const { SEEDS = 2, FIRST_SEED = 1, STEPS = 30, ONLY = '' } = process.env;
+const bucket = await mockBucket();
+const server = await Server.one({ defaults: '0.7', tokenAuthOn: true, managerToken: 'manager', storage: { sync: false }, files: bucket.files,
+  limits: { sendPerSecond: 1000 }, clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
+server.post = async (route, body) => {
+  const answer = await fetch((route.startsWith('/manager') ? `http://${server.options.manager.addr}` : server.api) + route,
+    { method: 'POST', headers: { token: 'manager' }, body: JSON.stringify(body) });
+  assert.ok(answer.ok, `${route}: ${answer.ok || await answer.text()}`);
+  return answer.json();
+};
+const group = (id) => ({ channel_id: id, channel_type: 2 });
+const say = (id, content, more, from = 'eve') => server.send(from, id, 2, { type: 1, content }, { wait: 1, ...more });
+const history = async (id) => (await server.history('eve', id, 2, { start_message_seq: 1 })).messages;
+const payloadOf = (row) => JSON.parse(Buffer.from(row.payload, 'base64'));
+const change = async (route, id, words, fields) => server.post(route, { ...group(id), login_uid: 'eve',
+  message_id: (await history(id)).find((row) => !row.revoke && payloadOf(row).content === words).message_idstr, ...fields });
+const unreadOf = async (uid) => (await server.post('/conversations/unread', { uid })).total;
+const listOf = (tab) => Array.from(tab.chat.observe.conversations().getSnapshot(), (c) => [c.channel.channelID, c.unread, c.lastMessage && wordsOf(c.lastMessage)]);
+const unsentOf = (tab) => Array.from(tab.chat.unsent(), wordsOf);
+const devices = [];
+
+// What the user has written in a chat. A file counts by what the bucket holds for it.
+async function storedBy(uid, id) {
+  return (await history(id)).filter((row) => row.from_uid === uid).map(payloadOf).map(({ content, url }) => content ?? bucket.read(url));
+}
+
+async function becomes(read, expected, what = '') {
+  let last;
+  await eventually('', async () => isDeepStrictEqual(last = JSON.parse(JSON.stringify(await read()) ?? 'null'), expected))
+    .catch(() => assert.fail(`${what}\n${JSON.stringify(last)} is not\n${JSON.stringify(expected)}`));
+}
+
+async function check(name, body) {
+  if (name.includes(ONLY)) await test(name, () => body().finally(() => devices.splice(0).forEach((device) => device.end())));
+}
+
+// The user and the first group have the same id.
+async function deviceOf(uid, ...others) {
+  for (const id of [uid, ...others]) {
+    await server.group(id, ['eve', 'mal', uid]);
+    await server.post('/group/member', { ...group(id), member: 'eve', role: 'owner' });
+    await say(id, `${id} 1`);
+  }
+  return devices[devices.push(new Device(server, uid)) - 1];
+}
+
+// Opens views online, and closes the tab when the storage has them.
+async function visit(device, views, options) {
+  const tab = await (await device.open(options)).synced();
+  const shown = views.map(([id, view]) => show(tab, id, view));
+  await eventually('the views are loaded', () => shown.every(({ snapshot }) => snapshot().messages.length && !snapshot().loading && !snapshot().cached));
+  await tab.chat.profile(tab.channel('eve', 1));
+  device.close(tab);
+  await eventually('the copy is written', () => device.text.includes('"pages":[{'));
+}
+
+async function restore(name, meanwhile) {
+  const { dir } = await server.post('/cluster/backup', { name });
+  await meanwhile();
+  await server.stop();
+  server.options.rootDir = `${server.folder}/${name}`;
+  await server.configure();
+  execFileSync(server.binary, ['restore', dir, '--config', server.config, '--skip-seq', '0'], { stdio: 'pipe' });
+  await server.start();
+}
+
+async function copying() {
+  for (const run of RUNS) {
+    await check(`${run.name}: offline, a reload shows the list, names, pins and a chat, to this user only`, async () => {
+      const device = await deviceOf(`reload${Number(run.bare)}`);
+      const { uid } = device;
+      await server.post('/profile/set', { ...group(uid), name: 'Hiking' });
+      await say(uid, '规则 👍');
+      await change('/message/pin', uid, '规则 👍', { on: true });
+      await visit(device, [[uid], [uid, { view: 'pinned' }]], { run });
+      device.disconnect();
+      const tab = await device.open({ run });
+      const [chat, pins] = [show(tab, uid), show(tab, uid, { view: 'pinned' })];
+      same((await tab.chat.profile(tab.channel(uid, 2))).name, 'Hiking');
+      await becomes(() => [listOf(tab), chat(), pins(), chat.snapshot().cached], [[[uid, 2, '规则 👍']], [`${uid} 1`, '规则 👍'], ['规则 👍'], true]);
+      for (const other of [{ uid: 'other' }, { url: 'http://localhost:5400' }]) {
+        const stranger = await device.open({ run, ...other });
+        await stranger.chat.context.device.loaded;
+        same(listOf(stranger), []);
+      }
+    });
+  }
+  await check('a reconnect drops what the user may no longer see, also from chats that are not open', async () => {
+    const ids = ['recalled', 'deleted', 'cut', 'cleared', 'left', 'erased', 'blocked', 'unpinned', 'hidden'];
+    const device = await deviceOf('rights');
+    for (const id of ids) {
+      await server.group(id, ['eve', 'mal', 'gone', ...id === 'hidden' ? [] : ['rights']]);
+      await server.post('/group/member', { ...group(id), member: 'eve', role: 'owner' });
+      await say(id, `secret ${id}`, {}, { erased: 'gone', blocked: 'mal' }[id]);
+      if (id === 'hidden') await server.post('/group/settings', { ...group(id), history: 'all' }).then(() => server.post('/channel/subscriber_add', { ...group(id), subscribers: ['rights'] }));
+      await say(id, `kept ${id}`);
+    }
+    await change('/message/pin', 'unpinned', 'secret unpinned', { on: true });
+    await visit(device, ids.map((id) => [id, { blocked: { hideBlocked: true }, unpinned: { view: 'pinned' } }[id]]));
+    same(ids.filter((id) => device.holds(`secret ${id}`)), ids);
+    await change('/message/revoke', 'recalled', 'secret recalled');
+    await server.post('/message/delete', { ...group('deleted'), message_seqs: [1] });
+    await server.post('/messages/retention', { ...group('cut'), through_seq: 1 });
+    await server.post('/conversations/clear', { ...group('cleared'), uid: 'rights', message_seq: 1 });
+    await server.post('/channel/subscriber_remove', { ...group('left'), subscribers: ['rights'] });
+    await server.post('/manager/v1/user/erase', { uid: 'gone' });
+    await server.post('/user/block', { uid: 'rights', uids: ['mal'] });
+    await change('/message/pin', 'unpinned', 'secret unpinned', { on: false });
+    await server.post('/group/settings', { ...group('hidden'), history: 'joined' });
+    await eventually('the erasure', async () => (await history('erased')).every((row) => !atob(row.payload ?? '').includes('secret')));
+    const tab = await (await device.open()).synced();
+    await becomes(() => ids.filter((id) => device.holds(`secret ${id}`)), []);
+    same([device.holds('kept left'), device.text.includes('"left"'), tab.errors], [false, false, []]);
+    device.disconnect();
+    await becomes(show(await device.open(), 'recalled'), ['recalled', 'kept recalled']);
+  });
+  await check('a message expires without a network, in its page, the preview and the storage', async () => {
+    const device = await deviceOf('expiring');
+    await say('expiring', 'brief', { expire: 3600 });
+    await visit(device, [['expiring']]);
+    device.disconnect();
+    const { now } = Date;
+    const end = ((await history('expiring'))[1].timestamp + 3601) * 1000;
+    const ahead = end - 1000 - now();
+    Date.now = () => now() + ahead;
+    try {
+      const tab = await device.open();
+      const chat = show(tab, 'expiring');
+      await becomes(() => [chat(), listOf(tab)[0]?.[2], device.holds('brief')], [['expiring 1'], null, false]);
+    } finally {
+      Date.now = now;
+    }
+  });
+  await check('the copy stays within its bytes, and keeps the newest messages', async () => {
+    const device = await deviceOf('bounded', 'bounded2');
+    for (let i = 0; i < 30; i++) await say('bounded', `${i} ${'长'.repeat(100)}`);
+    await visit(device, [['bounded2'], ['bounded']], { limits: { maxBytes: 8000 } });
+    assert.ok(Buffer.byteLength(device.text) <= 8000, String(Buffer.byteLength(device.text)));
+    device.disconnect();
+    const chat = show(await device.open(), 'bounded');
+    await becomes(() => [chat().at(-1)?.slice(0, 2), chat.snapshot().hasOlder], ['29', true]);
+    assert.throws(() => device.tabs[0].cache(device.storage({}), { maxBytes: '1' }), /maxBytes must be an integer/);
+  });
+  await check('a sign-out empties the storage, and another tab writes no more', async () => {
+    const device = await deviceOf('leaving');
+    await visit(device, [['leaving']]);
+    device.disconnect();
+    const [first, second] = [await device.open(), await device.open()];
+    await sendFile(first, 'leaving', 'private');
+    await first.chat.read(first.channel('leaving', 2), 1);
+    await becomes(() => [unsentOf(second), device.items.size], [['private'], 4]);
+    await first.chat.signOut();
+    device.close(first);
+    await becomes(() => unsentOf(second), []);
+    await device.connect();
+    await second.acked(await second.send('leaving', 2, 'still here'));
+    device.close(second);
+    await (await device.open({ limits: null })).synced();
+    same([[...device.items.keys()], first.errors.includes('not_sent'), await storedBy('leaving', 'leaving')], [[], true, ['still here']]);
+  });
+  const refuse = (name) => { throw new Error(name); };
+  const FAULTS = { forbidden: refuse, full: (name) => name === 'update' && refuse(name), hanging: () => new Promise(() => {}), damaged: undefined };
+  for (const [name, fault] of Object.entries(FAULTS)) {
+    await check(`with a storage that is ${name}, the app goes on online`, async () => {
+      const device = await deviceOf(name);
+      await visit(device, [[name]]);
+      device.fault = fault;
+      if (!fault) device.items.forEach((value, key) => device.items.set(key, value.replace('"rows":[', '"rows":[7,')));
+      const tab = await device.open();
+      const chat = show(tab, name);
+      await Promise.all([sendFile(tab, name, 'file'), tab.send(name, 2, 'text')]);
+      await becomes(() => storedBy(name, name), ['file', 'text']);
+      await becomes(() => [chat(), listOf(tab).length, [...new Set(tab.errors)]], [[`${name} 1`, 'file', 'text'], 1, fault ? ['cache_failed'] : []]);
+    });
+  }
+}
+
+async function sending() {
+  await check('tabs show one outbox, a discard holds, and one tab sends it in order after its author has died', async () => {
+    const device = await deviceOf('tabs');
+    device.disconnect();
+    const [author, ...others] = [await device.open(), await device.open(), await device.open()];
+    const chat = show(others[0], 'tabs');
+    await Promise.all([author.send('tabs', 2, 'first'), sendFile(author, 'tabs', 'photo'), sendFile(author, 'tabs', 'mistake'), author.send('tabs', 2, 'caption')]);
+    await becomes(chat, ['first', 'photo', 'mistake', 'caption']);
+    others[0].chat.discard(others[0].chat.unsent()[2]);
+    await becomes(() => device.tabs.map(unsentOf), Array(3).fill(['first', 'photo', 'caption']));
+    device.kill(author);
+    await device.connect();
+    await becomes(() => [chat(), others.map(unsentOf), [...device.items.keys()].filter((key) => key.includes(':file:'))], [['tabs 1', 'first', 'photo', 'caption'], [[], []], []]);
+    same([await storedBy('tabs', 'tabs'), others.flatMap(({ paths }) => paths).filter((one) => one === 'PUT').length], [['first', 'photo', 'caption'], 1]);
+  });
+  for (const saves of [true, false]) {
+    await check(`a tab dies after sending a file whose id ${saves ? 'is' : 'could not be'} saved, and it is stored once`, async () => {
+      const device = await deviceOf(`dying${Number(saves)}`);
+      const { uid } = device;
+      const tab = await (await device.open()).synced();
+      tab.sdk.chatManager.onPacket = () => {}; // No SENDACK arrives.
+      device.gate = (route) => { if (route === 'PUT' && !saves) device.fault = () => { throw new Error('full'); }; };
+      await sendFile(tab, uid, 'once');
+      await becomes(() => storedBy(uid, uid), ['once']);
+      device.kill(tab);
+      device.fault = device.gate = undefined;
+      const next = await device.open();
+      await next.acked(await next.send(uid, 2, 'after'));
+      same([await storedBy(uid, uid), unsentOf(next), next.paths.includes('PUT')], [['once', 'after'], [], !saves]);
+    });
+  }
+  await check('a refusal and a resend show in both tabs, and a file beyond the bound waits in its own', async () => {
+    const device = await deviceOf('muted');
+    const mute = (until) => server.post('/group/member', { ...group('muted'), member: 'muted', mute_until: until });
+    const [first, second] = [await device.open({ limits: { maxOutboxBytes: 1024 } }), await device.open()];
+    const chat = show(second, 'muted');
+    await mute(-1);
+    await first.send('muted', 2, 'refused');
+    await becomes(() => chat.snapshot().messages[1]?.reason, 25);
+    await mute(0);
+    second.chat.resend(second.chat.unsent()[0]);
+    await sendFile(first, 'muted', 'x'.repeat(2000));
+    await becomes(async () => [(await storedBy('muted', 'muted')).map(({ length }) => length).sort(), device.tabs.map(unsentOf), first.errors], [[2000, 7], [[], []], ['cache_failed']]);
+  });
+  await check('what was read offline is read later, and neither that nor a queued message reads what came meanwhile', async () => {
+    const device = await deviceOf('reader');
+    await visit(device, [['reader']]);
+    device.disconnect();
+    const tab = await device.open();
+    const chat = show(tab, 'reader');
+    await becomes(() => chat().length, 1);
+    chat.timeline.seen(1);
+    await tab.send('reader', 2, 'queued');
+    await becomes(() => [listOf(tab), device.items.size], [[['reader', 0, 'queued']], 3]);
+    device.kill(tab);
+    for (const words of ['new', 'newer']) await say('reader', words);
+    device.online = true;
+    await device.open();
+    await becomes(async () => [await storedBy('reader', 'reader'), await unreadOf('reader'), device.text.includes('"seq"')], [['queued'], 2, false]);
+  });
+  await check('without a cache, a file waits for the network, and tabs with one store send and discard for each other', async () => {
+    const device = await deviceOf('plain');
+    const { items } = device;
+    const store = { getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) };
+    const [stays, closes] = [await device.open({ limits: null, store }), await device.open({ limits: null, store })];
+    await Promise.all([stays.synced(), closes.synced()]);
+    device.disconnect();
+    await Promise.all([closes.send('plain', 2, 'closed'), stays.send('plain', 2, 'discarded'), sendFile(stays, 'plain', 'photo'), stays.send('plain', 2, 'caption')]);
+    const third = await device.open({ limits: null, store });
+    third.chat.discard(await eventually('it is restored', () => third.chat.unsent().find((m) => wordsOf(m) === 'discarded')));
+    [closes, third].forEach((tab) => device.close(tab));
+    await device.connect();
+    await becomes(() => storedBy('plain', 'plain'), ['closed', 'photo', 'caption']);
+    device.disconnect();
+    await stays.send('plain', 2, 'moved');
+    device.close(stays);
+    device.online = true;
+    await device.open({ store });
+    await becomes(async () => [(await storedBy('plain', 'plain')).at(-1), [...items.keys()].some((key) => key.includes('unsent'))], ['moved', false]);
+  });
+}
+
+async function observing() {
+  await check('all that a page draws can be subscribed to, and an unchanged snapshot is the same object', async () => {
+    const device = await deviceOf('drawn', 'quiet');
+    const [tab, eve] = [await device.open({ limits: null }), await devices[devices.push(new Device(server, 'eve')) - 1].open({ limits: null })];
+    const { observe } = tab.chat;
+    const room = tab.channel('drawn', 2);
+    const seen = {};
+    const all = { link: observe.connection(), list: observe.conversations(), profile: observe.profile(room), info: observe.group(room),
+      members: observe.members(room), typing: observe.typing(room) };
+    for (const [name, one] of Object.entries(all)) one.subscribe(() => { seen[name] = one.getSnapshot(); });
+    await Promise.all([tab.synced(), eve.synced()]);
+    const before = seen.list.find(({ channel }) => channel.channelID === 'quiet');
+    await server.post('/profile/set', { ...group('drawn'), name: 'Drawn' });
+    await server.post('/channel/subscriber_add', { ...group('drawn'), subscribers: ['dana'] });
+    await say('drawn', 'newest');
+    await becomes(() => [seen.link.state, seen.profile?.name, seen.info?.value.member_count, seen.members?.value.length, seen.list.map(({ unread }) => unread).sort()], ['online', 'Drawn', 4, 4, [1, 2]]);
+    eve.chat.typing(eve.channel('drawn', 2));
+    await becomes(() => seen.typing, ['eve']);
+    assert.ok(seen.list.includes(before) && Object.isFrozen(before) && observe.typing(tab.channel('drawn', 2)) === all.typing && all.list.getSnapshot() === seen.list);
+    await server.post('/channel/subscriber_remove', { ...group('drawn'), subscribers: ['drawn'] });
+    await becomes(() => [seen.members.value, seen.members.error?.code, seen.list.length], [null, 'channel_not_accessible', 1]);
+  });
+  const example = path.join(repository, 'examples/app/');
+  await check('Node.js exits after close', async () => {
+    const program = `import { createRequire } from 'node:module'; import WebSocket from 'ws'; import { install } from 'wkim-client'; import { cache } from 'wkim-client/cache';
+      globalThis.WebSocket = WebSocket;
+      const chat = install(createRequire(${JSON.stringify(example)})('wukongimjssdk'), { url: 'http://127.0.0.1:5400', uid: 'job', token: '${await server.token('job', 1)}',
+        cache: cache({ get() {}, update() {}, keys: () => [] }) });
+      chat.on('synced', () => { chat.close(); console.log('closed'); });`;
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: example, timeout: 60000 });
+    assert.match(stdout, /closed/);
+  });
+  await check('an app without the cache does not load its code', async () => {
+    const { metafile } = await createRequire(path.join(repository, 'test/sdk/'))('esbuild').build(
+      { stdin: { contents: "export * from 'wkim-client';", resolveDir: example }, bundle: true, write: false, metafile: true });
+    same(['dist/sending.js', 'dist/cache/', '/idb/'].map((part) => Object.keys(metafile.inputs).some((file) => file.includes(part))), [true, false, false]);
+  });
+}
+
+function serverChanges(uid, ids, random) {
+  let n = 0;
+  const onAny = (route, fields) => async () => {
+    const id = ids[random(ids.length)];
+    const rows = (await history(id)).filter((row) => row.from_uid === 'eve' && !row.revoke);
+    const row = rows[random(rows.length)];
+    if (rows.length > 1) await server.post(route, { ...group(id), login_uid: 'eve', message_id: row.message_idstr, ...fields(row) });
+  };
+  const says = () => say(ids[random(ids.length)], `said ${++n}`);
+  let member = true;
+  return { says, saysAgain: says,
+    recall: onAny('/message/revoke', () => ({})),
+    react: onAny('/message/reaction', () => ({ emoji: 'x', on: true })),
+    pin: onAny('/message/pin', () => ({ on: random(3) > 0 })),
+    remove: onAny('/message/delete', (row) => ({ message_id: undefined, message_seqs: [row.message_seq] })),
+    clear: () => server.post('/conversations/clear', { ...group(ids[0]), uid, message_seq: 1 + random(3) }),
+    membership: () => server.post(`/channel/subscriber_${(member = !member) ? 'add' : 'remove'}`, { ...group(ids[2]), subscribers: [uid] }) };
+}
+
+// The user writes to the first two chats, and comes and goes in the third.
+async function model(seed) {
+  let state = seed * 7919;
+  const random = (n) => Math.floor((state = state * 48271 % 2147483647) / 2147483647 * n);
+  const pick = (list) => list[random(list.length)];
+  const ids = ['a', 'b', 'c'].map((letter) => `model${seed}${letter}`);
+  const device = await deviceOf(...ids);
+  const { uid } = device;
+  const [trace, queued, discarded, optional] = [[], [], new Set(), new Set()];
+  const any = (actions) => actions[trace[trace.push(pick(Object.keys(actions))) - 1]]();
+  const changes = serverChanges(uid, ids, random);
+  const withViews = (tab) => Object.assign(tab, { views: [...ids.map((id) => show(tab, id)), show(tab, ids[0], { view: 'pinned' }), show(tab, ids[1], { view: 'main' })] });
+  const open = async () => withViews(await device.open({ run: RUNS[random(4) ? 1 : 0] }));
+  const drawn = (tab) => [listOf(tab).sort(), tab.views.map(({ snapshot }) => [!!snapshot().cached, Array.from(snapshot().messages, (m) => [m.messageSeq, wordsOf(m), m.reactions?.length ?? 0])])];
+  const saved = (item) => device.text.includes(item.message.clientMsgNo);
+  let faulty = false; // since the last time that everything was sent
+  const queue = (send) => async () => {
+    const item = { id: ids[random(2)], words: `own ${queued.length}`, tab: pick(device.tabs), offline: !device.online };
+    queued.push(Object.assign(item, { message: await send(item.tab, item.id, item.words) }));
+    if (!faulty) await eventually('it is saved', () => saved(item) || item.message.messageSeq);
+  };
+  const replace = (how) => async () => {
+    const tab = pick(device.tabs);
+    // What a failing storage does not have is lost with its tab.
+    if (faulty) queued.filter((item) => !item.done).forEach(({ words }) => optional.add(words));
+    device[how](tab);
+    await open();
+  };
+  const fault = (make) => () => { faulty = true; make(); };
+  async function settle() {
+    device.fault = undefined;
+    await device.connect();
+    await becomes(() => device.tabs.map((tab) => tab.chat.unsent().filter((m) => m.status === tab.names.MessageStatus.Wait).length), [0, 0], `${trace}`);
+    // A file that was lost with the storage fails in the other tabs, and its author may still have it.
+    for (const tab of device.tabs) for (const message of tab.chat.unsent()) assert.ok(faulty && optional.add(wordsOf(message)) && tab.chat.discard(message), `${trace}`);
+    const fresh = devices[devices.push(new Device(server, uid)) - 1];
+    const other = withViews(await (await fresh.open({ limits: null })).synced());
+    await eventually('the fresh client has loaded', () => other.views.every(({ snapshot }) => !snapshot().loading));
+    await eventually('', () => device.tabs.every((tab) => JSON.stringify(drawn(tab)) === JSON.stringify(drawn(other))))
+      .catch(() => assert.fail([trace, ...[...device.tabs, other].map((tab) => JSON.stringify(drawn(tab)))].join('\n')));
+    fresh.end();
+    for (const id of ids) {
+      const stored = await storedBy(uid, id);
+      const sure = (words) => !optional.has(words);
+      const round = queued.filter((item) => item.id === id && !item.done && sure(item.words)).map(({ words }) => words);
+      same([...new Set(stored)], stored);
+      same(stored.filter(sure).sort(), queued.filter((item) => item.id === id && sure(item.words) && !discarded.has(item.words)).map(({ words }) => words).sort());
+      if (!faulty) same(stored.filter((words) => round.includes(words)), round.filter((words) => !discarded.has(words)));
+    }
+    queued.forEach((item) => { item.done = true; });
+    faulty = false;
+  }
+  const steps = {
+    text: queue((tab, id, words) => tab.send(id, 2, words)), file: queue(sendFile), textAgain: () => steps.text(),
+    change: () => any(changes), changeAgain: () => any(changes),
+    offline: () => device.disconnect(), offlineAgain: () => device.disconnect(),
+    online: () => device.connect(),
+    reload: replace('close'), crash: replace('kill'),
+    see() {
+      const { timeline, snapshot } = pick(pick(device.tabs).views);
+      timeline.seen(snapshot().messages.findLast((m) => m.messageSeq)?.messageSeq ?? 0);
+    },
+    async discard() {
+      const tab = pick(device.tabs);
+      const message = pick(tab.chat.unsent());
+      const item = message && queued.find(({ words }) => words === wordsOf(message));
+      if (!item) return;
+      tab.chat.discard(message);
+      (item.offline && !device.online && !item.connected && !faulty ? discarded : optional).add(item.words);
+      if (!faulty) await eventually('the discard is saved', () => device.text.includes(`["${message.clientMsgNo}",`));
+    },
+    storage: () => any({
+      flaky: fault(() => { let calls = 0; device.fault = () => { if (++calls % 3 === 0) throw new Error('flaky'); }; }),
+      full: fault(() => { device.fault = (name) => { if (name === 'update') throw new Error('full'); }; }),
+      evicted: fault(() => device.items.clear()),
+      damaged: fault(() => device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)))) }),
+  };
+  await open();
+  await open();
+  for (let step = 1; step <= STEPS; step++) {
+    if (device.online) queued.forEach((item) => { item.connected = true; });
+    await any(steps);
+    if (step % 10 === 0) await settle();
+  }
+  return `${queued.length} queued, of which ${discarded.size} were discarded and ${optional.size} could be lost`;
+}
+
+try {
+  await server.start();
+  await copying();
+  await sending();
+  await observing();
+  for (let seed = Number(FIRST_SEED); seed < Number(FIRST_SEED) + Number(SEEDS); seed++) {
+    await check(`a random model with tabs, reloads and faults, seed ${seed}`, () => model(seed));
+  }
+  await check('a restore drops the cached messages, and a waiting read position does not read their successors', async () => {
+    const device = await deviceOf('restored');
+    await restore('backup', async () => {
+      await say('restored', 'lost');
+      await visit(device, [['restored']]);
+      device.disconnect();
+      const tab = await device.open();
+      await tab.chat.read(tab.channel('restored', 2), 2);
+      device.close(tab);
+    });
+    await say('restored', 'successor');
+    device.online = true;
+    const tab = await (await device.open()).synced();
+    await becomes(() => [device.holds('lost'), device.text.includes('"seq"'), listOf(tab)], [false, false, [['restored', 2, 'successor']]]);
+    same(await unreadOf('restored'), 2);
+  });
+} finally {
+  await server.end();
+}
+process.exit(summary());

@@ -1,11 +1,30 @@
 import { StrictMode, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react';
 import { createRoot } from 'react-dom/client';
 import { install } from 'wkim-client';
+import { cache } from 'wkim-client/cache';
+import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 
-/** @import { Chat, TimelineMessage } from 'wkim-client' */
+/** @import { Chat, Observable, TimelineMessage } from 'wkim-client' */
 
 const CLIENT_API = 'http://127.0.0.1:5400';
+const CACHE = cache(indexedDb());
+
+/** @type {<T>(observable: Observable<T>) => T} */
+const useSnapshot = ({ subscribe, getSnapshot }) => useSyncExternalStore(subscribe, getSnapshot);
+const person = (uid) => new sdk.Channel(uid, sdk.ChannelTypePerson);
+
+/** @param {{ chat: Chat, channel: sdk.Channel }} props */
+function Name({ chat, channel }) {
+  return useSnapshot(chat.observe.profile(channel)).name || channel.channelID;
+}
+
+/** @param {{ chat: Chat, channel: sdk.Channel }} props */
+function Members({ chat, channel }) {
+  const { value: info } = useSnapshot(chat.observe.group(channel));
+  const { value: members = [] } = useSnapshot(chat.observe.members(channel));
+  return info && <p>{info.member_count} members: {members.map(({ uid, profile }) => profile?.name || uid).join(', ')}</p>;
+}
 
 /** @param {{ chat: Chat, message: TimelineMessage, onSeen: (seq: number) => void }} props */
 function Message({ chat, message, onSeen }) {
@@ -16,56 +35,87 @@ function Message({ chat, message, onSeen }) {
     observer.observe(item.current);
     return () => observer.disconnect();
   }, [onSeen, messageSeq]);
+  const download = async () => location.assign(await chat.fileUrl(message.channel, content.url, content.name));
   return (
     <li ref={item}>
-      <b>{fromUID}:</b> {remoteExtra.revoke ? <i>recalled</i> : streamText || content.conversationDigest}
+      <b><Name chat={chat} channel={person(fromUID)} />:</b> {remoteExtra.revoke ? <i>recalled</i> : streamText || content.conversationDigest}
+      {content instanceof chat.MessageFile && content.url && <button onClick={download}>Download</button>}
       {status === sdk.MessageStatus.Wait && ' …'}
       {status === sdk.MessageStatus.Fail && <button onClick={() => chat.resend(message)}>Send again</button>}
+      {status === sdk.MessageStatus.Fail && <button onClick={() => chat.discard(message)}>Discard</button>}
     </li>
   );
 }
 
-/** @param {{ chat: Chat, peer: string }} props */
-function Thread({ chat, peer }) {
-  const timeline = useMemo(() => chat.timeline(new sdk.Channel(peer, sdk.ChannelTypePerson)), [chat, peer]);
-  const { messages, hasOlder, hasNewer, error } = useSyncExternalStore(timeline.subscribe, timeline.getSnapshot);
-  function send(form) {
-    chat.im.chatManager.send(new sdk.MessageText(form.get('text')), timeline.channel);
+/** @param {{ chat: Chat, channel: sdk.Channel }} props */
+function Thread({ chat, channel }) {
+  const timeline = useMemo(() => chat.timeline(channel), [chat, channel]);
+  const { messages, hasOlder, hasNewer, cached, error } = useSnapshot(timeline);
+  const typing = useSnapshot(chat.observe.typing(channel));
+  function send(content) {
+    chat.im.chatManager.send(content, channel);
     timeline.jump('newest');
+  }
+  function attach({ target }) {
+    for (const file of target.files) send(new chat.MessageFile(file));
+    target.value = '';
   }
   return (
     <>
-      {hasOlder && <button onClick={timeline.older}>Older</button>}
+      {channel.channelType === sdk.ChannelTypeGroup && <Members chat={chat} channel={channel} />}
+      {hasOlder && !cached && <button onClick={timeline.older}>Older</button>}
       <ul>{messages.map((m) => <Message key={m.key} chat={chat} message={m} onSeen={timeline.seen} />)}</ul>
       {hasNewer && <button onClick={timeline.newer}>Newer</button>}
-      {error && <p role="alert">{error.message}</p>}
-      <form action={send}><input name="text" aria-label="Message" required /> <button>Send</button></form>
+      {error && !cached && <p role="alert">{error.message}</p>}
+      <p role="status">{typing.length > 0 && `${typing.join(', ')} is typing`}</p>
+      <form action={(form) => send(new sdk.MessageText(form.get('text')))}>
+        <input name="text" aria-label="Message" required onInput={() => chat.typing(channel)} /> <button>Send</button>
+      </form>
+      <input type="file" aria-label="Send a file" onChange={attach} />
     </>
   );
 }
 
-/** @param {{ uid: string, token: string, peer: string }} props */
-function Session({ uid, token, peer }) {
+/** @param {{ chat: Chat, uid: string, peer: string, onSignOut: () => void }} props */
+function Chats({ chat, uid, peer, onSignOut }) {
+  const [open, setOpen] = useState(() => person(peer));
+  const { state } = useSnapshot(chat.observe.connection());
+  const conversations = useSnapshot(chat.observe.conversations());
+  return (
+    <>
+      <button onClick={() => chat.signOut().finally(onSignOut)}>Sign out</button>
+      <nav>
+        {conversations.map(({ key, channel, unread }) => (
+          <button key={key} onClick={() => setOpen(channel)}><Name chat={chat} channel={channel} />{unread > 0 && ` (${unread})`}</button>
+        ))}
+      </nav>
+      <h2>{uid} to <Name chat={chat} channel={open} />: {state}</h2>
+      <Thread chat={chat} channel={open} />
+    </>
+  );
+}
+
+/** @param {{ uid: string, token: string, peer: string, onSignOut: () => void }} props */
+function Session({ token, ...props }) {
   const [chat, setChat] = useState(null);
-  const [state, setState] = useState('connecting');
   useEffect(() => {
-    const installed = install(sdk, { url: CLIENT_API, uid, token, store: sessionStorage });
-    installed.on('connection', (link) => setState(link.state));
+    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE });
     setChat(installed);
     return () => installed.close();
-  }, [uid, token]);
-  return <><h2>{uid} to {peer}: {state}</h2>{chat && <Thread chat={chat} peer={peer} />}</>;
+  }, [props.uid, token]);
+  return chat && <Chats key={props.peer} chat={chat} {...props} />;
 }
 
 function App() {
-  const [account, setAccount] = useState(null);
+  const [account, setAccount] = useState(() => JSON.parse(sessionStorage.getItem('account')));
+  useEffect(() => sessionStorage.setItem('account', JSON.stringify(account)), [account]);
   return (
     <>
       <form action={(form) => setAccount(Object.fromEntries(form))}>
         {['uid', 'token', 'peer'].map((name) => <input key={name} name={name} placeholder={name} aria-label={name} required />)}
         <button>Sign in</button>
       </form>
-      {account && <Session key={account.uid} {...account} />}
+      {account && <Session key={account.uid} {...account} onSignOut={() => setAccount(null)} />}
     </>
   );
 }

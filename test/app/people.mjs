@@ -178,15 +178,9 @@ async function parting({ anna, ben, chen, shot, reports }) {
     await anna.click(GROUP);
     await anna.reload();
     await anna.click('#members');
-    // A menu is drawn once, and the block list may come after the members.
-    await eventually(async () => {
-      await memberMenu(anna, 'chen');
-      await anna.waitForSelector('.menu');
-      const offered = await anna.isVisible('.menu #unblock');
-      await anna.keyboard.press('Escape');
-      await anna.waitForSelector('dialog', { state: 'detached' });
-      return offered;
-    }, true, 'the menu offers to unblock');
+    await memberMenu(anna, 'chen');
+    await anna.waitForSelector('.menu #unblock');
+    await anna.keyboard.press('Escape');
     await anna.click('.chat-row[data-key="1:chen"]');
   });
   await test('after unblocking, the privacy setting holds until the user writes', async () => {

@@ -1,4 +1,4 @@
-// Long chats, the keyboard, a community and the end of a session in the demo, and the React example. The steps build on each other.
+// Long chats, the keyboard, a community, a lost network and the end of a session in the demo, and the React example. The steps build on each other.
 // usage: node reading.mjs [MESSAGES [SCROLLED]]
 import assert from 'node:assert/strict';
 import { mkdir, readFile } from 'node:fs/promises';
@@ -12,13 +12,15 @@ import { demoServer } from '../browser/server.mjs';
 import { act, search } from '../browser/updates.mjs';
 import { repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
+import { mockBucket } from './device.mjs';
 import { stranger } from './stranger.mjs';
+import { storedItems, tunnel } from './tunnel.mjs';
 
 const { en } = TEXTS;
 const [MESSAGES = 800, SCROLLED = 300] = process.argv.slice(2).map(Number);
 const pictures = path.join(repository, 'build/test/app');
 const axe = await readFile(path.join(repository, 'test/browser/node_modules/axe-core/axe.min.js'), 'utf8');
-const server = await demoServer({ mode: 'release', managerToken: 'manager', search: { on: true }, storage: { sync: false },
+const server = await demoServer({ mode: 'release', managerToken: 'manager', search: { on: true }, storage: { sync: false }, files: (await mockBucket()).files,
   clients: { adminsModerate: true }, clientApi: { addr: '127.0.0.1:5400', selfService: true, streams: true, origins: ['http://127.0.0.1:8000'] } });
 const agent = new http.Agent({ keepAlive: true, timeout: 2000 });
 const TEAM = { channel_id: 'team', channel_type: 2 };
@@ -268,7 +270,7 @@ async function endings(page) {
 async function react(page) {
   const folder = path.join(repository, 'examples/react/');
   const bundler = await createRequire(folder)('esbuild').context({ absWorkingDir: folder, entryPoints: ['chat.jsx'], bundle: true,
-    jsx: 'automatic', outdir: '.', write: false });
+    preserveSymlinks: true, jsx: 'automatic', outdir: '.', write: false });
   const enter = async (fields) => {
     for (const [name, value] of Object.entries(fields)) await page.fill(`[name="${name}"]`, value);
     await page.keyboard.press('Enter');
@@ -292,6 +294,17 @@ async function react(page) {
     await become('joe', 'kim');
     await shows('kim: Mine');
     await eventually(async () => (await server.post('/conversations/unread', { uid: 'joe' })).total, 0);
+  });
+  await test('the React example shows its chats without the node, and forgets them at sign-out', async () => {
+    await eventually(async () => (await storedItems(page)).includes('"pages":[{') && (await storedItems(page)).includes(':joe:copy'), true);
+    await page.route('http://127.0.0.1:5400/**', (route) => route.abort());
+    await page.reload();
+    await shows('kim: Mine');
+    await page.setInputFiles('[type=file]', { name: 'notes.txt', mimeType: 'text/plain', buffer: Buffer.from('notes') });
+    await shows('kim: Mine', 'joe: notes.txt …');
+    assert.deepEqual((await page.locator('nav button').allTextContents()).map((text) => text.split(' ')[0]).sort(), ['ida', 'kim']);
+    await page.click('text=Sign out');
+    await eventually(async () => (await storedItems(page)).includes(':joe:'), false);
   });
   await bundler.dispose();
 }
@@ -326,6 +339,7 @@ try {
       return page;
     };
     await stranger({ server, newPage, signIn, accessible, shot: (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`), animations: 'disabled' }) });
+    await tunnel({ server, context, newPage, signIn, accessible });
     const page = await newPage(server.demo);
     await signIn(page, 'ben');
     for (const part of [longChats, writing, answers, endings, react]) await part(page);

@@ -25,7 +25,6 @@ export async function stranger({ server, newPage, signIn, accessible, shot }) {
     await signIn(owner, 'olga');
     await owner.goto(`${owner.url()}&channel=${id}&type=2`);
     for (const text of [RULES, 'An early remark']) await say(owner, text);
-    await eventually(() => owner.textContent('#members'), en.oneMember); // The role, which the menu needs, comes with the count.
     await act(owner, 'House rules', en.pinMessage);
     await owner.waitForSelector('#pinned-bar');
     await server.post('/group/settings', { channel_id: id, channel_type: 2, history: 'all' });

@@ -4,7 +4,7 @@ npm: ## pack the TypeScript adapter as build/wkim-client-VERSION.tgz
 	@mkdir -p build && cd bindings/typescript && npm pack --loglevel=error --pack-destination ../../build
 
 app-packages: build/app-packages
-build/app-packages: examples/app/package-lock.json examples/react/package-lock.json $(wildcard bindings/typescript/src/*.ts)
+build/app-packages: examples/app/package-lock.json examples/react/package-lock.json $(wildcard bindings/typescript/src/*.ts bindings/typescript/src/*/*.ts)
 	$(call install_deps,$(DEPS_WEB) nginx)
 	@cd examples/app && npm ci --loglevel=error
 	@cd examples/react && npm ci --loglevel=error
@@ -19,7 +19,8 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py" \
 	  "sh test/network.sh node test/app/timeline.mjs" "sh test/network.sh node test/app/reading.mjs" \
 	  "sh test/network.sh node test/app/changes.mjs" "sh test/network.sh node test/app/crowd.mjs" \
-	  "sh test/network.sh node test/app/unread.mjs"
+	  "sh test/network.sh node test/app/unread.mjs" \
+	  "sh test/network.sh node test/app/offline.mjs"
 
 app-long: server web app-packages ## the demo on a chat of 100,000 messages, more random walks of the timeline, and 5,000 viewers (root)
 	$(call install_deps,$(DEPS_BROWSER))
@@ -28,6 +29,7 @@ app-long: server web app-packages ## the demo on a chat of 100,000 messages, mor
 	@sh test/suites.sh "sh test/network.sh node test/app/reading.mjs 100000 10000" \
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/timeline.mjs" \
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/unread.mjs" \
+	  "sh test/network.sh env SEEDS=20 STEPS=60 ONLY=model node test/app/offline.mjs" \
 	  "sh test/network.sh env VIEWERS=5000 node test/app/crowd.mjs"
 
 app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; each SDK in its other runtime (root)
@@ -39,6 +41,8 @@ app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; e
 	@sh test/suites.sh "sh test/network.sh node test/app/uni.mjs" "sh test/network.sh node test/app/adapter.mjs crossed" \
 	  "sh test/network.sh node test/app/delivery.mjs crossed"
 
-perf-client: server ## a history page on the client port against the API port
-	$(call install_deps,wrk python3-jwt)
+perf-client: server app-packages ## a history page on the client port against the API port; an app's start with and without the cache
+	$(call install_deps,wrk python3-jwt $(DEPS_BROWSER))
 	@sh test/network.sh python3 test/app/bench.py
+	@sh test/browser/run.sh --version >/dev/null
+	@sh test/network.sh node test/app/bench_start.mjs

@@ -57,8 +57,7 @@ async function enter(world, cluster, name, uid) {
     await page.fill('#uid', uid);
     await page.fill('#password', 'ticket');
   }
-  // The history can come before the socket is open. The page asks for the room's status only once it has joined.
-  await Promise.all([page.waitForRequest((r) => r.url().endsWith('/group/info')), page.click(uid ? 'form.login .primary' : '#watch')]);
+  await page.click(uid ? 'form.login .primary' : '#watch');
   await eventually(() => texts(page), ['Welcome']);
   return page;
 }

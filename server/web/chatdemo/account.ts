@@ -11,7 +11,13 @@ import { profileDialog } from './profile.js';
 export function accountDialog(store: Store): void {
   const { directory, connection: { people } } = store;
   let whoMayWrite = '';
-  const readPrivacy = async (change?: string): Promise<void> => { whoMayWrite = await people.privacy(change); };
+  let [asked, answered] = [0, 0];
+  // A slow answer must not replace that of a later request.
+  const readPrivacy = async (change?: string): Promise<void> => {
+    const request = ++asked;
+    const answer = await people.privacy(change);
+    if (request > answered) [whoMayWrite, answered] = [answer, request];
+  };
   const me = portrait(store, store.uid, PERSON);
   const privacy = toggle(store, { id: 'privacy', icon: 'lock', text: t('onlyKnown') },
     () => whoMayWrite === 'known', (on) => readPrivacy(on ? 'known' : 'everyone'));

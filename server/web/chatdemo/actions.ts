@@ -29,25 +29,26 @@ function editDialog(store: Store, c: Chat, m: Message): void {
 
 export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message): void {
   const mine = m.from === store.uid;
-  const writes = !whyLocked(store, c);
+  const writes = (): boolean => !whyLocked(store, c);
   const choice = (id: string, icon: string, action: () => void, danger?: boolean) => ({ id, icon, text: t(id), action, danger });
   const recall = () => store.connection.recall(m);
   const recallAll = () => store.connection.recallFrom(c, m.from).then((n: number) => store.emit('notice', t('recalledAll', { n })));
   const copy = () => navigator.clipboard.writeText(textOf(m)).then(() => store.emit('notice', t('copied')));
-  menu(event, t('actions'), [
-    writes && choice('reply', 'reply', () => store.emit('reply', { c, m })),
-    writes && store.communities && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),
+  const emojis = h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') }, EMOJI.map((emoji) =>
+    h('button', { class: 'tool', type: 'button', onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, emoji)));
+  menu(store, event, t('actions'), () => [
+    writes() && choice('reply', 'reply', () => store.emit('reply', { c, m })),
+    writes() && store.communities && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),
     pinChoice(store, c, m),
     Boolean(navigator.clipboard && textOf(m)) && choice('copy', 'copy', () => store.attempt(copy())),
-    writes && mine && m.kind === 'text' && !m.stream && choice('edit', 'edit', () => editDialog(store, c, m)),
+    writes() && mine && m.kind === 'text' && !m.stream && choice('edit', 'edit', () => editDialog(store, c, m)),
     !mine && Boolean(m.from) && store.directory.writable && choice('report', 'flag', () => reportDialog(store, m)),
     (mine || store.directory.power(c) >= rank('admin')) && choice('recall', 'trash', () => mine ? store.attempt(recall())
       : confirmDialog(t('recall'), t('recallAbout', { name: fullName(store, m.from) }), recall), true),
     !mine && Boolean(m.from) && store.directory.power(c) >= rank('admin') && choice('recallAll', 'trash',
       () => confirmDialog(t('recallAll'), t('recallAllAbout', { name: fullName(store, m.from) }), recallAll), true),
     ...senderChoices(store, c, m.from),
-  ], writes && h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') }, EMOJI.map((emoji) =>
-    h('button', { class: 'tool', type: 'button', onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, emoji))));
+  ], { node: emojis, draw: () => { emojis.hidden = !writes(); } });
 }
 
 export function reactionBar(store: Store, m: Message): View {

@@ -1,12 +1,15 @@
 // The only file that knows the SDK. wkim-client (bindings/typescript) connects it and keeps it in
 // step with the server; this file turns its objects into the plain ones of the page.
 import { install } from 'wkim-client';
+import { cache } from 'wkim-client/cache';
+import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 import { ROOM } from './api.js';
 import { describe, references, TEXT } from './content.js';
 
 const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
+const CACHE = cache(indexedDb());
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
 const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
@@ -40,6 +43,8 @@ function plain(m) {
     threadLine: m.threadLine,
     mentionLine: m.mentionLine,
     picture: undefined,
+    attachment: undefined,
+    local: m.content.file,
     ...references(m.content),
     ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
       m.fromUID),
@@ -52,6 +57,23 @@ export class Link {
     this.options = options;
     this.tell = tell;
     this.removers = [];
+  }
+
+  follow({ subscribe, getSnapshot }, listener) {
+    let last = getSnapshot();
+    this.removers.push(subscribe(() => {
+      const before = last;
+      listener(last = getSnapshot(), before);
+    }));
+  }
+
+  // A conversation that has not changed is the same object as before.
+  listed(list, before) {
+    const [known, keys] = [new Set(before), new Set(list.map(({ key }) => key))];
+    const tell = ({ channel, unread, timestamp, lastMessage, mentionSeq, mute, top }, removed) => this.tell.onConversation(
+      { ...chatOf(channel), unread, at: timestamp, last: lastMessage ? plain(lastMessage) : null, removed, mention: mentionSeq, mute, top });
+    for (const one of before) if (!keys.has(one.key)) tell(one, true);
+    for (const one of list) if (!known.has(one)) tell(one, false);
   }
 
   listen(manager, name, listener) {
@@ -80,9 +102,9 @@ export class Link {
   start() {
     const { tell } = this;
     const chat = this.chat = install(sdk, { ...this.options, fetch: (url, init) => this.fetch(url, init),
-      store: this.options.visitor ? undefined : sessionStorage });
-    const { chatManager, conversationManager } = chat.im;
-    chat.on('connection', (link) => this.changed(link));
+      ...!this.options.visitor && { cache: CACHE, store: sessionStorage } }); // An earlier version left its unsent messages there.
+    this.follow(chat.observe.connection(), (link) => this.changed(link));
+    this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
     chat.on('synced', tell.onSynced);
     chat.on('error', tell.onProblem);
     chat.on('profile', ({ channel, ...profile }) => tell.onProfile(chatOf(channel), profile));
@@ -91,17 +113,14 @@ export class Link {
     chat.on('typing', ({ channel, uids }) => tell.onTyping(chatOf(channel), uids));
     chat.on('update', ({ channel, messages, ...rest }) =>
       tell.onUpdate({ id: channel.channelID, type: channel.channelType, messages: messages.map(plain), ...rest }));
-    this.listen(chatManager, 'Message', (m) => tell.onMessage(plain(m)));
-    this.listen(conversationManager, 'Conversation', ({ channel, unread, timestamp, lastMessage, simpleReminders }, action) =>
-      tell.onConversation({ id: channel.channelID, type: channel.channelType, unread, at: timestamp,
-        last: lastMessage ? plain(lastMessage) : null, removed: action === sdk.ConversationAction.remove,
-        mention: simpleReminders[0]?.messageSeq ?? 0, ...chat.flags(channel) }));
+    this.listen(chat.im.chatManager, 'Message', (m) => tell.onMessage(plain(m)));
   }
 
-  stop() {
+  // forGood: also removes what this browser has of the user.
+  stop(forGood) {
     this.ended = true;
     for (const remove of this.removers) remove();
-    this.chat.close();
+    return forGood ? this.chat.signOut() : this.chat.close();
   }
 
   // A copy of the text would outlive a recall, and reach those who joined later.
@@ -120,11 +139,10 @@ export class Link {
       : this.chat.im.chatManager.send(content, channelOf(c));
   }
 
-  async sendPicture(c, file, { width, height }, reply) {
-    const picture = new sdk.MessageImage(undefined, width, height);
-    picture.reply = this.quote(reply);
-    picture.url = await this.chat.upload(channelOf(c), file);
-    await this.queue(c, picture);
+  // size: that of a picture; any other file has none.
+  sendFile(c, file, size, reply) {
+    const content = size ? new sdk.MessageImage(file, size.width, size.height) : new this.chat.MessageFile(file);
+    return this.queue(c, Object.assign(content, { reply: this.quote(reply) }));
   }
 
   // The same number again: the server stores it once, whatever became of the first try.
@@ -192,7 +210,7 @@ export class Link {
   report(m, reason) { return this.chat.report(m.source, reason); }
   clear(c, seq) { return this.chat.clear(channelOf(c), seq); }
   settings(c, changes) { return this.chat.settings(channelOf(c), changes); }
-  fileUrl(c, file) { return this.chat.fileUrl(channelOf(c), file); }
+  fileUrl(c, file, name) { return this.chat.fileUrl(channelOf(c), file, name); }
   stopStream(m) { return this.chat.stopStream(m.source); }
   pin(m, on) { return this.chat.pin(m.source, on); }
   recall(m) { return this.chat.recall(m.source); }

@@ -3,6 +3,8 @@
 import { reasonText, t } from './i18n.js';
 
 const LIMIT_MS = 15000;
+const PATIENCE_MS = 2000;
+const CONFIG_KEY = `wkim.config:${location.pathname}`;
 export const PERSON = 1;
 export const GROUP = 2;
 export const ROOM = 9;
@@ -14,7 +16,7 @@ const REFUSALS = { window_over: 'tooLate', version_conflict: 'changedElsewhere',
   channel_not_accessible: 'noAccess', forbidden: 'forbidden', name_locked: 'nameLocked', group_full: 'groupFull',
   moderation_refused: 'moderated', member_not_found: 'memberGone', message_not_found: 'quoteGone', too_large: 'limitReached',
   limit_reached: 'limitReached', budget_exceeded: 'tooMuch', rate_limited: 'tooMuch', unavailable: 'unavailable',
-  approval_required: 'approvalNeeded' };
+  approval_required: 'approvalNeeded', cache_failed: 'notKept' };
 
 export function errorText(error) {
   return REFUSALS[error?.code] ? t(REFUSALS[error.code]) : error?.message ?? String(error);
@@ -160,9 +162,18 @@ export function apiOf(config, { api, token }) {
 }
 
 // Pages that come from elsewhere have no such route.
-export async function loadConfig() {
+async function fetchConfig() {
   const answer = await fetch('config', { signal: timeLimit() });
+  if (answer.status >= 500) throw new Error(`config: ${answer.status}`);
   return answer.status === 404 ? { level: 2 } : answer.json();
+}
+
+// Without a network, or on a very slow one, the page starts with the settings of its last visit.
+export async function loadConfig() {
+  const fresh = fetchConfig();
+  fresh.then((config) => localStorage.setItem(CONFIG_KEY, JSON.stringify(config))).catch(() => {});
+  const soon = await Promise.race([fresh.catch(() => null), new Promise((done) => { setTimeout(done, PATIENCE_MS); })]);
+  return soon ?? JSON.parse(localStorage.getItem(CONFIG_KEY)) ?? fresh;
 }
 
 // The account that answers here; '': there is none. Pages that come from elsewhere have no robot.

@@ -130,8 +130,9 @@ function watchAnonymously() {
 
 function signOut() {
   const { uid, visitor, open } = store;
-  if (visitor || store.link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
-  store.stop();
+  const forGood = visitor || store.link.state !== 'failed'; // After an expired token, the user comes back to drafts and unsent messages.
+  if (forGood) store.drafts.clear();
+  store.stop(forGood)?.catch(() => toast(t('notRemoved')));
   store = session = null;
   dropSession();
   go('/', visitor ? { room: open.id } : { uid });
@@ -174,6 +175,8 @@ function navigated() {
   }
 }
 
+// Browsers have service workers only on https and on localhost, and may refuse them in a private window.
+navigator.serviceWorker?.register('worker.js').catch(() => {});
 applyTheme();
 document.body.append(toasts, spoken);
 loadConfig().then((loaded) => {

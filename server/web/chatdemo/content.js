@@ -3,6 +3,7 @@
 
 export const TEXT = 1;
 const PICTURE = 2;
+const FILE = 8;
 const COMMAND = 99;
 const NAME_MAX = 100;
 const MENTIONS_MAX = 100;
@@ -26,7 +27,7 @@ export function references({ mention, reply }) {
   };
 }
 
-// {kind: 'text' | 'picture' | 'system' | 'other' | 'unreadable' | 'command', text, type, picture}
+// {kind: 'text' | 'picture' | 'file' | 'system' | 'other' | 'unreadable' | 'command', text, type, picture, attachment}
 // Only the system account, whose `from` is empty, writes notices. A user's notice is that user's text.
 export function describe(payload, from) {
   if (payload === null || typeof payload !== 'object') return { kind: 'unreadable', text: '', type: 0 };
@@ -36,6 +37,10 @@ export function describe(payload, from) {
   if (type === PICTURE) {
     const [width, height] = [payload.width, payload.height].map((px) => scalar(px) > 0 ? Number(px) : 200);
     return { kind: 'picture', text: '', type, picture: { file: String(scalar(payload.url)), width, height } };
+  }
+  if (type === FILE) {
+    const name = String(scalar(payload.name) ?? '').replace(/\p{C}/gu, '').slice(0, 2 * NAME_MAX); // Marks of direction could disguise its ending.
+    return { kind: 'file', text: '', type, attachment: { file: String(scalar(payload.url)), name, size: Math.max(0, Number(scalar(payload.size)) || 0) } };
   }
   if (type === COMMAND) return { kind: 'command', text: '', type };
   if (type >= 1000 && type <= 2000)

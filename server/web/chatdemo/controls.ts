@@ -1,6 +1,6 @@
 // Menus, forms and switches.
 import { errorText } from './api.js';
-import { h, icon, modal } from './dom.js';
+import { h, icon, modal, place } from './dom.js';
 import { t } from './i18n.js';
 import type { Chat, Store, View } from './model.js';
 
@@ -28,21 +28,36 @@ export function choiceButton({ id, icon: sign, text, danger, action }: Choice): 
     icon(sign), h('span', null, text));
 }
 
-/** Opens beside the button or the pointer; on a phone, at the bottom. */
-export function menu(event: MouseEvent, title: string, choices: (Choice | false)[], top?: HTMLElement | false): void {
+/** Opens beside the button or the pointer; on a phone, at the bottom. Its choices follow the store while it is open. */
+export function menu(store: Store, event: MouseEvent, title: string, choices: () => (Choice | false)[], top?: View): void {
   const { right, bottom } = (event.currentTarget as HTMLElement).getBoundingClientRect();
-  const dialog: HTMLDialogElement = modal(title, top, ...choices.map((choice) => choice && choiceButton(choice)));
-  const buttons = [...dialog.querySelectorAll('button')];
+  const dialog: HTMLDialogElement = modal(title, top?.node);
+  const fixed = [...dialog.children];
+  const causes = ['people', 'list', 'link'];
+  const within = (at: number, room: number): string => `${Math.max(EDGE_PX, Math.min(at, room - EDGE_PX))}px`;
+  const buttons = (): HTMLButtonElement[] => [...dialog.querySelectorAll<HTMLButtonElement>('button:not([hidden] *)')];
+  // A choice that stays keeps its button, and with it the focus and a click that has begun.
+  let drawn = new Map<string, HTMLButtonElement>();
+  const draw = (): void => {
+    drawn = new Map(choices().filter((choice): choice is Choice => Boolean(choice)).map((choice) =>
+      [choice.text, drawn.get(choice.text) ?? choiceButton(choice)]));
+    top?.draw();
+    place(dialog, [...fixed, ...drawn.values(), ...dialog.querySelectorAll('.toasts')]);
+    if (!buttons().includes(document.activeElement as HTMLButtonElement)) buttons()[0]?.focus();
+    const [x, y] = event.type === 'contextmenu' ? [event.clientX, event.clientY] : [right - dialog.offsetWidth, bottom + 4];
+    dialog.style.setProperty('--x', within(x, innerWidth - dialog.offsetWidth));
+    dialog.style.setProperty('--y', within(y, innerHeight - dialog.offsetHeight));
+  };
   dialog.className = 'menu';
   dialog.addEventListener('click', () => dialog.close(), { capture: true });
   dialog.addEventListener('keydown', (key) => {
-    const step = { ArrowDown: 1, ArrowUp: buttons.length - 1 }[key.key];
-    if (step) buttons[(buttons.indexOf(key.target as HTMLButtonElement) + step) % buttons.length].focus();
+    const all = buttons();
+    const step = { ArrowDown: 1, ArrowUp: all.length - 1 }[key.key];
+    if (step) all[(all.indexOf(key.target as HTMLButtonElement) + step) % all.length].focus();
   });
-  const [x, y] = event.type === 'contextmenu' ? [event.clientX, event.clientY] : [right - dialog.offsetWidth, bottom + 4];
-  const within = (at: number, room: number): string => `${Math.max(EDGE_PX, Math.min(at, room - EDGE_PX))}px`;
-  dialog.style.setProperty('--x', within(x, innerWidth - dialog.offsetWidth));
-  dialog.style.setProperty('--y', within(y, innerHeight - dialog.offsetHeight));
+  causes.forEach((cause) => store.addEventListener(cause, draw));
+  dialog.addEventListener('close', () => causes.forEach((cause) => store.removeEventListener(cause, draw)));
+  draw();
 }
 
 interface Form {

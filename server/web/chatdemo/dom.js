@@ -45,6 +45,7 @@ const OUTLINES = {
   close: 'M6 6l12 12M18 6 6 18',
   copy: 'M9 8h11v13H9zM5 16V4h10',
   edit: 'M4 20l1-5L16 4l4 4L9 19zM13.5 6.5l4 4',
+  file: 'M6 3h8l5 5v13H6zm8 0v5h5',
   flag: 'M5 21V4h14l-3 5 3 5H5',
   lock: 'M5 11h14v9H5zm3 0V8a4 4 0 0 1 8 0v3',
   reply: 'M10 5l-7 6.5 7 6.5v-4c5 0 8 1 11 5-1-6-4-9.5-11-10z',

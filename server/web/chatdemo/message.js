@@ -8,7 +8,7 @@ import { h, icon, setText, tint } from './dom.js';
 import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
 import { labelsOf, marked } from './mentions.js';
-import { pictureView } from './pictures.js';
+import { fileView, pictureView } from './pictures.js';
 import { originalOf, quoteView } from './quote.js';
 import { replyCount } from './replies.js';
 import { textOf } from './stream.js';
@@ -52,13 +52,14 @@ function senderLine(store, c, uid, onOpen) {
 
 // It changes as the names of those it mentions arrive.
 export function textView(store, c, m) {
-  const node = h('span', { class: 'text' }, m.picture && pictureView(store, c, m.picture));
+  const node = h('span', { class: 'text' }, m.picture && pictureView(store, c, m.picture, m.local),
+    m.attachment && fileView(store, c, m));
   let drawn;
   return {
     node,
     draw() {
       const now = String([...labelsOf(store, m.mention).keys()]);
-      if (now === drawn || m.picture) return;
+      if (now === drawn || m.picture || m.attachment) return;
       drawn = now;
       node.replaceChildren(...bodyOf(store, m));
     },
@@ -91,7 +92,7 @@ export function messageRow(store, c, m, onOpen) {
   const reactions = reactionBar(store, m);
   const replies = replyCount(store, m);
   const receipt = h('span', { class: 'receipt' });
-  const bubble = h('div', { class: `bubble ${textOf(m) === null ? 'odd' : ''}`, oncontextmenu }, parts.map((part) => part.node),
+  const bubble = h('div', { class: `bubble ${textOf(m) === null && !m.attachment ? 'odd' : ''}`, oncontextmenu }, parts.map((part) => part.node),
     h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
       h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });

@@ -46,6 +46,12 @@ export interface Picture {
   height: number;
 }
 
+export interface Attachment {
+  file: string;
+  name: string;
+  size: number;
+}
+
 export interface Stream {
   text: string;
   reasoning: string;
@@ -72,6 +78,9 @@ export interface Message {
   version?: number;
   reactions: { emoji: string; count: number; mine?: boolean }[];
   picture?: Picture;
+  attachment?: Attachment;
+  /** The picture or file itself, if it was chosen on this device. */
+  local?: Blob;
   mention?: Mention;
   /** The message that it answers. */
   replySeq?: number;
@@ -105,7 +114,7 @@ export interface Chat {
   openThread?: Chat;
   timeline?: { older(): Promise<void>; newer(): Promise<void> };
   /** The rest of the timeline's snapshot. */
-  view: { hasOlder?: boolean; hasNewer?: boolean; firstUnread?: number; loading?: string; error?: unknown };
+  view: { hasOlder?: boolean; hasNewer?: boolean; firstUnread?: number; loading?: string; error?: unknown; cached?: boolean };
   loaded: boolean;
   /** Where the list has yet to scroll to. */
   target?: Place;

@@ -10,6 +10,7 @@ const SUMMARY_MAX = 300;
 /** A message in one line. */
 export function summary(m: Message): string {
   if (m.recalled) return t('quoteRecalled');
+  if (m.attachment) return `${t('file')} ${m.attachment.name}`;
   return textOf(m)?.slice(0, SUMMARY_MAX).replace(/\s+/g, ' ')
     ?? (m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type }));
 }

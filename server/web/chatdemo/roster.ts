@@ -106,8 +106,8 @@ function memberRow(store: Store, c: Chat, uid: string, onOpen: OpenChat): View {
   const muted = h('span', { class: 'flag silenced', role: 'img', 'aria-label': t('silenced'), title: t('silenced') }, icon('muted'));
   const write = (): void => onOpen(uid, PERSON);
   const row = personRow(store, uid, { disabled: own, onclick: write }, muted, role);
-  const more = toolButton('more', t('memberActions'), (event) => menu(event, fullName(store, uid),
-    [{ id: 'write', icon: 'send', text: t('writeTo'), action: write }, ...choices(store, c, member())]), { disabled: own });
+  const more = toolButton('more', t('memberActions'), (event) => menu(store, event, fullName(store, uid),
+    () => [{ id: 'write', icon: 'send', text: t('writeTo'), action: write }, ...choices(store, c, member())]), { disabled: own });
   return {
     node: h('li', { class: 'row' }, row.node, store.directory.writable && more),
     draw() {

@@ -9,7 +9,7 @@ export function settingsButton(store: Store, c: Chat, onInfo: () => void): HTMLE
   const change = (changes: { mute_until?: number; pinned?: boolean }) => store.attempt(store.connection.settings(c, changes));
   const confirmClear = (seq: number) => formDialog({ id: 'clear-now', title: t('clear'), verb: t('clear'), danger: true,
     submit: () => store.connection.clear(c, seq) }, t('clearAbout'));
-  return toolButton('more', t('chatSettings'), (event) => menu(event, t('chatSettings'), [
+  return toolButton('more', t('chatSettings'), (event) => menu(store, event, t('chatSettings'), () => [
     { id: 'info', icon: 'group', text: t(c.type === GROUP ? 'groupInfo' : 'personInfo'), action: onInfo },
     { id: 'mute', icon: 'muted', text: t(c.mute ? 'unmute' : 'mute'), action: () => change({ mute_until: c.mute ? 0 : -1 }) },
     { id: 'pin', icon: 'pinned', text: t(c.top ? 'unpin' : 'pin'), action: () => change({ pinned: !c.top }) },

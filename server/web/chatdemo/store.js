@@ -68,14 +68,14 @@ export class Store extends EventTarget {
     window.addEventListener('focus', this.onVisible);
   }
 
-  stop() {
+  stop(forGood = false) {
     if (this.open?.type === ROOM) this.live.leave(this.open);
     this.open = null;
     clearInterval(this.refresher);
     document.removeEventListener('visibilitychange', this.onVisible);
     window.removeEventListener('focus', this.onVisible);
     this.people.stop();
-    this.connection.stop();
+    return this.connection.stop(forGood);
   }
 
   emit(name, detail) {
@@ -93,6 +93,7 @@ export class Store extends EventTarget {
   linkChanged(link) {
     this.link = link;
     this.emit('link');
+    for (const c of [...this.recent, this.open?.openThread]) if (c?.view.cached) this.viewChanged(c);
     if (link.state !== 'online') return;
     for (const c of this.conversations.values()) {
       for (const [seq, m] of c.quoted) if (!m) c.quoted.delete(seq); // Its request may have failed.
@@ -104,6 +105,7 @@ export class Store extends EventTarget {
     if (this.robot) await robotUid();
     if (this.robot && this.robot !== this.uid) this.conversation(this.robot, PERSON);
     this.people.look();
+    this.updates.loadMissed();
     this.attempt(this.directory.readBlocked());
     this.ready = true;
     this.emit('ready');
@@ -164,12 +166,19 @@ export class Store extends EventTarget {
 
   load(c, options) {
     c.timeline = this.connection.timeline(c, options, (messages, view) => {
-      Object.assign(c, { messages, view, loaded: view.loading !== 'jump' && !view.error });
+      Object.assign(c, { messages, view });
       for (const seq of c.quoted.keys()) {
         if (seq !== c.rootSeq && !messages.some((m) => m.replySeq === seq || m.rootSeq === seq)) c.quoted.delete(seq);
       }
-      this.emit('messages', c);
+      this.viewChanged(c);
     });
+  }
+
+  // Cached messages are drawn at once. The chat settles on them only if the server's are not about to come.
+  viewChanged(c) {
+    const { cached, loading, error } = c.view;
+    c.loaded = cached ? c.loaded || (this.link.state === 'waiting' && typeof c.target !== 'number') : loading !== 'jump' && !error;
+    this.emit('messages', c);
   }
 
   // A thread has its own messages and draft, and inherits everything else from its chat.

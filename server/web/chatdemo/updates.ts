@@ -11,6 +11,9 @@ interface Update {
 }
 
 export class Updates {
+  /** The chats whose receipts could not be read, as without a network. */
+  private readonly missed = new Set<Chat>();
+
   constructor(private readonly store: Store) {}
 
   apply(c: Chat, update: Update): void {
@@ -27,7 +30,12 @@ export class Updates {
 
   load(c: Chat): void {
     if (this.store.config.level < 2 || c.type === ROOM) return;
-    this.store.attempt(this.store.connection.reads(c).then((reads: Map<string, number>) => this.addReads(c, reads)));
+    this.store.attempt(this.store.connection.reads(c).then((reads: Map<string, number>) => this.addReads(c, reads),
+      (error: { temporary?: boolean }) => (error.temporary ? this.missed.add(c) : Promise.reject(error))));
+  }
+
+  loadMissed(): void {
+    for (const c of [...this.missed]) if (this.missed.delete(c) && c.timeline) this.load(c);
   }
 
   addReads(c: Chat, reads: Map<string, number>): void {

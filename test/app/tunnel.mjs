@@ -1,0 +1,151 @@
+// The demo without a network, on a slow one, and across an upgrade of its files; part of reading.mjs.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import http from 'node:http';
+import path from 'node:path';
+import { eventually, say, states, texts } from '../browser/chatdemo.mjs';
+import { repository } from '../sdk/server.mjs';
+import { test } from '../sdk/suite.mjs';
+
+const TRIP = { channel_id: 'trip', channel_type: 2 };
+const ROW = '.chat-row[data-key="2:trip"]';
+const [DESKTOP, PHONE] = [{ width: 1180, height: 760 }, { width: 390, height: 780 }];
+
+// The keys and values of the cache in a page's IndexedDB, as one text.
+export const storedItems = (page) => page.evaluate(async () => {
+  const result = (request) => new Promise((done) => { request.onsuccess = () => done(request.result); });
+  const database = await result(indexedDB.open('wkim'));
+  const items = database.transaction('items').objectStore('items');
+  return String(await Promise.all([result(items.getAllKeys()), result(items.getAll())]).finally(() => database.close()));
+});
+const keptFiles = (page) => page.evaluate(async () => (await Promise.all((await caches.keys()).map(async (name) =>
+  (await (await caches.open(name)).keys()).map(({ url }) => url.replace(/.*chatdemo|\?.*/g, ''))))).flat().sort());
+
+async function withoutNetwork({ server, context, newPage, signIn, accessible }) {
+  const [first, second] = [await newPage(server.demo), await newPage(server.demo)];
+  const stored = async () => (await server.history('uma', 'trip', 2, { start_message_seq: 3 })).messages.map((row) => JSON.parse(atob(row.payload)));
+  const written = ['The train leaves at 8:15.', 'Bring your tickets.', 'We are in the tunnel.', '', 'tickets.txt5 B'];
+  await test('offline, a reload shows the list and the open chat', async () => {
+    for (const page of [second, first]) await signIn(page, 'tom');
+    await first.bringToFront();
+    await first.click(ROW);
+    await eventually(async () => [(await storedItems(first)).includes(btoa('{"type":1,"content":"The train leaves at 8:15."}')),
+      (await storedItems(first)).includes('"view":"pinned"'), await first.evaluate(() => Boolean(navigator.serviceWorker.controller))], [true, true, true]);
+    await second.goto('about:blank');
+    await context.setOffline(true);
+    await first.reload();
+    await eventually(() => texts(first), written.slice(0, 2));
+    await eventually(() => first.locator('.chat-row .name, #thread-name, .sender, #pinned-bar .digest').allTextContents(),
+      ['Trip to Chur', 'Uma', 'Trip to Chur', written[1], 'Uma', 'Uma']);
+    assert.deepEqual(await keptFiles(first), ['/', '/app.css', '/app.js', '/favicon.svg']);
+  });
+  await test('a text, a picture and a file wait, and another tab sends them later', async () => {
+    await say(first, written[2]);
+    await first.setInputFiles('#file', path.join(repository, 'docs/demo.png'));
+    await first.waitForFunction(() => document.querySelector('.picture')?.naturalWidth && !document.querySelector('#attach').disabled);
+    await first.setInputFiles('#file', { name: 'tickets.txt', mimeType: 'text/plain', buffer: Buffer.from('seats') });
+    await second.goto(first.url());
+    await second.bringToFront();
+    await eventually(async () => [await texts(second), await states(second)], [written, Array(3).fill('sending')]);
+    await first.close();
+    await second.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    await accessible(second, 'offline-desktop');
+    await second.setViewportSize(PHONE);
+    await accessible(second, 'offline-phone');
+    await second.click('.thread-head .back');
+    await accessible(second, 'offline-phone-list');
+    await second.setViewportSize(DESKTOP);
+    await second.click(ROW);
+    await context.setOffline(false);
+    await eventually(async () => (await stored()).map(({ type }) => type), [1, 2, 8]);
+    await eventually(() => states(second), Array(3).fill('sent'));
+  });
+  await context.setOffline(false);
+  await test('the others get the picture and the file, and a sign-out leaves nothing in the browser', async () => {
+    await second.click('#sign-out');
+    await signIn(second, 'uma');
+    await second.click(ROW);
+    await second.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    const [request] = await Promise.all([context.waitForEvent('request', (one) => one.url().includes('tickets.txt')), second.click('.file')]);
+    assert.deepEqual([await (await fetch(request.url())).text(), (await storedItems(second)).includes(':tom:')], ['seats', false]);
+    await second.click('#sign-out');
+  });
+  await second.close();
+}
+
+async function slowAnswers({ server, newPage, signIn }) {
+  const page = await newPage(server.demo);
+  // Lets the server answer the next request to the route. Resolves with a function that gives the page that answer.
+  const hold = (route) => new Promise((held) => {
+    page.route(`**${route}`, async (request) => {
+      const response = await request.fetch();
+      held(() => Promise.all([page.waitForEvent('requestfinished', (one) => one === request.request()), request.fulfill({ response })]));
+    }, { times: 1 });
+  });
+  await test('an open menu gains the choices of a role that arrives later', async () => {
+    await signIn(page, 'uma');
+    const held = hold('/group/info');
+    await page.click(ROW);
+    const release = await held;
+    await page.locator('.message').first().locator('.actions').click();
+    await page.waitForSelector('.menu #reply');
+    assert.equal(await page.isVisible('.menu #pinMessage'), false);
+    await release();
+    await page.waitForSelector('.menu #pinMessage');
+    await page.keyboard.press('Escape');
+  });
+  await test('a slow read does not overwrite the privacy switch', async () => {
+    const held = hold('/user/privacy');
+    await page.click('#account');
+    const release = await held;
+    await page.click('#privacy');
+    await page.waitForSelector('#privacy[aria-checked="true"]');
+    await release();
+    await page.evaluate(() => fetch('config').then((response) => response.text())); // The page has used the answer by then.
+    assert.equal(await page.getAttribute('#privacy', 'aria-checked'), 'true');
+  });
+  await page.close();
+}
+
+// A proxy plays the upgrade: it changes the page, and the page's hash in the worker, as a new build would.
+async function upgrade({ server, context, newPage }) {
+  const hash = (text) => createHash('sha256').update(text).digest('base64');
+  const old = await readFile(path.join(repository, 'build/web/chatdemo/index.html'), 'utf8');
+  const next = old.replace('<body>', '<body class="upgraded">');
+  let upgraded = false;
+  const proxy = http.createServer(async (request, response) => {
+    const answer = await fetch(server.demo + request.url);
+    const text = await answer.text();
+    response.writeHead(answer.status, ['Content-Type', 'Cache-Control'].flatMap((name) => [name, answer.headers.get(name) ?? '']));
+    response.end(upgraded ? text.replace(old, () => next).replace(hash(old), hash(next)).replace(/PREFIX \+ "/g, '$&new') : text);
+  }).listen(0, '127.0.0.1');
+  await once(proxy, 'listening');
+  const page = await newPage(`http://127.0.0.1:${proxy.address().port}/chatdemo/`);
+  await test('after an upgrade, the next load has the new page, also for use offline', async () => {
+    await page.waitForFunction(() => navigator.serviceWorker.controller);
+    upgraded = true;
+    await page.reload();
+    await page.waitForSelector('.upgraded #uid');
+    await page.evaluate(async () => { await (await navigator.serviceWorker.ready).update(); });
+    await eventually(() => page.evaluate(async () => (await caches.keys()).map((name) => name.includes(' new'))), [true]);
+    await context.setOffline(true);
+    proxy.close().closeAllConnections();
+    await page.reload();
+    await page.waitForSelector('.upgraded #uid');
+  });
+  await Promise.all([context.setOffline(false), page.close()]);
+}
+
+export async function tunnel(world) {
+  const { server } = world;
+  await server.group('trip', ['tom', 'uma']);
+  await server.post('/group/member', { ...TRIP, member: 'uma', role: 'owner' });
+  for (const profile of [{ ...TRIP, name: 'Trip to Chur' }, { uid: 'uma', name: 'Uma' }]) await server.post('/profile/set', profile);
+  await server.send('uma', 'tom', 1, { type: 1, content: 'Are you awake?' }, { wait: 1 });
+  for (const content of ['The train leaves at 8:15.', 'Bring your tickets.']) await server.send('uma', 'trip', 2, { type: 1, content }, { wait: 1 });
+  await server.post('/conversations/settings', { ...TRIP, uid: 'tom', pinned: true });
+  await server.post('/message/pin', { ...TRIP, login_uid: 'uma', message_id: (await server.history('uma', 'trip', 2)).messages[1].message_idstr, on: true });
+  for (const part of [withoutNetwork, slowAnswers, upgrade]) await part(world);
+}

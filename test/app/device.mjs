@@ -46,8 +46,7 @@ export class Device {
     const call = (name, work) => async (...args) => {
       await new Promise(setImmediate);
       await this.fault?.(name, args[0]);
-      if (tab.dead) throw new Error('the tab is dead');
-      return work(...args);
+      return tab.dead ? [] : work(...args);
     };
     return { get: call('get', (key) => items.get(key)), keys: call('keys', () => [...items.keys()]),
       update: call('update', (key, change) => {

@@ -193,8 +193,15 @@ export class Observe {
         changed();
         if (again) void read();
       };
+      // A user who is removed gets no hint about the group, but loses its conversation.
+      const listed = (conversation: wk.Conversation, action: wk.ConversationAction): void => {
+        const { add, remove } = context.sdk.ConversationAction;
+        if (channel.isEqual(conversation.channel) && action === (state.error ? add : remove)) void read();
+      };
+      context.im.conversationManager.addConversationListener(listed);
       void read();
       return [context.on('group', (one) => channel.isEqual(one) && void read()), () => {
+        context.im.conversationManager.removeConversationListener(listed);
         stopped = true;
         clearTimeout(timer);
       }];

@@ -350,12 +350,19 @@ async function model(seed) {
   };
   const replace = (how) => async () => {
     const tab = pick(device.tabs);
-    // What a failing storage does not have is lost with its tab.
-    if (faulty) queued.filter((item) => !item.done).forEach(({ words }) => optional.add(words));
+    // With a failing storage, a message that no other tab has may be lost with this one.
+    const others = device.tabs.filter((other) => other !== tab).flatMap(unsentOf);
+    const waiting = queued.filter(({ done }) => !done).map(({ words }) => words);
+    const stored = faulty ? (await Promise.all(ids.map((id) => storedBy(uid, id)))).flat() : waiting;
+    waiting.filter((words) => !stored.includes(words) && !others.includes(words)).forEach((words) => optional.add(words));
     device[how](tab);
     await open();
   };
-  const fault = (make) => () => { faulty = true; make(); };
+  const fault = (make) => async () => {
+    if (!faulty) await becomes(() => new Set(device.tabs.map((tab) => String(unsentOf(tab).sort()))).size > 1 && device.tabs.every(({ bare }) => !bare), false, `${trace}`);
+    faulty = true;
+    make();
+  };
   async function settle() {
     device.fault = undefined;
     await device.connect();
@@ -387,7 +394,7 @@ async function model(seed) {
     reload: replace('close'), crash: replace('kill'),
     see() {
       const { timeline, snapshot } = pick(pick(device.tabs).views);
-      timeline.seen(snapshot().messages.findLast((m) => m.messageSeq)?.messageSeq ?? 0);
+      timeline.seen(Array.from(snapshot().messages).findLast((m) => m.messageSeq)?.messageSeq ?? 0);
     },
     async discard() {
       const tab = pick(device.tabs);
@@ -397,6 +404,9 @@ async function model(seed) {
       tab.chat.discard(message);
       (item.offline && !device.online && !item.connected && !faulty ? discarded : optional).add(item.words);
       if (!faulty) await eventually('the discard is saved', () => device.text.includes(`["${message.clientMsgNo}",`));
+    },
+    async regret() {
+      for (const step of ['offline', pick(['text', 'file']), 'discard']) await steps[step]();
     },
     storage: () => any({
       flaky: fault(() => { let calls = 0; device.fault = () => { if (++calls % 3 === 0) throw new Error('flaky'); }; }),
@@ -424,6 +434,7 @@ try {
   }
   await check('a restore drops the cached messages, and a waiting read position does not read their successors', async () => {
     const device = await deviceOf('restored');
+    await server.token('restored', 1);
     await restore('backup', async () => {
       await say('restored', 'lost');
       await visit(device, [['restored']]);

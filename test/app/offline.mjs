@@ -327,70 +327,69 @@ function serverChanges(uid, ids, random) {
     membership: () => server.post(`/channel/subscriber_${(member = !member) ? 'add' : 'remove'}`, { ...group(ids[2]), subscribers: [uid] }) };
 }
 
-// The user writes to the first two chats, and comes and goes in the third.
-async function model(seed) {
-  let state = seed * 7919;
-  const random = (n) => Math.floor((state = state * 48271 % 2147483647) / 2147483647 * n);
-  const pick = (list) => list[random(list.length)];
-  const ids = ['a', 'b', 'c'].map((letter) => `model${seed}${letter}`);
-  const device = await deviceOf(...ids);
-  const { uid } = device;
-  const [trace, queued, discarded, optional] = [[], [], new Set(), new Set()];
-  const any = (actions) => actions[trace[trace.push(pick(Object.keys(actions))) - 1]]();
-  const changes = serverChanges(uid, ids, random);
-  const withViews = (tab) => Object.assign(tab, { views: [...ids.map((id) => show(tab, id)), show(tab, ids[0], { view: 'pinned' }), show(tab, ids[1], { view: 'main' })] });
-  const open = async () => withViews(await device.open({ run: RUNS[random(4) ? 1 : 0] }));
-  const drawn = (tab) => [listOf(tab).sort(), tab.views.map(({ snapshot }) => [!!snapshot().cached, Array.from(snapshot().messages, (m) => [m.messageSeq, wordsOf(m), m.reactions?.length ?? 0])])];
-  const saved = (item) => device.text.includes(item.message.clientMsgNo);
-  let faulty = false; // since the last time that everything was sent
+const drawn = (tab) => JSON.stringify([listOf(tab).sort(), tab.views.map(({ snapshot }) =>
+  [!!snapshot().cached, Array.from(snapshot().messages, (m) => [m.messageSeq, wordsOf(m), m.reactions?.length ?? 0])])]);
+
+function withViews(tab, ids) {
+  return Object.assign(tab, { views: [...ids.map((id) => show(tab, id)), show(tab, ids[0], { view: 'pinned' }), show(tab, ids[1], { view: 'main' })] });
+}
+
+// Goes online, and checks the model's two rules. An item's `fate` is 'stored', 'discarded', or 'either' if both are right.
+async function settle(walk) {
+  const { device, device: { uid }, ids, queued, trace, faulty } = walk;
+  device.fault = undefined;
+  await device.connect();
+  await becomes(() => device.tabs.map((tab) => tab.chat.unsent().filter((m) => m.status === tab.names.MessageStatus.Wait).length), [0, 0], `${trace}`);
+  for (const tab of device.tabs) {
+    for (const message of tab.chat.unsent()) { // Only a file that was lost with the storage may have failed.
+      assert.ok(faulty && message.content.name && tab.chat.discard(message), `${trace}`);
+      queued.find(({ words }) => words === wordsOf(message)).fate = 'either';
+    }
+  }
+  const fresh = devices[devices.push(new Device(server, uid)) - 1];
+  const other = withViews(await (await fresh.open({ limits: null })).synced(), ids);
+  await eventually('the fresh client has loaded', () => other.views.every(({ snapshot }) => !snapshot().loading));
+  await eventually('', () => device.tabs.every((tab) => drawn(tab) === drawn(other)))
+    .catch(() => assert.fail([trace, ...[...device.tabs, other].map(drawn)].join('\n')));
+  fresh.end();
+  for (const id of ids) {
+    const stored = await storedBy(uid, id);
+    const wordsWith = (wanted) => queued.filter((item) => item.id === id && wanted(item)).map(({ words }) => words);
+    const [either, round] = [wordsWith(({ fate }) => fate === 'either'), wordsWith(({ fate, done }) => fate === 'stored' && !done)];
+    same([...new Set(stored)], stored);
+    same(stored.filter((words) => !either.includes(words)).sort(), wordsWith(({ fate }) => fate === 'stored').sort());
+    if (!faulty) same(stored.filter((words) => round.includes(words)), round);
+  }
+  queued.forEach((item) => { item.done = true; });
+  walk.faulty = false;
+}
+
+function stepsOf(walk) {
+  const { device, ids, queued, random, pick, any } = walk;
+  const changes = serverChanges(device.uid, ids, random);
   const queue = (send) => async () => {
-    const item = { id: ids[random(2)], words: `own ${queued.length}`, tab: pick(device.tabs), offline: !device.online };
-    queued.push(Object.assign(item, { message: await send(item.tab, item.id, item.words) }));
-    if (!faulty) await eventually('it is saved', () => saved(item) || item.message.messageSeq);
+    const item = { id: ids[random(2)], words: `own ${queued.length}`, fate: 'stored' };
+    const message = await send(pick(device.tabs), item.id, item.words);
+    queued.push(item);
+    if (!walk.faulty) await eventually('it is saved', () => device.text.includes(message.clientMsgNo) || message.messageSeq);
   };
   const replace = (how) => async () => {
     const tab = pick(device.tabs);
-    // With a failing storage, a message that no other tab has may be lost with this one.
-    const others = device.tabs.filter((other) => other !== tab).flatMap(unsentOf);
-    const waiting = queued.filter(({ done }) => !done).map(({ words }) => words);
-    const stored = faulty ? (await Promise.all(ids.map((id) => storedBy(uid, id)))).flat() : waiting;
-    waiting.filter((words) => !stored.includes(words) && !others.includes(words)).forEach((words) => optional.add(words));
     device[how](tab);
-    await open();
+    // With a failing storage, a message that neither the server nor the other tab has may be lost with this one.
+    const safe = walk.faulty && [...device.tabs.flatMap(unsentOf), ...(await Promise.all(ids.map((id) => storedBy(device.uid, id)))).flat()];
+    for (const item of queued) if (safe && !item.done && !safe.includes(item.words)) item.fate = 'either';
+    await walk.open();
   };
-  const fault = (make) => async () => {
-    if (!faulty) await becomes(() => new Set(device.tabs.map((tab) => String(unsentOf(tab).sort()))).size > 1 && device.tabs.every(({ bare }) => !bare), false, `${trace}`);
-    faulty = true;
+  const fault = (make) => () => {
+    walk.faulty = true;
+    queued.filter(({ fate, done }) => fate === 'discarded' && !done).forEach((item) => { item.fate = 'either'; }); // Its record may go.
     make();
   };
-  async function settle() {
-    device.fault = undefined;
-    await device.connect();
-    await becomes(() => device.tabs.map((tab) => tab.chat.unsent().filter((m) => m.status === tab.names.MessageStatus.Wait).length), [0, 0], `${trace}`);
-    // A file that was lost with the storage fails in the other tabs, and its author may still have it.
-    for (const tab of device.tabs) for (const message of tab.chat.unsent()) assert.ok(faulty && optional.add(wordsOf(message)) && tab.chat.discard(message), `${trace}`);
-    const fresh = devices[devices.push(new Device(server, uid)) - 1];
-    const other = withViews(await (await fresh.open({ limits: null })).synced());
-    await eventually('the fresh client has loaded', () => other.views.every(({ snapshot }) => !snapshot().loading));
-    await eventually('', () => device.tabs.every((tab) => JSON.stringify(drawn(tab)) === JSON.stringify(drawn(other))))
-      .catch(() => assert.fail([trace, ...[...device.tabs, other].map((tab) => JSON.stringify(drawn(tab)))].join('\n')));
-    fresh.end();
-    for (const id of ids) {
-      const stored = await storedBy(uid, id);
-      const sure = (words) => !optional.has(words);
-      const round = queued.filter((item) => item.id === id && !item.done && sure(item.words)).map(({ words }) => words);
-      same([...new Set(stored)], stored);
-      same(stored.filter(sure).sort(), queued.filter((item) => item.id === id && sure(item.words) && !discarded.has(item.words)).map(({ words }) => words).sort());
-      if (!faulty) same(stored.filter((words) => round.includes(words)), round.filter((words) => !discarded.has(words)));
-    }
-    queued.forEach((item) => { item.done = true; });
-    faulty = false;
-  }
   const steps = {
     text: queue((tab, id, words) => tab.send(id, 2, words)), file: queue(sendFile), textAgain: () => steps.text(),
     change: () => any(changes), changeAgain: () => any(changes),
-    offline: () => device.disconnect(), offlineAgain: () => device.disconnect(),
-    online: () => device.connect(),
+    offline: () => device.disconnect(), online: () => device.connect(),
     reload: replace('close'), crash: replace('kill'),
     see() {
       const { timeline, snapshot } = pick(pick(device.tabs).views);
@@ -402,8 +401,8 @@ async function model(seed) {
       const item = message && queued.find(({ words }) => words === wordsOf(message));
       if (!item) return;
       tab.chat.discard(message);
-      (item.offline && !device.online && !item.connected && !faulty ? discarded : optional).add(item.words);
-      if (!faulty) await eventually('the discard is saved', () => device.text.includes(`["${message.clientMsgNo}",`));
+      item.fate = item.connected || walk.faulty ? 'either' : 'discarded';
+      if (!walk.faulty) await eventually('the discard is saved', () => device.text.includes(`["${message.clientMsgNo}",`));
     },
     async regret() {
       for (const step of ['offline', pick(['text', 'file']), 'discard']) await steps[step]();
@@ -414,14 +413,28 @@ async function model(seed) {
       evicted: fault(() => device.items.clear()),
       damaged: fault(() => device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)))) }),
   };
+  return steps;
+}
+
+// The user writes to the first two chats, and comes and goes in the third.
+async function model(seed) {
+  let state = seed * 7919;
+  const random = (n) => Math.floor((state = state * 48271 % 2147483647) / 2147483647 * n);
+  const pick = (list) => list[random(list.length)];
+  const ids = ['a', 'b', 'c'].map((letter) => `model${seed}${letter}`);
+  const [device, trace, queued] = [await deviceOf(...ids), [], []];
+  const any = (actions) => actions[trace[trace.push(pick(Object.keys(actions))) - 1]]();
+  const open = async () => withViews(await device.open({ run: RUNS[random(4) ? 1 : 0] }), ids);
+  const walk = { device, ids, trace, queued, random, pick, any, open, faulty: false };
+  const steps = stepsOf(walk);
   await open();
   await open();
   for (let step = 1; step <= STEPS; step++) {
     if (device.online) queued.forEach((item) => { item.connected = true; });
     await any(steps);
-    if (step % 10 === 0) await settle();
+    if (step % 10 === 0) await settle(walk);
   }
-  return `${queued.length} queued, of which ${discarded.size} were discarded and ${optional.size} could be lost`;
+  return ['stored', 'discarded', 'either'].map((fate) => `${fate} ${queued.filter((item) => item.fate === fate).length}`).join(', ');
 }
 
 try {

@@ -34,6 +34,21 @@ export async function fileUrl(context: Context, channel: wk.Channel, fileId: str
   return (await context.post<{ links: { url: string }[] }>('/file/links', channel, body)).links[0].url;
 }
 
+/** An upload that fails together with the connection is repeated after the next connect. */
+async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, canceller: Canceller): Promise<string> {
+  for (;;) {
+    try {
+      return await upload(context, channel, content.file, canceller);
+    } catch (error) {
+      const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
+      if (!offline) throw error;
+    }
+    await new Promise<void>((done) => {
+      const stop = context.on('connection', ({ state }) => state === 'online' && done(stop()));
+    });
+  }
+}
+
 export function uploadTask(context: Context, message: wk.Message): wk.MessageTask {
   const { sdk: { MessageTask, MessageStatus, TaskStatus }, im: { chatManager: { sendingQueues } } } = context;
   const task = new MessageTask(message);
@@ -47,7 +62,7 @@ export function uploadTask(context: Context, message: wk.Message): wk.MessageTas
     task.status = TaskStatus.processing;
     try {
       message.content.url = message.content.remoteUrl =
-        await upload(context, message.channel, message.content.file, canceller);
+        await uploadWhenOnline(context, message, canceller);
       if (canceller.reason) throw canceller.reason;
       if (!context.closed) sendingQueues.set(message.clientSeq, packet);
       task.status = TaskStatus.success;

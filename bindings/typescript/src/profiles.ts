@@ -52,6 +52,7 @@ function profileOf({ channel, row, link }: Entry): ChannelProfile {
 export class Profiles {
   /** By channel. A list can have a listener for each of its rows, and only one of them is concerned. */
   private readonly followers = new Map<string, Set<() => void>>();
+  private synced = false;
   private readonly entries = new Map<string, Entry>();
   private readonly rows = new Batch(200, (entries: Entry[]) => this.readRows(entries));
   private readonly links = new Batch(100, (ids: string[]) => this.readLinks(ids));
@@ -63,11 +64,13 @@ export class Profiles {
     const timer = setInterval(() => context.im.connectManager.connected() && readDue(), FRESH_MS);
     context.onClose(() => clearInterval(timer));
     if (context.visitor) context.on('room', readDue);
-    context.on('synced', () => this.entries.forEach((entry) => {
-      if (!entry.cached) return;
-      entry.cached = false;
-      if (entry.shown) void this.resolve(entry);
-    }));
+    context.on('synced', () => {
+      this.synced = true;
+      for (const entry of [...this.entries.values()].filter(({ cached }) => cached)) {
+        entry.cached = false;
+        if (entry.shown) void this.resolve(entry);
+      }
+    });
     context.onMessage(({ fromUID }) => this.renew(context.person(fromUID)));
     context.on('members', ({ channel, settings }) => settings && this.renew(channel, 0));
   }
@@ -101,7 +104,7 @@ export class Profiles {
 
   restore(channel: wk.Channel, row: ProfileRow, link?: Link): void {
     const entry = this.entry(channel);
-    if (!entry.readAt) Object.assign(entry, { row, cached: true, link: link && link.expires_at * 1000 > Date.now() ? link : undefined });
+    if (!entry.readAt) Object.assign(entry, { row, cached: !this.synced, link: link && link.expires_at * 1000 > Date.now() ? link : undefined });
   }
 
   /** Takes a profile that came with a list. */

@@ -40,7 +40,7 @@ export class Sync {
   readonly rooms = new Pending();
   /** Told at each periodic catch-up. */
   readonly pollListeners: (() => void)[] = [];
-  /** Run at the end of each catch-up, before the next one starts. One that fails repeats the catch-up. */
+  /** Run at the end of each complete catch-up, before the next one starts. One that fails repeats the catch-up. */
   readonly lastSteps: (() => Promise<void>)[] = [];
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
@@ -234,7 +234,7 @@ export class Sync {
     for (const channel of [...this.staleHistory.values()]) {
       await this.staleHistory.process([channel], () => this.history.catchUp(channel));
     }
-    for (const step of this.lastSteps) await step();
+    for (const step of this.unresolved ? [] : this.lastSteps) await step();
     if (reconnected && this.commands) await this.fetchCommands();
     if (reconnected && !this.unresolved) {
       this.syncedConnects = connects;

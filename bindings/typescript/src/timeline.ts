@@ -348,7 +348,9 @@ export class Timeline {
       else if (this.pinned && this.doubts > this.answered) this.run(undefined, () => this.open('newest'));
       else if (!this.window.hasNewer && (this.arrived.length || this.doubts > this.answered)) this.run(undefined, () => this.fill());
     }
-    if (!this.load && !this.stale) this.cache?.keep({ ...this.window, entries: this.window.entries.map((entry) => ({ ...entry, thread: this.counts?.summary(entry) })) });
+    if (!this.load && !this.stale) {
+      this.cache?.keep({ ...this.window, entries: this.window.entries.map((entry) => ({ ...entry, thread: this.counts?.summary(entry) })) });
+    }
     this.publish();
   }
 

@@ -88,7 +88,7 @@ export class Link {
     const reason = { unauthorized: AUTH_FAIL, user_banned: BANNED }[code];
     if (reason && !this.ended) {
       this.changed({ state: 'failed', reason, text: msg });
-      this.chat.im.disconnect();
+      if (!url.endsWith('/route')) this.chat.im.disconnect(); // There, wkim-client stops by itself, and drops the cached chats.
     }
     return response;
   }

@@ -128,10 +128,11 @@ function watchAnonymously() {
   enter({ uid: random + config.visitor_suffix, api: defaultBase(), robot: '', visitor: true });
 }
 
-function signOut() {
+// event: that of a sign-out button. Who signs in again after the end of a session comes back to the unsent messages.
+function signOut(event) {
   const { uid, visitor, open } = store;
-  const forGood = visitor || store.link.state !== 'failed'; // After an expired token, the user comes back to drafts and unsent messages.
-  if (forGood) store.drafts.clear();
+  const forGood = Boolean(event) || !store.connection.ended;
+  if (visitor || store.link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
   store.stop(forGood)?.catch(() => toast(t('notRemoved')));
   store = session = null;
   dropSession();

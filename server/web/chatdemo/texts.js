@@ -36,7 +36,7 @@ export const TEXTS = {
     neverHere: 'Nobody has signed in as {name} yet. What you write waits until somebody does.',
     openAs: 'Open as {name}', broken: 'The answer broke off here.', askAgain: 'Ask again',
     stop: 'Stop', stopped: 'The answer was stopped.', thinking: 'Thinking…', reasoning: 'Reasoning',
-    message: 'Write a message', messageLater: 'Sent when the connection is back', send: 'Send',
+    message: 'Write a message', messageLater: 'Sent once you are online', send: 'Send',
     sending: 'sending', sent: 'sent', read: 'read',
     notSent: 'not sent: {why}', retry: 'Send again', discard: 'Delete',
     back: 'Back to the chats', toEnd: 'New messages', toLatest: 'Latest', older: 'Loading older messages…',

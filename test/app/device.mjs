@@ -106,17 +106,13 @@ export class Device {
   }
 }
 
-export function watch(observable) {
-  observable.subscribe(() => {});
-  return observable.getSnapshot;
-}
-
 export const wordsOf = (m) => (m.remoteExtra.revoke ? 'recalled' : m.streamText || (m.content.name ?? m.content.text));
 
 // Opens a timeline, and returns a function that gives its messages' words.
 export function show(tab, id, options) {
   const timeline = tab.chat.timeline(tab.channel(id, 2), { at: 'newest', ...options });
-  const snapshot = watch(timeline);
+  const snapshot = timeline.getSnapshot;
+  timeline.subscribe(() => {});
   return Object.assign(() => Array.from(snapshot().messages, wordsOf), { timeline, snapshot });
 }
 

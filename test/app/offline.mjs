@@ -8,7 +8,7 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { RUNS, same } from './client.mjs';
-import { Device, mockBucket, sendFile, show, watch, wordsOf } from './device.mjs';
+import { Device, mockBucket, sendFile, show, wordsOf } from './device.mjs';
 
 const { SEEDS = 2, FIRST_SEED = 1, STEPS = 30, ONLY = '' } = process.env;
 const bucket = await mockBucket();
@@ -318,13 +318,16 @@ function serverChanges(uid, ids, random) {
   };
   const says = () => say(ids[random(ids.length)], `said ${++n}`);
   let member = true;
-  return { says, saysAgain: says,
+  const membership = () => {
+    member = !member;
+    return server.post(`/channel/subscriber_${member ? 'add' : 'remove'}`, { ...group(ids[2]), subscribers: [uid] });
+  };
+  return { says, membership, saysAgain: says,
     recall: onAny('/message/revoke', () => ({})),
     react: onAny('/message/reaction', () => ({ emoji: 'x', on: true })),
     pin: onAny('/message/pin', () => ({ on: random(3) > 0 })),
     remove: onAny('/message/delete', (row) => ({ message_id: undefined, message_seqs: [row.message_seq] })),
-    clear: () => server.post('/conversations/clear', { ...group(ids[0]), uid, message_seq: 1 + random(3) }),
-    membership: () => server.post(`/channel/subscriber_${(member = !member) ? 'add' : 'remove'}`, { ...group(ids[2]), subscribers: [uid] }) };
+    clear: () => server.post('/conversations/clear', { ...group(ids[0]), uid, message_seq: 1 + random(3) }) };
 }
 
 const drawn = (tab) => JSON.stringify([listOf(tab).sort(), tab.views.map(({ snapshot }) =>

@@ -94,7 +94,7 @@ export class Copy {
   }
 
   async load(): Promise<void> {
-    const { context, sync: { conversations, history } } = this;
+    const { context, sync: { history } } = this;
     const stored = parse<Stored>(await this.items.get('copy'));
     if (!stored || context.closed || this.barred) return;
     if (Date.now() - stored.syncedAt > AGE_MAX_MS) return this.items.update('copy', () => undefined);

@@ -209,14 +209,10 @@ enum wk_health_check wk_health_check_of(wkim_slice path)
 int wk_node_health_status(wkim_node *n, wkim_slice path)
 {
     switch (wk_health_check_of(path)) {
-    case WK_HEALTH_ALIVE:
-        return 200;
-    case WK_HEALTH_READY:
-        return wk_node_unready(n) ? 503 : 200;
-    case WK_HEALTH_SERVES_ALL:
-        return wk_node_serves_all(n) ? 200 : 500;
-    default:
-        return 0;
+    case WK_HEALTH_ALIVE: return 200;
+    case WK_HEALTH_READY: return wk_node_unready(n) ? 503 : 200;
+    case WK_HEALTH_SERVES_ALL: return wk_node_serves_all(n) ? 200 : 500;
+    default: return 0;
     }
 }
 

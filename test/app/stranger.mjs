@@ -83,6 +83,20 @@ export async function stranger({ server, newPage, signIn, accessible, shot }) {
     await owner.keyboard.press('Escape');
     assert.equal(await owner.isVisible('#pinned-bar'), false);
   });
+  await test('a mention in a thread has its own line, and the thread is marked until it is opened', async () => {
+    const write = async (content, topic, mention) =>
+      (await server.send('guest-desktop', id, 2, { type: 1, content, mention }, { wait: 1, topic })).data.message_seq;
+    const topic = `re:${await write('The hut is booked out')}`;
+    await write('@Olga may I book the other one?', topic, { uids: ['olga'] });
+    await write('It is an hour further', topic);
+    await eventually(() => all(owner, '.mention-line .said'), ['@Olga may I book the other one?']);
+    await owner.waitForSelector('.thread-line:last-child:not(.mention-line)');
+    await eventually(() => all(owner, '.new-replies:visible'), [en.newReplies]);
+    await accessible(owner, 'community-mention');
+    await owner.click('.mention-line button');
+    await eventually(() => all(owner, '.new-replies:visible'), []);
+    await owner.click('#close-thread');
+  });
   await test('a replaced link says so, and one with approval leads to the owner', async () => {
     await click(owner, '#members', '#invite-link', '#new-link', '#approval', '#make-link');
     await owner.getByText(en.inviteAboutApproval).waitFor();

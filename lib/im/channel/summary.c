@@ -147,6 +147,7 @@ void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,
     if (!sender)
         return;
     sender->has_own = false;
+    sender->own_count = 0;
     if (r->flags & WKIM_FLAG_KEEP_UNREAD)
         sender->until_ms = 0;
 }

@@ -32,6 +32,8 @@ struct im_user_summary {
     uint64_t after, gaps; /* im_gaps_count plus im_sent_count ... */
     uint64_t forced;      /* ... with this term ... */
     uint64_t until_ms;    /* ... before this time; 0: not known */
+    uint64_t own_after;   /* im_sent_count above this number, where no gaps were, has found ... */
+    uint32_t own_count, own_leading; /* ... these; a count of 0: not known */
     bool has_own, has_access, denied;
 };
 

@@ -2,7 +2,6 @@
 #include "im/channel/cache.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
-#include "im/channel/sent.h"
 #include "im/channel/summary.h"
 #include "store/small_read.h"
 
@@ -106,6 +105,30 @@ int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice
         u->own = *own;
         u->sent = *sent;
         u->has_own = true;
+    }
+    return rc;
+}
+
+/* Without gaps, only the user's next message or another read position changes the count. */
+int im_head_own_count(const struct im_gaps *g, wkim_slice uid, uint64_t sent,
+                      const struct im_unread_terms *t, struct im_gap_count *gaps,
+                      struct im_own_count *out)
+{
+    const uint64_t after = im_unread_after(t);
+    const bool cacheable = sent > after && !gaps->gaps && t->forced <= after;
+    struct im_summary *s =
+        cacheable && wk_small_read_is_on() ? im_summary_get(g->is, &g->key, false) : NULL;
+    struct im_user_summary *u = s ? im_user_summary_get(g->is, s, &g->key, uid, false) : NULL;
+
+    if (u && u->own_count && u->own_after == after) {
+        *out = (struct im_own_count){ u->own_count, u->own_leading };
+        return WKIM_OK;
+    }
+    const int rc = im_sent_count(g, uid, sent, t, gaps, out);
+    if (rc == WKIM_OK && u && out->count <= UINT32_MAX) {
+        u->own_after = after;
+        u->own_count = (uint32_t)out->count;
+        u->own_leading = (uint32_t)out->leading;
     }
     return rc;
 }

@@ -4,7 +4,7 @@
  * answers from the store. */
 #ifndef WK_IM_HISTORY_HEAD_CACHE_H
 #define WK_IM_HISTORY_HEAD_CACHE_H
-#include "im/channel/bounds.h"
+#include "im/channel/sent.h"
 
 /* As im_bounds_get. */
 int im_head_bounds(struct im_slot *is, const struct wk_channel_key *key, struct im_bounds *out);
@@ -14,6 +14,10 @@ bool im_head_page_repeats(struct im_slot *is, const struct wk_channel_key *key);
 /* As im_sent_get. */
 int im_head_own(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid, uint64_t *own,
                 uint64_t *sent);
+/* As im_sent_count. */
+int im_head_own_count(const struct im_gaps *g, wkim_slice uid, uint64_t sent,
+                      const struct im_unread_terms *t, struct im_gap_count *gaps,
+                      struct im_own_count *out);
 /* As im_mention_first. */
 int im_head_mention(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
                     uint64_t seen, uint64_t *seq);

@@ -76,7 +76,7 @@ static int heads_read_unread(struct im_slot *is, struct filling *f, const struct
     const uint64_t after = im_unread_after(&t);
     rc = im_gaps_count(&g, after, f->red_dots, &count);
     if (rc == WKIM_OK)
-        rc = im_sent_count(&g, s->uid, sent, &t, &count, &own);
+        rc = im_head_own_count(&g, s->uid, sent, &t, &count, &own);
     if (own.leading) /* nothing unread precedes them, so the read position passes them */
         t.own = after + own.leading;
     h->last = t.last;

@@ -471,6 +471,9 @@ static void summaries_adopt(const struct request *r, const struct lookup *l)
         u->has_own = true;
         u->own = kept.own;
         u->sent = kept.sent;
+        u->own_after = kept.own_after;
+        u->own_count = kept.own_count;
+        u->own_leading = kept.own_leading;
     }
 }
 

@@ -8,8 +8,8 @@
 
 #define WAIT_US 1000000 /* senders may overdraw their bucket so far, and then wait for it */
 
-/* DUP says that a SEND comes from a queue, and so proves nothing about what its user has seen since.
- * Unlike a bit of the setting, no release stores it or passes it on to receivers. */
+/* DUP says that a SEND comes from a queue, and so proves nothing about what its user has seen
+ * since. Unlike a bit of the setting, no release stores it or passes it on to receivers. */
 uint8_t wk_send_read_flag(struct wkim_node *n, uint8_t flags, wkim_slice topic)
 {
     const bool has_unread = !(flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_SYNC_ONCE));

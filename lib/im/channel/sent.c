@@ -7,7 +7,8 @@
  * reach back far enough, or where some might already be left out as deleted, expired or quiet.
  *
  * The node that takes a send sets the flag, from feature level 7.  Apply looks at nothing else, so
- * the row depends neither on a replica's configuration nor on how it divides the log into rounds. */
+ * the row depends neither on a replica's configuration nor on how it divides the log into rounds.
+ */
 #include "im/channel/sent.h"
 #include <sys/param.h>
 #include "base/hash.h"
@@ -22,8 +23,9 @@
 /* ---- rows that were written lately ----------------------------------------------------------- */
 
 /* The store does not show what this round has written, and reading a row that is still in its write
- * queue stalls the shard.  So each row that apply writes is kept here.  One that loses its place goes
- * to the rows of the round, and so the order of a look-up is: this cache, the round, the store. */
+ * queue stalls the shard.  So each row that apply writes is kept here.  One that loses its place
+ * goes to the rows of the round, and so the order of a look-up is: this cache, the round, the
+ * store. */
 #define SENDERS_CACHED 128
 
 struct sender {
@@ -317,7 +319,8 @@ int im_sent_count(const struct im_gaps *g, wkim_slice uid, uint64_t sent,
     *out = (struct im_own_count){ 0 };
     if (sent < from)
         return WKIM_OK;
-    int rc = wk_sent_row_get(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), &g->key, uid, &row);
+    int rc =
+        wk_sent_row_get(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), &g->key, uid, &row);
     if (rc == WKIM_OK)
         rc = sent_tally_range(&t, from, row.unlisted_to, false);
     for (const struct wk_sent_run *r = row.runs; rc == WKIM_OK && r < row.runs + row.n_runs; r++)

@@ -7,10 +7,10 @@
 /* view: enum wkim_view.  uid: whose reactions are marked.  IM_READ_AS appends the viewer, and
  * pinned_from, the oldest message that the viewer may see if it is pinned. */
 /* clang-format off */
-#define IM_VIEW_FIELDS(X) \
+#define IM_HISTORY_VIEW_FIELDS(X) \
     X(key, key) X(u8, view) X(varint, root_seq) X(flag, with_threads) X(flag, with_reactions) \
     X(str, uid) X(u64, start) X(u64, end) X(u32, limit) X(flag, pull_up) X(flag, events_basic) \
     X(u64, max_bytes) X(viewer, viewer) X(tagged, pinned_from)
 /* clang-format on */
-IM_REQUEST(im_view, IM_VIEW_FIELDS)
+IM_REQUEST(im_history_view, IM_HISTORY_VIEW_FIELDS)
 #endif

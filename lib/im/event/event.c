@@ -77,9 +77,9 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         return im_event_late(is, c, st, e, l); /* the end stays, nobody is told */
     if (finish || (l && im_lane_terminal(l)))
         return im_event_result(c, WKIM_EDENIED);
-    const enum im_repeat repeat = l ? im_repeat_find(l, e) : IM_REPEAT_NONE;
+    const enum im_lane_repeat repeat = l ? im_lane_repeat_find(l, e) : IM_LANE_REPEAT_NONE;
     const uint64_t offset = l && l->text ? l->snapshot.n : 0;
-    if (repeat == IM_REPEAT_SAME && event_ids_count(st))
+    if (repeat == IM_LANE_REPEAT_SAME && event_ids_count(st))
         return im_event_answer(c, e, l->seq, l->status);
     if (!event_follows(l, e, offset))
         return im_event_result(c, WKIM_ECONFLICT);
@@ -92,11 +92,11 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         return im_event_result(c, rc);
     e->spares_text = is->im->opt.stream_life;
     l = im_event_lane_for(st, e->key);
-    rc = l && im_repeat_make_room(l) == WKIM_OK ? event_write(is, st, l, e) : WKIM_ENOMEM;
+    rc = l && im_lane_repeat_make_room(l) == WKIM_OK ? event_write(is, st, l, e) : WKIM_ENOMEM;
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
-    im_repeat_note(l, &given);
-    l->reuses_ids |= repeat == IM_REPEAT_ID_ONLY;
+    im_lane_repeat_note(l, &given);
+    l->reuses_ids |= repeat == IM_LANE_REPEAT_ID_ONLY;
     l->saves_seen = im_level(is->im) >= WK_LEVEL_5;
     l->saves_half = im_level(is->im) >= WK_LEVEL_7;
     st->deltas++;

@@ -442,7 +442,7 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
         return WKIM_ECORRUPT;
     if (number < l->chunk_first || im_lane_terminal(l))
         return WKIM_OK;
-    if (seen.n && im_repeat_make_room(l) != WKIM_OK)
+    if (seen.n && im_lane_repeat_make_room(l) != WKIM_OK)
         return WKIM_ENOMEM;
     wk_buf_bytes(&l->seen, seen.p, seen.n);
     l->edited |= (bits & BIT_EDITED) != 0;

@@ -126,10 +126,10 @@ int im_half_join(const struct im_lane *l, struct im_event *e, struct wk_arena *a
 bool im_half_explains(const struct im_lane *l, uint64_t missing_bytes);
 
 /* repeat.c */
-enum im_repeat { IM_REPEAT_NONE, IM_REPEAT_SAME, IM_REPEAT_ID_ONLY };
-enum im_repeat im_repeat_find(const struct im_lane *l, const struct im_event *e);
-int im_repeat_make_room(struct im_lane *l); /* for one im_repeat_note; WKIM_ENOMEM */
-void im_repeat_note(struct im_lane *l, const struct im_event *e);
+enum im_lane_repeat { IM_LANE_REPEAT_NONE, IM_LANE_REPEAT_SAME, IM_LANE_REPEAT_ID_ONLY };
+enum im_lane_repeat im_lane_repeat_find(const struct im_lane *l, const struct im_event *e);
+int im_lane_repeat_make_room(struct im_lane *l); /* for one im_lane_repeat_note; WKIM_ENOMEM */
+void im_lane_repeat_note(struct im_lane *l, const struct im_event *e);
 
 /* The end of the message ends a lane that is open.  WKIM_ENOMEM: the lane is to be read again. */
 int im_lane_settle(struct im_lane *l, const struct im_lane *finish);

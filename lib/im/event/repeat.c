@@ -17,7 +17,7 @@ static void repeat_entry(uint8_t out[ENTRY_BYTES], const struct im_event *e)
     memcpy(out, hashes, ENTRY_BYTES);
 }
 
-enum im_repeat im_repeat_find(const struct im_lane *l, const struct im_event *e)
+enum im_lane_repeat im_lane_repeat_find(const struct im_lane *l, const struct im_event *e)
 {
     uint8_t entry[ENTRY_BYTES];
 
@@ -26,12 +26,13 @@ enum im_repeat im_repeat_find(const struct im_lane *l, const struct im_event *e)
         const uint8_t *known = l->seen.p + end - ENTRY_BYTES;
 
         if (memcmp(known, entry, ID_BYTES) == 0)
-            return memcmp(known, entry, ENTRY_BYTES) == 0 ? IM_REPEAT_SAME : IM_REPEAT_ID_ONLY;
+            return memcmp(known, entry, ENTRY_BYTES) == 0 ? IM_LANE_REPEAT_SAME
+                                                          : IM_LANE_REPEAT_ID_ONLY;
     }
-    return IM_REPEAT_NONE;
+    return IM_LANE_REPEAT_NONE;
 }
 
-int im_repeat_make_room(struct im_lane *l)
+int im_lane_repeat_make_room(struct im_lane *l)
 {
     if (l->seen.n > KEPT_BYTES + SLACK_BYTES) {
         const size_t old = l->seen.n - KEPT_BYTES;
@@ -45,7 +46,7 @@ int im_repeat_make_room(struct im_lane *l)
     return rc;
 }
 
-void im_repeat_note(struct im_lane *l, const struct im_event *e)
+void im_lane_repeat_note(struct im_lane *l, const struct im_event *e)
 {
     uint8_t entry[ENTRY_BYTES];
 

@@ -21,7 +21,7 @@
 #define ROOTS 64                  /* remembered during a page */
 
 struct view {
-    const struct im_view *request;
+    const struct im_history_view *request;
     struct im_gaps g; /* what the reader sees of the channel */
     struct wk_buf *out;
     size_t room;       /* bytes of the page, but one message always fits */
@@ -86,7 +86,7 @@ static int view_copy_record(void *arg, uint64_t seq, wkim_slice record)
 /* Fills the batch from what is left of the range.  The store is not read during a scan. */
 static int view_candidates(struct view *v)
 {
-    const struct im_view *r = v->request;
+    const struct im_history_view *r = v->request;
     const uint32_t missing = r->limit - v->n; /* one more message tells whether there are more */
     int rc;
 
@@ -159,7 +159,7 @@ static int view_take_batch(struct view *v)
 /* Start and end mean what they do in the plain history. */
 static void view_set_range(struct view *v)
 {
-    const struct im_view *r = v->request;
+    const struct im_history_view *r = v->request;
     const struct im_bounds *b = &v->g.bounds;
     const bool newest = !r->start && !r->end;
 
@@ -196,7 +196,7 @@ static int view_fill_page(struct view *v, uint64_t *through_seq)
 }
 
 /* Sets g to the channel as it is for a reader who sees nothing below first_seq. */
-static int view_open(struct im_gaps *g, struct im_slot *is, const struct im_view *r,
+static int view_open(struct im_gaps *g, struct im_slot *is, const struct im_history_view *r,
                      uint64_t first_seq)
 {
     *g = (struct im_gaps){ .is = is, .key = r->key, .now_ms = im_wall_ms(is->im) };
@@ -207,7 +207,7 @@ static int view_open(struct im_gaps *g, struct im_slot *is, const struct im_view
     return rc;
 }
 
-static int view_read_page(struct im_slot *is, struct wk_call *c, const struct im_view *r)
+static int view_read_page(struct im_slot *is, struct wk_call *c, const struct im_history_view *r)
 {
     const struct im_range range = { .key = r->key,
                                     .start = r->start,
@@ -250,7 +250,7 @@ static int view_put_thread(const struct im_gaps *g, uint64_t root, struct wk_buf
     return rc;
 }
 
-static int view_put_items(struct im_slot *is, struct wk_call *c, const struct im_view *r)
+static int view_put_items(struct im_slot *is, struct wk_call *c, const struct im_history_view *r)
 {
     struct wk_buf items = WK_BUF_INIT;
     struct im_gaps g;
@@ -283,9 +283,9 @@ static int view_put_items(struct im_slot *is, struct wk_call *c, const struct im
 
 static void view_read(struct im_slot *is, struct wk_call *c)
 {
-    struct im_view r;
+    struct im_history_view r;
 
-    (void)im_view_decode(&r, wk_blob_slice(c->in));
+    (void)im_history_view_decode(&r, wk_blob_slice(c->in));
     c->code = view_read_page(is, c, &r);
     if (c->code == WKIM_OK)
         c->code = view_put_items(is, c, &r);
@@ -293,9 +293,9 @@ static void view_read(struct im_slot *is, struct wk_call *c)
 
 static void view_done(struct im_slot *is, struct wk_call *c)
 {
-    struct im_view r;
+    struct im_history_view r;
 
-    (void)im_view_decode(&r, wk_blob_slice(c->in));
+    (void)im_history_view_decode(&r, wk_blob_slice(c->in));
     if (c->code == WKIM_OK)
         c->code = im_history_page_events(is, c, r.viewer.uid, true);
     wk_call_finish(c);
@@ -303,9 +303,9 @@ static void view_done(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_history_view_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct im_view r;
+    struct im_history_view r;
 
-    if (im_view_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || r.view > WKIM_VIEW_PINNED ||
+    if (im_history_view_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || r.view > WKIM_VIEW_PINNED ||
         r.uid.n > WK_ID_BYTES_MAX || !r.limit) {
         c->code = WKIM_EPROTO;
         return WK_CALL_DONE;

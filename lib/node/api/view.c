@@ -84,19 +84,19 @@ int wk_api_view(wkim_node *n, const wkim_message_range *r, wkim_queue *q, uint64
         rc = wk_api_target_enforce(&t, r->login_uid, WKIM_ACTION_READ, IM_MESSAGE_VIEW);
     if (rc != WKIM_OK)
         return rc;
-    const struct im_view view = { .key = t.key,
-                                  .view = (uint8_t)r->view,
-                                  .root_seq = r->root_seq,
-                                  .with_threads = r->with_threads,
-                                  .with_reactions = r->with_reactions,
-                                  .uid = r->with_reactions ? r->login_uid : WK_LIT(""),
-                                  .start = r->start_seq,
-                                  .end = r->end_seq,
-                                  .limit =
-                                      r->limit > 0 ? (uint32_t)r->limit : WKIM_SYNC_LIMIT_DEFAULT,
-                                  .pull_up = r->pull_up == 1,
-                                  .events_basic = r->events_basic == 1,
-                                  .max_bytes = r->max_bytes };
-    im_view_encode(&t.request, &view);
+    const struct im_history_view view = { .key = t.key,
+                                          .view = (uint8_t)r->view,
+                                          .root_seq = r->root_seq,
+                                          .with_threads = r->with_threads,
+                                          .with_reactions = r->with_reactions,
+                                          .uid = r->with_reactions ? r->login_uid : WK_LIT(""),
+                                          .start = r->start_seq,
+                                          .end = r->end_seq,
+                                          .limit = r->limit > 0 ? (uint32_t)r->limit
+                                                                : WKIM_SYNC_LIMIT_DEFAULT,
+                                          .pull_up = r->pull_up == 1,
+                                          .events_basic = r->events_basic == 1,
+                                          .max_bytes = r->max_bytes };
+    im_history_view_encode(&t.request, &view);
     return wk_api_target_send(&t, IM_MESSAGE_VIEW, WK_REPLY_NONE, view_fill, q, tag);
 }

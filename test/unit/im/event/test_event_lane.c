@@ -227,13 +227,13 @@ static void only_the_newest_ids_are_kept(void **state)
 
     e.event_id = wk_slice(&id, sizeof(id));
     for (id = 0; id < 30000; id++) {
-        assert_int_equal(im_repeat_make_room(&l), WKIM_OK);
-        im_repeat_note(&l, &e);
+        assert_int_equal(im_lane_repeat_make_room(&l), WKIM_OK);
+        im_lane_repeat_note(&l, &e);
     }
     id = 19000;
-    assert_int_equal(im_repeat_find(&l, &e), IM_REPEAT_NONE);
+    assert_int_equal(im_lane_repeat_find(&l, &e), IM_LANE_REPEAT_NONE);
     id = 20000;
-    assert_int_equal(im_repeat_find(&l, &e), IM_REPEAT_SAME);
+    assert_int_equal(im_lane_repeat_find(&l, &e), IM_LANE_REPEAT_SAME);
     im_lane_fini(&l);
 }
 
@@ -247,7 +247,7 @@ static void ids_are_saved_only_where_all_nodes_can_read_them(void **state)
         struct wk_buf row = WK_BUF_INIT, chunk = WK_BUF_INIT;
 
         add(&l, "x");
-        im_repeat_note(&l, &e);
+        im_lane_repeat_note(&l, &e);
         im_lane_row_encode(&row, &l);
         im_lane_chunk_encode(&chunk, &l);
         assert_int_equal(row.p[0], 2 + saves);

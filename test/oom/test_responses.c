@@ -122,7 +122,7 @@ static int setup(void **state)
         "manager: {addr: '127.0.0.1:%d'}\ndemo: {on: false}\nmanagerToken: back-end\n"
         "cluster: {slotCount: 2, addr: 'tcp://127.0.0.1:%d'}\nstorage: {sync: false}\n"
         "tokenAuthOn: true\ndefaults: '0.7'\n"
-                  "limits: {maxHttpBody: 4MiB, maxHttpMemory: 64MiB}\n",
+        "limits: {maxHttpBody: 4MiB, maxHttpMemory: 64MiB}\n",
         host.dir.path, host.port[TCP], host.port[WS], host.port[API], host.port[CLIENT],
         host.port[MANAGER], host.port[CLUSTER]);
     assert_int_equal(fclose(f), 0);

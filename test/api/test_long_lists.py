@@ -21,7 +21,7 @@ OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "storage
 UIDS = [f"{i:04}" + "x" * 32 for i in range(400)]  # their entries have four times the bytes that stay in one row
 PAGE = 10
 SENT, MUTED = 1, 25
-TOPIC = 8
+RED_DOT, TOPIC = 2, 8
 
 
 class LongLists(srv.Running, unittest.TestCase):
@@ -162,7 +162,7 @@ class LongLists(srv.Running, unittest.TestCase):
         limits = [1] * 300 + [0] + [1] * 5 + [0, 0] + [1] * 40 + [3600] + [1] * 300
         text = b'{"type":1,"content":"hi","mention":{"all":1}}'
         for start in range(0, len(limits), 100):
-            sent = [client.send("crowd", 2, text, expire=limit, setting=TOPIC, topic="re:1")
+            sent = [client.send("crowd", 2, text, expire=limit, flags=RED_DOT, setting=TOPIC, topic="re:1")
                     for limit in limits[start:start + 100]]
             self.assertEqual({client.wait("SENDACK", clientSeq=number)["reasonCode"] for number in sent}, {SENT})
         alive = [i + 2 for i, limit in enumerate(limits) if limit != 1]

@@ -4,11 +4,16 @@
  *
  * A key's hash chooses a set, whose rows lie packed in that block, oldest first.  A write removes
  * its rows before the back end gets it, and a set takes in no result of a get that overlapped a
- * write to it.  So the cache only ever gives what the back end would give at that moment. */
+ * write to it.  So the cache only ever gives what the back end would give at that moment.
+ *
+ * The rows of a range may be in any set.  So each row carries the age of its table (one table of
+ * one slot), and counts only while that is unchanged.  Deleting a range raises the age of its
+ * table. */
 #include "store/row_cache.h"
 #include <pthread.h>
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/key.h"
 #include "store/small_read.h"
 
 #define SET_BYTES 1024
@@ -17,6 +22,7 @@
 
 /* In a block, this is followed by the key and the value. */
 struct row {
+    uint32_t age; /* of its table, before the back end was asked */
     uint16_t key_bytes, value_bytes;
     uint8_t column;
     bool exists;
@@ -32,11 +38,18 @@ struct set {
     uint8_t tags[SET_ROWS]; /* a byte of each row's hash, so that most misses read no block */
 };
 
+/* Shared by the tables with the same hash. */
+struct table {
+    _Atomic uint32_t age;
+    _Atomic uint32_t deletions; /* of ranges, under way */
+};
+
 struct wk_row_cache {
     _Atomic uint64_t generation; /* raising it empties all sets */
     _Atomic uint32_t suspended;
     _Atomic uint64_t blocks, hits;
     size_t n_sets;
+    struct table *tables; /* as many as sets */
     struct set sets[];
 };
 
@@ -44,6 +57,8 @@ struct wk_row_cache {
 struct lookup {
     struct wk_row_cache *cache;
     struct set *set;
+    struct table *table;
+    uint32_t age; /* of the table, when the get began */
     wkim_slice key;
     uint8_t column, tag;
     uint64_t version; /* of the set, before the back end was asked */
@@ -52,11 +67,15 @@ struct lookup {
     bool found; /* the back end has given a value */
 };
 
+#define FIXED_BYTES (sizeof(struct set) + sizeof(struct table))
+
 struct wk_row_cache *wk_row_cache_new(uint64_t bytes)
 {
-    const size_t each = SET_BYTES + sizeof(struct set), n = bytes > each ? bytes / each : 1;
-    struct wk_row_cache *cache = wk_calloc(1, sizeof(*cache) + n * sizeof(struct set));
+    const size_t each = SET_BYTES + FIXED_BYTES, n = bytes > each ? bytes / each : 1;
+    struct wk_row_cache *cache = wk_calloc(1, sizeof(*cache) + n * FIXED_BYTES);
 
+    if (cache)
+        cache->tables = (struct table *)(cache->sets + n);
     for (; cache && cache->n_sets < n; cache->n_sets++)
         pthread_mutex_init(&cache->sets[cache->n_sets].lock, NULL);
     return cache;
@@ -73,7 +92,7 @@ void wk_row_cache_free(struct wk_row_cache *cache)
 
 void wk_row_cache_add_stats(const struct wk_row_cache *cache, struct wk_store_stats *to)
 {
-    to->cache_bytes += cache->blocks * SET_BYTES + cache->n_sets * sizeof(struct set);
+    to->cache_bytes += cache->blocks * SET_BYTES + cache->n_sets * FIXED_BYTES;
     to->rows_read += cache->hits;
 }
 
@@ -98,12 +117,24 @@ static bool row_cache_covers(enum wk_column c)
     return c == WK_COLUMN_METADATA || c == WK_COLUMN_QUEUES;
 }
 
+static struct table *row_cache_table(const struct wk_row_cache *cache, wkim_slice key)
+{
+    uint64_t head = 0;
+
+    for (size_t i = 0; i < key.n && i < WK_KEY_HEAD_BYTES; i++)
+        head = head << 8 | key.p[i];
+    return &cache->tables[(head * 0x9e3779b97f4a7c15ULL >> 32) * cache->n_sets >> 32];
+}
+
 static struct lookup row_cache_locate(struct wk_row_cache *cache, enum wk_column c, wkim_slice key)
 {
     const uint64_t hash = wk_hash64(key.p, key.n, c);
+    struct table *table = row_cache_table(cache, key);
 
     return (struct lookup){ .cache = cache,
                             .set = &cache->sets[(hash >> 8) % cache->n_sets],
+                            .table = table,
+                            .age = table->age,
                             .key = key,
                             .column = (uint8_t)c,
                             .tag = (uint8_t)hash };
@@ -164,7 +195,7 @@ static void row_cache_remove(struct set *set, const struct place *at)
 
 static void row_cache_append(const struct lookup *l, wkim_slice value)
 {
-    const struct row row = { (uint16_t)l->key.n, (uint16_t)value.n, l->column, l->found };
+    const struct row row = { l->age, (uint16_t)l->key.n, (uint16_t)value.n, l->column, l->found };
     struct set *set = l->set;
 
     if (!set->block) {
@@ -196,7 +227,7 @@ static bool row_cache_answer(struct lookup *l, int *rc)
     uint8_t value[WK_ROW_CACHE_ROW_BYTES];
     struct set *set = row_cache_lock(l);
     struct place at;
-    const bool hit = row_cache_search(l, &at);
+    const bool hit = row_cache_search(l, &at) && at.row.age == l->table->age;
 
     if (hit)
         memcpy(value, set->block + at.offset + sizeof(at.row) + l->key.n, at.row.value_bytes);
@@ -214,12 +245,16 @@ static void row_cache_keep(const struct lookup *l, wkim_slice value)
 {
     struct place at;
 
-    if (l->key.n + value.n > WK_ROW_CACHE_ROW_BYTES || l->cache->suspended)
+    if (l->key.n + value.n > WK_ROW_CACHE_ROW_BYTES || l->cache->suspended || l->table->deletions)
         return;
     struct set *set = row_cache_lock(l);
-    /* A suspension that began after the test above has raised the generation, or is about to. */
-    if (!set->writes && set->version == l->version && !row_cache_search(l, &at))
+    /* A suspension that began after the test above has raised the generation, or is about to.  The
+     * same holds for a deletion and the age. */
+    if (!set->writes && set->version == l->version) {
+        if (row_cache_search(l, &at))
+            row_cache_remove(set, &at);
         row_cache_append(l, value);
+    }
     pthread_mutex_unlock(&set->lock);
 }
 
@@ -285,10 +320,50 @@ static void row_cache_end_write(const struct lookup *l)
     pthread_mutex_unlock(&set->lock);
 }
 
-/* The rows of a range may be in any set.  False: no operation concerns the cache. */
+/* The one table with all keys from `first` up to but not including `end`, or NULL. */
+static struct table *row_cache_table_of_range(const struct wk_row_cache *cache, wkim_slice first,
+                                              wkim_slice end)
+{
+    const size_t last = WK_KEY_HEAD_BYTES - 1;
+
+    if (first.n <= last || end.n <= last || memcmp(first.p, end.p, last) != 0)
+        return NULL;
+    const bool ends_with_table = end.n == WK_KEY_HEAD_BYTES && end.p[last] == first.p[last] + 1;
+    return end.p[last] == first.p[last] || ends_with_table ? row_cache_table(cache, first) : NULL;
+}
+
+/* Ages repeat in the end, so the cache is emptied twice in each round of them. */
+static void row_cache_raise_age(struct wk_row_cache *cache, struct table *table)
+{
+    if (++table->age % (1U << 31) == 0)
+        cache->generation++;
+}
+
+/* table NULL: the range spans several. */
+static void row_cache_begin_range(struct wk_row_cache *cache, struct table *table)
+{
+    if (!table) {
+        wk_row_cache_suspend(cache);
+        return;
+    }
+    table->deletions++;
+    row_cache_raise_age(cache, table);
+}
+
+static void row_cache_end_range(struct wk_row_cache *cache, struct table *table)
+{
+    if (!table) {
+        wk_row_cache_resume(cache);
+        return;
+    }
+    row_cache_raise_age(cache, table);
+    table->deletions--;
+}
+
+/* False: no operation concerns the cache. */
 static bool row_cache_mark(struct wk_row_cache *cache, wkim_slice ops,
                            void (*row)(const struct lookup *l),
-                           void (*range)(struct wk_row_cache *cache))
+                           void (*range)(struct wk_row_cache *cache, struct table *table))
 {
     wkim_slice key, value;
     struct wk_op op;
@@ -299,7 +374,7 @@ static bool row_cache_mark(struct wk_row_cache *cache, wkim_slice ops,
             continue;
         any = true;
         if (op.kind == WK_OP_DELETE_RANGE) {
-            range(cache);
+            range(cache, row_cache_table_of_range(cache, key, value));
         } else {
             const struct lookup l = row_cache_locate(cache, op.column, key);
             row(&l);
@@ -310,10 +385,11 @@ static bool row_cache_mark(struct wk_row_cache *cache, wkim_slice ops,
 
 int wk_row_cache_write(struct wk_store *s, void *batch, wkim_slice ops, struct wkim_error *err)
 {
-    const bool any = row_cache_mark(s->row_cache, ops, row_cache_begin_write, wk_row_cache_suspend);
+    const bool any =
+        row_cache_mark(s->row_cache, ops, row_cache_begin_write, row_cache_begin_range);
     const int rc = s->ops->write(s->self, batch, ops, err);
 
     if (any)
-        (void)row_cache_mark(s->row_cache, ops, row_cache_end_write, wk_row_cache_resume);
+        (void)row_cache_mark(s->row_cache, ops, row_cache_end_write, row_cache_end_range);
     return rc;
 }

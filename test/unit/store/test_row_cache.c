@@ -6,6 +6,7 @@
 #include "store/key.h"
 #include "store/probe.h"
 #include "store/small_read.h"
+#include "store/txn.h"
 
 #define TABLE 64
 #define CACHE_BYTES 8192
@@ -194,6 +195,41 @@ static void a_suspended_cache_keeps_nothing(void **state)
     assert_int_equal(back.gets, 4);
 }
 
+/* The gets that reach the back end, of one absent row in each of two slots and two tables. */
+static unsigned read_four_tables(struct wk_store *s)
+{
+    const unsigned before = back.gets;
+
+    for (uint8_t i = 0; i < 4; i++)
+        assert_int_equal(
+            wk_row_get(s, i / 2, (uint8_t)(TABLE + i % 2), WK_LIT("row"), &(struct wk_buf){ 0 }),
+            WKIM_ENOTFOUND);
+    return back.gets - before;
+}
+
+static void deleting_a_range_spares_other_tables_and_slots(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_key lo, hi;
+
+    wk_row_cache_free(f->store->row_cache);
+    f->store->row_cache = wk_row_cache_new(1u << 20);
+    assert_int_equal(read_four_tables(f->store), 4);
+    delete_range();
+    assert_int_equal(read_four_tables(f->store), 1);
+    wk_row_delete_prefix(f->txn, 1, TABLE, WK_LIT(""));
+    commit(f);
+    assert_int_equal(read_four_tables(f->store), 1);
+    assert_int_equal(read_four_tables(f->store), 0);
+
+    wk_key_init(&lo, 0, TABLE);
+    wk_key_init(&hi, 0, TABLE + 1);
+    wk_key_tail(&hi, WK_LIT("z"));
+    wk_txn_delete_range(f->txn, WK_COLUMN_QUEUES, &lo, &hi); /* it reaches into the next table */
+    commit(f);
+    assert_int_equal(read_four_tables(f->store), 4);
+}
+
 static void change(struct wk_txn *t, wkim_slice key, uint64_t random)
 {
     uint8_t value[2 * WK_ROW_CACHE_ROW_BYTES];
@@ -310,6 +346,7 @@ int main(void)
         CACHED(failures_and_the_callers_verdict_are_not_kept),
         CACHED(a_get_that_overlaps_a_write_leaves_nothing_old),
         CACHED(a_suspended_cache_keeps_nothing),
+        CACHED(deleting_a_range_spares_other_tables_and_slots),
         CACHED(it_reads_like_a_plain_store_within_its_bytes),
         CACHED(other_threads_see_commits_whole_and_at_once),
         DISK(a_nodes_probes_and_small_reads_use_it),

@@ -6,6 +6,7 @@
 #define SHARD_HOST_BYTES (128ULL << 20)
 /* Concurrent inserts cost more CPU time, and one writer keeps up with fewer cores than this. */
 #define PARALLEL_STORE_CORES 8
+#define READER_HOST_BYTES (512ULL << 20)
 #define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
 static uint32_t cores_clamp(uint64_t n, uint32_t least, uint32_t most)
@@ -23,6 +24,10 @@ struct wk_thread_counts wk_thread_counts(struct wk_host host)
         .http = cores_clamp(cores / 2, 1, cores_clamp(host.memory / HTTP_THREAD_HOST_BYTES, 1, 4)),
         .store_writers = cores < PARALLEL_STORE_CORES ? 1 : cores_clamp(cores - 1, 1, 16),
         .compactions = cores_clamp(cores / 4, 2, 4),
+        /* One of them is left to quick reads.  Each may hold a page of history, so memory counts.
+         */
+        .readers =
+            cores_clamp(cores / 2 + 1, 2, cores_clamp(host.memory / READER_HOST_BYTES, 2, 16)),
     };
 }
 

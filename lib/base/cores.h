@@ -4,7 +4,7 @@
 #include "base/host.h"
 
 struct wk_thread_counts {
-    uint32_t shards, streams, http, store_writers, compactions;
+    uint32_t shards, streams, http, store_writers, compactions, readers;
 };
 
 /* The defaults for a host.  They add up to more than its cores, because a load keeps only some of

@@ -36,6 +36,7 @@
 /* Unanswered input may take this share of the memory in the shards, and as much again in the queues
  * of the transports.  The log, replication and the store each copy a message on its way. */
 #define INPUT_SHARE 32
+#define DISK_READERS 14 /* more, while they wait for the disk */
 
 static char *node_copy_text(const wkim_config *cfg, const char *key)
 {
@@ -247,7 +248,8 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
     /* Sends wait for the loaders, so history reads must not occupy them.  The limits on calls
      * bound their queue. */
     const int loaders = n->n_shards < 16 ? (int)n->n_shards + 1 : 16;
-    if (rc == WKIM_OK && (wk_readers_new_elastic(&n->readers, 2, 16, 4096) != WKIM_OK ||
+    const int readers = (int)threads.readers, most = readers + DISK_READERS;
+    if (rc == WKIM_OK && (wk_readers_new_elastic(&n->readers, readers, most, 4096) != WKIM_OK ||
                           wk_readers_new_elastic(&n->loaders, loaders, 64, SIZE_MAX) != WKIM_OK))
         rc = wk_fail(err, WKIM_ENOMEM, "readers: out of memory");
     /* Long jobs have a thread of their own, so that they do not hold up reads. */

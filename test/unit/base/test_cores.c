@@ -17,12 +17,12 @@ static void expect(uint64_t cpus, uint64_t gib, struct wk_thread_counts want)
 static void thread_counts_follow_the_host(void **state)
 {
     (void)state;
-    expect(1, 8, (struct wk_thread_counts){ 1, 1, 1, 1, 2 });
-    expect(2, 8, (struct wk_thread_counts){ 1, 1, 1, 1, 2 });
-    expect(4, 8, (struct wk_thread_counts){ 3, 2, 2, 1, 2 });
-    expect(16, 32, (struct wk_thread_counts){ 15, 8, 4, 15, 4 });
-    expect(16, 1, (struct wk_thread_counts){ 8, 8, 1, 15, 4 });
-    expect(384, 1024, (struct wk_thread_counts){ 256, 16, 4, 16, 4 });
+    expect(1, 8, (struct wk_thread_counts){ 1, 1, 1, 1, 2, 2 });
+    expect(2, 8, (struct wk_thread_counts){ 1, 1, 1, 1, 2, 2 });
+    expect(4, 8, (struct wk_thread_counts){ 3, 2, 2, 1, 2, 3 });
+    expect(16, 32, (struct wk_thread_counts){ 15, 8, 4, 15, 4, 9 });
+    expect(16, 1, (struct wk_thread_counts){ 8, 8, 1, 15, 4, 2 });
+    expect(384, 1024, (struct wk_thread_counts){ 256, 16, 4, 16, 4, 16 });
 }
 
 static void the_slots_of_a_node_spread_over_its_shards(void **state)

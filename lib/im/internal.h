@@ -150,9 +150,10 @@ struct im_written {
 /* A connection that is logged in, as the leader of its uid's slot knows it. */
 struct im_login {
     struct wk_list link;      /* im_user.logins */
+    struct wk_map_entry entry; /* im_slot.logins; the next two fields are its key */
     struct im_user *user;
-    struct im_holder *holder; /* of its node; NULL without other nodes */
     uint64_t conn;            /* im_conn_of: im/owner of the node has the connection itself */
+    struct im_holder *holder; /* of its node; NULL without other nodes */
     uint64_t number;          /* grows from login to login, whoever leads */
     uint64_t since_ms;        /* Unix time of the login; 0: it was under an earlier leader */
     struct im_status *status; /* status.c */
@@ -170,11 +171,16 @@ static inline wkim_slice im_login_device(const struct im_login *l)
     return wk_slice(l->device, l->device_len);
 }
 
+#define IM_COUNTED_FLAGS 3 /* the device flags that have a name */
 struct im_user {
     struct wk_map_entry entry;
+    struct wk_list arrival;   /* im_shard.arrivals */
+    uint64_t arrived;         /* im_shard.arrived, as this user raised it */
     struct wk_list logins;    /* struct im_login, never empty */
     struct im_cleared *cleared; /* conversation/cleared.c; NULL until a live event needs it */
-    uint32_t n_logins;
+    uint32_t n_logins, n_statuses; /* the second: of logins that have a status */
+    uint32_t logins_of_flag[IM_COUNTED_FLAGS], statuses_of_flag[IM_COUNTED_FLAGS];
+    bool kicks_unsettled;     /* a node has named a login that may push out others, or lose */
     uint16_t uid_len;
     uint8_t uid[];
 };
@@ -192,7 +198,7 @@ struct im_slot {
     struct wk_slot *slot;
     struct im_slot *original;  /* set in a dry run of apply, which copies channels from there */
     struct im_tail *tail; /* only while a reader loads one channel (channel/tail.h) */
-    struct wk_map channels, users;
+    struct wk_map channels, users, logins;
     struct wk_map loads;       /* of channels, under way (channel/load.c) */
     struct wk_list lru;        /* channels, oldest first */
     uint64_t read_bytes;       /* by the shard itself, for channels: see im_count_read */
@@ -321,6 +327,8 @@ static inline uint64_t im_conn_mix(uint64_t conn, bool kicked, bool send_ban)
 
 struct im_shard {
     uint8_t *presence;         /* IM_PRESENCE_CELLS */
+    struct wk_list arrivals;   /* struct im_user, in the order in which they came online */
+    uint64_t arrived;          /* how many ever did */
     struct wk_map system_uids; /* struct im_system_uid */
     struct im_members *system_source; /* as the data source said; NULL: it did not yet */
     bool system_asked, system_slow;   /* slow: nobody waits for the next try */

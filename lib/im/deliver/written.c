@@ -60,14 +60,8 @@ static void written_note(struct im_written *w, uint64_t number, struct im_output
 static struct im_login *written_find(struct im_slot *is, struct wk_cursor *logins)
 {
     const struct im_user *u = im_user_find(is, wk_cursor_str(logins));
-    const uint64_t conn = wk_cursor_u64(logins);
 
-    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
-        struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (l->conn == conn)
-            return l;
-    }
-    return NULL;
+    return im_login_find(is, u, wk_cursor_u64(logins));
 }
 
 /* answer is empty after a failure: the logins are asked for again. */

@@ -61,6 +61,7 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
     wk_map_init(&is->loads, seed);
     wk_map_init(&is->live, seed);
     wk_map_init(&is->users, seed + 1);
+    wk_map_init(&is->logins, seed + 2);
     wk_map_init(&is->round, seed + 4);
     wk_map_init(&is->anchors, seed + 5);
     wk_list_init(&is->anchor_age);
@@ -94,6 +95,7 @@ static void machine_state_fini(struct im_slot *is)
     im_live_unlead(is);
     wk_map_fini(&is->live);
     wk_map_fini(&is->users);
+    wk_map_fini(&is->logins);
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     wk_buf_fini(&is->notices.items);
@@ -580,6 +582,7 @@ int im_new(struct im **out, const struct im_options *opt)
         wk_map_init(&sh->watched, seed + i);
         sh->had.seed = seed;
         wk_list_init(&sh->walks_ready);
+        wk_list_init(&sh->arrivals);
         wk_list_init(&sh->told);
         wk_list_init(&sh->mirrors);
         wk_list_init(&sh->system_waiters);

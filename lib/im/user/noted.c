@@ -47,6 +47,26 @@ static int noted_keep_row(void *arg, wkim_slice key, wkim_slice value)
     return s->text.oom ? WKIM_ENOMEM : 0;
 }
 
+static int noted_make_tallies(struct im_noted *all)
+{
+    size_t first = 0; /* of the current uid */
+
+    all->tallies = wk_calloc(all->n, sizeof(*all->tallies));
+    if (!all->tallies)
+        return WKIM_ENOMEM;
+    for (struct im_noted_conn *c = all->conns; c < all->conns + all->n; c++) {
+        if (!wk_slice_eq(c->uid, all->tallies[first].uid))
+            first = all->n_tallies;
+        c->tally = first;
+        while (c->tally < all->n_tallies && all->tallies[c->tally].flag != c->flag)
+            c->tally++;
+        if (c->tally == all->n_tallies)
+            all->tallies[all->n_tallies++] = (struct im_noted_tally){ c->uid, 0, c->flag };
+        all->tallies[c->tally].n++;
+    }
+    return WKIM_OK;
+}
+
 int im_noted_read(struct im_noted **out, struct wk_store *store, uint32_t slot, uint64_t *known,
                   size_t n_known)
 {
@@ -69,17 +89,21 @@ int im_noted_read(struct im_noted **out, struct wk_store *store, uint32_t slot, 
         all->conns[all->n].flag = wk_cursor_u8(&c);
     }
     qsort(all->conns, all->n, sizeof(*all->conns), noted_compare);
-    return WKIM_OK;
+    if (noted_make_tallies(all) == WKIM_OK)
+        return WKIM_OK;
+    im_noted_free(all);
+    *out = NULL;
+    return WKIM_ENOMEM;
 }
 
-/* The place of the first connection of the uid, if it has any. */
+/* The place of the first tally of the uid, if it has any. */
 static size_t noted_find(const struct im_noted *all, wkim_slice uid)
 {
-    size_t from = 0, to = all->n;
+    size_t from = 0, to = all->n_tallies;
 
     while (from < to) {
         const size_t middle = from + (to - from) / 2;
-        if (wk_slice_cmp(all->conns[middle].uid, uid) < 0)
+        if (wk_slice_cmp(all->tallies[middle].uid, uid) < 0)
             from = middle + 1;
         else
             to = middle;
@@ -93,8 +117,10 @@ void im_noted_take(struct im_noted *all, wkim_slice uid, uint64_t conn)
     struct im_noted_conn *c =
         all ? bsearch(&key, all->conns, all->n, sizeof(key), noted_compare) : NULL;
 
-    if (c)
-        c->taken = true;
+    if (!c || c->taken)
+        return;
+    c->taken = true;
+    all->tallies[c->tally].n--;
 }
 
 void im_noted_count(const struct im_noted *all, wkim_slice uid, uint8_t flag, uint64_t *of_flag,
@@ -102,9 +128,10 @@ void im_noted_count(const struct im_noted *all, wkim_slice uid, uint8_t flag, ui
 {
     if (!all)
         return;
-    for (size_t i = noted_find(all, uid); i < all->n && wk_slice_eq(all->conns[i].uid, uid); i++) {
-        *of_user += !all->conns[i].taken;
-        *of_flag += !all->conns[i].taken && all->conns[i].flag == flag;
+    for (const struct im_noted_tally *t = all->tallies + noted_find(all, uid);
+         t < all->tallies + all->n_tallies && wk_slice_eq(t->uid, uid); t++) {
+        *of_user += t->n;
+        *of_flag += t->flag == flag ? t->n : 0;
     }
 }
 
@@ -113,5 +140,6 @@ void im_noted_free(struct im_noted *all)
     if (!all)
         return;
     wk_buf_fini(&all->text);
+    wk_free(all->tallies);
     wk_free(all);
 }

@@ -12,11 +12,20 @@ struct im_noted_conn {
     uint64_t conn;  /* im_conn_of */
     uint8_t flag;
     bool taken;     /* it counts here no more */
+    size_t tally;   /* where it counts until then */
+};
+
+/* The connections of one uid and flag. */
+struct im_noted_tally {
+    wkim_slice uid;
+    uint64_t n;
+    uint8_t flag;
 };
 
 struct im_noted {
     struct wk_buf text;
-    size_t n;
+    struct im_noted_tally *tallies; /* by uid */
+    size_t n, n_tallies;
     struct im_noted_conn conns[]; /* by uid */
 };
 

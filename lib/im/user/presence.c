@@ -1,6 +1,7 @@
 /* Who is online: kept by the leader of the uid's slot, in memory.  It has no connection, only a
  * record of each; im/owner reaches the connection by its number. */
 #include "im/user/user.h"
+#include <stdlib.h>
 #include <wkim/channel.h>
 #include "base/limits.h"
 #include "im/channel/channel.h"
@@ -30,6 +31,7 @@ static void presence_forget_user(struct im_slot *is, struct im_user *u)
     if (*cell != UINT8_MAX)
         --*cell;
     wk_map_remove(&is->users, &u->entry);
+    wk_list_remove(&u->arrival);
     wk_count(&is->count->users, (uint64_t)-1);
     wk_free(u->cleared);
     wk_free(u);
@@ -52,6 +54,8 @@ static struct im_user *presence_user_get(struct im_slot *is, wkim_slice uid)
         return NULL;
     }
     wk_count(&is->count->users, 1);
+    u->arrived = ++im_shard_of(is)->arrived;
+    wk_list_push(&im_shard_of(is)->arrivals, &u->arrival);
     uint8_t *cell = presence_cell(is, uid);
     if (*cell != UINT8_MAX)
         ++*cell;
@@ -63,21 +67,55 @@ static struct im_login *presence_login_at(const struct wk_list *n)
     return WK_CONTAINER(n, struct im_login, link);
 }
 
-static struct im_login *presence_find_login(const struct im_user *u, uint64_t conn)
+/* In im_slot.logins: the bytes of `user` and `conn`, with any padding between them. */
+static wkim_slice presence_login_key(const struct im_login *l)
 {
-    for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
-        if (presence_login_at(n)->conn == conn)
-            return presence_login_at(n);
-    }
-    return NULL;
+    return wk_slice((const uint8_t *)l + offsetof(struct im_login, user),
+                    offsetof(struct im_login, holder) - offsetof(struct im_login, user));
 }
 
-static uint64_t presence_count_flag(const struct im_user *u, uint8_t flag)
+struct im_login *im_login_find(const struct im_slot *is, const struct im_user *u, uint64_t conn)
+{
+    struct im_login wanted;
+
+    if (!u)
+        return NULL;
+    memset(&wanted, 0, sizeof(wanted));
+    wanted.user = (struct im_user *)u;
+    wanted.conn = conn;
+    struct wk_map_entry *e = wk_map_get(&is->logins, presence_login_key(&wanted));
+    return e ? WK_CONTAINER(e, struct im_login, entry) : NULL;
+}
+
+/* Adds the login to the counts of its user (1), or takes it out of them (-1). */
+static void presence_count(const struct im_login *l, int step)
+{
+    const uint32_t login = (uint32_t)step, status = l->status ? login : 0;
+    struct im_user *u = l->user;
+
+    u->n_logins += login;
+    u->n_statuses += status;
+    if (l->flag >= IM_COUNTED_FLAGS)
+        return;
+    u->logins_of_flag[l->flag] += login;
+    u->statuses_of_flag[l->flag] += status;
+}
+
+void im_login_set_status(struct im_login *l, struct im_status *status)
+{
+    presence_count(l, -1);
+    l->status = status;
+    presence_count(l, 1);
+}
+
+uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag, bool with_status)
 {
     uint64_t n = 0;
 
+    if (flag < IM_COUNTED_FLAGS)
+        return with_status ? u->statuses_of_flag[flag] : u->logins_of_flag[flag];
     for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next)
-        n += presence_login_at(it)->flag == flag;
+        n += presence_login_at(it)->flag == flag && (!with_status || presence_login_at(it)->status);
     return n;
 }
 
@@ -87,7 +125,7 @@ static void presence_tell_online(struct im *im, const struct im_user *u, const s
     if (im->opt.on_online)
         im->opt.on_online(im->opt.user, presence_uid(u), l->flag, online,
                           im_conn_id(l->conn),
-                          presence_count_flag(u, l->flag), u->n_logins);
+                          im_user_count_flag(u, l->flag, false), u->n_logins);
 }
 
 /* ---- logins that end ------------------------------------------------------------------------- */
@@ -112,7 +150,8 @@ static void presence_take_out(struct im_slot *is, struct im_login *l)
     presence_set(l, true, l->kicked, l->send_ban); /* it counts no more */
     l->coming = coming;
     wk_list_remove(&l->link);
-    l->user->n_logins--;
+    wk_map_remove(&is->logins, &l->entry);
+    presence_count(l, -1);
     wk_count(&is->count->devices, (uint64_t)-1);
 }
 
@@ -128,13 +167,14 @@ static void presence_free_login(struct im_slot *is, struct im_login *l)
 
 void im_users_drop_all(struct im_slot *is)
 {
-    struct wk_map_entry *e;
-
-    while ((e = wk_map_next(&is->users, NULL))) {
-        struct im_user *u = WK_CONTAINER(e, struct im_user, entry);
-        struct im_login *l = presence_login_at(u->logins.next);
-        presence_take_out(is, l);
-        presence_free_login(is, l); /* the last one frees the user */
+    for (struct wk_map_entry *e = wk_map_next(&is->users, NULL); e;) {
+        const struct im_user *u = WK_CONTAINER(e, struct im_user, entry);
+        e = wk_map_next(&is->users, e);
+        for (uint32_t left = u->n_logins; left; left--) {
+            struct im_login *l = presence_login_at(u->logins.next);
+            presence_take_out(is, l);
+            presence_free_login(is, l); /* the last one frees the user */
+        }
     }
 }
 
@@ -156,7 +196,7 @@ enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c)
     const wkim_slice uid = wk_cursor_str(&cur);
     const uint64_t conn = wk_cursor_u64(&cur);
     const struct im_user *u = cur.bad ? NULL : im_user_find(is, uid);
-    struct im_login *l = u ? presence_find_login(u, conn) : NULL;
+    struct im_login *l = im_login_find(is, u, conn);
 
     if (l)
         presence_end(is, l);
@@ -171,6 +211,12 @@ static void presence_kick(struct im_slot *is, struct im_login *l, const char *te
     im_login_kick(is, l, text, delay_ms, silent, waiting);
 }
 
+static void presence_push_out(struct im_slot *is, struct im_login *old, bool by_same_device)
+{
+    presence_kick(is, old, by_same_device ? "" : "login in other device", KICK_DELAY_MS,
+                  by_same_device, NULL);
+}
+
 /* Only connections of the same device flag are touched. */
 static void presence_kick_older(struct im_slot *is, const struct im_login *fresh)
 {
@@ -180,10 +226,9 @@ static void presence_kick_older(struct im_slot *is, const struct im_login *fresh
         struct im_login *old = presence_login_at(it);
         if (old->number >= fresh->number || old->kicked || old->coming || old->flag != fresh->flag)
             continue;
-        if (wk_slice_eq(im_login_device(old), im_login_device(fresh)))
-            presence_kick(is, old, "", KICK_DELAY_MS, true, NULL);
-        else if (fresh->level == WKIM_DEVICE_MASTER)
-            presence_kick(is, old, "login in other device", KICK_DELAY_MS, false, NULL);
+        const bool same_device = wk_slice_eq(im_login_device(old), im_login_device(fresh));
+        if (same_device || fresh->level == WKIM_DEVICE_MASTER)
+            presence_push_out(is, old, same_device);
     }
 }
 
@@ -251,7 +296,7 @@ static bool presence_too_many(struct im_slot *is, const struct comer *who)
     const struct im_user *u = max ? im_user_find(is, who->uid) : NULL;
     uint64_t n = 0;
 
-    if (!u)
+    if (!u || u->n_logins < max)
         return false;
     for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next) {
         const struct im_login *old = presence_login_at(it);
@@ -311,6 +356,10 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
     l->user = u;
     l->holder = im_holder_find(is, im_conn_node(who->conn));
     l->conn = who->conn;
+    if (wk_map_put(&is->logins, &l->entry, presence_login_key(l)) != WKIM_OK) {
+        presence_free_login(is, l);
+        return NULL;
+    }
     l->number = who->number;
     l->flag = who->flag;
     l->level = who->level;
@@ -321,7 +370,7 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
     if (who->device_id.n)
         memcpy(l->device, who->device_id.p, who->device_id.n);
     wk_list_push(&u->logins, &l->link);
-    u->n_logins++;
+    presence_count(l, 1);
     wk_count(&is->count->devices, 1);
     return l;
 }
@@ -352,7 +401,7 @@ uint16_t im_login_node(const struct wk_call *c)
 static void presence_forget_earlier(struct im_slot *is, const struct comer *who)
 {
     const struct im_user *u = is->im->alone ? NULL : im_user_find(is, who->uid);
-    struct im_login *l = u ? presence_find_login(u, who->conn) : NULL;
+    struct im_login *l = im_login_find(is, u, who->conn);
 
     if (l)
         presence_end(is, l);
@@ -420,18 +469,73 @@ static void presence_tell_again(struct im_slot *is, struct im_login *l, const st
         im_login_ban(is, l, NULL);
 }
 
-/* A new leader decides again who pushes out whom: an earlier one may not have known all of them. */
-static void presence_settle_kicks(struct im_slot *is, const struct im_user *u)
+struct rival {
+    struct im_login *login;
+    bool replaced; /* its device has a later login */
+};
+
+static int presence_device_order(const struct im_login *a, const struct im_login *b)
 {
-    for (const struct wk_list *it = u->logins.next; u->n_logins > 1 && it != &u->logins;
-         it = it->next)
-        presence_kick_older(is, presence_login_at(it));
+    return a->flag != b->flag ? a->flag - b->flag
+                              : wk_slice_cmp(im_login_device(a), im_login_device(b));
+}
+
+/* The logins of a device follow each other, the latest first. */
+static int presence_rival_order(const void *x, const void *y)
+{
+    const struct im_login *a = ((const struct rival *)x)->login;
+    const struct im_login *b = ((const struct rival *)y)->login;
+    const int order = presence_device_order(a, b);
+
+    return order ? order : (a->number < b->number) - (a->number > b->number);
+}
+
+/* A new leader decides again who pushes out whom: an earlier one may not have known all of them.
+ * The result is that of presence_kick_older for each login, without comparing every pair. */
+static int presence_settle_kicks(struct im_slot *is, struct im_user *u)
+{
+    struct rival *all = wk_calloc(u->n_logins, sizeof(*all));
+    uint64_t latest_master[UINT8_MAX + 1] = { 0 }; /* by flag */
+    size_t n = 0;
+
+    if (!all)
+        return WKIM_ENOMEM;
+    u->kicks_unsettled = false;
+    for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next) {
+        struct im_login *l = all[n++].login = presence_login_at(it);
+        if (l->level == WKIM_DEVICE_MASTER && l->number > latest_master[l->flag])
+            latest_master[l->flag] = l->number;
+    }
+    qsort(all, n, sizeof(*all), presence_rival_order);
+    for (size_t i = 1; i < n; i++)
+        all[i].replaced = presence_device_order(all[i - 1].login, all[i].login) == 0;
+    for (size_t i = 0; i < n; i++) {
+        struct im_login *l = all[i].login;
+        const bool loses = all[i].replaced || l->number < latest_master[l->flag];
+        if (loses && !l->kicked && !l->coming)
+            presence_push_out(is, l, all[i].replaced);
+    }
+    wk_free(all);
+    return WKIM_OK;
+}
+
+static int presence_settle_all_kicks(struct im_slot *is)
+{
+    int rc = WKIM_OK;
+
+    for (struct wk_map_entry *e = wk_map_next(&is->users, NULL); e && rc == WKIM_OK;) {
+        struct im_user *u = WK_CONTAINER(e, struct im_user, entry);
+        e = wk_map_next(&is->users, e);
+        if (u->kicks_unsettled)
+            rc = presence_settle_kicks(is, u);
+    }
+    return rc;
 }
 
 static int presence_hear(struct im_slot *is, struct im_holder *h, const struct comer *who)
 {
     const struct im_user *u = im_user_find(is, who->uid);
-    struct im_login *l = u ? presence_find_login(u, who->conn) : NULL;
+    struct im_login *l = im_login_find(is, u, who->conn);
     const struct im_kick *kick = NULL;
     struct wk_row_channel person; /* the node may have missed the last change of its flags */
 
@@ -461,8 +565,8 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     presence_tell_again(is, l, who);
     if (!missed && kick)
         presence_kick(is, l, kick->text, kick->delay_ms, false, NULL);
-    if (!missed) /* else it is gone, perhaps */
-        presence_settle_kicks(is, l->user);
+    if (!missed && l->user->n_logins > 1) /* one that missed something is gone, perhaps */
+        l->user->kicks_unsettled = true;
     return WKIM_OK;
 }
 
@@ -509,6 +613,8 @@ int im_logins_heard(struct im_slot *is, struct im_holder *h, uint64_t login_no, 
     if (rc == WKIM_OK && wk_cursor_left(&c))
         rc = WKIM_EPROTO;
     if (rc == WKIM_OK)
+        rc = presence_settle_all_kicks(is);
+    if (rc == WKIM_OK)
         presence_end_all_unheard(is, h, login_no);
     return rc;
 }
@@ -522,7 +628,7 @@ void im_logins_prefetch(struct im_slot *is, wkim_slice rows)
     while (presence_next_row(&c, &who)) {
         const struct im_user *u = im_user_find(is, who.uid);
 
-        if (!u || !presence_find_login(u, who.conn))
+        if (!im_login_find(is, u, who.conn))
             (void)im_channel_row(is, WKIM_CHANNEL_PERSON, who.uid, &person);
     }
 }

@@ -169,13 +169,8 @@ static void status_count(struct im_status *st)
 {
     const struct entry e = status_entry(st);
     const struct im_user *u = im_user_find(st->is, e.uid);
-    uint64_t of_flag = 0, of_user = 0;
+    uint64_t of_flag = u ? im_user_count_flag(u, e.flag, true) : 0, of_user = u ? u->n_statuses : 0;
 
-    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        of_user += l->status != NULL;
-        of_flag += l->status && l->flag == e.flag;
-    }
     im_noted_count(st->is->noted, e.uid, e.flag, &of_flag, &of_user);
     status_patch_counts(st->call.in, of_flag, of_user);
 }
@@ -193,14 +188,10 @@ static void status_propose(struct im_status *st)
 static bool status_is_replaced(const struct im_status *st)
 {
     const struct entry e = status_entry(st);
-    const struct im_user *u = im_user_find(st->is, e.uid);
+    const struct im_login *l =
+        im_login_find(st->is, im_user_find(st->is, e.uid), im_conn_of(e.node, e.conn));
 
-    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (l->status && l->conn == im_conn_of(e.node, e.conn))
-            return true;
-    }
-    return false;
+    return l && l->status;
 }
 
 static void status_leave(struct im_status *st)
@@ -322,7 +313,7 @@ enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, stru
     st->asks = c;
     st->end = end;
     l->coming = true;
-    l->status = st;
+    im_login_set_status(l, st);
     status_propose(st);
     return WK_CALL_PENDING;
 }
@@ -353,7 +344,7 @@ int im_status_heard(struct im_slot *is, struct im_login *l)
         return WKIM_ENOMEM;
     st->state = HERE;
     st->login = l;
-    l->status = st;
+    im_login_set_status(l, st);
     return WKIM_OK;
 }
 
@@ -459,7 +450,7 @@ void im_status_drop_all(struct im_slot *is)
         struct im_status *st = WK_CONTAINER(n, struct im_status, link);
         st->is = NULL;
         if (st->login)
-            st->login->status = NULL;
+            im_login_set_status(st->login, NULL);
         st->login = NULL;
         if (!st->under_way)
             status_free(st);

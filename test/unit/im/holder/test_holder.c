@@ -320,6 +320,59 @@ static void a_planned_change_of_the_leader_closes_nobody(void **state)
     cl_logout(&conns[0]);
 }
 
+static bool pushes_out(const struct im_login *late, const struct im_login *early)
+{
+    return late->number > early->number && late->flag == early->flag &&
+           (late->level == WKIM_DEVICE_MASTER ||
+            wk_slice_eq(im_login_device(late), im_login_device(early)));
+}
+
+/* A node names logins of which an earlier leader knew none of the others. */
+static void a_new_leader_decides_the_kicks_of_many_connections(void **state)
+{
+    enum { COUNT = 300, FLAGS = 5 };
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), other = (leader + 1) % 3;
+    struct im_slot *is = im_slot_of(wk_cluster_slot(n.node[leader].cluster, slot_of("u")));
+    struct wk_buf rows = WK_BUF_INIT;
+    uint64_t of_flag[FLAGS] = { 0 }, kicked = 0;
+
+    (void)state;
+    assert_int_equal(log_in(other, &conns[0], "u"), OK);
+    for (uint64_t i = 0; i < COUNT; i++) {
+        const uint8_t device = (uint8_t)wk_rng_below(&n.rng, 60);
+        wk_buf_str(&rows, WK_LIT("u"));
+        wk_buf_u64(&rows, im_conn_of(other + 1, 1000 + i));
+        wk_buf_u64(&rows, 1 + i * 7 % COUNT);
+        wk_buf_u64(&rows, 0);
+        wk_buf_u8(&rows, (uint8_t)wk_rng_below(&n.rng, FLAGS));
+        wk_buf_u8(&rows, wk_rng_below(&n.rng, 60) ? WKIM_DEVICE_SLAVE : WKIM_DEVICE_MASTER);
+        wk_buf_u8(&rows, 0);
+        wk_buf_str(&rows, wk_slice(&device, 1));
+    }
+    (void)cl_poll(&n.node[leader], wk_slot_shard(is->slot)->index); /* its shard is this thread */
+    struct im_holder *h = im_holder_find(is, (uint16_t)(other + 1));
+    h->whole = false;
+    assert_int_equal(im_logins_heard(is, h, 0, wk_buf_slice(&rows)), WKIM_OK);
+    h->whole = true;
+    const struct im_user *u = im_user_find(is, WK_LIT("u"));
+    assert_int_equal(u->n_logins, COUNT + 1);
+    for (const struct wk_list *a = u->logins.next; a != &u->logins; a = a->next) {
+        const struct im_login *l = WK_CONTAINER(a, struct im_login, link);
+        bool loses = false;
+        for (const struct wk_list *b = u->logins.next; b != &u->logins; b = b->next)
+            loses |= pushes_out(WK_CONTAINER(b, struct im_login, link), l);
+        assert_int_equal(l->kicked, loses);
+        assert_ptr_equal(im_login_find(is, u, l->conn), l);
+        of_flag[l->flag]++;
+        kicked += loses;
+    }
+    assert_in_range(kicked, COUNT / 4, COUNT - FLAGS);
+    for (unsigned flag = 0; flag < FLAGS; flag++)
+        assert_int_equal(im_user_count_flag(u, (uint8_t)flag, false), of_flag[flag]);
+    wk_buf_fini(&rows);
+    cl_logout(&conns[0]);
+}
+
 static void a_node_that_starts_with_its_clock_set_back_is_heard(void **state)
 {
     const struct wk_call call = { .node = 2, .op = IM_PUSH };
@@ -340,6 +393,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         THREE(a_message_reaches_clients_on_every_node),
+        THREE(a_new_leader_decides_the_kicks_of_many_connections),
         THREE(a_ban_reaches_a_client_whose_leader_was_lost),
         THREE(a_kick_does_not_rely_on_an_earlier_one_that_is_under_way),
         THREE(a_kick_succeeds_only_when_the_node_of_the_client_has_heard_it),

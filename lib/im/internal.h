@@ -329,6 +329,8 @@ struct im_shard {
     uint8_t *presence;         /* IM_PRESENCE_CELLS */
     struct wk_list arrivals;   /* struct im_user, in the order in which they came online */
     uint64_t arrived;          /* how many ever did */
+    struct im_subsets *subsets; /* channel/subset.c; NULL until a long list needs it */
+    uint64_t walk_work;        /* of all pieces so far, in looks at a member (walk.c) */
     struct wk_map system_uids; /* struct im_system_uid */
     struct im_members *system_source; /* as the data source said; NULL: it did not yet */
     bool system_asked, system_slow;   /* slow: nobody waits for the next try */

@@ -30,10 +30,12 @@ static size_t cache_name_bytes(wkim_slice name)
     return (name.n + unit - 1) / unit * unit;
 }
 
-static void cache_evict(struct im_cache *cache)
+void im_cache_drop_oldest(struct im_cache *cache)
 {
     struct im_cached *e = WK_CONTAINER(wk_list_pop(&cache->lru), struct im_cached, lru);
 
+    if (cache->release)
+        cache->release(e);
     cache->bytes -= e->bytes;
     wk_map_remove(&cache->entries, &e->entry);
     wk_buf_fini(&e->list);
@@ -45,7 +47,7 @@ void im_cache_free(struct im_cache *cache)
     if (!cache)
         return;
     while (cache->entries.count)
-        cache_evict(cache);
+        im_cache_drop_oldest(cache);
     wk_map_fini(&cache->entries);
     pthread_mutex_destroy(&cache->lock);
     wk_free(cache);
@@ -102,7 +104,7 @@ void im_cache_leave(struct im_cache *cache, struct im_cached *entered)
         cache->bytes += entered->bytes;
     }
     while (cache->bytes > cache->bytes_max && cache->entries.count > 1)
-        cache_evict(cache);
+        im_cache_drop_oldest(cache);
     if (cache->shared)
         pthread_mutex_unlock(&cache->lock);
 }

@@ -25,12 +25,14 @@ struct im_cache {
     struct wk_list lru;
     size_t bytes, bytes_max;
     uint64_t serial;
+    void (*release)(struct im_cached *e); /* frees what a value refers to; may be NULL */
 };
 
 int im_cache_new(struct im_cache **out, uint64_t seed, size_t bytes_max);
 /* The same for the use of one shard. */
 int im_cache_new_local(struct im_cache **out, uint64_t seed, size_t bytes_max);
 void im_cache_free(struct im_cache *cache);
+void im_cache_drop_oldest(struct im_cache *cache); /* of a local cache that is not empty */
 /* Starts a name in *k; the caller may append to it. */
 wkim_slice im_cache_name(struct wk_key *k, const struct im_slot *is,
                          const struct wk_channel_key *key);

@@ -49,8 +49,8 @@ int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event
 struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid); /* as uid gets it */
 /* It is the sender that is logged in there. */
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device);
-/* Receivers in one slot. */
-void im_parcel_each(const struct im_parcel *p, const struct wk_cluster *cl, uint32_t slot,
+/* Receivers in one slot; those who are not online may be left out. */
+void im_parcel_each(const struct im_parcel *p, const struct im_slot *is,
                     void (*each)(void *arg, wkim_slice uid), void *arg);
 
 /* report.c: what the shards say of a parcel.  `left` of them end with im_report_done or
@@ -158,6 +158,7 @@ struct im_walk { /* on one shard */
     uint64_t last_push; /* its number, after those of the pushes that may carry it */
     bool takes[];       /* of a pushed parcel, by slot: its clients get it */
 };
+#define IM_SEARCH_WORK 8 /* of finding a uid in a long list, in the unit of walk.c */
 uint64_t im_walk_copy_work(size_t bytes); /* of one copy, in the unit of walk.c */
 static inline struct im_push im_walk_push(const struct im_walk *w, wkim_slice uid)
 {

@@ -123,9 +123,11 @@ bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, w
             wk_slice_eq(uid, p->record.from_uid));
 }
 
-void im_parcel_each(const struct im_parcel *p, const struct wk_cluster *cl, uint32_t slot,
+void im_parcel_each(const struct im_parcel *p, const struct im_slot *is,
                     void (*each)(void *arg, wkim_slice uid), void *arg)
 {
+    const struct wk_cluster *cl = is->im->opt.cluster;
+    const uint32_t slot = wk_slot_id(is->slot);
     struct wk_cursor c = wk_cursor(p->uids);
     struct im_members_at at = { 0 };
     const struct im_member *m;
@@ -140,6 +142,13 @@ void im_parcel_each(const struct im_parcel *p, const struct wk_cluster *cl, uint
         uid = wk_cursor_str(&c);
         if (wk_cluster_slot_of(cl, uid) == slot)
             each(arg, uid);
+    }
+    if (im_parcel_is_long(p) && is->users.count * IM_SEARCH_WORK < p->members->n) {
+        for (struct wk_map_entry *e = NULL; (e = wk_map_next(&is->users, e));) {
+            if (im_members_has(p->members, e->key))
+                each(arg, e->key);
+        }
+        return;
     }
     while (p->members && (m = im_members_next(p->members, &at, &uid))) {
         if (m->slot == slot)

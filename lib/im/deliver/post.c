@@ -353,7 +353,7 @@ static void post_list_again(struct im_posts *ps, struct wk_list *list, struct ag
             continue;
         wk_buf_clear(&a->conns);
         a->parcel = w->parcel;
-        im_parcel_each(w->parcel, ps->im->opt.cluster, slot, post_collect, a);
+        im_parcel_each(w->parcel, a->is, post_collect, a);
         if (a->conns.n || a->conns.oom)
             post_send(ps, w, a->holder->node, a->is, &a->conns);
         if (!a->holder->whole)

@@ -2,10 +2,12 @@
  * another node names.  A heavy parcel is walked in pieces, one piece per round and shard whatever
  * the number of channels, so that large groups and long messages do not hold up others.  Parcels of
  * a channel that wait meanwhile walk together then: a connection gets their messages in one
- * write. */
+ * write.  Of a long list, only the members who are online are visited (online.c), unless somebody
+ * wants to know who is away. */
 #include "im/deliver/internal.h"
 #include "im/channel/bounds.h"
 #include "im/conversation/cleared.h"
+#include "im/deliver/online.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
@@ -29,6 +31,8 @@ struct walk_queue {
     uint32_t convoy;           /* of them go together, 0: the next have not begun */
     uint64_t copies_work;      /* of these, for one receiver */
     bool asks;                 /* one of them has to report who is away */
+    struct im_online online;
+    const struct im_members *members; /* whom they visit: the parcels' list, or a part of it */
     struct im_members_at at;   /* where they are: among the members, */
     size_t conn;               /* or among the connections of a pushed parcel */
     uint64_t owed;             /* work that light parcels have added to the next piece */
@@ -207,6 +211,7 @@ static void walk_drop_queue(struct im_shard *sh, struct walk_queue *q)
     wk_list_remove(&q->ready);
     if (q->gather.pos)
         wk_timer_disarm(&q->shard->timers, &q->gather);
+    im_online_end(&q->online, false);
     wk_free(q);
 }
 
@@ -419,6 +424,7 @@ static void walk_form_convoy(struct wk_shard *s, struct walk_queue *q)
     q->convoy = 0;
     q->copies_work = 0;
     q->asks = false;
+    q->members = walk_head_of(q)->parcel->members;
     q->at = (struct im_members_at){ 0 };
     q->conn = 0;
     WK_LIST_EACH(it, tmp, &q->all) {
@@ -441,18 +447,29 @@ static void walk_form_convoy(struct wk_shard *s, struct walk_queue *q)
     }
 }
 
+/* Returns the work that it took. */
+static uint64_t walk_begin_convoy(struct wk_shard *s, struct walk_queue *q)
+{
+    const struct im_walk *head = walk_head_of(q);
+
+    walk_form_convoy(s, q);
+    if (!q->asks && im_parcel_is_long(head->parcel))
+        q->members = im_online_begin(&q->online, head->im, s, head->parcel);
+    return q->online.work;
+}
+
 /* The convoy to its next receiver.  The work that it took; 0: there is none left. */
 static uint64_t walk_next_member(struct wk_shard *s, struct walk_queue *q)
 {
     const struct im_walk *head = walk_head_of(q);
-    const struct im_members *members = head->parcel->members;
     wkim_slice uid;
-    const struct im_member *m = members ? im_members_next(members, &q->at, &uid) : NULL;
+    const struct im_member *m = q->members ? im_members_next(q->members, &q->at, &uid) : NULL;
 
-    if (!m || !walk_is_here(head, s, m->slot))
+    if (!m || wk_cluster_shard_of(head->im->opt.cluster, m->slot) != s)
         return m != NULL;
     struct walk_receiver to = walk_find_member(head->im, s, m, uid);
-    if (!to.user && !q->asks)
+    im_online_note(&q->online, uid, to.user != NULL);
+    if ((!to.user && !q->asks) || !walk_is_here(head, s, m->slot))
         return 1;
     struct wk_list *it = q->all.next;
     for (uint32_t i = 0; i < q->convoy; i++, it = it->next)
@@ -476,6 +493,8 @@ static uint64_t walk_next_conn(struct walk_queue *q)
 
 static void walk_finish_convoy(struct wk_shard *s, struct im_shard *sh, struct walk_queue *q)
 {
+    q->members = NULL;
+    im_online_end(&q->online, true);
     for (; q->convoy; q->convoy--) {
         struct im_walk *w = walk_head_of(q);
         wk_count(&sh->count.deliveries, (uint64_t)-1);
@@ -488,20 +507,21 @@ static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queu
 {
     const bool tiny = walk_head_of(q)->im->opt.piece_pause_ms;
     const uint64_t most = (tiny ? WRITE_WORK : PIECE_WORK) + q->owed;
+    const uint64_t until = sh->walk_work + most;
 
     q->owed = 0;
-    for (uint64_t work = 0; work < most && !wk_list_empty(&q->all);) {
+    while (sh->walk_work < until && !wk_list_empty(&q->all)) {
         const struct im_walk *head = walk_head_of(q);
         const uint64_t due_ms = !q->convoy && head->parcel->is_live ? im_viewed_due_ms(head) : 0;
         if (due_ms > s->now_ms && wk_timer_arm(&s->timers, &q->gather, due_ms) == WKIM_OK)
             return;
         if (!q->convoy)
-            walk_form_convoy(s, q);
+            sh->walk_work += walk_begin_convoy(s, q);
         const uint64_t step = head->parcel->is_pushed              ? walk_next_conn(q)
                               : !head->parcel->is_live             ? walk_next_member(s, q)
                               : im_viewed_next(s, head, q->convoy) ? WRITE_WORK + q->copies_work
                                                                    : 0;
-        work += step ? step : PARCEL_WORK * q->convoy;
+        sh->walk_work += step ? step : PARCEL_WORK * q->convoy;
         if (!step)
             walk_finish_convoy(s, sh, q);
     }
@@ -562,7 +582,7 @@ static void walk_gathered(struct wk_timer *t)
 /* The rest of a convoy that has begun, for one slot. */
 static void walk_hurry(struct wk_shard *s, const struct walk_queue *q, struct im_slot *is)
 {
-    const struct im_members *members = walk_head_of(q)->parcel->members;
+    const struct im_members *members = q->members;
     const uint32_t slot = wk_slot_id(is->slot);
     struct im_members_at at = q->at;
     const struct im_member *m;

@@ -15,6 +15,7 @@
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/thread.h"
+#include "im/channel/subset.h"
 #include "im/channel/summary.h"
 #include "im/charge.h"
 #include "im/command/command.h"
@@ -666,6 +667,7 @@ void im_free(struct im *im)
     wk_free(im->restore_news);
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {
         wk_map_fini(&im->shards[i].walks);
+        im_subsets_free(im, i);
         im_had_free(&im->shards[i].had);
         wk_free(im->shards[i].presence);
         im_cache_free(im->shards[i].summaries);

@@ -2,6 +2,7 @@
 #include "../im_test.h"
 
 #define MANY 20000
+#define CROWD 600
 
 static void join(unsigned from, unsigned n)
 {
@@ -46,6 +47,21 @@ static void enter(struct cl_conn *conn, unsigned i)
     assert_int_equal(cl_login(&c, conn, uid, "d", 0, NULL), OK);
 }
 
+/* Only members who are online make a walk long. */
+static struct cl_conn crowd[CROWD];
+
+static void enter_crowd(void)
+{
+    for (unsigned i = 0; i < CROWD; i++)
+        enter(&crowd[i], 1 + i);
+}
+
+static void dismiss_crowd(void)
+{
+    for (unsigned i = 0; i < CROWD; i++)
+        cl_logout(&crowd[i]);
+}
+
 static void a_large_group_is_delivered_in_pieces(void **state)
 {
     (void)state;
@@ -65,6 +81,7 @@ static void a_large_group_is_delivered_in_pieces(void **state)
     }
     enter(&first, a);
     enter(&last, b);
+    enter_crowd();
     begin_send(&call, "x");
     while (!last.n_pushes) {
         for (uint32_t s = 0; s < c.opt.shards; s++)
@@ -74,6 +91,7 @@ static void a_large_group_is_delivered_in_pieces(void **state)
     assert_int_equal(first.n_pushes, 1);
     assert_true(rounds_between >= 1);
     finish_send(&call);
+    dismiss_crowd();
     cl_logout(&first);
     cl_logout(&last);
 }
@@ -308,6 +326,7 @@ static void no_more_is_taken_for_long_lists_than_may_wait(void **state)
     memset(text, 'x', sizeof(text) - 1);
     text[sizeof(text) - 1] = 0;
     enter_last(&last, 1 - cl_shard_index(&c, "g"));
+    enter_crowd();
     begin_send(&call, text);
     run_home(&call);
     begin_send(&call, "y");
@@ -324,6 +343,7 @@ static void no_more_is_taken_for_long_lists_than_may_wait(void **state)
     finish_send(&call);
     cl_settle(&c);
     assert_int_equal(last.n_pushes, 2);
+    dismiss_crowd();
     cl_logout(&last);
 }
 

@@ -155,19 +155,25 @@ static void visitors_leave_most_of_the_backlog_to_others(void **state)
  * leader sends; that may have come already. */
 static void a_walk_that_has_begun_reaches_all_clients_before_its_slot_is_lost(void **state)
 {
+    static struct cl_conn between[LONG]; /* only members who are online make a walk long */
     struct cl_conn first, last;
     struct cl_call call;
     char uid[16];
     (void)state;
 
-    change("g", GROUP, WKIM_LIST_OP_ADD, "a", 60000);
-    for (unsigned i = 59999; snprintf(uid, sizeof(uid), "member%05u", i); i--)
+    change("g", GROUP, WKIM_LIST_OP_ADD, "a", MANY);
+    for (unsigned i = MANY - 1; snprintf(uid, sizeof(uid), "member%05u", i); i--)
         if (slot_of(uid) == slot_of("a"))
             break;
     const unsigned leader = (unsigned)nodes_leader(&n, slot_of("a"));
     struct wk_slot *slot = wk_cluster_slot(n.node[leader].cluster, slot_of("a"));
     assert_int_equal(log_in(leader, &first, "a"), OK);
     assert_int_equal(log_in(leader, &last, uid), OK);
+    for (unsigned i = 0, count = 0; count < LONG; i++) {
+        snprintf(uid, sizeof(uid), "member%05u", i);
+        if (slot_of(uid) == slot_of("a"))
+            assert_int_equal(log_in(leader, &between[count++], uid), OK);
+    }
     cl_send_begin(&n.node[0], &call,
                   &(struct cl_send){ .from = "x", .type = GROUP, .to = "g", .payload = "m",
                                      .api = true });
@@ -182,6 +188,8 @@ static void a_walk_that_has_begun_reaches_all_clients_before_its_slot_is_lost(vo
     assert_string_equal(got(&first), "m");
     assert_string_equal(got(&last), "m");
     wk_call_fini(&call.call);
+    for (unsigned i = 0; i < LONG; i++)
+        cl_logout(&between[i]);
     cl_logout(&first);
     cl_logout(&last);
 }

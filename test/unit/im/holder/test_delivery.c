@@ -6,6 +6,7 @@
 
 #define CLIENTS 6
 #define STEPS 60
+#define BYSTANDERS 36 /* online members of a long list, who make its walks take several pieces */
 
 struct client {
     struct cl_conn conn;
@@ -16,6 +17,7 @@ struct client {
 };
 
 static struct client clients[CLIENTS];
+static struct client bystanders[BYSTANDERS];
 static uint64_t stored; /* newest number that was acknowledged */
 static unsigned closed, checked;
 static bool gentle; /* what fails does so for a short time: no connection has to be closed */
@@ -130,8 +132,28 @@ static void talk(void)
     wk_call_fini(&call.call);
 }
 
+static void dismiss_bystanders(unsigned node)
+{
+    for (unsigned i = node; i < BYSTANDERS; i += 3) {
+        if (bystanders[i].in)
+            cl_logout(&bystanders[i].conn);
+        bystanders[i].in = false;
+    }
+}
+
+static void admit_bystanders(void)
+{
+    for (unsigned i = 0; i < BYSTANDERS; i++) {
+        struct client *c = &bystanders[i];
+        snprintf(c->uid, sizeof(c->uid), "u%u-%u", i % CLIENTS, i);
+        assert_int_equal(log_in(i % 3, &c->conn, c->uid), OK);
+        c->in = true;
+    }
+}
+
 static void end_node(unsigned node)
 {
+    dismiss_bystanders(node);
     for (unsigned i = 0; i < CLIENTS; i++) {
         if (clients[i].in && clients[i].node == node)
             leave(&clients[i]);
@@ -253,6 +275,8 @@ static void run(uint64_t number)
     nodes_new(&n, 3,
               &(struct cl_options){ .shards = 2, .slots = 8, .tune = is_long ? slow_walks : NULL },
               number);
+    if (is_long)
+        admit_bystanders();
     n.delay_ms = pick(2) ? 20 : 300;
     for (unsigned i = 0; i < CLIENTS; i++) {
         snprintf(clients[i].uid, sizeof(clients[i].uid), "u%u", i);
@@ -296,6 +320,8 @@ static void run(uint64_t number)
                      (unsigned long long)newest, (unsigned long long)stored);
         leave(c);
     }
+    for (unsigned node = 0; node < 3; node++)
+        dismiss_bystanders(node);
     nodes_free(&n);
 }
 

@@ -297,6 +297,8 @@ struct im_slot {
         uint64_t commands;     /* applied so far */
         uint64_t scanned;      /* ... when the last scan began */
     } sweep;
+    struct wk_buf push_news;   /* (im_push_news)*, see push_store.h */
+    uint64_t push_news_from;   /* the mark of their beginning; 0: none are kept */
     struct wk_map anchors;     /* stream messages of late (anchor.c) */
     struct wk_list anchor_age; /* of them, oldest first */
     struct wk_map sources;     /* struct im_source: channels whose SENDs wait for the data source */

@@ -39,6 +39,15 @@ IM_REQUEST(im_push_filter_at, IM_PUSH_FILTER_AT_FIELDS)
 #define IM_PUSH_CANDIDATE_FIELDS(X) X(str, uid) X(str, device_id, sender) X(flag, mentioned)
 IM_REQUEST(im_push_candidate, IM_PUSH_CANDIDATE_FIELDS)
 
+/* Asks for the news since `mark`, and which of `uids`, (str uid)*, have a device.  A slot that does
+ * not know the mark lists up to `limit` users instead.  With limit 0 only `uids` count. */
+#define IM_PUSH_REGISTERED_FIELDS(X) X(u64, mark) X(u64, limit) X(bytes, uids)
+IM_REQUEST(im_push_registered, IM_PUSH_REGISTERED_FIELDS)
+#define IM_PUSH_REGISTERED_HEAD_FIELDS(X) X(u64, mark) X(flag, too_many)
+IM_REQUEST(im_push_registered_head, IM_PUSH_REGISTERED_HEAD_FIELDS)
+#define IM_PUSH_NEWS_FIELDS(X) X(str, uid) X(flag, has_device)
+IM_REQUEST(im_push_news, IM_PUSH_NEWS_FIELDS)
+
 /* A selected device.  Lists of them are (str im_push_target)*; hook/body.c reads them too. */
 #define IM_PUSH_TARGET_FIELDS(X) X(str, uid) X(str, device_id) X(bytes, json)
 IM_REQUEST(im_push_target, IM_PUSH_TARGET_FIELDS)

@@ -4,6 +4,7 @@
 #include "im/push_requests.h"
 
 #define DIGEST_BYTES 32
+#define NEWS_BYTES_MAX 8000 /* of a slot; then the older half goes */
 
 /* These are stored in the outbox and the log.  `to` names the slot that applies the effect. */
 enum { CLAIM = 1, RELEASE = 2, EVICT = 3 };
@@ -90,6 +91,63 @@ int im_push_store_end(struct im_push_store *r, const struct im_command *cmd, int
     return rc;
 }
 
+/* ---- news ------------------------------------------------------------------------------------ */
+
+/* Positions begin at a random number, so that no other sequence of news has the same ones. */
+int im_push_news_mark(struct im_slot *is, uint64_t *mark)
+{
+    if (!is->push_news_from) {
+        uint64_t random = 0;
+        const int rc = wk_clock_random(is->im->opt.clock, &random, sizeof(random));
+        if (rc != WKIM_OK)
+            return rc;
+        is->push_news_from = random / 2 + 1;
+    }
+    *mark = is->push_news_from + is->push_news.n;
+    return WKIM_OK;
+}
+
+bool im_push_news_since(const struct im_slot *is, uint64_t mark, wkim_slice *out)
+{
+    const uint64_t offset = mark - is->push_news_from;
+
+    if (!is->push_news_from || offset > is->push_news.n)
+        return false;
+    *out =
+        is->push_news.n ? wk_slice(is->push_news.p + offset, is->push_news.n - offset) : WK_LIT("");
+    return true;
+}
+
+void im_push_news_forget(struct im_slot *is)
+{
+    wk_buf_fini(&is->push_news);
+    is->push_news_from = 0;
+}
+
+static void push_drop_older_news(struct im_slot *is)
+{
+    struct wk_cursor rest = wk_cursor(wk_buf_slice(&is->push_news));
+    struct im_push_news news;
+
+    while (wk_cursor_left(&rest) > NEWS_BYTES_MAX / 2 && im_push_news_next(&news, &rest))
+        continue;
+    is->push_news_from += is->push_news.n - wk_cursor_left(&rest);
+    is->push_news.n = wk_cursor_left(&rest);
+    memmove(is->push_news.p, rest.p, is->push_news.n);
+}
+
+static void push_add_news(struct im_slot *is, wkim_slice uid, bool has_device)
+{
+    if (!is->push_news_from)
+        return;
+    if (is->push_news.n + uid.n > NEWS_BYTES_MAX)
+        push_drop_older_news(is);
+    im_push_news_encode(&is->push_news,
+                        &(struct im_push_news){ .uid = uid, .has_device = has_device });
+    if (is->push_news.oom)
+        im_push_news_forget(is);
+}
+
 /* ---- in the user's slot ---------------------------------------------------------------------- */
 
 /* Removes the registrations up to until_ms that match any of the criteria, then adds one. */
@@ -152,6 +210,8 @@ static int push_edit(struct im_push_store *r, const struct edit *e)
         im_registration_encode(&row, &kept[i]);
     if (rc == WKIM_OK && (e->add || row.n != old.n))
         rc = push_save(r, IM_TABLE_PUSH, e->uid, &row);
+    if (rc == WKIM_OK && (old.n == 0) != (row.n == 0))
+        push_add_news(r->is, e->uid, row.n != 0);
     wk_buf_fini(&old);
     wk_buf_fini(&row);
     return rc;

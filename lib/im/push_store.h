@@ -18,6 +18,13 @@ int im_push_store_end(struct im_push_store *r, const struct im_command *cmd, int
 /* Removes the registrations of a device flag, or with -1 all of them. */
 int im_push_store_sign_out(struct im_push_store *r, wkim_slice uid, int device_flag);
 
+/* The news of a slot: the users who have lately got their first device or lost their last.  They
+ * are kept in memory, from the first question on.  A mark is a position in them, and never 0. */
+int im_push_news_mark(struct im_slot *is, uint64_t *mark);
+/* *out borrows (im_push_news)*.  False: the mark is too old, or from another replica or process. */
+bool im_push_news_since(const struct im_slot *is, uint64_t mark, wkim_slice *out);
+void im_push_news_forget(struct im_slot *is); /* rows have changed in another way */
+
 int im_push_register_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_push_unregister_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

@@ -97,6 +97,7 @@ static void machine_state_fini(struct im_slot *is)
     wk_map_fini(&is->live);
     wk_map_fini(&is->users);
     wk_map_fini(&is->logins);
+    im_push_news_forget(is);
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     wk_buf_fini(&is->notices.items);
@@ -491,6 +492,7 @@ static void machine_forget_rows(struct im_slot *is)
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
     im_sent_forget(is);
+    im_push_news_forget(is);
     im_channel_drop_all(is);
 }
 

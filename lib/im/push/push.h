@@ -15,4 +15,6 @@ enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
 /* filter.c */
 enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_push_devices_handle(struct im_slot *is, struct wk_call *c);
+/* registered.c */
+enum wk_call_result im_push_registered_handle(struct im_slot *is, struct wk_call *c);
 #endif

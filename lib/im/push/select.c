@@ -9,6 +9,7 @@
 #include "im/level.h"
 #include "im/message/audience.h"
 #include "im/profile.h"
+#include "im/push/narrow.h"
 #include "proto/content.h"
 #include "store/sent.h"
 
@@ -29,6 +30,7 @@ struct selection {
     bool group;               /* false: the id names all recipients */
     struct im_audience *audience;
     const struct im_members *subscribers; /* from the data source, or NULL */
+    struct im_narrowing *narrowing;       /* NULL: every member is a candidate */
     struct im_members *mentioned;
     struct im_members *visibles; /* NULL: the message is for all recipients */
     struct wk_buf title;         /* the payload's push.title, if it is trusted */
@@ -48,6 +50,7 @@ static void select_end(struct im_slot *is, struct wk_call *c)
     (void)is;
 
     im_audience_free(s->audience);
+    im_narrowing_free(s->narrowing);
     im_members_unref(s->mentioned);
     im_members_unref(s->visibles);
     wk_scatter_free(s->filters);
@@ -218,6 +221,8 @@ static int select_add_candidates(struct selection *s, const struct im_members *s
     struct wk_cursor only = wk_cursor(s->request.only);
     struct im_push_target t;
 
+    if (s->narrowing && !s->filtered) /* of a failed slot, any member may have a device */
+        return select_add_recipients(s, im_narrowing_result(s->narrowing));
     if (!s->request.only.n)
         return select_add_recipients(s, s->subscribers ? s->subscribers : stored);
     while (im_push_target_decode(&t, wk_cursor_str(&only)) == WKIM_OK)
@@ -285,6 +290,26 @@ static void select_read_candidates(struct im_slot *is, struct wk_call *c)
     if (rc == WKIM_OK)
         rc = select_find_candidates(s, NULL);
     c->code = im_push_optional(rc == WKIM_OK ? select_show_answer(s) : rc);
+}
+
+static void select_read_narrowed(struct im_slot *is, struct wk_call *c)
+{
+    struct selection *s = c->mark;
+
+    c->code = im_narrowing_read(s->narrowing);
+    if (c->code == WKIM_OK && !im_narrowing_has_questions(s->narrowing))
+        select_read_candidates(is, c);
+}
+
+/* Borrows the members from the data source or the channel.  NULL: they are not in memory. */
+static const struct im_members *select_members_in_memory(const struct selection *s)
+{
+    const struct im_channel *ch = im_channel_peek(s->is, &s->request.key);
+    const struct im_members *members;
+
+    if (im_audience_subscribers(s->audience, &members) != WKIM_OK)
+        return NULL;
+    return members || !ch || !s->group ? members : ch->lists[WK_LIST_SUBSCRIBER];
 }
 
 /* False: it takes a reader.  select_keep drops the members who joined after the message. */
@@ -494,6 +519,41 @@ static void select_ask(struct im_slot *is, struct wk_call *c)
         select_end(is, c);
 }
 
+static void select_slots_answered(struct wk_scatter *questions);
+
+static void select_narrowed(struct im_slot *is, struct wk_call *c)
+{
+    struct selection *s = c->mark;
+
+    if (im_narrowing_has_questions(s->narrowing) && c->code == WKIM_OK) {
+        im_narrowing_ask(s->narrowing, select_slots_answered, s);
+        return;
+    }
+    im_narrowing_keep(s->narrowing);
+    select_ask(is, c);
+}
+
+static void select_slots_answered(struct wk_scatter *questions)
+{
+    select_read(wk_scatter_user(questions), select_read_narrowed, select_narrowed);
+}
+
+/* False: every member is a candidate. */
+static bool select_narrow(struct selection *s)
+{
+    const struct im_members *members = s->request.only.n ? NULL : select_members_in_memory(s);
+
+    if (!members || !im_narrowing_pays(s->is->im, members))
+        return false;
+    for (uint32_t slot = 0; slot < s->is->im->n_owners; slot++)
+        s->failed[slot] = !select_reaches(s, slot);
+    s->narrowing = im_narrowing_new(s->is, s->request.key, members, s->failed);
+    if (!s->narrowing)
+        return false;
+    im_narrowing_ask(s->narrowing, select_slots_answered, s);
+    return true;
+}
+
 static void select_begin(struct im_slot *is, struct wk_call *c)
 {
     c->stage = 0;
@@ -501,7 +561,7 @@ static void select_begin(struct im_slot *is, struct wk_call *c)
         select_end(is, c);
     else if (select_from_memory(c->mark))
         select_ask(is, c);
-    else
+    else if (!select_narrow(c->mark))
         select_read(c->mark, select_read_candidates, select_ask);
 }
 

@@ -5,6 +5,7 @@ Two series, each on a node that is filled to a tenth, measured, filled to the fu
   messages   messages in a fixed number of person channels
 Every user has 100 conversations at both sizes. A third series gives one group 1,000 replies, and then the full number:
   replies    pages of a thread and of the main view, by the number of replies in the channel
+The rows of audience.py compare two sizes too, and fail above a limit.
 CPU times stay comparable on a busy machine; wall times do not.
 """
 
@@ -23,6 +24,7 @@ import tempfile
 import time
 from collections.abc import Sequence
 
+import audience
 import machine
 import rows_bounds
 from programs import BUILD, Api, Failed, Node, Wkim, read, stop_all
@@ -34,7 +36,8 @@ PAGE = 20
 READS = 300
 FEW_REPLIES = 1000
 THREAD = 50  # replies to each root
-SERIES = ("channels", "messages", "replies", *rows_bounds.ROWS)
+SERIES = ("channels", "messages", "replies")
+LIMITED = {**audience.ROWS, **rows_bounds.ROWS}
 
 Figures = dict[str, float]
 
@@ -223,8 +226,6 @@ class Forum:
 
 
 def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dict[str, object]:
-    if name in rows_bounds.ROWS:
-        return rows_bounds.run(folder, name)
     node = GrowingNode(folder, name, args.sample)
     if name == "replies":
         sizes = FEW_REPLIES, args.replies
@@ -242,17 +243,31 @@ def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dic
     return {"sizes": sizes, "small": small, "large": large, "ratios": ratios}
 
 
+def run_limited(folder: pathlib.Path, name: str, missed: list[str]) -> Figures:
+    """Prints the figures of a row, and adds those above their limit to `missed`."""
+    figures: Figures = {}
+    print(name, flush=True)
+    for key, value, most in LIMITED[name](folder):
+        print(f"  {key:26} {value:12.2f}   at most {most}", flush=True)
+        figures[key] = value
+        if value > most:
+            missed.append(f"{name} {key}")
+    print(flush=True)
+    return figures
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("series", nargs="*", help=", ".join(SERIES) + " (default: all)")
+    names = [*LIMITED, *SERIES]
+    parser.add_argument("series", nargs="*", help=f"{', '.join(names)} (default: all)")
     parser.add_argument("--channels", type=int, default=1_000_000, help="full size of the first series")
     parser.add_argument("--messages", type=int, default=10_000_000, help="full size of the second series")
     parser.add_argument("--message-channels", type=int, default=10_000, help="channels of the second series")
     parser.add_argument("--replies", type=int, default=100_000, help="full size of the third series")
     parser.add_argument("--sample", type=int, default=10_000, help="messages of each send measurement")
     args = parser.parse_args()
-    if not set(args.series) <= set(SERIES):
-        parser.error("the series are " + ", ".join(SERIES))
+    if not set(args.series) <= set(names):
+        parser.error(f"the series are {', '.join(names)}")
     if args.replies < FEW_REPLIES:
         parser.error(f"--replies must be at least {FEW_REPLIES}")
     if min(args.channels // 10, args.message_channels, args.sample) < PEERS:
@@ -260,15 +275,18 @@ def main() -> None:
     if args.messages // 10 < args.message_channels:
         parser.error("--messages must be at least ten times --message-channels")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    missed: list[str] = []
     with tempfile.TemporaryDirectory(prefix="wkim-growth-") as name:
         folder = pathlib.Path(name)
         try:
             report = {"machine": machine.describe(folder)}
-            for series in dict.fromkeys(args.series or SERIES):
-                report[series] = run_series(folder, series, args)
+            for series in dict.fromkeys(args.series or names):
+                report[series] = run_limited(folder, series, missed) if series in LIMITED else run_series(folder, series, args)
         finally:
             stop_all()
     (BUILD / "perf-growth.json").write_text(json.dumps(report, indent=1) + "\n")
+    if missed:
+        raise Failed("above the limit: " + ", ".join(missed))
 
 
 if __name__ == "__main__":

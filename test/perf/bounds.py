@@ -146,15 +146,3 @@ def oversized_batches(folder: pathlib.Path) -> Iterator[Figure]:
 
 
 ROWS = {"lists": lists, "expired": expired_replies, "batches": oversized_batches}
-
-
-def run(folder: pathlib.Path, name: str) -> dict[str, object]:
-    """Prints the figures of a row, and fails afterwards if one is above its limit."""
-    figures = list(ROWS[name](folder))
-    print(name)
-    for key, value, most in figures:
-        print(f"  {key:26} {value:12.1f}   at most {most}")
-    print(flush=True)
-    if missed := [key for key, value, most in figures if value > most]:
-        raise Failed("above the limit: " + ", ".join(missed))
-    return {key: value for key, value, _ in figures}

@@ -67,58 +67,6 @@ static struct im_login *presence_login_at(const struct wk_list *n)
     return WK_CONTAINER(n, struct im_login, link);
 }
 
-/* In im_slot.logins: the bytes of `user` and `conn`, with any padding between them. */
-static wkim_slice presence_login_key(const struct im_login *l)
-{
-    return wk_slice((const uint8_t *)l + offsetof(struct im_login, user),
-                    offsetof(struct im_login, holder) - offsetof(struct im_login, user));
-}
-
-struct im_login *im_login_find(const struct im_slot *is, const struct im_user *u, uint64_t conn)
-{
-    struct im_login wanted;
-
-    if (!u)
-        return NULL;
-    memset(&wanted, 0, sizeof(wanted));
-    wanted.user = (struct im_user *)u;
-    wanted.conn = conn;
-    struct wk_map_entry *e = wk_map_get(&is->logins, presence_login_key(&wanted));
-    return e ? WK_CONTAINER(e, struct im_login, entry) : NULL;
-}
-
-/* Adds the login to the counts of its user (1), or takes it out of them (-1). */
-static void presence_count(const struct im_login *l, int step)
-{
-    const uint32_t login = (uint32_t)step, status = l->status ? login : 0;
-    struct im_user *u = l->user;
-
-    u->n_logins += login;
-    u->n_statuses += status;
-    if (l->flag >= IM_COUNTED_FLAGS)
-        return;
-    u->logins_of_flag[l->flag] += login;
-    u->statuses_of_flag[l->flag] += status;
-}
-
-void im_login_set_status(struct im_login *l, struct im_status *status)
-{
-    presence_count(l, -1);
-    l->status = status;
-    presence_count(l, 1);
-}
-
-uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag, bool with_status)
-{
-    uint64_t n = 0;
-
-    if (flag < IM_COUNTED_FLAGS)
-        return with_status ? u->statuses_of_flag[flag] : u->logins_of_flag[flag];
-    for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next)
-        n += presence_login_at(it)->flag == flag && (!with_status || presence_login_at(it)->status);
-    return n;
-}
-
 static void presence_tell_online(struct im *im, const struct im_user *u, const struct im_login *l,
                                  bool online)
 {
@@ -149,9 +97,7 @@ static void presence_take_out(struct im_slot *is, struct im_login *l)
     WK_ASSERT(l->user->n_logins > 0);
     presence_set(l, true, l->kicked, l->send_ban); /* it counts no more */
     l->coming = coming;
-    wk_list_remove(&l->link);
-    wk_map_remove(&is->logins, &l->entry);
-    presence_count(l, -1);
+    im_login_unlink(is, l);
     wk_count(&is->count->devices, (uint64_t)-1);
 }
 
@@ -356,10 +302,6 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
     l->user = u;
     l->holder = im_holder_find(is, im_conn_node(who->conn));
     l->conn = who->conn;
-    if (wk_map_put(&is->logins, &l->entry, presence_login_key(l)) != WKIM_OK) {
-        presence_free_login(is, l);
-        return NULL;
-    }
     l->number = who->number;
     l->flag = who->flag;
     l->level = who->level;
@@ -369,8 +311,10 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
     l->device_len = (uint16_t)who->device_id.n;
     if (who->device_id.n)
         memcpy(l->device, who->device_id.p, who->device_id.n);
-    wk_list_push(&u->logins, &l->link);
-    presence_count(l, 1);
+    if (im_login_link(is, l) != WKIM_OK) {
+        presence_free_login(is, l);
+        return NULL;
+    }
     wk_count(&is->count->devices, 1);
     return l;
 }

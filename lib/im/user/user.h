@@ -12,12 +12,15 @@ static inline struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
     return e ? WK_CONTAINER(e, struct im_user, entry) : NULL;
 }
 
-/* presence.c */
+/* logins.c */
+int im_login_link(struct im_slot *is, struct im_login *l); /* to l->user; WKIM_ENOMEM */
+void im_login_unlink(struct im_slot *is, struct im_login *l);
 /* NULL: the user, who may be NULL, has no such connection. */
 struct im_login *im_login_find(const struct im_slot *is, const struct im_user *u, uint64_t conn);
 /* Of the user's logins with the flag: all, or those that have a status. */
 uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag, bool with_status);
 void im_login_set_status(struct im_login *l, struct im_status *status); /* may be NULL */
+/* presence.c */
 enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c);
 uint16_t im_login_node(const struct wk_call *c); /* which asks; WK_NODES_MAX: nobody can tell */
 enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c);

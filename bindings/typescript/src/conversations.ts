@@ -7,7 +7,6 @@ import { Previews } from './previews.js';
 import type { ProfileRow, Profiles } from './profiles.js';
 
 const PAGE = 200;
-const PAGE_MAX = 1000;
 
 export interface Settings {
   /** Unix seconds; 0 is off and -1 is always. */
@@ -59,8 +58,6 @@ export class Conversations {
   /** The newest stored message of a conversation whose preview shows an unsent one. */
   private readonly covered = new WeakMap<wk.Conversation, wk.Message>();
   coverage = 0;
-  /** Small pages show the first chats sooner, which is no gain while cached ones are shown. */
-  private pageSize = PAGE;
   /** Messages that arrive while a page is on its way, which it may not include. */
   private meanwhile?: wk.Message[];
 
@@ -119,7 +116,6 @@ export class Conversations {
 
   /** Shows a row that the device knows. The history does not hear of it, so nothing counts as missed since then. */
   restore(row: ConversationRow, lastMessage?: wk.Message): void {
-    this.pageSize = PAGE_MAX;
     this.put(row, { lastMessage });
   }
 
@@ -134,7 +130,7 @@ export class Conversations {
     let page: Page | undefined;
     do {
       page = await this.read('/conversation/list',
-        { limit: this.pageSize, completed_coverage: this.coverage, cursor: page?.next_cursor });
+        { limit: PAGE, completed_coverage: this.coverage, cursor: page?.next_cursor });
       for (const row of [...page.conversations, ...page.unresolved]) unlisted.delete(this.channel(row).getChannelKey());
     } while (page.next_cursor && !page.reset_required);
     unlisted.forEach((row) => this.remove({ ...row, last_message: null }));

@@ -45,6 +45,8 @@ export interface Device {
   readonly loaded: Promise<void>;
   readonly outbox: Keeper;
   view(channel: wk.Channel, options: TimelineOptions, changed: () => void): CachedView;
+  /** The update cursor of the channel's cached pages, if the history does not follow it yet. */
+  cursor(channel: wk.Channel): Promise<string | undefined>;
   /** Resolves when the server has the read position, or when it waits for the connection. */
   read(channel: wk.Channel, seq: number): Promise<void>;
   /** Removes all that the device has of this user, and writes no more. */

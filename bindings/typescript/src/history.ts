@@ -191,7 +191,7 @@ export class History {
   }
 
   private async cursor(channel: wk.Channel): Promise<string> {
-    return this.positions.get(channel.getChannelKey())?.cursor
+    return this.positions.get(channel.getChannelKey())?.cursor || (this.context.device && await this.context.device.cursor(channel))
       || this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => '');
   }
 

@@ -186,7 +186,7 @@ export class Copy {
     const changed = new Set<string>();
     let page: ListPage | undefined;
     do {
-      page = await this.context.post<ListPage>('/conversation/list', null, { limit: 1000, completed_coverage: this.coverage, cursor: page?.next_cursor });
+      page = await this.context.post<ListPage>('/conversation/list', null, { limit: 200, completed_coverage: this.coverage, cursor: page?.next_cursor });
       [...page.conversations, ...page.deletes, ...page.unresolved].forEach((row) => changed.add(this.channelOf(row).getChannelKey()));
     } while (page.next_cursor && !page.reset_required);
     if (page.reset_required) this.pages.dropAll();

@@ -36,6 +36,7 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
     loaded,
     outbox,
     view: (channel, options, changed) => pages.view(channel, options, changed),
+    cursor: (channel) => loaded.then(() => pages.cursorOf(channel)),
     read: (channel, seq) => loaded.then(() => reads.add(channel, seq, context.api.epoch)),
     clear: () => items.clear(),
   };

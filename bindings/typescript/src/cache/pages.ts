@@ -123,6 +123,10 @@ export class Pages {
     return this.chats.has(channel.getChannelKey());
   }
 
+  cursorOf(channel: wk.Channel): string | undefined {
+    return this.chats.get(channel.getChannelKey())?.cursor;
+  }
+
   get resting(): boolean {
     return [...this.chats.values()].some(({ cursor }) => cursor !== undefined);
   }

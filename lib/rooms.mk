@@ -124,7 +124,7 @@ USES_im/view         := base shard proto store cluster im im/channel im/history 
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view
 USES_hook    := base quota shard proto store
-USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/event im/feed im/update im/erasure im/import hook backup
+USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/message im/event im/feed im/update im/erasure im/import hook backup
 USES_listen  := base crypto quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base quota config crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign node im/conversation im/channel

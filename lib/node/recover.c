@@ -108,8 +108,8 @@ struct put_back {
     struct wk_buf known;    /* int64_t, sorted: the messages that it has, or has lately deleted */
     struct wk_buf appended; /* int64_t: those that this pass appends */
     /* Of the last member's list: */
-    struct wk_buf list; /* the channel's key, encoded, and the kind */
-    bool list_is_short; /* it has fewer rows than the channel's row counts */
+    struct wk_buf list;       /* the channel's key, encoded, and the kind */
+    bool list_is_short;       /* it has fewer rows than the channel's row counts */
     uint64_t list_updated_ms; /* of the channel's row, when that was judged */
     struct wk_review review;
 };

@@ -92,7 +92,7 @@ void im_unfound_add(struct im *im, struct wk_buf *request, wkim_slice lookup, wk
 }
 
 void im_unfound_put(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *channel,
-                   const struct im_tombstone *t)
+                    const struct im_tombstone *t)
 {
     struct wk_buf row = WK_BUF_INIT;
     struct wk_key k;

@@ -15,7 +15,7 @@ static inline bool im_tombstone_is_unfound(const struct im_tombstone *t)
     return !t->seq && !t->withdrawn;
 }
 void im_unfound_put(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *channel,
-                   const struct im_tombstone *t);
+                    const struct im_tombstone *t);
 /* Whether a deletion has named this message in vain since it was sent: 1, 0 or an error.  Blocks */
 int im_unfound_covers(struct wk_store *store, uint32_t slot, const struct wk_record *r);
 #endif

@@ -152,6 +152,7 @@ THIRD_hook   := jansson.h zlib.h
 THIRD_backup := snappy-c.h
 THIRD_store  := rocksdb/c.h
 THIRD_cluster := sys/param.h
+THIRD_im/channel := sys/param.h
 THIRD_im/conversation := sys/param.h
 THIRD_im/history := sys/param.h
 THIRD_bundle := jansson.h zlib.h openssl/evp.h

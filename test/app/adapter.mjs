@@ -149,7 +149,7 @@ try {
     dan.chat.close();
   });
   await server.stop();
-  Object.assign(server.options, { compat: ['visitorsReadRooms'], clients: { systemContent: false, adminsModerate: true } }).clientApi.selfService = true;
+  Object.assign(server.options, { customerService: { visitorsOn: true } }).clientApi.selfService = true;
   await server.configure();
   await server.start();
   for (const run of RUNS) await social(run, server);

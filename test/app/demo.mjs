@@ -153,7 +153,7 @@ try {
     node.options.cluster.slotCount = 8;
     node.options.clientApi = { addr: `127.0.0.1:${5400 + i}`, selfService: true };
     node.options.clients = { ...node.options.clients, adminsModerate: true };
-    node.options.demo = { addr: `127.0.0.1:${5172 + i}`, robot: false, clientApiUrl: '/im', backendUrl: '/app' };
+    node.options.demo = { on: true, addr: `127.0.0.1:${5172 + i}`, robot: false, clientApiUrl: '/im', backendUrl: '/app' };
     await node.configure();
   }
   await Promise.all([mkdir(pictures, { recursive: true }), cluster.start(), site.startS3(), site.startFront(cluster.nodes)]);

@@ -5,7 +5,7 @@ export { sleep } from '../sdk/server.mjs';
 
 export async function demoServer(options = {}) {
   const demo = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const s = await Server.one({ mode: 'debug', tokenAuthOn: true, demo: { addr: demo },
+  const s = await Server.one({ mode: 'debug', tokenAuthOn: true, demo: { on: true, addr: demo },
     auth: { users: ['operator:secret:[node:r]'] }, ...options });
   return Object.assign(s, { demo: `http://${demo}`, manager: `http://${s.options.manager.addr}` });
 }

@@ -11,6 +11,15 @@ export const repository = path.join(path.dirname(fileURLToPath(import.meta.url))
 const START_MS = 120000;
 const STOP_MS = 60000;
 
+// The suites of apps run with the newest `defaults`, and those of published SDKs without (../README).
+const FOR_APPS = ['app', 'browser'].includes(path.basename(path.dirname(process.argv[1] ?? '')));
+const PROFILE = FOR_APPS ? JSON.parse(await readFile(path.join(repository, 'test/api/newest.json'), 'utf8')) : {};
+
+function withProfile(options) {
+  const sections = Object.entries(PROFILE).filter(([, value]) => typeof value === 'object');
+  return { ...PROFILE, ...options, ...Object.fromEntries(sections.map(([name, keys]) => [name, { ...keys, ...options[name] }])) };
+}
+
 export const sleep = (ms) => new Promise((done) => { setTimeout(done, ms); });
 
 function listens(port) {
@@ -60,7 +69,7 @@ export class Server {
     s.options = {
       mode: 'release', rootDir: path.join(s.folder, 'root'), addr: `tcp://${tcp}`, wsAddr: s.ws,
       httpAddr: http, manager: { addr: manager }, demo: { on: false }, cluster: { nodeId: 1001, addr: `tcp://${cluster}` },
-      ...options,
+      ...withProfile(options),
     };
     await s.configure();
     return s;

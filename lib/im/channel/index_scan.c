@@ -19,7 +19,7 @@ struct walk {
     bool seeks;     /* the scan has stopped in order to go on behind it */
 };
 
-static void run_join(struct run *run, struct run other)
+static void index_run_join(struct run *run, struct run other)
 {
     run->first = MIN(run->first, other.first);
     run->last = MAX(run->last, other.last);
@@ -29,7 +29,7 @@ static void run_join(struct run *run, struct run other)
 /* ---- the cache ------------------------------------------------------------------------------- */
 
 /* These names are longer than those of gaps.c. */
-static struct im_cached *runs_enter(const struct im_seq_scan *s, bool adds)
+static struct im_cached *index_runs_enter(const struct im_seq_scan *s, bool adds)
 {
     struct wk_key k;
 
@@ -39,14 +39,14 @@ static struct im_cached *runs_enter(const struct im_seq_scan *s, bool adds)
     return im_cache_enter(s->is->im->gaps, wk_key_slice(&k), adds);
 }
 
-static struct run *runs_of(const struct im_cached *e, size_t *n)
+static struct run *index_runs_of(const struct im_cached *e, size_t *n)
 {
     *n = e ? e->list.n / sizeof(struct run) : 0;
     return e ? (struct run *)(void *)e->list.p : NULL;
 }
 
 /* The position of the first run that does not end before seq. */
-static size_t runs_search(const struct run *runs, size_t n, uint64_t seq)
+static size_t index_runs_search(const struct run *runs, size_t n, uint64_t seq)
 {
     size_t low = 0;
 
@@ -63,33 +63,33 @@ static size_t runs_search(const struct run *runs, size_t n, uint64_t seq)
 
 /* Joins the cached run that has seq to the one under way.  A clock that is set back brings messages
  * back, so a run counts only from its time on. */
-static bool runs_recall(struct walk *w, uint64_t seq)
+static bool index_runs_recall(struct walk *w, uint64_t seq)
 {
-    struct im_cached *e = runs_enter(w->scan, false);
+    struct im_cached *e = index_runs_enter(w->scan, false);
     size_t n;
-    const struct run *runs = runs_of(e, &n);
-    const size_t at = runs_search(runs, n, seq);
+    const struct run *runs = index_runs_of(e, &n);
+    const size_t at = index_runs_search(runs, n, seq);
     const bool known = at < n && runs[at].first <= seq && runs[at].expired_ms <= w->scan->now_ms;
 
     if (known)
-        run_join(&w->run, runs[at]);
+        index_run_join(&w->run, runs[at]);
     im_cache_leave(w->scan->is->im->gaps, e);
     return known;
 }
 
 /* The run takes the place of those that it overlaps. */
-static void runs_remember(const struct im_seq_scan *s, struct run run)
+static void index_runs_remember(const struct im_seq_scan *s, struct run run)
 {
-    struct im_cached *e = runs_enter(s, true);
+    struct im_cached *e = index_runs_enter(s, true);
 
     if (e && wk_buf_reserve(&e->list, sizeof(run)) == WKIM_OK) {
         size_t n;
-        struct run *runs = runs_of(e, &n);
-        const size_t at = runs_search(runs, n, run.first);
+        struct run *runs = index_runs_of(e, &n);
+        const size_t at = index_runs_search(runs, n, run.first);
         size_t end = at;
 
         while (end < n && runs[end].first <= run.last)
-            run_join(&run, runs[end++]);
+            index_run_join(&run, runs[end++]);
         WK_ASSERT(at == 0 || runs[at - 1].last < run.first);
         memmove(runs + at + 1, runs + end, (n - end) * sizeof(run));
         runs[at] = run;
@@ -100,14 +100,14 @@ static void runs_remember(const struct im_seq_scan *s, struct run run)
 
 /* ---- the scan -------------------------------------------------------------------------------- */
 
-static void walk_end_run(struct walk *w)
+static void scan_end_run(struct walk *w)
 {
     if (w->rows >= RUN_ROWS)
-        runs_remember(w->scan, w->run);
+        index_runs_remember(w->scan, w->run);
     w->rows = 0;
 }
 
-static int walk_take(void *arg, wkim_slice key, wkim_slice value)
+static int scan_take(void *arg, wkim_slice key, wkim_slice value)
 {
     struct walk *w = arg;
     struct wk_cursor k = wk_cursor(wk_slice(key.p + key.n - sizeof(uint64_t), sizeof(uint64_t)));
@@ -118,17 +118,17 @@ static int walk_take(void *arg, wkim_slice key, wkim_slice value)
     if (rc != WKIM_OK)
         return rc;
     if (row.expired_ms > w->scan->now_ms) {
-        walk_end_run(w);
+        scan_end_run(w);
         return w->scan->each(w->scan->arg, seq, value);
     }
     if (!w->rows++)
         w->run = row;
-    run_join(&w->run, row);
-    w->seeks = w->rows % RUN_ROWS == 0 && runs_recall(w, seq);
+    index_run_join(&w->run, row);
+    w->seeks = w->rows % RUN_ROWS == 0 && index_runs_recall(w, seq);
     return w->seeks;
 }
 
-static wkim_slice walk_key(struct wk_key *k, const struct im_seq_scan *s, uint64_t seq)
+static wkim_slice scan_key(struct wk_key *k, const struct im_seq_scan *s, uint64_t seq)
 {
     k->n = 0;
     k->rc = WKIM_OK;
@@ -148,12 +148,12 @@ int im_seq_scan(const struct im_seq_scan *s)
     WK_ASSERT(s->name.n + sizeof(uint64_t) == s->index->key_bytes);
     while (from <= to) {
         struct wk_key first, last;
-        const struct wk_row_range range = { walk_key(&first, s, from), walk_key(&last, s, to),
+        const struct wk_row_range range = { scan_key(&first, s, from), scan_key(&last, s, to),
                                             s->descending };
 
         w.seeks = false;
         rc = wk_row_scan_range(wk_slot_store(s->is->slot), wk_slot_id(s->is->slot),
-                               (uint8_t)s->index->entries, &range, walk_take, &w);
+                               (uint8_t)s->index->entries, &range, scan_take, &w);
         const bool run_reaches_end = s->descending ? w.run.first <= from : w.run.last >= to;
         if (rc < 0 || !w.seeks || run_reaches_end)
             break;
@@ -164,6 +164,6 @@ int im_seq_scan(const struct im_seq_scan *s)
     }
     if (rc < 0)
         return rc;
-    walk_end_run(&w);
+    scan_end_run(&w);
     return WKIM_OK;
 }

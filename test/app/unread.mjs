@@ -239,6 +239,29 @@ try {
     await c.chat.people.unblock(['bob']);
     await shows(4, 4, 1);
   });
+
+  await check('with earlier defaults, only the newest reply has a line, and the end of a chat reads all of it', async () => {
+    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401', selfService: true } });
+    try {
+      const post = (content, more, topic = '') => earlier.send('eve', 'old', 2, { type: 1, content, ...more }, { wait: 1, topic });
+      const mention = { mention: { uids: ['dan'] } };
+      await earlier.start();
+      await earlier.group('old', ['eve', 'dan']);
+      for (let i = 0; i < 4 * PAGE; i++) await post('a', i === 1 && mention);
+      await post('for dan', mention, `re:${4 * PAGE}`);
+      await post('later', {}, `re:${4 * PAGE}`);
+      const c = new App(RUNS[1], earlier);
+      apps.push(Object.assign(c, { room: c.channel('old', 2) }));
+      await c.install('dan').synced();
+      const timeline = await shown(c, { view: 'main', at: 'newest' });
+      same(timeline.rows().filter((m) => m.threadLine).map((m) => m.content.text), ['later']);
+      timeline.seen(timeline.rows().at(-1).messageSeq);
+      await eventually('all is read', async () =>
+        (await earlier.post('/conversation/retry', { uid: 'dan', channels: [group('old')] })).conversations[0].unread === 0);
+    } finally {
+      await earlier.end();
+    }
+  });
 } finally {
   await server.end();
 }

@@ -45,10 +45,8 @@ export function succeeded({ status }: HttpResponse): boolean {
   return status >= 200 && status < 300;
 }
 
-/** The cluster lacks the feature until its operator upgrades it. The server has no code of its own for that. */
-function needsUpgrade({ status, message }: ApiError): boolean {
-  return status === 503 && message.includes('needs feature level');
-}
+/** Errors that last until the operator upgrades the cluster. Their status and code are those of a temporary one. */
+const upgradeNeeded = new WeakSet<ApiError>();
 
 /** Repeats an idempotent action after temporary failures. */
 export async function retrying<T>(action: () => Promise<T>, tries: number = TRIES): Promise<T> {
@@ -56,7 +54,7 @@ export async function retrying<T>(action: () => Promise<T>, tries: number = TRIE
     try {
       return await action();
     } catch (error) {
-      if (failures + 1 >= tries || !(error instanceof ApiError && error.temporary) || needsUpgrade(error)) throw error;
+      if (failures + 1 >= tries || !(error instanceof ApiError && error.temporary) || upgradeNeeded.has(error)) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, backoffMs(failures)));
   }
@@ -65,6 +63,8 @@ export async function retrying<T>(action: () => Promise<T>, tries: number = TRIE
 export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
+  /** X-WK-Defaults of the latest response: the server's `defaults` if they are 0.7 or later, and otherwise empty. */
+  defaults = '';
   readonly deviceFlag: number;
   private readonly platform: Platform;
   private current?: Promise<string>;
@@ -132,11 +132,14 @@ export class ClientApi {
       // A proxy's error page, or a response that was cut off.
     }
     if (!succeeded(response)) {
-      throw new ApiError(data?.status ?? response.status, data?.code ?? 'http_error',
+      const error = new ApiError(data?.status ?? response.status, data?.code ?? 'http_error',
         data?.msg ?? `${path}: HTTP ${response.status}`);
+      if (response.header('X-WK-Upgrade-Needed')) upgradeNeeded.add(error);
+      throw error;
     }
     if (data === undefined) throw new ApiError(0, 'network', `the response of ${url}${path} is not JSON`);
     this.epoch = response.header('X-WK-Content-Epoch') ?? this.epoch;
+    this.defaults = response.header('X-WK-Defaults') ?? '';
     return data;
   }
 }

@@ -12,6 +12,11 @@ export function mentionsUser({ im: { config } }: Context, { content, header, sen
   return visible && (Boolean(mention.all) || names(mention.uids));
 }
 
+/** Whether a mention stays until it has been shown. Earlier defaults let the end of a chat read all of it. */
+export function keepsMentions({ api, device }: Context): boolean {
+  return Boolean(api.defaults || device); // The cache also works before the first response.
+}
+
 export class Mentions {
   private readonly reminders = new Map<string, wk.Reminder>();
   private version = 0;

@@ -7,6 +7,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import type { Context } from './context.js';
 import type { ConversationRow } from './conversations.js';
+import { keepsMentions } from './mentions.js';
 import { unblockedMention } from './previews.js';
 import { type MessageWindow, isStored } from './window.js';
 
@@ -45,9 +46,10 @@ export class ReadPosition {
     mentions.forEach((seq) => seq >= first && seq <= last && shown.add(seq));
     const atEnd = !hasNewer && !entries.some(({ at, message }) => at > last && isStored(message));
     const to = Math.min(atEnd ? high : last, (mentions.find((seq) => !shown.has(seq)) ?? Infinity) - 1);
-    if (low > read + 1) {
+    const hasJumped = low > read + 1;
+    if (hasJumped && keepsMentions(context)) {
       if (atEnd) this.leap = { low, to };
-    } else if (atEnd || to > read) {
+    } else if (atEnd || (to > read && !hasJumped)) {
       this.seenSeq = Math.max(this.seenSeq, to);
     }
     if (this.leap || this.seenSeq > this.reportedSeq) this.timer ??= setTimeout(() => this.report(), READ_MS);

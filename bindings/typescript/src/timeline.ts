@@ -6,7 +6,7 @@ import { type Context, type Update, channelFields } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
 import type { CachedView } from './device.js';
 import type { Expired } from './expiry.js';
-import { mentionsUser } from './mentions.js';
+import { keepsMentions, mentionsUser } from './mentions.js';
 import { ReadPosition } from './position.js';
 import type { Sending } from './sending.js';
 import { type Row, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
@@ -183,7 +183,11 @@ export class Timeline {
 
   private filterOf(view: View): Filter {
     return { hides: (message) => view.hides(message), conceals: (message) => this.hides(message),
-      isLine: (message) => view.isLine(message), mentions: (message) => mentionsUser(this.context, message) };
+      isLine: (message) => view.isLine(message), mentions: (message) => this.mentions(message) };
+  }
+
+  private mentions(message: wk.Message): boolean {
+    return keepsMentions(this.context) && mentionsUser(this.context, message);
   }
 
   private readonly pinsChanged = (): void => this.doubt();
@@ -307,7 +311,7 @@ export class Timeline {
     if (messages.some((message) => this.noticeSenders.includes(message.fromUID) && message.remoteExtra.isEdit
       && this.hides(message) === window.entries.some(({ at, hidden }) => at === message.messageSeq && !hidden))) return true;
     if (!counts) return this.pinned && cut;
-    const lacksLine = (message: wk.Message): boolean => message.remoteExtra.isEdit && mentionsUser(this.context, message) && !this.hides(message)
+    const lacksLine = (message: wk.Message): boolean => message.remoteExtra.isEdit && this.mentions(message) && !this.hides(message)
       && message.messageSeq >= window.low && message.messageSeq <= window.high && !window.entries.some(({ at }) => at === message.messageSeq);
     if (this.options.view === 'main' && messages.some(lacksLine)) return true;
     if (!cut && !deletedSeqs.length) return false;

@@ -84,10 +84,12 @@ bool wk_coded_failed(struct wk_http_call *c, const wkim_reply *reply)
 void wk_coded_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
                    int rc)
 {
-    if (rc == WKIM_EUNSUPPORTED) /* the feature level */
+    if (rc == WKIM_EUNSUPPORTED) { /* the feature level */
+        wk_answer_field(r, "X-WK-Upgrade-Needed", "1");
         wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
-    else if (wk_req_try(&r->call, then, rc) != WKIM_OK)
+    } else if (wk_req_try(&r->call, then, rc) != WKIM_OK) {
         wk_coded_refuse(r, rc == WKIM_ETOOBIG ? WKIM_EINVAL : rc, NULL, wkim_last_error()->text);
+    }
 }
 
 void wk_coded_then_ok(struct wk_http_call *c, const wkim_reply *reply)

@@ -2,6 +2,7 @@
  * preflight, so other requests need no check, whatever a proxy has made of Host. */
 #include "http/client/client.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "config/config.h"
@@ -40,17 +41,30 @@ static void cors_allow_headers(struct wk_req *r)
                     *asked ? asked : "Authorization, Content-Type, X-WK-Uid, X-WK-Device-Flag");
 }
 
+/* Some of what `defaults` changes happens in the adapter, which has no other way to learn it. */
+static void cors_tell_defaults(struct wk_req *r)
+{
+    char name[16];
+
+    if (wk_req_options(r)->defaults < WK_DEFAULTS_0_7)
+        return;
+    (void)snprintf(name, sizeof(name), "0.%d", (int)wk_req_options(r)->defaults);
+    wk_answer_field(r, "X-WK-Defaults", name);
+}
+
 bool wk_client_cors(struct wk_req *r)
 {
     const char *origin = wk_req_field(r, "Origin");
 
     wk_answer_field(r, "Cache-Control", "no-store");
     wk_answer_field(r, "Vary", "Origin");
+    cors_tell_defaults(r);
     if (!*origin || !cors_allows(r, origin))
         return false;
     wk_answer_field(r, "Access-Control-Allow-Origin", origin);
     if (!wk_text_equal(r->head.method, "OPTIONS")) {
-        wk_answer_field(r, "Access-Control-Expose-Headers", "X-WK-Content-Epoch, Retry-After");
+        wk_answer_field(r, "Access-Control-Expose-Headers",
+                        "X-WK-Content-Epoch, Retry-After, X-WK-Defaults, X-WK-Upgrade-Needed");
         return true;
     }
     wk_answer_field(r, "Access-Control-Allow-Methods", "GET, POST");

@@ -39,9 +39,12 @@ static bool rule_erasure_is_done(const struct im_swept *r)
 static bool rule_sent_is_erased(const struct im_swept *r)
 {
     struct wk_cursor c = wk_cursor(r->value);
+    uint64_t last = 0;
 
+    while (!c.bad && wk_cursor_left(&c)) /* the distances of store/sent.c add up to the last send */
+        last += wk_cursor_varint(&c);
     return (r->channel.type != WKIM_CHANNEL_PERSON || im_key_id(&r->channel).command) &&
-           wk_cursor_varint(&c) <= r->state.erased_to;
+           last <= r->state.erased_to;
 }
 
 static bool rule_receipt_is_erased(const struct im_swept *r)

@@ -123,13 +123,24 @@ static void entries_splice(struct wk_buf *b, size_t offset, size_t old, wkim_sli
     b->n = b->n - old + with.n;
 }
 
+/* The index is copied too, because building it costs many times as much. */
 static int entries_unshare(struct im_entries **all)
 {
     if (atomic_load(&(*all)->refs) == 1)
         return WKIM_OK;
-    struct im_entries *copy = im_entries_new(wk_buf_slice(&(*all)->bytes));
+    const struct im_entries *old = *all;
+    struct im_entries *copy = im_entries_new(WK_LIT(""));
     if (!copy)
         return WKIM_ENOMEM;
+    wk_buf_bytes(&copy->bytes, old->bytes.p, old->bytes.n);
+    wk_buf_bytes(&copy->starts, old->starts.p, old->starts.n);
+    copy->members_bytes = old->members_bytes;
+    copy->staying_out_bytes = old->staying_out_bytes;
+    copy->first_end_s = old->first_end_s;
+    if (copy->bytes.oom || copy->starts.oom) {
+        im_entries_unref(copy);
+        return WKIM_ENOMEM;
+    }
     im_entries_unref(*all);
     *all = copy;
     return WKIM_OK;

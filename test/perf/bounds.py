@@ -96,7 +96,9 @@ def lists(folder: pathlib.Path) -> Iterator[Figure]:
     ]
     with started(folder, "lists") as rig:
         for name, change, listing in kinds:
-            few, many = (list_costs(rig, count, change, listing, name == "room_mutes") for count in (FEW, MANY))
+            # The short list takes so little time that one sample is mostly noise, so it is measured before and after.
+            a, b, many, c, d = (list_costs(rig, n, change, listing, name == "room_mutes") for n in (FEW, FEW, MANY, FEW, FEW))
+            few = [sum(samples) / len(samples) for samples in zip(a, b, c, d, strict=True)]
             for step, small, large in zip(("set", "list"), few, many, strict=False):
                 yield f"{name}_{step}_ratio", large / small, LIST_RATIO_MAX
 

@@ -247,6 +247,16 @@ async function sending() {
     await device.open();
     await becomes(async () => [await storedBy('reader', 'reader'), await unreadOf('reader'), device.text.includes('"seq"')], [['queued'], 2, false]);
   });
+  await check('offline, reading a part lowers the count, also with own messages among the unread ones', async () => {
+    const device = await deviceOf('part');
+    for (const from of ['part', 'eve', 'part', 'eve']) await say('part', `of ${from}`, { keep_unread: true }, from);
+    await visit(device, [['part']]);
+    device.disconnect();
+    const tab = await device.open();
+    await becomes(() => listOf(tab), [['part', 3, 'of eve']]);
+    await tab.chat.read(tab.channel('part', 2), 1);
+    await becomes(() => listOf(tab), [['part', 2, 'of eve']]);
+  });
   await check('without a cache, a file waits for the network, and tabs with one store send and discard for each other', async () => {
     const device = await deviceOf('plain');
     const { items } = device;

@@ -111,14 +111,15 @@ export class Copy {
     if (expired.length) this.changed(true);
   }
 
-  /** Shows a read position that waits for the connection. Only the server can count what remains after a part. */
+  /** Shows a read position that waits for the connection. Only the server can count messages that the pages lack. */
   showRead(channel: wk.Channel, seq: number): void {
     const conversation = this.context.im.conversationManager.findConversation(channel);
     const row = conversation && this.rowOf(conversation);
     if (!row || seq <= (row.read_seq ?? 0)) return;
     const all = seq >= lastSeq(row);
     const { lastMessage } = conversation;
-    this.sync.conversations.restore({ ...row, read_seq: Math.min(seq, lastSeq(row)), unread: all ? 0 : Math.min(row.unread ?? 0, lastSeq(row) - seq),
+    const left = Math.min((row.unread ?? 0) - this.pages.countReceived(channel, row.read_seq ?? 0, seq), lastSeq(row) - seq);
+    this.sync.conversations.restore({ ...row, read_seq: Math.min(seq, lastSeq(row)), unread: Math.max(0, left),
       mention_seq: all ? undefined : row.mention_seq }, lastMessage);
     this.sync.touch(channel);
   }

@@ -62,7 +62,7 @@ export class Pages {
   private readonly blocked = (): void => this.filter(({ message, hidden }) => hidden || !this.context.blocks.has(message.fromUID),
     ({ look }) => !!look.hideBlocked);
 
-  /** `changed` is told whether something was taken away. `marker` gives a function that marks a chat as read, in the pages' epoch. */
+  /** `changed` is told whether the change is urgent, as a removal is. `marker` gives a function that marks a chat as read, in the pages' epoch. */
   constructor(private readonly context: Context, private readonly sync: Sync, private readonly changed: (removed: boolean) => void,
     private readonly marker: (channel: wk.Channel) => (seq: number) => Promise<void>) {
     context.on('update', (update) => this.updated(update));
@@ -125,6 +125,16 @@ export class Pages {
 
   cursorOf(channel: wk.Channel): string | undefined {
     return this.chats.get(channel.getChannelKey())?.cursor;
+  }
+
+  /** How many messages of others with a red dot the pages have above `from` and up to `to`. */
+  countReceived(channel: wk.Channel, from: number, to: number): number {
+    const chat = this.chats.get(channel.getChannelKey());
+    const seqs = new Set<number>();
+    chat?.pages.forEach((page) => this.windowOf(chat, page).entries.forEach(({ at, message, hidden }) => {
+      if (at > from && at <= to && !hidden && !message.send && message.header.reddot) seqs.add(at);
+    }));
+    return seqs.size;
   }
 
   get resting(): boolean {
@@ -281,6 +291,7 @@ export class Pages {
   private received(message: ThreadMessage): void {
     const chat = this.chats.get(message.channel.getChannelKey());
     if (!chat || !isStored(message) || !message.messageSeq || message.contentType === COMMAND) return;
+    if (message.send) this.changed(true); // It leaves the outbox now, and the user would miss it in both places.
     for (const page of chat.pages.values()) {
       const { view, hideBlocked, respectVisibles } = page.look;
       const plain = !(hideBlocked && this.context.blocks.has(message.fromUID)) && !respectVisibles && (!view || (view === 'main' && !message.rootSeq));

@@ -6,6 +6,9 @@
 
 #define PAGE_BYTES_MAX (32U << 20)
 #define MESSAGE_BYTES (1U << 20) /* that one under way counts for against ft_query.bytes_max */
+/* A link ends when 64 MiB wait for it, and all hits may be large and on one node.  So the 32
+ * searches of a node share this many messages under way, and beyond that each asks for one. */
+#define FETCHING_MAX 24U
 
 struct access {
     struct ft_query *query;
@@ -262,6 +265,19 @@ static int verify_on_message(void *user, size_t i, const wkim_reply *reply)
     return rc;
 }
 
+/* Returns how many of the wanted messages may be asked for now. */
+static size_t verify_reserve(struct wk_fulltext *f, size_t wanted)
+{
+    size_t fetching = atomic_load(&f->fetching), count;
+
+    do {
+        const size_t left = fetching < FETCHING_MAX ? FETCHING_MAX - fetching : 1;
+
+        count = wanted < left ? wanted : left;
+    } while (!atomic_compare_exchange_weak(&f->fetching, &fetching, fetching + count));
+    return count;
+}
+
 int ft_read_page(struct ft_query *q, json_t *messages)
 {
     struct page p = { .query = q, .messages = (json_t **)wk_calloc(q->limit, sizeof(json_t *)) };
@@ -274,9 +290,11 @@ int ft_read_page(struct ft_query *q, json_t *messages)
 
         if (q->bytes_max && count > q->bytes_max / MESSAGE_BYTES + 1)
             count = q->bytes_max / MESSAGE_BYTES + 1;
+        count = verify_reserve(q->owner, count);
         p.hits = q->hits + next;
         next += count;
         rc = ft_calls(q->owner, count, verify_ask_message, verify_on_message, &p, q->deadline_ms);
+        atomic_fetch_sub(&q->owner->fetching, count);
         for (size_t i = 0; i < count; i++) {
             if (!p.messages[i])
                 outdated++;

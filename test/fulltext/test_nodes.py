@@ -12,7 +12,7 @@ import time
 import fixture
 import server as srv
 import three
-from manager import Manager
+from manager import Manager, send
 from searching import OPTIONS, ROUTE, Case
 
 
@@ -104,6 +104,20 @@ class Nodes(Case):
         for node in self.nodes.values():
             self.assertNotIn("search_index_rebuilding", node.tail(2000))
             cluster.lose(node)
+
+    def test_many_searches_for_large_messages_end_no_link(self):
+        cluster = three.Cluster(srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}, "limits": {"maxHttpMemory": "1GiB"}}), 2)
+        self.addCleanup(cluster.close)
+        self.begin(cluster.start().nodes[0])
+        payload = json.dumps({"type": 1, "content": "needle", "filler": "x" * 700_000})
+        sent = [send(self.node, "ann", "room", payload) for _ in range(7)]
+        srv.eventually(lambda: self.assertEqual(self.ids("needle", limit=1), sent[-1:]), 60)
+        leader = cluster.leader_of("room")
+        self.node = next(node for node in cluster.nodes if node is not leader)
+        with concurrent.futures.ThreadPoolExecutor(24) as pool:
+            list(pool.map(lambda _: self.node.post(ROUTE + "search", {"text": "needle", "limit": 10}, 120)[0], range(24)))
+        self.assertNotIn("does not read", leader.tail(2000))
+        self.assertCountEqual(self.ids("needle", limit=10), sent)
 
     def test_the_index_stops_above_the_reserve_and_resumes(self):
         disk = self.enterContext(tempfile.TemporaryDirectory())

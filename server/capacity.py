@@ -33,12 +33,13 @@ Metrics = dict[str, float]  # by the name with its labels
 
 GROUP = 2
 CONNECTIONS = 180  # for each listener, since `init` allows 200 from one address
-WARM_UP_S, DRAIN_S, SETTLE_S, TIMEOUT_S = 2, 30, 120, 30
+WARM_UP_S, DRAIN_S, SETTLE_S, TIMEOUT_S, PROGRESS_S = 2, 30, 120, 30, 5
 RATE_MIN = 10
 BISECTIONS = 2
 PAGE = 1000
 SATURATED = 0.9  # of a thread's time, or of a machine's cores
 BEHIND_S = 5  # the indexer lets changes wait for 2 s even when it is idle
+LATE_MS = 20  # a client that wakes up later than this is short of cores
 CHART_COLUMNS = 40
 RATE_LIMITED = "22"
 DAMAGE = ("GAP", "REPEAT", "VERIFY", "SURPLUS_RECV", "PROTOCOL")  # failures of wkload that no overload excuses
@@ -168,10 +169,21 @@ class Step:
         return found
 
 
-def progress(text: str) -> None:
-    """Shows a line that the next one replaces."""
-    if sys.stderr.isatty():
-        print(f"\r\033[K{text}", end="", file=sys.stderr, flush=True)
+class Progress:
+    """Shows a line that the next one replaces.  A file or a pipe gets one every few seconds."""
+
+    def __init__(self) -> None:
+        self.due = 0.0
+
+    def __call__(self, text: str) -> None:
+        if sys.stderr.isatty():
+            print(f"\r\033[K{text}", end="", file=sys.stderr, flush=True)
+        elif text and time.monotonic() >= self.due:
+            print(text, file=sys.stderr, flush=True)
+            self.due = time.monotonic() + PROGRESS_S
+
+
+progress = Progress()
 
 
 class Cluster:
@@ -273,7 +285,8 @@ class Cluster:
         self.settle()
         self.started += 1
         step = Step(rate)
-        progress(f"{rate:,} a second: creating users and groups")
+        progress.due = 0
+        progress(f"{rate:,} a second: preparing {self.groups * self.options.members:,} users and their groups, one by one")
         with tempfile.TemporaryDirectory(prefix="wkim-capacity-") as folder:
             self.send(step, Path(folder, "report.json"))
         step.stored = self.count_stored()
@@ -327,7 +340,8 @@ def bottleneck(step: Step, options: argparse.Namespace) -> str:
     if limited and RATE_LIMITED in report["refused"] and report["send_ack_us"]["p50"] < options.latency * 1000:
         return ("a limit on each sender, so the cluster may carry more. Raise limits.sendPerSecond and\n"
                 "limits.sendPerSecondPerUser for the measurement, or --groups and limits.maxConnectionsPerIp.")
-    if client_is_busy or report["late_send_us"]["p99"] > options.latency * 1000 / 2:
+    client_is_late = report["late_send_us"]["p99"] > 1000 * max(LATE_MS, options.latency / 2)
+    if client_is_busy or client_is_late:
         return "the load client on this machine, so the cluster may carry more. Raise --threads, or use an idle machine."
     if backlog := step.backlog():
         return backlog + "."

@@ -176,7 +176,8 @@ class Failures(Site):
                       "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these
         procedures |= {"nodes-do-not-find-each-other", "clients-get-the-wrong-address", "websocket-fails-behind-a-proxy",
                        "proxies", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
-                       "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots"}
+                       "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots",
+                       "what-saturates-first"}
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
         for page, anchor in re.findall(r'"([\w/-]+\.md)#([\w-]+)"', (three.ROOT / "lib/http/health/problems.def").read_text()):
             headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)

@@ -46,12 +46,18 @@ bool wk_coded_require(struct wk_req *r, bool valid, const char *text)
     return valid;
 }
 
+void wk_coded_refuse_level(struct wk_req *r)
+{
+    wk_answer_field(r, "X-WK-Upgrade-Needed", "1");
+    wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+}
+
 bool wk_coded_require_level(struct wk_req *r, uint32_t level, const char *feature)
 {
     const bool reached = wk_api_require_level(wk_req_node(r), level, feature) == WKIM_OK;
 
     if (!reached)
-        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+        wk_coded_refuse_level(r);
     return reached;
 }
 
@@ -84,12 +90,10 @@ bool wk_coded_failed(struct wk_http_call *c, const wkim_reply *reply)
 void wk_coded_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
                    int rc)
 {
-    if (rc == WKIM_EUNSUPPORTED) { /* the feature level */
-        wk_answer_field(r, "X-WK-Upgrade-Needed", "1");
-        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
-    } else if (wk_req_try(&r->call, then, rc) != WKIM_OK) {
+    if (rc == WKIM_EUNSUPPORTED)
+        wk_coded_refuse_level(r);
+    else if (wk_req_try(&r->call, then, rc) != WKIM_OK)
         wk_coded_refuse(r, rc == WKIM_ETOOBIG ? WKIM_EINVAL : rc, NULL, wkim_last_error()->text);
-    }
 }
 
 void wk_coded_then_ok(struct wk_http_call *c, const wkim_reply *reply)

@@ -25,6 +25,8 @@ bool wk_coded_require_level(struct wk_req *r, uint32_t level, const char *featur
 void wk_coded_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
                    int rc);
 bool wk_coded_failed(struct wk_http_call *c, const wkim_reply *reply);
+/* The feature level is too low, as wkim_last_error says.  No retry helps until an upgrade. */
+void wk_coded_refuse_level(struct wk_req *r);
 void wk_coded_then_ok(struct wk_http_call *c, const wkim_reply *reply);
 
 #endif

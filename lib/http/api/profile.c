@@ -84,7 +84,7 @@ static bool profile_has_lists(struct wk_req *r)
     if (rc == WKIM_ECONFIG)
         wk_answer_coded(r, 404, "not_configured", wkim_last_error()->text);
     else if (rc != WKIM_OK)
-        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+        wk_coded_refuse_level(r);
     return rc == WKIM_OK;
 }
 

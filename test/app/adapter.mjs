@@ -73,10 +73,13 @@ async function suite(run) {
     await phone.chat.clear(phone.room, 245);
     await eventually('cleared', () => bob.updates.some((u) => u.deletedToSeq === 245) && !bob.conversation().lastMessage, 30000);
   });
-  await check('a reply clears the unread count on both devices', async () => {
+  await check('a reply leaves the unread count, and reading clears it on both devices', async () => {
     await say('a question');
     await eventually('it counts', () => bob.conversation().unread && phone.conversation().unread);
-    await bob.send(room, 2, 'an answer');
+    const answer = await bob.send(room, 2, 'an answer');
+    await eventually('the other device has it', () => phone.conversation().lastMessage.content.text === 'an answer' && answer.messageSeq);
+    assert.ok(bob.conversation().unread && phone.conversation().unread);
+    await bob.chat.read(bob.room, answer.messageSeq);
     await eventually('it is read', () => !bob.conversation().unread && !phone.conversation().unread, 15000);
   });
   await check('a picture is uploaded before it is sent', async () => {

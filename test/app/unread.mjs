@@ -240,7 +240,7 @@ try {
     await shows(4, 4, 1);
   });
 
-  await check('with earlier defaults, only the newest reply has a line, and the end of a chat reads all of it', async () => {
+  await check('with earlier defaults, only the newest reply has a line, and the end of a chat or a send reads all of it', async () => {
     const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401', selfService: true } });
     try {
       const post = (content, more, topic = '') => earlier.send('eve', 'old', 2, { type: 1, content, ...more }, { wait: 1, topic });
@@ -256,8 +256,13 @@ try {
       const timeline = await shown(c, { view: 'main', at: 'newest' });
       same(timeline.rows().filter((m) => m.threadLine).map((m) => m.content.text), ['later']);
       timeline.seen(timeline.rows().at(-1).messageSeq);
-      await eventually('all is read', async () =>
-        (await earlier.post('/conversation/retry', { uid: 'dan', channels: [group('old')] })).conversations[0].unread === 0);
+      const unread = async () => (await earlier.post('/conversation/retry', { uid: 'dan', channels: [group('old')] })).conversations[0].unread;
+      await eventually('all is read', async () => await unread() === 0);
+      timeline.stop();
+      await post('a question');
+      await eventually('it counts', async () => await unread() === 1 && c.sdk.conversationManager.findConversation(c.room).unread === 1);
+      await c.send('old', 2, 'an answer');
+      await eventually('the send has read it', async () => await unread() === 0 && !c.sdk.conversationManager.findConversation(c.room).unread);
     } finally {
       await earlier.end();
     }

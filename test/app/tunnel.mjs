@@ -135,7 +135,8 @@ async function upgrade({ server, context, newPage }) {
     await page.reload();
     await page.waitForSelector('.upgraded #uid');
   });
-  await Promise.all([context.setOffline(false), page.close()]);
+  await context.setOffline(false);
+  await page.close();
 }
 
 export async function tunnel(world) {

@@ -50,7 +50,7 @@ async function story(server, context, counts) {
 
 async function main() {
   const counts = { passed: 0, failed: 0 };
-  const server = await demoServer();
+  const server = await demoServer({ customerService: { visitorsOn: true } });
   try {
     await mkdir(pictures, { recursive: true });
     await server.start();

@@ -157,11 +157,13 @@ async function moderating({ mod, vera, anon, shot }, cluster) {
 async function comingOnline(page) {
   page.offline = true;
   await page.sockets.at(-1).close();
-  const state = await page.waitForFunction(() => {
+  await eventually(() => page.evaluate(async () => {
     const line = document.querySelector('.link-line[data-state="waiting"]');
-    return line && dispatchEvent(new Event('online')) && line.dataset.state;
-  });
-  assert.equal(await state.jsonValue(), 'connecting');
+    if (!line) return 'not waiting';
+    dispatchEvent(new Event('online'));
+    for (let turns = 0; turns < 10; turns++) await Promise.resolve(); // Subscribers are told in a microtask, before any timer.
+    return line.dataset.state;
+  }), 'connecting');
 }
 
 async function story(world, cluster) {

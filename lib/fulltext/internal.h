@@ -128,7 +128,7 @@ struct wk_fulltext {
     atomic_bool hurry; /* a search waits for the next round */
     _Atomic enum wk_fulltext_trouble trouble;
     atomic_size_t fetching; /* messages that all searches have asked the leaders for */
-    atomic_int scrubs; /* waiting for write_lock */
+    atomic_int scrubs;      /* waiting for write_lock */
     struct ft_reader readers[FT_READERS_MAX];
 
     pthread_mutex_t write_lock; /* taken before any other */

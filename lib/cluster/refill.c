@@ -81,16 +81,25 @@ static int refill_hold_absent(struct wk_slot *s)
     return WKIM_EAGAIN;
 }
 
-/* This replica is lossy, and would be the last valid one if the only whole one were lost. */
+/* This replica is lossy, and would be the last valid one if the only whole one were lost.
+ * Two replicas can decide before they hear of each other's copy, so the lower member goes first. */
 static bool refill_waits_turn(const struct wk_slot *s)
 {
     const struct wk_others o = wk_rank_others(s);
-    bool voter_copies = false;
+    const bool one_is_whole = o.count[WK_REPLICA_CURRENT] + o.count[WK_REPLICA_BEHIND] == 1;
+    bool waits = false;
 
-    for (uint8_t i = 0; i < o.n_voters; i++)
-        voter_copies |= o.record[i].standing == WK_REPLICA_COPYING;
-    return voter_copies && wk_standing_own(s->cluster, s->id) == WK_REPLICA_LOSSY &&
-           o.count[WK_REPLICA_CURRENT] + o.count[WK_REPLICA_BEHIND] == 1;
+    for (uint8_t i = 0; i < o.n_voters; i++) {
+        const enum wk_replica_standing standing = o.record[i].standing;
+        const bool first_report_is_due =
+            standing == WK_REPLICA_BEHIND && !wk_standing_is_reported(s->cluster, o.member[i]);
+        const bool goes_first = standing == WK_REPLICA_LOSSY && o.member[i] < s->member &&
+                                !wk_space_member_is(s, o.member[i], WK_SPACE_SCARCE);
+
+        waits |=
+            first_report_is_due || (one_is_whole && (goes_first || standing == WK_REPLICA_COPYING));
+    }
+    return waits && wk_standing_own(s->cluster, s->id) == WK_REPLICA_LOSSY;
 }
 
 static int refill_try_hold(struct wk_slot *s, const void *arg)

@@ -68,8 +68,11 @@ static int receivers_subtract(struct im_channel *ch, struct im_members *all,
     if (!u)
         return WKIM_ENOMEM;
     *u = (struct im_undenied){ im_members_ref(all), im_members_ref(denied), im_members_ref(all) };
-    while (im_members_next(all->n < denied->n ? all : denied, &at, &uid)) {
-        if (im_members_has(denied, uid) && im_members_remove(&u->rest, uid) < 0) {
+    const struct im_members *shorter = all->n < denied->n ? all : denied;
+    while (im_members_next(shorter, &at, &uid)) {
+        const bool is_denied = shorter == denied || im_members_has(denied, uid);
+
+        if (is_denied && im_members_remove(&u->rest, uid) < 0) {
             im_channel_forget_undenied(ch);
             return WKIM_ENOMEM;
         }

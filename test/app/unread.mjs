@@ -259,6 +259,11 @@ try {
       const unread = async () => (await earlier.post('/conversation/retry', { uid: 'dan', channels: [group('old')] })).conversations[0].unread;
       await eventually('all is read', async () => await unread() === 0);
       timeline.stop();
+      await c.chat.people.block(['eve']);
+      const hiding = await shown(c, { view: 'main', at: 'newest', hideBlocked: true });
+      same(hiding.rows().length, 0);
+      hiding.stop();
+      await c.chat.people.unblock(['eve']);
       await post('a question');
       await eventually('it counts', async () => await unread() === 1 && c.sdk.conversationManager.findConversation(c.room).unread === 1);
       await c.send('old', 2, 'an answer');

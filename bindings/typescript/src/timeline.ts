@@ -182,7 +182,9 @@ export class Timeline {
   }
 
   private filterOf(view: View): Filter {
-    return { hides: (message) => view.hides(message), conceals: (message) => this.hides(message),
+    // With earlier defaults, a hidden root leaves no line behind.
+    const hides = (message: wk.Message): boolean => (!keepsMentions(this.context) && this.hides(message)) || view.hides(message);
+    return { hides, conceals: (message) => this.hides(message),
       isLine: (message) => view.isLine(message), mentions: (message) => this.mentions(message) };
   }
 

@@ -68,6 +68,7 @@ async function look(c, view, at, screens) {
     screen = below();
   }
   timeline.stop();
+  await new Promise(setImmediate); // The report begins its first request in a microtask.
   await eventually('it has reported', () => !c.requests);
   return { texts: drawn.filter((seq) => seq > 0), last: Math.max(0, ...drawn.map(Math.abs)) };
 }

@@ -90,7 +90,7 @@ static int waits_discard(const struct wk_members *m, const struct wk_plan_view *
         return WKIM_OK;
     return wk_fail(err, WKIM_EDENIED,
                    "%u slots have no majority without node %u, or no whole replica: start the "
-                   "missing nodes, or see `status`",
+                   "others, or see docs/operations/recovery.md",
                    unsafe, n->id);
 }
 

@@ -3,6 +3,7 @@
 usage: python3 test/compat/previous.py [--long] [SUITE[:TEST]...]
 
 SUITE is api/test_NAME, python, go, go/client or cpp.  --long adds the slow API suites.
+With neither --long nor a SUITE, it leaves out the tests that today's suites repeat (repeated.py).
 """
 import argparse
 import os
@@ -107,7 +108,11 @@ def main() -> int:
     if unknown := {name.partition(":")[0] for name in (*arguments.names, *listed)} - set(all_suites(long=True)):
         sys.exit(f"release {PREVIOUS.version} has no suite {', '.join(sorted(unknown))}")
     chosen = [name.partition(":")[::2] for name in arguments.names or all_suites(arguments.long)]
-    trees = Trees({suite for suite, _ in chosen}, arguments.long)
+    trees = Trees({suite for suite, _ in chosen}, arguments.long, changed_only=not (arguments.long or arguments.names))
+    repeated = [suite for suite, _ in chosen if trees.is_repeated(suite)]
+    chosen = [(suite, test) for suite, test in chosen if suite not in repeated]
+    if repeated:
+        print("left out, because today's suites have the same tests:", *repeated, flush=True)
 
     def first_run(place: int) -> Run:
         run = trees.run(*chosen[place], place=place)

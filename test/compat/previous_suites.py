@@ -1,5 +1,6 @@
 """The previous release's test suites: the trees in which they run, their commands and their results."""
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -13,6 +14,7 @@ import time
 from dataclasses import dataclass
 
 from releases import BUILD, PREVIOUS, ROOT, run
+from repeated import Changes
 
 # isort: split
 from results import Counts, count
@@ -117,13 +119,30 @@ def graft(tree: pathlib.Path) -> None:
         (tree / name).symlink_to(old / name)
 
 
-class Trees:
-    """The release as it was, and a copy with the current product under its tests and examples."""
+def share_go_package(tree: pathlib.Path) -> None:
+    """Go would compile the tree's copy of the package again.  With this overlay, the release's tests use the original."""
+    package, copy = ROOT / "bindings/go", tree / "bindings/go"
+    files = {str(path): "" for path in package.glob("*_test.go")}
+    files |= {str(package / path.name): str(path) for path in copy.glob("*_test.go")}
+    (tree / "build/overlay.json").write_text(json.dumps({"Replace": files}))
+    (copy / "README.md").write_text((copy / "README.md").read_text().replace("CLONE", str(ROOT)))
 
-    def __init__(self, suites: set[str], long: bool) -> None:
+
+class Trees:
+    """The release as it was, and a copy with the current product under its tests and examples.
+
+    With `changed_only`, a whole suite stands for those of its tests that today's suites do not repeat.
+    """
+
+    def __init__(self, suites: set[str], long: bool, changed_only: bool) -> None:
         self.grafted, self.long = BUILD / "previous", long
+        changes = Changes(PREVIOUS.tree, ROOT)
+        self.selected = {suite: tests for suite in suites if changed_only and (tests := changes.tests(suite)) is not None}
         install_packages(suites)
         graft(self.grafted)
+        share_go_package(self.grafted)
+        for path in changes.unchanged_cpp_programs() if "cpp" in self.selected else []:
+            (self.grafted / path.relative_to(PREVIOUS.tree)).unlink()  # the suite compiles all that it finds
         for tree, product in ((self.grafted, ROOT), (PREVIOUS.tree, PREVIOUS.tree)):
             (tree / "build/python").mkdir(exist_ok=True)
             (tree / "build/python/sitecustomize.py").write_text("import random\nrandom.seed(1)\n")
@@ -131,16 +150,22 @@ class Trees:
                 run("sh", product / "bindings/python/stage.sh", product / "build", tree / "build/python/wkim")
                 install_without_library(tree / "build/python", product)
 
-    def command(self, suite: str, test: str) -> tuple[str, list[str]]:
+    def is_repeated(self, suite: str) -> bool:
+        return self.selected.get(suite) == []
+
+    def command(self, suite: str, test: str, own: bool) -> tuple[str, list[str]]:
         """The folder in the tree, and what to run there."""
-        python, only = [sys.executable, "-W", "ignore"], [test] if test else []
+        python, only = [sys.executable, "-W", "ignore"], [test] if test else self.selected.get(suite, [])
         if suite == "python":
-            return "bindings/python/test", [*python, "-m", "unittest", "-v", test or "test_wkim"]
+            return "bindings/python/test", [*python, "-m", "unittest", "-v", *(only or ["test_wkim"])]
         if suite == "cpp":
             return ".", [*python, "bindings/cpp/test/run.py", "-v", *only]
         if suite.startswith("go"):
-            return f"bindings/{suite}", ["sh", "-ec", '. "$root/bindings/go/env.sh"; exec go "$@"', "go", "test", "-vet=off",
-                                         "-count=1", "-v", f"-run=^{test or '.*'}$"]
+            go = ["sh", "-ec", 'root=$0; . "$root/bindings/go/env.sh"; exec go "$@"', str(PREVIOUS.tree if own else ROOT)]
+            shared = [] if own or suite != "go" else [
+                "-C", f"{ROOT}/bindings/go", f"-overlay={self.grafted}/build/overlay.json",
+                f"-exec=env -C '{self.grafted}/bindings/go'"]
+            return f"bindings/{suite}", [*go, "test", *shared, "-vet=off", "-count=1", "-v", f"-run=^({'|'.join(only) or '.*'})$"]
         words = [*python, f"{suite.removeprefix('api/')}.py", "-v", *SEED.get(suite, []),
                  *([] if self.long else SHORT.get(suite, [])), *only]
         return "test/api", [*python, "-c", WITH_A_SERVER, *words] if suite == "api/test_http_protocol" else words
@@ -148,10 +173,10 @@ class Trees:
     def run(self, suite: str, test: str, own: bool = False, place: int = 0) -> Run:
         """Runs a test in a network of its own, with fixed seeds.  Two cores give the same threads on any machine."""
         tree = PREVIOUS.tree if own else self.grafted
-        folder, words = self.command(suite, test)
+        folder, words = self.command(suite, test, own)
         cores = sorted(os.sched_getaffinity(0))
         pair = ",".join(str(cores[(2 * place + i) % len(cores)]) for i in range(2))
-        env = dict(os.environ, root=str(tree), SAY=str(tree / "build/say"), JOBS="2", PYTHONHASHSEED="0",
+        env = dict(os.environ, SAY=str(tree / "build/say"), JOBS="2", PYTHONHASHSEED="0",
                    PYTHONPATH=f"{tree}/build/python:{tree}/build/packages", GOFLAGS="-buildvcs=false")
         if suite == "api/test_old_accounts":  # the release took a tiny conversation cache for this option
             env["WKIM_TEST_EAGER_DORMANCY"] = "1"

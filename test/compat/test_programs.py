@@ -85,6 +85,7 @@ class ProgramsOfLevel2(Case):
                 "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
             self.assertEqual(run(self.folder / "edit", self.folder / str(i)).split()[-2:], ["1", "EDENIED"], headers)
 
+    @long
     def test_cpp_sources(self):
         (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")
         run("c++", "-std=c++20", "-fsyntax-only", "-I", self.folder, "-I", ROOT / "include",
@@ -139,6 +140,7 @@ class ProgramsOfLevel1(Programs):
         ann.say("robot", 1, '{"type":1,"content":"hello"}')
         self.assertIn(b"You said: hello", ann.wait("RECV", fromUid="robot")["plain"])
 
+    @long
     def test_go_examples(self):
         for name in ("example_test.go", "client_test.go"):
             shutil.copy(self.old.tree / "bindings/go" / name, self.folder)

@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <cmocka.h>
 #include "log_model.h"
+#include "tags.h"
 
 static struct model model;
 static const struct wk_wal_options options = {
@@ -242,6 +243,8 @@ static void every_passing_failure_heals_without_a_restart(void **state)
         const uint64_t ops = count_ops();
         for (uint64_t op = 1; op <= ops; op++) {
             for (uint64_t n = 1; n <= 9; n += 4) {
+                if (test_short() && n / 4 != op % 3)
+                    continue;
                 model = whole;
                 healed += fail_once(op, n, 0, (enum wk_sim_cut)(op % 3));
                 model = whole;
@@ -267,7 +270,7 @@ static void every_stop_with_kept_writes_recovers_in_order(void **state)
 static void every_stop_with_torn_writes_recovers_a_prefix(void **state)
 {
     (void)state;
-    crash_everywhere(WK_SIM_CUT_TEAR, 4);
+    crash_everywhere(WK_SIM_CUT_TEAR, test_short() ? 1 : 4);
 }
 
 /* A failed sync loses its data for good although reads still show it: only what a later open wrote
@@ -321,7 +324,7 @@ static void flipped_bits_are_never_taken_for_data(void **state)
     unsigned seen = 0, spared = 0;
 
     (void)state;
-    for (uint64_t seed = 1; seed <= 1500; seed++) {
+    for (uint64_t seed = 1; seed <= (test_short() ? 500 : 1500); seed++) {
         struct wk_sim_disk *d = wk_sim_disk_new(seed);
         struct run r = {.fs = wk_sim_disk_fs(d)};
         struct wk_rng rng;

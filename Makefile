@@ -380,8 +380,9 @@ faults-short: all test-deps $(B)/test/fault/shim.so ## short forms of make fault
 	  "sh test/network.sh python3 test/nemesis/random_operator.py --seeds 2,15 --nodes 3 tables_damaged restore_online"
 
 KILLS ?= 100
-api-long: all test-deps ## the API suites that make check shortens or leaves out (KILLS=100 rounds of kill -9)
-	@sh test/network.sh python3 test/api/run.py --long --kills $(KILLS)
+OUTAGE ?= 60
+api-long: all test-deps ## the API suites that make check shortens or leaves out (KILLS=100 rounds of kill -9, OUTAGE=60 seconds without webhooks)
+	@sh test/network.sh python3 test/api/run.py --long --kills $(KILLS) --outage $(OUTAGE)
 
 .PHONY: nodes
 nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios

@@ -152,6 +152,7 @@ def arguments():
     for name in ("--quick", "--long", "--timed"):
         form.add_argument(name, action="store_true")
     parser.add_argument("--kills", type=int, help="rounds of the kill -9 suites in their full form")
+    parser.add_argument("--outage", type=int, help="seconds for which test_webhook_outage has no receiver")
     parser.add_argument("--slow", action="store_true")
     parser.add_argument("--jobs", type=int, default=6, choices=range(1, MAX_JOBS + 1), metavar="N",
                         help="suites at a time; they mostly wait")
@@ -178,8 +179,8 @@ def main():
         chosen = [s for s in chosen if s[1] != s[2] or mentions(s, r"@srv\.privileged")]
     if a.timed:
         chosen, a.jobs = [s for s in chosen if mentions(s, r"srv\.(timed|TIMED)\b")], 1
-    if a.kills:
-        chosen = [(name, fast, ["--rounds", str(a.kills)] if "--rounds" in full else full, limit)
+    for option, size in ("--rounds", a.kills), ("--seconds", a.outage):
+        chosen = [(name, fast, [option, str(size)] if size and option in full else full, limit)
                   for name, fast, full, limit in chosen]
     print("WKIM_TEST_SEED=%d WKIM_TEST_SHARDS=%d" % (srv.SEED, srv.SHARDS), flush=True)
     os.environ.update(WKIM_TEST_SEED=str(srv.SEED),

@@ -8,8 +8,9 @@
 
 enum wk_bundle_scope {
     WK_BUNDLE_FULL,
-    WK_BUNDLE_NODE, /* some slots are missing, or their newest changes */
-    WK_BUNDLE_DELTA /* only the messages since some time */
+    WK_BUNDLE_NODE,  /* some slots are missing, or their newest changes */
+    WK_BUNDLE_DELTA, /* only the messages since some time */
+    WK_BUNDLE_CHATS  /* of another system: the same id need not mean the same chat */
 };
 struct wk_bundle_source {
     enum wk_bundle_scope scope;

@@ -25,7 +25,7 @@ int wk_bundle_sum(int fd, struct wk_bundle_sum *out)
 
 const char *wk_bundle_scope_name(unsigned scope)
 {
-    static const char *const names[] = { "full", "node", "delta" };
+    static const char *const names[] = { "full", "node", "delta", "chats" };
 
-    return scope <= WK_BUNDLE_DELTA ? names[scope] : NULL;
+    return scope <= WK_BUNDLE_CHATS ? names[scope] : NULL;
 }

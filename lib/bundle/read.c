@@ -85,7 +85,7 @@ static int read_manifest(struct wk_bundle *b, wkim_error *err)
         b->scope++;
     if (!name || !json_is_array(b->files))
         return wk_fail(err, WKIM_ECORRUPT, "%s/" WK_BUNDLE_MANIFEST " needs \"files\" and a "
-                       "\"scope\" of full, node or delta", b->path);
+                       "\"scope\" of full, node, delta or chats", b->path);
     return WKIM_OK;
 }
 

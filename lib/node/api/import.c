@@ -87,7 +87,7 @@ static int import_begin(struct importing *i, wkim_error *err)
     rc = wk_mark_read(dir, WK_MARK_IMPORT, &sources, err);
     if (rc < 0)
         return rc;
-    const bool begun = rc;
+    const bool begun = i->resumed = rc;
     if (begun && sources != import_sources(i->opt))
         return wk_fail(err, WKIM_EDENIED,
                        "\"%.100s\" has data already, of an unfinished import from other folders: "
@@ -219,12 +219,12 @@ static int import_on_unknown(void *user, wkim_slice line)
     return WKIM_OK;
 }
 
-/* Messages can only be appended, so bundles with just the newer ones go last, in their order. */
-static void import_sort_bundles(struct wk_bundle **all, size_t n)
+/* Moves the bundles of this scope behind the others, and keeps their order. */
+static void import_put_last(struct wk_bundle **all, size_t n, enum wk_bundle_scope scope)
 {
     for (size_t k = 0, to = 0; k < n; k++) {
         struct wk_bundle *b = all[k];
-        if (wk_bundle_scope(b) == WK_BUNDLE_DELTA)
+        if (wk_bundle_scope(b) == scope)
             continue;
         memmove(all + to + 1, all + to, (k - to) * sizeof(*all));
         all[to++] = b;
@@ -333,13 +333,15 @@ static int import_bundles(struct importing *i, wkim_error *err)
     for (size_t k = 0; rc == WKIM_OK && k < n; k++)
         rc = wk_bundle_open(&all[k], i->opt->dirs[k], err);
     if (rc == WKIM_OK) {
-        import_sort_bundles(all, n);
+        import_put_last(all, n, WK_BUNDLE_DELTA); /* messages can only be appended */
+        import_put_last(all, n, WK_BUNDLE_CHATS); /* they yield to all other data */
         rc = import_check_bundles(i, all, err);
     }
     if (rc == WKIM_OK)
         rc = import_mark(i, err);
     for (size_t k = 0; rc == WKIM_OK && k < n; k++) {
         i->bundle = all[k];
+        i->only_adds = wk_bundle_scope(all[k]) == WK_BUNDLE_CHATS;
         i->bundle_slots = wk_bundle_slot_count(all[k]);
         memset(i->stale, 0, sizeof(i->stale));
         for (size_t other = 0; other < n; other++)

@@ -57,6 +57,7 @@ int import_event_encode(struct wk_buf *out, const struct wk_item *item);
 int import_has_data(const struct wkim_node *n); /* 1, 0, or why it is not known */
 /* The last number that the channel of the record has given out. */
 int import_stored_last(const struct wkim_node *n, const struct wk_item *item, uint64_t *last);
+int import_has_channel(const struct wkim_node *n, const struct wk_item *item); /* 1, 0, an error */
 /* 1: the item has other limits of retention for a channel with messages or limits; 0; an error. */
 int import_limits_cut(const struct wkim_node *n, const struct wk_item *item);
 enum import_stored { IMPORT_ABSENT, IMPORT_SAME, IMPORT_OTHER };
@@ -72,6 +73,8 @@ struct importing {
     const wkim_import_options *opt;
     bool bundles;
     bool fresh;             /* the node was empty: nothing has to be compared */
+    bool resumed;           /* an earlier run has stored a part of the same sources */
+    bool only_adds;         /* WK_BUNDLE_CHATS: the node's chats and profiles stay as they are */
     struct wk_foreign *source;
     struct wk_bundle *bundle;
     uint32_t bundle_slots;         /* of its cluster; 0: it does not say */

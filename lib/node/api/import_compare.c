@@ -78,6 +78,15 @@ int import_stored_last(const struct wkim_node *n, const struct wk_item *item, ui
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+int import_has_channel(const struct wkim_node *n, const struct wk_item *item)
+{
+    const struct wk_channel_key key = { item->channel_type, item->channel_id };
+    struct wk_row_channel row;
+    const int rc = wk_channel_get(n->store, import_slot(n, item), &key, &row);
+
+    return rc == WKIM_OK || rc == WKIM_ENOTFOUND ? rc == WKIM_OK : rc;
+}
+
 int import_limits_cut(const struct wkim_node *n, const struct wk_item *item)
 {
     const struct wk_channel_key key = { item->channel_type, item->channel_id };

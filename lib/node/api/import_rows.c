@@ -55,6 +55,14 @@ static bool import_is_forked(const struct importing *i, const struct wk_item *it
     return i->forked.count && import_seen_last(&i->forked, import_hash(item));
 }
 
+/* Leaves out this record, and what follows of its channel's history. */
+static int import_fork(struct importing *i, const struct wk_item *item, const char *why)
+{
+    const int rc = import_seen_put(&i->forked, import_hash(item), 1);
+
+    return rc != WKIM_OK ? rc : import_leave_out(i, item, why);
+}
+
 static wkim_record import_record_of(const struct wk_item *item)
 {
     return (wkim_record){ .partition = item->partition, .key = item->key, .value = item->value,
@@ -201,13 +209,13 @@ static int import_message_again(struct importing *i, const struct wk_item *item,
         stored = IMPORT_ABSENT; /* an earlier pass left its content out */
     i->counts.present += stored == IMPORT_SAME;
     i->counts.expired += stored == IMPORT_ABSENT && expired;
+    if (stored == IMPORT_ABSENT && i->only_adds) /* nothing shows that it is the same chat */
+        stored = IMPORT_OTHER;
     if (stored == IMPORT_ABSENT && !expired)
         return import_leave_out(i, item, "conflict: its number is deleted or skipped here");
     if (stored != IMPORT_OTHER)
         return stored < 0 ? stored : WKIM_OK;
-    const int rc = import_seen_put(&i->forked, import_hash(item), 1);
-    return rc != WKIM_OK ? rc
-                         : import_leave_out(i, item, "conflict: another message has its number");
+    return import_fork(i, item, "conflict: another message has its number");
 }
 
 /* A reaction, a receipt, or the index entry of an edited message. */
@@ -298,6 +306,15 @@ static int import_note_log(struct importing *i, const struct wk_item *item)
     return import_lanes_flush(&i->lanes);
 }
 
+/* 1: the node has a chat with this id.  If it may be what an interrupted run has stored, its first
+ * message decides instead. */
+static int import_is_taken(const struct importing *i, const struct wk_item *log)
+{
+    if (!i->log_have)
+        return import_has_channel(i->node, log);
+    return !i->resumed || i->log_have > log->last_seq;
+}
+
 static int import_log(struct importing *i, const struct wk_item *item)
 {
     int rc = i->bundles ? import_note_log(i, item) : WKIM_OK;
@@ -311,13 +328,13 @@ static int import_log(struct importing *i, const struct wk_item *item)
     if (rc == WKIM_OK && i->node && !i->fresh)
         rc = import_stored_last(i->node, item, &i->log_have);
     /* Messages can only be appended: a gap could never be filled. */
-    if (rc == WKIM_OK && i->node && !i->fresh && item->after_seq > i->log_have) {
-        rc = import_seen_put(&i->forked, import_hash(item), 1);
-        i->in_log = false;
-        return rc != WKIM_OK ? rc
-                             : import_leave_out(i, item, "messages before these are missing here: "
-                                                         "import them, then this bundle again");
-    }
+    if (rc == WKIM_OK && i->node && !i->fresh && item->after_seq > i->log_have)
+        return import_fork(i, item, "messages before these are missing here: import them, then "
+                                    "this bundle again");
+    if (rc == WKIM_OK && i->node && !i->fresh && i->only_adds)
+        rc = import_is_taken(i, item);
+    if (rc > 0)
+        return import_fork(i, item, "conflict: a chat with this id exists here, and stays");
     /* A floor would hide the messages that the node has. */
     if (rc == WKIM_OK && item->first_seq > 1 && i->log_have == 0)
         rc = import_range(i, item, item->first_seq - 1, item->first_seq);
@@ -617,7 +634,7 @@ int import_item(struct importing *i, const struct wk_item *item)
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);
 
     import_count(&i->counts, item->kind);
-    if (!why && kinds[item->kind].of_history && import_is_forked(i, item))
+    if (!why && (kinds[item->kind].of_history || i->only_adds) && import_is_forked(i, item))
         why = "conflict: its channel has another history here";
     if (rc != WKIM_OK || why)
         return rc != WKIM_OK ? rc : import_leave_out(i, item, why);
@@ -629,6 +646,8 @@ int import_item(struct importing *i, const struct wk_item *item)
         return WKIM_OK; /* it keeps its version */
     if (rc > IMPORT_ABSENT && item->kind == WK_ITEM_DELETED)
         return import_leave_out(i, item, "conflict: the message with this number stays here");
+    if (rc == IMPORT_OTHER && i->only_adds)
+        return import_leave_out(i, item, "conflict: the values here stay");
     if (rc == IMPORT_OTHER) {
         i->counts.replaced++;
         rc = import_report(i, item, "conflict: it replaced other values");

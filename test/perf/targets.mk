@@ -54,7 +54,10 @@ perf-rooms: server load $(PERF_BASELINE) ## live rooms beside core NATS and the 
 	$(call install_deps,$(DEPS_PERF) nats-server)
 	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --baseline $(PERF_BASELINE) --rounds 2 $(ROOM_ROWS) $(ARGS)
 
-.PHONY: perf-open
+.PHONY: perf-open perf-convert
+perf-convert: ## wkim-convert on ten million unsorted messages: memory, and growth of the time (ARGS="--rows N")
+	@mkdir -p build && python3 test/perf/convert_table.py $(ARGS)
+
 perf-open: lib ## an empty node beside NATS: time to open and close it, and idle threads (ARGS="--idle 0")
 	$(call install_deps,python3 nats-server)
 	@$(CC) -O2 -Iinclude test/perf/empty_node.c -o $(B)/empty_node -L$(B) -lwkim-node -Wl,-rpath,$(abspath $(B))

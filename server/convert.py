@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""Converts the history of another chat system into a bundle for `wkim-server import`.
+See docs/operations/import-history.md.
+
+Exit status: 0 converted, 1 converted with warnings to act on, 2 not converted."""
+
+from __future__ import annotations
+
+import argparse
+import io
+import os
+import shlex
+import signal
+import sqlite3
+import sys
+import tempfile
+from collections import Counter
+from pathlib import Path
+
+# The packages lie beside this file in a checkout, and in ../share/wkim once installed.
+sys.path.insert(1, str(Path(__file__).resolve().parent.parent / "share" / "wkim"))
+sys.dont_write_bytecode = True  # or removing the installation would leave files behind
+
+from wkim_convert import slack, table, times
+from wkim_convert.account import Account
+from wkim_convert.history import History
+from wkim_convert.ids import Uids
+from wkim_convert.records import all_records
+from wkim_convert.rows import Reader
+from wkim_from_v3 import bundle
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="wkim-convert", description=__doc__)
+    commands = parser.add_subparsers(required=True, dest="command")
+    rows = commands.add_parser("table", help="convert a table of messages, as CSV or JSON Lines")
+    rows.add_argument("source", type=Path, metavar="FILE", help="columns: time, from, to or group, text or payload, "
+                      "and optionally id and thread")
+    rows.add_argument("--users", type=Path, metavar="FILE", help="a table with the columns uid, name and avatar")
+    rows.add_argument("--groups", type=Path, metavar="FILE", help="a table with the columns group, name and avatar")
+    rows.add_argument("--members", type=Path, metavar="FILE", help="a table with the columns group, uid and role")
+    rows.add_argument("--zone", help="the zone of times that have none, such as UTC, +08:00 or Europe/Berlin")
+    rows.add_argument("--dates", choices=("dmy", "mdy"), help="whether the day or the month is first in 01/02/2024")
+    export = commands.add_parser("slack", help="convert the export of a Slack workspace")
+    export.add_argument("source", type=Path, metavar="EXPORT", help="the ZIP file, or its folder")
+    for command in rows, export:
+        command.add_argument("--out", type=Path, metavar="DIR", help="the new bundle")
+        command.add_argument("--uids", type=Path, metavar="FILE", help="a table that maps each user's id to a uid")
+        command.add_argument("--encoding", help="of tables that are not in Unicode, such as cp1252 or gb18030")
+        command.add_argument("--dry-run", action="store_true", help="check and count everything, but keep no bundle")
+        command.add_argument("--lossy", action="store_true", help="report what cannot be read, and convert the rest")
+    args = parser.parse_args()
+    if not args.out and not args.dry_run:
+        parser.error("name a new folder with --out, or give --dry-run")
+    return args
+
+
+def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
+    reader = Reader(args.encoding, account)
+    clock = times.Clock(args.zone, args.dates) if args.command == "table" else None
+    with bundle.working_index(out) as db:
+        history = History(db, out, account)
+        uids = Uids(db)
+        if args.uids:
+            table.read_uids(reader, args.uids, uids)
+        if clock:
+            table.Table(reader, history, uids, clock).read(args.source, args.users, args.groups, args.members)
+        else:
+            slack.read(args.source, history, uids)
+        if not history.chat_count():
+            raise ValueError(f"{args.source} has no message that could be converted")
+        if args.dry_run:
+            written = Counter(item["t"] for item in all_records(history))
+        else:
+            written = bundle.write_records(all_records(history), out)
+            bundle.write_manifest(out, sum(written.values()), "chats", {"product": args.command})
+    account.print_counts(written)
+
+
+def main() -> int:
+    args = parse_arguments()
+    account = Account(args.lossy)
+    os.umask(0o077)  # the bundle holds private chats
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the working files are removed
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
+    try:
+        if args.dry_run:
+            with tempfile.TemporaryDirectory(prefix="wkim-convert-") as folder:
+                convert(args, Path(folder), account)
+            print("Nothing was written: this was a dry run.")
+        else:
+            convert(args, args.out, account)
+            print(f"Wrote {args.out}. Next: wkim-server import -c wk.yaml {shlex.quote(str(args.out))}")
+    except KeyboardInterrupt:
+        failure = "interrupted"
+    except sqlite3.Error as error:
+        failure = f"cannot keep the working files in {tempfile.gettempdir() if args.dry_run else args.out}: {error}"
+    except (OSError, ValueError) as error:
+        failure = str(error)
+    else:
+        sys.stdout.flush()
+        return account.finish()
+    account.finish()
+    print(f"wkim-convert: {failure}", file=sys.stderr)
+    return 2
+
+
+if __name__ == "__main__":
+    sys.exit(main())

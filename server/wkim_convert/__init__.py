@@ -1,0 +1,1 @@
+"""The parts of wkim-convert. server/README says what each one does."""

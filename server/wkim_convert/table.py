@@ -1,0 +1,155 @@
+"""Reads a table of messages, and the optional tables of users, groups, members and uids."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+import unicodedata
+from pathlib import Path
+
+from . import ids
+from .account import Unreadable, quoted
+from .history import ADMIN, MEMBER, OWNER, Group, History, Message, text_payload
+from .rows import Columns, Reader, Row
+from .times import Clock
+
+MESSAGES = Columns((("time",), ("from",), ("to", "group"), ("text", "payload")), ("id", "thread"), are_messages=True)
+USERS = Columns((("uid",), ("name", "avatar")), aliases={"user": "uid", "id": "uid", "picture": "avatar"})
+GROUPS = Columns((("group",), ("name", "avatar")), aliases={"id": "group", "picture": "avatar"})
+MEMBERS = Columns((("group",), ("uid",)), ("role",), aliases={"user": "uid", "member": "uid"})
+UIDS = Columns((("id",), ("uid",)))
+
+ROLES = {"": MEMBER, "member": MEMBER, "admin": ADMIN, "owner": OWNER}
+NULLS = {"", "NULL", "null", "\\N", "NaN", "#N/A", "N/A", "n/a"}
+ID_MAX = 1000
+# A data frame writes 12.0 in a column of numbers that has empty cells, and ="012" keeps a spreadsheet's zeros.
+DISGUISED = re.compile(r'(?P<whole>\d+)[.,]0{1,2}|="(?P<text>.*)"|(?P<grouped>[1-9]\d{0,2}(?:[,\xa0\u202f’]\d{3})+)'
+                       r"|(?P<exponent>\d(?:[.,]\d+)?[eE]\+\d\d?)", re.ASCII)
+
+
+def value(row: Row, name: str) -> str:
+    """A cell that is no free text, so that spaces around it and a database's word for null mean nothing."""
+    text = row.get(name, "").strip()
+    return "" if text in NULLS else text
+
+
+def identifier(row: Row, name: str, required: bool = False) -> str:
+    text = value(row, name)
+    if not text and required:
+        raise Unreadable(f"{name} is empty")
+    found = DISGUISED.fullmatch(text)
+    if not found:
+        return text
+    if found["exponent"]:
+        digits, _, exponent = re.sub("[.,]", "", text.lower()).partition("e+")
+        if len(digits) <= int(exponent) or digits[int(exponent) + 1:].strip("0"):
+            raise Unreadable(f"a spreadsheet has rounded the number in {name}; save the column as text", text)
+        return digits[:int(exponent) + 1]
+    return re.sub(r"\D", "", text) if found["grouped"] else found["whole"] or found["text"]
+
+
+def skeleton(name: str) -> str:
+    """What is left of an id without the differences that a reader, or a database's collation, overlooks."""
+    return unicodedata.normalize("NFKC", name).casefold().rstrip(".")
+
+
+def payload_of(row: Row) -> bytes:
+    """Empty if the row has no content."""
+    text, payload = row.get("text", ""), value(row, "payload")
+    if not payload:
+        return text_payload(text) if text and text != "\\N" else b""
+    if value(row, "text"):
+        raise Unreadable("the row has both text and payload")
+    try:
+        if not payload.startswith("{"):
+            return base64.b64decode(payload.replace("\n", ""), validate=True)
+        json.loads(payload)
+        return payload.encode(errors="replace")
+    except (ValueError, RecursionError):
+        raise Unreadable("the payload is neither a JSON object nor base64; plain text belongs in the column text",
+                         payload) from None
+
+
+def read_uids(reader: Reader, path: Path, uids: ids.Uids) -> None:
+    def take(row: Row, _line: int) -> None:
+        if identifier(row, "uid"):  # a row that nobody has filled in keeps the id
+            uids.add(identifier(row, "id", required=True), identifier(row, "uid"))
+
+    reader.read(path, UIDS, take)
+
+
+class Table:
+    def __init__(self, reader: Reader, history: History, uids: ids.Uids, clock: Clock) -> None:
+        self.reader, self.history, self.uids, self.clock = reader, history, uids, clock
+        self.account = history.account
+
+    def read(self, messages: Path, users: Path | None, groups: Path | None, members: Path | None) -> None:
+        for path, columns, take in ((users, USERS, self.user), (groups, GROUPS, self.group),
+                                    (members, MEMBERS, self.member), (messages, MESSAGES, self.message)):
+            if path:
+                self.reader.read(path, columns, take)
+        if members:
+            self.history.flush()
+            for (group,) in self.history.db.execute("""select chat from staged where not instr(chat, '@')
+                    and chat not in (select id from groups where listed) group by chat"""):
+                self.account.warn(f"a group is not in {members}, so those who wrote in it are its members", quoted(group))
+        self.history.sort()
+        self.warn_of_lookalikes()
+
+    def warn_of_lookalikes(self) -> None:
+        """Ids are compared exactly, so each spelling is a user or a group of its own."""
+        db = self.history.db
+        db.create_function("skeleton", 1, skeleton)
+        users = """select uid as id from members union all select uid from users
+                   union all select substr(id, 1, instr(id, '@') - 1) from chats where instr(id, '@')
+                   union all select substr(id, instr(id, '@') + 1) from chats where instr(id, '@')"""
+        for kind, names in ("users", users), ("groups", "select id from groups"):
+            for pair in db.execute(f"""select min(id), max(id) from (select id from ({names}) group by id)
+                                       group by skeleton(id) having count(*) > 1"""):
+                self.account.warn(f"ids that look alike are carried as different {kind}", " and ".join(map(ascii, pair)))
+            for (name,) in db.execute(f"select id from ({names}) where id glob '[1-9]*.[0-9][0-9][0-9]' group by id"):
+                if re.fullmatch(r"\d{1,3}(\.\d{3}){1,2}", name):
+                    self.account.warn("an id is carried as it is, but may be a number that was formatted", quoted(name))
+
+    def uid(self, row: Row, name: str) -> str:
+        return self.uids.of(identifier(row, name, required=True))
+
+    def user(self, row: Row, line: int) -> None:
+        uid = self.uid(row, "uid")
+        if not self.history.add_user(uid, value(row, "name"), value(row, "avatar")):
+            self.account.warn("a user has two profiles, and keeps the first", f"{quoted(uid)} in line {line}")
+
+    def group(self, row: Row, line: int) -> None:
+        group = ids.group_id(identifier(row, "group", required=True))
+        if not self.history.add_group(Group(group, value(row, "name"), value(row, "avatar"))):
+            self.account.warn("a group has two profiles, and keeps the first", f"{quoted(group)} in line {line}")
+
+    def member(self, row: Row, _line: int) -> None:
+        role = ROLES.get(value(row, "role").lower())
+        if not role:
+            raise Unreadable("the role is not owner, admin or member", row["role"])
+        self.history.add_member(ids.group_id(identifier(row, "group", required=True)), self.uid(row, "uid"), role)
+
+    def message(self, row: Row, line: int) -> None:
+        time = value(row, "time")
+        if not time:
+            raise Unreadable("time is empty")
+        microseconds = self.clock.microseconds(time)
+        sender, to, group = self.uid(row, "from"), identifier(row, "to"), identifier(row, "group")
+        if bool(to) == bool(group):
+            raise Unreadable("the row has both to and group" if to else "the row has neither to nor group")
+        chat = ids.direct_chat(sender, self.uids.of(to)) if to else ids.group_id(group)
+        own, root = identifier(row, "id"), identifier(row, "thread")
+        if len(own.encode()) > ID_MAX or len(root.encode()) > ID_MAX:
+            raise Unreadable(f"id or thread has more than {ID_MAX} bytes")
+        payload = payload_of(row)
+        if not payload:
+            self.account.leave_out("it has neither text nor payload", f"line {line}")
+            return
+        if self.clock.in_doubt:
+            self.account.warn("a change of the clocks makes a time ambiguous; it is read with the offset before the "
+                              "change", f"{quoted(time)} in line {line}")
+        number = min(int(own), (1 << 63) - 1) if own.isascii() and own.isdigit() else 0
+        self.history.add_message(Message(chat, microseconds, number, own or None, root if root not in ("", own) else None,
+                                         sender, payload, None, line))

@@ -1,0 +1,269 @@
+"""wkim-convert: what it makes of tables and Slack exports. test_convert_import.py imports the results."""
+
+import base64
+import contextlib
+import gzip
+import io
+import json
+import os
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import unittest
+import zipfile
+from pathlib import Path
+from unittest import mock
+
+import server as srv
+
+sys.path.insert(0, str(srv.ROOT / "server"))
+import convert
+
+NOON = 1704196800  # 2024-01-02 12:00 UTC
+HEADER = "id,time,from,to,group,text,thread\n"
+CLEAN = HEADER + ('1,2024-01-02T12:00:00Z,anna,1001,,"Grüße, ""Ben""\nbis bald",\n'
+                  "2,2024-01-02T12:01:00Z,anna,,team,Café?,\n3,2024-01-02T12:02:00Z,1001,,team,NULL,2\n")
+PEOPLE = [{"id": "U1", "name": "anna", "profile": {"real_name": "Anna Ast", "image_192": "https://example.com/a.png"}},
+          {"id": "U2", "name": "ben"}, {"id": "U3", "name": "cat"}]
+
+
+def said(n, user="U1", text="hello", **more):
+    return {"type": "message", "ts": f"{NOON + n}.000100", "user": user, "text": text, **more}
+
+
+def workspace(**changes):
+    return {
+        "users.json": PEOPLE,
+        "channels.json": [{"id": "C1", "name": "général", "creator": "U1", "members": ["U1", "U2", "U3"], "created": NOON,
+                           "pins": [{"id": said(1)["ts"]}]},
+                          {"id": "C2", "name": "old", "is_archived": True, "members": []}],
+        "groups.json": [{"id": "G1", "name": "secret", "members": ["U1", "U2"]}],
+        "mpims.json": [{"id": "G2", "name": "mpdm-anna--ben--cat-1", "members": ["U1", "U2", "U3"]}],
+        "dms.json": [{"id": "D1", "members": ["U2", "U1"]}],
+        "général/2024-01-02.json": [
+            said(1, text="the plan", reactions=[{"name": "+1", "users": ["U2", "U3"], "count": 2}]),
+            said(2, "U2", "agreed", thread_ts=said(1)["ts"]),
+            {"ts": f"{NOON + 3}.0", "subtype": "bot_message", "bot_id": "B1", "username": "Builds", "text": "green"}],
+        "old/2024-01-02.json": [said(4, "U3")],
+        "secret/2024-01-02.json": [said(5, text="salaries"), said(6, "U3", "<@U3> has left", subtype="group_leave")],
+        "mpdm-anna--ben--cat-1/2024-01-02.json": [said(7)],
+        "D1/2024-01-02.json": [said(8, "U2", "psst")],
+        **changes,
+    }
+
+
+class Converting(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory(prefix="wkim-api-")
+        self.addCleanup(folder.cleanup)
+        self.dir = Path(folder.name)
+        self.bundle = self.dir / "bundle"
+
+    def file(self, name, content):
+        (self.dir / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.dir / name).write_bytes(content if isinstance(content, bytes) else content.encode())
+        return self.dir / name
+
+    def convert(self, code, *words, keep=False):
+        """Runs the tool in this process, which saves a start of Python for each case."""
+        if not keep:
+            shutil.rmtree(self.bundle, ignore_errors=True)
+        output = io.StringIO()
+        with mock.patch.object(sys, "argv", ["wkim-convert", *map(str, words), "--out", str(self.bundle)]), \
+                mock.patch.object(os, "umask"), mock.patch.object(signal, "signal"), \
+                contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+            status = convert.main()
+        self.assertEqual(status, code, output.getvalue())
+        if code == 2 and not keep:
+            self.assertEqual(list(self.bundle.glob("*")), [])
+        return output.getvalue()
+
+    def table(self, code, content, *words):
+        return self.convert(code, "table", self.file("messages.csv", content), *words)
+
+    def zipped(self, files, prefix=""):
+        with zipfile.ZipFile(self.dir / "export.zip", "w", zipfile.ZIP_DEFLATED) as archive:
+            for name, content in files.items():
+                archive.writestr(prefix + name, content if isinstance(content, str) else json.dumps(content))
+        return self.dir / "export.zip"
+
+    def records(self, kind=None):
+        with gzip.open(self.bundle / "records.jsonl.gz") as lines:
+            return [record for record in map(json.loads, lines) if kind in (None, record["t"])]
+
+    def texts(self):
+        return [json.loads(base64.b64decode(message["payload"]))["content"] for message in self.records("message")]
+
+
+class Tables(Converting):
+    def test_saved_forms_give_the_same_bundle(self):
+        self.table(0, CLEAN)
+        self.assertEqual(self.texts(), ['Grüße, "Ben"\nbis bald', "Café?", "NULL"])
+        clean = self.records()
+        objects = [{"ID": 1, "time": NOON, "from": "anna", "to": 1001, "text": 'Grüße, "Ben"\nbis bald'},
+                   {"id": 2.0, "time": (NOON + 60) * 1000, "from": "anna", "group": "team", "to": None, "text": "Café?"},
+                   {"id": "3", "time": NOON + 120.0, "from": 1001, "group": "team", "text": "NULL", "thread": 2}]
+        forms = {
+            **{name: CLEAN.encode(name) for name in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252")},
+            **{repr(mark): CLEAN.replace(",", mark).replace("e" + mark + " ", "e, ") for mark in ";\t|"},
+            "windows": CLEAN.replace("\n", "\r\n"),
+            "title": "sep=,\nChats, from January\n,,,\n\n" + CLEAN.replace("\n2,", "\n,,,,,,\n\n2,"),
+            "capitals": CLEAN.replace(HEADER, HEADER.upper().replace("FROM", '"From "')),
+            "joined": CLEAN.replace("\n2,", "\n" + HEADER + "2,"),
+            "nulls": CLEAN.replace(",,team", ",NULL,team").replace("?,\n", "?,\\N\n"),
+            "numbers": CLEAN.replace("anna,1001", 'anna,"1,001"').replace("Z,1001", "Z,1.001E+03").replace(",2\n", ",2.0\n"),
+            "lines": "\n\n".join(map(json.dumps, objects)),
+            "array": "[" + ",\n".join(map(json.dumps, reversed(objects))) + "]",
+        }
+        for name, content in forms.items():
+            with self.subTest(name):
+                self.table(0, content)
+                self.assertEqual(self.records(), clean)
+
+    def test_a_legacy_encoding_is_shown_or_asked_for(self):
+        for encoding, text, known in (("gb18030", "今天下午三点开会", True), ("cp932", "こんにちは、世界", True),
+                                      ("cp1252", "ação – 5 €", True), ("cp1251", "Привет, мир", False),
+                                      ("cp1250", "Właśnie wyszła", False), ("big5", "今天下午三點開會", False),
+                                      ("euc-kr", "오늘 오후 세 시에 회의가 있습니다", False)):
+            with self.subTest(encoding):
+                content = f'time,from,to,text\n{NOON},a,b,"{text}"\n'.encode(encoding)
+                self.assertIn(f"read as {encoding}" if known else "line 2, is not UTF-8", self.table(0 if known else 2, content))
+                self.table(0, content, *(() if known else ("--encoding", encoding)))
+                self.assertEqual(self.texts(), [text])
+        self.assertRegex(self.table(2, CLEAN.encode().replace(b"NULL", b"\xff")), "not valid utf-8.*line 5")
+
+    def test_times(self):
+        for time, *words in (
+                [NOON], [NOON * 1000], [NOON * 10**6], ["1,704,196,800"], ["1.7041968E9"], ["2024-01-02T13:00:00.000+01:00"],
+                ["2024-01-02 20:00:00+08"], ["20240102T120000Z"], ["2024-01-02 12:00 UTC"], ["Tue, 02 Jan 2024 12:00:00 GMT"],
+                ["2024-01-02 13:00", "--zone", "Europe/Berlin"], ["2024/1/2 20:00", "--zone", "+08:00"],
+                ["2024年1月2日 20:00", "--zone", "Asia/Shanghai"], ["02.01.2024 12:00", "--zone", "UTC"],
+                ["1/2/24 7:00 AM", "--zone=-05:00", "--dates", "mdy"], ["02/01/2024 12:00 pm", "--zone", "UTC", "--dates", "dmy"],
+                ["2024-01-02T12:00Z", "--zone", "Asia/Shanghai"]):
+            with self.subTest(time):
+                self.table(0, f'time,from,to,text\n"{time}",a,b,x\n', *words)
+                self.assertEqual(self.records("message")[0]["timestamp_ms"], NOON * 1000)
+        self.assertRegex(self.table(1, "time,from,to,text\n2024-10-27 02:30,a,b,x\n", "--zone", "Europe/Berlin"),
+                         "change of the clocks.*line 2")
+        self.assertIn("--zone Mars is unknown", self.table(2, CLEAN, "--zone", "Mars"))
+
+    def test_a_bad_row_is_refused_with_its_line_or_counted(self):
+        for row, reason in (
+                ("4,01/02/2024 10:00Z,a,b,,x,", "ambiguous"), ("4,2024-01-02 10:00,a,b,,x,", "--zone"),
+                ("4,2024-02-30T10:00Z,a,b,,x,", "no such date"), ("4,45293.5,a,b,,x,", "neither ISO"),
+                ("4,1.70419E+12,a,b,,x,", "rounded"), ("4,9999999999,a,b,,x,", "future"), ("4,,a,b,,x,", "time is empty"),
+                (f"4,{NOON},1.2E+17,b,,x,", "rounded"), (f"4,{NOON},a@example.com,b,,x,", "--uids"),
+                (f"4,{NOON},a,,#team,x,", "group's id"), (f"4,{NOON},a,b,team,x,", "both to and group"),
+                (f"4,{NOON},a,,,x,", "neither to nor group"), (f"4,{NOON},a,b,,one, two, three,", "more cells"),
+                (f"4,{NOON},a,b,,{'x' * 10**6},", "more than 1000000 bytes")):
+            with self.subTest(reason):
+                self.assertRegex(self.table(2, CLEAN + row), reason + ".*line 6")
+                self.assertRegex(self.table(1, CLEAN + row, "--lossy"), f"read: 4 .*\ncarried: 3 .*\nleft out: 1 .*\n.*{reason}")
+        for content, reason in ((CLEAN + f'4,{NOON},a,b,,"open\n' + CLEAN, "line 6: the row is not valid CSV"), ("", "empty"),
+                                (HEADER, "no message"), ("time,sender,to,text\n", "lacks: from"), ("PK\3\4", "spreadsheet"),
+                                ("time,from,to,text,Text\n", "same name"), ("[\n {\n", "JSON Lines"),
+                                (f"time,from,to,payload\n{NOON},a,b,plain words\n", "neither a JSON object nor base64")):
+            self.assertIn(reason, self.table(2, content, "--lossy"))
+
+    def test_the_order_of_rows_does_not_matter(self):
+        rows = [f"{n},{NOON - 10**9 + n // 7 * 10**7},u{n % 3},,g{n % 2},m{n},{n - 10 if n > 10 else ''}\n" for n in range(1, 300)]
+        self.table(0, HEADER + "".join(rows))
+        ordered, messages = self.records(), self.records("message")
+        self.assertEqual(self.texts(), [f"m{n}" for start in (2, 1) for n in range(start, 300, 2)])
+        self.assertTrue(all(m.get("topic", "re:0") == f"re:{max(m['seq'] - 5, 0)}" for m in messages))
+        self.assertEqual(len({m["message_id"] for m in messages if int(m["message_id"]) > 0}), 299)
+        random.Random(1).shuffle(rows)
+        self.assertIn("2, because it repeats", self.table(0, HEADER + "".join(rows + rows[:2])))
+        self.assertEqual(self.records(), ordered)
+
+    def test_doubts_are_carried_with_a_warning(self):
+        output = self.table(1, CLEAN + f"3,{NOON},Anna,,team,other,9\n4,{NOON},anna,,team,,\n")
+        for warning in "have the same id", "its root is no earlier", "'Anna' and 'anna'", "neither text nor payload: line 7":
+            self.assertIn(warning, output)
+        self.assertEqual(len(self.texts()), 4)
+
+    def test_mapped_ids_never_join_two_people(self):
+        self.table(0, CLEAN, "--uids", self.file("uids.csv", "id;uid\nanna;a-1\n1001;\n"))
+        self.assertEqual({m["from_uid"] for m in self.records("message")}, {"a-1", "1001"})
+        self.assertIn("another user's uid", self.table(2, CLEAN, "--uids", self.file("uids.csv", "id,uid\nanna,1001\n")))
+        self.assertIn("two uids", self.table(2, CLEAN, "--uids", self.file("uids.csv", "id,uid\nanna,a\nanna,b\n")))
+        owners = self.file("members.csv", "group,uid,role\nteam,a,owner\nteam,b,Owner\n")
+        self.assertIn("more than one owner", self.table(2, CLEAN, "--members", owners))
+
+    def test_a_dry_run_counts_and_a_bundle_is_never_replaced(self):
+        self.assertIn("carried: 3 messages, 2 chats", self.table(0, CLEAN, "--dry-run"))
+        self.assertFalse(self.bundle.exists())
+        self.table(0, CLEAN)
+        self.assertIn("not empty", self.convert(2, "table", self.dir / "messages.csv", keep=True))
+        self.assertEqual(len(self.texts()), 3)
+
+
+class Slack(Converting):
+    def test_a_folder_and_its_archives_give_the_same_bundle(self):
+        self.assertIn("carried: 8 messages, 5 chats", self.convert(0, "slack", self.zipped(workspace())))
+        expected = self.records()
+        self.convert(0, "slack", self.zipped({**workspace(), "__MACOSX/D1/._2024-01-02.json": "junk"}, "Our export/"))
+        self.assertEqual(self.records(), expected)
+        for name, content in workspace().items():
+            self.file("export/" + name.replace("é", "e\u0301"), json.dumps(content))
+        self.convert(0, "slack", self.dir / "export")
+        self.assertEqual(self.records(), expected)
+
+    def test_markup_becomes_plain_text(self):
+        section = {"type": "section", "text": {"type": "mrkdwn", "text": "*Done* by <@U2>"}}
+        cases = [
+            ({"text": "<@U1> <@U9|guest> <!here> <!subteam^S1|@devs> <#C1> <#G1>"}, "@Anna Ast @guest @here @devs #général #G1"),
+            ({"text": "*bold* _it_ ~no~ *_both_* snake_case_name 2*3*4 __init__"}, "bold it no both snake_case_name 2*3*4 __init__"),
+            ({"text": "`*x*` ```\na &lt; b &amp;amp; _c_\n``` &lt;@U1&gt;"}, "*x* a < b &amp; _c_ <@U1>"),
+            ({"text": "*<https://example.com/_a_?b=1&amp;c=2|docs>* <http://example.com|example.com> <mailto:a@b.c|a@b.c>"},
+             "docs (https://example.com/_a_?b=1&c=2) example.com a@b.c"),
+            ({"text": ":tada: :+1::skin-tone-3: :rocket: :our_logo: 10:30:45"}, "🎉 👍🏼 🚀 :our_logo: 10:30:45"),
+            ({"text": "", "files": [{"name": "a.pdf", "url_private": "https://example.com/a.pdf?t=xoxe-1-2"}, {"mode": "tombstone"}]},
+             "a.pdf (https://example.com/a.pdf)\n(a file that Slack no longer has)"),
+            ({"text": "", "attachments": [{"title": "Build 7", "fields": [{"title": "State", "value": "*red*"}]}]},
+             "Build 7\nState: red"),
+            ({"text": "Done", "blocks": [section]}, "Done by @ben"),
+        ]
+        files = {name: content for name, content in workspace().items() if "/" not in name}
+        files["D1/2024-01-02.json"] = [said(n, **message) for n, (message, _) in enumerate(cases)]
+        self.convert(0, "slack", self.zipped(files))
+        self.assertEqual(self.texts(), [text for _, text in cases])
+
+    def test_every_message_is_accounted_for(self):
+        odd = [said(20, subtype="message_deleted", original=said(9, text="regretted")), said(21, text=""), {"text": "no time"}, 7,
+               said(8, "U2", "psst"), said(22, reactions=[{"name": f"e{n}", "users": ["U2"], "count": 2} for n in range(11)]),
+               *(said(30 + n, pinned_to=["D1"]) for n in range(21))]
+        files = workspace(**{"D1/2024-01-03.json": odd, "stray/2024-01-02.json": [said(1)]})
+        output = self.convert(1, "slack", self.zipped(files))
+        for part in ("read: 36 messages", "carried: 30 messages", "12 reactions, 21 pins", "left out: 6", "2, because it has no valid time",
+                     "belongs to no chat", "a pin is left out", "exceeds the server's limits", "does not say whose"):
+            self.assertIn(part, output)
+        self.assertNotIn("regretted", self.texts())
+        broken = self.zipped(workspace(**{"old/2024-01-03.json": "[{"}))
+        self.assertRegex(self.convert(2, "slack", broken), "not valid JSON.*old/2024-01-03.json")
+        self.assertIn("carried: 8 messages", self.convert(1, "slack", broken, "--lossy"))
+
+    def test_a_private_channel_never_lands_in_a_public_one(self):
+        files = workspace()
+        files["channels.json"].append({"id": "C3", "name": "secret", "members": ["U3"]})
+        self.assertIn("one may be private", self.convert(1, "slack", self.zipped(files)))
+        self.assertNotIn("salaries", self.texts())
+
+    def test_unsafe_archives_are_refused(self):
+        for name in "../out.json", "/etc/out.json", "a/../../out.txt", "..\\out.json", "C:\\out.json":
+            self.assertIn("outside itself", self.convert(2, "slack", self.zipped(workspace(**{name: []}))))
+        with mock.patch("wkim_convert.slack_export.FILE_BYTES_MAX", 1 << 20):
+            self.assertIn("unpacks to 4 MiB", self.convert(2, "slack", self.zipped(workspace(padding=" " * (4 << 20)))))
+            large = {"old/2024-01-03.json": [random.Random(1).randbytes(600000).hex()]}
+            self.assertIn("limit of 1 MiB for a file", self.convert(2, "slack", self.zipped(workspace(**large))))
+        self.file("export/channels.json", "[]")
+        (self.dir / "export" / "general").symlink_to(self.dir)
+        self.assertIn("has a link", self.convert(2, "slack", self.dir / "export"))
+        self.assertIn("no Slack export", self.convert(2, "slack", self.zipped({"a.json": []})))
+        self.assertIn("complete ZIP file", self.convert(2, "slack", self.file("cut.zip", self.zipped(workspace()).read_bytes()[:500])))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -75,6 +75,30 @@ wukongim_data() {
     echo 'rootDir: new' >wk.yaml
 }
 
+wkim-convert() { python3 "$REPOSITORY/server/convert.py" "$@"; }
+
+# Runs the page's query on a small database.
+old_chat_database() {
+    echo 'rootDir: new' >wk.yaml
+    python3 - >messages.csv <<'END'
+import csv, sqlite3, sys
+db = sqlite3.connect(":memory:")
+db.executescript("""create table messages (id, created_at, sender_id, recipient_id, room_id, body, parent_id, deleted_at);
+insert into messages values (1, '2024-01-02 10:00:00', 'anna', null, 'team', 'Hello, all', null, null),
+    (2, '2024-01-02 10:01:00', 'ben', null, 'team', 'Hello', 1, null), (3, '2024-01-02 10:02:00', 'ben', 'anna', null, 'Hi', null, null),
+    (4, '2024-01-02 10:03:00', 'ben', 'anna', null, 'Oops', null, '2024-01-03')""")
+rows = db.execute(open("messages.sql").read())
+csv.writer(sys.stdout).writerows([[column[0] for column in rows.description], *rows])
+END
+}
+
+slack_export() {
+    mkdir -p export/general
+    echo '[{"id":"C1","name":"general","members":["U1"]}]' >export/channels.json
+    echo '[{"user":"U1","ts":"1704186000.000100","text":"Hello"}]' >export/general/2024-01-02.json
+    python3 -m zipfile -c export.zip export
+}
+
 # Logs in by JSON-RPC, optionally writes to the robot, and waits for EXPECTED in the replies.
 client() { # UID TOKEN EXPECTED [TEXT]
     local received='' part payload

@@ -33,6 +33,7 @@ PAGES = [
     "features/backend",
     "features/streams",
     "operations/migration",
+    "operations/import-history",
     "features/embedding",
     "features/message-updates",
     "features/pins",

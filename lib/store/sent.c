@@ -9,7 +9,7 @@
 #include "base/hash.h"
 
 #define FORMAT 1
-#define FORMAT_RUNS 2
+#define FORMAT_RUNS WK_SENT_FORMAT_NEWEST
 
 static void sent_key(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch,
                      wkim_slice uid)
@@ -75,6 +75,17 @@ void wk_sent_row_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_ke
         before = r->last;
     }
     wk_txn_put_end(t);
+}
+
+/* In both formats, the varints add up to it. */
+uint64_t wk_sent_last_of(wkim_slice value)
+{
+    struct wk_cursor c = wk_cursor(value);
+    uint64_t last = 0;
+
+    while (!c.bad && wk_cursor_left(&c))
+        last += wk_cursor_varint(&c);
+    return last;
 }
 
 static uint64_t sent_advance(struct wk_cursor *c, uint64_t *seq, uint64_t least)

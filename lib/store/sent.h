@@ -24,4 +24,7 @@ void wk_sent_row_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_ke
 /* A missing row is no error, and gives zeros. */
 int wk_sent_row_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *ch,
                     wkim_slice uid, struct wk_row_sent *row);
+/* The sender's last message, from a row's value without its format byte. */
+uint64_t wk_sent_last_of(wkim_slice value);
+#define WK_SENT_FORMAT_NEWEST 2
 #endif

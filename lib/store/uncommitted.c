@@ -1,8 +1,8 @@
 #include "store/uncommitted.h"
+#include "store/sent.h"
 #include "store/txn.h"
 
 #define VALUE_FORMAT 1 /* of messages and generic rows */
-#define SENT_FORMAT 2  /* the newest of sent.c, whose rows are the only ones read from the index */
 
 static bool uncommitted_less(wkim_slice a, wkim_slice b)
 {
@@ -34,9 +34,10 @@ static int uncommitted_get(const struct wk_txn *t, enum wk_column column, const 
             last = op.kind == WK_OP_PUT ? value : wk_slice(NULL, 0);
         }
     }
+    /* Of the index, only the rows of senders are read here. */
+    const uint8_t newest = column == WK_COLUMN_INDEX ? WK_SENT_FORMAT_NEWEST : VALUE_FORMAT;
     if (!written)
-        return wk_store_get_bytes(t->store, column, k,
-                                  column == WK_COLUMN_INDEX ? SENT_FORMAT : VALUE_FORMAT, out);
+        return wk_store_get_bytes(t->store, column, k, newest, out);
     if (!last.n)
         return WKIM_ENOTFOUND;
     wk_buf_bytes(out, last.p + 1, last.n - 1);

@@ -38,13 +38,8 @@ static bool rule_erasure_is_done(const struct im_swept *r)
 /* In a direct chat, the row is what makes the peer known (im_privacy_check). */
 static bool rule_sent_is_erased(const struct im_swept *r)
 {
-    struct wk_cursor c = wk_cursor(r->value);
-    uint64_t last = 0;
-
-    while (!c.bad && wk_cursor_left(&c)) /* the distances of store/sent.c add up to the last send */
-        last += wk_cursor_varint(&c);
     return (r->channel.type != WKIM_CHANNEL_PERSON || im_key_id(&r->channel).command) &&
-           last <= r->state.erased_to;
+           wk_sent_last_of(r->value) <= r->state.erased_to;
 }
 
 static bool rule_receipt_is_erased(const struct im_swept *r)

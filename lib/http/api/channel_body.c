@@ -1,6 +1,7 @@
 #include "http/api/channel_body.h"
 
 #include "http/answer.h"
+#include "http/api/coded.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "node/flags.h"
@@ -123,7 +124,7 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
         wk_answer_error(r, "history must be all, joined or default");
     else if (rc != WKIM_OK || (b->history.n && wk_api_require_level(wk_req_node(r), WK_LEVEL_3,
                                                                     "history") != WKIM_OK))
-        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+        wk_coded_refuse_level(r);
     else
         return true;
     return false;

@@ -53,8 +53,8 @@ typedef struct wkim_import_options {
  * on where it was.  n NULL: everything is read and counted, nothing is written or compared.
  *
  * Conflicts with data of the node are reported.  Its messages always stay: from the first one that
- * differs, the history of that channel is left out.  Tokens, flags and positions are replaced.
- *
+ * differs, the history of that channel is left out.  Tokens, flags and positions are replaced,
+ * except by a bundle from wkim-convert, which leaves out every chat that the node has.
  * WKIM_OK also when records were left out.  WKIM_EBUSY: the old server runs; WKIM_ENOTFOUND: a
  * folder has no such data; WKIM_EEXIST: see `fresh`; WKIM_EUNSUPPORTED: the node is not alone;
  * WKIM_EVERSION, WKIM_ECORRUPT, WKIM_EIO, WKIM_ENOMEM. */

@@ -338,9 +338,8 @@ try {
       await page.goto(url);
       return page;
     };
-    const shot = (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`), animations: 'disabled' });
-    await stranger({ server, newPage, signIn, accessible, shot });
-    await tunnel({ server, context, newPage, signIn, accessible, shot });
+    await stranger({ server, newPage, signIn, accessible, shot: (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`), animations: 'disabled' }) });
+    await tunnel({ server, context, newPage, signIn, accessible });
     const page = await newPage(server.demo);
     await signIn(page, 'ben');
     for (const part of [longChats, writing, answers, endings, react]) await part(page);

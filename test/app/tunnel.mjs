@@ -23,7 +23,7 @@ export const storedItems = (page) => page.evaluate(async () => {
 const keptFiles = (page) => page.evaluate(async () => (await Promise.all((await caches.keys()).map(async (name) =>
   (await (await caches.open(name)).keys()).map(({ url }) => url.replace(/.*chatdemo|\?.*/g, ''))))).flat().sort());
 
-async function withoutNetwork({ server, context, newPage, signIn, accessible, shot }) {
+async function withoutNetwork({ server, context, newPage, signIn, accessible }) {
   const [first, second] = [await newPage(server.demo), await newPage(server.demo)];
   const stored = async () => (await server.history('uma', 'trip', 2, { start_message_seq: 3 })).messages.map((row) => JSON.parse(atob(row.payload)));
   const written = ['The train leaves at 8:15.', 'Bring your tickets.', 'We are in the tunnel.', '', 'tickets.txt5 B'];
@@ -51,11 +51,11 @@ async function withoutNetwork({ server, context, newPage, signIn, accessible, sh
     await eventually(async () => [await texts(second), await states(second)], [written, Array(3).fill('sending')]);
     await first.close();
     await second.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
-    await shot(second, 'offline-desktop');
+    await accessible(second, 'offline-desktop');
     await second.setViewportSize(PHONE);
     await accessible(second, 'offline-phone');
     await second.click('.thread-head .back');
-    await shot(second, 'offline-phone-list');
+    await accessible(second, 'offline-phone-list');
     await second.setViewportSize(DESKTOP);
     await second.click(ROW);
     await context.setOffline(false);

@@ -1,4 +1,4 @@
-"""Turns the rows of version 3 into the records of a bundle (lib/bundle/README)."""
+"""Turns the rows of version 3 into the records of a bundle (docs/reference/bundle.md)."""
 
 from __future__ import annotations
 

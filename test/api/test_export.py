@@ -8,8 +8,10 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
+import sys
 import tarfile
 import tempfile
 import time
@@ -75,6 +77,22 @@ class Moving(test_http_v2.Transcript):
 
 class Export(srv.Running, unittest.TestCase):
     transcript = Moving
+
+    def test_the_examples_of_the_reference_are_imported(self) -> None:
+        server = self.serve({"cluster": {"slotCount": 4}}, start=False)
+        blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```$", (srv.ROOT / "docs/reference/bundle.md").read_text(), re.M | re.S))
+        subprocess.run([sys.executable, "-c", blocks["python"]], cwd=server.root, check=True, timeout=60)
+        group = write(server.root / "group", [json.loads(line) for line in blocks["json"].splitlines()])
+        run(server, "import", "--dry-run", server.root / "bundle")
+        run(server, "import", server.root / "bundle", group)
+        server.start()
+        for uid, peer, role in ("anna", "ben", "owner"), ("ben", "anna", "admin"):
+            (message,) = server.post("/channel/messagesync", {"login_uid": uid, "channel_id": peer, "channel_type": 1, "limit": 9})[1]["messages"]
+            self.assertEqual((message["from_uid"], message["timestamp"], message["payload"]),
+                             ("anna", 1704189600, b64('{"type": 1, "content": "Hello"}')))
+            chats = server.post("/conversation/list", {"uid": uid})[1]["conversations"]
+            self.assertEqual({chat["channel_id"]: chat["unread"] for chat in chats}, {peer: 0, "team": 0})
+            self.assertEqual(server.post("/group/info", {"login_uid": uid, "channel_id": "team", "channel_type": 2})[1]["role"], role)
 
     def test_an_import_skips_sequence_numbers_and_skips_add_up(self) -> None:
         server = self.serve({"cluster": {"slotCount": 4}})

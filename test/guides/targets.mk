@@ -1,6 +1,7 @@
 .PHONY: docs config-docs reference-docs docs-test guides
 config-docs:
 	@python3 test/guides/config_reference.py
+	@python3 docs/reference/bundle.py --write
 	@python3 docs/reference/calls.py --write
 
 # The routes come from the server's own description. config-docs is the part that needs no build.

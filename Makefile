@@ -306,13 +306,15 @@ install-server: server load
 	install -m 755 server/from_v3.py $(AT)/bin/wkim-from-v3
 	install -m 755 server/compare.py $(AT)/bin/wkim-compare
 	install -m 755 server/capacity.py $(AT)/bin/wkim-capacity
+	install -m 755 server/convert.py $(AT)/bin/wkim-convert
+	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/wkim_convert/*.py
 	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/wkim_from_v3/*.py server/wkim_from_v3/v3_keys.def
 	install -m 644 server/wkim-user.service server/wkim-backup.timer $(AT)/lib/systemd/system/
 
 uninstall: ## remove what install put there, but the configuration
 	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim
 	rm -f $(LIBRARIES:%=$(AT)/lib/lib%.*) $(LIBRARIES:%=$(AT)/lib/pkgconfig/%.pc) $(AT)/lib/systemd/system/wkim.service $(AT)/lib/systemd/system/wkim-user.service $(AT)/bin/wkim-server $(AT)/bin/wkload
-	rm -f $(AT)/bin/wkim-from-v3 $(AT)/bin/wkim-compare $(AT)/bin/wkim-capacity $(AT)/bin/wkim-backup $(AT)/lib/systemd/system/wkim-backup.service $(AT)/lib/systemd/system/wkim-backup.timer
+	rm -f $(AT)/bin/wkim-from-v3 $(AT)/bin/wkim-convert $(AT)/bin/wkim-compare $(AT)/bin/wkim-capacity $(AT)/bin/wkim-backup $(AT)/lib/systemd/system/wkim-backup.service $(AT)/lib/systemd/system/wkim-backup.timer
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
 wheel: deps ## Python package with all libraries in it (build/wheels)

@@ -22,11 +22,11 @@ RUN env ${NPM_REGISTRY:+npm_config_registry=$NPM_REGISTRY} make -C /src deb
 FROM base
 # The ids are fixed, so that a volume fits every version of the image.
 # The server must be able to pass through root's home, where WuKongIM deployments mount their volume.
-# wkim-from-v3 needs Python, and wkim-backup --restic needs restic.
+# wkim-from-v3 and wkim-convert need Python, wkim-convert --zone needs tzdata, and wkim-backup --restic needs restic.
 RUN groupadd --gid 10001 wkim && \
     useradd --uid 10001 --gid wkim --home-dir /var/lib/wkim --shell /usr/sbin/nologin wkim && \
     apt-get update --error-on=any && \
-    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 python3 restic && \
+    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 python3 tzdata restic && \
     rm -rf /var/lib/apt/lists/* && \
     chmod 711 /root
 COPY --from=build /src/build/deb/wkim-server_*.deb /tmp/
@@ -42,6 +42,7 @@ RUN apt-get update --error-on=any && \
     chmod 755 /usr/local/bin/wkim-server && \
     ln -s wkim-server /usr/local/bin/wkim-backup && \
     ln -s wkim-server /usr/local/bin/wkim-compare && \
+    ln -s wkim-server /usr/local/bin/wkim-convert && \
     ln -s wkim-server /usr/local/bin/wkim-from-v3
 ENV HOME=/var/lib/wkim
 WORKDIR /home

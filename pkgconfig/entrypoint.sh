@@ -134,7 +134,7 @@ choose_user() {
     # These commands use old data, backups and bundles in mounts that belong to root or to a user of the
     # host. They keep root's access to files, so that those mounts need not change their owner.
     case $command in
-        import | export | restore | check-backup | wkim-backup | wkim-from-v3)
+        import | export | restore | check-backup | wkim-backup | wkim-from-v3 | wkim-convert)
             if "${as_user[@]}" "${keep_access[@]}" true 2>/dev/null; then
                 as_user+=("${keep_access[@]}")
             fi ;;
@@ -147,7 +147,7 @@ result_path() {
     case $command in
         server | import) echo "$data" ;;
         restore) [ -n "$online" ] || echo "${data_option:-$data}" ;;
-        export | wkim-from-v3) echo "$out" ;;
+        export | wkim-from-v3 | wkim-convert) echo "$out" ;;
         backup) [ "${words[1]:-}" = - ] || setting backup.dir ;;
         wkim-backup) echo "${words[0]:-}" ;;
     esac
@@ -168,7 +168,7 @@ warn_if_not_kept() {
 
 program=${0##*/}
 case ${1:-} in
-    wkim-server | wkim-backup | wkim-from-v3 | wkim-compare | wkim-capacity | wkload) program=$1 && shift ;;
+    wkim-server | wkim-backup | wkim-from-v3 | wkim-convert | wkim-compare | wkim-capacity | wkload) program=$1 && shift ;;
 esac
 read_running_server
 read_arguments "$@"

@@ -51,6 +51,11 @@ cp $debs "$root/srv/"
 step "wkim-server installs alone" succeeds "apt-get update -q; $install /srv/wkim-server_*.deb"
 step "the unit's command, as its user: people chat, the image's health check passes" serves \
     "setpriv --reuid $(unit User) --regid $(unit User) --init-groups env -i $(unit Environment) $(unit ExecStart)" "$healthy"
+printf 'time,from,to,text\n2024-01-02 11:00:00,anna,ben,Hello\n' >"$root/srv/chats.csv"
+recommended=$(dpkg-deb --field "$root"/srv/wkim-server_*.deb Recommends | tr -d ,)
+step "with the recommended packages, wkim-convert makes a bundle that the server imports" succeeds \
+    "$install $recommended && wkim-convert table /srv/chats.csv --zone Europe/Berlin --out /srv/bundle &&
+     zcat /srv/bundle/*.gz | grep 1704189600000 && wkim-server import /srv/bundle --set rootDir=/srv/imported"
 step "purging keeps the data" succeeds "dpkg --purge wkim-server; [ ! -e /etc/wkim ] && ls /var/lib/wkim/*/data"
 step "the library installs" succeeds "$install /srv/libwkim*.deb"
 step "a program builds and runs with it" embeds

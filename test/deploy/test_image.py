@@ -1,5 +1,6 @@
 """Runs the image that build_image.sh built. Every container gets a fresh overlay of its files."""
 
+import gzip
 import os
 import re
 import shlex
@@ -206,6 +207,17 @@ class Image(ImageTest):
             self.assertIn("will be lost with this container", output)
             self.assertNotRegex(output, "everything is|start it")
         self.assertIn("everything is in", self.finish(0, mounts, "export", "--out", "/old/bundle"))
+
+    def test_table_in_a_private_folder_is_converted_and_imported(self) -> None:
+        mounts = {OWN: self.volume(), "/old": self.volume()}
+        (mounts["/old"] / "chats.csv").write_text("time,from,to,text\n2024-01-02 11:00:00,anna,ben,Hello\n")
+        convert = "wkim-convert table /old/chats.csv --zone Europe/Berlin --out".split()
+        self.assertIn("/tmp/bundle is not in a volume", self.finish(0, mounts, *convert, "/tmp/bundle"))
+        self.assertNotIn("not in a volume", self.finish(0, mounts, *convert, "/old/bundle"))
+        self.assertEqual([(mounts["/old"] / name).stat().st_uid for name in ("chats.csv", "bundle")], [0, 10001])
+        (file,) = mounts["/old"].glob("bundle/*.gz")
+        self.assertIn(b"1704189600000", gzip.decompress(file.read_bytes()))
+        self.assertIn("everything is stored", self.finish(0, mounts, "import", "/old/bundle"))
 
     def test_every_program_runs(self):
         for program in Path(self.files, "usr/bin").glob("wkim-*"):

@@ -114,6 +114,17 @@ class Archive(Case):
         (self.dir / "link").symlink_to("bin/wkim-backup")
         self.assertIn("wrote", run("env", "PATH=/usr/bin:/bin", self.dir / "link", self.dir / "saved", "1", "-c", node.config))
 
+    def test_it_converts_a_table_from_anywhere(self) -> None:
+        run("tar", "-C", self.dir, "--strip-components=1", "-xf", *BUILD.glob("archive/*.tar.gz"))
+        (self.dir / "link").symlink_to("bin/wkim-convert")
+        (self.dir / "chats.csv").write_text("time,from,to,text\n2024-01-02 11:00:00,anna,ben,Hello\n")
+        run(self.dir / "link", "table", self.dir / "chats.csv", "--zone", "Europe/Berlin", "--out", self.dir / "bundle")
+        node = self.node()
+        run(self.dir / "bin/wkim-server", "import", self.dir / "bundle", "-c", node.config)
+        self.start(node, self.dir / "bin/wkim-server")
+        page = node.post("/channel/messagesync", {"login_uid": "ben", "channel_id": "anna", "channel_type": 1, "limit": 9})[1]
+        self.assertEqual([message["timestamp"] for message in page["messages"]], [1704189600])
+
 
 class Wheel(Case):
     def test_library_and_server_run_with_glibc_2_34(self):

@@ -3,6 +3,7 @@
 
 usage: python3 test/cluster/cluster.py [-v] [NAME...]      (test_start; test_lost.Lost)
 """
+import os
 import pathlib
 import sys
 import unittest
@@ -21,6 +22,8 @@ def main():
         sys.path.insert(0, str(HERE))   # an import may have put test/api, with modules of the same names, in front
         suite.addTest(unittest.defaultTestLoader.loadTestsFromName(name))
     done = unittest.TextTestRunner(stream=sys.stdout, verbosity=2 if "-v" in sys.argv else 1).run(suite)
+    if rig := sys.modules.get("server"):                    # the notes must have the number that "fresh" has drawn
+        os.environ["WKIM_TEST_SEED"] = str(rig.SEED)
     for test, report in done.failures + done.errors:
         name = getattr(test, "test_case", test).id()        # of a subtest: the whole test
         name = name.rpartition("(")[2].rstrip(")")          # of setUpClass: its class

@@ -20,6 +20,7 @@ from three import srv
 import checksums
 from manager import ACCOUNTS, Manager, b64
 
+DRAW = random.Random(srv.SEED)
 ROOMS = [f"room{i}" for i in range(24)]
 TEAM: dict[str, Any] = {"channel_id": "team", "channel_type": 2}
 NOISE = {"acks_slow", "disk_slow"}  # of a busy machine
@@ -80,7 +81,7 @@ class Damage(three.Running, unittest.TestCase):
         return nodes
 
     def send(self, node: srv.Server, room: str, size: int) -> bool:
-        payload = base64.b64encode(random.randbytes(size)).decode()
+        payload = base64.b64encode(DRAW.randbytes(size)).decode()
         code, answer = node.post("/message/send", {"from_uid": "ann", "channel_id": room, "channel_type": 2,
                                                    "payload": payload, "wait": 1})
         if code == 200:

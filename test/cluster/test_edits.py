@@ -14,6 +14,8 @@ from three import srv
 import wkproto
 from updates import User, b64, edit, enable_hints
 
+DRAW = random.Random(srv.SEED)
+
 
 class Retrying:
     """Repeats a request on any node until its outcome is known, as a back-end does."""
@@ -25,7 +27,7 @@ class Retrying:
         def attempt():
             status, answer = 503, "no connection"
             with contextlib.suppress(OSError, http.client.HTTPException):
-                status, answer = random.choice(self.nodes).post(path, body)
+                status, answer = DRAW.choice(self.nodes).post(path, body)
             assert status < 500, (path, answer)
             return status, answer
         return srv.eventually(attempt, 60)

@@ -29,7 +29,7 @@ class Start(three.Running, unittest.TestCase):
 
     def test_any_order_with_pauses(self):
         orders = list(itertools.permutations(range(3)))
-        for order in random.sample(orders, 2):
+        for order in random.Random(srv.SEED).sample(orders, 2):
             with self.subTest(order=order):
                 cluster = self.serve({"cluster": {"slotCount": 16}}, start=False)
                 first, second, third = (cluster.nodes[i] for i in order)

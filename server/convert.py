@@ -67,6 +67,8 @@ def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
             table.Table(reader, history, uids, clock).read(args.source, args.users, args.groups, args.members)
         else:
             slack.read(args.source, history, uids)
+        if args.uids:
+            uids.warn(args.uids, account)
         if not history.chat_count():
             raise ValueError(f"{args.source} has no message that could be converted")
         if args.dry_run:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .account import Account, Unreadable, quoted
+from .ids import SYSTEM_UID
 
 MEMBER, ADMIN, OWNER = 1, 2, 3
 PAYLOAD_BYTES_MAX = 1_000_000  # with its ids, it still fits into a frame of 1 MiB
@@ -53,7 +54,7 @@ drop table timed;
 create index messages_by_id on messages (chat, id);
 """
 # A message's sequence number is its rowid less the `before` of its chat.
-CHATS = """
+CHATS = f"""
 create table chats (id text primary key, before, count, first_ms, last_ms) without rowid;
 insert into chats select chat, a - 1, b - a + 1, (select ms from messages where rowid = a),
                          (select ms from messages where rowid = b)
@@ -61,7 +62,7 @@ insert into chats select chat, a - 1, b - a + 1, (select ms from messages where 
 insert or ignore into chats select id, 0, 0, created_ms, created_ms from groups;
 insert or ignore into groups select id, '', '', 0, 0, 0, 0 from chats where not instr(id, '@');
 insert or ignore into members select chat, sender, 1 from messages
-    where chat in (select id from groups where not listed) group by chat, sender;
+    where chat in (select id from groups where not listed) and sender != '{SYSTEM_UID}' group by chat, sender;
 """
 
 

@@ -6,9 +6,11 @@ import functools
 import re
 import sqlite3
 import zlib
+from pathlib import Path
 
-from .account import Unreadable
+from .account import Account, Unreadable, quoted
 
+SYSTEM_UID = "____system"
 UID_BYTES_MAX, GROUP_BYTES_MAX = 2044, 4089
 FORBIDDEN = re.compile(r"[@#&\x00\ud800-\udfff]|.:\d+:\d+\||____cmd$", re.DOTALL)
 RULE = "cannot be empty, contain @, # or &, or have a reserved form"
@@ -40,7 +42,8 @@ class Uids:
     """Users keep their ids unless they are mapped. The map is on disk, because it can have millions of rows."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
-        self.db, self.mapped = db, False
+        self.db = db
+        self.mapped = self.applied = False
         self.of = functools.lru_cache(maxsize=1 << 14)(self.find)
         db.execute("create table uids (id text primary key, uid text) without rowid")
         db.execute("create index uids_by_uid on uids (uid)")
@@ -48,14 +51,22 @@ class Uids:
     def add(self, old: str, uid: str) -> None:
         self.mapped = True
         self.db.execute("insert or ignore into uids values (?, ?)", (old, checked_uid(uid)))
-        if self.find(old) != uid:
+        if self.db.execute("select uid from uids where id = ?", (old,)).fetchone() != (uid,):
             raise Unreadable("an id is mapped to two uids", old)
 
     def find(self, old: str) -> str:
         if not self.mapped:
             return checked_uid(old)
         if row := self.db.execute("select uid from uids where id = ?", (old,)).fetchone():
+            self.applied = True
             return str(row[0])
         if self.db.execute("select 1 from uids where uid = ?", (old,)).fetchone():  # two people would share their chats
             raise Unreadable("a user is missing in --uids, and their id is another user's uid there", old)
         return checked_uid(old)
+
+    def warn(self, path: Path, account: Account) -> None:
+        """Call it after all users were looked up."""
+        if not self.applied:
+            account.warn("no user is in --uids, so all keep their ids", path)
+        for (uid,) in self.db.execute("select uid from uids group by uid having count(*) > 1"):
+            account.warn("several ids are mapped to one uid, which gets all their chats", quoted(uid))

@@ -21,17 +21,20 @@ from .slack_text import Object, Texts, object_in, objects_in, text_in
 
 CHAT_LISTS = "channels.json", "groups.json", "mpims.json", "dms.json"
 USER_LISTS = "users.json", "org_users.json"
-TEXT, NOTICE = 1, 1000
+WORKSPACE_ROLES = "is_admin", "is_owner", "is_primary_owner"
+NOTICE = 1000
 NOTICES = re.compile(r"(channel|group)_\w+|bot_(add|remove|enable|disable)|(un)?pinned_item|tombstone|reminder_add")
 # Exports for compliance also log what users have since changed or deleted.
 LOGGED = {"message_changed": "it is Slack's record of an edit", "message_deleted": "its author has deleted it",
           "message_replied": "it is Slack's record of a reply"}
+ADDED_BOT = re.compile(r"/services/(B\w+)\|([^<>]+)>")
 SLACKBOT = "USLACKBOT"
 
 
 @dataclass
 class Chat:
     id: str  # as stored
+    lacks_members: bool = False  # archiving empties a public channel's list, so those who took part stand in
     pins: set[str] = field(default_factory=set)
 
 
@@ -58,6 +61,7 @@ class Workspace:
     def __init__(self, files: slack_export.Files, history: History, uids: ids.Uids) -> None:
         self.files, self.history, self.uids, self.account = files, history, uids, history.account
         self.texts = Texts()
+        self.ranks: dict[str, int] = {}  # of the workspace's admins and owners, who manage every channel
         self.chats: dict[PurePosixPath, list[Chat]] = defaultdict(list)  # by the folders that they may have
         self.places = {path.parent for path in files if path.name in CHAT_LISTS}
 
@@ -93,12 +97,14 @@ class Workspace:
     def listed_user(self, _path: PurePosixPath, item: Object) -> None:
         profile = object_in(item.get("profile"))
         self.user(text_in(item.get("id")), name_in(profile) or name_in(item), picture_in(profile))
+        if not item.get("deleted") and (rank := sum(bool(item.get(flag)) for flag in WORKSPACE_ROLES)):
+            self.ranks[item["id"]] = rank
 
     def listed_chat(self, path: PurePosixPath, item: Object) -> None:
         slack_id, name = text_in(item.get("id")), text_in(item.get("name"))
         members = list(dict.fromkeys(texts_in(item.get("members"))))
         if path.name != "dms.json" and not item.get("is_im"):
-            chat = Chat(self.group(path.name, item, members))
+            chat = self.group(path.name, item, members)
         elif len(members) in (1, 2):
             chat = Chat(ids.direct_chat(self.uids.of(members[0]), self.uids.of(members[-1])))
         else:
@@ -108,8 +114,8 @@ class Workspace:
         for folder in {slack_id, slack_export.normal(name)} - {""}:
             self.chats[path.parent / folder].append(chat)
 
-    def group(self, listed_in: str, item: Object, members: list[str]) -> str:
-        group = Group(ids.group_id(text_in(item.get("id"))), text_in(item.get("name")))
+    def group(self, listed_in: str, item: Object, members: list[str]) -> Chat:
+        group = Group(ids.group_id(text_in(item.get("id"))), text_in(item.get("name")), listed=True)
         of_people = listed_in == "mpims.json" or bool(item.get("is_mpim"))
         public = listed_in == "channels.json" and not item.get("is_private") and not of_people
         if public:
@@ -119,14 +125,15 @@ class Workspace:
         if re.fullmatch(r"\d{1,10}", created := str(item.get("created")), re.ASCII):
             group.created_ms = int(created) * 1000
         group.archived, group.history_all = bool(item.get("is_archived")), not of_people
-        group.listed = bool(members) or not public  # archiving empties a channel's list
         self.history.add_group(group)
         owner = None if of_people else item.get("creator")
+        if not of_people and owner not in members:
+            owner = max(filter(self.ranks.get, members), key=self.ranks.__getitem__, default=None)
         if self.history.db.execute("select 1 from members where chat = ? and role = ?", (group.id, OWNER)).fetchone():
             owner = None  # a channel that workspaces share is listed in each
         for member in members:
             self.history.add_member(group.id, self.uids.of(member), OWNER if member == owner else MEMBER)
-        return group.id
+        return Chat(group.id, lacks_members=public and not members)
 
     def day(self, path: PurePosixPath) -> None:
         chats = self.chats.get(path.parent, [])
@@ -180,13 +187,22 @@ class Workspace:
             return
         microseconds, ts = microseconds_of(message.get("ts")), str(message["ts"])
         uid, alias = self.sender(message)
+        if chat.lacks_members and message.get("user"):
+            self.history.add_member(chat.id, uid, MEMBER)
         text = self.texts.message(message)
         if not text and message.get("reply_count"):
             text = "(a message without text)"  # it holds a thread together
         if not text:
             self.account.leave_out("it has no text and no file")
             return
-        payload = text_payload(f"{alias}: {text}" if alias else text, NOTICE if NOTICES.fullmatch(subtype) else TEXT)
+        if subtype == "bot_add" and (bot := ADDED_BOT.search(text_in(message.get("text")))):
+            self.user(bot[1], bot[2], "")  # older exports name a bot nowhere else
+        if NOTICES.fullmatch(subtype):  # apps show a notice as such only if it has no sender
+            actor = self.texts.users.get(text_in(message.get("user")))
+            unnamed = actor and subtype != "tombstone" and not text.startswith("@")
+            uid, payload = ids.SYSTEM_UID, text_payload(f"@{actor} {text}" if unnamed else text, NOTICE)
+        else:
+            payload = text_payload(f"{alias}: {text}" if alias else text)
         reactions, pinned = self.reactions(message, place), ts in chat.pins or bool(message.get("pinned_to"))
         marks = json.dumps({"reactions": reactions, "pinned": pinned}) if reactions or pinned else None
         root = str(message.get("thread_ts") or ts)

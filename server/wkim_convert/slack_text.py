@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -14,7 +15,8 @@ Object = dict[str, Any]
 LITERAL = re.compile(r"```\n?(?P<block>.+?)\n?```|`(?P<code>[^`\n]+)`|<(?P<link>[^<>\n]+)>|(?P<url>https?://[^\s<>*]+)"
                      r"|(?P<emoji>:[a-z0-9_+'-]{1,60}:(?::skin-tone-\d:)?)|(?P<mark>\x00)", re.DOTALL)
 LINK = re.compile(r"<([^<>\n]+)>")
-STYLES = [re.compile(rf"(?<![^\W_]|[{m}\\]){m}(?=[^\s{m}])([^{m}\n]+)(?<=\S){m}(?![^\W_]|{m})") for m in (r"\*", "_", "~")]
+# Bold and italic. The tildes around struck words stay, since the text would say something else without them.
+STYLES = [re.compile(rf"(?<![^\W_]|[{m}\\]){m}(?=[^\s{m}])([^{m}\n]+)(?<=\S){m}(?![^\W_]|{m})") for m in (r"\*", "_")]
 TOKEN = re.compile(r"(?<=[?&])t=xox[^&\s|>]*&?")  # an export's links open every file without signing in
 
 
@@ -95,14 +97,20 @@ class Texts:
             return self.link(sign + text_in(item.get(f"{kind}_id") or item.get("range")))
         if kind == "emoji":
             return emoji_of(text_in(item.get("name")))
+        if kind == "date":
+            return text_in(item.get("fallback"))
         if kind == "image":
             return labelled(text_in(item.get("alt_text")), text_in(item.get("image_url")))
         if kind in ("link", "button"):
             return labelled(text_in(text) or self.element(object_in(text)), text_in(item.get("url")))
         if isinstance(text, str):
-            return unescaped(text) if kind == "plain_text" else text
-        parts = [self.element(part) for part in objects_in([text]) + objects_in(item.get("fields"))
-                 + objects_in(item.get("elements"))]
+            text = unescaped(text) if kind == "plain_text" else text
+            return f"~{text}~" if object_in(item.get("style")).get("strike") else text
+        if isinstance(rows := item.get("rows"), list):
+            return "\n".join(" | ".join(map(self.element, objects_in(row))) for row in rows)
+        # Slack adds kinds of blocks, so whatever a block contains is searched for text.
+        inner = (objects_in(value if isinstance(value, list) else [value]) for value in item.values())
+        parts = [*map(self.element, itertools.chain(*inner)), without_token(text_in(item.get("title_url")))]
         if kind in ("rich_text_section", "rich_text_quote", "rich_text_preformatted"):
             return "".join(parts).rstrip("\n")
         return "\n".join("• " + part if kind == "rich_text_list" else part for part in parts if part)
@@ -129,7 +137,8 @@ class Texts:
         # What a person types is in both `text` and `blocks`. For an app's blocks, `text` is only a summary.
         if not text or any(block.get("type") != "rich_text" for block in blocks):
             shown = self.blocks(blocks)
-            text = shown if text in shown else "\n".join(filter(None, (text, shown)))
+            typed = any(block.get("type") == "rich_text" for block in blocks)
+            text = shown if (typed and shown) or text in shown else "\n".join(filter(None, (text, shown)))
         parts = [text]
         for item in objects_in(message.get("attachments")):
             previewed = text_in(item.get("original_url") or item.get("from_url"))

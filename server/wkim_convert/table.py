@@ -108,8 +108,12 @@ class Table:
             for pair in db.execute(f"""select min(id), max(id) from (select id from ({names}) group by id)
                                        group by skeleton(id) having count(*) > 1"""):
                 self.account.warn(f"ids that look alike are carried as different {kind}", " and ".join(map(ascii, pair)))
-            for (name,) in db.execute(f"select id from ({names}) where id glob '[1-9]*.[0-9][0-9][0-9]' group by id"):
-                if re.fullmatch(r"\d{1,3}(\.\d{3}){1,2}", name):
+            for (name,) in db.execute(f"""select id from ({names})
+                                          where id glob '[1-9]*.[0-9][0-9][0-9]' or instr(id, '??') group by id"""):
+                if "??" in name:
+                    self.account.warn("an id has question marks, as if the export had lost its letters; export in "
+                                      "UTF-8", quoted(name))
+                elif re.fullmatch(r"\d{1,3}(\.\d{3}){1,2}", name):
                     self.account.warn("an id is carried as it is, but may be a number that was formatted", quoted(name))
 
     def uid(self, row: Row, name: str) -> str:

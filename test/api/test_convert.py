@@ -26,7 +26,7 @@ HEADER = "id,time,from,to,group,text,thread\n"
 CLEAN = HEADER + ('1,2024-01-02T12:00:00Z,anna,1001,,"Grüße, ""Ben""\nbis bald",\n'
                   "2,2024-01-02T12:01:00Z,anna,,team,Café?,\n3,2024-01-02T12:02:00Z,1001,,team,NULL,2\n")
 PEOPLE = [{"id": "U1", "name": "anna", "profile": {"real_name": "Anna Ast", "image_192": "https://example.com/a.png"}},
-          {"id": "U2", "name": "ben"}, {"id": "U3", "name": "cat"}]
+          {"id": "U2", "name": "ben", "is_admin": True}, {"id": "U3", "name": "cat"}]
 
 
 def said(n, user="U1", text="hello", **more):
@@ -179,15 +179,17 @@ class Tables(Converting):
         self.assertEqual(self.records(), ordered)
 
     def test_doubts_are_carried_with_a_warning(self):
-        output = self.table(1, CLEAN + f"3,{NOON},Anna,,team,other,9\n4,{NOON},anna,,team,,\n")
-        for warning in "have the same id", "its root is no earlier", "'Anna' and 'anna'", "neither text nor payload: line 7":
+        output = self.table(1, CLEAN + f"3,{NOON},Anna,,team,other,9\n4,{NOON},anna,,team,,\n5,{NOON},anna,,??,lost,\n")
+        for warning in "question marks", "have the same id", "its root is no earlier", "'Anna' and 'anna'", "neither text nor payload: line 7":
             self.assertIn(warning, output)
-        self.assertEqual(len(self.texts()), 4)
+        self.assertEqual(len(self.texts()), 5)
 
     def test_mapped_ids_never_join_two_people(self):
         self.table(0, CLEAN, "--uids", self.file("uids.csv", "id;uid\nanna;a-1\n1001;\n"))
         self.assertEqual({m["from_uid"] for m in self.records("message")}, {"a-1", "1001"})
         self.assertIn("another user's uid", self.table(2, CLEAN, "--uids", self.file("uids.csv", "id,uid\nanna,1001\n")))
+        self.assertIn("no user is in", self.table(1, CLEAN, "--uids", self.file("uids.csv", "id,uid\nzoe,z\n")))
+        self.assertIn("several ids", self.table(1, CLEAN, "--uids", self.file("uids.csv", "id,uid\nanna,a\n1001,a\n")))
         self.assertIn("two uids", self.table(2, CLEAN, "--uids", self.file("uids.csv", "id,uid\nanna,a\nanna,b\n")))
         owners = self.file("members.csv", "group,uid,role\nteam,a,owner\nteam,b,Owner\n")
         self.assertIn("more than one owner", self.table(2, CLEAN, "--members", owners))
@@ -213,9 +215,12 @@ class Slack(Converting):
 
     def test_markup_becomes_plain_text(self):
         section = {"type": "section", "text": {"type": "mrkdwn", "text": "*Done* by <@U2>"}}
+
+        def cell(text, kind="rich_text"):
+            return {"type": kind, "elements": [{"type": "text", "text": text}]}
         cases = [
             ({"text": "<@U1> <@U9|guest> <!here> <!subteam^S1|@devs> <#C1> <#G1>"}, "@Anna Ast @guest @here @devs #général #G1"),
-            ({"text": "*bold* _it_ ~no~ *_both_* snake_case_name 2*3*4 __init__"}, "bold it no both snake_case_name 2*3*4 __init__"),
+            ({"text": "*bold* _it_ ~no~ *_both_* snake_case_name 2*3*4 __init__"}, "bold it ~no~ both snake_case_name 2*3*4 __init__"),
             ({"text": "`*x*` ```\na &lt; b &amp;amp; _c_\n``` &lt;@U1&gt;"}, "*x* a < b &amp; _c_ <@U1>"),
             ({"text": "*<https://example.com/_a_?b=1&amp;c=2|docs>* <http://example.com|example.com> <mailto:a@b.c|a@b.c>"},
              "docs (https://example.com/_a_?b=1&c=2) example.com a@b.c"),
@@ -225,11 +230,17 @@ class Slack(Converting):
             ({"text": "", "attachments": [{"title": "Build 7", "fields": [{"title": "State", "value": "*red*"}]}]},
              "Build 7\nState: red"),
             ({"text": "Done", "blocks": [section]}, "Done by @ben"),
+            ({"text": "Sums *now*", "blocks": [{"type": "rich_text", "elements": [cell("Sums now", "rich_text_section")]},
+                                              {"type": "table", "rows": [[cell("a"), cell("b")], [cell("1"), cell("2")]]}]},
+             "Sums now\na | b\n1 | 2"),
+            ({"text": "added an app: <https://example.com/services/B7|github>", "subtype": "bot_add"},
+             "@Anna Ast added an app: github (https://example.com/services/B7)"),
         ]
         files = {name: content for name, content in workspace().items() if "/" not in name}
         files["D1/2024-01-02.json"] = [said(n, **message) for n, (message, _) in enumerate(cases)]
         self.convert(0, "slack", self.zipped(files))
         self.assertEqual(self.texts(), [text for _, text in cases])
+        self.assertIn(("B7", "github"), [(profile["channel_id"], profile["name"]) for profile in self.records("profile")])
 
     def test_every_message_is_accounted_for(self):
         odd = [said(20, subtype="message_deleted", original=said(9, text="regretted")), said(21, text=""), {"text": "no time"}, 7,

@@ -75,6 +75,8 @@ class Import(srv.Running, test_convert.Converting):
         self.assertEqual(self.history("U3", "C1", view="pinned"), ["the plan"])
         self.assertEqual(self.names("anna", "B1", groups=["C1", "G2"]), ["Anna Ast", "Builds", "général", "Anna Ast, ben, cat"])
         self.assertEqual(self.roles("C1"), {"anna": "owner", "U2": "member", "U3": "member"})
+        self.assertEqual(self.roles("G1"), {"anna": "member", "U2": "owner"})  # the workspace's admin, for want of a creator
+        self.assertEqual([message["from_uid"] for message in self.page("U2", "G1")], ["anna", ""])
 
         def found(uid):
             return self.ok("/plugins/wk.plugin.search/usersearch", uid=uid, text="salaries")["total"]

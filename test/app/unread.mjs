@@ -269,6 +269,10 @@ try {
       await eventually('it counts', async () => await unread() === 1 && c.sdk.conversationManager.findConversation(c.room).unread === 1);
       await c.send('old', 2, 'an answer');
       await eventually('the send has read it', async () => await unread() === 0 && !c.sdk.conversationManager.findConversation(c.room).unread);
+      await earlier.send('eve', 'old', 2, { type: 8, name: 'a.pdf', ...mention }, { header: { red_dot: 0 } });
+      const chat = () => c.sdk.conversationManager.findConversation(c.room);
+      await eventually('a quiet mention counts, as on a server without defaults', () => chat().isMentionMe);
+      same(chat().lastMessage.content.constructor, c.names.UnknownContent);
     } finally {
       await earlier.end();
     }

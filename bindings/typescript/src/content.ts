@@ -1,7 +1,7 @@
 // Payloads as the SDK's content objects. Senders choose every byte, so nothing here throws.
 import type * as wk from 'wukongimjssdk';
 import { fromLatin1, toText } from './bytes.js';
-import type { Sdk } from './context.js';
+import type { Context, Sdk } from './context.js';
 import type { FileData } from './platform.js';
 
 const FILE = 8;
@@ -71,7 +71,8 @@ function displayable(sdk: Sdk, content: wk.MessageContent, { content: text, extr
 }
 
 // MessageContent.decode overflows the stack on a large payload in SDK 1.3, and parses it again for each nested quote.
-function fill(sdk: Sdk, content: wk.MessageContent, json: Json, depth: number): wk.MessageContent {
+function fill(context: Context, content: wk.MessageContent, json: Json, depth: number): wk.MessageContent {
+  const { sdk } = context;
   const { mention, reply } = json;
   Object.assign(content,
     { contentObj: json, _contentType: json.type, visibles: list(json.visibles), invisibles: list(json.invisibles) });
@@ -81,26 +82,28 @@ function fill(sdk: Sdk, content: wk.MessageContent, json: Json, depth: number): 
   if (isObject(reply)) {
     content.reply = new sdk.Reply();
     content.reply.decode({ ...reply, payload: undefined });
-    if (reply.payload) content.reply.content = fromJson(sdk, depth < QUOTES_MAX && reply.payload, depth + 1);
+    if (reply.payload) content.reply.content = fromJson(context, depth < QUOTES_MAX && reply.payload, depth + 1);
   }
   content.decodeJSON(json);
   return content;
 }
 
-function fromJson(sdk: Sdk, json: unknown, depth: number, bytes?: Uint8Array): wk.MessageContent {
+function fromJson(context: Context, json: unknown, depth: number, bytes?: Uint8Array): wk.MessageContent {
+  const { sdk } = context;
   if (!isObject(json) || Array.isArray(json)) return new sdk.UnknownContent();
   try {
     const registered = sdk.WKSDK.shared().getMessageContent(json.type as number);
-    const content = json.type === FILE && registered instanceof sdk.UnknownContent ? new (fileClass(sdk))() : registered;
+    const isFile = json.type === FILE && context.hasNewDefaults && registered instanceof sdk.UnknownContent;
+    const content = isFile ? new (fileClass(sdk))() : registered;
     if (content.decode !== sdk.MessageContent.prototype.decode) { // The app's class reads the bytes itself.
       content.decode(bytes ?? fromLatin1(unescape(encodeURIComponent(JSON.stringify(json)))));
       return content;
     }
-    if (displayable(sdk, content, json)) return fill(sdk, content, json, depth);
+    if (displayable(sdk, content, json)) return fill(context, content, json, depth);
   } catch {
     // It is shown as unknown.
   }
-  return fill(sdk, new sdk.UnknownContent(), json, QUOTES_MAX);
+  return fill(context, new sdk.UnknownContent(), json, QUOTES_MAX);
 }
 
 /** Undefined if the bytes are not JSON. */
@@ -112,6 +115,6 @@ export function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-export function toContent(sdk: Sdk, payload: Uint8Array): wk.MessageContent {
-  return fromJson(sdk, parseJson(payload), 0, payload);
+export function toContent(context: Context, payload: Uint8Array): wk.MessageContent {
+  return fromJson(context, parseJson(payload), 0, payload);
 }

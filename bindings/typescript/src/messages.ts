@@ -53,7 +53,7 @@ export function toReactions({ sdk, im }: Context, rows: ReactionRow[] = []): wk.
 
 export function toMessage(context: Context, channel: wk.Channel, row: MessageRow): wk.Message {
   const { sdk, api, streams } = context;
-  const content = toContent(sdk, fromBase64(row.payload ?? ''));
+  const content = toContent(context, fromBase64(row.payload ?? ''));
   const identity = { channel, messageID: row.message_idstr, messageSeq: Number(row.message_seq) };
   const isEdit = Boolean(row.version) && !row.revoke;
   const message = Object.assign(new sdk.Message(), identity, {

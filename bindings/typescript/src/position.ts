@@ -7,7 +7,6 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import type { Context } from './context.js';
 import type { ConversationRow } from './conversations.js';
-import { keepsMentions } from './mentions.js';
 import { unblockedMention } from './previews.js';
 import { type MessageWindow, isStored } from './window.js';
 
@@ -47,7 +46,7 @@ export class ReadPosition {
     const atEnd = !hasNewer && !entries.some(({ at, message }) => at > last && isStored(message));
     const to = Math.min(atEnd ? high : last, (mentions.find((seq) => !shown.has(seq)) ?? Infinity) - 1);
     const hasJumped = low > read + 1;
-    if (hasJumped && keepsMentions(context)) {
+    if (hasJumped && context.hasNewDefaults) { // Earlier defaults let the end of a chat read all of it.
       if (atEnd) this.leap = { low, to };
     } else if (atEnd || (to > read && !hasJumped)) {
       this.seenSeq = Math.max(this.seenSeq, to);

@@ -67,7 +67,7 @@ function decrypted({ im }: Context, payload: Uint8Array): Uint8Array {
 // authenticated. TLS protects the connection.
 function receiveMessage(context: Context, packet: wk.RecvPacket): void {
   const { sdk, im: { chatManager, channelManager } } = context;
-  const content = toContent(sdk, decrypted(context, packet.payload));
+  const content = toContent(context, decrypted(context, packet.payload));
   const details = { expire: packet.expire, bytes: packet.payload.length };
   const message = Object.assign(new sdk.Message(Object.assign(packet, { payload: new Uint8Array(0) })), { content });
   detailsOf.set(withRoot(message, packet.topic), details);

@@ -87,7 +87,7 @@ export function fromRow(context: Context, row: Row, file?: FileData): Unsent {
   const packet = Object.assign(new sdk.SendPacket(), { clientMsgNo, channelID, channelType, topic, expire, reddot: true,
     fromUID: im.config.uid, clientSeq: im.chatManager.getClientSeq(), payload: fromBase64(payload),
     setting: sdk.Setting.fromUint8(setting) });
-  const message = Object.assign(sdk.Message.fromSendPacket(packet, toContent(sdk, packet.payload)), { timestamp });
+  const message = Object.assign(sdk.Message.fromSendPacket(packet, toContent(context, packet.payload)), { timestamp });
   const upload = row.file && new QueuedUpload(context, packet, message, packet.payload);
   if (file) message.content.file = file;
   if (row.url) upload?.finish(row.url);

@@ -87,7 +87,7 @@ export class Sending {
   /** Without a cache, a file that can be uploaded now lets later messages pass, and joins the queue when it is done. */
   uploadTask(message: wk.Message): wk.MessageTask {
     const { context, manager } = this;
-    const keepsPlace = !!this.saved?.turns || !context.im.connectManager.connected();
+    const keepsPlace = !!this.saved?.turns || (context.hasNewDefaults && !context.im.connectManager.connected());
     if (!keepsPlace) return uploadTask(context, message);
     const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
     const upload = new QueuedUpload(context, packet, message);

@@ -6,7 +6,7 @@ import { type Context, type Update, channelFields } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
 import type { CachedView } from './device.js';
 import type { Expired } from './expiry.js';
-import { keepsMentions, mentionsUser } from './mentions.js';
+import { mentionsUser } from './mentions.js';
 import { ReadPosition } from './position.js';
 import type { Sending } from './sending.js';
 import { type Row, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
@@ -183,13 +183,13 @@ export class Timeline {
 
   private filterOf(view: View): Filter {
     // With earlier defaults, a hidden root leaves no line behind.
-    const hides = (message: wk.Message): boolean => (!keepsMentions(this.context) && this.hides(message)) || view.hides(message);
+    const hides = (message: wk.Message): boolean => (!this.context.hasNewDefaults && this.hides(message)) || view.hides(message);
     return { hides, conceals: (message) => this.hides(message),
       isLine: (message) => view.isLine(message), mentions: (message) => this.mentions(message) };
   }
 
   private mentions(message: wk.Message): boolean {
-    return keepsMentions(this.context) && mentionsUser(this.context, message);
+    return this.context.hasNewDefaults && mentionsUser(this.context, message);
   }
 
   private readonly pinsChanged = (): void => this.doubt();

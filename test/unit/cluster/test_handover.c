@@ -60,6 +60,8 @@ static void a_planned_move_leaves_no_call_unknown(void **state)
             nodes_step(&n);
         begin_calls(2 * CALLS, old);
         nodes_until(&n, leads_zero, &next);
+        for (unsigned i = 0; i < 3 * CALLS; i++) /* the old leader may hear of it later */
+            nodes_until(&n, is_done, &calls[i]);
         const unsigned done = executed(3 * CALLS);
         assert_true(done >= CALLS);
         assert_int_equal(add(0, 1), before + 1 + done - done / 4);

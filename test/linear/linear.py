@@ -213,7 +213,7 @@ def main():
     parser.add_argument("faults", nargs="*", default=FAULTS, metavar="FAULT", help="taken in turn")
     opt = parser.parse_args()
     srv.PROGRAM = str(opt.check.resolve().parent / "server")
-    print("seed %d" % opt.seed, flush=True)
+    print("SEED=%d" % opt.seed, flush=True)
     nemesis.OPTIONS["cluster"]["slotReplicaCount"] = opt.replicas
     field, verdict = nemesis.Field(opt.seed, opt.nodes), None
     try:

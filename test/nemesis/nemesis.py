@@ -205,13 +205,14 @@ def rounds(field, seed, count, chosen, replace):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=20)
-    parser.add_argument("--seed", type=int, default=int.from_bytes(os.urandom(3), "big"))
+    given = os.environ.get("SEED", "")  # as in the command that repeats a failure
+    parser.add_argument("--seed", type=int, default=int(given) if given.isdecimal() else int.from_bytes(os.urandom(3), "big"))
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--replace", action="store_true", help="a node is replaced during each fault")
     parser.add_argument("--keep", action="store_true", help="leave data and logs where they are")
     parser.add_argument("faults", nargs="*", metavar="FAULT", help="of these: " + " ".join(faults.FAULTS))
     opt = parser.parse_args()
-    print("seed %d" % opt.seed, flush=True)
+    print("SEED=%d" % opt.seed, flush=True)
     field, fine = Field(opt.seed, opt.nodes), False
     try:
         fine = rounds(field, opt.seed, opt.rounds, opt.faults or list(faults.FAULTS), opt.replace)

@@ -192,11 +192,13 @@ def soak(server, minutes, seed):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--minutes", type=float, default=20)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 30))
+    given = os.environ.get("SEED", "")  # as in the command that repeats a failure
+    parser.add_argument("--seed", type=int, default=int(given) if given.isdecimal() else random.SystemRandom().randrange(1 << 30))
     parser.add_argument("--keep", action="store_true", help="leave the server's folder")
     args = parser.parse_args()
     server = srv.Server(OPTIONS)
-    line("soak of %g minutes, seed %d, %s" % (args.minutes, args.seed, server.root))
+    print("SEED=%d" % args.seed, flush=True)
+    line("soak of %g minutes, %s" % (args.minutes, server.root))
     try:
         server.start()
         problems = soak(server, args.minutes, args.seed)

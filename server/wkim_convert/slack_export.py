@@ -111,6 +111,8 @@ def load(files: Files, path: PurePosixPath) -> list[Any]:
         items = json.loads(data)
     except (ValueError, RecursionError) as error:
         raise Unreadable("a file is not valid JSON", str(error)) from None
+    if items is None:  # as exporters in Go write an empty list
+        return []
     if not isinstance(items, list):
         raise Unreadable("a file holds no JSON array")
     return items

@@ -15,7 +15,8 @@ EARLIEST = datetime(1980, 1, 1, tzinfo=timezone.utc)  # anything before is a pla
 EPOCH, MICROSECOND = datetime(1970, 1, 1, tzinfo=timezone.utc), timedelta(microseconds=1)
 MONTHS = "january february march april may june july august september october november december".split()
 
-OFFSET = re.compile(r"(?:z|utc|gmt)|(?:utc|gmt)? ?([-+])(\d{1,2})(?::?([0-5]\d))?", re.IGNORECASE)
+# Go and Java add the zone's name to its offset.
+OFFSET = re.compile(r"z|utc|gmt|(?:utc|gmt)? ?([-+])(\d{1,2})(?::?([0-5]\d))?(?: [a-z]{3,5}|\[[\w/+-]+\])?", re.IGNORECASE)
 NUMBER = re.compile(r"(\d{9,19}|\d{1,3}(?:([,. '’])\d{3}){3,6})(?:[.,](\d+))?", re.ASCII)
 EXPONENT = re.compile(r"\d[.,]\d{6,}e\+?\d\d?", re.ASCII)  # a spreadsheet rounds to fewer digits
 CLOCK = r"""(?:(?:t|,?\ (?:at\ )?)(?P<h>\d{1,2}(?=[:.])|\d\d)[:.]?(?P<min>\d\d)(?:[:.]?(?P<s>\d\d)(?:[.,](?P<f>\d+))?)?

@@ -141,6 +141,7 @@ class Tables(Converting):
                 ["2024-01-02 13:00", "--zone", "Europe/Berlin"], ["2024/1/2 20:00", "--zone", "+08:00"],
                 ["2024年1月2日 20:00", "--zone", "Asia/Shanghai"], ["02.01.2024 12:00", "--zone", "UTC"],
                 ["1/2/24 7:00 AM", "--zone=-05:00", "--dates", "mdy"], ["02/01/2024 12:00 pm", "--zone", "UTC", "--dates", "dmy"],
+                ["2024-01-02 13:00:00 +0100 CET"], ["2024-01-02T13:00+01:00[Europe/Berlin]"],
                 ["2024-01-02T12:00Z", "--zone", "Asia/Shanghai"]):
             with self.subTest(time):
                 self.table(0, f'time,from,to,text\n"{time}",a,b,x\n', *words)
@@ -206,7 +207,7 @@ class Slack(Converting):
     def test_a_folder_and_its_archives_give_the_same_bundle(self):
         self.assertIn("carried: 8 messages, 5 chats", self.convert(0, "slack", self.zipped(workspace())))
         expected = self.records()
-        self.convert(0, "slack", self.zipped({**workspace(), "__MACOSX/D1/._2024-01-02.json": "junk"}, "Our export/"))
+        self.convert(0, "slack", self.zipped({**workspace(), "__MACOSX/D1/._2024-01-02.json": "junk", "org_users.json": "null"}, "Our export/"))
         self.assertEqual(self.records(), expected)
         for name, content in workspace().items():
             self.file("export/" + name.replace("é", "e\u0301"), json.dumps(content))

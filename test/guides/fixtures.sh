@@ -75,8 +75,6 @@ wukongim_data() {
     echo 'rootDir: new' >wk.yaml
 }
 
-wkim-convert() { python3 "$REPOSITORY/server/convert.py" "$@"; }
-
 # Runs the page's query on a small database.
 old_chat_database() {
     echo 'rootDir: new' >wk.yaml

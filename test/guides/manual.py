@@ -151,7 +151,7 @@ def main():
         if name.startswith("WK_"):
             del os.environ[name]
     os.environ.update(
-        PATH=f"{build}:{os.environ['PATH']}",
+        PATH=f"{build}:{ROOT}/test/guides/bin:{os.environ['PATH']}",
         PYTHONPATH=str(build / "python"),
         REPOSITORY=str(ROOT),
         no_proxy="*",

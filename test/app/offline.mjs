@@ -63,7 +63,10 @@ async function visit(device, views, options) {
   await eventually('the views are loaded', () => shown.every(({ snapshot }) => snapshot().messages.length && !snapshot().loading && !snapshot().cached));
   await tab.chat.profile(tab.channel('eve', 1));
   device.close(tab);
-  await eventually('the copy is written', () => device.text.includes('"pages":[{'));
+  // A slow start leaves time for an earlier write, with only some of the views. A small copy keeps just the last chat.
+  const kept = options?.limits?.maxBytes ? views.slice(-1) : views;
+  const hasPages = ([id]) => new RegExp(`"channel_id":"${id}"[^{}]*"pages":\\[\\{`).test(device.text);
+  await eventually('the copy is written', () => kept.every(hasPages) && device.text.split('"look":').length > kept.length);
 }
 
 async function restore(name, meanwhile) {

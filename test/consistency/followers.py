@@ -56,8 +56,13 @@ class UpdateCursors(Follower):
             if not channel.disbanded:
                 copy = self.copies[channel]
                 self.catch_up(channel, copy)
-                same(views.states(self.w, copy.values()), views.expected(channel.live), channel.id)
-                same({seq: views.reactions_of(m) for seq, m in copy.items()}, views.expected_reactions(channel),
+                # The cursor is always a user's, so it tells nothing of the messages from before their erasure.
+                hidden_to = channel.erased_through.get(channel.reader, 0)
+                copy = {seq: m for seq, m in copy.items() if seq > hidden_to}
+                live = [m for m in channel.live if m.seq > hidden_to]
+                same(views.states(self.w, copy.values()), views.expected(live), channel.id)
+                same({seq: views.reactions_of(m) for seq, m in copy.items()},
+                     {seq: found for seq, found in views.expected_reactions(channel).items() if seq > hidden_to},
                      f"reactions in {channel.id}")
 
 

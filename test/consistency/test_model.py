@@ -129,7 +129,7 @@ class Consistency(unittest.TestCase):
         try:
             (play or self.play)(w)
         except Exception:
-            print(f"SEED={SEED} ROUNDS={ROUNDS} {self.id()}", *w.log, w.server.tail(10), sep="\n")
+            print(f"\nSEED={SEED} ROUNDS={ROUNDS} {self.id()}", *w.log, w.server.tail(10), sep="\n")
             raise
 
     def test_one_node(self):

@@ -12,7 +12,7 @@ NAMES = {"message": "messages", "log": "chats", "member": "members of groups", "
 
 
 class Unreadable(ValueError):
-    """One row or message cannot be converted. The reason is the same for all its like, so that they can be counted."""
+    """One row or message cannot be converted. The value is kept apart, so that equal reasons can be counted."""
 
     def __init__(self, reason: str, value: object = None) -> None:
         super().__init__(reason if value is None else f"{reason}: {quoted(value)}")
@@ -40,7 +40,7 @@ class Account(Report):
             self.warn(f"left out, because {reason}", case)
 
     def refuse(self, error: Unreadable, place: str, is_message: bool = False) -> None:
-        """The conversion goes on to find all faults, but gives no bundle unless it may be lossy."""
+        """The conversion goes on to find all faults, but writes a bundle only with --lossy."""
         self.unreadable.add(error.reason, place if error.value is None else f"{quoted(error.value)} in {place}")
         if is_message:
             self.leave_out(error.reason)

@@ -131,13 +131,13 @@ class History:
         return name[:NAME_MAX], avatar
 
     def add_user(self, uid: str, name: str, avatar: str) -> bool:
-        """The first profile of a user stays. False if that is another one."""
+        """Keeps the first profile of a user. Returns False if this one differs from it."""
         row = uid, *self.profile(uid, name, avatar)
         self.db.execute("insert or ignore into users values (?, ?, ?)", row)
         return bool(self.db.execute("select * from users where uid = ?", (uid,)).fetchone() == row)
 
     def add_group(self, group: Group) -> bool:
-        """The first description of a group stays. False if that is another one."""
+        """Keeps the first description of a group. Returns False if this one differs from it."""
         group.name, group.avatar = self.profile(group.id, group.name, group.avatar)
         row = astuple(group)
         self.db.execute("insert or ignore into groups values (?, ?, ?, ?, ?, ?, ?)", row)

@@ -1,7 +1,7 @@
 """Reads the export of a Slack workspace.
 
-An export has lists of users and chats, and beside them a folder for each chat with a file for each day. That of an
-organisation has several such places. Only a chat's listed members get it, so a folder that no list names is left out."""
+An export has lists of users and chats, and beside them a folder for each chat with a file for each day. An Enterprise
+Grid export repeats this for each workspace. A folder that no list names is left out, because its members are unknown."""
 
 from __future__ import annotations
 
@@ -173,7 +173,7 @@ class Workspace:
         found = []
         for reaction in objects_in(message.get("reactions")):
             name, users, count = text_in(reaction.get("name")), texts_in(reaction.get("users")), reaction.get("count")
-            emoji = emoji_of(name).encode().decode()
+            emoji = emoji_of(name).encode().decode()  # raises UnicodeError for half of a surrogate pair
             found += [(self.uids.of(user), emoji) for user in users]
             if isinstance(count, int) and count > len(users):
                 self.account.warn("a reaction is left out, because the export does not say whose it is", place,

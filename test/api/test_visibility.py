@@ -43,7 +43,7 @@ class LiveEvents(srv.Running, unittest.TestCase):
             enable_hints(client)
 
     def hear(self, event: str, word: str) -> set[str]:
-        """The users who have got such an event.  A message to them all comes after it."""
+        """The users who have got such an event.  A direct message to each comes after it, unless the group is large."""
         number = f"n{next(numbers)}"
         for uid, client in self.clients.items():
             User(self.server, "bot", channel_id=uid, channel_type=1).send("sync", client_msg_no=number)
@@ -51,11 +51,22 @@ class LiveEvents(srv.Running, unittest.TestCase):
         return {uid for uid, client in self.clients.items()
                 if any(one.get("event") == event and word.encode() in one["data"] for one in client.kept)}
 
-    def readers(self, stream: str, **more: Any) -> set[str]:
+    def write(self, stream: str, **more: Any) -> str:
         word = f"word{next(numbers)}z"
         self.bot.ok("/message/event", **{"from_uid": "bot", "client_msg_no": stream, "event_id": word, "event_type": "stream.delta",
                                          "payload": {"kind": "text", "delta": word}, **more})
-        return self.hear("stream.delta", word)
+        return word
+
+    def readers(self, stream: str, **more: Any) -> set[str]:
+        return self.hear("stream.delta", self.write(stream, **more))
+
+    def assert_readers_in_large_group(self, *streams: tuple[str, set[str]]) -> None:
+        """A large group is served in pieces, so a direct message can overtake its events.  This waits for the readers."""
+        def check() -> None:
+            self.assertEqual([self.hear("stream.delta", word) for word in words], [readers for _, readers in streams])
+
+        words = [self.write(stream) for stream, _ in streams]
+        srv.eventually(check)
 
     def open(self, stream: str, **more: Any) -> None:
         self.bot.send("{}", client_msg_no=stream, is_stream=1, **more)
@@ -70,24 +81,24 @@ class LiveEvents(srv.Running, unittest.TestCase):
             self.open(stream)
             self.add(newcomer)
         self.open("third")
+        first, second, third = ("first", {"ann"}), ("second", {"ann", "bob"}), ("third", {"ann", "bob", "cat"})
         for restarts in True, False:
-            self.assertEqual([self.readers(stream) for stream in ("third", "second", "first", "second", "third")],
-                             [{"ann", "bob", "cat"}, {"ann", "bob"}, {"ann"}, {"ann", "bob"}, {"ann", "bob", "cat"}])
+            self.assert_readers_in_large_group(third, second, first, second, third)
             if restarts:
                 self.assertEqual(self.server.stop(), 0)
                 self.server.start()
                 self.connect("ann", "bob", "cat")
         self.bot.ok("/channel/info", history="all")
-        self.assertEqual(self.readers("first"), {"ann", "bob", "cat"})
+        self.assert_readers_in_large_group(("first", {"ann", "bob", "cat"}))
         self.bot.ok("/channel/blacklist_add", uids=["bob"])
-        self.assertEqual(self.readers("first"), {"ann", "cat"})
+        self.assert_readers_in_large_group(("first", {"ann", "cat"}))
         self.bot.ok("/conversations/delete", uid="cat")
-        self.assertEqual(self.readers("third"), {"ann"})
+        self.assert_readers_in_large_group(("third", {"ann"}))
         self.bot.ok("/channel/blacklist_remove", uids=["bob"])
         self.open("fourth")
-        self.assertEqual(self.readers("fourth"), {"ann", "bob", "cat"})
+        self.assert_readers_in_large_group(("fourth", {"ann", "bob", "cat"}))
         self.bot.ok("/channel/info", disband=1)
-        self.assertEqual(self.readers("fourth"), set())
+        self.assert_readers_in_large_group(("fourth", set()))
 
     def test_a_stream_that_is_not_stored_keeps_its_first_members(self) -> None:
         self.start({}, "ann", "bob")

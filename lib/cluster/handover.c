@@ -429,6 +429,8 @@ void wk_handover_tick(struct wk_slot_runner *r)
 
     if (fitness == WK_FIT)
         r->fit_ms = r->shard->now_ms;
+    if (fitness == WK_FIT_TO_FOLLOW) /* its report replaces the minute after giving way */
+        r->slow_ms = 0;
     if (fitness == WK_UNFIT && r->slow_ms <= r->shard->now_ms) /* it may send no reports */
         r->slow_ms = r->shard->now_ms + SICK_TELL_MS;
     wk_quiet_review(r, all_sick || atomic_load(&c->leaving) || fitness != WK_FIT);

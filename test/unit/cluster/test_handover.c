@@ -1,6 +1,8 @@
 /* Leaderships that go to another node on purpose. */
 #include "three.h"
 
+#include "cluster/vitals.h"
+
 #define CALLS 20
 
 static struct cl_call calls[3 * CALLS];
@@ -196,6 +198,37 @@ static void a_leader_whose_disk_stands_still_gives_way(void **state)
     assert_equal_rows();
 }
 
+/* Writes, so that every node measures its disk, and returns a peer's view of the node. */
+static enum wk_fitness fitness_after_a_second(unsigned node)
+{
+    (void)add(0, 1);
+    nodes_pass(&n, 1000);
+    return wk_vitals_fitness(n.node[(node + 1) % 3].cluster, (uint16_t)(node + 1), n.now_ms);
+}
+
+/* Otherwise a node that hangs next may find no heir for the rest of a minute. */
+static void who_gave_way_takes_slots_again_once_its_disk_has_recovered(void **state)
+{
+    (void)state;
+    const unsigned old = (unsigned)nodes_leader(&n, 0);
+    const uint64_t since = n.now_ms;
+    struct cl_call call;
+
+    atomic_store(&n.node[old].stuck, true);
+    begin(&call, old, OP_ADD, 0, 1);
+    nodes_pass(&n, 10000);
+    assert_int_not_equal(nodes_leader(&n, 0), old);
+    wk_call_fini(&call.call);
+    atomic_store(&n.node[old].stuck, false);
+    nodes_pass(&n, 2000);
+    assert_int_equal(fitness_after_a_second(old), WK_FIT_TO_FOLLOW);
+    while (fitness_after_a_second(old) != WK_FIT)
+        assert_true(n.now_ms - since < 45000);
+    nodes_pass(&n, 4500);
+    assert_false(
+        wk_cluster_declines_lead(n.node[(old + 1) % 3].cluster, (uint16_t)(old + 1), n.now_ms));
+}
+
 /* Under steady load some of its log is always under way. */
 static void a_leader_with_a_quick_disk_stays(void **state)
 {
@@ -304,6 +337,7 @@ int main(void)
         THREE(an_heir_that_has_just_started_takes_over_at_once),
         THREE(who_stops_prefers_an_heir_that_has_not_just_come_back),
         THREE(a_leader_whose_disk_stands_still_gives_way),
+        THREE(who_gave_way_takes_slots_again_once_its_disk_has_recovered),
         THREE(a_leader_with_a_quick_disk_stays),
         THREE(a_leader_that_cannot_write_gives_way),
         THREE(who_cannot_write_gives_way_to_a_damaged_node),

@@ -35,10 +35,12 @@ create table members (chat text, uid text, role, primary key (chat, uid)) withou
 REPEATS = """
 create index staged_by_id on staged (chat, id) where id is not null;
 create table repeats as
-    select b.rowid as n, b.id, b.place,
-           (a.us, a.sender, a.payload) = (b.us, b.sender, b.payload) and a.root is b.root as same
-    from (select chat, id, min(rowid) as n from staged where id is not null group by chat, id having count(*) > 1) d
-    cross join staged a on a.rowid = d.n cross join staged b on b.chat = d.chat and b.id = d.id and b.rowid > d.n;
+    select n, id, place, same from (
+        select b.rowid as n, b.id, b.place, d.n as first_n,
+               row_number() over (partition by d.n, b.us, b.sender, b.root, b.payload order by b.rowid) > 1 as same
+        from (select chat, id, min(rowid) as n from staged where id is not null group by chat, id having count(*) > 1) d
+        cross join staged b on b.chat = d.chat and b.id = d.id)
+    where n != first_n;
 drop index staged_by_id;
 delete from staged where rowid in (select n from repeats where same);
 """

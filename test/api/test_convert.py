@@ -185,6 +185,11 @@ class Tables(Converting):
             self.assertIn(warning, output)
         self.assertEqual(len(self.texts()), 5)
 
+    def test_a_repeat_of_any_message_with_that_id_is_left_out(self):
+        output = self.table(1, HEADER + "".join(f"1,{NOON},anna,,team,{text},\n" for text in "abbab"))
+        self.assertIn("3, because it repeats", output)
+        self.assertEqual(self.texts(), ["a", "b"])
+
     def test_mapped_ids_never_join_two_people(self):
         self.table(0, CLEAN, "--uids", self.file("uids.csv", "id;uid\nanna;a-1\n1001;\n"))
         self.assertEqual({m["from_uid"] for m in self.records("message")}, {"a-1", "1001"})

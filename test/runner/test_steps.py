@@ -1,5 +1,7 @@
 """The suite table and the runner of its steps, on small makefiles."""
+import contextlib
 import os
+import select
 import subprocess
 import sys
 import tempfile
@@ -94,8 +96,8 @@ class Steps(unittest.TestCase):
     def test_a_step_that_hangs_is_ended_and_its_processes_are_named(self):
         self.assertEqual(self.run_rows(["idle - hangs"], STEP_SECONDS="5"), (1, "2 passed, 1 failed"))
         self.assertRegex(self.output.split("==== summary")[1], "did not end within 5 s.*\n.*sleep 600")
-        command = Path("/proc", (self.root / "pid").read_text().strip(), "cmdline")
-        self.assertFalse(command.exists() and command.read_text())
+        with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(int((self.root / "pid").read_text()))) as process:
+            self.assertTrue(select.select([process], [], [], 60)[0])  # a killed process ends only when it next gets a core
         self.assertIn("STEP_SECONDS must be a positive number", self.run_rows(["own - good"], STEP_SECONDS="1h")[1])
 
     def test_skips_are_counted_and_fail_in_ci(self):

@@ -139,7 +139,7 @@ static void node_look(struct wk_shard *s, struct wk_post *p)
 
     for (uint32_t i = 0; i < wk_cluster_slot_count(l->cluster); i++)
         l->full += wk_slot_status(wk_cluster_slot(l->cluster, i), &st) &&
-                   st.role == WK_RAFT_LEADER && st.conf.n_voters == l->voters;
+                   st.role == WK_RAFT_LEADER && st.conf.n_voters == l->voters && !st.conf.joint;
     sem_post(&l->seen);
 }
 

@@ -34,7 +34,7 @@ enum process_ask {
     PROCESS_SEND,  /* message `what` of group g<where>: its number, or a negative code */
     PROCESS_LAST,  /* highest number of group g<where>, or a negative code */
     PROCESS_LEADS, /* slots that it leads */
-    PROCESS_FULL,  /* of these, slots with `what` voters */
+    PROCESS_FULL,  /* of these, slots with `what` voters, of whom any majority is a quorum */
     PROCESS_CPU_US /* its CPU time so far */
 };
 int64_t processes_ask(struct processes *p, unsigned i, enum process_ask ask, uint32_t where,

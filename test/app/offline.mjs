@@ -389,18 +389,20 @@ function stepsOf(walk) {
     queued.push(item);
     if (!walk.faulty) await eventually('it is saved', () => device.text.includes(message.clientMsgNo) || message.messageSeq);
   };
+  // With a failing storage, a message that neither the server nor a tab has may be lost.
+  const excuseUnheld = async () => {
+    const safe = [...device.tabs.flatMap(unsentOf), ...(await Promise.all(ids.map((id) => storedBy(device.uid, id)))).flat()];
+    for (const item of queued) if (!item.done && !safe.includes(item.words)) item.fate = 'either';
+  };
   const replace = (how) => async () => {
-    const tab = pick(device.tabs);
-    device[how](tab);
-    // With a failing storage, a message that neither the server nor the other tab has may be lost with this one.
-    const safe = walk.faulty && [...device.tabs.flatMap(unsentOf), ...(await Promise.all(ids.map((id) => storedBy(device.uid, id)))).flat()];
-    for (const item of queued) if (safe && !item.done && !safe.includes(item.words)) item.fate = 'either';
+    device[how](pick(device.tabs));
+    if (walk.faulty) await excuseUnheld();
     await walk.open();
   };
   const fault = (make) => () => {
     walk.faulty = true;
     queued.filter(({ fate, done }) => fate === 'discarded' && !done).forEach((item) => { item.fate = 'either'; }); // Its record may go.
-    make();
+    return make();
   };
   const steps = {
     text: queue((tab, id, words) => tab.send(id, 2, words)), file: queue(sendFile), textAgain: () => steps.text(),
@@ -426,8 +428,11 @@ function stepsOf(walk) {
     storage: () => any({
       flaky: fault(() => { let calls = 0; device.fault = () => { if (++calls % 3 === 0) throw new Error('flaky'); }; }),
       full: fault(() => { device.fault = (name) => { if (name === 'update') throw new Error('full'); }; }),
-      evicted: fault(() => device.items.clear()),
-      damaged: fault(() => device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)))) }),
+      evicted: fault(() => { device.items.clear(); return excuseUnheld(); }),
+      damaged: fault(() => {
+        device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)));
+        return excuseUnheld();
+      }) }),
   };
   return steps;
 }

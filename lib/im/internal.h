@@ -156,6 +156,7 @@ struct im_login {
     struct im_holder *holder; /* of its node; NULL without other nodes */
     uint64_t number;          /* grows from login to login, whoever leads */
     uint64_t since_ms;        /* Unix time of the login; 0: it was under an earlier leader */
+    uint64_t admitted_ms;     /* the same time on the shard's clock */
     struct im_status *status; /* status.c */
     struct im_written written;
     uint8_t flag, level;      /* of the device */

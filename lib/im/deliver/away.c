@@ -96,7 +96,7 @@ static enum im_receipt away_receipt(const struct review *r, const struct im_walk
     if (l->written.number >= w->last_push)
         return IM_RECEIPT_WRITTEN;
     if ((l->written.behind && age_ms >= IM_WRITTEN_SLOW_MS) ||
-        (!h->whole && r->ps->shard->now_ms >= h->silent_ms + SILENT_MS))
+        (!im_login_is_awaited(l) && r->ps->shard->now_ms >= h->silent_ms + SILENT_MS))
         return IM_RECEIPT_MISSED;
     return away_unconfirmed(r, w, h->whole);
 }

@@ -154,7 +154,7 @@ enum im_receipt im_written_look(struct im_slot *is, struct im_login *l, uint64_t
 enum im_receipt im_written_receipt(struct im_slot *is, struct im_login *l, uint64_t stored_ms,
                                    bool answered)
 {
-    if (l->kicked || !im_login_is_reachable(l) || l->written.missed_ms >= stored_ms)
+    if (l->kicked || !im_login_is_awaited(l) || l->written.missed_ms >= stored_ms)
         return IM_RECEIPT_MISSED;
     if (is->im->alone && !l->coming)
         return im_written_look(is, l, stored_ms);

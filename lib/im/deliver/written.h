@@ -13,6 +13,13 @@ static inline bool im_login_is_reachable(const struct im_login *l)
     return !l->holder || l->holder->here || l->holder->whole;
 }
 
+/* Whether it is worth waiting for a stored message to reach the login.  A node that has brought a
+ * login since it fell silent is back, and gets its kept messages once it has named its clients. */
+static inline bool im_login_is_awaited(const struct im_login *l)
+{
+    return im_login_is_reachable(l) || l->admitted_ms > l->holder->silent_ms;
+}
+
 /* For a message that was stored at stored_ms and is marked for msg.push.  answered: the slot has
  * answered its IM_DELIVER. */
 enum im_receipt im_written_receipt(struct im_slot *is, struct im_login *l, uint64_t stored_ms,

@@ -324,6 +324,7 @@ static void presence_end_login(struct im_slot *is, struct im_login *l, bool coun
 {
     if (counts) {
         l->since_ms = wk_slot_shard(is->slot)->wall_ms;
+        l->admitted_ms = wk_slot_shard(is->slot)->now_ms;
         presence_set(l, false, l->kicked, l->send_ban);
         presence_kick_older(is, l);
         presence_tell_online(is->im, l->user, l, true);

@@ -294,6 +294,9 @@ class Remote(Served):
                 error = caught.exception
                 self.assertEqual((type(error), error.code.name), (wkim.Refused, "EDENIED") if compat else (wkim.Error, "EBUSY"))
                 self.assertEqual((error.reason, error.outcome()), (wkim.Reason.SYSTEM_ERROR, wkim.Outcome.RETRY))
+                with self.assertRaises(wkim.Error) as other:
+                    node.channel_get("missing")
+                self.assertFalse(hasattr(other.exception, "reason"), "programs tell refusals from other errors by it")
             service.close()
 
     def test_other_tasks_run_while_a_probe_waits(self):

@@ -58,7 +58,7 @@ class Error(Exception):
     """A call that failed: `code` for programs, `text` for people."""
 
     refusal = ""  # why a call of Updates was refused, such as "not_author"
-    reason: _abi.Reason = _abi.Reason.UNKNOWN  # what a client would be told; Refused and a call's EBUSY have one
+    reason: _abi.Reason  # what a client would be told; only Refused and a call's EBUSY have one
 
     def __init__(self, code: int, text: str) -> None:
         super().__init__(code, text)

@@ -11,6 +11,7 @@ import { App, RUNS, same } from './client.mjs';
 
 const [SEEDS, STEPS] = [Number(process.env.SEEDS ?? 3), Number(process.env.STEPS ?? 40)];
 const [PAGE, SCREEN] = [6, 3];
+const BEFORE_POLL_MS = 25000; // The adapter reads the list again after a minute anyway.
 const server = await Server.one({ defaults: process.env.DEFAULTS ?? '0.7', tokenAuthOn: true, storage: { sync: false },
   clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 const group = (id) => ({ channel_id: id, channel_type: 2 });
@@ -273,6 +274,51 @@ try {
       const chat = () => c.sdk.conversationManager.findConversation(c.room);
       await eventually('a quiet mention counts, as on a server without defaults', () => chat().isMentionMe);
       same(chat().lastMessage.content.constructor, c.names.UnknownContent);
+    } finally {
+      await earlier.end();
+    }
+  });
+
+  await check('with earlier defaults, a send clears an unread count that appears while it is on its way', async () => {
+    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401' } });
+    try {
+      await earlier.start();
+      await earlier.group('race', ['eve', 'dan']);
+      await earlier.send('dan', 'race', 2, { type: 1, content: 'hello' }, { wait: 1 });
+      const c = new App(RUNS[1], earlier);
+      const held = [];
+      let holds = false;
+      apps.push(c);
+      await c.install('dan', { async fetch(url, init) {
+        const response = await fetch(url, init);
+        if (holds && url.includes('/conversation/')) await new Promise((release) => held.push(release));
+        return response;
+      } }).synced();
+      const unread = () => c.sdk.conversationManager.findConversation(c.channel('race', 2)).unread;
+
+      const frames = [];
+      c.socket.send = (frame) => frames.push(frame);
+      await c.send('race', 2, 'slow');
+      await earlier.send('eve', 'race', 2, { type: 1, content: 'overtakes it' }, { wait: 1 });
+      await eventually('it counts', () => unread() === 1 && frames.length);
+      delete c.socket.send;
+      frames.forEach((frame) => c.socket.send(frame));
+      await eventually('the send has read the message that overtook it', () => unread() === 0, BEFORE_POLL_MS);
+
+      await earlier.send('eve', 'race', 2, { type: 1, content: 'a question' }, { wait: 1 });
+      await eventually('it counts', () => unread() === 1);
+      await earlier.send('dan', 'race', 2, { type: 1, content: 'sent elsewhere' }, { wait: 1 });
+      await eventually('a send from elsewhere reads it', () => unread() === 0, BEFORE_POLL_MS);
+
+      holds = true;
+      await earlier.post('/conversations/setUnread', { uid: 'dan', ...group('race'), unread: 2 });
+      await eventually('a row with the count is on its way', () => held.length);
+      await c.acked(await c.send('race', 2, 'fast'));
+      holds = false;
+      const counts = [];
+      c.sdk.conversationManager.addConversationListener(() => counts.push(unread()));
+      held.forEach((release) => release());
+      await eventually('the outdated row is read again', () => counts.some(Boolean) && unread() === 0, BEFORE_POLL_MS);
     } finally {
       await earlier.end();
     }

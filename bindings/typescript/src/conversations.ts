@@ -42,6 +42,8 @@ interface Page {
 export interface Observer {
   changed(channel: wk.Channel, row: ConversationRow): void;
   unresolved(channel: wk.Channel): void;
+  /** The channel's row has to be read again. */
+  outdated(channel: wk.Channel): void;
   /** The server may have gone back to a backup. */
   reset(): void;
 }
@@ -73,6 +75,7 @@ export class Conversations {
       if (!message.channel.channelID) return; // The server keeps no conversation with the system account.
       if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
       this.meanwhile?.push(message);
+      this.followReply(message);
       if (this.previews.takes(message)) return;
       this.cover(this.manager.findConversation(message.channel)?.lastMessage);
       count(message);
@@ -89,6 +92,7 @@ export class Conversations {
   stored(message: wk.Message): void {
     const shown = this.manager.findConversation(message.channel)?.lastMessage;
     this.cover(message);
+    this.followReply(message);
     if (shown && (shown === message || !shown.messageSeq)) this.meanwhile?.push(message);
     else if (!shown || shown.messageSeq < message.messageSeq) this.manager.updateOrAddConversation(message);
   }
@@ -144,6 +148,11 @@ export class Conversations {
     for (let i = 0; i < channels.length; i += PAGE) {
       await this.read('/conversation/retry', { channels: channels.slice(i, i + PAGE).map(channelFields) });
     }
+  }
+
+  // A stored message of the user can mark its chat as read on the server, which sends no hint for that.
+  private followReply({ fromUID, channel, messageSeq }: wk.Message): void {
+    if (messageSeq && fromUID === this.context.im.config.uid && this.manager.findConversation(channel)?.unread) this.observer.outdated(channel);
   }
 
   private cover(message?: wk.Message): void {

@@ -73,6 +73,7 @@ export class Sync {
         this.unresolved = true;
         this.staleRows.add(channel);
       },
+      outdated: (channel) => this.touch(channel),
       reset: () => this.history.rewind(),
     });
     context.replace(config.provider, 'syncConversationsCallback', async () => {
@@ -87,7 +88,6 @@ export class Sync {
       this.readGroups.forEach((channel) => this.touchGroup({ channel, settings: true }));
       this.schedule(0);
     });
-    this.followReplies();
     eventManager.addEventListener(hinted);
     context.onClose(() => {
       eventManager.removeEventListener(hinted);
@@ -148,25 +148,6 @@ export class Sync {
   /** A room's events are announced as a group's only to an app that has read the room as a group. */
   touchIfFollowed(channel: wk.Channel): void {
     if (this.readGroups.has(channel.getChannelKey())) this.touchGroup({ channel, members: [], settings: true });
-  }
-
-  // Sending marks a chat as read on the server, without a hint.
-  private followReplies(): void {
-    const { chatManager, config, conversationManager } = this.context.im;
-    const unacknowledged = new Map<number, wk.Channel>();
-    const sent = ({ fromUID, channel, header, messageSeq, clientSeq }: wk.Message): void => {
-      if (fromUID !== config.uid || header.noPersist || !conversationManager.findConversation(channel)?.unread) return;
-      if (messageSeq) this.touch(channel);
-      else unacknowledged.set(clientSeq, channel);
-    };
-    const acknowledged = ({ clientSeq }: wk.SendackPacket): void => {
-      const channel = unacknowledged.get(clientSeq);
-      unacknowledged.delete(clientSeq);
-      if (channel) this.touch(channel);
-    };
-    this.context.onMessage(sent);
-    chatManager.addMessageStatusListener(acknowledged);
-    this.context.onClose(() => chatManager.removeMessageStatusListener(acknowledged));
   }
 
   private hinted(type: string, data: Hint): void {

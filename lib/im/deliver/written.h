@@ -13,8 +13,8 @@ static inline bool im_login_is_reachable(const struct im_login *l)
     return !l->holder || l->holder->here || l->holder->whole;
 }
 
-/* Whether it is worth waiting for a stored message to reach the login.  A node that has brought a
- * login since it fell silent is back, and gets its kept messages once it has named its clients. */
+/* Whether the leader waits for a delivery to this login, instead of counting it as missed.  A
+ * login that arrived after its node stopped answering shows that the node is back. */
 static inline bool im_login_is_awaited(const struct im_login *l)
 {
     return im_login_is_reachable(l) || l->admitted_ms > l->holder->silent_ms;

@@ -386,17 +386,17 @@ function stepsOf(walk) {
   const queue = (send) => async () => {
     const item = { id: ids[random(2)], words: `own ${queued.length}`, fate: 'stored' };
     const message = await send(pick(device.tabs), item.id, item.words);
-    queued.push(item);
+    queued.push(Object.assign(item, { no: message.clientMsgNo }));
     if (!walk.faulty) await eventually('it is saved', () => device.text.includes(message.clientMsgNo) || message.messageSeq);
   };
   // With a failing storage, a message that neither the server nor a tab has may be lost.
-  const excuseUnheld = async () => {
+  const excuseUnheld = async (items) => {
     const safe = [...device.tabs.flatMap(unsentOf), ...(await Promise.all(ids.map((id) => storedBy(device.uid, id)))).flat()];
-    for (const item of queued) if (!item.done && !safe.includes(item.words)) item.fate = 'either';
+    for (const item of items) if (!item.done && !safe.includes(item.words)) item.fate = 'either';
   };
   const replace = (how) => async () => {
     device[how](pick(device.tabs));
-    if (walk.faulty) await excuseUnheld();
+    if (walk.faulty) await excuseUnheld(queued);
     await walk.open();
   };
   const fault = (make) => () => {
@@ -404,6 +404,11 @@ function stepsOf(walk) {
     queued.filter(({ fate, done }) => fate === 'discarded' && !done).forEach((item) => { item.fate = 'either'; }); // Its record may go.
     return make();
   };
+  const destroy = (how) => fault(() => {
+    const { text } = device;
+    how();
+    return excuseUnheld(queued.filter(({ no }) => text.includes(no)));
+  });
   const steps = {
     text: queue((tab, id, words) => tab.send(id, 2, words)), file: queue(sendFile), textAgain: () => steps.text(),
     change: () => any(changes), changeAgain: () => any(changes),
@@ -428,11 +433,8 @@ function stepsOf(walk) {
     storage: () => any({
       flaky: fault(() => { let calls = 0; device.fault = () => { if (++calls % 3 === 0) throw new Error('flaky'); }; }),
       full: fault(() => { device.fault = (name) => { if (name === 'update') throw new Error('full'); }; }),
-      evicted: fault(() => { device.items.clear(); return excuseUnheld(); }),
-      damaged: fault(() => {
-        device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)));
-        return excuseUnheld();
-      }) }),
+      evicted: destroy(() => device.items.clear()),
+      damaged: destroy(() => device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)))) }),
   };
   return steps;
 }

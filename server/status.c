@@ -157,21 +157,25 @@ static int status_keeps_running(const json_t *problem, long long self)
            strcmp(key, "node_duplicate") == 0 || strcmp(key, "node_starting") == 0;
 }
 
-/* Servers before release 0.7 only tell whether the cluster survives the loss of any node. */
+/* Servers before release 0.7 only tell whether the cluster survives the loss of any node.
+ * Those before 0.3 only list the replicas, which all work once the cluster has settled. */
 static int status_judge_stop(const json_t *all, const json_t *health, int fine)
 {
     const json_t *needed = json_object_get(health, "groups_needing_node");
+    const json_t *replication = json_object_get(all, "replication");
+    int is_fragile = replication && !status_number(replication, "survives_nodes");
     const char *why = NULL;
-    json_t *problem;
+    json_t *problem, *slot;
     size_t i;
 
+    json_array_foreach (json_object_get(all, "slots"), i, slot)
+        is_fragile |= json_array_size(json_object_get(slot, "replicas")) < 3;
     json_array_foreach (json_object_get(health, "reasons"), i, problem)
         if (!why && status_keeps_running(problem, status_number(all, "node")))
             why = status_text(problem, "text");
     if (!why && !needed && !fine)
         why = "the cluster has not settled";
-    if (!why && (needed ? json_integer_value(needed) > 0
-                        : !status_number(json_object_get(all, "replication"), "survives_nodes")))
+    if (!why && (needed ? json_integer_value(needed) > 0 : is_fragile))
         why = "slots would have no majority without it; they need three working replicas";
     printf("%s%s\n", why ? "do not stop this node: " : "this node may be stopped", why ? why : "");
     return why != NULL;

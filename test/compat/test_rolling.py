@@ -77,6 +77,17 @@ class Rolling(Clusters):
         self.settle(cluster, LEVEL)
         load.verify()
 
+    def test_the_new_program_tells_whether_an_old_node_may_be_stopped(self):
+        def says(node, code, words):
+            srv.eventually(lambda: self.assertIn(words, command(NEW, node, "status", "--ok-to-stop", code=code)), 60)
+
+        first, _, third = self.cluster(*[self.old.server] * 3).nodes
+        says(first, 0, "this node may be stopped")
+        third.stop()
+        says(first, 1, "do not stop this node")
+        fragile = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "slotReplicaCount": 1}})
+        says(fragile.nodes[0], 1, "slots would have no majority without it")
+
     def test_upgrade_names_the_member_that_prevents_it(self):
         cluster = self.cluster(NEW, self.old.server)
         first, second, third = cluster.nodes

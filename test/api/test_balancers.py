@@ -73,7 +73,7 @@ class Balancers(srv.Running, unittest.TestCase):
         finally:
             self.node.process.send_signal(signal.SIGCONT)
         self.assertLessEqual({sock.recv(12) for sock in waiting}, {b"HTTP/1.1 200", b"HTTP/1.1 425"})
-        self.node.stop()
+        self.assertEqual(self.node.process.wait(60 * srv.PATIENCE), 0)  # A second signal would cut the stop short.
 
     def test_only_a_listed_balancer_may_send_one(self) -> None:
         for trusted in [], ["192.0.2.1"]:

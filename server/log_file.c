@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -138,7 +139,12 @@ static void *file_writer_main(void *arg)
 {
     struct output *o = arg;
     struct wk_log_file *l = o->log;
+    sigset_t for_main; /* The main thread changes the handlers of these without a lock. */
 
+    (void)sigemptyset(&for_main);
+    for (const int *n = (const int[]){SIGTERM, SIGINT, SIGHUP, SIGUSR1, 0}; *n; n++)
+        (void)sigaddset(&for_main, *n);
+    (void)pthread_sigmask(SIG_BLOCK, &for_main, NULL);
     (void)pthread_setname_np(pthread_self(), "wk-text-log");
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
     (void)pthread_mutex_lock(&l->lock);

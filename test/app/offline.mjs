@@ -280,6 +280,27 @@ async function sending() {
     await device.open({ store });
     await becomes(async () => [(await storedBy('plain', 'plain')).at(-1), [...items.keys()].some((key) => key.includes('unsent'))], ['moved', false]);
   });
+  await check('with earlier defaults and no cache, a file fails without the network, and can be sent again', async () => {
+    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, files: bucket.files, clientApi: { addr: '127.0.0.1:5401' } });
+    const device = new Device(earlier, 'early');
+    try {
+      await earlier.start();
+      await earlier.group('early', ['early']);
+      const tab = await (await device.open({ limits: null })).synced();
+      const errors = [];
+      tab.chat.on('error', ({ code }) => errors.push(code));
+      device.disconnect();
+      const message = await sendFile(tab, 'early', 'photo');
+      await eventually('it fails', () => message.status === tab.names.MessageStatus.Fail && errors.includes('network'));
+      await device.connect();
+      await tab.chat.resend(message);
+      await becomes(async () => (await earlier.history('early', 'early', 2, { start_message_seq: 1 })).messages
+        .map((row) => bucket.read(payloadOf(row).url)), ['photo']);
+    } finally {
+      device.end();
+      await earlier.end();
+    }
+  });
 }
 
 async function observing() {

@@ -34,14 +34,14 @@ export async function fileUrl(context: Context, channel: wk.Channel, fileId: str
   return (await context.post<{ links: { url: string }[] }>('/file/links', channel, body)).links[0].url;
 }
 
-/** An upload that fails together with the connection is repeated after the next connect. */
+/** With `defaults: 0.7`, an upload that fails together with the connection is repeated after the next connect. */
 async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, canceller: Canceller): Promise<string> {
   for (;;) {
     try {
       return await upload(context, channel, content.file, canceller);
     } catch (error) {
       const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
-      if (!offline) throw error;
+      if (!offline || !context.hasNewDefaults) throw error;
     }
     await new Promise<void>((done) => {
       const stop = context.on('connection', ({ state }) => state === 'online' && done(stop()));

@@ -27,8 +27,6 @@ LONG = {"api/test_export": None, "api/test_damage": None, "api/test_strangers": 
         "api/test_growth": None, "api/test_budgets": None,
         "api/test_cores": None, "api/test_webhook_outage": None, "api/test_webhook_receivers": "Answers"}
 WITHOUT_A_SERVER = ("api/test_harness", "api/test_table_rules")
-# These recognise an error by the page that its text names.  With the old address, they would go on to calls that never return.
-NAME_A_MOVED_PAGE = ("bindings/python/test/test_remote.py", "bindings/go/remote_test.go")
 SEED = {"api/test_kill": ["--seed", "1"], "api/test_kill_routes": ["--seed", "1"]}
 SHORT = {"api/test_kill": ["--rounds", "2"], "api/test_kill_routes": ["--rounds", "12"], "api/test_scenarios": ["--quick"]}
 WITH_A_SERVER = """
@@ -110,8 +108,6 @@ def graft(tree: pathlib.Path) -> None:
             path.unlink()
     shutil.copytree(ROOT / "bindings/go", tree / "bindings/go", dirs_exist_ok=True,
                     ignore=shutil.ignore_patterns("*_test.go", "README.md"))
-    for name in NAME_A_MOVED_PAGE:
-        (tree / name).write_text((tree / name).read_text().replace('"docs/', '"docs/features/'))
     (tree / "build").mkdir()
     for name in ("include", "build/wkim-server", "build/wkload", "build/libwkim.so", "build/libwkim.so.0", "build/stage"):
         (tree / name).symlink_to(ROOT / name)

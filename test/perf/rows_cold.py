@@ -29,7 +29,7 @@ from programs import BUILD, PORTS, ROOT, Api, Failed, Node, srv
 sys.path.append(str(ROOT / "test" / "fault"))
 from slow_disk import SlowDisk
 
-DATA = pathlib.Path(os.environ.get("WKIM_PERF_DATA", BUILD / "perf-data")) / "06dae310"
+DATA = pathlib.Path(os.environ.get("WKIM_PERF_DATA", BUILD / "perf-data")) / "38844edc"
 SENDERS = range(100)  # with PEERS chats each
 WAKERS = 32
 Chat = tuple[str, str]

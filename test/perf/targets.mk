@@ -3,18 +3,18 @@ manager-bench: server ## the first page of each manager list, with a million mes
 	@sh test/network.sh python3 test/perf/manager_lists.py
 
 # The release that perf and perf-moderation compare with, built with the same optimisation as this tree.
-PERF_BASELINE ?= $(B)/baseline-06dae310/build/wkim-server
+PERF_BASELINE ?= $(B)/baseline-38844edc/build/wkim-server
 
-$(B)/baseline-06dae310/build/wkim-server:
-	@mkdir -p $(B)/baseline-06dae310
-	@git archive 06dae310 | tar -x -C $(B)/baseline-06dae310
-	@$(MAKE) -s -C $(B)/baseline-06dae310 -j$(JOBS) SAN= OPT='$(OPT) -w' COMMIT=06dae310 server
+$(B)/baseline-38844edc/build/wkim-server:
+	@mkdir -p $(B)/baseline-38844edc
+	@git archive 38844edc | tar -x -C $(B)/baseline-38844edc
+	@$(MAKE) -s -C $(B)/baseline-38844edc -j$(JOBS) SAN= OPT='$(OPT) -w' COMMIT=38844edc server
 
 .PHONY: perf-moderation
 perf-moderation: all $(B)/test/perf/allow_endpoint $(PERF_BASELINE) ## cost of the checks before delivery (ARGS="--rounds 8 --pairs 20")
 	@sh test/network.sh python3 test/perf/moderation.py $(PERF_BASELINE) $(ARGS)
 
-perf: server load $(PERF_BASELINE) ## speed as ratios to release 06dae310, Redis, NATS and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
+perf: server load $(PERF_BASELINE) ## speed as ratios to release 38844edc, Redis, NATS and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
 	$(call install_deps,$(DEPS_PERF) nats-server)
 	@WKIM_BUILD=$(B) sh test/perf/run.sh --baseline $(PERF_BASELINE) $(ARGS)
 

@@ -136,15 +136,16 @@ enum wkim_reader_state {
     WKIM_READER_STATE_NONE = 0, /* nobody reads, and no answer is being written */
     WKIM_READER_STATE_IDLE = 1, /* the reader is finished with them */
     WKIM_READER_STATE_BUSY = 2, /* an answer is being written */
-    WKIM_READER_STATE_AWAY = 3  /* the reader does not ask for an event: it is busy, or has left */
+    WKIM_READER_STATE_AWAY = 3, /* the reader does not ask for an event: it is busy, or has left */
+    WKIM_READER_STATE_GONE = 4  /* the reader has ended, but may have passed them on */
 };
 /* For bindings, between wkim_node_prepare_stop and wkim_node_stop: 1 if the stop should wait on for
  * the program, else 0.  age_ms is the time since the reader got the latest of those events.
  *
- * BUSY gets 85% of the time limit of wkim_node_prepare_stop, and AWAY an age of two seconds.  IDLE
- * is not waited for with `defaults: 0.7`, and otherwise gets an age of one second.  Nothing is
- * waited for with `compat: [0.5]`.  After this call, the timeout_ms of wkim_node_stop counts from
- * wkim_node_prepare_stop, but at least 15% of it remain.  Any thread. */
+ * BUSY gets 85% of the time limit of wkim_node_prepare_stop, AWAY an age of two seconds, and GONE
+ * an age of one second.  IDLE is not waited for with `defaults: 0.7`, and is otherwise like GONE.
+ * Nothing is waited for with `compat: [0.5]`.  After this call, the timeout_ms of wkim_node_stop
+ * counts from wkim_node_prepare_stop, but at least 15% of it remain.  Any thread. */
 WKIM_API int wkim_node_stop_waits(wkim_node *n, int reader_state, uint64_t age_ms);
 WKIM_API void wkim_node_free(wkim_node *n);
 

@@ -25,7 +25,7 @@
 #define PAUSE_MS 2
 /* After the last event, which the reader may have passed on to another thread or task: */
 #define PASS_ON_MS 20    /* for that one to begin and say so */
-#define ANSWER_MS 1000   /* for its whole answer, before defaults 0.7 */
+#define ANSWER_MS 1000   /* for its whole answer */
 #define PATIENCE_MS 2000 /* a reader that shows no work for so long has left */
 
 /* The deadlines of the phases, in percent of the time limit. */
@@ -192,6 +192,7 @@ static bool stop_waits_for(const struct stop *s, int reader_state, uint64_t age_
     switch (reader_state) {
     case WKIM_READER_STATE_BUSY: return true;
     case WKIM_READER_STATE_AWAY: return age_ms < PATIENCE_MS;
+    case WKIM_READER_STATE_GONE: return age_ms < ANSWER_MS;
     case WKIM_READER_STATE_IDLE:
         return age_ms < (wk_defaults(cfg) >= WK_DEFAULTS_0_7 ? PASS_ON_MS : ANSWER_MS);
     default: return false;

@@ -174,6 +174,8 @@ static void the_wait_follows_the_state_of_the_reader(void **state)
         assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_IDLE, 1000));
         assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_AWAY, 1999), rows[i].busy);
         assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_AWAY, 2000));
+        assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_GONE, 999), rows[i].busy);
+        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_GONE, 1000));
         assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, DAY_MS), rows[i].busy);
         assert_int_equal(wkim_node_stop(t.n, DAY_MS), WKIM_OK);
         assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, 0));

@@ -390,6 +390,7 @@ void wk_answer_not_found(struct wk_req *r)
 void wk_answer_code(struct wk_req *r, int code, const char *detail)
 {
     const char *text = detail && *detail ? detail : wkim_strerror(code);
+    const bool is_servers_fault = wkim_err_outcome(code, 0) != WKIM_OUTCOME_REFUSED;
 
     /* The call may have taken effect.  HTTP clients repeat a 408 or a 503 by themselves. */
     if (code == WKIM_ETIMEOUT)
@@ -398,7 +399,7 @@ void wk_answer_code(struct wk_req *r, int code, const char *detail)
         wk_answer_problem(r, 504, WK_JSON_TYPE, "unknown", text);
     else if (code == WKIM_EAGAIN && wk_node_is_restoring(wk_req_node(r)))
         wk_answer_problem(r, 503, WK_JSON_TYPE, "the cluster is being restored", NULL);
-    else if (wkim_err_retryable(code) || code == WKIM_ESTOPPED || code == WKIM_EIO)
+    else if (is_servers_fault)
         wk_answer_problem(r, 503, WK_JSON_TYPE, text, NULL);
     else if (code == WKIM_ETOOBIG)
         wk_answer_problem(r, 413, WK_JSON_TYPE, text, LIMITS_TEXT);

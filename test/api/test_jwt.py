@@ -210,9 +210,16 @@ class SignIn(Keys, srv.Running, unittest.TestCase):
     def test_close_on_expiry_closes_without_a_disconnect(self):
         closing, keeping = self.start(closeOnExpiry=True), self.start()
         lasting = self.connect(closing, sign(), flag=1)
-        token = sign(exp=time.time() - 55)
-        kept, closed = self.connect(keeping, token), self.connect(closing, token)
-        self.assertTrue(closed.closed.wait(60))
+        for seconds in 2, 8, 32:    # a busy machine needs a longer life of the token to sign in with it
+            token = sign(exp=time.time() - 60 + seconds)
+            kept, closed = (wkproto.Client(server.tcp, "anna", token=token) for server in (keeping, closing))
+            self.addCleanup(kept.close)
+            self.addCleanup(closed.close)
+            reasons = [client.wait("CONNACK")["reasonCode"] for client in (kept, closed)]
+            if REFUSED not in reasons:
+                break
+        self.assertEqual(reasons, [ACCEPTED, ACCEPTED])
+        self.assertTrue(closed.closed.wait(90))
         self.assertIsNone(closed.wait("DISCONNECT", 0.5))
         self.assertFalse(kept.closed.is_set() or lasting.closed.is_set())
 

@@ -185,11 +185,10 @@ class Webhook(unittest.TestCase):
         want = {m for ids in sent.values() for m in ids}
         self.assertTrue(wait_for(lambda: want <= {m["message_id"] for m in self.hook.messages()}, 40))
         for p in pairs:
-            got = []
-            for m in self.hook.messages():
-                if m["from_uid"] == p[0] and m["message_id"] not in got:
-                    got.append(m["message_id"])
-            self.assertEqual(got, sent[p], p)
+            got = {m["message_id"]: m["message_seq"] for m in self.hook.messages() if m["from_uid"] == p[0]}
+            self.assertEqual(sorted(got, key=got.get), sent[p], p)
+            if srv.TIMED:   # later events may overtake those that the receiver has refused for some seconds
+                self.assertEqual(list(got), sent[p], p)
         # What was repeated says so: one content, one delivery id.
         ids, bodies = {}, {}
         for headers, body in self.hook.all("msg.notify", False):

@@ -29,7 +29,7 @@ async function buildPage(page) {
     absWorkingDir: here,
     entryPoints: [path.join(from, 'app.js'), path.join(from, 'app.css')],
     alias: { 'wkim-client': path.join(adapter, 'index.ts'), 'wkim-client/cache': path.join(adapter, 'cache/index.ts'),
-      'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts'), idb: 'idb' }, // The last finds this package's copy.
+      'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts') },
     bundle: true,
     minify: true,
     // The SDK writes message contents to the console.

@@ -338,7 +338,7 @@ async function observing() {
   await check('an app without the cache does not load its code', async () => {
     const { metafile } = await createRequire(path.join(repository, 'test/sdk/'))('esbuild').build(
       { stdin: { contents: "export * from 'wkim-client';", resolveDir: example }, bundle: true, write: false, metafile: true });
-    same(['dist/sending.js', 'dist/cache/', '/idb/'].map((part) => Object.keys(metafile.inputs).some((file) => file.includes(part))), [true, false, false]);
+    same(['dist/sending.js', 'dist/cache/'].map((part) => Object.keys(metafile.inputs).some((file) => file.includes(part))), [true, false]);
   });
 }
 

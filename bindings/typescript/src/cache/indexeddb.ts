@@ -1,35 +1,76 @@
-// The cache's storage in a browser.
-import { type IDBPDatabase, openDB } from 'idb';
+// The cache's storage in a browser. It uses IndexedDB directly, so that it asks nothing of the packages that an app has.
 import type { DeviceStorage } from './storage.js';
 
 const ITEMS = 'items';
 
-/** Keeps the items in the IndexedDB database of this name, which is opened when it is first needed. */
-export function indexedDb(name: string = 'wkim'): DeviceStorage {
-  let opened: Promise<IDBPDatabase> | undefined;
-  const close = (): void => {
-    opened?.then((database) => database.close(), () => undefined);
-    opened = undefined;
-  };
-  // A connection can break, as when the user clears the site's data. The next access then opens a new one.
-  const use = async <T>(work: (database: IDBPDatabase) => Promise<T>): Promise<T> => {
+/** A database with one object store, which is opened when it is first needed. */
+class Database {
+  private opened?: Promise<IDBDatabase>;
+
+  constructor(private readonly name: string) {}
+
+  /** Resolves with the result of `work`'s request, once the transaction is complete. */
+  async run<T>(mode: IDBTransactionMode, work: (store: IDBObjectStore) => IDBRequest<T>): Promise<T> {
     try {
-      opened ??= openDB(name, 1, { upgrade: (database) => void database.createObjectStore(ITEMS), blocking: close, terminated: close });
-      return await work(await opened);
+      const transaction = (await (this.opened ??= this.open())).transaction(ITEMS, mode);
+      const request = work(transaction.objectStore(ITEMS));
+      return await new Promise((resolve, reject) => {
+        transaction.oncomplete = () => resolve(request.result);
+        transaction.onabort = () => reject(transaction.error ?? new Error('the transaction was aborted'));
+      });
     } catch (error) {
-      close();
+      this.close(); // A connection can break, as when the user clears the site's data. The next access opens a new one.
       throw error;
     }
-  };
+  }
+
+  async keys(): Promise<string[]> {
+    return (await this.run('readonly', (store) => store.getAllKeys())).map(String);
+  }
+
+  private open(): Promise<IDBDatabase> {
+    return new Promise((resolve, reject) => {
+      const request = indexedDB.open(this.name, 1);
+      request.onupgradeneeded = () => request.result.createObjectStore(ITEMS);
+      request.onerror = () => reject(request.error);
+      request.onsuccess = () => {
+        request.result.onversionchange = request.result.onclose = () => this.close();
+        resolve(request.result);
+      };
+    });
+  }
+
+  private close(): void {
+    this.opened?.then((database) => database.close(), () => undefined);
+    this.opened = undefined;
+  }
+}
+
+async function update(database: Database, key: string, change: (value?: string) => string | undefined): Promise<void> {
+  const errors: unknown[] = [];
+  await database.run('readwrite', (store) => {
+    const read = store.get(key);
+    read.onsuccess = () => {
+      try {
+        const after = change(read.result);
+        if (after === read.result) return;
+        if (after === undefined) store.delete(key);
+        else store.put(after, key);
+      } catch (error) {
+        errors.push(error); // The browser would report it as uncaught, and tell us only of an abort.
+      }
+    };
+    return read;
+  });
+  if (errors.length) throw errors[0];
+}
+
+/** Keeps the items in the IndexedDB database of this name, which is opened when it is first needed. */
+export function indexedDb(name: string = 'wkim'): DeviceStorage {
+  const texts = new Database(name);
   return {
-    get: (key) => use((database) => database.get(ITEMS, key)),
-    keys: () => use(async (database) => (await database.getAllKeys(ITEMS)).map(String)),
-    update: (key, change) => use(async (database) => {
-      const { store, done } = database.transaction(ITEMS, 'readwrite');
-      await Promise.all([done, store.get(key).then(async (before) => {
-        const after = change(before);
-        if (after !== before) await (after === undefined ? store.delete(key) : store.put(after, key));
-      })]);
-    }),
+    get: (key) => texts.run('readonly', (store) => store.get(key)),
+    keys: () => texts.keys(),
+    update: (key, change) => update(texts, key, change),
   };
 }

@@ -176,19 +176,16 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
     return 2;
 }
 
-/* The node of an import serves nobody, so it calls no back-end and looks for no other node. */
+/* The node of an import serves nobody, so it looks for no other node. */
 static int import_isolate(wkim_config *cfg)
 {
     static const char *const off[][2] = {
-        {"datasource.addr", ""}, {"datasource.inProcess", "false"},
-        {"webhook.httpAddr", ""}, {"webhook.grpcAddr", ""}, {"webhook.inProcess", "false"},
-        {"webhook.inProcessEvents", ""}, {"push.httpAddr", ""}, {"push.inProcess", "false"},
         {DISCOVERY "dns", ""}, {DISCOVERY "etcd.endpoints", ""},
         {DISCOVERY "kubernetes.service", ""}, {DISCOVERY "zookeeper.servers", ""},
     };
 
     for (size_t k = 0; k < sizeof(off) / sizeof(off[0]); k++) {
-        if (strstr(off[k][0], DISCOVERY) && *wkim_config_get(cfg, off[k][0]) &&
+        if (*wkim_config_get(cfg, off[k][0]) &&
             !wkim_config_list(cfg, "cluster.initNodes", 0, NULL)) {
             fprintf(stderr, "import: with %s, the node joins a cluster and cannot bring data: put "
                             "this node alone into cluster.initNodes\n", off[k][0]);

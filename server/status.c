@@ -65,46 +65,6 @@ static const char *status_text(const json_t *o, const char *name)
     return text ? text : "";
 }
 
-/* Scripts restart the next node once the exit code is 0.  So a problem counts only if it is an
- * outage, or if the loss of a node would make it worse.  The others change the verdict alone. */
-static int status_forbids_restart(const json_t *problem)
-{
-    static const char *const degraded[] = {
-        "node_offline", "figures_missing", "controller_leaderless", "disk_slow", "node_duplicate",
-        "acks_slow", "delivery_behind", "connections_refused", "logins_failing", "node_starting",
-        "link_down", "node_stalled", "replicas_behind", "join_token_differs",
-    };
-    const char *key = status_text(problem, "key"), *severity = status_text(problem, "severity");
-
-    if (strcmp(severity, "critical") == 0)
-        return strcmp(key, "disk_low") != 0;
-    for (size_t i = 0; i < sizeof(degraded) / sizeof(degraded[0]); i++)
-        if (strcmp(key, degraded[i]) == 0)
-            return strcmp(severity, "degraded") == 0;
-    return 0;
-}
-
-static int status_is_of_a_feature(const json_t *problem)
-{
-    const char *key = status_text(problem, "key");
-
-    return strcmp(status_text(problem, "severity"), "notice") != 0 &&
-           (strcmp(key, "webhook_lag") == 0 || strcmp(key, "jwks_unavailable") == 0 ||
-            strcmp(key, "search_index_stopped") == 0);
-}
-
-static int status_has_fault(const wkim_config *cfg, const json_t *health)
-{
-    const int strict = wkim_config_int(cfg, "compat.strictStatus") != 0;
-    json_t *problem;
-    size_t i;
-
-    json_array_foreach (json_object_get(health, "reasons"), i, problem)
-        if (status_forbids_restart(problem) || (strict && status_is_of_a_feature(problem)))
-            return 1;
-    return 0;
-}
-
 static int status_lists(const json_t *health, const char *text)
 {
     json_t *problem;
@@ -145,40 +105,34 @@ static void status_print_reasons(const json_t *all, const json_t *health, long l
         printf("- this node does not serve all slots yet\n");
 }
 
-/* A node's own trouble is no reason to keep it running, unless it could not come back. */
-static int status_keeps_running(const json_t *problem, long long self)
+/* What the library makes of the server's answers; owned.  NULL after saying why not. */
+static json_t *status_judge(const wkim_config *cfg, const json_t *all, const json_t *health)
 {
-    const char *key = status_text(problem, "key");
-    const int is_change = !*status_text(problem, "advice");
+    char *all_text = json_dumps(all, JSON_COMPACT), *health_text = json_dumps(health, JSON_COMPACT);
+    char *text = NULL;
+    const int dumped = all_text && (health_text || !health);
+    const int rc = dumped ? wkim_status_judge(cfg, all_text, health_text, &text) : WKIM_OK;
+    json_t *answer = text ? json_loads(text, 0, NULL) : NULL;
 
-    if (status_number(problem, "node") != self)
-        return is_change || status_forbids_restart(problem);
-    return strcmp(key, "certificate_expired") == 0 || strcmp(key, "join_token_differs") == 0 ||
-           strcmp(key, "node_duplicate") == 0 || strcmp(key, "node_starting") == 0;
+    if (!answer)
+        fprintf(stderr, "wkim-server: %s\n",
+                rc == WKIM_OK ? wkim_strerror(WKIM_ENOMEM) : wkim_last_error()->text);
+    wkim_text_free(text);
+    free(health_text);
+    free(all_text);
+    return answer;
 }
 
-/* Servers before release 0.7 only tell whether the cluster survives the loss of any node.
- * Those before 0.3 only list the replicas, which all work once the cluster has settled. */
-static int status_judge_stop(const json_t *all, const json_t *health, int fine)
+/* Returns the exit code. */
+static int status_print_answer(const json_t *answer)
 {
-    const json_t *needed = json_object_get(health, "groups_needing_node");
-    const json_t *replication = json_object_get(all, "replication");
-    int is_fragile = replication && !status_number(replication, "survives_nodes");
-    const char *why = NULL;
-    json_t *problem, *slot;
-    size_t i;
+    const int may_stop = json_is_true(json_object_get(answer, "may_stop"));
 
-    json_array_foreach (json_object_get(all, "slots"), i, slot)
-        is_fragile |= json_array_size(json_object_get(slot, "replicas")) < 3;
-    json_array_foreach (json_object_get(health, "reasons"), i, problem)
-        if (!why && status_keeps_running(problem, status_number(all, "node")))
-            why = status_text(problem, "text");
-    if (!why && !needed && !fine)
-        why = "the cluster has not settled";
-    if (!why && (needed ? json_integer_value(needed) > 0 : is_fragile))
-        why = "slots would have no majority without it; they need three working replicas";
-    printf("%s%s\n", why ? "do not stop this node: " : "this node may be stopped", why ? why : "");
-    return why != NULL;
+    if (may_stop)
+        printf("this node may be stopped\n");
+    else
+        printf("do not stop this node: %s\n", status_text(answer, "reason"));
+    return !may_stop;
 }
 
 int wk_status_print(const wkim_config *cfg, int ok_to_stop)
@@ -193,14 +147,19 @@ int wk_status_print(const wkim_config *cfg, int ok_to_stop)
         json_decref(all);
         return 2;
     }
+    json_t *answer = status_judge(cfg, all, health);
+
+    if (!answer) {
+        json_decref(health);
+        json_decref(all);
+        return 2;
+    }
     json_array_foreach (json_object_get(all, "slots"), i, item)
         served += status_number(item, "leader") != 0;
     const json_t *waits = json_object_get(all, "waits");
     const long long slots = status_number(all, "slot_count");
     const json_t *ready = json_object_get(all, "ready"); /* release 0.1 does not report it */
-    const int has_fault = status_has_fault(cfg, health);
-    const int fine = json_array_size(waits) == 0 && (long long)served == slots &&
-                     !json_is_false(ready) && !has_fault;
+    const int fine = json_is_true(json_object_get(answer, "settled"));
 
     const long long leader = status_number(all, "controller");
     char who[32] = "no node";
@@ -227,13 +186,14 @@ int wk_status_print(const wkim_config *cfg, int ok_to_stop)
             printf("warning: %s\n", json_string_value(item));
     json_array_foreach (health ? json_object_get(health, "reasons") : waits, i, item)
         status_print_problem(item);
-    if (!has_fault)
+    if (!json_is_true(json_object_get(answer, "fault")))
         status_print_reasons(all, health, slots - (long long)served);
-    const int code = ok_to_stop ? status_judge_stop(all, health, fine) : !fine;
+    const int code = ok_to_stop ? status_print_answer(answer) : !fine;
 
     if (!ok_to_stop && fine && json_array_size(json_object_get(all, "nodes")) > 1 &&
         status_number(health, "groups_needing_node"))
         printf("note: slots stop while this node is down, until they have three replicas\n");
+    json_decref(answer);
     json_decref(health);
     json_decref(all);
     return code;

@@ -52,6 +52,9 @@ typedef struct wkim_import_options {
  * or a kill wkim_node_start refuses the data (WKIM_EDENIED) until the call was repeated, which goes
  * on where it was.  n NULL: everything is read and counted, nothing is written or compared.
  *
+ * A node that is started here uses no webhook, push or data source for which the program has given
+ * it no queue.  So the program's usual configuration works; make a new node from it afterwards.
+ *
  * Conflicts with data of the node are reported.  Its messages always stay: from the first one that
  * differs, the history of that channel is left out.  Tokens, flags and positions are replaced,
  * except by a bundle from wkim-convert, which leaves out every chat that the node has.

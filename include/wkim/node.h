@@ -70,22 +70,27 @@ WKIM_API int wkim_config_is_live(const char *key);
  * Call this before it to wait in steps of timeout_ms (negative: without limit).  WKIM_OK: the start
  * will not wait.  WKIM_EAGAIN: call again.  WKIM_EBUSY: storage.lockTimeout has passed. */
 WKIM_API int wkim_node_wait_lock(wkim_node *n, int timeout_ms);
-/* Opens the data directory, recovers, starts the threads.  Returns once they run; slots become
- * ready on their own.  A node starts once: after wkim_node_stop this and wkim_node_wait_ready are
- * WKIM_ESTOPPED. */
+/* Opens the data directory, recovers the data and starts the node's threads.  It returns before the
+ * node is ready, so the program can read what the node waits for (wkim_node_cluster) and end that
+ * wait (WKIM_CLUSTER_PROCEED).  A node starts only once: after wkim_node_stop, this call and
+ * wkim_node_wait_ready return WKIM_ESTOPPED. */
 WKIM_API int wkim_node_start(wkim_node *n);
-/* 1: clients can be served.  Every slot serves or has told why it does not (wkim_node_slot), and at
- * least one answers reads.  Never a node that was removed or whose data is outdated, nor while most
- * nodes of cluster.initNodes are another cluster. */
+/* Returns 1 if the node can serve clients, else 0.  It can when at least one slot answers reads,
+ * and every other slot either serves or reports why it does not (wkim_node_slot).  The result is 0
+ * for a node that was removed or has outdated data, and while most nodes of cluster.initNodes
+ * belong to another cluster. */
 WKIM_API int wkim_node_ready(const wkim_node *n);
 /* Whether a load balancer should send clients to this node, by the rule of /readyz.  Unlike
  * wkim_node_ready, it still succeeds while only some slots lack a leader.  WKIM_OK, or WKIM_EAGAIN
  * with the reason in wkim_last_error.  Any thread. */
 WKIM_API int wkim_node_check_ready(wkim_node *n);
-/* WKIM_OK or WKIM_ETIMEOUT.  WKIM_EAGAIN: this node will not be ready, free it and start a new one
- * from the same configuration.  Its folder was empty and it found its cluster, which gave it an id
- * or has another cluster.slotCount: the new node takes it over.  WKIM_EDENIED: it has the data of
- * another cluster than the nodes of cluster.seed; wkim_node_cluster tells both. */
+/* Waits up to timeout_ms until the node is ready, and returns WKIM_OK.  The errors are:
+ *   WKIM_ETIMEOUT  The node is not ready yet.  It keeps running, and you can wait again.
+ *   WKIM_EAGAIN    The node started with an empty data directory, and the cluster that it found has
+ *                  assigned it an id or uses another cluster.slotCount.  Free it, and start a new
+ *                  node with the same configuration; that one will use the cluster's values.
+ *   WKIM_EDENIED   Its data belongs to another cluster than the nodes of cluster.seed do.
+ *                  wkim_node_cluster names both clusters. */
 WKIM_API int wkim_node_wait_ready(wkim_node *n, int timeout_ms);
 /* Slots that take reads and writes. */
 WKIM_API uint32_t wkim_node_slots_ready(const wkim_node *n, uint32_t *total);
@@ -216,6 +221,36 @@ WKIM_API int wkim_node_cluster(wkim_node *n, char **out);
  * It waits up to 3 s for a node that hangs.  The checks are part of a service, which needs no HTTP
  * port for this; a plain node returns WKIM_EUNSUPPORTED. */
 WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
+/* Asks whether this node may be stopped now, as `wkim-server status --ok-to-stop` does.  The answer
+ * is an object in wkim_reply_json, and "no" is not an error:
+ *   node      the id of this node
+ *   may_stop  true if every slot keeps a working majority without it, no other node is in trouble,
+ *             and no change is pending; never with fewer than three replicas
+ *   reason    why not, in English; empty if it may
+ *   settled   true if all slots are served, no change is pending, and there is no fault
+ *   fault     true if the verdict has a problem that is an outage, or that a restart would worsen
+ *
+ * The answer reserves nothing, so ask and stop one node at a time.  A service collects the reports
+ * of the other nodes, as wkim_node_health does.  A plain node judges by what the cluster links tell
+ * it about their replicas, disks and threads.  A remote node must have exactly one URL, else
+ * WKIM_EINVAL, and a server of release 0.8 or later, else WKIM_EUNSUPPORTED. */
+WKIM_API int wkim_node_may_stop(wkim_node *n, wkim_queue *q, uint64_t tag);
+/* Gives the same answer for a server of any release, from the bodies of its GET /cluster/status and
+ * GET /cluster/health.  health is NULL for a server before 0.3, whose status has no `replication`.
+ * cfg is that server's configuration.  Owned: wkim_text_free.  WKIM_EINVAL: a text is not such a
+ * body. */
+WKIM_API int wkim_status_judge(const wkim_config *cfg, const char *status, const char *health,
+                               char **out);
+enum wkim_verify_action {
+    WKIM_VERIFY_STATUS = 0, /* only reports */
+    WKIM_VERIFY_START = 1,  /* begins a new pass, as `wkim-server verify` does */
+    WKIM_VERIFY_MERGE = 2   /* merges replicas that differ, as `wkim-server verify --merge` does */
+};
+/* Controls the verification, which checks this node's files and compares its replicas with the
+ * others in the background (docs/operations/repair.md).  The answer comes at once: wkim_reply_json,
+ * as from GET /cluster/verify.  Repeat WKIM_VERIFY_STATUS until its `state` is "done".
+ * WKIM_EINVAL: an unknown action.  WKIM_EUNSUPPORTED: a remote or simulated node. */
+WKIM_API int wkim_node_verify(wkim_node *n, int action, wkim_queue *q, uint64_t tag);
 /* Removes from this node's files all that has been deleted in the cluster so far, and answers when
  * that is done.  It rewrites the tables, so it can take long.  WKIM_EBUSY: a scrub is running. */
 WKIM_API int wkim_node_scrub(wkim_node *n, wkim_queue *q, uint64_t tag);

@@ -1,9 +1,9 @@
 /* A remote node: the calls of a node, carried out by a service over its HTTP API.
  * docs/features/remote.md describes retries, ordering and what stays local.
  *
- * Calls with a queue work as on an embedded node, except backups, scrubs, cluster changes, plugin
- * bindings and diagnostics, which return WKIM_EUNSUPPORTED.  The server checks the arguments, so
- * those errors arrive in the reply, which then holds nothing else.  These errors are added:
+ * Calls with a queue work as on an embedded node, except backups, scrubs, verification, cluster
+ * changes, plugin bindings and diagnostics, which return WKIM_EUNSUPPORTED.  The server checks the
+ * arguments, so those errors arrive in the reply, which then holds nothing else.  These are added:
  *   WKIM_ECONFIG  a wrong URL, token or certificate
  *   WKIM_EAGAIN   no node took the call within the timeout; nothing was changed
  *   WKIM_EUNKNOWN, WKIM_ETIMEOUT  a write was sent, but its response was lost

@@ -399,6 +399,11 @@ static int hook_setup_events(struct wkim_node *n, struct im_options *o, struct w
     return WKIM_OK;
 }
 
+bool wk_node_has_push_queue(const struct wkim_node *n)
+{
+    return n->hook && n->hook->push_queue;
+}
+
 int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_error *err)
 {
     int rc = hook_allocate(n) ? hook_setup_events(n, o, err)

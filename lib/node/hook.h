@@ -7,6 +7,7 @@
 int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_error *err);
 int wk_node_hook_start(struct wkim_node *n, struct wkim_error *err); /* once the cluster exists */
 void wk_node_hook_free(struct wkim_node *n);
+bool wk_node_has_push_queue(const struct wkim_node *n);
 /* Everything in memory is tried once more.  Any thread. */
 void wk_node_hook_drain(struct wkim_node *n);
 int wk_node_hook_idle(const struct wkim_node *n);

@@ -96,6 +96,20 @@ const _Atomic size_t *wk_queue_waiting(const struct wkim_queue *q)
     return q ? &q->bytes : NULL;
 }
 
+int wk_reply_at_once(struct wk_buf *json_take, struct wkim_queue *q, uint64_t tag)
+{
+    struct wkim_reply *r = json_take->oom ? NULL : wk_reply_new(WKIM_REPLY_CALL, tag);
+
+    if (!r) {
+        wk_buf_fini(json_take);
+        return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
+    }
+    wk_reply_result(r, WKIM_OK, 0);
+    wk_reply_fill(r, json_take, WK_REPLY_JSON);
+    wk_queue_put(q, r);
+    return WKIM_OK;
+}
+
 size_t wk_queue_length(struct wkim_queue *q)
 {
     pthread_mutex_lock(&q->lock);

@@ -64,12 +64,15 @@ struct relay_call {
     struct wkim_node *node;
     wkim_queue *queue;
     wkim_reply *reply;
+    wk_relay_rework_fn rework;
 };
 
 static void relay_done(struct wk_call *c)
 {
     struct relay_call *sent = WK_CONTAINER(c, struct relay_call, call);
 
+    if (c->code == WKIM_OK && sent->rework)
+        c->code = sent->rework(sent->node, &c->out);
     wk_reply_result(sent->reply, c->code, 0);
     if (c->code == WKIM_OK)
         wk_reply_fill(sent->reply, &c->out, WK_REPLY_JSON);
@@ -80,8 +83,8 @@ static void relay_done(struct wk_call *c)
     wk_free(sent);
 }
 
-int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
-                       wkim_slice request, wkim_queue *q, uint64_t tag)
+static int relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
+                      wkim_slice request, wk_relay_rework_fn rework, wkim_queue *q, uint64_t tag)
 {
     int rc = wk_api_check_node(node_id);
 
@@ -103,10 +106,23 @@ int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t nod
     }
     in->p[0] = (uint8_t)service;
     memcpy(in->p + 1, request.p, request.n);
-    *sent = (struct relay_call){ .node = n, .queue = wk_queue_ref(q), .reply = reply };
+    *sent = (struct relay_call){
+        .node = n, .queue = wk_queue_ref(q), .reply = reply, .rework = rework
+    };
     wk_call_init(&sent->call, IM_RELAY, in, relay_done);
     wk_call_send_node(n->cluster, &sent->call, (uint16_t)node_id);
     return WKIM_OK;
+}
+
+int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
+                       wkim_slice request, wkim_queue *q, uint64_t tag)
+{
+    return relay_send(n, service, node_id, request, NULL, q, tag);
+}
+
+int wk_node_relay_verdict(wkim_node *n, wk_relay_rework_fn rework, wkim_queue *q, uint64_t tag)
+{
+    return relay_send(n, WK_RELAY_VERDICT, n->set.node_id, WK_LIT(""), rework, q, tag);
 }
 
 int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag)
@@ -119,5 +135,5 @@ int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag)
     if (!n->in_service)
         return wk_refuse(WKIM_EUNSUPPORTED, "the verdict needs a service; with httpOn and "
                                             "manager.on false, that opens no HTTP port");
-    return wk_node_relay_send(n, WK_RELAY_VERDICT, n->set.node_id, WK_LIT(""), q, tag);
+    return wk_node_relay_verdict(n, NULL, q, tag);
 }

@@ -3,6 +3,7 @@
 #define WK_NODE_RELAY_H
 #include <wkim/node.h>
 
+struct wk_buf;
 struct wk_relayed;
 
 /* The receiver of a request.  It is the first byte on the link. */
@@ -28,4 +29,8 @@ void wk_node_relay_answer(struct wk_relayed *handle, int code, wkim_slice answer
 /* The answer is in wkim_reply_json.  Asking another node needs feature level 2. */
 int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
                        wkim_slice request, wkim_queue *q, uint64_t tag);
+/* Rewrites a successful answer in place.  Runs on a shard, and returns WKIM_OK or an error. */
+typedef int (*wk_relay_rework_fn)(wkim_node *n, struct wk_buf *answer);
+/* Asks this node's service for the verdict of wkim_node_health.  rework may be NULL. */
+int wk_node_relay_verdict(wkim_node *n, wk_relay_rework_fn rework, wkim_queue *q, uint64_t tag);
 #endif

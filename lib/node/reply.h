@@ -101,6 +101,9 @@ struct wkim_reply {
     const struct wk_remote_reply *remote; /* NULL: from a node in this process */
 };
 
+/* Answers a call with this JSON text.  WKIM_OK, or WKIM_ENOMEM without an answer. */
+int wk_reply_at_once(struct wk_buf *json_take, struct wkim_queue *q, uint64_t tag);
+
 /* queue.c: a call will answer into q, with wk_queue_put_quietly.  NULL allowed. */
 void wk_queue_expect(struct wkim_queue *q);
 /* Assumes that this thread takes from q, until one does. */

@@ -80,6 +80,10 @@ static int remote_call(struct wk_remote *ops, const char *function, bool repeata
 
     if (!f)
         return wk_node_refuse_remote();
+    if (strcmp(function, "wkim_node_may_stop") == 0 &&
+        wk_transport_urls(((struct remote *)ops)->transport) > 1)
+        return wk_refuse(WKIM_EINVAL, "any of several URLs could answer: ask through a remote node "
+                                      "that has only the URL of the node to stop");
     for (const struct wk_wire_field *field = f->arguments.fields; field->name; field++) {
         memcpy((char *)&a + field->offset, *arguments++,
                field->shape == WK_WIRE_VALUE ? field->type()->size : sizeof(void *));

@@ -465,6 +465,11 @@ void wk_transport_stop(struct wk_rpc_transport *t, int timeout_ms)
     wk_curl_loop_stop(&t->loop);
 }
 
+size_t wk_transport_urls(const struct wk_rpc_transport *t)
+{
+    return t->n_urls;
+}
+
 void wk_transport_free(struct wk_rpc_transport *t)
 {
     if (!t)

@@ -179,7 +179,7 @@ class Failures(Site):
                        "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots",
                        "what-saturates-first"}
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
-        for page, anchor in re.findall(r'"([\w/-]+\.md)#([\w-]+)"', (three.ROOT / "lib/http/health/problems.def").read_text()):
+        for page, anchor in re.findall(r'"([\w/-]+\.md)#([\w-]+)"', (three.ROOT / "lib/node/health/problems.def").read_text()):
             headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)
             self.assertIn(anchor, [heading.lower().replace(",", "").replace(" ", "-") for heading in headings])
 

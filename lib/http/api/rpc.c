@@ -80,7 +80,8 @@ static const struct query {
 static const char *const for_operators[] = { "wkim_node_cluster", "wkim_node_metrics",
                                              "wkim_users",        "wkim_channels",
                                              "wk_restore_call",   "wkim_user_erase",
-                                             "wkim_user_erasure", "wkim_node_health" };
+                                             "wkim_user_erasure", "wkim_node_health",
+                                             "wkim_node_may_stop" };
 
 static void rpc_free(void *state)
 {
@@ -239,7 +240,8 @@ void wk_api_rpc(struct wk_req *r)
     wkim_node *n = wk_req_node(r);
     const bool restores = wk_slice_eq(r->params[0], WK_LIT("wk_restore_call")) &&
                           atomic_load(&n->phase) != WK_NODE_PREPARING;
-    const bool while_unready = restores || wk_slice_eq(r->params[0], WK_LIT("wkim_node_health"));
+    const bool while_unready = restores || wk_slice_eq(r->params[0], WK_LIT("wkim_node_health")) ||
+                               wk_slice_eq(r->params[0], WK_LIT("wkim_node_may_stop"));
     if (!s || !calls || (!while_unready && !wk_node_serves_all(n) && wk_node_unready(n))) {
         wk_answer_text(r, 503, WK_TEXT_TYPE, s && calls ? WK_RPC_NOT_READY : WK_RPC_BUSY);
         return;

@@ -27,13 +27,6 @@
 #define SEARCH_LAG_S 60
 #define REFUSALS_END_MS 20000 /* after the last one */
 
-bool wk_check_covers(const json_t *wait)
-{
-    return wk_problem_is(wait, "node_removed") || wk_problem_is(wait, "other_cluster") ||
-           wk_problem_is(wait, "second_cluster") || wk_problem_is(wait, "state_damaged") ||
-           wk_problem_is(wait, "replicas_in_trouble");
-}
-
 static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_status *s,
                                                 enum wk_problem_kind damaged)
 {

@@ -3,10 +3,10 @@
 #define WK_HTTP_HEALTH_MONITOR_H
 
 #include "http/health/certificates.h"
-#include "http/health/problem.h"
 #include "http/health/progress.h"
 #include "http/request.h"
 #include "node/cluster.h"
+#include "node/health/health.h"
 #include "node/ready.h"
 
 #define WK_MONITOR_SAMPLE_AGE_MS 15000 /* routine checks make do with the history's samples */
@@ -56,19 +56,10 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
 /* The part that needs only figures, which is all that a node of release 0.2 reports.
  * own: this node if the report is its own, or else NULL. */
 void wk_check_figures(const wkim_node *own, const json_t *report, long long id, json_t *list);
-bool wk_check_covers(const json_t *wait); /* wk_check_node reports this entry of `waits` */
 /* clock.c: this node's clock, and those of peers whose release does not check its own */
 void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);
 void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list);
-/* identity.c: clones of peers; this node's `link_digests`, owned; the nodes whose tokens differ */
-void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
-json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
-void wk_check_tokens(const json_t *answers, json_t *list);
 /* behaviour.c: reports the nodes whose `compat` or `defaults` differ from those of most others */
 void wk_check_behaviour(const json_t *answers, json_t *list);
-/* verify.c: the body of GET /cluster/verify; owned */
-json_t *wk_report_verification(wkim_node *n);
-/* verdict.c */
-void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
 
 #endif

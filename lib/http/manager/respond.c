@@ -8,18 +8,6 @@ void wk_doc_write(struct wk_jsonbuf *b, const json_t *value)
     wk_json_dump(&b->buf, value, JSON_REAL_PRECISION(15));
 }
 
-json_t *wk_doc_text(wkim_slice text)
-{
-    struct wk_jsonbuf b = { 0 };
-
-    if (text.n && wk_slice_is_utf8(text))
-        return json_stringn_nocheck((const char *)text.p, text.n);
-    wk_jsonbuf_str(&b, text);
-    json_t *value = b.failed ? NULL : json_loadb(b.p, b.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    wk_jsonbuf_fini(&b);
-    return value;
-}
-
 json_t *wk_doc_id(uint64_t id)
 {
     return json_sprintf("%llu", (unsigned long long)id);
@@ -29,25 +17,6 @@ json_t *wk_doc_error(const char *code, const char *message)
 {
     return json_pack("{s:{s:s, s:o}}", "error", "code", code, "message",
                      wk_doc_text(wk_text_slice(message)));
-}
-
-json_int_t wk_doc_int(const json_t *object, const char *name)
-{
-    const json_t *v = json_object_get(object, name);
-
-    return json_is_real(v) ? (json_int_t)json_real_value(v) : json_integer_value(v);
-}
-
-bool wk_doc_flag(const json_t *object, const char *name)
-{
-    return json_is_true(json_object_get(object, name));
-}
-
-const char *wk_doc_str(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-
-    return text ? text : "";
 }
 
 void wk_respond(struct wk_req *r, int status, json_t *take)

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "base/doc.h"
 #include "base/json.h"
 #include "http/answer.h"
 
@@ -24,11 +25,7 @@ struct wk_respond_page {
 bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out); /* false: answered */
 
 json_t *wk_doc_error(const char *code, const char *message);
-json_t *wk_doc_text(wkim_slice text); /* invalid UTF-8 becomes U+FFFD */
 json_t *wk_doc_id(uint64_t id);       /* a string, since JavaScript would round the number */
-json_int_t wk_doc_int(const json_t *object, const char *name);  /* 0 if absent */
-const char *wk_doc_str(const json_t *object, const char *name); /* "" if absent */
-bool wk_doc_flag(const json_t *object, const char *name);
 void wk_doc_write(struct wk_jsonbuf *b, const json_t *value);
 
 #endif

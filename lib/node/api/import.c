@@ -14,6 +14,8 @@
 #include "im/channel/roles.h"
 #include "im/restored.h"
 #include "node/data.h"
+#include "node/discovery.h"
+#include "node/hook.h"
 #include "node/level.h"
 
 #define PROGRESS_RECORDS 1024 /* between two looks at the clock */
@@ -54,9 +56,37 @@ static int import_mark_new(const struct importing *i, wkim_error *err)
     return rc == WKIM_OK ? import_mark(i, err) : rc;
 }
 
+/* A program imports with the configuration that it runs with later.  The import serves nobody, so
+ * the node does without those back-ends for which the program has given it no queue. */
+static int import_start_alone(struct wkim_node *n, wkim_error *err)
+{
+    const bool hooks = n->hook_queue, source = n->source_queue, push = wk_node_has_push_queue(n);
+    const struct {
+        bool is_carried;
+        const char *key, *off;
+    } keys[] = {
+        { source, "datasource.addr", "" },       { source, "datasource.inProcess", "false" },
+        { hooks, "webhook.httpAddr", "" },       { hooks, "webhook.grpcAddr", "" },
+        { hooks, "webhook.inProcess", "false" }, { hooks, "webhook.inProcessEvents", "" },
+        { push, "push.httpAddr", "" },           { push, "push.inProcess", "false" },
+    };
+
+    for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
+        if (keys[k].is_carried || strcmp(wkim_config_get(n->cfg, keys[k].key), keys[k].off) == 0)
+            continue;
+        const int rc = wkim_config_set(n->cfg, keys[k].key, keys[k].off, WKIM_SOURCE_FLAG, NULL);
+
+        if (rc != WKIM_OK)
+            return rc;
+        wk_log(&n->log, WK_LOG_INFO, "node", "config_ignored",
+               "key=%s text=\"a node that an import has started does not use it\"", keys[k].key);
+    }
+    return wk_node_start_for_import(n, err);
+}
+
 static int import_start_node(struct wkim_node *n, wkim_error *err)
 {
-    int rc = n->started || wk_node_has_peers(n) ? WKIM_OK : wk_node_start_for_import(n, err);
+    int rc = n->started || wk_node_has_peers(n) ? WKIM_OK : import_start_alone(n, err);
 
     if (rc != WKIM_OK)
         return rc;
@@ -74,7 +104,13 @@ static int import_start_node(struct wkim_node *n, wkim_error *err)
 static int import_begin(struct importing *i, wkim_error *err)
 {
     const char *dir = i->node->data_dir;
+    const bool will_join = !i->node->started && wk_discovery_is_dynamic(i->node) &&
+                           !wkim_config_list(i->node->cfg, "cluster.initNodes", 0, NULL);
     uint64_t sources;
+
+    if (will_join)
+        return wk_fail(err, WKIM_EUNSUPPORTED, "with discovery, the node joins a cluster and "
+                       "cannot bring data: put this node alone into cluster.initNodes");
     int rc = import_mark_new(i, err);
 
     if (rc == WKIM_OK)
@@ -521,6 +557,8 @@ static int import_call(wkim_node *n, const wkim_import_options *given, bool bund
 
     if (rc != WKIM_OK)
         return rc;
+    if (n && n->remote)
+        return wk_node_refuse_remote();
     if (n && n->world)
         return wk_node_refuse_simulated("import");
     rc = (int)wk_error_end(import_all(&i, wk_error_begin()));

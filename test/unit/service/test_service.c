@@ -326,6 +326,61 @@ static void a_plain_node_opens_no_port_of_the_service(void **state)
     wkim_node_free(node);
 }
 
+static void expect_not_to_stop(wkim_node *n, const char *reason)
+{
+    wkim_queue *q;
+    wkim_reply *r;
+
+    assert_int_equal(wkim_queue_new(&q), WKIM_OK);
+    assert_int_equal(wkim_node_may_stop(n, q, 0), WKIM_OK);
+    assert_int_equal(wkim_queue_next(q, &r, WAIT_MS), WKIM_OK);
+    assert_int_equal(wkim_reply_code(r), WKIM_OK);
+    json_t *answer =
+        json_loadb((const char *)wkim_reply_json(r).p, wkim_reply_json(r).n, 0, NULL);
+
+    assert_true(json_is_false(json_object_get(answer, "may_stop")));
+    assert_non_null(strstr(json_string_value(json_object_get(answer, "reason")), reason));
+    json_decref(answer);
+    wkim_reply_free(r);
+    wkim_queue_free(q);
+}
+
+static wkim_node *remote_of(const struct host *first, const struct host *second)
+{
+    char urls[80];
+    const int used = snprintf(urls, sizeof(urls), "http://127.0.0.1:%d", first->port[API]);
+    const wkim_remote_options options = { .size = sizeof(options), .urls = urls };
+    wkim_node *n;
+
+    if (second)
+        snprintf(urls + used, sizeof(urls) - (size_t)used, ",http://127.0.0.1:%d",
+                 second->port[API]);
+    assert_int_equal(wkim_remote_new(&n, &options), WKIM_OK);
+    return n;
+}
+
+static void a_service_says_whether_it_may_stop_without_ports_and_remotely(void **state)
+{
+    struct host *silent = *state, *waiting = silent + 1;
+
+    set(silent, "httpOn", "false");
+    set(silent, "manager.on", "false");
+    assert_int_equal(start(silent, WAIT_MS), WKIM_OK);
+    assert_int_equal(request(silent, API, "/health", NULL), 0);
+    expect_not_to_stop(wkim_service_node(silent->service), "no majority without it");
+
+    set(waiting, "cluster.joinToken", "a-long-shared-secret");
+    set_address(waiting, "cluster.seed", silent->port[CLUSTER]);
+    assert_int_equal(start(waiting, 0), WKIM_EAGAIN);
+    wkim_node *one = remote_of(waiting, NULL), *any = remote_of(waiting, silent);
+
+    expect_not_to_stop(one, "has not joined a cluster");
+    assert_int_equal(wkim_node_may_stop(any, NULL, 0), WKIM_EINVAL);
+    assert_int_equal(wkim_node_verify(one, WKIM_VERIFY_START, NULL, 0), WKIM_EUNSUPPORTED);
+    wkim_node_free(one);
+    wkim_node_free(any);
+}
+
 static void bodies_are_bounded_without_replacing_the_json_allocator(void **state)
 {
     static char body[3 << 20];
@@ -373,6 +428,7 @@ int main(void)
         TEST(a_previous_secret_needs_the_new_one),
         TEST(a_failed_start_names_its_cause_and_leaves_no_port_open),
         TEST(a_plain_node_opens_no_port_of_the_service),
+        TEST(a_service_says_whether_it_may_stop_without_ports_and_remotely),
         TEST(bodies_are_bounded_without_replacing_the_json_allocator),
         TEST(loading_names_a_missing_file_and_showing_masks_secrets),
     };

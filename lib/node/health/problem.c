@@ -1,18 +1,20 @@
-#include "http/health/problem.h"
+#include "node/health/problem.h"
 
 #include <string.h>
 
-#include "http/manager/respond.h"
+#include "base/doc.h"
 
 const char *const wk_severity_names[WK_SEVERITIES] = { "critical", "degraded", "notice" };
 
 static const struct kind {
     const char *key;
     enum wk_severity severity;
+    enum wk_holds holds;
     const char *manual, *advice, *advice_zh;
 } kinds[WK_PROBLEM_KINDS] = {
-#define WK_PROBLEM(id, key, severity, ...) { key, WK_SEVERITY_##severity, "docs/" __VA_ARGS__ },
-#include "http/health/problems.def"
+#define WK_PROBLEM(id, key, severity, holds, ...)                                                  \
+    { key, WK_SEVERITY_##severity, WK_HOLDS_##holds, "docs/" __VA_ARGS__ },
+#include "node/health/problems.def"
 };
 
 void wk_problem_set_severity(json_t *problem, enum wk_severity severity)
@@ -56,13 +58,27 @@ json_t *wk_problem_add(json_t *list, enum wk_problem_kind kind, long long node, 
                   node ? json_integer(node) : NULL, "n", (json_int_t)n));
 }
 
+/* The first row with the problem's key, or NULL. */
+static const struct kind *problem_kind(const json_t *problem)
+{
+    for (const struct kind *kind = kinds; kind < kinds + WK_PROBLEM_KINDS; kind++)
+        if (wk_problem_is(problem, kind->key))
+            return kind;
+    return NULL;
+}
+
 json_t *wk_problem_add_wait(json_t *list, const json_t *wait)
 {
-    int i = 0;
+    return problem_append(list, problem_kind(wait), json_deep_copy(wait));
+}
 
-    while (i < WK_PROBLEM_KINDS && !wk_problem_is(wait, kinds[i].key))
-        i++;
-    return problem_append(list, i < WK_PROBLEM_KINDS ? &kinds[i] : NULL, json_deep_copy(wait));
+enum wk_holds wk_problem_holds(const json_t *problem)
+{
+    const struct kind *kind = problem_kind(problem);
+
+    if (!kind)
+        return WK_HOLDS_PENDING;
+    return wk_problem_has_severity(problem, WK_SEVERITY_NOTICE) ? WK_HOLDS_NONE : kind->holds;
 }
 
 json_t *wk_problem_find(const json_t *list, const char *key, long long node)

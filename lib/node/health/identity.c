@@ -1,9 +1,9 @@
 /* Faults that open links hide until the next restart: clones, and join tokens that differ. */
-#include "http/health/monitor.h"
+#include "node/health/health.h"
 
 #include <stdio.h>
 
-#include "http/manager/respond.h"
+#include "base/doc.h"
 #include "link/link.h"
 #include "node/node.h"
 

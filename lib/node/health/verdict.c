@@ -1,9 +1,9 @@
 /* The problems in one node's view of the cluster. */
-#include "http/health/monitor.h"
+#include "node/health/health.h"
 
 #include <string.h>
 
-#include "http/manager/respond.h"
+#include "base/doc.h"
 #include "node/contact.h"
 #include "node/links.h"
 #include "node/node.h"
@@ -174,6 +174,14 @@ static void verdict_versions(const struct wk_status *s, json_t *list)
                        "every node supports a higher feature level than the cluster uses");
 }
 
+/* The node reports these entries of `waits` among its own problems. */
+static bool verdict_is_own(const json_t *wait)
+{
+    return wk_problem_is(wait, "node_removed") || wk_problem_is(wait, "other_cluster") ||
+           wk_problem_is(wait, "second_cluster") || wk_problem_is(wait, "state_damaged") ||
+           wk_problem_is(wait, "replicas_in_trouble");
+}
+
 static bool verdict_covers(const wkim_node *n, const struct wk_status *s,
                            const struct wk_survey_faults *faults, const json_t *wait)
 {
@@ -183,13 +191,14 @@ static bool verdict_covers(const wkim_node *n, const struct wk_status *s,
 
     if ((silent || wk_problem_is(wait, "node_awaited")) && verdict_is_foreign(n, s, id))
         return true;
-    return wk_check_covers(wait) || (silent && verdict_is_link_end(faults, id));
+    return verdict_is_own(wait) || (silent && verdict_is_link_end(faults, id));
 }
 
-void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
+bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
 {
     json_t *waits = wk_node_waits(n);
     struct wk_survey_faults faults;
+    bool sees_others = false;
 
     wk_survey_faults(n->cluster, &faults);
     /* A node that hangs, or that the others have shut out, knows nothing about them. */
@@ -205,10 +214,11 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         verdict_stalls(&faults, list);
         verdict_nodes(n, s, waits, &faults, list);
         verdict_versions(s, list);
-        wk_check_old_clocks(n, s, list);
         for (size_t i = 0; i < json_array_size(waits); i++)
             if (!verdict_covers(n, s, &faults, json_array_get(waits, i)))
                 wk_problem_add_wait(list, json_array_get(waits, i));
+        sees_others = true;
     }
     json_decref(waits);
+    return sees_others;
 }

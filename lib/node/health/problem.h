@@ -1,6 +1,6 @@
 /* Lists of problems, as JSON arrays of {key, severity, text, advice, manual, node, n, since_ms}. */
-#ifndef WK_HTTP_HEALTH_PROBLEM_H
-#define WK_HTTP_HEALTH_PROBLEM_H
+#ifndef WK_NODE_HEALTH_PROBLEM_H
+#define WK_NODE_HEALTH_PROBLEM_H
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -11,10 +11,20 @@ extern const char *const wk_severity_names[WK_SEVERITIES];
 
 enum wk_problem_kind {
 #define WK_PROBLEM(id, ...) WK_PROBLEM_##id,
-#include "http/health/problems.def"
+#include "node/health/problems.def"
 #undef WK_PROBLEM
     WK_PROBLEM_KINDS
 };
+
+/* The column `holds` of problems.def. */
+enum wk_holds {
+    WK_HOLDS_NONE,
+    WK_HOLDS_IF_STRICT,
+    WK_HOLDS_OTHERS,
+    WK_HOLDS_ALL,
+    WK_HOLDS_PENDING /* the key has no row */
+};
+enum wk_holds wk_problem_holds(const json_t *problem);
 
 /* node 0: the whole cluster.  Returns the problem, borrowed, so that the caller can set `since_ms`,
  * or a `subject` where a node can have several of one kind.  NULL: no memory. */

@@ -1,0 +1,22 @@
+/* What any node can tell about its cluster, with or without a service.  Any thread. */
+#ifndef WK_NODE_HEALTH_HEALTH_H
+#define WK_NODE_HEALTH_HEALTH_H
+
+#include "node/cluster.h"
+#include "node/health/problem.h"
+
+/* verdict.c: appends the problems in this node's view of the cluster.  False: the node hangs or is
+ * shut out, so it knows nothing about the others. */
+bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
+/* identity.c: clones of peers; this node's `link_digests`, owned; the nodes whose tokens differ */
+void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
+json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
+void wk_check_tokens(const json_t *answers, json_t *list);
+/* verification.c: the body of GET /cluster/verify; owned */
+json_t *wk_report_verification(wkim_node *n);
+/* restart.c: appends the JSON of wkim_node_may_stop.  status and health are the bodies of
+ * GET /cluster/status and /cluster/health; a server before release 0.3 has no health. */
+void wk_restart_judge(const wkim_config *cfg, const json_t *status, const json_t *health,
+                      struct wk_buf *out);
+
+#endif

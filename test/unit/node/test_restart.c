@@ -1,0 +1,173 @@
+/* Whether a node may be stopped: the rule on the documents of each release, and the calls of a
+ * single node.  test/bindings/operators.py restarts a cluster by the answer. */
+#include "node_test.h"
+#include <jansson.h>
+
+#include "node/health/problem.h"
+
+#define SLOTS "'node':1,'slot_count':1,'slots':[{'leader':1,'replicas':[1,2,3]}]"
+#define STATUS_0_1 "{" SLOTS ",'waits':[]}"
+#define STATUS "{" SLOTS ",'waits':[],'ready':true,'replication':{'survives_nodes':1}}"
+#define PROBLEM(key, severity, node)                                                               \
+    "{'groups_needing_node':0,'reasons':[{'key':'" key "','severity':'" severity "','node':" #node \
+    ",'text':'this problem'}]}"
+#define NO_MAJORITY "slots would have no majority without it; they need three working replicas"
+
+static const struct verdict {
+    const char *status, *health;
+    bool settled;
+    const char *reason;
+} verdicts[] = {
+    { STATUS, "{'groups_needing_node':0,'reasons':[]}", true, "" },
+    { STATUS, "{'groups_needing_node':1,'reasons':[]}", true, NO_MAJORITY },
+    { STATUS, PROBLEM("node_offline", "degraded", 2), false, "this problem" },
+    { STATUS, PROBLEM("slots_without_leader", "critical", 0), false, "this problem" },
+    { STATUS, PROBLEM("figures_missing", "degraded", 2), false, "this problem" },
+    { STATUS, PROBLEM("figures_missing", "notice", 2), true, "" },
+    { STATUS, PROBLEM("disk_low", "critical", 2), true, "" },
+    { STATUS, PROBLEM("webhook_lag", "degraded", 2), true, "" },
+    /* The node's own trouble */
+    { STATUS, PROBLEM("replicas_in_trouble", "critical", 1), false, "" },
+    { STATUS, PROBLEM("certificate_expired", "critical", 1), false, "this problem" },
+    { STATUS, PROBLEM("node_starting", "degraded", 1), false, "this problem" },
+    /* Pending changes, with or without advice, and a problem that only older releases have */
+    { STATUS, PROBLEM("slot_copies", "notice", 2), true, "this problem" },
+    { STATUS, PROBLEM("slot_copies','advice':'Wait.", "notice", 2), true, "this problem" },
+    { STATUS, PROBLEM("node_left", "notice", 1), true, "" },
+    { STATUS, PROBLEM("cluster_apart", "critical", 2), false, "this problem" },
+    /* Releases 0.3 to 0.6 */
+    { STATUS, "{'reasons':[]}", true, "" },
+    { "{" SLOTS ",'replication':{'survives_nodes':0}}", "{'reasons':[]}", true, NO_MAJORITY },
+    { "{" SLOTS ",'ready':false,'replication':{'survives_nodes':1}}", "{'reasons':[]}", false,
+      "the cluster has not settled" },
+    /* Releases 0.1 and 0.2 */
+    { STATUS_0_1, NULL, true, "" },
+    { "{" SLOTS ",'waits':[{'key':'node_silent'}]}", NULL, false, "the cluster has not settled" },
+    { "{'slot_count':1,'slots':[{'leader':1,'replicas':[1]}]}", NULL, true, NO_MAJORITY },
+};
+
+/* Owned.  The documents above have ' for ". */
+static char *quoted(const char *document)
+{
+    char *copy = document ? strdup(document) : NULL;
+
+    for (char *p = copy; p && *p; p++)
+        if (*p == '\'')
+            *p = '"';
+    return copy;
+}
+
+/* The answer, owned; NULL after WKIM_EINVAL. */
+static json_t *judge(const char *compat, const char *status, const char *health)
+{
+    char *status_json = quoted(status), *health_json = quoted(health), *out = NULL;
+    wkim_config *cfg;
+
+    assert_int_equal(wkim_config_new(&cfg), WKIM_OK);
+    assert_int_equal(wkim_config_set(cfg, "compat", compat, WKIM_SOURCE_FLAG, NULL), WKIM_OK);
+    const int rc = wkim_status_judge(cfg, status_json, health_json, &out);
+    assert_int_equal(rc, out ? WKIM_OK : WKIM_EINVAL);
+    json_t *answer = out ? json_loads(out, 0, NULL) : NULL;
+
+    wkim_text_free(out);
+    wkim_config_free(cfg);
+    free(status_json);
+    free(health_json);
+    return answer;
+}
+
+static void expect(json_t *answer_take, bool settled, const char *reason)
+{
+    assert_string_equal(json_string_value(json_object_get(answer_take, "reason")), reason);
+    assert_int_equal(json_is_true(json_object_get(answer_take, "may_stop")), !*reason);
+    assert_int_equal(json_is_true(json_object_get(answer_take, "settled")), settled);
+    json_decref(answer_take);
+}
+
+static void the_rule_judges_the_documents_of_every_release(void **state)
+{
+    (void)state;
+    for (const struct verdict *v = verdicts; v < verdicts + sizeof(verdicts) / sizeof(*v); v++)
+        expect(judge("", v->status, v->health), v->settled, v->reason);
+    expect(judge("strictStatus", STATUS, PROBLEM("webhook_lag", "degraded", 2)), false, "");
+}
+
+static void what_is_no_status_gets_no_answer(void **state)
+{
+    (void)state;
+    assert_null(judge("", NULL, NULL));
+    assert_null(judge("", "<html>", NULL));
+    assert_null(judge("", "{}", NULL));
+    assert_null(judge("", STATUS, NULL));
+    assert_null(judge("", STATUS, "{'msg':'busy'}"));
+}
+
+static void rows_with_one_key_hold_the_same_nodes(void **state)
+{
+    static const struct {
+        const char *key;
+        enum wk_severity severity;
+        enum wk_holds holds;
+    } rows[] = {
+#define WK_PROBLEM(id, key, severity, holds, ...) { key, WK_SEVERITY_##severity, WK_HOLDS_##holds },
+#include "node/health/problems.def"
+    };
+    (void)state;
+
+    for (int i = 0; i < WK_PROBLEM_KINDS; i++) {
+        for (int k = 0; k < i; k++)
+            if (strcmp(rows[i].key, rows[k].key) == 0)
+                assert_int_equal(rows[i].holds, rows[k].holds);
+        if (rows[i].severity == WK_SEVERITY_CRITICAL)
+            assert_true(rows[i].holds == WK_HOLDS_OTHERS || rows[i].holds == WK_HOLDS_ALL);
+    }
+}
+
+/* Owned. */
+static json_t *take_json(int started, wkim_queue *q)
+{
+    assert_int_equal(started, WKIM_OK);
+    wkim_reply *r = take_reply(q);
+    json_t *json = json_loadb((const char *)wkim_reply_json(r).p, wkim_reply_json(r).n, 0, NULL);
+
+    assert_int_equal(wkim_reply_code(r), WKIM_OK);
+    wkim_reply_free(r);
+    return json;
+}
+
+static void a_single_node_is_needed_and_verifies_its_files(void **state)
+{
+    struct test_node t = { 0 };
+    (void)state;
+
+    tmpdir_new(&t.dir);
+    node_start(&t, NULL);
+    expect(take_json(wkim_node_may_stop(t.n, t.q, 0), t.q), true, NO_MAJORITY);
+    json_t *pass = take_json(wkim_node_verify(t.n, WKIM_VERIFY_START, t.q, 0), t.q);
+    assert_true(json_integer_value(json_object_get(pass, "started_ms")) > 0);
+    for (int i = 0; strcmp(json_string_value(json_object_get(pass, "state")), "done") != 0; i++) {
+        assert_true(i < 6000);
+        nanosleep(&(struct timespec){ .tv_nsec = 10000000 }, NULL);
+        json_decref(pass);
+        pass = take_json(wkim_node_verify(t.n, WKIM_VERIFY_STATUS, t.q, 0), t.q);
+    }
+    json_decref(pass);
+    json_decref(take_json(wkim_node_verify(t.n, WKIM_VERIFY_MERGE, t.q, 0), t.q));
+    assert_int_equal(wkim_node_verify(t.n, 3, t.q, 0), WKIM_EINVAL);
+    assert_int_equal(wkim_node_stop(t.n, 10000), WKIM_OK);
+    assert_int_equal(wkim_node_may_stop(t.n, t.q, 0), WKIM_ESTOPPED);
+    assert_int_equal(wkim_node_verify(t.n, WKIM_VERIFY_START, t.q, 0), WKIM_ESTOPPED);
+    node_stop(&t);
+    tmpdir_remove(&t.dir);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_rule_judges_the_documents_of_every_release),
+        cmocka_unit_test(what_is_no_status_gets_no_answer),
+        cmocka_unit_test(rows_with_one_key_hold_the_same_nodes),
+        cmocka_unit_test(a_single_node_is_needed_and_verifies_its_files),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

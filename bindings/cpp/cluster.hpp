@@ -40,6 +40,54 @@ struct Replication {
     uint32_t survives_nodes, survives_zones; // how many more can fail now
 };
 
+// The answer of `wkim-server status --ok-to-stop`.
+struct StopAnswer : detail::Growing {
+    uint32_t node = 0;
+    bool may_stop = false;
+    bool settled = false; // all slots are served, no change is pending, and there is no fault
+    std::string reason;   // why it may not be stopped
+
+    static StopAnswer from_reply(const wkim_reply *r)
+    {
+        const detail::Json json(view(wkim_reply_json(r)));
+        return {{},
+                json["node"].number<uint32_t>(),
+                json["may_stop"].is_true(),
+                json["settled"].is_true(),
+                json["reason"].text()};
+    }
+};
+
+// The latest pass over this node's data, and what is wrong now, as in GET /cluster/verify.
+struct Verification : detail::Growing {
+    std::string state; // "idle", "running" or "done"
+    uint64_t started_ms = 0, finished_ms = 0, last_pass_ms = 0;
+    uint64_t tables_checked = 0, slots_compared = 0, slots_left = 0, differences = 0;
+    uint64_t damaged_tables = 0, damaged_slots = 0, disputed_slots = 0, lossy_slots = 0;
+    uint64_t aside_slots = 0;
+
+    bool done() const { return state == "done"; }
+    static Verification from_reply(const wkim_reply *r)
+    {
+        const detail::Json json(view(wkim_reply_json(r)));
+        const auto get = [&](const char *name) { return json[name].number(); };
+        return {{},
+                json["state"].text(),
+                get("started_ms"),
+                get("finished_ms"),
+                get("last_pass_ms"),
+                get("tables_checked"),
+                get("slots_compared"),
+                get("slots_left"),
+                get("differences"),
+                get("damaged_tables"),
+                get("damaged_slots"),
+                get("disputed_slots"),
+                get("lossy_slots"),
+                get("aside_slots")};
+    }
+};
+
 class Cluster {
 public:
     explicit Cluster(Caller &caller) : caller_(caller) {}
@@ -103,6 +151,14 @@ public:
     Call<> proceed() { return change(WKIM_CLUSTER_PROCEED, 0); }
     Call<> upgrade() { return change(WKIM_CLUSTER_UPGRADE, 0); }
 
+    // Whether this node may be stopped now. It reserves nothing, so ask one node at a time.
+    Call<StopAnswer> may_stop() { return caller_.call<StopAnswer>(wkim_node_may_stop); }
+    // Starts a pass that checks this node's files and replicas. Ask verification() until done().
+    Call<Verification> verify() { return verifier(WKIM_VERIFY_START); }
+    Call<Verification> verification() { return verifier(WKIM_VERIFY_STATUS); }
+    // Merges replicas that differ, as `wkim-server verify --merge` does.
+    Call<Verification> merge_replicas() { return verifier(WKIM_VERIFY_MERGE); }
+
     // Asks all discovery providers now, for example after a watch saw a change.
     void refresh_discovery()
     {
@@ -120,6 +176,10 @@ public:
     }
 
 private:
+    Call<Verification> verifier(wkim_verify_action action)
+    {
+        return caller_.call<Verification>(wkim_node_verify, action);
+    }
     Call<> change(wkim_cluster_change what, uint32_t node, uint32_t slot = 0, uint32_t to = 0)
     {
         return caller_.call<Done>(wkim_node_cluster_change, what, node, slot, to);

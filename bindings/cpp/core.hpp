@@ -237,6 +237,7 @@ inline int milliseconds(Milliseconds t)
     return t.count() < 0 ? -1 : t.count() > INT_MAX ? INT_MAX : static_cast<int>(t.count());
 }
 inline Error closed() { return {WKIM_ESTOPPED, 0, "the node or caller is closed"}; }
+inline Error held() { return {WKIM_EAGAIN, 0, "do this after wait_ready() has succeeded"}; }
 inline bool has_nul(const std::string &path) { return path.find('\0') != path.npos; }
 inline Error nul() { return {WKIM_EINVAL, 0, "the path holds a NUL character: remove it"}; }
 
@@ -403,6 +404,7 @@ struct Loop {
     std::function<Result<>(int)> stop_node;   // set for a Node, not for its other Callers
     std::function<wkim_ssize()> prepare_stop; // likewise, until close() begins
     bool in_handler = false, subscribed = false, closing = false;
+    bool is_held = false; // from Node::hold until it is ready; the C node may be replaced meanwhile
     uint64_t events_handled = 0; // without lines of the log
     Clock::time_point handled_at{};
     Queue answers, events;
@@ -953,6 +955,8 @@ public:
     }
     Result<> configure(const std::string &key, const std::string &value)
     {
+        if (loop_->is_held)
+            return detail::held();
         return now(wkim_node_configure, key.c_str(), value.c_str());
     }
     Result<wkim_node_stats> stats() const

@@ -98,6 +98,13 @@ struct Runtime {
     }
 };
 
+// What a held node needs to be made anew.
+struct Start {
+    Options options;
+    Config config; // null for a service, which has its own copy
+    std::weak_ptr<Runtime> runtime;
+};
+
 } // namespace detail
 
 class Node : public Caller {
@@ -117,9 +124,36 @@ public:
                 return r.error();
         }
     }
+    // Returns as soon as the node runs, ready or not. Cluster(node).status() says what it waits
+    // for, and proceed() ends that wait. A node that joins a cluster may be made anew, so
+    // caller(), listen() and configure() fail with WKIM_EAGAIN until wait_ready() has succeeded.
+    static Result<Node> hold(const Options &options)
+    {
+        Node node;
+        const Result<> r = node.launch(options);
+        return r ? Result<Node>(std::move(node)) : r.error();
+    }
+    // Completes the start of a held node. WKIM_EAGAIN: it is not ready yet, so call again. Any
+    // other error is final, and has closed the node.
+    Result<> wait_ready(Milliseconds timeout = forever)
+    {
+        if (!native())
+            return detail::closed();
+        if (!loop_->is_held)
+            return Done{};
+        Result<> r = continue_start(detail::milliseconds(timeout));
+        if (r.error().code == WKIM_EAGAIN)
+            return r;
+        if (!r)
+            (void)loop_->stop();
+        end_hold();
+        return r;
+    }
     // For another thread.  Any thread, while this one is not being closed.
     Result<Caller> caller() const
     {
+        if (loop_->is_held)
+            return detail::held();
         Caller other;
         other.loop_->node = loop_->node;
         other.loop_->end = loop_->end;
@@ -130,6 +164,8 @@ public:
     Result<uint16_t> listen(const std::string &address, const std::string &cert_file = {},
                             const std::string &key_file = {})
     {
+        if (loop_->is_held)
+            return detail::held();
         wkim_listen_options o = WKIM_INIT(wkim_listen_options);
         uint16_t port = 0;
         o.cert_file = cert_file.c_str();
@@ -151,6 +187,8 @@ public:
     }
     void set_log_level(wkim_log_level level)
     {
+        if (start_)
+            start_->options.log_level = level;
         if (native())
             wkim_node_set_log_level(native(), level);
     }
@@ -301,6 +339,8 @@ private:
         code = code ? code : set_admission(o);
         code = code ? code : set_hooks(*runtime, o);
         code = code ? code : set_data_source(*runtime, o);
+        if (!code && event_mask_) // n replaces a held node
+            code = wkim_node_events(n, loop_->events.get(), event_mask_, events_max);
         return code ? code : set_discovery(*runtime, o);
     }
     Result<> open_queues(const Options &o, const wkim_config *config)
@@ -318,9 +358,16 @@ private:
     }
     Result<> open(const Options &o)
     {
+        if (Result<> r = launch(o); !r)
+            return r;
+        end_hold();
+        return check(wkim_node_wait_ready(native(), detail::milliseconds(o.ready_timeout)));
+    }
+    Result<> launch(const Options &o)
+    {
         if (o.data_dir.empty())
             return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
-        const Result<detail::Config> config = detail::make_config(o);
+        Result<detail::Config> config = detail::make_config(o);
         if (!config)
             return config.error();
         if (Result<> r = detail::add_hook_events(config->get(), o.hooks); !r)
@@ -328,12 +375,50 @@ private:
         if (Result<> r = open_queues(o, config->get()); !r)
             return r;
         const auto runtime = std::make_shared<detail::Runtime>();
-        int code = wkim_node_new(&runtime->node, config->get());
-        code = code ? code : prepare(runtime, runtime->node, o);
-        code = code ? code : wkim_node_start(native());
-        code = code ? code : wkim_node_wait_ready(native(), detail::milliseconds(o.ready_timeout));
+        begin_hold({o, std::move(config).value(), runtime});
+        return start_plain(runtime);
+    }
+    void begin_hold(detail::Start start)
+    {
+        start_ = std::make_unique<detail::Start>(std::move(start));
+        loop_->is_held = true;
+    }
+    void end_hold()
+    {
+        start_.reset();
+        loop_->is_held = false;
+    }
+    Result<> start_plain(const std::shared_ptr<detail::Runtime> &runtime)
+    {
+        int code = wkim_node_new(&runtime->node, start_->config.get());
+        code = code ? code : prepare(runtime, runtime->node, start_->options);
+        return check(code ? code : wkim_node_start(native()));
+    }
+    Result<> start_service(const std::shared_ptr<detail::Runtime> &runtime, int timeout_ms)
+    {
+        runtime->prepare = [&](wkim_node *n) { return prepare(runtime, n, start_->options); };
+        Result<> started = check(wkim_service_start(runtime->service, timeout_ms));
+        runtime->prepare = nullptr;
+        return started;
+    }
+    Result<> continue_start(int timeout_ms)
+    {
+        const std::shared_ptr<detail::Runtime> runtime = start_->runtime.lock();
+        if (runtime->service)
+            return start_service(runtime, timeout_ms);
+        int code = wkim_node_wait_ready(native(), timeout_ms);
+        for (int tries = 1; code == WKIM_EAGAIN && tries < 3; tries++) {
+            (void)runtime->stop(detail::stop_ms);
+            wkim_node_free(std::exchange(runtime->node, nullptr));
+            if (Result<> r = start_plain(runtime); !r)
+                return r;
+            code = wkim_node_wait_ready(native(), timeout_ms);
+        }
+        if (code == WKIM_ETIMEOUT)
+            return Error{WKIM_EAGAIN, 0, Error::last(code).text};
         return check(code);
     }
+    std::unique_ptr<detail::Start> start_; // while the node is held
     uint32_t event_mask_ = 0;
     wkim_own_calls own_calls_ = WKIM_OWN_CALLS_OFFER;
     std::shared_ptr<detail::LateHooks> late_ = std::make_shared<detail::LateHooks>();

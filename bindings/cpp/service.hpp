@@ -24,7 +24,19 @@ public:
     static Result<Service> start(const ServiceOptions &options)
     {
         Service service(options);
-        if (const Result<> r = service.open_service(); !r)
+        const Result<> r = service.open_service(options.node.ready_timeout);
+        if (r.error().code == WKIM_EAGAIN)
+            return Error{WKIM_ETIMEOUT, 0, r.error().text};
+        if (!r)
+            return r.error();
+        return service;
+    }
+    // As Node::hold. The HTTP ports are open, and the client ports open within wait_ready().
+    static Result<Service> hold(const ServiceOptions &options)
+    {
+        Service service(options);
+        const Result<> r = service.open_service(Milliseconds(0));
+        if (!r && r.error().code != WKIM_EAGAIN)
             return r.error();
         return service;
     }
@@ -90,7 +102,7 @@ private:
             std::fprintf(stderr, "wkim: %s\n", warning.c_str());
         return config;
     }
-    Result<> open_service()
+    Result<> open_service(Milliseconds timeout)
     {
         if (detail::has_nul(options_.config_file) || detail::has_nul(options_.demo_dir) ||
             detail::has_nul(options_.console_dir))
@@ -102,7 +114,6 @@ private:
             return r;
 
         const auto runtime = std::make_shared<detail::Runtime>();
-        runtime->prepare = [&](wkim_node *n) { return prepare(runtime, n, options_.node); };
         wkim_service_options o = WKIM_INIT(wkim_service_options);
         o.user = runtime.get();
         o.prepare = [](void *user, wkim_node *n) {
@@ -117,11 +128,10 @@ private:
         if (const int code = wkim_service_new(&runtime->service, config->get(), &o))
             return Error::last(code);
         service_ = runtime->service;
-        Result<> started =
-            check(wkim_service_start(service_, detail::milliseconds(options_.node.ready_timeout)));
-        runtime->prepare = nullptr;
-        if (started.error().code == WKIM_EAGAIN)
-            return Error{WKIM_ETIMEOUT, 0, started.error().text};
+        begin_hold({options_.node, nullptr, runtime});
+        Result<> started = start_service(runtime, detail::milliseconds(timeout));
+        if (started)
+            end_hold();
         return started;
     }
     static const char *or_null(const std::string &s) { return s.empty() ? nullptr : s.c_str(); }

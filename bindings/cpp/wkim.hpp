@@ -16,6 +16,7 @@
 #include "feed.hpp"
 #include "group.hpp"
 #include "history.hpp"
+#include "import.hpp"
 #include "inbox.hpp"
 #include "items.hpp"
 #include "node.hpp"

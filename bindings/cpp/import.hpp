@@ -1,0 +1,144 @@
+// Imports data into a node that does not run, and exports its data as a bundle (wkim/import.h).
+// These functions block, and their callbacks run on the calling thread.
+#ifndef WKIM_IMPORT_HPP
+#define WKIM_IMPORT_HPP
+
+#include <exception>
+
+#include "node.hpp"
+
+namespace wkim {
+
+// Each may be empty. If one throws, the work still ends, and the call then throws that exception.
+struct TransferCallbacks {
+    // Gets each record that was left out or replaced, as a JSON object.
+    std::function<void(std::string_view why, std::string_view record)> left_out{};
+    std::function<void(const wkim_import_counts &so_far)> progress{};
+};
+
+struct ImportOptions {
+    std::vector<std::string> dirs{}; // bundles, or the data folder of each node of version 2
+    bool merge = false;              // accepts a node that has data already
+    bool dry_run = false;            // only reads and counts
+    bool lossy = false;              // version 2: signs of missing data are reported, not an error
+    bool follow = false;             // version 2: copies until the old server has stopped
+    uint64_t skip_seq = 0;           // every channel continues this many sequence numbers later
+    TransferCallbacks on{};
+};
+
+struct ExportOptions {
+    std::string data_dir{};    // of a node that does not run
+    std::string dir{};         // a new or empty folder for the bundle
+    bool dry_run = false;      // only counts, and needs no dir
+    uint64_t since_ms = 0;     // only the messages from this Unix time on
+    bool since_import = false; // only the messages since the import from version 2
+    TransferCallbacks on{};
+};
+
+namespace detail {
+
+// Connects the callbacks to the options of a C call, and keeps exceptions out of the library.
+class Transfer {
+public:
+    explicit Transfer(const TransferCallbacks &on) : on_(on) {}
+
+    template <class O, class F> Result<wkim_import_counts> run(O options, F call)
+    {
+        wkim_import_counts counts = WKIM_INIT(wkim_import_counts);
+        options.user = this;
+        options.left_out = [](void *user, const char *why, const char *record) {
+            auto *self = static_cast<Transfer *>(user);
+            self->guarded(self->on_.left_out, why, record);
+        };
+        options.progress = [](void *user, const wkim_import_counts *so_far) {
+            auto *self = static_cast<Transfer *>(user);
+            self->guarded(self->on_.progress, *so_far);
+        };
+        const Result<> r = check(call(&options, &counts));
+        if (thrown_)
+            std::rethrow_exception(thrown_);
+        return r ? Result<wkim_import_counts>(counts) : r.error();
+    }
+
+private:
+    template <class F, class... A> void guarded(const F &f, const A &...arguments)
+    {
+        if (!f || thrown_)
+            return;
+#ifdef __cpp_exceptions
+        try {
+            f(arguments...);
+        } catch (...) {
+            thrown_ = std::current_exception();
+        }
+#else
+        f(arguments...);
+#endif
+    }
+    const TransferCallbacks &on_;
+    std::exception_ptr thrown_;
+};
+
+inline Result<wkim_import_counts> import_with(decltype(wkim_import_bundle) *function,
+                                              const Options &node, const ImportOptions &from)
+{
+    if (std::ranges::any_of(from.dirs, has_nul))
+        return nul();
+    Runtime runtime;
+    if (!from.dry_run) {
+        if (node.data_dir.empty())
+            return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
+        const Result<Config> config = make_config(node);
+        if (!config)
+            return config.error();
+        if (const int code = wkim_node_new(&runtime.node, config->get()))
+            return Error::last(code);
+    }
+    std::vector<const char *> dirs;
+    dirs.reserve(from.dirs.size());
+    for (const std::string &dir : from.dirs)
+        dirs.push_back(dir.c_str());
+    wkim_import_options o = WKIM_INIT(wkim_import_options);
+    o.dirs = dirs.data();
+    o.n_dirs = dirs.size();
+    o.fresh = !from.merge;
+    o.lossy = from.lossy;
+    o.follow = from.follow;
+    o.skip_seq = from.skip_seq;
+    return Transfer(from.on).run(o, [&](const wkim_import_options *given, wkim_import_counts *out) {
+        return function(runtime.node, given, out);
+    });
+}
+
+} // namespace detail
+
+// `node` is what the program starts its node with afterwards; its callbacks are not used. That
+// node must be alone, and others join it later. Check left_out in the result, which is no error.
+// After a failure, the node does not start until the same import has succeeded.
+inline Result<wkim_import_counts> import_bundle(const Options &node, const ImportOptions &from)
+{
+    return detail::import_with(wkim_import_bundle, node, from);
+}
+// The same for the data of WuKongIM version 2.
+inline Result<wkim_import_counts> import_v2(const Options &node, const ImportOptions &from)
+{
+    return detail::import_with(wkim_import_v2, node, from);
+}
+
+// Check left_out in the result: a member of a cluster may have only some of the slots.
+inline Result<wkim_import_counts> export_bundle(const ExportOptions &what)
+{
+    if (detail::has_nul(what.data_dir) || detail::has_nul(what.dir))
+        return detail::nul();
+    if (what.dir.empty() && !what.dry_run)
+        return Error{WKIM_EINVAL, 0, "ExportOptions::dir is empty: name a new folder"};
+    wkim_export_options o = WKIM_INIT(wkim_export_options);
+    o.data_dir = what.data_dir.c_str();
+    o.dir = what.dry_run ? nullptr : what.dir.c_str();
+    o.since_ms = what.since_ms;
+    o.since_import = what.since_import;
+    return detail::Transfer(what.on).run(o, wkim_export_bundle);
+}
+
+} // namespace wkim
+#endif

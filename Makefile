@@ -367,7 +367,8 @@ bindings: all examples ## the Python, Go and C++ bindings
 	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py" \
 	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
 	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py"
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py" \
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py"
 
 readme-commands: all examples web ## the commands of the README and of the examples, in a container (root)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES) nginx prometheus)

@@ -199,6 +199,14 @@ class Invitations(srv.Running, unittest.TestCase):
         self.bob.ok("/group/join", **{**link, "code": link["code"] + "."})
         self.assertEqual(self.count(), 2)
 
+    def test_a_code_works_in_capitals(self):
+        self.start()
+        self.create()
+        link = self.invite()
+        self.assertEqual(self.bob.ok("/group/preview", **{**link, "code": link["code"].title()})["member_count"], 1)
+        self.bob.ok("/group/join", **{**link, "code": link["code"].upper()})
+        self.assertEqual(self.count(), 2)
+
     def test_an_applicant_no_longer_stays_out_and_an_add_says_why_it_skips(self):
         self.start(defaults="0.7")
         g, link = self.create("bob", "cat"), self.invite(approval=True)

@@ -315,8 +315,9 @@ static int group_check_name(wkim_slice name)
 
 /* People paste a code together with the blanks and punctuation around it, which a browser may have
  * percent-encoded.  So the code is the first word that has its length.  Without one, as in a link
- * that was cut off, it goes on empty and matches none. */
-static int group_take_code(wkim_slice *out, wkim_slice text)
+ * that was cut off, it goes on empty and matches none.  Keyboards and fonts turn it into capitals,
+ * so *out is a copy in lower case, in `word`. */
+static int group_take_code(wkim_slice *out, char word[IM_INVITE_CODE_BYTES], wkim_slice text)
 {
     *out = WK_LIT("");
     if (!text.n)
@@ -328,8 +329,11 @@ static int group_take_code(wkim_slice *out, wkim_slice text)
 
         while (at + n < text.n && text.p[at + n] < 0x80 && isalnum(text.p[at + n]))
             n++;
-        if (n == IM_INVITE_CODE_BYTES)
-            *out = wk_slice(text.p + at, n);
+        if (n == IM_INVITE_CODE_BYTES) {
+            for (size_t i = 0; i < n; i++)
+                word[i] = (char)tolower(text.p[at + i]);
+            *out = wk_slice(word, n);
+        }
         at += n;
         at += at < text.n && text.p[at] == '%' ? strlen("%20") : 1;
     }
@@ -402,6 +406,7 @@ static int group_take(const wkim_node *n, struct im_group_change *r, struct wk_b
     case WKIM_GROUP_ADD:
     case WKIM_GROUP_UNBAN:
     case WKIM_GROUP_REMOVE: return group_put_uids(uids, g);
+    case WKIM_GROUP_JOIN:
     case WKIM_GROUP_STAY_OUT:
     case WKIM_GROUP_LEAVE: return group_put_uid(uids, "login_uid", g->login_uid);
     case WKIM_GROUP_ROLE:
@@ -418,10 +423,6 @@ static int group_take(const wkim_node *n, struct im_group_change *r, struct wk_b
     case WKIM_GROUP_CLEAR:
         r->through_seq = g->through_seq;
         return g->through_seq ? WKIM_OK : wk_refuse(WKIM_EINVAL, "through_seq must be at least 1");
-    case WKIM_GROUP_JOIN:
-        if (group_take_code(&r->code, g->code) != WKIM_OK)
-            return WKIM_EINVAL;
-        return group_put_uid(uids, "login_uid", g->login_uid);
     case WKIM_GROUP_INVITE:
     case WKIM_GROUP_END_INVITE:
     case WKIM_GROUP_DISBAND: return WKIM_OK;
@@ -520,6 +521,7 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
     WK_REMOTE_WRITE(&request);
     struct wk_buf uids = WK_BUF_INIT, invite = WK_BUF_INIT;
     struct identity identity = { .id = "" };
+    char code[IM_INVITE_CODE_BYTES];
     wkim_group_request g;
     int rc = WK_SIZED_IN(&g, request, "wkim_group_request");
 
@@ -533,6 +535,8 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
                                  .action = (uint8_t)g.action };
     rc = group_take(n, &r, &uids, &g);
     r.uids = wk_buf_slice(&uids);
+    if (rc == WKIM_OK && g.action == WKIM_GROUP_JOIN)
+        rc = group_take_code(&r.code, code, g.code);
     if (rc == WKIM_OK)
         rc = group_check_action(n, &r);
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
@@ -633,10 +637,11 @@ int wkim_group_preview(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &code);
     struct im_group_query query = { .key = { WKIM_CHANNEL_GROUP, channel_id }, .uid = login_uid };
+    char word[IM_INVITE_CODE_BYTES];
     int rc = wk_api_require_level(n, WK_LEVEL_6, "an invitation");
 
     if (rc == WKIM_OK)
-        rc = group_take_code(&query.code, code);
+        rc = group_take_code(&query.code, word, code);
     return rc == WKIM_OK ? group_ask(n, IM_GROUP_PREVIEW, query, group_fill_preview, q, tag) : rc;
 }
 

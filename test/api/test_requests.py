@@ -61,6 +61,19 @@ class Requests(srv.Running, unittest.TestCase):
             self.ok("/message/send", message("added", **{field: {"receipt": 1}}))
         self.assertEqual([m["setting"] for m in self.stored("added")], [0] * 7)
 
+    def test_a_batch_warns_of_the_channel_type_that_it_ignores(self):
+        server = self.serve()
+        batch = {"from_uid": "ann", "subscribers": ["team"], "payload": "aGk="}
+        for harmless in {}, {"channel_type": 1}, {"channel_type": 0}, {"channel_type": None}:
+            self.assertEqual(server.post("/message/sendbatch", {**batch, **harmless})[0], 200)
+        self.assertEqual(server.stop(), 0)
+        self.assertNotIn("field_ignored", server.tail(200))
+        server.start()
+        for _ in range(10):
+            self.assertEqual(server.post("/message/sendbatch", {**batch, "channel_type": 2})[0], 200)
+        self.assertEqual(server.stop(), 0)
+        self.assertIn((server.root / "logs/warn.log").read_text().count("field_ignored"), (1, 2))  # a minute may end
+
     def test_an_error_names_its_field(self):
         self.refused(".header of", "/message/send", message("x", header=[]))
         self.refused(".header.red_dot of", "/message/send", message("x", header={"red_dot": "1"}))

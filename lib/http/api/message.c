@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "base/hash.h"
 #include "base/level.h"
+#include "base/logger.h"
 #include "http/api/channel_body.h"
 #include "http/api/coded.h"
 #include "http/decode.h"
@@ -14,10 +15,12 @@
 
 #include <stddef.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/random.h>
 
 #define ASYNC_AHEAD_MAX 32 /* unfinished sends to one channel */
 #define ASYNC_PAUSE_NS INT64_C(10000000000) /* after a refusal for overload */
+#define MINUTE_NS INT64_C(60000000000)
 
 #define ID_NOT_VALID "频道ID不合法！"
 /* Calls of one batch under way at the same time. */
@@ -527,6 +530,29 @@ static int message_batch_start(struct wk_req *r, struct wk_http_call *c, size_t 
                       wk_stages_send(wk_req_node(r), &send, wk_req_queue(r), WKIM_TAG(c)));
 }
 
+/* A caller that names another type than a direct chat's expects `subscribers` to be its channels.
+ * WuKongIM ignores the field too, so only the log can say so, once a minute. */
+static void message_warn_of_channel_type(const struct wk_req *r)
+{
+    struct wk_http *h = r->thread->http;
+    const int64_t minute = wk_http_now_ns() / MINUTE_NS + 1;
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(r->root, name, value)
+    {
+        const double type = json_number_value(value);
+        const bool means_direct =
+            json_is_null(value) || (json_is_number(value) && (!type || type == WKIM_CHANNEL_PERSON));
+
+        if (strcasecmp(name, "channel_type") == 0 && !means_direct &&
+            atomic_exchange(&h->ignored_type_minute, minute) != minute)
+            wk_service_logf(h->host.log, WKIM_LOG_WARN, "field_ignored",
+                            "route=/message/sendbatch field=channel_type hint=\"each of subscribers "
+                            "gets a direct message; use /message/send for other channels\"");
+    }
+}
+
 void wk_api_message_sendbatch(struct wk_req *r)
 {
     struct batch *s = wk_req_alloc(r, sizeof(*s));
@@ -539,6 +565,7 @@ void wk_api_message_sendbatch(struct wk_req *r)
         return;
     size_t n = s->body.subscribers.n;
 
+    message_warn_of_channel_type(r);
     if (wk_text_blank(s->body.from_uid)) {
         wk_answer_error(r, "from_uid不能为空！");
         return;

@@ -130,7 +130,7 @@ class Reference:
             yield [f"`{name}`", self.type_of(field) + mark, prose(field.get("description", ""))]
             yield from self.rows(field, name, request)
 
-    def body(self, label: str, content: Json, request: bool) -> Iterator[str]:
+    def body(self, label: str, content: Json, request: bool, other_form: str = "") -> Iterator[str]:
         if "application/json" not in content:
             yield f"{label}: " + (f"`{next(iter(content))}`." if content else "no body.")
             return
@@ -139,7 +139,7 @@ class Reference:
             yield f'{label}: `{{"status": 200}}`.'
             return
         for i, form in enumerate(reversed(schema.get("oneOf", [schema]))):
-            title = f"{label}, if the request has a `limit`" if i else label
+            title = f"{label}, if the request has {other_form}" if i else label
             rows = list(self.rows(form, "", request))
             if rows and form["type"] == "object":
                 yield f"{title}:"
@@ -168,7 +168,9 @@ class Reference:
         if "requestBody" in operation:
             yield from self.body("Request", operation["requestBody"]["content"], True)
         (status, response), *others = operation["responses"].items()
-        yield from self.body("Response" if status == "200" else f"Response with status {status}", response.get("content", {}), False)
+        other_form = "`allow_partial`" if '"allow_partial"' in json.dumps(operation.get("requestBody")) else "a `limit`"
+        yield from self.body("Response" if status == "200" else f"Response with status {status}", response.get("content", {}), False,
+                             other_form)
         errors = [[code, prose(error["description"])] for code, error in others if code != "default" and "$ref" not in error]
         if errors:
             yield table(["Error", "Cause"], errors)

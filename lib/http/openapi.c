@@ -36,7 +36,7 @@ struct doc {
     const char *more;      /* other parameters, with a value as an example */
     const char *ask;       /* example of the body */
     const char *answer;    /* answer to the example; not set: {"status":200} */
-    const char *page;      /* the answer with a limit, if it has another shape */
+    const char *page;      /* the answer with a limit, or with allow_partial, if it differs */
     const char *maybe;     /* names that an answer need not have; "name?": it may be null */
     const struct term *names; /* what names mean in this route; terms.def has the others */
     const char *type;      /* of an answer that is not JSON; "": it has no body */

@@ -266,6 +266,15 @@ class Docs(srv.Running, unittest.TestCase):
                 missing.append(answer)
         self.assertEqual(missing, [{"status": 404}] * 4)
 
+    def test_both_forms_of_a_sync_fit_the_schema(self):
+        self.begin()
+        for spec in self.spec, self.ok("GET", "/docs/client.json"):
+            schema = spec["paths"]["/conversation/sync"]["post"]["responses"]["200"]["content"]["application/json"]["schema"]
+            for partial in False, True:
+                answer = self.ok("POST", "/conversation/sync", {"uid": "bob", "msg_count": 1, "allow_partial": partial})
+                self.assertTrue(answer["conversations"] if partial else answer)
+                self.assertEqual(differences(spec, schema, answer), [])
+
     def test_pages_and_refusals_are_described(self):
         self.begin()
         for path in "/channel/blacklist", "/channel/whitelist":

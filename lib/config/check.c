@@ -1,5 +1,6 @@
 #include "config/config.h"
 #include "config/compat.h"
+#include "config/secrets.h"
 #include "base/url.h"
 #include "base/secret.h"
 #include <wkim/hook.h>
@@ -17,12 +18,13 @@ struct report {
     int errors;
 };
 
-static const char *check_where_of(const wkim_config *c, const char *key)
+static void check_report(void *user, int level, const char *text)
 {
-    static const char *const names[] = {"default", "file", "environment", "flag"};
-    const struct wk_config_entry *e = &c->entries[wk_config_find(key, NULL)];
+    struct report *r = user;
 
-    return e->where ? e->where : names[e->source];
+    r->errors += level;
+    if (r->fn)
+        r->fn(r->user, level, text);
 }
 
 /* Reports "config: key: reason [source of the key]".  A reason that starts with "[index]" follows
@@ -42,10 +44,9 @@ static void check_say(struct report *r, int level, const char *key, const char *
     if (strncmp(reason, key, n) == 0 && reason[n] == ' ')
         sep = "";
     (void)snprintf(text, sizeof(text), "config: %s%s%s [%.100s]", *sep ? key : "",
-                   reason[0] == '[' ? "" : sep, reason, check_where_of(r->c, key));
-    r->errors += level;
-    if (r->fn)
-        r->fn(r->user, level, text);
+                   reason[0] == '[' ? "" : sep, reason,
+                   wk_config_where(r->c, wk_config_find(key, NULL)));
+    check_report(r, level, text);
 }
 
 static bool check_on(const struct report *r, const char *key)
@@ -374,6 +375,20 @@ static void check_client_jwt(struct report *r)
                   "is not https: whoever can change that traffic can sign in as any user");
 }
 
+/* `docker run --env-file` keeps the quotes that a shell or Compose would remove. */
+static void check_quotes(struct report *r, int i)
+{
+    const struct wk_config_entry *e = &r->c->entries[i];
+    bool quoted = e->text && !e->derived && wk_unfilled_is_quoted(wk_str(e->text));
+
+    for (size_t at = 0; at < e->n_items; at++)
+        quoted |= wk_unfilled_is_quoted(wk_str(e->items[at]));
+    if (quoted)
+        check_say(r, 0, wk_config_keys[i].name,
+                  "is in quotes, which are part of the value: remove them (docker run --env-file "
+                  "keeps quotes)");
+}
+
 /* Such a value stays as it is, because its other users may have it from the same file. */
 static void check_secrets(struct report *r)
 {
@@ -384,6 +399,8 @@ static void check_secrets(struct report *r)
 
         if (wk_secret_skip_bom(value).n != value.n)
             check_say(r, 0, k->name, "begins with a byte order mark, which is part of the secret");
+        if (wk_secrets_check(r->c, i, check_report, r) <= WK_UNFILLED_EMPTY)
+            check_quotes(r, i);
     }
 }
 
@@ -422,10 +439,6 @@ static void check_budgets(struct report *r)
 
 static void check_exposure(struct report *r)
 {
-    if (strcmp(wkim_config_get(r->c, "jwt.secret"), "secret_wukongim") == 0)
-        check_say(r, 0, "jwt.secret",
-                  "is the published default, anybody can sign console tokens "
-                  "(leave it empty to have one made)");
     if (check_on(r, "stress"))
         check_say(r, 0, "stress",
                   "is on: load test routes are open and tokenAuthOn counts as false");
@@ -534,12 +547,20 @@ static void check_client_api(struct report *r)
 {
     static const char *const keys[] = {"clientApi.origins", "demo.clientApiUrl", "demo.backendUrl"};
     const bool on = check_filled(r, "clientApi.addr");
+    const char *origin;
 
     if (on && !check_on(r, "tokenAuthOn"))
         check_say(r, 1, "clientApi.addr", "needs tokenAuthOn: it knows users by their tokens");
     for (size_t i = 0; !on && i < sizeof(keys) / sizeof(keys[0]); i++)
         if (check_filled(r, keys[i]))
             check_say(r, 0, keys[i], "has no effect without clientApi.addr");
+    for (size_t i = 0; i < wkim_config_list(r->c, keys[0], i, &origin); i++) {
+        const char *mistake = wk_config_origin_mistake(origin);
+
+        if (mistake)
+            check_say(r, 0, keys[0], "[%zu]: no browser sends the origin \"%.96s\": %s", i, origin,
+                      mistake);
+    }
 }
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"

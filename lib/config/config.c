@@ -1,5 +1,6 @@
 #include "config/config.h"
 #include "config/compat.h"
+#include "config/secrets.h"
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -125,6 +126,7 @@ static void config_entry_fini(struct wk_config_entry *e)
     config_items_free(e->items, e->n_items);
     wk_free(e->text);
     wk_free(e->where);
+    wk_free(e->blank);
 }
 
 static int config_number_default(const struct wk_config_key *k, int64_t *num)
@@ -294,6 +296,42 @@ static const char *config_source_name(int source)
     static const char *const names[] = {"default", "file", "environment", "flag"};
 
     return source >= 0 && source < 4 ? names[source] : "?";
+}
+
+const char *wk_config_where(const wkim_config *c, int i)
+{
+    return c->entries[i].where ? c->entries[i].where : config_source_name(c->entries[i].source);
+}
+
+bool wk_config_holds_secret(int i)
+{
+    WK_ASSERT(i >= 0 && i < WK_CONFIG_KEYS);
+    return wk_config_keys[i].kind == WK_CONFIG_SECRET ||
+           strcmp(wk_config_keys[i].name, "auth.users") == 0;
+}
+
+bool wk_config_is_temporary(int i)
+{
+    WK_ASSERT(i >= 0 && i < WK_CONFIG_KEYS);
+    return strstr(wk_config_keys[i].name, "previous") ||
+           strstr(wk_config_keys[i].name, "sessionToken");
+}
+
+int wk_config_note_blank(wkim_config *c, int i, int source, const char *where)
+{
+    struct wk_config_entry *e = &c->entries[i];
+
+    WK_ASSERT(wk_config_holds_secret(i));
+    if (source < e->blank_source)
+        return WKIM_OK;
+    char *copy = wk_strdup(where);
+
+    if (!copy)
+        return wk_refuse(WKIM_ENOMEM, "config: out of memory");
+    wk_free(e->blank);
+    e->blank = copy;
+    e->blank_source = (uint8_t)source;
+    return WKIM_OK;
 }
 
 /* A change is prepared here, with all its memory, before the entry is touched. */
@@ -504,6 +542,9 @@ static int config_commit(wkim_config *c, int i, struct change *ch, int source, c
         *e = old;
         return wk_fail(err, WKIM_ENOMEM, "config: out of memory");
     }
+    e->blank = old.blank;
+    e->blank_source = old.blank_source;
+    old.blank = NULL;
     config_entry_fini(&old);
     return WKIM_OK;
 }
@@ -524,6 +565,10 @@ static int config_change(wkim_config *c, const char *key, const char *text, bool
     ch.key = &wk_config_keys[i];
     if (add && ch.key->kind != WK_CONFIG_LIST)
         return config_refuse(err, ch.key, "is not a list, one value is expected", shown);
+    /* A variable is blank when its own input is missing, so it never removes the file's secret. */
+    if (source == WKIM_SOURCE_ENV && ch.key->kind == WK_CONFIG_SECRET &&
+        !wk_config_is_temporary(i) && !text[strspn(text, WK_CONFIG_BLANKS)])
+        return wk_config_note_blank(c, i, source, shown);
     if (ch.key->kind != WK_CONFIG_LIST) {
         rc = config_change_scalar(&ch, config_skip_resolver(ch.key, text), reason, sizeof(reason));
     } else {
@@ -540,6 +585,9 @@ static int config_change(wkim_config *c, const char *key, const char *text, bool
         if (rc == WKIM_OK)
             rc = config_join_items(&ch.next);
     }
+    if (rc == WKIM_ECONFIG && wk_unfilled_is_quoted(wk_str(text)))
+        (void)snprintf(reason + strlen(reason), sizeof(reason) - strlen(reason),
+                       "; its quotes are part of the value");
     if (rc == WKIM_ECONFIG)
         return config_change_fail(&ch, config_refuse(err, ch.key, reason, shown));
     if (rc != WKIM_OK)
@@ -662,6 +710,7 @@ static int config_entry_clone(struct wk_config_entry *out, const struct wk_confi
 
     out->num = in->num;
     out->source = in->source;
+    out->blank_source = in->blank_source;
     out->zero = in->zero;
     out->alias = in->alias;
     out->derived = in->derived;
@@ -671,6 +720,8 @@ static int config_entry_clone(struct wk_config_entry *out, const struct wk_confi
     if (rc == WKIM_OK && in->text && !(out->text = wk_strdup_n(in->text, strlen(in->text))))
         rc = WKIM_ENOMEM;
     if (rc == WKIM_OK && in->where && !(out->where = wk_strdup_n(in->where, strlen(in->where))))
+        rc = WKIM_ENOMEM;
+    if (rc == WKIM_OK && in->blank && !(out->blank = wk_strdup(in->blank)))
         rc = WKIM_ENOMEM;
     return rc;
 }

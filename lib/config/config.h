@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <wkim/config.h>
 
+#define WK_CONFIG_BLANKS " \t\n\v\f\r" /* dropped around a value */
+
 enum wk_config_kind {
     WK_CONFIG_BOOL,
     WK_CONFIG_INT,
@@ -44,7 +46,8 @@ struct wk_config_entry {
     size_t n_items;
     int64_t num;
     char *where; /* owned, may be NULL */
-    uint8_t source;
+    char *blank; /* owned, may be NULL: a source that names this secret and gives no value */
+    uint8_t source, blank_source;
     bool zero;    /* an explicit zero that means "not set" */
     bool alias;   /* set by an old name of the key; a value set by the new name replaces it */
     bool derived; /* not set; text is computed from other keys */
@@ -75,6 +78,11 @@ const char *wk_config_nearest(const char *key);
 size_t wk_config_distance(const char *a, const char *b);
 /* Whether key i holds a value that wins over one from `source`, given by its old name if alias. */
 bool wk_config_outranked(const wkim_config *c, int i, int source, bool alias);
+/* The source of key i's value, for a message.  Borrowed. */
+const char *wk_config_where(const wkim_config *c, int i);
+/* Remembers that a source names the secret of key i and gives no value.  The value of another
+ * source stays.  WKIM_OK or WKIM_ENOMEM. */
+int wk_config_note_blank(wkim_config *c, int i, int source, const char *where);
 /* False when key i is never read, or belongs to a feature that c switches off. */
 bool wk_config_has_effect(const wkim_config *c, int i);
 /* Full copy; owned: wkim_config_free.  WKIM_OK or WKIM_ENOMEM. */
@@ -105,6 +113,8 @@ struct wk_config_address {
 };
 /* address.c: why clients cannot use `text`, whose host is valid; NULL if they can. */
 const char *wk_config_address_mistake(const char *text, const struct wk_config_address *form);
+/* Why no browser sends this valid item of clientApi.origins; NULL if one can. */
+const char *wk_config_origin_mistake(const char *origin);
 
 /* Parts of an entry of auth.users, borrowed from `item` by offset. */
 struct wk_config_account {

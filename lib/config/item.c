@@ -38,6 +38,8 @@ static int item_parse_account(const char *item, size_t index, char *reason, size
     struct wk_config_account a;
 
     if (wk_config_account_split(item, &a) != 0) {
+        if (!item[a.name_n]) /* without a colon, this may be the password */
+            a.name_n = 0;
         (void)snprintf(reason, cap,
                        "[%zu]: \"%.*s:***\" must be name:password:* or "
                        "name:password:[resource:actions,\xe2\x80\xa6]",
@@ -53,8 +55,15 @@ static int item_parse_account(const char *item, size_t index, char *reason, size
         return WKIM_ECONFIG;
     }
     if (strcmp(a.permission, "*") != 0 && (a.permission[0] != '[' || !strchr(a.permission, ']'))) {
-        (void)snprintf(reason, cap, "[%zu]: permission \"%.32s\" must be * or [resource:actions]",
-                       index, a.permission);
+        if (strchr(a.permission, ':')) /* the rest of a password that has a colon */
+            (void)snprintf(reason, cap,
+                           "[%zu]: the permission must be * or [resource:actions], and the "
+                           "password cannot have a colon, as an unfilled ${NAME:-default} does",
+                           index);
+        else
+            (void)snprintf(reason, cap,
+                           "[%zu]: permission \"%.32s\" must be * or [resource:actions]", index,
+                           a.permission);
         return WKIM_ECONFIG;
     }
     return WKIM_OK;

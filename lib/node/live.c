@@ -2,6 +2,7 @@
 #include "node/node.h"
 #include "config/config.h"
 #include "node/s3_keys.h"
+#include "node/unfilled.h"
 #include "quota/factors.h"
 
 #define ROW_KEYS_MAX 3
@@ -100,12 +101,13 @@ int wk_node_live_init(struct wkim_node *n, const wkim_config *cfg)
     n->factors = wk_factors_new();
     for (size_t i = 0; rc == WKIM_OK && i < LIVE_KEYS; i++)
         rc = live_set(n, &live_keys[i], cfg, NULL);
-    return rc;
+    return rc == WKIM_OK ? wk_node_unfilled_init(n) : rc;
 }
 
 void wk_node_live_fini(struct wkim_node *n)
 {
     wk_factors_free(n->factors);
+    wk_free((void *)n->unfilled);
     wk_free(n->manager_token.text);
     wk_free(n->manager_token.previous);
     wk_free(n->webhook_secret.text);
@@ -124,6 +126,23 @@ int wkim_config_is_live(const char *key)
     return live_find(key) != NULL;
 }
 
+/* Applies the one key that `parsed` has.  The node's `defaults` decide about a placeholder. */
+static int live_configure(wkim_node *n, const struct live_key *k, wkim_config *parsed,
+                          const char *key)
+{
+    const int i = wk_config_find(key, NULL);
+    int rc = wkim_config_set(parsed, "defaults", wkim_config_get(n->cfg, "defaults"),
+                             WKIM_SOURCE_FLAG, NULL);
+
+    if (rc == WKIM_OK)
+        rc = wk_node_unfilled_refuse(parsed, i);
+    if (rc == WKIM_OK)
+        rc = live_set(n, k, parsed, key);
+    if (rc == WKIM_OK)
+        wk_node_unfilled_update(n, parsed, i);
+    return rc;
+}
+
 int wkim_node_configure(wkim_node *n, const char *key, const char *value)
 {
     if (n && n->remote)
@@ -137,7 +156,7 @@ int wkim_node_configure(wkim_node *n, const char *key, const char *value)
     if (rc == WKIM_OK)
         rc = wkim_config_set(parsed, key, value, WKIM_SOURCE_FLAG, NULL);
     if (rc == WKIM_OK && k)
-        rc = live_set(n, k, parsed, key);
+        rc = live_configure(n, k, parsed, key);
     else if (rc == WKIM_OK)
         rc = wk_refuse(WKIM_EUNSUPPORTED, "%s is read at the start only: restart the node", key);
     wkim_config_free(parsed);

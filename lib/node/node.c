@@ -28,6 +28,7 @@
 #include "node/links.h"
 #include "node/plain.h"
 #include "node/reply.h"
+#include "node/unfilled.h"
 #include "node/source.h"
 #include "node/start.h"
 #include "node/stop.h"
@@ -670,6 +671,8 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
     if (n && n->set.client_jwt && !n->verifier.current)
         return wk_refuse(WKIM_ECONFIG, "clientJwt.%s needs a service (wkim/service.h)",
                          *wkim_config_get(n->cfg, "clientJwt.jwks") ? "jwks" : "keys");
+    if (n && !n->started && wk_node_unfilled_start(n) != WKIM_OK)
+        return WKIM_ECONFIG;
     wkim_error *err = wk_error_begin();
     int rc = wkim_node_wait_lock(n, -1);
 

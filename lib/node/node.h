@@ -288,6 +288,7 @@ struct wkim_node {
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
     struct im_secret manager_token, webhook_secret; /* live.c */
+    _Atomic uint8_t *unfilled;                      /* unfilled.c: for each key of config.def */
     struct wk_factors *factors;                     /* likewise: limits.userBudgets */
     pthread_mutex_t s3_lock;
     struct wk_buf s3_keys; /* s3_keys.h */

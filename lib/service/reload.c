@@ -10,6 +10,7 @@
 #include "http/manager/operator.h"
 #include "node/links.h"
 #include "node/cluster.h"
+#include "node/unfilled.h"
 #include "outbound/tls.h"
 #include "registry/registry.h"
 #include "service/jwks.h"
@@ -150,6 +151,26 @@ static bool reload_has_console_files(const wkim_config *cfg)
             wk_accounts_file_exists(cfg, WK_CREDENTIAL_PASSWORD));
 }
 
+/* Tells the node which of its secrets are unfilled now.  `applied`: the live keys were set. */
+static void reload_secrets(struct wkim_service *s, const wkim_config *cfg, bool applied)
+{
+    const wkim_config *before = s->reloaded ? s->reloaded : s->config;
+    const char *key;
+
+    for (int i = 0; wkim_config_key((size_t)i, &key, NULL, NULL, NULL, NULL); i++) {
+        const enum wk_unfilled state = wk_node_unfilled_state(s->node, i);
+        const bool live = reload_is_live(s, cfg, key);
+        /* What wkim_node_configure has set stays until a reload sets the live keys. */
+        const bool configured = !applied && wkim_config_is_live(key) &&
+                                state != wk_secrets_check(before, i, NULL, NULL);
+        /* Removing an empty source changes no value, so it needs no restart. */
+        const bool same_value = state <= WK_UNFILLED_EMPTY && reload_keeps(s, cfg, key);
+
+        if (live ? !configured : same_value)
+            wk_node_unfilled_update(s->node, cfg, i);
+    }
+}
+
 /* Files with secrets are read even if no key has changed: their content may have. */
 int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
 {
@@ -159,7 +180,9 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
     if (verifier && !wkim_config_int(s->config, "tokenAuthOn"))
         rc = wk_refuse(WKIM_ECONFIG,
                        "clientJwt.keys or .jwks switches tokenAuthOn on, which needs a restart");
-    if (rc == WKIM_OK && (cfg == s->reloaded || reload_changes(s, cfg, 0)))
+    const bool applies = cfg == s->reloaded || reload_changes(s, cfg, 0);
+
+    if (rc == WKIM_OK && applies)
         rc = reload_keys(s, cfg);
     else if (rc == WKIM_OK && reload_keeps(s, cfg, "rootDir") && reload_has_console_files(cfg))
         rc = wk_http_reload(s->http, cfg);
@@ -167,8 +190,10 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
         rc = wk_jwks_install(s, verifier, cfg);
     else
         im_verifier_free(verifier);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK) {
         wk_node_cluster_configure(s->node, cfg);
+        reload_secrets(s, cfg, applies);
+    }
     return rc;
 }
 

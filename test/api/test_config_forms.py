@@ -1,4 +1,5 @@
 """Configuration files as people and their tools write them."""
+import json
 import os
 import pathlib
 import re
@@ -81,6 +82,33 @@ class Forms(unittest.TestCase):
         self.assertIn("WK_CLUSTER_ZONE_FILE?", self.check(QUIET, "--strict-config", code=78, WK_CLUSTERZONE_FILE="/x"))
         self.check(QUIET, "--strict-config", WK_NODE="a", WK_SERVICE_HOST="b", WK_APP_SECRET="c", WK_MODE_PATH="d", wk_mode="e",
                    WKIM_TOKEN="f", WKIM_SECRET="g")
+
+    def test_a_back_ends_own_variable_passes_if_the_key_is_set(self):
+        own = {"WKIM_MANAGER_TOKEN": "copy"}
+        self.check(QUIET + "managerToken: eu-1", "--strict-config", **own)
+        self.check(QUIET, "--strict-config", "--set", "managerToken=eu-1", **own)
+        with tempfile.NamedTemporaryFile() as file:
+            pathlib.Path(file.name).write_text("eu-1")
+            self.check(QUIET, "--strict-config", WK_MANAGERTOKEN_FILE=file.name, **own)
+        self.assertIn("did you mean WK_MANAGERTOKEN?", self.check(QUIET, "--strict-config", code=78, **own))
+        self.check(QUIET + "managerToken: eu-1", "--strict-config", code=78, WK_MANAGER_TOKEN="meant to override")
+
+    def test_a_no_break_space_is_named(self):
+        for text, code in (("mode:\u00a0test\naddr: tcp://:1", 78), ("mode:\u00a0test", 78), ("mode: test\u00a0", 78),
+                           ("cluster:\n\u00a0\u00a0nodeId: 2", 0), ("managerToken: abc\u00a0# comment", 0),
+                           ("auth.users:\n  -\u00a0a:b:*", 0), ("mode:\u202ftest", 78)):
+            line = 3 + re.split("[\u00a0\u202f]", text)[0].count("\n")
+            self.assertIn(f"wk.yaml:{line}: a no-break space", self.check(QUIET + text, code=code))
+        self.check(QUIET + "# a\u00a0b\nmanagerUID: 'it''s\u00a0b' # c\u00a0d\njwt.issuer: \"a\\\"\u00a0b\"", "--strict-config")
+
+    def test_an_origin_that_no_browser_sends_gets_a_warning(self):
+        usable = ["*", "null", "file://", "https://App.example", "http://localhost:5173", "http://[::1]:3000", "http://10.0.0.1",
+                  "capacitor://localhost", "chrome-extension://abcdef", "https://xn--bcher-kva.example", "app://."]
+        mistaken = ["wss://a.example", "https://b\u00fccher.example", "https://a.example:", "https://a.example:0443", "https://a:99999",
+                    "https://a:port", "https://a.example;", "https://a.example,b.example", '"https://a', "https://${HOST}", "http://10.1",
+                    "http://[0:0:0:0:0:0:0:1]", "file://index.html", "https://.example.com", "https://a.example\u00a0"]
+        said = self.check(f"clientApi.origins: {json.dumps(usable + mistaken)}")
+        self.assertEqual(re.findall(r'warning: .*no browser sends the origin "(.*)": ', said), mistaken)
 
     def test_budgets_that_ran_together_are_reported(self):
         budgets = QUIET + "limits.userBudgets: "

@@ -42,7 +42,10 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
   set to another value. Only the files of `previous` secrets and of `files.s3.sessionToken` may be empty.
 - The file can be a pipe. Each start, reload and command then waits up to 5 seconds for a program to write to it. Otherwise
   the start fails, and a reload keeps the old configuration.
-- A variable that is nearly a key's, such as `WK_MANAGER_TOKEN_FILE`, gets a warning, which fails `--strict-config`.
+- A variable that is nearly a key's, such as `WK_MANAGER_TOKEN_FILE`, gets a warning, which fails `--strict-config`. If the
+  key is set, only a name that differs in nothing but underscores does, so a back-end's own `WKIM_MANAGER_TOKEN` passes.
+- Nothing is expanded. A [secret that was left unfilled](../operations/security.md#unfilled-secrets) gets a warning, and so do quotes
+  that became part of a value, and a no-break space outside the file's quotes and comments.
 - YAML aliases and merge keys work, up to depth 16 and 100,000 expanded keys and values. Define
   each anchor once. Numbers can also be written as `100_000`, `1e+06` or `0x10`.
 - An invalid value in the file or environment is an error only if it wins and its key has an effect.

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "config/config.h"
+#include "config/secrets.h"
 
 #define PATH_BYTES_MAX 256
 #define MERGED_MAX 64
@@ -163,6 +164,25 @@ static bool document_overrides(struct walk *w, const struct merged *m, size_t n,
     return false;
 }
 
+/* YAML reads some unfilled secrets as no text at all: nothing, #{X}, {x} and []. */
+static void document_note_secret(struct walk *w, const yaml_node_t *name, const yaml_node_t *value)
+{
+    const int key = wk_config_find(w->path, NULL);
+
+    if (key < 0 || !wk_config_holds_secret(key))
+        return;
+    if (value->type == YAML_SEQUENCE_NODE && wk_config_keys[key].kind == WK_CONFIG_LIST)
+        return;
+    if (!*document_text(value) || document_is_null(value))
+        wk_config_put_blank(w->cfg, w->path, WKIM_SOURCE_FILE, document_where(w, name),
+                            w->problems);
+    else if (value->tag && value->tag[0] == '!')
+        wk_problems_add(w->problems, 0,
+                        "config: %s: the tag (!...) has no effect, so the text after it is the "
+                        "secret: set the secret itself, in quotes [%s]",
+                        wk_config_keys[key].name, document_where(w, name));
+}
+
 static void document_read_map(struct walk *w, const yaml_node_t *map, int depth);
 
 static void document_read_pair(struct walk *w, const yaml_node_t *name, const yaml_node_t *value,
@@ -187,6 +207,8 @@ static void document_read_pair(struct walk *w, const yaml_node_t *name, const ya
         else
             document_put(w, value, false);
     }
+    if (w->path[base])
+        document_note_secret(w, name, value);
     w->path[base] = '\0';
 }
 

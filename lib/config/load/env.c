@@ -4,6 +4,7 @@
 #include "base/secret.h"
 #include "config/compat.h"
 #include "config/config.h"
+#include "config/secrets.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -37,6 +38,13 @@ static const char *env_value(char *const *environment, const char *name, size_t 
     return NULL;
 }
 
+/* Whether the variable of a secret is there and says nothing. */
+static bool env_is_blank_secret(const char *key, const char *value)
+{
+    return wk_config_holds_secret(wk_config_find(key, NULL)) &&
+           !value[strspn(value, WK_CONFIG_BLANKS)];
+}
+
 /* The name up to any "=", in upper case and without underscores.  Returns its length. */
 static size_t env_letters(const char *name, char out[ENV_BYTES_MAX])
 {
@@ -65,16 +73,17 @@ static bool env_resembles(const char *entry, const char *name, bool secret, bool
 }
 
 /* Most unknown names are another program's (Kubernetes makes WK_SERVICE_HOST), but not one like
- * WK_TOKEN_AUTH_ON: who wrote it believes that it counts.  Where the right variable is set too, a
- * less similar one is taken for the input of an entry point that sets it. */
-static bool env_warn_of_typo(char *const *environment, const char *entry, size_t name_n,
+ * WK_TOKEN_AUTH_ON: who wrote it believes that it counts.  Where the key has a value from any
+ * source, a less similar name is taken for the back-end's own copy or an entry point's input. */
+static bool env_warn_of_typo(const wkim_config *cfg, const char *entry, size_t name_n,
                              struct wk_problems *p)
 {
     char name[ENV_BYTES_MAX];
 
     for (const struct wk_config_key *k = wk_config_keys; k < wk_config_keys + WK_CONFIG_KEYS; k++) {
         env_name(k->name, name);
-        const bool unset = !env_value(environment, name, strlen(name));
+        const struct wk_config_entry *e = &cfg->entries[k - wk_config_keys];
+        const bool unset = e->source == WKIM_SOURCE_DEFAULT || !e->text || !*e->text;
         const bool secret = unset && k->kind == WK_CONFIG_SECRET;
         const bool as_file = unset && env_resembles(entry, name, secret, true);
 
@@ -121,9 +130,10 @@ static const char *env_file_key_of(const char *entry, size_t name_n)
  * needed for a time may be empty, so that a reload can end them. */
 static const char *env_content_problem(const char *key, wkim_slice text)
 {
-    const bool is_list = wk_config_keys[wk_config_find(key, NULL)].kind == WK_CONFIG_LIST;
+    const int i = wk_config_find(key, NULL);
+    const bool is_list = wk_config_keys[i].kind == WK_CONFIG_LIST;
 
-    if (!text.n && (strstr(key, "previous") || strstr(key, "sessionToken")))
+    if (!text.n && wk_config_is_temporary(i))
         return NULL;
     if (text.n && is_list && wk_slice_is_utf8(text) && !memchr(text.p, 0, text.n))
         return NULL;
@@ -148,6 +158,8 @@ static void env_put_file(wkim_config *cfg, char *const *environment, const char 
     char where[ENV_BYTES_MAX + 16], *value = NULL;
 
     (void)snprintf(where, sizeof(where), "env %.*s", n, entry);
+    if (plain && env_is_blank_secret(key, plain))
+        plain = NULL;
     if (plain && wk_preset(cfg, WK_PRESET_V0_5)) {
         wk_problems_add(p, -1, "config: %s: %.*s is not read, because %.*s is set", key, n, entry,
                         plain_n, entry);
@@ -191,18 +203,22 @@ static void env_read(wkim_config *cfg, char *const *environment, enum env_kind k
         char where[ENV_BYTES_MAX + 8];
         const char *key;
 
-        if (strncasecmp(entry, "WK", 2) != 0 || entry[n] != '=' || entry[n + 1] == '\0' ||
+        if (strncasecmp(entry, "WK", 2) != 0 || entry[n] != '=' ||
             env_kind_of(entry, n, &key) != kind)
             continue;
-        if (kind == ENV_FILE) {
+        (void)snprintf(where, sizeof(where), "env %.*s", (int)n, entry);
+        if (key && env_is_blank_secret(key, entry + n + 1)) {
+            wk_config_put_blank(cfg, key, WKIM_SOURCE_ENV, where, p);
+        } else if (entry[n + 1] == '\0') {
+            continue;
+        } else if (kind == ENV_FILE) {
             env_put_file(cfg, environment, entry, key, p);
         } else if (kind == ENV_PLAIN) {
-            (void)snprintf(where, sizeof(where), "env %.*s", (int)n, entry);
             wk_config_put(cfg, key, entry + n + 1, 0, WKIM_SOURCE_ENV, where, p);
         } else if (strncmp(entry, "WK_", 3) != 0) {
-            (void)env_warn_of_typo(environment, entry, n, p);
+            (void)env_warn_of_typo(cfg, entry, n, p);
         } else if (!wk_config_env_v3(cfg, entry, p) &&
-                   !env_warn_of_typo(environment, entry, n, p) && used + n + 2 < sizeof(unknown)) {
+                   !env_warn_of_typo(cfg, entry, n, p) && used + n + 2 < sizeof(unknown)) {
             (void)snprintf(unknown + used, sizeof(unknown) - used, " %.*s", (int)n, entry);
             used += n + 1;
         }

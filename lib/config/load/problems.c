@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "config/config.h"
+#include "config/secrets.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -77,6 +78,16 @@ void wk_config_put(wkim_config *cfg, const char *key, const char *value, int add
         problems_keep(p, key, source, wkim_last_error());
     else if (rc != WKIM_OK) /* files may hold keys of other programs */
         wk_problems_add(p, rc != WKIM_ENOTFOUND, "%s", wkim_last_error()->text);
+}
+
+void wk_config_put_blank(wkim_config *cfg, const char *key, int source, const char *where,
+                         struct wk_problems *p)
+{
+    const int i = wk_config_find(key, NULL);
+
+    if (i >= 0 && wk_config_holds_secret(i) &&
+        wk_config_note_blank(cfg, i, source, where) != WKIM_OK)
+        wk_problems_add(p, 1, "%s", wkim_last_error()->text);
 }
 
 void wk_config_settle(const wkim_config *cfg, struct wk_problems *p)

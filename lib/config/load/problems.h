@@ -19,6 +19,9 @@ void wk_problems_add(struct wk_problems *p, int level, const char *fmt, ...)
 /* Sets one key, or with `add` appends to its list.  A bad value is kept for wk_config_settle. */
 void wk_config_put(wkim_config *cfg, const char *key, const char *value, int add, int source,
                    const char *where, struct wk_problems *p);
+/* The source names the key and gives no value.  That matters only for a secret. */
+void wk_config_put_blank(wkim_config *cfg, const char *key, int source, const char *where,
+                         struct wk_problems *p);
 /* Keeps a value of the file that has the wrong shape for its key, which must be a known one. */
 void wk_config_refuse(const char *key, const char *reason, const char *where,
                       struct wk_problems *p);

@@ -14,7 +14,73 @@ struct loader {
     wkim_config *cfg;
     const char *file;
     struct wk_problems *problems;
+    const char *odd_space; /* the name of the first one, or NULL */
+    size_t odd_line;
 };
+
+/* Web pages and input methods put these where a space belongs, and YAML reads them as letters. */
+static const char *yaml_odd_space(const char *text)
+{
+    static const char *const spaces[][2] = { { "\u00a0", "a no-break space (U+00A0)" },
+                                             { "\u2007", "a no-break space (U+2007)" },
+                                             { "\u202f", "a no-break space (U+202F)" },
+                                             { "\u200b", "a zero-width space (U+200B)" },
+                                             { "\u3000", "a full-width space (U+3000)" } };
+
+    for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++)
+        if (strncmp(text, spaces[i][0], strlen(spaces[i][0])) == 0)
+            return spaces[i][1];
+    return NULL;
+}
+
+/* The first such space of a line, apart from its comment and its quoted texts. */
+static const char *yaml_odd_space_in(const char *line)
+{
+    char quote = 0, before = ' ';
+
+    for (const char *at = line; *at; before = *at++) {
+        if (quote == '"' && *at == '\\' && at[1])
+            at++;
+        else if (quote && *at == quote)
+            quote = 0;
+        else if (quote)
+            continue;
+        else if (*at == '#' && strchr(" \t", before))
+            return NULL;
+        else if (strchr("\"'", *at) && strchr(" \t[{,:'", before))
+            quote = *at;
+        else if (yaml_odd_space(at))
+            return yaml_odd_space(at);
+    }
+    return NULL;
+}
+
+/* This reads lines, not tokens, because such a space often keeps the parser from finding any. */
+static void yaml_find_odd_spaces(struct loader *l, FILE *f)
+{
+    char *text = NULL;
+    size_t cap = 0, lines = 0;
+
+    rewind(f);
+    for (size_t line = 1; getline(&text, &cap, f) > 0; line++) {
+        const bool is_utf16 = line == 1 && (unsigned char)*text >= 0xFE;
+        const char *space = yaml_odd_space_in(text);
+
+        if (is_utf16)
+            break;
+        if (space && lines++ == 0) {
+            l->odd_space = space;
+            l->odd_line = line;
+        }
+    }
+    free(text);
+    if (lines)
+        wk_problems_add(l->problems, 0,
+                        "config: %s:%zu: %s is no space in YAML: replace it with a plain one, or "
+                        "quote a text that needs it%s",
+                        l->file, l->odd_line, l->odd_space,
+                        lines > 1 ? "; later lines have such spaces too" : "");
+}
 
 /* libyaml finds bytes that are not UTF-8 before it counts lines, so only their offset in the file
  * is known. */
@@ -49,6 +115,9 @@ static void yaml_syntax_error(struct loader *l, const yaml_parser_t *parser, FIL
     if (parser->error == YAML_READER_ERROR)
         wk_problems_add(l->problems, 1, "config: %s:%zu: %s (the file must be UTF-8)", l->file,
                         yaml_line_of(f, parser->problem_offset), text);
+    else if (l->odd_space && l->odd_line <= mark->line + 1)
+        wk_problems_add(l->problems, 1, "config: %s:%zu:%zu: %s (line %zu has %s)", l->file,
+                        mark->line + 1, mark->column + 1, text, l->odd_line, l->odd_space);
     else
         wk_problems_add(l->problems, 1, "config: %s:%zu:%zu: %s%s", l->file, mark->line + 1,
                         mark->column + 1, text, yaml_hint(text));
@@ -115,6 +184,13 @@ static int yaml_pass(struct loader *l, FILE *f,
     return ok;
 }
 
+static void yaml_read(struct loader *l, FILE *f)
+{
+    yaml_find_odd_spaces(l, f);
+    if (yaml_pass(l, f, yaml_check))
+        (void)yaml_pass(l, f, yaml_load);
+}
+
 static int yaml_supported(const char *path)
 {
     const char *dot = strrchr(path, '.');
@@ -149,7 +225,7 @@ void wk_config_file(wkim_config *cfg, const char *path, int ignore_missing, stru
         wk_problems_add(p, 1, "config: cannot read \"%s\": not a regular file", path);
     else if (size > FILE_BYTES_MAX)
         wk_problems_add(p, 1, "config: \"%s\" is larger than %ld bytes", path, FILE_BYTES_MAX);
-    else if (yaml_pass(&l, f, yaml_check))
-        (void)yaml_pass(&l, f, yaml_load);
+    else
+        yaml_read(&l, f);
     (void)fclose(f);
 }

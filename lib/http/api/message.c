@@ -542,13 +542,13 @@ static void message_warn_of_channel_type(const struct wk_req *r)
     json_object_foreach(r->root, name, value)
     {
         const double type = json_number_value(value);
-        const bool means_direct =
-            json_is_null(value) || (json_is_number(value) && (!type || type == WKIM_CHANNEL_PERSON));
+        const bool means_direct = json_is_null(value) ||
+                                  (json_is_number(value) && (!type || type == WKIM_CHANNEL_PERSON));
 
         if (strcasecmp(name, "channel_type") == 0 && !means_direct &&
             atomic_exchange(&h->ignored_type_minute, minute) != minute)
             wk_service_logf(h->host.log, WKIM_LOG_WARN, "field_ignored",
-                            "route=/message/sendbatch field=channel_type hint=\"each of subscribers "
+                            "route=/message/sendbatch field=channel_type hint=\"each subscriber "
                             "gets a direct message; use /message/send for other channels\"");
     }
 }

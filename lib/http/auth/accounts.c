@@ -168,7 +168,8 @@ static char *account_make_secret(void)
 static bool account_path(const wkim_config *cfg, enum wk_credential kind, char path[PATH_BYTES])
 {
     const char *root = wkim_config_get(cfg, "rootDir");
-    const char *file = kind == WK_CREDENTIAL_PASSWORD ? WK_ADMIN_PASSWORD_FILE : "jwt.secret";
+    const char *file =
+        kind == WK_CREDENTIAL_PASSWORD ? WK_ADMIN_PASSWORD_FILE : WK_SIGNING_KEY_FILE;
 
     return root && *root && (size_t)snprintf(path, PATH_BYTES, "%s/%s", root, file) < PATH_BYTES;
 }

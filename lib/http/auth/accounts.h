@@ -5,13 +5,13 @@
 #include <wkim/config.h>
 #include <wkim/types.h>
 
+#include "config/secrets.h"
 #include "http/auth/keyring.h"
 
 struct wk_accounts;
 
 /* Without auth.users there are two accounts: guest, who sees what /metrics shows anyway, and admin,
- * who may do everything.  Admin's password is kept in this file of rootDir. */
-#define WK_ADMIN_PASSWORD_FILE "admin.password"
+ * who may do everything.  Admin's password is kept in WK_ADMIN_PASSWORD_FILE of rootDir. */
 
 /* Reads auth.users and the jwt.* keys.  Without jwt.secret the secret is taken from
  * <rootDir>/jwt.secret, which is made (0600) when there is none; where that cannot be written the

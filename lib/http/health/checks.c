@@ -11,6 +11,7 @@
 #include "node/refusals.h"
 #include "node/replication.h"
 #include "node/restore.h"
+#include "node/unfilled.h"
 
 #define DISK_CRITICAL_PERCENT 5
 #define DISK_LOW_PERCENT 10
@@ -316,6 +317,21 @@ static void checks_settings(const wkim_node *n, const struct wk_status *s, json_
     }
 }
 
+/* Guests can read the verdict, so it does not say what the key holds instead of a secret. */
+static void checks_secrets(const wkim_node *n, long long id, json_t *list)
+{
+    const char *key;
+
+    for (int i = 0; wkim_config_key((size_t)i, &key, NULL, NULL, NULL, NULL); i++) {
+        if (wk_node_unfilled_state(n, i) == WK_FILLED)
+            continue;
+        json_t *problem = wk_problem_add(list, WK_PROBLEM_SECRET_UNFILLED, id, 0,
+                                         "on node %lld, %s has an unfilled secret", id, key);
+
+        json_object_set_new(problem, "subject", json_string(key));
+    }
+}
+
 /* own: the node that has measured ack_ms, or NULL if that was another one. */
 static void checks_acks(const wkim_node *own, long long id, long long ack_ms, json_t *list)
 {
@@ -410,6 +426,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     wk_check_clock(m->http->node, s, list);
     checks_certificates(&m->certificates, s->node, list);
     checks_settings(m->http->node, s, list);
+    checks_secrets(m->http->node, s->node, list);
     checks_identity_provider(m->http->node, s->node, list);
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);

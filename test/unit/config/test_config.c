@@ -405,8 +405,8 @@ static void rules_across_keys_name_key_reason_and_source(void **state)
         {"auth.users", "____manager:b:[*:r]",
          "1 config: auth.users[0]: the name \"____manager\" is taken by managerUID [wk.yaml:3]\n"},
         {"jwt.secret", "secret_wukongim",
-         "0 config: jwt.secret: is the published default, anybody can sign console tokens (leave "
-         "it empty to have one made) [wk.yaml:3]\n"},
+         "0 config: jwt.secret: is a published sample value: set a random secret "
+         "(docs/operations/security.md#unfilled-secrets) [wk.yaml:3]\n"},
         {"mode", "release",
          "0 config: tokenAuthOn is false: any client may connect as any uid "
          "[default]\n"},

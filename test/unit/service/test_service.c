@@ -296,6 +296,56 @@ static void a_previous_secret_needs_the_new_one(void **state)
                      WKIM_OK);
 }
 
+static void a_placeholder_stops_a_plain_node_with_defaults_0_7(void **state)
+{
+    struct host *h = *state;
+    wkim_node *node;
+
+    set(h, "defaults", "0.7");
+    set(h, "managerToken", "${TOKEN}");
+    assert_int_equal(wkim_config_check(h->config, NULL, NULL), 1);
+    assert_int_equal(start(h, WAIT_MS), WKIM_ECONFIG);
+    assert_int_equal(wkim_node_new(&node, h->config), WKIM_OK);
+    assert_int_equal(wkim_node_start(node), WKIM_ECONFIG);
+    assert_non_null(strstr(wkim_last_error()->text, "managerToken: is an unfilled placeholder"));
+    assert_int_equal(wkim_node_configure(node, "managerToken", "real"), WKIM_OK);
+    assert_int_equal(wkim_node_start(node), WKIM_OK);
+    assert_int_equal(wkim_node_configure(node, "managerToken", "{{ token }}"), WKIM_ECONFIG);
+    assert_int_equal(wkim_node_configure(node, "previousManagerToken", "\"\""), WKIM_ECONFIG);
+    wkim_node_free(node);
+}
+
+static bool has_unfilled_secret(struct host *h)
+{
+    assert_int_equal(request(h, API, "/cluster/health", NULL), 200);
+    return strstr(h->answer, "secret_unfilled") != NULL;
+}
+
+static void the_verdict_follows_a_secret_that_the_program_sets(void **state)
+{
+    struct host *h = *state;
+
+    assert_int_equal(start(h, WAIT_MS), WKIM_OK);
+    wkim_node *node = wkim_service_node(h->service);
+
+    assert_false(has_unfilled_secret(h));
+    assert_int_equal(wkim_node_configure(node, "webhook.secret", "$(NAME)"), WKIM_OK);
+    assert_true(has_unfilled_secret(h));
+    assert_int_equal(wkim_service_reload(h->service, h->config), WKIM_OK); /* changes no key */
+    assert_true(has_unfilled_secret(h));
+    assert_int_equal(wkim_node_configure(node, "webhook.secret", "real"), WKIM_OK);
+    assert_false(has_unfilled_secret(h));
+}
+
+static void a_blank_variable_keeps_the_secret_whatever_the_order_of_the_calls(void **state)
+{
+    struct host *h = *state;
+
+    assert_int_equal(wkim_config_set(h->config, "managerToken", " ", WKIM_SOURCE_ENV, NULL), 0);
+    assert_int_equal(wkim_config_set(h->config, "managerToken", "real", WKIM_SOURCE_FILE, NULL), 0);
+    assert_string_equal(wkim_config_get(h->config, "managerToken"), "real");
+}
+
 static void a_failed_start_names_its_cause_and_leaves_no_port_open(void **state)
 {
     struct host *a = *state, *b = a + 1;
@@ -426,6 +476,9 @@ int main(void)
         TEST(a_joining_service_restarts_its_node_by_itself),
         TEST(a_reload_adds_the_manager_token_but_never_drops_it),
         TEST(a_previous_secret_needs_the_new_one),
+        TEST(a_placeholder_stops_a_plain_node_with_defaults_0_7),
+        TEST(the_verdict_follows_a_secret_that_the_program_sets),
+        TEST(a_blank_variable_keeps_the_secret_whatever_the_order_of_the_calls),
         TEST(a_failed_start_names_its_cause_and_leaves_no_port_open),
         TEST(a_plain_node_opens_no_port_of_the_service),
         TEST(a_service_says_whether_it_may_stop_without_ports_and_remotely),

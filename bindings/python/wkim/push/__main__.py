@@ -7,6 +7,7 @@ import asyncio
 import logging
 import sys
 
+from . import _secrets
 from ._config import SERVER_DEFAULTS, ConfigError, blame, in_app, load, providers
 
 
@@ -27,6 +28,8 @@ def _run(path: str, web_key_of: str | None) -> None:
                 raise ConfigError("web.keyFile: must be set")
             print(public_key(own))
     else:
+        for warning in _secrets.warnings(values):
+            logging.getLogger("wkim.push").warning("%s", warning)
         asyncio.run(serve(config))
 
 

@@ -76,6 +76,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
     `节点 ${r.nodes?.join('、')} 与本节点属于不同的集群，本节点继续提供服务；本节点的槽共有过 ${r.n ?? 0} 条日志`,
   node_duplicate: (r) => `另一个进程也在以节点 ${r.node} 的身份运行`,
   join_token_differs: (r) => `节点 ${r.node} 的 cluster.joinToken 不同：${r.n ?? 0} 条连接断开后将无法恢复`,
+  secret_unfilled: (r) => `节点 ${r.node} 的 ${r.subject} 没有填入真正的密钥`,
   seed_missing: (r) =>
     `节点 ${r.node} 没有设置 cluster.seed，丢失数据后会创建第二个集群：请在其中列出其他节点，并删除 cluster.initNodes`,
   joining_waits_for_seed: () =>

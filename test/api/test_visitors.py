@@ -87,8 +87,9 @@ class Visitors(Limited, unittest.TestCase):
         for sock in crowd:
             sock.sendall(b'{}{"method":"ping","id":"late","x":[' + b"{}," * 600 + b"0]}")
         poll = select.poll()
+        heard = {sock: sock.recv(4096) for sock in crowd}
         for sock in crowd:
-            self.assertIn(b'"error"', sock.recv(4096))
+            self.assertIn(b'"error"', heard[sock])
             poll.register(sock, select.POLLIN)
         poll.poll(30000)
         ann.sendall(request("ping"))
@@ -96,7 +97,7 @@ class Visitors(Limited, unittest.TestCase):
         if srv.TIMED:
             self.assertLess(len(poll.poll(0)), len(crowd))
         for sock in crowd:
-            self.assertIn(b'"late"', sock.recv(4096))
+            self.assertTrue(b'"late"' in heard[sock] or b'"late"' in sock.recv(4096))
 
     def crowd_that_owes_a_recvack(self):
         """(server, 600 visitors, a function that makes their message due again in one round and waits for the first)"""
@@ -419,8 +420,11 @@ class Visitors(Limited, unittest.TestCase):
         self.ok(server, "/channel", {"channel_id": "news", "channel_type": 6, "subscribers": uids})
         for uid in uids:
             self.connack(server, uid, ack=False)
-        for _ in range(300):        # a message counts once, but each of the lists has 20 KiB then
-            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "news", "channel_type": 6, "payload": b64("x")})
+        self.ok(server, "/user/token", {"uid": "bob", "token": "t", "device_flag": 0, "device_level": 0})
+        bob = self.connack(server, "bob", token="t")[0]
+        with server.paused():       # all at once, before a retry can drop the first from the lists
+            for _ in range(300):    # a message counts once, but each of the lists has 20 KiB then
+                bob.send("news", 6, "x")
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
 
     def test_a_user_that_does_not_acknowledge_is_closed_whoever_sends(self):
@@ -478,8 +482,10 @@ class Visitors(Limited, unittest.TestCase):
         for i, uid in enumerate(list(users) * 40):
             reason = eve.say(uid, 1, "no.%03d" % i + "x" * 30000)["reasonCode"]
             self.assertIn(reason, (1, RATE_LIMIT))
-            if reason == 1:
-                stored[uid].append("no.%03d" % i)
+            if reason == RATE_LIMIT:    # the users must read now, because one that stays stuck is closed
+                break
+            stored[uid].append("no.%03d" % i)
+        self.assertEqual(reason, RATE_LIMIT)
         for uid, read_up_to in users.items():
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
             self.assertTrue(self.assert_no_gap(read_up_to, stored[uid] + ["of bob"]))

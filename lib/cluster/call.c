@@ -2,6 +2,7 @@
 #include "cluster/cluster.h"
 #include "base/mem.h"
 #include "cluster/remote.h"
+#include "quota/read_memory.h"
 
 void wk_call_init(struct wk_call *c, uint16_t op, struct wk_blob *in_take,
                   void (*done)(struct wk_call *c))
@@ -35,6 +36,25 @@ void wk_call_fini(struct wk_call *c)
     wk_blob_unref(c->in);
     c->in = NULL;
     wk_buf_fini(&c->out);
+    if (c->held)
+        wk_read_memory_set(c->memory, &c->held, 0);
+}
+
+void wk_call_refuse_answer(struct wk_call *c)
+{
+    wk_buf_fini(&c->out);
+    wk_read_memory_set(c->memory, &c->held, 0);
+    c->code = WKIM_EBUSY;
+}
+
+void wk_call_hold(struct wk_call *c)
+{
+    if (!c->memory || c->out.n <= WK_READ_SMALL_BYTES)
+        return;
+    if (wk_read_memory_fits(c->memory, WK_CLASS_BACKEND, c->held, c->out.n))
+        wk_read_memory_set(c->memory, &c->held, c->out.n);
+    else
+        wk_call_refuse_answer(c);
 }
 
 /* What nodes ask each other about the cluster never ends: a stop does not wait for it. */
@@ -145,12 +165,14 @@ size_t wk_call_waiting(const struct wk_call *c)
 
 void wk_call_finish(struct wk_call *c)
 {
+    wk_call_hold(c); /* a confirmation may take long */
     if (!c->cluster->wire || c->confirmed || !c->term || !wk_confirm_first(c))
         wk_call_answer(c);
 }
 
 void wk_call_answer(struct wk_call *c)
 {
+    wk_call_hold(c);
     wk_call_count(c, -1);
     if (!c->origin || wk_shard_is_owner(c->origin)) {
         c->done(c);

@@ -24,6 +24,7 @@
 
 struct wk_clocks;
 struct wk_cluster;
+struct wk_read_memory;
 struct wk_slot;
 
 enum wk_call_result {
@@ -60,10 +61,17 @@ struct wk_call {
     bool own;     /* private: of wk_slot_send; it waits for no prefetch */
     const _Atomic size_t *waiting; /* bytes of answers that the same caller has yet to take; NULL:
                                     * nobody counts */
+    /* Not NULL: a read whose caller can wait and repeat it.  Its answer counts against this memory
+     * until wk_call_fini, and is replaced by WKIM_EBUSY if it does not fit. */
+    struct wk_read_memory *memory;
+    size_t held; /* private: of that memory */
 };
 void wk_call_init(struct wk_call *c, uint16_t op, struct wk_blob *in_take,
                   void (*done)(struct wk_call *c));
 void wk_call_fini(struct wk_call *c); /* frees in and out */
+/* Counts the answer against c->memory, if there is one, or replaces it. */
+void wk_call_hold(struct wk_call *c);
+void wk_call_refuse_answer(struct wk_call *c); /* frees it, and sets WKIM_EBUSY */
 /* The same on the heap.  NULL: no memory, or in_take is NULL. */
 struct wk_call *wk_call_new(uint16_t op, struct wk_blob *in_take, struct wk_shard *origin,
                             void (*done)(struct wk_call *c));
@@ -202,6 +210,8 @@ struct wk_transport {
     /* There was no memory for a frame: the same as one that is dropped. */
     void (*lost)(void *user, uint16_t node, uint32_t link, enum wk_link_class class);
     void *user;
+    /* Bytes for the node that are not sent yet.  May be NULL.  Any shard */
+    size_t (*backlog)(void *user, uint16_t node);
 };
 
 /* A tunnel (tunnel.h) has no hello, so its ends check each other with these.  NULL: every node is
@@ -263,6 +273,7 @@ struct wk_cluster_options {
     bool driven;
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
     struct wk_clocks *clocks;     /* borrowed; NULL: the nodes do not compare theirs */
+    struct wk_read_memory *read_memory; /* borrowed; for the reads of other nodes; may be NULL */
 };
 
 /* Of one shard's slots; summed by wk_cluster_count. */

@@ -27,9 +27,14 @@ static void remote_write(const struct wk_remote_call *r, uint64_t term)
     const struct wk_call *c = r->call;
     struct wk_wire *w = c->cluster->wire;
     struct wk_shard *s = wk_slot_at(c->cluster, c->slot)->shard;
-    struct wk_buf *b = wk_wire_begin(w, s, r->node, wk_remote_class(term),
-                                     r->witness ? WK_WIRE_READ : WK_WIRE_CALL, c->slot);
+    const enum wk_link_class class = wk_remote_class(term);
 
+    if (c->memory) {
+        wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_CAN_WAIT, c->slot), r->number);
+        wk_wire_end(w, s);
+    }
+    struct wk_buf *b =
+        wk_wire_begin(w, s, r->node, class, r->witness ? WK_WIRE_READ : WK_WIRE_CALL, c->slot);
     if (r->witness)
         wk_buf_u64(b, r->witness);
     wk_buf_u64(b, r->number);

@@ -1,6 +1,7 @@
 #include "cluster/scatter.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
+#include "quota/read_memory.h"
 
 #define REQUEST_BYTES_FIRST 256 /* most requests fit, and never have to grow */
 
@@ -20,6 +21,8 @@ struct wk_scatter {
     _Atomic uint32_t waiting; /* calls under way + 1 while they are being sent */
     _Atomic size_t bytes;     /* of the answers that are there */
     size_t bytes_max;         /* 0: no limit */
+    struct wk_read_memory *memory;
+    _Atomic bool refused;
     struct wk_buf lost;       /* takes what is written when there is no memory for a part */
     struct wk_arena arena;    /* of the parts */
     bool oom, to_node;
@@ -98,6 +101,20 @@ static void scatter_one_less(struct wk_scatter *s)
         s->done(s);
 }
 
+/* bytes: of all answers so far.  Each call holds its own, because they may come on any shard. */
+static void scatter_hold(struct wk_scatter *s, struct wk_call *c, size_t bytes)
+{
+    const size_t held = bytes - c->out.n + c->held;
+
+    if (c->code == WKIM_EBUSY || atomic_load(&s->refused) ||
+        !wk_read_memory_fits(s->memory, WK_CLASS_BACKEND, held, bytes)) {
+        atomic_store(&s->refused, true);
+        wk_call_refuse_answer(c);
+    } else if (bytes > WK_READ_SMALL_BYTES) {
+        wk_read_memory_set(s->memory, &c->held, c->out.n);
+    }
+}
+
 static void scatter_answered(struct wk_call *c)
 {
     struct part *p = WK_CONTAINER(c, struct part, call);
@@ -107,6 +124,8 @@ static void scatter_answered(struct wk_call *c)
         wk_buf_fini(&c->out);
         c->code = WKIM_ETOOBIG;
     }
+    if (p->scatter->memory)
+        scatter_hold(p->scatter, c, bytes);
     p->answer = wk_cursor(wk_buf_slice(&c->out));
     scatter_one_less(p->scatter);
 }
@@ -125,6 +144,7 @@ static void scatter_send_part(struct wk_scatter *s, uint32_t slot, uint16_t op)
     p->call.slot = slot;
     p->call.origin = s->origin;
     p->call.waiting = &s->bytes;
+    p->call.memory = s->memory;
     atomic_fetch_add(&s->waiting, 1);
     if (s->to_node)
         wk_call_send_node(s->cluster, &p->call, s->node);
@@ -153,6 +173,16 @@ void wk_scatter_limit(struct wk_scatter *s, size_t bytes_max)
     s->bytes_max = bytes_max;
 }
 
+void wk_scatter_share_memory(struct wk_scatter *s, struct wk_read_memory *memory)
+{
+    s->memory = memory;
+}
+
+bool wk_scatter_is_refused(const struct wk_scatter *s)
+{
+    return atomic_load(&s->refused);
+}
+
 void wk_scatter_ask_node(struct wk_scatter *s, uint16_t node)
 {
     s->to_node = true;
@@ -177,6 +207,8 @@ int wk_scatter_code_of(const struct wk_scatter *s, uint32_t slot)
 {
     if (s->oom)
         return WKIM_ENOMEM;
+    if (wk_scatter_is_refused(s))
+        return WKIM_EBUSY;
     return s->parts[slot] ? s->parts[slot]->call.code : WKIM_OK;
 }
 

@@ -25,6 +25,10 @@ void wk_scatter_in_steps(struct wk_scatter *s, uint32_t steps);
 /* Answers beyond so many bytes in all are dropped as they come, and get WKIM_ETOOBIG. */
 void wk_scatter_limit(struct wk_scatter *s, size_t bytes_max);
 #define WK_SCATTER_LIST_BYTES_MAX (48u << 20) /* of a list that a caller gets at once */
+/* The answers together count as one read, as with wk_call.memory; NULL is allowed.  If they do not
+ * fit, the scatter is refused, and every code is WKIM_EBUSY. */
+void wk_scatter_share_memory(struct wk_scatter *s, struct wk_read_memory *memory);
+bool wk_scatter_is_refused(const struct wk_scatter *s);
 /* done(user) runs once, at the earliest before this returns; it owns s. */
 void wk_scatter_send(struct wk_scatter *s, uint16_t op, void (*done)(struct wk_scatter *s),
                      void *user);

@@ -5,8 +5,10 @@
 #include "cluster/remote.h"
 #include "base/cursor.h"
 #include "base/mem.h"
+#include "quota/read_memory.h"
 
 #define CALL_BYTES 200 /* beside the request */
+#define BACKLOG_BYTES_MAX ((size_t)16 << 20) /* on a link; beyond, long reads have to wait */
 #define ANSWER_BYTES_MAX (WK_WIRE_ITEM_BYTES_MAX - 100)
 
 /* Handlers change what they are given, and may hold it longer than anybody waits.  So they get a
@@ -24,6 +26,7 @@ struct wk_served {
 /* Per shard. */
 struct wk_serve {
     size_t bytes[WK_NODES_MAX]; /* of requests under way, by the node that asks */
+    uint64_t can_wait[WK_NODES_MAX]; /* the number of its next call, if that caller can wait */
 };
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -80,6 +83,15 @@ static void serve_answer_here(struct wk_remote_call *r, struct wk_call *c)
     c->out = (struct wk_buf)WK_BUF_INIT;
 }
 
+/* A link keeps what it cannot send yet, and ends when that becomes too much. */
+static bool serve_link_is_full(const struct wk_call *c)
+{
+    const struct wk_transport *t = c->cluster->opt.transport;
+
+    return c->memory && c->out.n > WK_READ_SMALL_BYTES && t->backlog &&
+           t->backlog(t->user, c->node) > BACKLOG_BYTES_MAX;
+}
+
 static void serve_done(struct wk_call *c)
 {
     struct wk_served *sv = WK_CONTAINER(c, struct wk_served, call);
@@ -91,6 +103,8 @@ static void serve_done(struct wk_call *c)
         serve_answer_here(asked, c);
     } else if (sv->link && !s->cluster->ending &&
                wk_wire_link(s->cluster->wire, s->shard, c->node) == sv->link) {
+        if (serve_link_is_full(c))
+            wk_call_refuse_answer(c);
         serve_say_who_leads(sv, s, c);
         serve_answer(s, c->node, sv->number, sv->term, c);
     }
@@ -157,6 +171,7 @@ int wk_serve_here(struct wk_remote_call *r, uint64_t term)
     sv->asked = r;
     sv->call.nested = c->nested && r->reads;
     sv->call.waiting = c->waiting;
+    sv->call.memory = c->memory;
     r->served = sv;
     serve_run(s, sv);
     return WKIM_OK;
@@ -176,6 +191,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
 {
     struct wk_slot *s = wk_slot_at(cl, slot);
     size_t *under_way = &cl->serve[s->shard->index].bytes[node];
+    uint64_t *announced = &cl->serve[s->shard->index].can_wait[node];
     struct wk_cursor cur = wk_cursor(bytes);
     const uint64_t witness = witnessed ? wk_cursor_u64(&cur) : 0;
     const uint64_t number = wk_cursor_u64(&cur);
@@ -183,7 +199,9 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     const uint64_t waiting = wk_cursor_u64(&cur);
     const uint16_t op = wk_cursor_u16(&cur);
     const wkim_slice in = wk_cursor_rest(&cur);
+    const bool can_wait = number && *announced == number;
 
+    *announced = 0;
     if (cur.bad)
         return;
     if (*under_way > 2 * WK_REMOTE_BYTES_MAX) { /* more than a node asks at once */
@@ -200,6 +218,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     sv->bytes = (uint32_t)in.n + CALL_BYTES;
     atomic_init(&sv->waiting, waiting);
     sv->call.waiting = &sv->waiting;
+    sv->call.memory = can_wait ? cl->opt.read_memory : NULL;
     sv->call.node = node;
     sv->call.witness = witness;
     *under_way += sv->bytes;
@@ -216,6 +235,13 @@ static void serve_on_read(struct wk_cluster *cl, uint32_t slot, uint16_t node, w
     serve_take(cl, slot, node, bytes, true);
 }
 
+static void serve_on_can_wait(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    struct wk_cursor cur = wk_cursor(bytes);
+
+    cl->serve[wk_slot_at(cl, slot)->shard->index].can_wait[node] = wk_cursor_u64(&cur);
+}
+
 /* ---- life ------------------------------------------------------------------------------------ */
 
 int wk_serve_new(struct wk_cluster *c)
@@ -223,6 +249,7 @@ int wk_serve_new(struct wk_cluster *c)
     c->serve = wk_calloc(c->opt.n_shards, sizeof(*c->serve));
     wk_wire_take(c->wire, WK_WIRE_CALL, serve_on_call);
     wk_wire_take(c->wire, WK_WIRE_READ, serve_on_read);
+    wk_wire_take(c->wire, WK_WIRE_CAN_WAIT, serve_on_can_wait);
     wk_confirm_listen(c);
     return c->serve ? WKIM_OK : WKIM_ENOMEM;
 }

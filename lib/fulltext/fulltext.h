@@ -2,6 +2,7 @@
 #ifndef WK_FULLTEXT_FULLTEXT_H
 #define WK_FULLTEXT_FULLTEXT_H
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <wkim/service.h>
 
 struct wk_fulltext;
@@ -20,10 +21,16 @@ void wk_fulltext_free(struct wk_fulltext *f); /* before the node stops; NULL is 
 enum wk_fulltext_trouble wk_fulltext_trouble(const struct wk_fulltext *f);
 /* For how long the index has lacked a log entry that an earlier call saw.  NULL is allowed. */
 uint64_t wk_fulltext_lag_ms(struct wk_fulltext *f);
-/* As wkim_service_search.  Unless bytes_max is 0, it ends with WKIM_ETOOBIG as soon as the payloads
- * make the answer longer than that. */
-int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, size_t bytes_max,
-                       char **out);
+/* What a search may take.  Zeroed: no limit. */
+struct wk_fulltext_limits {
+    size_t bytes_max; /* it ends with WKIM_ETOOBIG as soon as the payloads make the answer longer */
+    /* Is told the memory that the growing page will need.  False ends it with WKIM_EBUSY. */
+    bool (*hold)(void *user, size_t bytes);
+    void *user;
+};
+/* As wkim_service_search. */
+int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request,
+                       struct wk_fulltext_limits limits, char **out);
 /* A wk_scrub_fn: returns when the files are deleted and a rebuild has begun.  NULL is allowed. */
 int wk_fulltext_scrub(void *fulltext, wkim_error *err);
 #endif

@@ -175,7 +175,7 @@ struct ft_query {
     json_t *request, *listed, *ignored; /* the members; its channels; names without effect */
     wkim_slice uid;                     /* empty: no user is checked */
     size_t page, limit;
-    size_t bytes_max; /* of the answer; 0: no limit */
+    struct wk_fulltext_limits limits;
     uint64_t deadline_ms;
     struct wk_arena arena;
     struct wk_buf channel_memory;

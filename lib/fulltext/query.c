@@ -26,15 +26,16 @@ static int query_answer(const struct ft_query *q, json_t *messages, char **out)
     struct wk_buf text = WK_BUF_INIT;
 
     wk_json_dump(&text, answer, 0);
-    if (!text.oom)
-        *out = wk_strdup_n(text.p, text.n);
-    wk_buf_fini(&text);
+    wk_buf_u8(&text, 0);
+    if (text.oom)
+        wk_buf_fini(&text);
+    *out = (char *)text.p;
     json_decref(answer);
     return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
-int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, size_t bytes_max,
-                       char **out)
+int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request,
+                       struct wk_fulltext_limits limits, char **out)
 {
     *out = NULL;
     if (!f)
@@ -44,7 +45,7 @@ int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, siz
                          "search needs feature level 2: run `wkim-server upgrade`");
     struct ft_query q = { .owner = f,
                           .deadline_ms = wk_now_ms() + FT_TIMEOUT_MS,
-                          .bytes_max = bytes_max };
+                          .limits = limits };
     json_t *messages = json_array();
 
     (void)wk_error_begin();

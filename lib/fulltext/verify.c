@@ -5,7 +5,8 @@
 #include "node/reply.h"
 
 #define PAGE_BYTES_MAX (32U << 20)
-#define MESSAGE_BYTES (1U << 20) /* that one under way counts for against ft_query.bytes_max */
+#define MESSAGE_BYTES (1U << 20) /* that one under way counts for against bytes_max */
+#define PAGE_COPIES 3 /* as values, and as a text that grows by doubling */
 /* A link ends when 64 MiB wait for it, and all hits may be large and on one node.  So the 32
  * searches of a node share this many messages under way, and beyond that each asks for one. */
 #define FETCHING_MAX 24U
@@ -217,6 +218,8 @@ static json_t *verify_version(const wkim_message *m)
 static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_slice searched,
                          wkim_slice answer)
 {
+    const struct wk_fulltext_limits *limits = &p->query->limits;
+
     if (wk_now_ms() > p->query->deadline_ms)
         return wk_refuse(WKIM_ETIMEOUT, "the page took too long: lower limit");
     p->bytes += searched.n;
@@ -238,8 +241,10 @@ static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_s
     p->text_bytes += json_string_length(json_object_get(p->messages[i], "payload")) +
                      json_string_length(json_object_get(p->messages[i], "payload_json")) +
                      json_string_length(json_object_get(p->messages[i], "stream_data"));
-    if (p->query->bytes_max && p->text_bytes > p->query->bytes_max)
+    if (limits->bytes_max && p->text_bytes > limits->bytes_max)
         return wk_refuse(WKIM_ETOOBIG, "the page is too long: lower limit");
+    if (limits->hold && !limits->hold(limits->user, PAGE_COPIES * p->text_bytes))
+        return wk_refuse(WKIM_EBUSY, "there is no memory for the page now");
     return p->messages[i] ? WKIM_OK : WKIM_ENOMEM;
 }
 
@@ -288,8 +293,8 @@ int ft_read_page(struct ft_query *q, json_t *messages)
         const size_t missing = q->limit - json_array_size(messages);
         size_t count = missing < q->n_hits - next ? missing : q->n_hits - next;
 
-        if (q->bytes_max && count > q->bytes_max / MESSAGE_BYTES + 1)
-            count = q->bytes_max / MESSAGE_BYTES + 1;
+        if (q->limits.bytes_max && count > q->limits.bytes_max / MESSAGE_BYTES + 1)
+            count = q->limits.bytes_max / MESSAGE_BYTES + 1;
         count = verify_reserve(q->owner, count);
         p.hits = q->hits + next;
         next += count;

@@ -104,6 +104,10 @@ static void answer_send_reply(struct wk_req *r, int status, const char *fields,
     struct wk_jsonbuf *head = &r->thread->head;
     struct wk_http_conn *c = r->conn;
 
+    if (!wk_reading_take_response(r, c ? body->n : 0)) {
+        wk_jsonbuf_fini(body);
+        return;
+    }
     r->answered = 1;
     wk_http_count(r, status, body->n);
     if (r->actor || r->relayed)

@@ -1,16 +1,19 @@
 #include "http/conn.h"
 
 #include "base/clock.h"
+#include "base/error.h"
+#include "base/logger.h"
 #include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
+#include "http/listen.h"
 #include "http/memory.h"
+#include "http/output.h"
 #include "http/request.h"
 #include "http/route.h"
 #include "proto/proxy.h"
 
 #include <errno.h>
-#include <event2/buffer.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,9 +54,8 @@ struct wk_http_conn {
     size_t seen;          /* of it, by wk_head_end */
     uint64_t skip;        /* bytes of a body that nobody reads */
     struct wk_chunked chunked;
-    struct evbuffer *out; /* NULL: the socket took everything so far */
-    struct sockaddr_in6 peer; /* or a sockaddr_in */
-    char address[INET6_ADDRSTRLEN];
+    struct wk_output out;
+    struct wk_http_peer peer;
     int fd;
     uint8_t phase;
     uint8_t busy; /* conn_process() runs: it frees what broke meanwhile */
@@ -103,8 +105,7 @@ static void conn_free(struct wk_http_conn *c)
         event_free(c->readable);
     if (c->writable)
         event_free(c->writable);
-    if (c->out)
-        evbuffer_free(c->out);
+    wk_output_fini(&c->out, t->http);
     wk_jsonbuf_fini(&c->in);
     close(c->fd);
     wk_free(c);
@@ -126,6 +127,20 @@ static void conn_close(struct wk_http_conn *c)
 
 static void conn_refuse_head(struct wk_http_conn *c, int status);
 
+/* Ends a connection without a response.  If one is cut off, the log says so, once a second. */
+static void conn_cut(struct wk_http_conn *c, const char *reason)
+{
+    struct wk_http_thread *t = conn_thread_of(c);
+
+    if (c->phase == WRITING && t->cut_logged_s != t->now_s + 1) {
+        t->cut_logged_s = t->now_s + 1;
+        wk_service_logf(t->http->host.log, WKIM_LOG_WARN, "http_response_cut",
+                        "address=%s unsent=%zu reason=\"%s\"", c->peer.text,
+                        wk_output_length(&c->out), reason);
+    }
+    conn_close(c);
+}
+
 /* Ends a connection whose time is up or whose memory is needed. */
 static void conn_evict(struct wk_http_conn *c, int status, const char *text)
 {
@@ -134,13 +149,13 @@ static void conn_evict(struct wk_http_conn *c, int status, const char *text)
     else if (c->phase <= HEAD && c->in.n)
         conn_refuse_head(c, status);
     else
-        conn_close(c);
+        conn_cut(c, "its memory was needed");
 }
 
 static size_t conn_bytes(const struct wk_http_conn *c, size_t body)
 {
     return c->in.cap + body + (c->req ? c->req->text_cap : 0) +
-           (c->out ? evbuffer_get_length(c->out) : 0);
+           (c->out.holding.bytes ? 0 : wk_output_length(&c->out));
 }
 
 /* 1: the connection may keep its memory and add `body` bytes for the body of its request.  To make
@@ -202,7 +217,7 @@ static int conn_make_place(struct wk_http_thread *t)
         x = conn_pick(t, wk_pool_oldest);
     conn_count(&t->http->evicted);
     if (x)
-        conn_close((struct wk_http_conn *)x);
+        conn_cut((struct wk_http_conn *)x, "too many connections");
     return x != NULL;
 }
 
@@ -216,7 +231,7 @@ int wk_conn_spare(struct wk_http_thread *t)
         if (!x)
             break;
         conn_count(&t->http->evicted);
-        conn_close((struct wk_http_conn *)x);
+        conn_cut((struct wk_http_conn *)x, "too many open files");
     }
     return n;
 }
@@ -225,14 +240,30 @@ static void conn_on_late(struct wk_wait *x, void *arg)
 {
     struct wk_http_thread *t = arg;
 
+    if (((struct wk_http_conn *)x)->phase == WRITING) /* conn_sweep_writers decides */
+        return;
     if (x->what == WK_WAIT_CLIENT)
         conn_count(&t->http->late);
     conn_evict((struct wk_http_conn *)x, 408, too_slow);
 }
 
+static void conn_sweep_writers(struct wk_http_thread *t)
+{
+    for (struct wk_http_conn *c = TAILQ_FIRST(&t->conns), *next; c; c = next) {
+        next = TAILQ_NEXT(c, link);
+        if (c->phase != WRITING ||
+            !wk_output_is_stalled(&c->out, c->fd, t->now_s, t->http->opt.request_s))
+            continue;
+        conn_count(&t->http->late);
+        conn_count(&t->http->stalled);
+        conn_cut(c, "the client has stopped reading");
+    }
+}
+
 void wk_conn_sweep(struct wk_http_thread *t)
 {
     t->now_s++;
+    conn_sweep_writers(t);
     atomic_store_explicit(&t->waiting_bytes, t->waiting[0].bytes + t->waiting[1].bytes,
                           memory_order_relaxed);
     t->evicting = 1;
@@ -261,12 +292,14 @@ static void conn_wait_for_client(struct wk_http_conn *c, enum phase phase)
 
     c->phase = (uint8_t)phase;
     wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
-    wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_CLIENT, t->now_s);
+    if (!c->out.holding.bytes)
+        wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_CLIENT, t->now_s);
 }
 
 /* The socket has taken the whole answer. */
 static void conn_answered(struct wk_http_conn *c)
 {
+    wk_holding_set(conn_thread_of(c)->http, &c->out.holding, 0);
     (void)conn_hold(c, 0);
     if (c->ends && !c->linger) {
         conn_close(c);
@@ -301,16 +334,9 @@ static int conn_waits_for_turn(struct wk_http_conn *c)
 
 static void conn_write(struct wk_http_conn *c)
 {
-    int n = evbuffer_write(c->out, c->fd);
-
-    if (n < 0 && (errno == EAGAIN || errno == EINTR))
-        return;
-    if (n <= 0) {
+    if (!wk_output_write(&c->out, c->fd)) {
         conn_close(c);
-        return;
-    }
-    c->wait.moved += (uint64_t)n;
-    if (evbuffer_get_length(c->out) == 0) {
+    } else if (wk_output_length(&c->out) == 0) {
         (void)event_del(c->writable);
         conn_answered(c);
     }
@@ -324,37 +350,32 @@ static void conn_on_writable(evutil_socket_t fd, short what, void *arg)
         conn_write(arg);
 }
 
-static void conn_free_bytes(const void *data, size_t n, void *arg)
-{
-    (void)data;
-    (void)n;
-    wk_free(arg);
-}
-
 /* Keeps the bytes that the socket did not take, and takes the body.  0: there is no memory for
  * them.  An answer that exists already is kept even above the limit, when no other connection can
  * be ended for it. */
 static int conn_queue(struct wk_http_conn *c, const struct wk_jsonbuf *head,
                       struct wk_jsonbuf *body, size_t sent)
 {
-    size_t of_head = sent < head->n ? sent : head->n, of_body = sent - of_head;
+    struct wk_http_thread *t = conn_thread_of(c);
 
-    if (!c->out)
-        c->out = evbuffer_new();
     if (!c->writable)
-        c->writable =
-            event_new(conn_thread_of(c)->base, c->fd, EV_WRITE | EV_PERSIST, conn_on_writable, c);
-    if (!c->out || !c->writable || evbuffer_add(c->out, head->p + of_head, head->n - of_head) != 0)
+        c->writable = event_new(t->base, c->fd, EV_WRITE | EV_PERSIST, conn_on_writable, c);
+    if (!c->writable || !wk_output_add(&c->out, head, body, sent))
         return 0;
-    if (body->n) {
-        if (evbuffer_add_reference(c->out, body->p + of_body, body->n - of_body, conn_free_bytes,
-                                   body->p) != 0)
-            return 0;
-        wk_jsonbuf_init(body);
-    }
+    wk_output_watch(&c->out, c->fd, t->now_s);
     if (!conn_hold(c, 0))
         wk_pool_hold(conn_waiting(c), &c->wait, conn_bytes(c, 0));
     return event_add(c->writable, NULL) == 0;
+}
+
+/* The response of a stranger counts in the pool instead, where it may have to make room. */
+static void conn_take_holding(struct wk_http_conn *c)
+{
+    WK_ASSERT(!c->out.holding.bytes);
+    if (!c->req || (!c->known && !c->req->user.n))
+        return;
+    c->out.holding = c->req->reading.holding;
+    c->req->reading.holding.bytes = 0;
 }
 
 void wk_conn_answer(struct wk_http_conn *c, const struct wk_jsonbuf *head, struct wk_jsonbuf *body)
@@ -364,6 +385,7 @@ void wk_conn_answer(struct wk_http_conn *c, const struct wk_jsonbuf *head, struc
     const int yields = c->had_turn && !c->ends;
     ssize_t n = head->failed ? -1 : yields ? 0 : sendmsg(c->fd, &m, MSG_NOSIGNAL);
 
+    conn_take_holding(c);
     c->had_turn = c->busy;
     c->req = NULL;
     if (n < 0 && !head->failed && (errno == EAGAIN || errno == EINTR))
@@ -396,14 +418,19 @@ int wk_conn_goes_on(struct wk_http_conn *c)
     return !c->ends;
 }
 
+bool wk_conn_is_known(const struct wk_http_conn *c)
+{
+    return c->known;
+}
+
 const char *wk_conn_address(const struct wk_http_conn *c)
 {
-    return c->address;
+    return c->peer.text;
 }
 
 const struct sockaddr *wk_conn_peer(const struct wk_http_conn *c)
 {
-    return (const struct sockaddr *)(const void *)&c->peer;
+    return (const struct sockaddr *)(const void *)&c->peer.address;
 }
 
 bool wk_conn_is_proxied(const struct wk_http_conn *c)
@@ -468,8 +495,6 @@ static void conn_recognize(struct wk_http_conn *c)
         wk_conn_trust(c);
 }
 
-static uint8_t conn_read_address(struct wk_http_conn *c, const struct sockaddr *sa);
-
 /* The source that a PROXY header names takes the place of the peer. */
 static int conn_take_proxy(struct wk_http_conn *c, wkim_slice *in)
 {
@@ -481,7 +506,7 @@ static int conn_take_proxy(struct wk_http_conn *c, wkim_slice *in)
         return 0;
     if (header.has_source && wk_net_source(header.source, &source) == 0) {
         wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
-        c->wait.group = conn_read_address(c, (struct sockaddr *)&source);
+        c->wait.group = wk_listen_peer(&c->peer, (struct sockaddr *)&source);
     }
     c->phase = HEAD;
     c->proxied = n > 0;
@@ -616,10 +641,10 @@ static int conn_keep(struct wk_http_conn *c, wkim_slice rest)
 static void conn_set_wait(struct wk_http_conn *c)
 {
     int idles = c->phase == HEAD && c->asked && !c->in.n && !c->skip;
-    enum wk_wait_for what = c->phase == HANDLING ? WK_WAIT_NOBODY
-                            : idles              ? WK_WAIT_IDLE
-                                                 : WK_WAIT_CLIENT;
+    enum wk_wait_for what = idles ? WK_WAIT_IDLE : WK_WAIT_CLIENT;
 
+    if (c->phase == HANDLING || c->out.holding.bytes)
+        what = WK_WAIT_NOBODY;
     wk_pool_set(conn_waiting(c), &c->wait, what, conn_thread_of(c)->now_s);
 }
 
@@ -691,7 +716,7 @@ static void conn_on_readable(evutil_socket_t fd, short what, void *arg)
 
 static void conn_take_turn(struct wk_http_conn *c)
 {
-    const int writes = c->out && evbuffer_get_length(c->out) > 0;
+    const int writes = wk_output_length(&c->out) > 0;
 
     if ((!c->deaf && event_add(c->readable, NULL) != 0) ||
         (writes && event_add(c->writable, NULL) != 0)) {
@@ -722,28 +747,6 @@ void wk_conn_take_turns(struct wk_http_thread *t)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
-/* Reads the client's address, also as text.  Returns a number that all hosts of its network
- * share. */
-static uint8_t conn_read_address(struct wk_http_conn *c, const struct sockaddr *sa)
-{
-    const struct sockaddr_in *v4 = (const struct sockaddr_in *)(const void *)sa;
-    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)sa;
-    const uint8_t *p = sa->sa_family == AF_INET ? (const uint8_t *)&v4->sin_addr
-                                                : (const uint8_t *)&v6->sin6_addr;
-    size_t n = sa->sa_family == AF_INET ? 4 : 8;
-    uint32_t h = 2166136261u;
-
-    memcpy(&c->peer, sa, n == 4 ? sizeof(*v4) : sizeof(*v6));
-    if (n == 8 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
-        p += 12;
-        n = 4;
-    }
-    (void)evutil_inet_ntop(n == 4 ? AF_INET : AF_INET6, p, c->address, sizeof(c->address));
-    for (size_t i = 0; i < n; i++)
-        h = (h ^ p[i]) * 16777619u;
-    return (uint8_t)((h ^ h >> 16) % WK_WAIT_GROUPS);
-}
-
 void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
 {
     struct wk_http_thread *t = l->thread;
@@ -759,7 +762,7 @@ void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
     wk_list_init(&c->turn);
     c->fd = fd;
     wk_jsonbuf_init(&c->in);
-    c->wait.group = conn_read_address(c, sa);
+    c->wait.group = wk_listen_peer(&c->peer, sa);
     TAILQ_INSERT_TAIL(&t->conns, c, link);
     t->n_conns++;
     conn_count(&t->http->connections);

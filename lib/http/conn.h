@@ -3,6 +3,8 @@
  * It reads the head of a request, asks request.c whether the request is allowed, and only then
  * reads its body.  Connections that wait for their client are bounded in memory, number and time
  * (quota/pool.h). When a bound is reached, the address that holds most loses its oldest connection.
+ * One that writes a long response is not among them: that response counts against the memory for
+ * reads (reading.h), and only the client's silence ends it (output.h).
  * Everything runs on the thread of its listener. */
 #ifndef WK_HTTP_CONN_H
 #define WK_HTTP_CONN_H
@@ -28,13 +30,14 @@ void wk_conn_sweep(struct wk_http_thread *t);
 const char *wk_conn_address(const struct wk_http_conn *c);
 const struct sockaddr *wk_conn_peer(const struct wk_http_conn *c);
 bool wk_conn_is_proxied(const struct wk_http_conn *c); /* it began with a PROXY header */
+bool wk_conn_is_known(const struct wk_http_conn *c);   /* it has shown credentials, or needs none */
 /* Call when a request that is being handled has proved to have valid credentials. */
 void wk_conn_trust(struct wk_http_conn *c);
 /* Call when the memory of the request's body has been freed. */
 void wk_conn_body_freed(struct wk_http_conn *c);
 /* Whether the connection stays open after the answer.  Call while the answer is being made. */
 int wk_conn_goes_on(struct wk_http_conn *c);
-/* Sends the answer to the request.  Copies the head, takes the body. */
+/* Sends the answer to the request.  Copies the head, takes the body and the request's holding. */
 void wk_conn_answer(struct wk_http_conn *c, const struct wk_jsonbuf *head, struct wk_jsonbuf *body);
 
 #endif

@@ -518,7 +518,7 @@ static void decode_on_parsed(struct wk_work *w)
 
 int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r))
 {
-    struct wk_parse *p = r->body.n > AHEAD_MIN ? wk_req_alloc(r, sizeof(*p)) : NULL;
+    struct wk_parse *p = r->body.n > AHEAD_MIN && !r->root ? wk_req_alloc(r, sizeof(*p)) : NULL;
 
     if (!p)
         return 0;
@@ -542,7 +542,7 @@ static int decode_load(struct decoding *d)
     struct wk_req *r = d->r;
     struct wk_parse now = {.r = r}, *p = r->parse ? r->parse : &now;
 
-    if (!r->parse)
+    if (!r->parse && !r->root) /* a read that runs again has it already */
         decode_parse_body(p);
     d->repaired = p->repaired;
     if (r->root) {

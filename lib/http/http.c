@@ -13,6 +13,7 @@
 #include "http/probe.h"
 #include "http/robot.h"
 #include "http/route.h"
+#include "node/node.h"
 
 #include <event2/listener.h>
 #include <stdio.h>
@@ -59,15 +60,22 @@ static void http_on_turn(evutil_socket_t fd, short what, void *arg)
     wk_conn_take_turns(arg);
 }
 
+static void http_on_readings(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    wk_reading_admit(arg);
+}
+
 static void http_on_answers(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_http_thread *t = arg;
+    wkim_queue *queue = fd == wkim_queue_fd(t->queue) ? t->queue : t->readings.queue;
     const int64_t end = wk_http_now_ns() + ANSWERS_TURN_NS;
 
-    (void)fd;
     (void)what;
     for (int i = 0; i < ANSWERS_PER_TURN && (i == 0 || wk_http_now_ns() < end); i++) {
-        if (wkim_queue_next(t->queue, &t->reply, 0) != WKIM_OK)
+        if (wkim_queue_next(queue, &t->reply, 0) != WKIM_OK)
             return;
         struct wk_http_call *c = wkim_reply_user(t->reply);
 
@@ -76,7 +84,8 @@ static void http_on_answers(evutil_socket_t fd, short what, void *arg)
 
             wk_http_thread_hold(t);
             r->calls--;
-            (r->attempt ? t->http->client_api->on_attempt : c->then)(c, t->reply);
+            if (wk_reading_take_reply(r, t->reply))
+                (r->attempt ? t->http->client_api->on_attempt : c->then)(c, t->reply);
             wk_req_settle(r);
         }
         wkim_reply_free(t->reply);
@@ -230,6 +239,23 @@ static struct event_base *http_new_base(void)
     return base;
 }
 
+static int http_readings_init(struct wk_http_thread *t, wkim_error *err)
+{
+    struct wk_readings *all = &t->readings;
+    const int rc = wkim_queue_new(&all->queue);
+
+    wk_list_init(&all->waiting);
+    if (rc != WKIM_OK)
+        return http_fail(err, rc, "queue");
+    wk_queue_share_memory(all->queue, &t->http->node->read_memory);
+    all->event = evtimer_new(t->base, http_on_readings, t);
+    all->queue_event =
+        event_new(t->base, wkim_queue_fd(all->queue), EV_READ | EV_PERSIST, http_on_answers, t);
+    if (!all->event || !all->queue_event || event_add(all->queue_event, NULL) != 0)
+        return http_fail(err, WKIM_ENOMEM, "events");
+    return WKIM_OK;
+}
+
 static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int first, wkim_error *err)
 {
     t->http = h;
@@ -266,7 +292,9 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
         event_add(t->queue_event, NULL) != 0 || event_add(t->stop_event, NULL) != 0 ||
         event_add(t->second, &second) != 0)
         return http_fail(err, WKIM_ENOMEM, "events");
-    rc = http_open_listener(t, WK_SIDE_API, h->opt.api_addr, err);
+    rc = http_readings_init(t, err);
+    if (rc == WKIM_OK)
+        rc = http_open_listener(t, WK_SIDE_API, h->opt.api_addr, err);
     if (rc == WKIM_OK)
         rc = http_open_listener(t, WK_SIDE_CLIENT,
                                 wkim_config_get(h->client_api->config, "clientApi.addr"), err);
@@ -286,7 +314,10 @@ static void http_thread_fini(struct wk_http_thread *t)
         return; /* it has not been begun */
     if (t->queue_event)
         event_free(t->queue_event);
+    if (t->readings.queue_event)
+        event_free(t->readings.queue_event);
     wkim_queue_free(t->queue);
+    wkim_queue_free(t->readings.queue);
     wk_work_drop(&t->done.list);
     wk_conn_free_all(t);
     while (t->reqs)
@@ -302,6 +333,8 @@ static void http_thread_fini(struct wk_http_thread *t)
         event_free(t->stop_event);
     if (t->round_event)
         event_free(t->round_event);
+    if (t->readings.event)
+        event_free(t->readings.event);
     if (t->page_event)
         event_free(t->page_event);
     if (t->turn_event)
@@ -354,6 +387,9 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     h->counts = wk_calloc(wk_routes_count + 1, sizeof(*h->counts));
     rc = h->counts ? wk_http_options_read(&h->opt, cfg, err)
                    : http_fail(err, WKIM_ENOMEM, "counters");
+    atomic_store(&node->read_memory.max, (size_t)h->opt.memory_max);
+    if (rc == WKIM_OK && (rc = wk_random_bytes(&h->owner_seed, sizeof(h->owner_seed))) != WKIM_OK)
+        rc = http_fail(err, rc, "random numbers");
     if (rc == WKIM_OK && (rc = wk_accounts_new(&accounts, cfg)) != WKIM_OK)
         *err = *wkim_last_error();
     wk_accounts_share(accounts, host->keyring);

@@ -1,8 +1,10 @@
 #include "http/listen.h"
 
 #include "net/net.h"
+#include "quota/pool.h"
 
 #include <errno.h>
+#include <event2/util.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
@@ -58,4 +60,24 @@ int wk_listen_open(const char *key, const char *address, enum wk_listen_how how,
     if (fd >= 0)
         close(fd);
     return listen_fail(err, key, address, e);
+}
+
+uint8_t wk_listen_peer(struct wk_http_peer *out, const struct sockaddr *sa)
+{
+    const struct sockaddr_in *v4 = (const struct sockaddr_in *)(const void *)sa;
+    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)sa;
+    const uint8_t *p = sa->sa_family == AF_INET ? (const uint8_t *)&v4->sin_addr
+                                                : (const uint8_t *)&v6->sin6_addr;
+    size_t n = sa->sa_family == AF_INET ? 4 : 8;
+    uint32_t h = 2166136261u;
+
+    memcpy(&out->address, sa, n == 4 ? sizeof(*v4) : sizeof(*v6));
+    if (n == 8 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
+        p += 12;
+        n = 4;
+    }
+    (void)evutil_inet_ntop(n == 4 ? AF_INET : AF_INET6, p, out->text, sizeof(out->text));
+    for (size_t i = 0; i < n; i++)
+        h = (h ^ p[i]) * 16777619u;
+    return (uint8_t)((h ^ h >> 16) % WK_WAIT_GROUPS);
 }

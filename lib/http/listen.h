@@ -2,6 +2,7 @@
 #ifndef WK_HTTP_LISTEN_H
 #define WK_HTTP_LISTEN_H
 
+#include <netinet/in.h>
 #include <wkim/error.h>
 
 /* Several sockets of this process may listen on one address, one per thread.  The first is opened
@@ -11,5 +12,13 @@ enum wk_listen_how { WK_LISTEN_ALONE, WK_LISTEN_FIRST, WK_LISTEN_NEXT };
 
 /* Non-blocking listening socket on the value of `key`; -1 with err filled when it cannot be had. */
 int wk_listen_open(const char *key, const char *address, enum wk_listen_how how, wkim_error *err);
+
+struct wk_http_peer {
+    struct sockaddr_in6 address; /* or a sockaddr_in */
+    char text[INET6_ADDRSTRLEN];
+};
+
+/* Reads a client's address, also as text.  Returns a number that all hosts of its network share. */
+uint8_t wk_listen_peer(struct wk_http_peer *out, const struct sockaddr *sa);
 
 #endif

@@ -28,11 +28,6 @@ int wk_http_memory_charge(struct wk_http *h, size_t cap, size_t spare)
     return 0;
 }
 
-void wk_http_memory_release(struct wk_http *h, size_t charged)
-{
-    atomic_fetch_sub_explicit(&h->memory, (int64_t)charged, memory_order_relaxed);
-}
-
 static struct wk_chunk *memory_new_chunk(struct wk_req *r, size_t cap)
 {
     struct wk_http_thread *t = r->thread;

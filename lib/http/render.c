@@ -9,15 +9,11 @@
 #define ITEM_BYTES 256        /* names of members and numbers */
 #define PARSED_FACTOR 8       /* JSON that is parsed first takes so much more time and memory */
 #define LONG_BYTES (256 << 10) /* about a millisecond */
-/* Of one thread's replies at the worker.  Beyond, the thread renders them itself: further replies
- * then stay in its queue, and the library cuts pages shorter while they wait there. */
-#define AWAY_BYTES_MAX ((size_t)160 << 20)
 
 struct rendering {
     struct wk_work work; /* first */
     struct wk_http_call *call;
     wkim_reply *reply; /* owned */
-    size_t bytes;
     struct wk_jsonbuf text;
     wk_render_fn *render;
     wk_rendered_fn *then;
@@ -61,7 +57,6 @@ static void render_on_done(struct wk_work *w)
     struct rendering *g = (struct rendering *)w;
     struct wk_req *r = g->call->req;
 
-    r->thread->rendering_bytes -= g->bytes;
     r->calls--;
     wk_http_thread_hold(r->thread);
     g->then(g->call, &g->text);
@@ -80,9 +75,8 @@ static void render_on_drop(struct wk_work *w)
 static int render_hand_over(struct wk_http_call *c, wk_render_fn *render, wk_rendered_fn *then)
 {
     struct wk_http_thread *t = c->req->thread;
-    const size_t bytes = render_reply_bytes(t->reply);
 
-    if (bytes < LONG_BYTES || t->rendering_bytes + bytes > AWAY_BYTES_MAX)
+    if (render_reply_bytes(t->reply) < LONG_BYTES)
         return 0;
     struct rendering *g = wk_req_alloc(c->req, sizeof(*g));
 
@@ -94,14 +88,12 @@ static int render_hand_over(struct wk_http_call *c, wk_render_fn *render, wk_ren
                                        .drop = render_on_drop },
                              .call = c,
                              .reply = t->reply,
-                             .bytes = bytes,
                              .text.max = wk_answer_bytes_max(c->req),
                              .render = render,
                              .then = then };
     if (!wk_work_add(&t->http->workers, WK_WORK_ANSWER, &g->work))
         return 0;
     t->reply = NULL;
-    t->rendering_bytes += bytes;
     c->req->calls++;
     return 1;
 }

@@ -53,18 +53,32 @@ static void request_leave(struct wk_req *r)
         wk_http_thread_idle(t);
 }
 
+void wk_req_reset(struct wk_req *r, size_t fields)
+{
+    wkim_reply_free(r->group);
+    if (r->state && r->state_free)
+        r->state_free(r->state);
+    wk_status_free(r->cluster);
+    r->group = NULL;
+    r->state = NULL;
+    r->state_free = NULL;
+    r->cluster = NULL;
+    r->call.then = NULL;
+    r->attempt = NULL;
+    r->fields.n = fields;
+    r->answered = 0;
+}
+
 static void request_free(struct wk_req *r)
 {
     if (!r->answered && (r->actor || r->relayed))
         r->thread->http->middleware->ended(r, 0, NULL);
     if (r->started)
         request_leave(r);
-    wkim_reply_free(r->group);
-    if (r->state && r->state_free)
-        r->state_free(r->state);
+    wk_req_reset(r, 0);
+    wk_reading_end(r);
     if (r->timer)
         event_free(r->timer);
-    wk_status_free(r->cluster);
     wk_json_body_free(r);
     wk_req_free_memory(r);
     wk_bytes_free(&r->body);
@@ -75,7 +89,7 @@ static void request_free(struct wk_req *r)
 
 void wk_req_settle(struct wk_req *r)
 {
-    if (r->calls)
+    if (r->calls || (r->reading.state == WK_READING_ASIDE && wk_reading_wait(r)))
         return;
     if (!r->answered)
         wk_answer_problem(r, 500, WK_JSON_TYPE, "the request was not handled", NULL);
@@ -104,6 +118,7 @@ int wk_req_after(struct wk_req *r, uint64_t pause_us, void (*then)(struct wk_req
         r->timer = evtimer_new(r->thread->base, request_on_timer, r);
     if (!r->timer || evtimer_add(r->timer, &pause) != 0)
         return 0;
+    wk_reading_pause(r);
     r->on_timer = then;
     r->calls++;
     return 1;
@@ -133,7 +148,7 @@ int64_t wk_req_time_s(const struct wk_req *r)
 
 wkim_queue *wk_req_queue(const struct wk_req *r)
 {
-    return r->thread->queue;
+    return r->reading.state == WK_READING_TRYING ? r->thread->readings.queue : r->thread->queue;
 }
 
 const struct wk_http_options *wk_req_options(const struct wk_req *r)
@@ -227,10 +242,13 @@ static int request_is_page_too_many(const struct wk_req *r)
     return t->n_pages > t->http->opt.requests_max / PAGES_PART && request_is_page(r);
 }
 
-static void request_answer_busy(struct wk_req *r)
+void wk_req_answer_busy(struct wk_req *r)
 {
     atomic_fetch_add_explicit(&r->thread->http->refused, 1, memory_order_relaxed);
-    wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
+    if (wk_req_is_client(r))
+        wk_answer_coded(r, 503, "unavailable", "too many requests under way, try again");
+    else
+        wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
 }
 
 bool wk_req_answer_health(struct wk_req *r)
@@ -293,7 +311,7 @@ static int request_answer_by_head(struct wk_req *r)
         t->http->client_api->admit(r);
     } else if (t->n_reqs >= t->http->opt.requests_max || wk_req_comes_too_late(r) ||
                request_is_page_too_many(r)) {
-        request_answer_busy(r);
+        wk_req_answer_busy(r);
     } else if (r->listener->side == WK_SIDE_API && !options && !wk_route_is_open(r->route) &&
                !wk_auth_allows(r)) {
         wk_answer_unauthorized(r);
@@ -370,28 +388,32 @@ static int request_wait_for_turn(struct wk_req *r)
     return 1;
 }
 
+void wk_req_run(struct wk_req *r)
+{
+    wk_http_thread_hold(r->thread);
+    if ((r->thread->http->middleware && r->thread->http->middleware->divert(r)) ||
+        request_refuse_unserved(r))
+        return;
+    if (wk_req_is_client(r))
+        r->thread->http->client_api->handle(r);
+    else if (r->route->decode == WK_DECODE_NONE || !wk_decode_ahead(r, r->route->handler))
+        r->route->handler(r);
+}
+
 void wk_req_handle(struct wk_req *r)
 {
     atomic_fetch_add_explicit(&r->thread->http->bytes_in, r->body.n, memory_order_relaxed);
     r->began_us = wk_http_clock_us(r->thread);
     request_enter(r);
     if (request_is_page_too_many(r)) { /* any number may have been admitted before their bodies */
-        request_answer_busy(r);
+        wk_req_answer_busy(r);
         wk_req_settle(r);
         return;
     }
+    wk_reading_begin(r);
     if (request_is_page(r) && request_wait_for_turn(r))
         return;
-    wk_http_thread_hold(r->thread);
-    if ((r->thread->http->middleware && r->thread->http->middleware->divert(r)) ||
-        request_refuse_unserved(r)) {
-        wk_req_settle(r);
-        return;
-    }
-    if (wk_req_is_client(r))
-        r->thread->http->client_api->handle(r);
-    else if (r->route->decode == WK_DECODE_NONE || !wk_decode_ahead(r, r->route->handler))
-        r->route->handler(r);
+    wk_req_run(r);
     wk_req_settle(r);
 }
 

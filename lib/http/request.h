@@ -3,7 +3,8 @@
  * wk_req_admit decides by the head alone whether the request is allowed; only then its body is
  * read. A handler either answers (answer.h) before it returns, or starts calls with wk_req_call;
  * their continuations answer or start more.  The request is freed when it is answered and no call
- * is under way.  When the client goes away the calls run to their end and the answer is dropped. */
+ * is under way.  A read that does not fit into memory is stopped, and its handler runs again later
+ * (reading.h).  When the client goes away the calls run to their end and the answer is dropped. */
 #ifndef WK_HTTP_REQUEST_H
 #define WK_HTTP_REQUEST_H
 
@@ -40,6 +41,7 @@ struct wk_req {
     struct wk_jsonbuf fields; /* of the answer, beside those that every answer has */
     const struct wk_route *route;
     struct wk_req *prev, *next;
+    struct wk_reading reading;
     STAILQ_ENTRY(wk_req) turn; /* in pages of its thread */
     json_t *root;            /* owned; the parsed body, json_body.c */
     size_t root_bytes;       /* charged for it */
@@ -65,6 +67,7 @@ struct wk_req {
     wkim_slice user;            /* the caller on the client port; empty elsewhere */
     uint8_t device_flag;        /* of that caller */
     struct wk_attempt *attempt; /* until that caller's token has passed (client/short_path.c) */
+    bool paid;                  /* that caller's rate has been charged for this request */
     uint8_t audit;              /* enum wk_audit_mode */
     uint8_t answered;
     uint8_t started; /* it is counted in n_reqs of its thread */
@@ -84,6 +87,12 @@ bool wk_req_comes_too_late(const struct wk_req *r);
 int wk_req_reads_body(const struct wk_req *r);
 /* Call when the request is complete: runs its handler. */
 void wk_req_handle(struct wk_req *r);
+/* Checks the caller and runs the handler, also for a read that has waited.  Settle it afterwards. */
+void wk_req_run(struct wk_req *r);
+/* Takes back what a run of the handler has left, and all but `fields` bytes of r->fields.  The
+ * parsed body stays.  No call may be under way. */
+void wk_req_reset(struct wk_req *r, size_t fields);
+void wk_req_answer_busy(struct wk_req *r); /* 503: too many requests */
 void wk_req_next_page(struct wk_http_thread *t); /* on page_event */
 /* Answers a request whose body will not be complete. */
 void wk_req_refuse(struct wk_req *r, int status, const char *text);

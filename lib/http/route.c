@@ -1,5 +1,6 @@
 #include "http/route.h"
 
+#include "base/slice.h"
 #include "http/text.h"
 #include "node/ready.h"
 
@@ -75,6 +76,26 @@ static int route_decode_params(struct wk_req *r)
 bool wk_route_is_health(const struct wk_route *route)
 {
     return route && wk_health_check_of(wk_text_slice(route->path)) != WK_HEALTH_NONE;
+}
+
+bool wk_route_is_read(const struct wk_req *r)
+{
+    static const wkim_slice reads[] = {
+#define WK_READ(path) { (const uint8_t *)(path), sizeof(path) - 1 },
+#include "http/reads.def"
+#undef WK_READ
+    };
+    const wk_handler handler = r->route->handler;
+    const bool is_probe = handler == wk_api_metrics || handler == wk_api_cluster_health ||
+                          handler == wk_operator_overview_node;
+
+    if (wk_head_is_get(&r->head))
+        return !is_probe && !wk_route_is_health(r->route);
+    for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
+        if (wk_slice_eq(r->head.path, reads[i]))
+            return true;
+    }
+    return false;
 }
 
 const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)

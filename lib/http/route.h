@@ -43,6 +43,8 @@ static inline int wk_route_is_open(const struct wk_route *route) /* NULL: no */
 }
 
 bool wk_route_is_health(const struct wk_route *route); /* NULL: no */
+/* Whether a request may wait for memory and run again: it changes nothing, and is no probe. */
+bool wk_route_is_read(const struct wk_req *r);
 
 /* Handlers and bodies, named in routes.def. */
 #define WK_ROUTE(side, method, path, handler, decode, needs, body, ...)                            \

@@ -11,6 +11,7 @@
 #include "http/auth/attempts.h"
 
 #include "http/jsonbuf.h"
+#include "http/reading.h"
 #include "quota/fair.h"
 #include "quota/pool.h"
 #include "quota/quota.h"
@@ -86,7 +87,7 @@ struct wk_http_thread {
     int stop_fd; /* eventfd, written by wk_http_stop */
     struct event *stop_event;
     wkim_reply *reply;      /* owned while its continuation runs, unless render.c takes it */
-    size_t rendering_bytes; /* of replies that the worker has, render.c */
+    struct wk_readings readings;
     struct wk_work_done done;
     struct event *done_event;
     /* runs after the events that became due together with the first call */
@@ -111,6 +112,7 @@ struct wk_http_thread {
     _Atomic uint64_t waiting_bytes; /* that both hold, for other threads */
     struct event *second;
     uint32_t now_s;         /* seconds that the thread runs */
+    uint32_t cut_logged_s;  /* now_s + 1 when the log last told of a response that was cut */
     int evicting;           /* wk_conn_sweep walks through the connections */
     struct wk_jsonbuf head; /* of the answer being made */
     uint8_t bytes[65536];   /* just read */
@@ -171,6 +173,10 @@ struct wk_http {
     _Atomic uint64_t connections;
     _Atomic uint64_t evicted;     /* connections and requests that ended to make room for others */
     _Atomic uint64_t late;        /* requests whose clients were too slow */
+    _Atomic uint64_t stalled;     /* of these, clients that stopped reading their response */
+    _Atomic uint64_t reads_waiting, reads_delayed; /* now, and since the start */
+    _Atomic size_t owned[WK_READING_OWNERS]; /* of the read memory, by owner; reading.c */
+    uint64_t owner_seed;
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
     _Atomic uint64_t failed_sends;

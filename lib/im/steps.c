@@ -300,6 +300,7 @@ void im_ask_for(struct im_slot *is, struct wk_call *c, uint32_t slot, enum im_op
     a->call.slot = slot;
     a->call.nested = slot == c->slot && c->term && !c->confirmed;
     a->call.origin = wk_slot_shard(is->slot);
+    a->call.memory = c->memory;
     atomic_init(&a->bytes, wk_call_waiting(c));
     a->call.waiting = is->im->alone ? c->waiting : &a->bytes;
     wk_call_send(wk_slot_cluster(is->slot), &a->call);

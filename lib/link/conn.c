@@ -135,12 +135,19 @@ static int conn_send(struct wk_link_conn *c, struct wkim_error *why)
     return c->tls ? conn_send_sealed(c, why) : conn_send_plain(c, why);
 }
 
+static void conn_count_unsent(const struct wk_link_conn *c)
+{
+    if (c->node && c->node->main == c)
+        atomic_store_explicit(&c->node->unsent, wk_peer_waiting(c->peer), memory_order_relaxed);
+}
+
 static void conn_write(struct wk_link_conn *c)
 {
     struct wkim_error why;
     const int rc = conn_send(c, &why);
     const int want = WK_IO_READ | (rc == WKIM_EAGAIN ? WK_IO_WRITE : 0);
 
+    conn_count_unsent(c);
     if (rc == WKIM_EIO)
         wk_peer_close(c->peer, why.code, why.text);
     else if (c->io.want != want && wk_io_want(&c->io, want) != WKIM_OK)
@@ -163,6 +170,7 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *d)
 void wk_link_conn_put(struct wk_link_conn *c, unsigned class, struct wk_blob *frame_take)
 {
     (void)wk_peer_put(c->peer, class, WK_LINK_KIND_SLOTS, frame_take);
+    conn_count_unsent(c);
     wk_shard_defer(c->at->shard, WK_STAGE_END, &c->flush); /* also finds that it has ended */
 }
 

@@ -67,6 +67,7 @@ struct wk_link_node {
     struct wk_link_conn *bulk;  /* of the seeds; open or not */
     struct wk_list seeds;       /* struct wk_link_parcel: they wait for `bulk` */
     size_t seed_bytes;
+    _Atomic size_t posted, unsent; /* bytes on their way to this shard, and waiting in `main` */
     uint32_t link;  /* number of the present link; 0: there is none */
     uint32_t links; /* of the newest one */
     uint64_t up_us;

@@ -37,9 +37,11 @@ struct wk_link_node *wk_link_node_of(struct wk_links *l, uint16_t id)
 static void link_parcel(struct wk_shard *s, struct wk_post *post)
 {
     struct wk_link_parcel *p = WK_CONTAINER(post, struct wk_link_parcel, post);
+    struct wk_link_node *n = link_find(p->links, p->node);
     (void)s;
 
-    wk_link_node_send(link_find(p->links, p->node), p->number, p->class, p->frame);
+    atomic_fetch_sub_explicit(&n->posted, p->frame->n, memory_order_relaxed);
+    wk_link_node_send(n, p->number, p->class, p->frame);
     wk_free(p);
 }
 
@@ -91,7 +93,15 @@ static void link_send(void *user, uint16_t node, uint32_t link, enum wk_link_cla
                                   .number = link,
                                   .node = node,
                                   .class = (uint8_t) class };
+    atomic_fetch_add_explicit(&n->posted, frame_take->n, memory_order_relaxed);
     wk_shard_post(n->at->shard, &p->post);
+}
+
+static size_t link_backlog(void *user, uint16_t node)
+{
+    const struct wk_link_node *n = link_find(user, node);
+
+    return n ? atomic_load(&n->posted) + atomic_load(&n->unsent) : 0;
 }
 
 const struct wk_transport *wk_links_transport(const struct wk_links *l)
@@ -262,7 +272,7 @@ int wk_links_new(struct wk_links **out, const struct wk_link_options *opt, struc
 
     if (!l)
         return wk_fail(err, WKIM_ENOMEM, "links: out of memory");
-    l->transport = (struct wk_transport){ link_send, link_lost, l };
+    l->transport = (struct wk_transport){ link_send, link_lost, l, link_backlog };
     l->events = opt->events;
     l->user = opt->user;
     l->log = opt->log;

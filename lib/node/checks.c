@@ -123,6 +123,7 @@ static void checks_ask(struct checks *x, struct wk_call *c, uint16_t op, uint32_
     c->slot = slot;
     c->origin = x->shard;
     c->waiting = wk_queue_waiting(x->queue);
+    c->memory = wk_queue_memory(x->queue);
     c->code = checks_readiness(x, in_take);
     x->pending++;
     if (c->code == WKIM_OK)

@@ -428,6 +428,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .clocks = n->time.clocks,
                                     .machine = im_machine(n->im),
                                     .level = &n->level,
+                                    .read_memory = &n->read_memory,
                                     .ride_ms = WK_RIDE_MS,
                                     .log_segment_bytes = node_number(n->cfg, "storage.segmentSize"),
                                     .log_bytes_max = node_number(n->cfg, "storage.logSize"),

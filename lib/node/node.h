@@ -23,6 +23,7 @@
 #include "quota/bucket.h"
 #include "quota/fair.h"
 #include "quota/pool.h"
+#include "quota/read_memory.h"
 #include "session/sealer.h"
 #include "session/session.h"
 
@@ -331,6 +332,7 @@ struct wkim_node {
     _Atomic bool stop_continues;   /* stop.c: its two halves share one time limit */
     bool left_in_time;             /* stop.c: its clients and their calls ended in time */
     _Atomic uint64_t api_calls, api_refused; /* under way; answered EBUSY */
+    struct wk_read_memory read_memory;       /* its limit is set by the HTTP server */
     _Atomic uint64_t refused_full; /* connections for which there was no place or descriptor */
     _Atomic uint8_t phase;         /* enum wk_node_phase of ready.h */
     _Atomic uint32_t suspended_ports; /* client ports that do not listen at present (lib/listen) */
@@ -434,6 +436,10 @@ void wk_queue_signal(struct wkim_queue *q);
 size_t wk_queue_length(struct wkim_queue *q);
 /* Bytes of the answers that were not taken yet; NULL without a queue. */
 const _Atomic size_t *wk_queue_waiting(const struct wkim_queue *q);
+/* Call before the first use.  The calls that answer into q are reads that can wait, as with
+ * wk_call.memory, and the replies in q count against that memory too. */
+void wk_queue_share_memory(struct wkim_queue *q, struct wk_read_memory *memory);
+struct wk_read_memory *wk_queue_memory(const struct wkim_queue *q); /* or NULL; q may be NULL */
 /* Drops the oldest event when more than max wait; returns how many were dropped. */
 size_t wk_queue_put_event(struct wkim_queue *q, struct wkim_reply *r, size_t max);
 

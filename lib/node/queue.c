@@ -19,6 +19,8 @@ struct wkim_queue {
     pid_t event_taker;
     _Atomic uint64_t events_freed;
     _Atomic size_t bytes; /* of the answers in the list */
+    struct wk_read_memory *memory;
+    size_t held; /* of that memory */
     int fd;
     bool closed, woken, signalled;
     _Atomic uint32_t refs;
@@ -71,6 +73,26 @@ void wk_queue_unref(struct wkim_queue *q)
     wk_free(q);
 }
 
+void wk_queue_share_memory(struct wkim_queue *q, struct wk_read_memory *memory)
+{
+    q->memory = memory;
+}
+
+struct wk_read_memory *wk_queue_memory(const struct wkim_queue *q)
+{
+    return q ? q->memory : NULL;
+}
+
+/* Under the lock. */
+static void queue_count_memory(struct wkim_queue *q)
+{
+    if (!q->memory)
+        return;
+    const size_t bytes = q->closed ? 0 : atomic_load(&q->bytes);
+
+    wk_read_memory_set(q->memory, &q->held, bytes > WK_READ_SMALL_BYTES ? bytes : 0);
+}
+
 void wkim_queue_free(wkim_queue *q)
 {
     struct wkim_reply *r;
@@ -82,6 +104,7 @@ void wkim_queue_free(wkim_queue *q)
     r = q->head;
     q->head = NULL;
     q->events.queued = 0;
+    queue_count_memory(q);
     pthread_mutex_unlock(&q->lock);
     while (r) {
         struct wkim_reply *next = r->next;
@@ -211,6 +234,7 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, 
         q->events.queued += queue_may_drop(r);
         q->event_bytes += queue_event_bytes(r);
         atomic_fetch_add(&q->bytes, r->bytes.n);
+        queue_count_memory(q);
         if (!first)
             queue_signal_fd(q);
     }
@@ -464,6 +488,7 @@ static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t m
         q->event_taker = (pid_t)syscall(SYS_gettid);
     }
     q->n -= n;
+    queue_count_memory(q);
     *woken = !n && q->woken;
     if (!n)
         q->woken = false;

@@ -407,7 +407,8 @@ int wkim_service_search(wkim_service *s, int scope, const char *request, char **
     *out = NULL;
     if (!s->serving || s->ended.code != WKIM_OK || service_is_inherited(s))
         return wk_refuse(WKIM_ESTOPPED, "the service is not running");
-    return wk_fulltext_search(s->fulltext, scope, wk_str(request), 0, out);
+    return wk_fulltext_search(s->fulltext, scope, wk_str(request), (struct wk_fulltext_limits){ 0 },
+                              out);
 }
 
 wkim_ssize wkim_service_prepare_stop(wkim_service *s, int timeout_ms)

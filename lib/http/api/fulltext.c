@@ -22,18 +22,28 @@ struct search {
     struct wk_work work;
     struct wk_req *req;
     int scope, code;
-    size_t bytes_max;
     char *answer;
     wkim_error error;
 };
+
+static bool fulltext_hold(void *user, size_t bytes)
+{
+    return wk_reading_hold(user, bytes);
+}
+
+int wk_fulltext_search_for(struct wk_req *r, int scope, wkim_slice request, char **out)
+{
+    const struct wk_fulltext_limits limits = { wk_answer_bytes_max(r), fulltext_hold, r };
+
+    return wk_fulltext_search(r->thread->http->host.fulltext, scope, request, limits, out);
+}
 
 static void fulltext_run(struct wk_work *work)
 {
     struct search *s = (struct search *)work;
 
-    s->code =
-        wk_fulltext_search(work->thread->http->host.fulltext, s->scope,
-                           wk_slice(s->req->body.p, s->req->body.n), s->bytes_max, &s->answer);
+    s->code = wk_fulltext_search_for(s->req, s->scope, wk_slice(s->req->body.p, s->req->body.n),
+                                     &s->answer);
     s->error = *wkim_last_error();
 }
 
@@ -44,16 +54,20 @@ static void fulltext_drop(struct wk_work *work)
 
 static void fulltext_done(struct wk_work *work)
 {
-    const struct search *s = (struct search *)work;
+    struct search *s = (struct search *)work;
     struct wk_req *r = s->req;
 
-    if (s->code == WKIM_OK)
-        wk_answer_text(r, 200, WK_JSON_TYPE, s->answer);
-    else if (s->code == WKIM_ETOOBIG && s->bytes_max)
+    if (s->code == WKIM_OK) {
+        const size_t n = strlen(s->answer);
+
+        wk_answer_json(r, &(struct wk_jsonbuf){ .p = s->answer, .n = n, .cap = n });
+    } else if (s->code == WKIM_EBUSY && r->reading.state == WK_READING_TRYING) {
+        wk_reading_set_aside(r);
+    } else if (s->code == WKIM_ETOOBIG && wk_answer_bytes_max(r)) {
         wk_answer_too_long(r);
-    else
+    } else {
         wk_answer_problem(r, s->code == WKIM_EINVAL ? 400 : 503, WK_JSON_TYPE, s->error.text, NULL);
-    fulltext_drop(work);
+    }
     r->calls--;
     wk_req_settle(r);
 }
@@ -75,7 +89,6 @@ bool wk_api_fulltext(struct wk_req *r)
         .thread = r->thread, .run = fulltext_run, .done = fulltext_done, .drop = fulltext_drop
     };
     s->req = r;
-    s->bytes_max = wk_answer_bytes_max(r);
     s->scope = user ? WKIM_SCOPE_USER : WKIM_SCOPE_CHANNELS;
     if (wk_work_add(&r->thread->http->workers, WK_WORK_SEARCH, &s->work))
         r->calls++;

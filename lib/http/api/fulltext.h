@@ -6,4 +6,6 @@
 
 /* Takes over a request whose plugin is not installed, if built-in search serves its path. */
 bool wk_api_fulltext(struct wk_req *r);
+/* wk_fulltext_search within the limits of a request.  On a worker. */
+int wk_fulltext_search_for(struct wk_req *r, int scope, wkim_slice request, char **out);
 #endif

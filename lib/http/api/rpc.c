@@ -1,7 +1,7 @@
 /* POST /rpc/v1/<function>: runs the calls of a remote node.  lib/remote/README has the format. */
 #include "http/answer.h"
 
-#include "fulltext/fulltext.h"
+#include "http/api/fulltext.h"
 #include "http/auth/auth.h"
 #include "http/render.h"
 #include "http/route.h"
@@ -56,8 +56,7 @@ static int64_t rpc_metrics(struct rpc *s)
 
 static int64_t rpc_search(struct rpc *s)
 {
-    return wk_fulltext_search(s->req->thread->http->host.fulltext, (int)s->value.number,
-                              s->value.text, 0, &s->text);
+    return wk_fulltext_search_for(s->req, (int)s->value.number, s->value.text, &s->text);
 }
 
 /* Functions without a queue run on a worker. */
@@ -124,7 +123,10 @@ static void rpc_on_query(struct wk_work *work)
     struct wk_req *r = ((struct rpc *)work)->req;
 
     r->calls--;
-    rpc_respond_if_done(r);
+    if (((struct rpc *)work)->value.number == WKIM_EBUSY && r->reading.state == WK_READING_TRYING)
+        wk_reading_set_aside(r);
+    else
+        rpc_respond_if_done(r);
     wk_req_settle(r);
 }
 

@@ -11,7 +11,6 @@
 #include "http/api/many.h"
 #include "http/api/reactions.h"
 #include "http/api/view.h"
-#include "http/memory.h"
 #include "http/message_json.h"
 #include "http/render.h"
 #include "http/reply_json.h"
@@ -64,8 +63,6 @@ struct many {
     struct wk_jsonbuf *out; /* one per channel, freed with the request */
     size_t bytes;           /* that were written to out */
     size_t rendering;       /* at least so many will be, for the pages that have arrived */
-    size_t charged;         /* to limits.maxHttpMemory */
-    struct wk_http *http;
     uint64_t *own;          /* syncMessages: newest message of the user, by channel */
 };
 
@@ -108,7 +105,6 @@ static void many_free(void *state)
         wk_jsonbuf_fini(&m->out[i]);
         wk_reactions_fini(&m->list[i].reactions);
     }
-    wk_http_memory_release(m->http, m->charged);
 }
 
 static int32_t many_limit(const struct many *m, const struct item *it)
@@ -239,33 +235,13 @@ static bool many_has_room(const struct wk_req *r, size_t under_way)
     return !max || under_way < PAGES_ALWAYS || m->bytes + (under_way + 1) * PAGE_BYTES <= max;
 }
 
-/* Counts what a client's batch holds against the memory that all requests share, of which it
- * leaves half to their bodies.  Where that is too little for two responses, nothing is counted. */
-static bool many_charge(const struct wk_req *r, struct many *m)
-{
-    const size_t share = (size_t)wk_req_options(r)->memory_max / 4, max = wk_answer_bytes_max(r);
-    const size_t held = m->bytes + m->rendering;
-    const bool counts = wk_req_options(r)->defaults >= WK_DEFAULTS_0_7 && share >= 2 * max;
-
-    if (!counts || held <= PAGE_BYTES || held <= m->charged)
-        return true;
-    if (!wk_http_memory_charge(m->http, held - m->charged, share))
-        return false;
-    m->charged = held;
-    return true;
-}
-
-/* Refuses a client's batch that has become too long, or for which there is no memory. */
+/* Refuses a client's batch that has become too long. */
 static void many_check_size(struct wk_req *r, struct many *m)
 {
     const size_t max = wk_answer_bytes_max(r);
 
-    if (r->answered || !max)
-        return;
-    if (m->bytes + m->rendering > max)
+    if (!r->answered && max && m->bytes + m->rendering > max)
         wk_answer_too_long(r);
-    else if (!many_charge(r, m))
-        wk_answer_code(r, WKIM_EBUSY, "too many long responses are being built: try again");
 }
 
 static void many_on_rendered(struct wk_http_call *c, struct wk_jsonbuf *b)
@@ -446,7 +422,6 @@ static void many_start(struct wk_req *r, struct many *m, const struct wk_objects
                                      !many_has_one_reader(r, m, list)))
         return;
     r->state = m;
-    m->http = r->thread->http;
     m->reader = r->user;
     m->viewer = wk_req_reader(r, m->login_uid);
     m->list = list->p;

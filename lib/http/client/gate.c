@@ -59,8 +59,7 @@ static bool gate_refuse_busy(struct wk_req *r, enum wk_class cls)
         (uint64_t)t->n_reqs <=
             wk_quota_share((uint64_t)t->http->opt.requests_max, wk_quotas[cls].request_share))
         return false;
-    atomic_fetch_add_explicit(&t->http->refused, 1, memory_order_relaxed);
-    wk_answer_coded(r, 503, "unavailable", "too many requests under way, try again");
+    wk_req_answer_busy(r);
     return true;
 }
 
@@ -86,8 +85,11 @@ static void gate_pass(struct wk_req *r)
 {
     struct wk_client_api *api = r->thread->http->client_api;
     uint64_t wait_us;
-    const int rc = wk_rates_take(&api->rates, r->user, wk_client_rate(r), 1, wk_now_us(), &wait_us);
+    const int rc =
+        r->paid ? WKIM_OK
+                : wk_rates_take(&api->rates, r->user, wk_client_rate(r), 1, wk_now_us(), &wait_us);
 
+    r->paid = rc == WKIM_OK;
     if (r->conn)
         wk_conn_trust(r->conn);
     if (rc == WKIM_EBUSY)

@@ -29,7 +29,7 @@ static bool short_path_is_open(const struct wk_req *r)
 {
     const struct wk_client_row *row = wk_client_row_of(r);
 
-    return row->short_path && r->body.n <= BODY_BYTES_MAX &&
+    return row->short_path && !r->paid && r->body.n <= BODY_BYTES_MAX &&
            wk_checks_are_available(wk_req_node(r), row->publishes);
 }
 
@@ -41,19 +41,6 @@ struct wk_rate_limit wk_client_rate(const struct wk_req *r)
                                    all.period_us };
 }
 
-/* Returns the request to where it was before the attempt, but for its parsed body. */
-static void short_path_undo(struct wk_req *r)
-{
-    if (r->state && r->state_free)
-        r->state_free(r->state);
-    r->state = NULL;
-    r->state_free = NULL;
-    r->call.then = NULL;
-    r->fields.n = r->attempt->fields;
-    r->answered = 0;
-    r->attempt = NULL;
-}
-
 /* The ordinary check enters the credentials again and charges the rate, if they pass. */
 static void short_path_abandon(struct wk_req *r)
 {
@@ -62,7 +49,8 @@ static void short_path_abandon(struct wk_req *r)
 
     wk_accepted_drop(api->accepted, attempt->digest);
     wk_rates_refund(&api->rates, r->user, wk_client_rate(r), 1);
-    short_path_undo(r);
+    r->paid = false;
+    wk_req_reset(r, attempt->fields);
     attempt->start_over(r);
 }
 
@@ -76,7 +64,7 @@ void wk_short_path_on_reply(struct wk_http_call *c, const wkim_reply *reply)
             wk_conn_trust(r->conn);
         c->then(c, reply);
     } else if (wkim_err_retryable(wkim_reply_code(reply))) {
-        short_path_undo(r);
+        wk_req_reset(r, r->attempt->fields);
         wk_answer_coded(r, 503, "unavailable", wkim_reply_error(reply));
     } else {
         short_path_abandon(r);
@@ -98,6 +86,7 @@ bool wk_short_path_try(struct wk_req *r, wkim_slice token, void (*start_over)(st
         return false;
     *attempt = (struct wk_attempt){ digest, r->fields.n, start_over };
     r->attempt = attempt;
+    r->paid = true;
     wk_checks_begin(&caller);
     wk_client_restrict(r);
     wk_checks_end();

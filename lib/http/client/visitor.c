@@ -64,7 +64,8 @@ static bool visitor_charge(struct wk_req *r)
         wk_answer_coded(r, 429, "rate_limited", text);
     else if (rc != WKIM_OK)
         wk_answer_code(r, rc, NULL);
-    return rc == WKIM_OK;
+    r->paid = rc == WKIM_OK;
+    return r->paid;
 }
 
 /* Profiles are public only as far as their users have written in the room. */
@@ -156,7 +157,7 @@ void wk_client_visit(struct wk_req *r)
 {
     if (!visitor_may_call(r))
         visitor_refuse(r);
-    else if (!visitor_charge(r))
+    else if (!r->paid && !visitor_charge(r))
         return;
     else if (wk_req_reads_body(r))
         visitor_post(r);

@@ -1,5 +1,6 @@
 /* What the kernel and the C library know about this process. */
 #include "http/metrics/metrics.h"
+#include "node/node.h"
 
 #include "base/host.h"
 #include <math.h>
@@ -17,7 +18,7 @@
 struct wk_process_view {
     double cpu_s, max_fds, open_fds, resident, start_s, virtual_bytes, virtual_max, heap, tasks;
     double none, bytes_in, bytes_out, cpu_percent, warnings, refused, requests;
-    double connections, memory, evicted, late;
+    double connections, memory, evicted, late, stalled, reads_waiting, reads_delayed;
 };
 
 static double process_seconds(struct timeval tv)
@@ -103,7 +104,11 @@ static void process_look(struct wk_process_view *v, struct wk_http *h)
     v->connections = (double)atomic_load_explicit(&h->connections, memory_order_relaxed);
     v->evicted = (double)atomic_load_explicit(&h->evicted, memory_order_relaxed);
     v->late = (double)atomic_load_explicit(&h->late, memory_order_relaxed);
-    v->memory = (double)atomic_load_explicit(&h->memory, memory_order_relaxed);
+    v->stalled = (double)atomic_load_explicit(&h->stalled, memory_order_relaxed);
+    v->reads_delayed = (double)atomic_load_explicit(&h->reads_delayed, memory_order_relaxed);
+    v->reads_waiting = (double)atomic_load_explicit(&h->reads_waiting, memory_order_relaxed);
+    v->memory = (double)atomic_load_explicit(&h->memory, memory_order_relaxed) +
+                (double)atomic_load_explicit(&h->node->read_memory.used, memory_order_relaxed);
     for (int i = 0; i < h->opt.threads; i++)
         v->memory +=
             (double)atomic_load_explicit(&h->threads[i].waiting_bytes, memory_order_relaxed);

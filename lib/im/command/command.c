@@ -308,6 +308,7 @@ static void command_ask(struct sync *s, struct wk_scatter **to, uint32_t slots_m
         im_channel_key_encode(b, it->type, im_conv_view_id(&s->view, it));
         wk_buf_u64(b, it->from);
     }
+    wk_scatter_share_memory(*to, s->view.call->memory);
     wk_scatter_send(*to, IM_CMD_HEADS, command_heads_done, s);
 }
 

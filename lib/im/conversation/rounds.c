@@ -297,7 +297,7 @@ static void rounds_answered(struct wk_scatter *answers)
 {
     struct im_conv_view *v = wk_scatter_user(answers);
 
-    v->rc = v->partial ? WKIM_OK : wk_scatter_code(answers);
+    v->rc = v->partial && !wk_scatter_is_refused(answers) ? WKIM_OK : wk_scatter_code(answers);
     if (!rounds_is_one(v->asked) && (v->asked & IM_STATE_ACCESS) && wk_scatter_sum(answers))
         v->access_apart = true; /* another node has a data source */
     else
@@ -320,6 +320,7 @@ static void rounds_send(struct im_conv_view *v)
             round->begin(v, request);
         round->put(v, &item, request);
     }
+    wk_scatter_share_memory(v->heads, v->call->memory);
     wk_scatter_send(v->heads, v->enforce ? round->op_as : round->op, rounds_answered, v);
 }
 
@@ -387,6 +388,8 @@ static void rounds_filled(struct wk_scatter *again)
 {
     struct im_conv_view *v = wk_scatter_user(again);
 
+    if (wk_scatter_is_refused(again)) /* nothing would tell the caller that messages are missing */
+        v->rc = WKIM_EBUSY;
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
         struct im_head head;
@@ -421,5 +424,6 @@ void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_v
         if (it->head.cut)
             rounds_ask_again(v, it, im_conv_item_bytes(it) + (page - used) / cut);
     }
+    wk_scatter_share_memory(v->again, v->call->memory);
     wk_scatter_send(v->again, v->enforce ? IM_HEADS_AS : IM_HEADS, rounds_filled, v);
 }

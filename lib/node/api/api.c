@@ -275,6 +275,7 @@ int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, u
     a->queue = wk_queue_ref(q);
     wk_queue_expect(q);
     a->call.waiting = wk_queue_waiting(q);
+    a->call.memory = wk_queue_memory(q);
     a->tag = tag;
     *out = a;
     return WKIM_OK;

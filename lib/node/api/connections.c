@@ -160,6 +160,8 @@ int wkim_node_connections_page(wkim_node *n, const wkim_conn_page *page, wkim_qu
     wk_scatter_in_steps(l->ranks, RANK_STEPS);
     wk_scatter_ask_node(l->ranks, node);
     wk_scatter_ask_node(l->rows, node);
+    wk_scatter_share_memory(l->ranks, wk_queue_memory(q));
+    wk_scatter_share_memory(l->rows, wk_queue_memory(q));
     for (uint32_t slot = 0; slot < wk_cluster_slot_count(n->cluster); slot++) {
         struct wk_buf *b = wk_scatter_request(l->ranks, slot);
         wk_buf_str(b, p.uid);

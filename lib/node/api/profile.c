@@ -228,6 +228,7 @@ static void profile_gather(struct wk_api_call *a, wkim_slice reader)
             im_profiles_encode(request, &(struct im_profiles){ .reader = reader });
         im_channel_key_encode(request, w.key.type, w.key.id);
     }
+    wk_scatter_share_memory(s, a->call.memory);
     wk_scatter_send(s, IM_PROFILES, profile_gathered, a);
 }
 

@@ -139,6 +139,7 @@ static int user_gather_new(struct gather **out, struct wkim_node *n, uint8_t lay
     }
     if (wk_defaults(n->cfg) >= WK_DEFAULTS_0_7) /* otherwise only each slot's answer has a limit */
         wk_scatter_limit(g->slots, WK_SCATTER_LIST_BYTES_MAX);
+    wk_scatter_share_memory(g->slots, wk_queue_memory(q));
     g->node = n;
     g->queue = wk_queue_ref(q);
     g->tag = tag;

@@ -1,0 +1,276 @@
+/* Keeps a crowd of readers from exhausting the node.  A short request can ask for megabytes, and a
+ * slow client keeps them for long.
+ *
+ * A request's bytes count against the node's read memory (quota/read_memory.h) from its first reply
+ * until the socket has taken the last byte.  That happens where replies are dispatched and where
+ * responses are sent, so it covers every route.  A read first runs without a reservation.  If it
+ * does not fit, here or in a slot, it is set aside: all that it has read is freed, and it waits.
+ * When there is room, it gets a turn and runs again from the start, credentials included.
+ *
+ * What always holds:
+ *   - A waiting request holds no read memory and no turn, and a running one never waits for memory.
+ *     So requests cannot block each other for good, however many calls they make.
+ *   - A request in its turn is never refused.  The few turns bound what that can add.
+ *   - Only routes that change nothing are repeated (wk_route_is_read).
+ *   - A request is refused only before its response begins. */
+#include "http/reading.h"
+
+#include "base/hash.h"
+#include "http/answer.h"
+#include "http/client/client.h"
+#include "http/conn.h"
+#include "http/route.h"
+#include "node/reply.h"
+
+#define OWNER_VISITORS 1 /* anybody can be any number of visitors, so they count as one user */
+#define OWNER_SHARE 8    /* of the limit, for the reads of one user */
+#define COPIES 3         /* of a reply's bytes: itself, its text in base64, and a growing buffer */
+#define USER_TURN_BYTES (40 << 20) /* a thread has a turn for users for so much of its limit */
+#define USER_TURNS_MAX 4
+#define NEED_SHARE 8    /* of the limit: a read that needs more waits for only this much room */
+#define WAITING_SHARE 4 /* of limits.maxHttpRequests may wait, and of the limit for their bodies */
+#define WAIT_TIMEOUTS 3 /* of limits.httpRequestTimeout, to outlast a client that has stopped */
+
+/* Other threads and the slots free memory without telling this thread. */
+static const struct timeval look_again = { 0, 10000 }, at_once = { 0, 0 };
+
+static struct wk_read_memory *reading_memory(const struct wk_http *h)
+{
+    return &h->node->read_memory;
+}
+
+void wk_holding_set(struct wk_http *h, struct wk_holding *holding, size_t bytes)
+{
+    if (bytes <= WK_READ_SMALL_BYTES)
+        bytes = 0;
+    if (holding->owner && bytes != holding->bytes)
+        atomic_fetch_add_explicit(&h->owned[holding->owner], bytes - holding->bytes,
+                                  memory_order_relaxed);
+    wk_read_memory_set(reading_memory(h), &holding->bytes, bytes);
+}
+
+static bool reading_fits(const struct wk_req *r, size_t bytes)
+{
+    const struct wk_http *h = r->thread->http;
+    const struct wk_holding *own = &r->reading.holding;
+
+    if (bytes <= WK_READ_SMALL_BYTES || bytes <= own->bytes)
+        return true;
+    if (!own->owner)
+        return wk_read_memory_fits(reading_memory(h), WK_CLASS_BACKEND, own->bytes, bytes);
+    const size_t others =
+        atomic_load_explicit(&h->owned[own->owner], memory_order_relaxed) - own->bytes;
+    const bool over_share = others && others + bytes > (size_t)h->opt.memory_max / OWNER_SHARE;
+
+    return !over_share && wk_read_memory_fits(reading_memory(h), WK_CLASS_USER, own->bytes, bytes);
+}
+
+static uint16_t reading_owner(const struct wk_req *r)
+{
+    const uint64_t first = OWNER_VISITORS + 1, seed = r->thread->http->owner_seed;
+
+    if (!r->user.n)
+        return 0;
+    if (wk_client_is_visitor(r, r->user))
+        return OWNER_VISITORS;
+    return (uint16_t)(first + wk_hash64(r->user.p, r->user.n, seed) % (WK_READING_OWNERS - first));
+}
+
+void wk_reading_begin(struct wk_req *r)
+{
+    /* The public pages of strangers have a pool of their own (conn.c), and take nothing here. */
+    const bool is_public = wk_route_is_open(r->route) && !(r->conn && wk_conn_is_known(r->conn));
+
+    r->reading.holding.owner = reading_owner(r);
+    r->reading.fields = r->fields.n;
+    r->reading.state = !is_public && wk_route_is_read(r) ? WK_READING_TRYING : WK_READING_FIXED;
+}
+
+bool wk_reading_hold(struct wk_req *r, size_t bytes)
+{
+    struct wk_reading *g = &r->reading;
+
+    WK_ASSERT(g->state != WK_READING_WAITING);
+    g->needed = bytes;
+    if (g->state == WK_READING_ASIDE || (g->state == WK_READING_TRYING && !reading_fits(r, bytes)))
+        return false;
+    if (bytes > g->holding.bytes)
+        wk_holding_set(r->thread->http, &g->holding, bytes);
+    return true;
+}
+
+void wk_reading_set_aside(struct wk_req *r)
+{
+    WK_ASSERT(r->reading.state == WK_READING_TRYING || r->reading.state == WK_READING_ASIDE);
+    r->reading.state = WK_READING_ASIDE;
+    r->answered = 1;
+}
+
+static size_t reading_reply_bytes(const wkim_reply *reply)
+{
+    return reply->bytes.n + reply->n_rows * sizeof(*reply->rows) +
+           reply->n_messages * sizeof(*reply->messages) + reply->n_convs * sizeof(*reply->convs);
+}
+
+bool wk_reading_take_reply(struct wk_req *r, const wkim_reply *reply)
+{
+    struct wk_reading *g = &r->reading;
+
+    if (g->state == WK_READING_ASIDE)
+        return false;
+    if (r->answered) /* its handler drops the reply */
+        return true;
+    if (g->state == WK_READING_TRYING && wkim_reply_code(reply) == WKIM_EBUSY)
+        g->needed += wk_quotas[WK_CLASS_USER].page_bytes; /* a slot does not say how much */
+    else if (wk_reading_hold(r, g->needed + COPIES * reading_reply_bytes(reply)))
+        return true;
+    wk_reading_set_aside(r);
+    return false;
+}
+
+bool wk_reading_take_response(struct wk_req *r, size_t bytes)
+{
+    if (r->reading.state == WK_READING_ASIDE)
+        return false;
+    if (!wk_reading_hold(r, bytes)) {
+        wk_reading_set_aside(r);
+        return false;
+    }
+    wk_holding_set(r->thread->http, &r->reading.holding, bytes);
+    return true;
+}
+
+/* ---- waiting and turns ----------------------------------------------------------------------- */
+
+static unsigned *reading_turns(const struct wk_req *r)
+{
+    return &r->thread->readings.turns[r->reading.holding.owner != 0];
+}
+
+static bool reading_has_free_turn(const struct wk_req *r)
+{
+    const struct wk_http_options *o = wk_req_options(r);
+    const unsigned turns = *reading_turns(r);
+
+    if (!turns)
+        return true;
+    return r->reading.holding.owner && turns < USER_TURNS_MAX &&
+           turns < o->memory_max / o->threads / USER_TURN_BYTES;
+}
+
+static void reading_release(struct wk_req *r)
+{
+    wk_holding_set(r->thread->http, &r->reading.holding, 0);
+    if (r->reading.state != WK_READING_IN_TURN)
+        return;
+    WK_ASSERT(*reading_turns(r) > 0);
+    --*reading_turns(r);
+    r->reading.state = WK_READING_TRYING;
+    if (r->thread->readings.n_waiting)
+        (void)evtimer_add(r->thread->readings.event, &at_once);
+}
+
+void wk_reading_pause(struct wk_req *r)
+{
+    reading_release(r);
+    r->reading.needed = 0;
+}
+
+static void reading_leave_queue(struct wk_req *r)
+{
+    WK_ASSERT(r->reading.state == WK_READING_WAITING && !r->reading.holding.bytes);
+    wk_list_remove(&r->reading.link);
+    r->thread->readings.n_waiting--;
+    atomic_fetch_sub_explicit(&r->thread->http->reads_waiting, 1, memory_order_relaxed);
+    r->reading.state = WK_READING_FIXED;
+}
+
+void wk_reading_end(struct wk_req *r)
+{
+    if (r->reading.state == WK_READING_WAITING)
+        reading_leave_queue(r);
+    reading_release(r);
+}
+
+/* Waiting requests keep their places and their parsed bodies, which writes need too. */
+static bool reading_may_wait(const struct wk_req *r)
+{
+    const struct wk_http_thread *t = r->thread;
+    const struct wk_http_options *o = &t->http->opt;
+    const bool too_many = t->readings.n_waiting > (size_t)o->requests_max / WAITING_SHARE;
+    const bool bodies_too_long = atomic_load_explicit(&t->http->memory, memory_order_relaxed) >
+                                 o->memory_max / WAITING_SHARE;
+
+    return !t->stopping && !too_many && !(bodies_too_long && t->readings.n_waiting);
+}
+
+static bool reading_look_again(struct wk_readings *all)
+{
+    return evtimer_pending(all->event, NULL) || evtimer_add(all->event, &look_again) == 0;
+}
+
+bool wk_reading_wait(struct wk_req *r)
+{
+    struct wk_readings *all = &r->thread->readings;
+    struct wk_reading *g = &r->reading;
+
+    WK_ASSERT(g->state == WK_READING_ASIDE && !r->calls);
+    wk_req_reset(r, g->fields);
+    reading_release(r);
+    if (!reading_may_wait(r) || !reading_look_again(all)) {
+        g->state = WK_READING_FIXED;
+        wk_req_answer_busy(r);
+        return false;
+    }
+    g->state = WK_READING_WAITING;
+    g->since_s = r->thread->now_s;
+    wk_list_push(&all->waiting, &g->link);
+    all->n_waiting++;
+    atomic_fetch_add_explicit(&r->thread->http->reads_delayed, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&r->thread->http->reads_waiting, 1, memory_order_relaxed);
+    return true;
+}
+
+/* May free the request. */
+static void reading_consider(struct wk_req *r)
+{
+    struct wk_http_thread *t = r->thread;
+    struct wk_reading *g = &r->reading;
+    const size_t most = (size_t)t->http->opt.memory_max / NEED_SHARE;
+    const size_t needed = g->needed < most ? g->needed : most;
+
+    if (!r->conn && !r->relayed) {
+        reading_leave_queue(r);
+        r->answered = 1; /* nobody is there */
+    } else if (reading_has_free_turn(r) && reading_fits(r, needed)) {
+        reading_leave_queue(r);
+        g->state = WK_READING_IN_TURN;
+        g->needed = 0;
+        ++*reading_turns(r);
+        wk_holding_set(t->http, &g->holding, needed);
+        wk_req_run(r);
+    } else if (t->stopping || t->now_s - g->since_s > WAIT_TIMEOUTS * t->http->opt.request_s) {
+        reading_leave_queue(r);
+        wk_req_answer_busy(r);
+    } else {
+        return;
+    }
+    wk_req_settle(r);
+}
+
+/* A request that does not fit lets later ones pass, so that no user can hold up the others. */
+void wk_reading_admit(struct wk_http_thread *t)
+{
+    struct wk_list unseen;
+
+    wk_list_init(&unseen);
+    wk_list_move(&t->readings.waiting, &unseen);
+    while (!wk_list_empty(&unseen)) {
+        struct wk_list *link = wk_list_pop(&unseen);
+
+        wk_list_push(&t->readings.waiting, link);
+        reading_consider(WK_CONTAINER(link, struct wk_req, reading.link));
+    }
+    if (t->readings.n_waiting)
+        (void)reading_look_again(&t->readings);
+}

@@ -15,7 +15,7 @@ NUMBERS = {"int": "c_int", "uint8_t": "c_uint8", "uint16_t": "c_uint16", "uint32
 # Bytes that need not be text.
 BYTES = {"payload", "json", "events", "value", "body"}
 # Structs that a call fills, which get a dataclass like those of answers.
-FILLED = ["wkim_backup_status", "wkim_slot_info", "wkim_node_stats", "wkim_discovery_info"]
+FILLED = ["wkim_backup_status", "wkim_slot_info", "wkim_node_stats", "wkim_discovery_info", "wkim_import_counts"]
 # Dataclasses with methods written by hand in _extras.py.
 EXTRAS = {"Message", "Offer"}
 # Fields that 0.2.0 added to classes of 0.1.0.  Add no more: a released class keeps its fields.
@@ -31,7 +31,7 @@ import ctypes
 import enum
 from ctypes import (Structure, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8,
                     c_uint16, c_uint32, c_uint64, c_void_p)
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from typing import Any, Optional
 
 from . import _compat, _extras
@@ -125,10 +125,16 @@ def structures(text):
     yield from dataclass_of("wkim_packet", members["wkim_packet"], {"int": " = 0", "str": ' = ""', "bytes": ' = b""'})
 
 
+def python_type(name, kind):
+    if not kind.startswith(("Slice", "c_char")):
+        return "int"
+    return "bytes" if name in BYTES else "str"
+
+
 def dataclass_of(name, rows, defaults=None):
     """A class that owns its values, and how it is read from the memory of an answer."""
     rows = [r for r in rows if r[0] not in ("size", "reserved", *HIDDEN.get(name, ()))]
-    kinds = ["bytes" if n in BYTES else "str" if t.startswith(("Slice", "c_char")) else "int" for n, t in rows]
+    kinds = [python_type(n, t) for n, t in rows]
     reads = {"bytes": "_bytes(c.%s)", "str": "_text(c.%s)", "int": "c.%s"}
     base = "(_extras.%s)" % camel(name) if camel(name) in EXTRAS else ""
     yield "\n\n@dataclass(frozen=True)\nclass %s%s:\n%s\n" % (
@@ -136,7 +142,7 @@ def dataclass_of(name, rows, defaults=None):
             "    %s: %s%s" % (n, k, ADDED.get(name, {}).get(n) or (defaults or {}).get(k, ""))
             for (n, _), k in zip(rows, kinds)))
     if name in ADDED:
-        yield "\n\n_compat.added_later(%s, *%r)\n" % (camel(name), list(ADDED[name]))
+        yield "\n\n_compat.added_later(*(one for one in fields(%s) if one.name in %r))\n" % (camel(name), list(ADDED[name]))
     yield "\n\ndef read_%s(address: int) -> %s:\n    c = _copy(%sC, address)\n    return %s(%s)\n" % (
         name[5:], camel(name), camel(name), camel(name),
         ", ".join(("_string(c.%s)" if t.startswith("c_char") else reads[k]) % n for (n, t), k in zip(rows, kinds)))
@@ -169,7 +175,8 @@ TWIN = [(r"asyncio: one event loop uses a node", "threads: any number of them us
         (r"__aenter__", "__enter__"), (r"__aexit__", "__exit__"), (r"__aiter__", "__iter__"),
         (r"__anext__", "__next__"), (r"StopAsyncIteration", "StopIteration"), (r"AsyncIterator", "Iterator"),
         (r"from \._aio import", "from ._blocking import"), (r"from \._async_", "from ._sync_"),
-        (r"import asyncio\n", ""), (r"AsyncNode", "Node"), (r"asynccontextmanager", "contextmanager")]
+        (r"import asyncio\n", ""), (r"AsyncNode", "Node"), (r"asynccontextmanager", "contextmanager"),
+        (r"AbstractAsyncContextManager", "AbstractContextManager"), (r"Coroutine\[Any, Any, (\w+)\]", r"\1")]
 
 
 def twin(source):

@@ -43,6 +43,7 @@ class Level1(Inbox):
 
             def _setup(self):
                 self.store = self.ready = self.feed = self.cluster = self.stats = self.updates = self._hooks = "mine"
+                self.hold = self.wait_ready = self.import_bundle = self.import_v2 = self.export_bundle = "mine"
         return Application(self.data, SMALL)
 
     def test_a_subclass_of_node_keeps_its_own_names(self):
@@ -90,6 +91,53 @@ class Level6(Level2):
         for number in 11, 200:
             error = pickle.loads(pickle.dumps(wkim.Refused(-1, "no", number)))
             self.assertEqual((type(error.reason), error.reason), (wkim.Reason, number))
+
+
+class Level7(Level6):
+    """This release added nothing to the classes above."""
+
+
+class Overrides(Inbox):
+    """Subclasses with the signatures of earlier releases, under calls that came later."""
+
+    def test_a_stream_and_an_iterator_need_no_newer_argument(self):
+        class Old(wkim.sync.Node):
+            def send(self, channel_id, payload, *, from_uid="", channel_type=1, client_msg_no="", flags=0, expire_s=0, topic=""):
+                return super().send(channel_id, payload, from_uid=from_uid)
+
+            def conversation_changes(self, uid, *, cursor="", coverage_ms=0, limit=100):
+                return super().conversation_changes(uid, cursor=cursor, limit=limit)
+
+        with Old(self.data, SMALL) as node:
+            with node.send_stream("bob", from_uid="ann") as stream:
+                stream.write("streamed")
+            self.assertEqual(node.history("ann", login_uid="bob")[-1].stream_text, "streamed")
+            self.assertEqual([chat.channel_id for chat in node.iter_conversations("bob")], ["ann"])
+
+    def test_a_pusher_reads_from_a_node_that_knows_no_enforce(self):
+        from wkim.push._note import Chat  # the oldest releases, which run the other classes, have no such package
+        from wkim.push._source import Embedded
+
+        class Old(wkim.Node):
+            async def find(self, channel_id, *, login_uid="", channel_type=1, seqs=(), ids=(), client_msg_nos=()):
+                return []
+
+            async def conversations_retry(self, uid, channels):
+                return []
+
+        async def main():
+            async with Old(self.data, SMALL) as node:
+                self.assertIn(b"hello", (await Embedded(node).payloads("bob", Chat("ann", 1), [1], True))[1])
+                self.assertEqual((await Embedded(node).standing("bob", Chat("ann", 1))).unread, 1)
+        asyncio.run(main())
+
+    def test_an_override_that_knows_the_argument_is_called(self):
+        class Expiring(wkim.sync.Node):
+            def send(self, *arguments, **options):
+                return super().send(*arguments, **options, expire_s=60)
+
+        with Expiring(self.data, SMALL) as node, node.send_stream("bob", from_uid="ann"):
+            self.assertEqual(node.history("ann", login_uid="bob")[-1].expire_s, 60)
 
 
 if __name__ == "__main__":

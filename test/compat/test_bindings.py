@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import sys
 
-from releases import BUILD, LONG, NUMBERED, PREVIOUS, ROOT, V0_1, V0_2, Case, go, run
+from releases import BUILD, LONG, NUMBERED, PREVIOUS, ROOT, V0_1, V0_2, V0_7, Case, go, run
 
 # isort: split
 import tools
@@ -56,6 +56,15 @@ class Python(Case):
             for name, members in old.items():
                 kept = new[name][:len(members)] if release is V0_1 and name in self.GROWN else new[name]
                 self.assertEqual(kept, members, f"{name} of {release.version} now has {kept}")
+
+    def test_overrides(self):
+        """The package passes an overridable method no argument that its released signatures lack."""
+        released = [release.tree / "bindings/python/wkim" for release in NUMBERED]
+
+        def breaks(tree):
+            return run(sys.executable, HERE / "python_overrides.py", tree / "bindings/python/wkim", *released)
+        self.assertIn("an override of Client.send may not take topic", breaks(V0_7.tree))
+        self.assertEqual(breaks(ROOT), "")
 
     def test_programs(self):
         for release in NUMBERED:

@@ -47,6 +47,9 @@ class _Recents:
             object.__setattr__(self, name, value)
 
 
+_RECENTS: Any = field(default=_Omitted())
+
+
 @dataclass(frozen=True)
 class Conversation(_abi.Conversation, _Recents):
     """`recents` has the newest messages first.  It is an attribute and an argument, but not a field.
@@ -54,7 +57,7 @@ class Conversation(_abi.Conversation, _Recents):
     if typing.TYPE_CHECKING:
         recents: tuple[Message, ...] = ()
     else:
-        recents: InitVar[tuple[Message, ...]] = _Omitted()
+        recents: InitVar[tuple[Message, ...]] = _RECENTS
 
         def __post_init__(self, recents):
             object.__setattr__(self, "recents", recents)
@@ -74,7 +77,7 @@ class Conversation(_abi.Conversation, _Recents):
 
 
 del Conversation.recents  # the default would hide the slot
-added_later(Conversation, "recents")
+added_later(_RECENTS)
 
 
 class ChannelPosition(NamedTuple):

@@ -130,7 +130,7 @@ class Closing(unittest.TestCase):
                 async with node.send_stream("bob") if leave else contextlib.AsyncExitStack():
                     await node.close()  # its own stream does not count
             await reading
-        for leave, state in (False, ReaderState.IDLE), (True, ReaderState.NONE):
+        for leave, state in (False, ReaderState.IDLE), (True, ReaderState.GONE):
             with mock.patch.object(Native, "stop_waits", return_value=False) as asked, contextlib.suppress(wkim.Error):
                 asyncio.run(main(leave))
             self.assertEqual([call.args[0] for call in asked.call_args_list], [state])

@@ -116,7 +116,7 @@ class Caller:
             _closing.mark_closer(native, self._streams, current())
         if native is not None and native is not self.__closing:
             self.__closing, self._ending = native, self._loop.create_future()
-            if self._streams or native.writers or self.__hooks.events or self.__hooks.pushes:
+            if _closing.has_work(native, self._streams) or self.__hooks.events or self.__hooks.pushes:
                 self._aside(native.prepare_stop).add_done_callback(
                     lambda count: self.__linger(native, _closing.LastEvents(native, self._streams, count.result())))
             else:
@@ -271,8 +271,8 @@ class Events(Backlog):
     """Events of a node since this object was made.  Ends when the node has stopped and all are read."""
 
     def __init__(self, caller: Caller, mask: int, limit: int, keep: Callable[[Event], bool]) -> None:
-        super().__init__(keep)
-        self._caller, self._node = caller, caller._running()
+        super().__init__(caller._running(), keep)
+        self._caller = caller
         if caller._streams:
             raise Error(Err.EEXIST, "events of this node are being read already: close() the first reader")
         self._queue = events = Queue()
@@ -282,11 +282,23 @@ class Events(Backlog):
             check(LIB.wkim_node_events(self._node.address, events.address, mask, limit))
         caller._streams.append(self)
 
+    def _ordered(self) -> None:
+        """Notes who wants the next event.  Another task may fetch it, as with asyncio.wait_for."""
+        try:
+            self._asked_by(current())
+        except RuntimeError:  # outside the event loop
+            self._relayed = True
+
     async def _next(self) -> Optional[Event]:
         """None: there are no more."""
-        task = current()
-        self._asked_by(task)
-        self._relayed |= task is None or getattr(task.get_coro(), "__name__", "__anext__") == "__anext__"
+        self._asked_by(current())
+        self._asks += 1
+        try:
+            return await self.__wait()
+        finally:
+            self._asks -= 1
+
+    async def __wait(self) -> Optional[Event]:
         while (events := self._queue) is not None and events.address:
             self._turns += 1
             if self._turns % TURN == 0:

@@ -71,7 +71,7 @@ class Caller:
 
     def _stop(self) -> None:
         native, streams = self._last, self._streams
-        if native is not None and (streams or native.writers or self.__hooks.events or self.__hooks.pushes):
+        if native is not None and (_closing.has_work(native, streams) or self.__hooks.events or self.__hooks.pushes):
             _closing.mark_closer(native, streams, current())
             try:
                 last_events = _closing.LastEvents(native, streams, native.prepare_stop())
@@ -233,9 +233,9 @@ class Events(Backlog):
     """Events of a node since this object was made.  One thread reads, until the node has stopped and none is left."""
 
     def __init__(self, caller: Caller, mask: int, limit: int, keep: Callable[[Event], bool]) -> None:
-        super().__init__(keep)
+        super().__init__(caller._running(), keep)
         self._caller = caller  # a node runs while somebody has its events
-        self._node, self._streams = caller._running(), caller._streams
+        self._streams = caller._streams
         self._reading = threading.Lock()
         self._queue = events = Queue()
         with self._node, self._node.lock:
@@ -246,9 +246,19 @@ class Events(Backlog):
         if self._node.closed:
             self.close()
 
+    def _ordered(self) -> None:
+        """A thread fetches its events itself, so _next notes it."""
+
     def _next(self) -> Optional[Event]:
         """None: there are no more."""
-        self._asked_by(current())
+        self._asks += 1
+        try:
+            self._asked_by(current())
+            return self.__wait()
+        finally:
+            self._asks -= 1
+
+    def __wait(self) -> Optional[Event]:
         while self._queue is not None:
             with self._reading:
                 events, complete = self._queue, self._complete

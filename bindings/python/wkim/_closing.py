@@ -2,13 +2,17 @@
 
 The library first closes the clients and hands over the node's slots, and calls keep working.  close() then tells it what the
 program is doing, and waits for as long as wkim_node_stop_waits says.  Only the events that exist at that moment count, since the
-program's own sends may cause more without end, and a task or thread that is itself closing the node never counts."""
+program's own sends may cause more without end, and a task or thread that is itself closing the node never counts.
+
+A reader that no longer asks for events may have passed the last one to work that we cannot see, however it has ended.  It is
+reported as GONE.  Only a reader that comes back for more is IDLE."""
 from __future__ import annotations
 
 import contextlib
+import math
 import select
 import time
-from typing import Any, Iterable, Iterator
+from typing import Any, Collection, Iterable, Iterator
 
 from ._abi import ReaderState
 from ._native import Backlog, Native
@@ -36,6 +40,11 @@ def mark_closer(native: Native, readers: Iterable[Backlog], closer: Any) -> None
             native.writers.pop(key, None)
 
 
+def has_work(native: Native, readers: Collection[Backlog]) -> bool:
+    """Whether the program may still want to answer an event."""
+    return bool(readers or native.writers) or native.given_at > -math.inf
+
+
 class LastEvents:
     """Make it once Native.prepare_stop has returned `count`."""
 
@@ -48,24 +57,35 @@ class LastEvents:
 
     def pending(self) -> bool:
         """Whether close() should wait on."""
+        native, now = self._native, time.monotonic()
         state = self._reader_state()
-        return self._native.stop_waits(ReaderState.BUSY if self._native.writers else state, time.monotonic() - self._active_at)
+        if native.stop_waits(ReaderState.BUSY if native.writers else state, max(0, now - self._active_at)):
+            return True
+        earlier_at = self._reader._earlier_at if self._reader else -math.inf
+        return earlier_at > -math.inf and native.stop_waits(ReaderState.GONE, now - earlier_at)
 
     def _reader_state(self) -> ReaderState:
-        reader = self._reader
+        native, reader = self._native, self._reader
         if reader is None or reader._has_ended():
-            return ReaderState.NONE
+            self._active_at = native.given_at
+            return ReaderState.GONE if native.given_at > -math.inf else ReaderState.NONE
         if self._finished:
-            return ReaderState.IDLE
+            return _finished_state(reader)
         waiting, busy = _has_events(reader), reader._busy  # in this order: `busy` is set before an event is taken
         if reader._taken - busy > self._last or not (busy or waiting):
-            self._finished, self._active_at = True, reader._given_at
-            return ReaderState.IDLE
+            self._finished, self._active_at = True, native.given_at
+            return _finished_state(reader)
         if busy and reader._reader_lives():
             self._active_at = time.monotonic()
             return ReaderState.BUSY
-        self._active_at = max(self._active_at, reader._given_at) if waiting else reader._given_at
+        self._active_at = max(self._active_at, native.given_at) if waiting else native.given_at
         return ReaderState.AWAY
+
+
+def _finished_state(reader: Backlog) -> ReaderState:
+    """A task or thread can outlive its loop, if it catches the cancellation or the exception that ended a read."""
+    still_reads = reader._asks or reader._busy
+    return ReaderState.IDLE if still_reads else ReaderState.GONE
 
 
 def _has_events(reader: Backlog) -> bool:

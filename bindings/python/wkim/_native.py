@@ -147,8 +147,8 @@ def event(reply: int) -> Event:
 class Backlog:
     """The queue of a reader of events.  It outlives the node until it is read or given up."""
 
-    def __init__(self, keep: Callable[[Event], bool]) -> None:
-        self._keep = keep
+    def __init__(self, node: Native, keep: Callable[[Event], bool]) -> None:
+        self._node, self._keep = node, keep
         self._queue: Optional[Queue] = None  # None: closed, or read to its end
         self._complete = False  # the node has stopped, so no more come
         self._forsaken = False
@@ -157,8 +157,9 @@ class Backlog:
         self._closes = False  # it has called close()
         self._relayed = False  # others ask in the reader's place, as with asyncio.wait_for, so their end means nothing
         self._busy = False  # it is taking an event, or has one and has not asked for the next
+        self._asks = 0  # reads under way; a cancelled one may end after the next has begun
         self._taken = 0
-        self._given_at = -math.inf
+        self._earlier_at = node.given_at  # when the readers before this one got their last event
 
     def _asked_by(self, reader: Any) -> None:
         self._relayed |= self._reader is not None and self._reader() is not reader
@@ -183,7 +184,7 @@ class Backlog:
             self._taken += 1
             found = event(reply)
             if self._keep(found):
-                self._given_at = time.monotonic()
+                self._node.given_at = time.monotonic()
                 return True, found
         self._busy = False
         return reply is not None, None
@@ -257,6 +258,7 @@ class Native:
         self.lock = threading.RLock()
         self.serves = False  # its start has succeeded
         self.writers: dict[object, Any] = {}  # the threads or tasks that are writing an answer
+        self.given_at = -math.inf  # when a reader last got an event
         self._preparing = threading.RLock()
         self.closed = False
         self.quiet = False  # it has stopped: no more events come

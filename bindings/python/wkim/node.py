@@ -8,7 +8,8 @@ import math
 import os
 import threading
 import weakref
-from typing import Any, AsyncIterator, Callable, ContextManager, Generic, Iterable, Mapping, Optional, Sequence, TypeVar, Union, cast
+from typing import (Any, AsyncIterator, Callable, ContextManager, Coroutine, Generic, Iterable, Mapping, Optional, Sequence, TypeVar,
+                    Union, cast)
 
 from . import _abi, _closing
 from ._abi import (AdmitKind, Backup, ChannelInfo, ChannelName, ChannelType, Deleted, Device, Err, HookRequest, List,
@@ -63,7 +64,11 @@ class Stream(Generic[E]):
     def __aiter__(self) -> AsyncIterator[E]:
         return self
 
-    async def __anext__(self) -> E:
+    def __anext__(self) -> Coroutine[Any, Any, E]:
+        self._events._ordered()
+        return self.__fetch()
+
+    async def __fetch(self) -> E:
         found: Any = await self._events._next()
         if found is None:
             raise StopAsyncIteration
@@ -198,7 +203,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     async def close(self) -> None:
         """Ends the node within about ten seconds; what was acknowledged is on disk.  Later calls raise Error with ESTOPPED.
 
-        A loop over events that runs elsewhere gets the last ones first, and its calls still work."""
+        A loop over events that runs elsewhere gets the last ones first, and its calls still work.  After a loop that has
+        ended, calls work until its last event is a second old, because it may have passed that on."""
         self._closed = True
         await self._stop()
 

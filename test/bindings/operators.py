@@ -137,6 +137,9 @@ class Operators(unittest.TestCase):
                         "-L", BUILD, "-lwkim", "-o", OUT / "cpp"], check=True)
         self.check(OUT / "cpp")
 
+    def test_python(self):
+        self.check(sys.executable, ROOT / "bindings/python/examples/cluster.py")
+
 
 if __name__ == "__main__":
     sys.exit(results.finish_unittest(unittest.main(exit=False).result))

@@ -1,10 +1,9 @@
 import asyncio, logging, signal, wkim
 
-async def moderate(offer: wkim.Offer) -> bool:
-    return "casino" not in offer.text
-
 async def main() -> None:
-    async with wkim.Node("data", listen=["tcp://:5100", "ws://:5200"], on_send=moderate) as node:
+    node = wkim.Node("data", {"defaults": "0.7", "tokenAuthOn": False}, listen=["tcp://:5100", "ws://:5200"],
+                     on_send=lambda offer: "casino" not in offer.text)
+    async with node:
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, lambda: asyncio.create_task(node.close()))
         async for message in node.messages(to="robot"):
             try:

@@ -29,6 +29,20 @@ class Operations(Served):
     def on_disk(self):
         return any(SECRET in path.read_bytes() for path in pathlib.Path(self.data).rglob("*") if path.is_file())
 
+    def test_a_single_node_is_settled_but_may_not_stop_and_verifies_its_data(self):
+        service = self.serve()
+        for node in service, self.connect():
+            self.until(lambda node=node: node.cluster.may_stop().settled)
+            answer = node.cluster.may_stop()
+            self.assertEqual((bool(answer), answer.may_stop, answer.fault, answer.node), (False, False, False, node.stats().node_id))
+            self.assertIn("replica", answer.reason)
+        self.assertRaisesRegex(wkim.Error, "EINVAL", self.connect([self.url, self.url + "/"]).cluster.may_stop)
+        service.cluster.verify()
+        self.until(lambda: service.cluster.verification().done)
+        found = service.cluster.verification()
+        self.assertEqual((found.differences, found.slots_left, found.finished_ms >= found.started_ms > 0), (0, 0, True))
+        self.assertEqual(service.cluster.merge_replicas().disputed_slots, 0)
+
     def test_a_program_without_http_hears_of_a_report_silences_and_erases(self):
         reports = queue.Queue()
         with wkim.sync.Node(self.data, SMALL, listen="ws://127.0.0.1:0", on_report=reports.put) as node:

@@ -750,12 +750,22 @@ class Pages(Folder):
         self.assertEqual(said, "You said: hello\nrefused with reason 11\nYou said: bye\n")
         self.assertEqual(self.output(os.environ["SAY"], "127.0.0.1:5100", "bob", "robot", "hello"), "You said: hello\n")
 
+    def test_the_other_programs_of_the_readme(self):
+        with open(os.path.join(HERE, "..", "README.md"), encoding="utf-8") as f:
+            _, group, *others = re.findall(r"```python\n(.*?)```", f.read(), flags=re.S)
+        quiet = group.replace(", flags=Flag.RED_DOT", "")
+        shown = ["anna Hello\n0\n", "anna Hello\nanna Hello\n1\n", "may stop: False\n0 differences\n", "2 2\n", "You said: hello\n"]
+        for program, text in zip([quiet, group, *others], shown):  # they share the data
+            self.assertIn('"defaults": "0.7"', program)
+            self.assertEqual(subprocess.check_output([sys.executable, "-c", program], cwd=self.data, text=True, timeout=LIMIT), text)
+        self.assertEqual(len(others) + 2, len(shown))
+
     def test_examples_that_end_by_themselves(self):
         shown = {"send": "stored as number 1\n", "receive": "alice to bob: hello\n",
                  "history": "message 3, message 4\nmessage 1, message 2\nmessage 0\n",
                  "group": "alice bob\nclimbers\n", "metrics": "# HELP ", "backup": "['before the backup']\n"}
         self.assertEqual({name[:-3] for name in os.listdir(EXAMPLES) if name.endswith(".py")},
-                         {*shown, "embed", "authentication", "moderation", "bot"})
+                         {*shown, "embed", "authentication", "moderation", "bot", "cluster"})  # test/bindings/operators.py runs that
         for name, text in shown.items():
             with self.subTest(name), tempfile.TemporaryDirectory() as self.data:
                 process = self.start(os.path.join(EXAMPLES, name + ".py"))
@@ -790,7 +800,7 @@ class Pages(Folder):
 def load_tests(loader, tests, _):
     return unittest.TestSuite([tests, loader.loadTestsFromNames(
         ["test_application", "test_remote", "test_client", "test_workers", "test_people", "test_operations", "test_paging",
-         "test_push_secrets", "test_streaming", "test_client_rooms", "test_closing", "test_passing_on"])])
+         "test_push_secrets", "test_streaming", "test_client_rooms", "test_closing", "test_passing_on", "test_holding", "test_transfer"])])
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
                    UNLIMITED, Unread, Edited, Action, Change, ChangeKind)
 from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File, GroupWho, Role
-from ._abi import GroupHistory, Outcome, Thread, View
+from ._abi import GroupHistory, ImportCounts, Outcome, Thread, View
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
@@ -14,7 +14,7 @@ from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, StreamEn
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._library import version as _version
-from ._operations import Erasure, Health, HealthProblem
+from ._operations import Erasure, Health, HealthProblem, StopAnswer, Verification
 from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
@@ -43,4 +43,5 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "PinsCatchUpPage", "Change", "ChangeKind", "Thread", "View", "ViewPage",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
-           "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome"]
+           "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome",
+           "ImportCounts", "StopAnswer", "Verification"]

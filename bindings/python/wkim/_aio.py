@@ -38,6 +38,19 @@ async def repeating(function: Callable[[], Awaitable[None]], seconds: float) -> 
         task.cancel()
 
 
+async def uninterrupted(work: Awaitable[T]) -> T:
+    """Waits for work that must not be left half done.  A cancellation takes effect after it."""
+    future, cancelled = asyncio.ensure_future(work), None
+    while not future.done():
+        try:
+            await asyncio.wait([future])
+        except asyncio.CancelledError as error:
+            cancelled = error
+    if cancelled is not None:
+        raise cancelled from (None if future.cancelled() else future.exception())
+    return future.result()
+
+
 class Caller:
     """Starts a node, and gives each call its answer.  Used by one event loop."""
 
@@ -71,6 +84,10 @@ class Caller:
     async def _start(self, timeout: float) -> None:
         """After a failure the caller stops the node."""
         await self._aside(self.__attach().start, timeout)
+
+    async def _start_unready(self) -> None:
+        """As _start, but returns once the node runs."""
+        await self._aside(self.__attach().begin)
 
     def _open_remote(self) -> None:
         """Gives a remote node a C node in this process and event loop, unless it has one."""
@@ -121,14 +138,8 @@ class Caller:
                     lambda count: self.__linger(native, _closing.LastEvents(native, self._streams, count.result())))
             else:
                 self.__close(native)
-        end, cancelled = self._ending, None
-        while end is not None and not end.done():
-            try:
-                await asyncio.shield(end)
-            except asyncio.CancelledError as error:  # it counts once the folder is free
-                cancelled = error
-        if cancelled is not None:
-            raise cancelled
+        if self._ending is not None:
+            await uninterrupted(self._ending)  # so that the folder is free
 
     def __linger(self, native: Native, last_events: _closing.LastEvents) -> None:
         """Callbacks and no task, which the end of asyncio.run would cancel."""

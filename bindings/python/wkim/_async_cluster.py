@@ -6,10 +6,11 @@ import json
 from typing import Optional
 
 from . import _abi
-from ._abi import ClusterChange, DiscoveryInfo, Err, SlotInfo
+from ._abi import ClusterChange, DiscoveryInfo, Err, SlotInfo, VerifyAction
 from ._aio import Caller
-from ._calls import _nothing, _owned_text
+from ._calls import _json, _nothing, _owned_text
 from ._library import LIB, Error, struct
+from ._operations import StopAnswer, Verification
 from ._results import ClusterStatus, Replication, from_json
 
 
@@ -82,6 +83,26 @@ class Cluster:
     async def upgrade(self) -> None:
         """Raises the feature level.  After that no node can go back to an earlier release."""
         await self._change(ClusterChange.UPGRADE, 0)
+
+    async def may_stop(self) -> StopAnswer:
+        """Whether this node may be stopped now, by the rule of `wkim-server status --ok-to-stop`.  The answer reserves nothing, so
+        ask and stop one node at a time.  A remote node must have exactly one URL."""
+        return from_json(StopAnswer, await self._node._call(_json, LIB.wkim_node_may_stop))
+
+    async def __verify(self, action: VerifyAction) -> Verification:
+        return from_json(Verification, await self._node._call(_json, LIB.wkim_node_verify, action))
+
+    async def verify(self) -> Verification:
+        """Starts to check this node's files and to compare its replicas with the others.  That goes on in the background."""
+        return await self.__verify(VerifyAction.START)
+
+    async def verification(self) -> Verification:
+        """The progress of that check.  Its result is complete once it is `done`."""
+        return await self.__verify(VerifyAction.STATUS)
+
+    async def merge_replicas(self) -> Verification:
+        """Starts to merge the replicas of slots that are disputed or have rows set aside, as `wkim-server verify --merge` does."""
+        return await self.__verify(VerifyAction.MERGE)
 
     def discovery(self) -> list[DiscoveryInfo]:
         """The state of each discovery provider."""

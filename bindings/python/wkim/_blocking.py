@@ -42,6 +42,11 @@ def repeating(function: Callable[[], None], seconds: float) -> Iterator[None]:
         ended.set()
 
 
+def uninterrupted(result: T) -> T:
+    """Nothing cancels a thread."""
+    return result
+
+
 class Caller:
     """Starts a node, and gives each call its answer.  Used by any number of threads."""
 
@@ -57,12 +62,19 @@ class Caller:
 
     def _start(self, timeout: float) -> None:
         """After a failure the caller stops the node."""
+        self.__attach().start(timeout)
+
+    def _start_unready(self) -> None:
+        """As _start, but returns once the node runs."""
+        self.__attach().begin()
+
+    def __attach(self) -> Native:
         self._streams = []
         self._native = self._last = native = self._new_native()
         if self._admission.handlers:
             _serve_offers(native, self._admission)
         _serve_hooks(native, self.__hooks)
-        native.start(timeout)
+        return native
 
     def _open_remote(self) -> None:
         """Gives a remote node a C node in this process, unless it has one."""

@@ -333,27 +333,36 @@ class Native:
             self._pumps.append(pump)
             pump.start()
 
-    def start(self, timeout: float) -> None:
-        """Blocks until clients can be served."""
-        with self, self.lock:
-            self._prepare(self.address or 0)
+    def _wait_for_lock(self) -> None:
         code: int = Err.EAGAIN
         while code == Err.EAGAIN:
             with self:
                 code = LIB.wkim_node_wait_lock(self.address, LOOK_MS)
         check(code)
+
+    def begin(self) -> None:
+        """Blocks until the node runs, ready or not."""
+        with self, self.lock:
+            self._prepare(self.address or 0)
+        self._wait_for_lock()
         self.call(LIB.wkim_node_start)
+
+    def advance(self, wait_ms: int) -> bool:
+        """After begin: whether clients can be served.  EAGAIN: the node must be made anew."""
+        with self, self.lock:
+            code = LIB.wkim_node_wait_ready(self.address, wait_ms)
+        if code not in (Err.OK, Err.ETIMEOUT):
+            raise Error(code, "the node will not be ready: " + LIB.wkim_strerror(code).decode())
+        self.serves |= code == Err.OK
+        return self.serves
+
+    def start(self, timeout: float) -> None:
+        """Blocks until clients can be served."""
+        self.begin()
         deadline = time.monotonic() + timeout
-        while True:
-            with self, self.lock:
-                code = LIB.wkim_node_wait_ready(self.address, LOOK_MS)
-            if code == 0:
-                self.serves = True
-                return
-            if code != Err.ETIMEOUT:
-                raise Error(code, "the node will not be ready: " + LIB.wkim_strerror(code).decode())
+        while not self.advance(LOOK_MS):
             if time.monotonic() > deadline:
-                raise Error(code, "the node is not ready after %g s" % timeout)
+                raise Error(Err.ETIMEOUT, "the node is not ready after %g s" % timeout)
 
     def call(self, function: Any, *arguments: Any) -> int:
         """A call that needs no queue.  Any thread: the node does not stop meanwhile."""

@@ -1,4 +1,4 @@
-"""Results of erasure and of the health check."""
+"""Results of erasure, of the health check and of verification."""
 from __future__ import annotations
 
 from ._compat import growing
@@ -34,3 +34,38 @@ class Health:
     verdict: str  # healthy, degraded or critical
     ready: bool  # of the node that answers
     reasons: list[HealthProblem]
+
+
+@growing(frozen=True)
+class StopAnswer:
+    """Whether a node may be stopped now.  As a condition, it is true only if the node may."""
+    node: int
+    may_stop: bool
+    reason: str  # why not; empty if it may
+    settled: bool  # all slots are served, no change is pending, and there is no fault
+    fault: bool  # there is an outage, or a problem that a restart would worsen
+
+    def __bool__(self) -> bool:
+        return self.may_stop
+
+
+@growing(frozen=True)
+class Verification:
+    """The progress of a node's latest check of its data, and what is not repaired yet (docs/operations/repair.md)."""
+    state: str  # idle, running or done
+    started_ms: int
+    finished_ms: int  # 0 until then
+    last_pass_ms: int  # the end of the last complete pass; 0 if none is known
+    tables_checked: int
+    slots_compared: int
+    slots_left: int
+    differences: int  # comparisons that found one
+    damaged_tables: int
+    damaged_slots: int
+    disputed_slots: int  # without a majority of equal replicas
+    lossy_slots: int  # left incomplete by repair-data
+    aside_slots: int  # with messages that a repair has set aside
+
+    @property
+    def done(self) -> bool:
+        return self.state == "done"

@@ -44,6 +44,7 @@ class NativeService(Native):
         self._service = ctypes.c_void_p()
         self._callbacks = PREPARE(self._prepare_node), RELEASE(self._release_node)
         self._failure: Optional[BaseException] = None
+        self._waits_for = ""
         self._control_lock = threading.RLock()
         self._controllers: list[int] = []  # threads that hold or wait for that lock
         super().__init__(owner, values)
@@ -80,18 +81,29 @@ class NativeService(Native):
         for release in self.on_release:
             release()
 
+    def begin(self) -> None:
+        """The first call makes the node, but starts it only if the data directory is free."""
+        if not self.advance(0):
+            self._wait_for_lock()
+            self.advance(0)
+
+    def advance(self, wait_ms: int) -> bool:
+        """The service makes its node anew by itself."""
+        with self, self._control():
+            if LIB.wkim_service_start(self._service, wait_ms) == 0:
+                self.serves = True
+                return True
+            error = last_error()
+        if error.code != Err.EAGAIN:
+            raise self._failure or error
+        self._waits_for = error.text
+        return False
+
     def start(self, timeout: float) -> None:
         deadline = time.monotonic() + timeout
-        while True:
-            with self, self._control():
-                if LIB.wkim_service_start(self._service, LOOK_MS) == 0:
-                    self.serves = True
-                    return
-                error = last_error()
-            if error.code != Err.EAGAIN:
-                raise self._failure or error
+        while not self.advance(LOOK_MS):
             if time.monotonic() > deadline:
-                raise Error(Err.ETIMEOUT, "the service is not ready after %g s: %s" % (timeout, error.text))
+                raise Error(Err.ETIMEOUT, "the service is not ready after %g s: %s" % (timeout, self._waits_for))
 
     def addresses(self) -> dict[str, str]:
         """The URL of each listener by its configuration key."""

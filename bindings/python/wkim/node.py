@@ -7,6 +7,7 @@ import json
 import math
 import os
 import threading
+import time
 import weakref
 from typing import (Any, AsyncIterator, Callable, ContextManager, Coroutine, Generic, Iterable, Mapping, Optional, Sequence, TypeVar,
                     Union, cast)
@@ -16,7 +17,7 @@ from ._abi import (AdmitKind, Backup, ChannelInfo, ChannelName, ChannelType, Del
                    ListOp, Member, Message, Newest, NodeStats, Page, Presence, ReplyKind, Sent)
 from ._abi import Unread as Unread
 from ._admit import Admission
-from ._aio import Events, Handler, Hook, current
+from ._aio import Events, Handler, Hook, Lock, current, sleep, uninterrupted
 from ._async_cluster import Cluster as Cluster
 from ._async_conversations import ConversationCalls
 from ._async_erasure import ErasureCalls
@@ -28,6 +29,7 @@ from ._async_push import PushRegistry as PushRegistry
 from ._async_rooms import LiveRooms as LiveRooms
 from ._async_store import Store as Store
 from ._async_streams import StreamWriter as StreamWriter
+from ._async_transfer import TransferCalls
 from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
 from ._batch import Outgoing
@@ -38,7 +40,7 @@ from ._extras import SYSTEM_UID as SYSTEM_UID
 from ._extras import Payload
 from ._hooks import DataSource, HookMessage, Hooks, Offline, Push, StreamEnd, locate
 from ._library import LIB, Error, Path, fit, put, struct, terminated
-from ._native import Event, Native, Value, log_level, value_text
+from ._native import Event, Native, Value, log_level, stopped, value_text
 from ._operations import Health
 from ._remote import NativeRemote, remote_options
 from ._results import Conversation as Conversation
@@ -49,6 +51,7 @@ from ._social import GroupEvent, Report
 N = TypeVar("N", bound="Node")
 R = TypeVar("R", bound="RemoteNode")
 E = TypeVar("E")
+READY_POLL_S = 0.02
 
 
 class Stream(Generic[E]):
@@ -80,7 +83,16 @@ def _admission(on_login: Optional[Handler], on_send: Optional[Handler], timeout:
     return Admission({kind: handler for kind, handler in handlers.items() if handler is not None}, timeout, on_failure)
 
 
-class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
+class _Hold:
+    """The rest of the start of a node that is held."""
+
+    def __init__(self, listen: Iterable[str]) -> None:
+        self.lock = Lock()  # one task or thread at a time continues it
+        self.is_ready = False
+        self.unopened = list(listen)
+
+
+class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls, TransferCalls):
     """A whole messaging node.  It runs inside `with`:
 
         async with Node("data", listen="tcp://0.0.0.0:5100") as node:
@@ -102,6 +114,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     """
 
     addresses: list[str]
+    _closed: bool
+    __hold: Optional[_Hold] = None
 
     def __init__(self, data_dir: Path, config: Optional[Mapping[str, Value]] = None, *,
                  listen: Union[str, Iterable[str]] = (), cert_file: Path = "", key_file: Path = "",
@@ -172,11 +186,14 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
         """Status and changes of the cluster."""
         return Cluster(self)
 
-    async def __aenter__(self: N) -> N:
+    async def __end_earlier_run(self) -> None:
         if self._native is not None and not self._closed:
             raise Error(Err.EEXIST, "the node runs already")
-        await self._stop()  # an earlier run may still be ending
-        self.addresses = []
+        await self._stop()  # it may still be ending
+        self.addresses, self.__hold = [], None
+
+    async def __aenter__(self: N) -> N:
+        await self.__end_earlier_run()
         try:
             await self._join()
             for address in self._listen:
@@ -200,6 +217,86 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     async def __aexit__(self, *_: Any) -> None:
         await self.close()
 
+    def hold(self: N) -> contextlib.AbstractAsyncContextManager[N]:
+        """Takes the node's place in `with`.  The block begins as soon as the node runs, even if it still waits for its cluster:
+
+            async with node.hold():
+                while not await node.wait_ready(5):
+                    print(node.cluster.status().waits)
+
+        cluster.proceed() ends such a wait.  ready_timeout does not apply.  The end of the block closes the node."""
+        self._require_own_data("be held")
+        return self.__holding()
+
+    @contextlib.asynccontextmanager
+    async def __holding(self: N) -> AsyncIterator[N]:
+        await self.__end_earlier_run()
+        self._closed, self.__hold = False, _Hold(self._listen)
+        await self.__begin()
+        try:
+            yield self
+        finally:
+            await self.close()
+
+    async def __begin(self) -> None:
+        try:
+            if not self._closed:
+                await self._start_unready()
+            if self._closed:  # by another task or thread, which may not have seen this C node
+                raise stopped()
+        except BaseException:
+            await self._stop()
+            raise
+
+    async def wait_ready(self, timeout: Optional[float] = None) -> bool:
+        """Continues the start of a held node.  Returns True once it is ready, and False after timeout seconds.
+
+        The client ports open only in this call, so repeat it until it returns True.  It replaces a node that has joined a cluster
+        with an empty folder, and calls from other tasks or threads can fail in that moment.  An Error means that the node will not
+        become ready.  After a cancellation, the node is still held."""
+        self._require_own_data("be held")
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        while not await uninterrupted(self.__continue_start()):
+            left = deadline - time.monotonic()
+            if left <= 0:
+                return False
+            await sleep(min(left, READY_POLL_S))
+        return True
+
+    async def __continue_start(self) -> bool:
+        hold = self.__hold
+        if hold is None:
+            return self._running().serves
+        async with hold.lock:
+            hold.is_ready = hold.is_ready or await self.__advance()
+            if not hold.is_ready:
+                return False
+            while hold.unopened:
+                await self.listen(hold.unopened[0])
+                del hold.unopened[0]
+        return self._running().serves
+
+    async def __advance(self) -> bool:
+        try:
+            ready: bool = await self._aside(self._running().advance, 0)
+        except Error as error:
+            if error.code != Err.EAGAIN:
+                raise
+            await self._stop()
+            await self.__begin()
+            return False
+        if ready:
+            self._note_configured_addresses()
+        return ready
+
+    def _note_configured_addresses(self) -> None:
+        """A node has none."""
+
+    def __require_ready(self, what: str) -> None:
+        """A held node may still be replaced, and this would be lost with it."""
+        if self.__hold is not None and not self._running().serves:
+            raise Error(Err.EAGAIN, "the node is not ready: %s after wait_ready has returned True" % what)
+
     async def close(self) -> None:
         """Ends the node within about ten seconds; what was acknowledged is on disk.  Later calls raise Error with ESTOPPED.
 
@@ -216,6 +313,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     async def listen(self, address: str) -> str:
         """Serves clients at tcp://, tls://, ws:// or wss://HOST:PORT; an empty host means all IPv4 addresses.
         Returns the address with the port that was chosen for 0, and adds it to `addresses`."""
+        self.__require_ready("listen")
         port = ctypes.c_uint16()
         tls = ctypes.byref(self._tls) if address.startswith(("tls://", "wss://")) else None
         await self._slow_call(LIB.wkim_node_listen, terminated(address), tls, ctypes.byref(port))
@@ -235,6 +333,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     def configure(self, key: str, value: Union[str, int, bool]) -> None:
         """Changes a key while the node runs, such as limits.sendPerSecond; it is not saved.
         EUNSUPPORTED: this key is read at the start only."""
+        self.__require_ready("configure it")
         self._running().call(LIB.wkim_node_configure, terminated(key), value_text(value))
 
     async def backup(self, folder: Path) -> Backup:
@@ -411,6 +510,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     # ---- events and figures ----
 
     def _stream(self, mask: int, limit: int, keep: Callable[[Event], bool]) -> Stream[Any]:
+        self.__require_ready("read events")
         fit("limit", limit, ctypes.c_size_t)
         if self._reader is not None and self._reader[0]() is None:
             self._reader[1].close()  # nobody has it any more, as after `break`
@@ -526,6 +626,12 @@ class Service(ServiceCalls):
 
     async def _join(self) -> None:
         await super()._join()
+        self._note_configured_addresses()
+
+    def _complete_c_config(self, config: Any) -> None:
+        self._file.load(config)
+
+    def _note_configured_addresses(self) -> None:
         self.addresses = list(cast(NativeService, self._running()).addresses().values())
         self.__configured = set(self.addresses)
 
@@ -571,6 +677,10 @@ class RemoteNode(ServiceCalls):
 
     def _new_native(self) -> Native:
         return NativeRemote(self, self._options)
+
+    def _require_own_data(self, what: str) -> None:
+        raise Error(Err.EUNSUPPORTED, "a remote node cannot %s: do that in the process that runs the service "
+                                      "(docs/features/remote.md)" % what)
 
     def _disown(self) -> None:
         super()._disown()

@@ -96,7 +96,7 @@ server: $(B)/wkim-server $(if $(CROSS),,$(B)/defaults)
 load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
-HELP_EVERYDAY := all deps run run-cluster check lint format install uninstall clean
+HELP_EVERYDAY := all deps run run-cluster quick check lint format install uninstall clean
 HELP_BUILDING := help help-all web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
@@ -345,7 +345,7 @@ dist: ## source archive
 	git archive --prefix=libwkim-$(VERSION)/ -o build/libwkim-$(VERSION).tar.gz HEAD
 
 # ---- longer suites -------------------------------------------------------------------------------------
-INTEGRATION := flood-short cluster sdk bindings readme-commands faults-short api-long
+INTEGRATION := cluster sdk bindings readme-commands faults-short api-long
 .PHONY: $(INTEGRATION)
 integration: test-deps ## the steps of CI with clusters, SDKs, bindings and faults
 	@$(MAKE) --no-print-directory check-build

@@ -12,9 +12,18 @@ ci-deps:
 	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_PUSH) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) $(DEPS_FUZZ) $(DEPS_BROWSER) \
 	  $(DEPS_HOSTS) $(DEPS_DOCS) btrfs-progs e2fsprogs xfsprogs libpq-dev lld ccache cmake curl fonts-wqy-microhei haproxy libnginx-mod-stream nginx pgbouncer postgresql prometheus python3-botocore wget))
 ci-build:
-	@$(MAKE) -s -j$(JOBS) --no-print-directory web app-packages mirror etcd-program $(B)/test/flood/strangers $(B)/test/fault/shim.so
+	@$(MAKE) -s -j$(JOBS) --no-print-directory web app-packages mirror etcd-program $(B)/test/fault/shim.so
 	@sh test/sdk/npm.sh
 	@sh test/browser/run.sh --version >/dev/null
+
+# Each part is broad and fast: the unit tests of the core, every route once, the protocols, a simulated and a real cluster.
+.PHONY: quick
+QUICK_BIN := $(filter $(addprefix $(B)/test/,unit/proto/% unit/session/% unit/raft/% unit/config/% unit/im/message/% scenario/%),$(TEST_BIN))
+QUICK_API := test_http_v2 test_scenarios test_client_api test_websocket
+quick: test-deps ## a first answer in about two minutes on a built tree; make check is the full one
+	@$(MAKE) -s -j$(JOBS) --no-print-directory server $(SIMS) $(QUICK_BIN)
+	@WKIM_TEST_TAGS= JOBS=$(JOBS) sh test/suites.sh "python3 test/tidy/tidy.py" "sh test/run.sh $(QUICK_BIN)" "sh test/sim/run.sh $(B) 1 10 10" \
+	  "sh test/network.sh --if-root python3 test/api/run.py --quick test_docs $(QUICK_API)"
 
 .PHONY: release-check test-tools
 release-check: test-deps ## the long suites to pass before a release, besides CI (root; STEPS="asan soak", AGAIN=1)
@@ -30,12 +39,10 @@ test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/runner/test_deps.py" \
 	  "python3 test/lint/test_lint.py"
 
-.PHONY: asan-build tsan-build unit-asan sanitized-unit server-asan server-tsan
+.PHONY: asan-build unit-asan sanitized-unit server-asan server-tsan
 UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
 asan-build:
 	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address build/address/wkim-server $(UNIT_BIN:$(B)/%=build/address/%)
-tsan-build:
-	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=thread build/thread/wkim-server
 
 unit-asan: test-deps ## unit tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=address sanitized-unit

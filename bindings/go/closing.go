@@ -3,9 +3,10 @@ package wkim
 // Close lets the program answer its last events. It tells the library what the program is doing, and
 // waits for as long as wkim_node_stop_waits says.
 //
-// A reader that is receiving from its channel is idle. One that is not may be busy with an event, or
-// may have left its loop, and a channel does not tell which. It counts as busy while it writes a
-// stream, or while it has taken no longer than twice its slowest event. Otherwise it is away.
+// Only the events count that exist when the stop begins, and their numbers tell them from later ones.
+// Handle reports when the work on an event ends. A program that receives from a channel itself reports
+// nothing: it may be busy with an event, or idle, or may have left its loop. It counts as busy while it
+// writes a stream, or while it has taken no longer than twice its slowest event. Otherwise it is away.
 
 // #include "native.h"
 import "C"
@@ -28,13 +29,13 @@ func clock() time.Duration { return time.Since(clockStart) }
 
 // progress is how far the program has come with its events. Times are those of clock.
 type progress struct {
-	taken, passed atomic.Int64 // events from the queue, and of these, those that all readers were given
-	touched       atomic.Int64 // when a reader was last offered an event or took one
-	slowest       atomic.Int64 // the longest that an event has waited for a reader that then took it
-	answering     atomic.Int64 // calls of Node.Answering that are not done
-	hadReader     atomic.Bool
-	passesOn      bool // before defaults 0.7, an idle reader may have passed its event on without saying so
-	streams       openStreams
+	passed    atomic.Int64 // the number of the latest event that all readers were given
+	touched   atomic.Int64 // when a reader was last offered an event or took one
+	slowest   atomic.Int64 // the longest that an event has waited for a reader that then took it
+	answering atomic.Int64 // calls of Node.Answering that are not done
+	hadReader atomic.Bool
+	workers   sync.Map // its keys are the *worker of each call of Handle
+	streams   openStreams
 }
 
 func (p *progress) touch() time.Duration {
@@ -118,26 +119,40 @@ func (n *Node) Answering() (done func()) {
 	return func() { once.Do(func() { n.events.progress.answering.Add(-1) }) }
 }
 
-// readerState is what the program is doing, and since when. given is when it got its last event.
-func (e *events) readerState(last int64, given time.Duration) (C.int, time.Duration) {
-	p, readers := &e.progress, e.current()
-	idle := p.passed.Load() >= last
+// backlog says where the events up to a number are.
+type backlog struct {
+	moving bool // some are on their way to the program
+	held   bool // one waits for a program that receives from its channel itself
+	loose  bool // such a program has received one, and does not say when it is finished
+}
+
+// backlog looks at the stations in the order in which an event passes them, so that it misses none.
+func (e *events) backlog(last int64) (b backlog) {
+	b.moving = e.progress.passed.Load() < last
+	readers := e.current()
 	for _, r := range readers {
-		idle = idle && r.handing.Load() == 0 && r.receiving()
+		settled := r.settled.Load()
+		b.moving = b.moving || settled < last && settled < r.offered.Load()
+		b.held = b.held || r.holds.Load() && r.workers.Load() == 0
+		b.loose = b.loose || r.received.Load()
 	}
+	b.moving = b.moving && len(readers) > 0
+	return b
+}
+
+// readerState is what the program is doing, and since when. given is when it got its last event.
+func (e *events) readerState(b backlog, last int64, given time.Duration) (C.int, time.Duration) {
+	p := &e.progress
 	streaming, active := p.streams.state()
 	if given > active {
 		active = given
 	}
+	answers := p.handles(last) || p.answering.Load() > 0 || streaming && p.hadReader.Load()
 	switch {
-	case p.answering.Load() > 0 || streaming && p.hadReader.Load():
+	case answers || b.moving && !b.held:
 		return C.WKIM_READER_STATE_BUSY, active
-	case len(readers) == 0:
+	case !b.moving && !b.loose:
 		return C.WKIM_READER_STATE_NONE, given
-	case idle && p.passesOn:
-		return C.WKIM_READER_STATE_AWAY, given
-	case idle:
-		return C.WKIM_READER_STATE_IDLE, given
 	case clock()-given < 2*time.Duration(p.slowest.Load()):
 		return C.WKIM_READER_STATE_BUSY, active
 	}
@@ -151,14 +166,15 @@ func (n *Node) finishEvents(prepare func() C.wkim_ssize) {
 	if !p.hadReader.Load() && p.answering.Load() == 0 && n.dispatcher == nil {
 		return
 	}
-	last := int64(prepare()) + p.taken.Load()
+	prepare()
+	last := n.events.queue.total(prepare) // a second call only counts
 	var given time.Duration
-	for passed := int64(-1); ; {
-		time.Sleep(stopPause) // also for an event that is between the queue and its count
+	for passed := int64(-1); ; time.Sleep(stopPause) {
+		b := n.events.backlog(last)
 		if passed <= last {
 			passed, given = p.passed.Load(), time.Duration(p.touched.Load())
 		}
-		if !n.stopWaits(n.events.readerState(last, given)) {
+		if !n.stopWaits(n.events.readerState(b, last, given)) {
 			return
 		}
 	}

@@ -37,12 +37,24 @@ type events struct {
 }
 
 type reader struct {
-	in   chan any
+	in   chan numbered
+	out  any // the program's channel
 	gone <-chan struct{}
 	rest []any // what it had not taken when the node stopped; its own after events.done
 
-	handing   atomic.Int32 // events on their way through `in` to the program
-	receiving func() bool  // whether the program is blocked on its channel
+	offered, settled atomic.Int64 // the latest event for `in`, and the latest that pass is finished with
+	holds            atomic.Bool  // pass waits for the program to take an event
+	received         atomic.Bool  // the program has received one from out itself
+
+	workers atomic.Int32  // calls of Handle
+	idle    chan *worker  // on which they ask for an event
+	ended   chan struct{} // closed when pass has returned
+}
+
+// numbered is an event with its place in the queue, counted from 1.
+type numbered struct {
+	event  any
+	number int64
 }
 
 func (e *events) current() []*reader {
@@ -85,10 +97,9 @@ func (e *events) run() {
 }
 
 func (e *events) give(replies []C.native_reply) (some bool) {
-	e.progress.taken.Add(int64(len(replies)))
 	readers := e.current()
 	for _, r := range replies {
-		event := readEvent(r)
+		event := numbered{readEvent(r), e.progress.passed.Load() + 1}
 		C.wkim_reply_free(r.reply)
 		taken := false
 		for _, to := range readers {
@@ -103,9 +114,9 @@ func (e *events) give(replies []C.native_reply) (some bool) {
 }
 
 // offer is false when the reader has gone.
-func (e *events) offer(to *reader, event any) bool {
+func (e *events) offer(to *reader, event numbered) bool {
 	if to.rest == nil {
-		to.handing.Add(1)
+		to.offered.Store(event.number)
 		select {
 		case to.in <- event:
 			return true
@@ -117,7 +128,7 @@ func (e *events) offer(to *reader, event any) bool {
 	case <-to.gone:
 		return false
 	default:
-		to.rest = append(to.rest, event)
+		to.rest = append(to.rest, event.event)
 		return true
 	}
 }
@@ -145,7 +156,8 @@ func readEvent(r C.native_reply) any {
 // has ended and all its events are taken.  If then none is taken for 10 seconds, or ctx ends, the log says
 // how many were left.
 //
-// The slowest reader sets the pace of all: who stops reading ends ctx.
+// The slowest reader sets the pace of all: who stops reading ends ctx.  Read the channel with Handle, so
+// that Close knows when you have answered.
 //
 // A remote node has no events: it logs an error and closes the channel.
 func (n *Node) Events(ctx context.Context) <-chan any {
@@ -174,7 +186,7 @@ func (m *Message) asks(to string) bool {
 func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan T {
 	out := make(chan T)
 	gone := make(chan struct{})
-	r := &reader{in: make(chan any), gone: gone, receiving: func() bool { return hasReceiver(out) }}
+	r := &reader{in: make(chan numbered), out: (<-chan T)(out), gone: gone, idle: make(chan *worker), ended: make(chan struct{})}
 	if n.remote {
 		n.log.Print("wkim: error: a remote node has no events: use wkim/client for a bot, ReadFeed or webhooks " +
 			"for all messages, or read them in the service's process (docs/features/remote.md)")
@@ -185,6 +197,7 @@ func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan 
 	}
 	go func() {
 		rest := pass(ctx, r, &n.events, out, keep)
+		close(r.ended)
 		if n.events.change(n, r, false) { // ctx has ended, and the node goes on
 			n.events.unread.Add(int64(len(rest)))
 			close(gone)
@@ -212,19 +225,24 @@ func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan 
 func pass[T any](ctx context.Context, r *reader, e *events, out chan<- T, keep func(any) (T, bool)) []T {
 	for {
 		select {
-		case event := <-r.in:
-			if found, ok := keep(event); ok {
+		case next := <-r.in:
+			if found, ok := keep(next.event); ok {
 				offered := e.progress.touch()
+				r.holds.Store(true)
 				select {
 				case out <- found:
 					e.progress.waited(e.progress.touch() - offered)
+					r.received.Store(true)
+				case w := <-r.idle:
+					w.give(next)
 				case <-ctx.Done():
 					return []T{found}
 				case <-e.done:
 					return []T{found}
 				}
+				r.holds.Store(false)
 			}
-			r.handing.Add(-1)
+			r.settled.Store(next.number)
 		case <-ctx.Done():
 			return nil
 		case <-e.done:

@@ -161,14 +161,11 @@ func Example_bot() {
 	ctx := context.Background()
 	node, end := begin(ctx, wkim.Options{Listen: []string{"tcp://127.0.0.1:0"}})
 	defer end()
-	questions := node.Messages(ctx, "robot")
-	go func() {
-		for m := range questions {
-			if _, err := node.Reply(ctx, m, wkim.Text("You said: "+m.Text())); err != nil {
-				log.Print(err)
-			}
+	go wkim.Handle(node, node.Messages(ctx, "robot"), func(m *wkim.Message) {
+		if _, err := node.Reply(ctx, m, wkim.Text("You said: "+m.Text())); err != nil {
+			log.Print(err)
 		}
-	}()
+	})
 	alice := dial(node)
 	alice.login("alice", "")
 	alice.say("robot", "hello")

@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"os"
+	"sync"
 	"syscall"
 )
 
@@ -14,6 +15,9 @@ type queue struct {
 	file *os.File // of the descriptor that is readable while something is queued
 	wait syscall.RawConn
 	got  []C.native_reply
+
+	mu    sync.Mutex // so that a reply is either queued or counted as taken
+	taken int64
 }
 
 func newQueue() (*queue, error) {
@@ -36,7 +40,18 @@ func newQueue() (*queue, error) {
 
 // take is what is queued now.  It is valid until the next take.
 func (q *queue) take() []C.native_reply {
-	return q.got[:C.native_take(q.c, &q.got[0], C.int(len(q.got)))]
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	count := C.native_take(q.c, &q.got[0], C.int(len(q.got)))
+	q.taken += int64(count)
+	return q.got[:count]
+}
+
+// total is the number of replies so far. queued counts those that have not been taken.
+func (q *queue) total(queued func() C.wkim_ssize) int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.taken + int64(queued())
 }
 
 // next waits for replies; none: the queue was closed.

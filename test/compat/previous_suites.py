@@ -97,6 +97,11 @@ def install_without_library(build: pathlib.Path, product: pathlib.Path) -> None:
     (build / "packages").symlink_to("../packages")
 
 
+def is_go_test_of_the_interface(path: pathlib.Path) -> bool:
+    """A test inside the package wkim uses its private names, so it only compiles with its own release."""
+    return path.name.endswith("_test.go") and "package wkim" not in path.read_text().splitlines()
+
+
 def graft(tree: pathlib.Path) -> None:
     """Copies the release, and replaces its server, library, headers and bindings with the current ones."""
     old = PREVIOUS.tree
@@ -104,7 +109,7 @@ def graft(tree: pathlib.Path) -> None:
     shutil.copytree(old, tree, symlinks=True, ignore=lambda folder, _: (
         ["build", "include"] if folder == str(old) else ["node_modules"]))
     for path in (tree / "bindings/go").rglob("*"):
-        if path.suffix in (".go", ".h", ".c") and not path.name.endswith("_test.go"):
+        if path.suffix in (".go", ".h", ".c") and not is_go_test_of_the_interface(path):
             path.unlink()
     shutil.copytree(ROOT / "bindings/go", tree / "bindings/go", dirs_exist_ok=True,
                     ignore=shutil.ignore_patterns("*_test.go", "README.md"))

@@ -34,7 +34,7 @@ func main() {
 		_ = node.Close() // main gets the same result
 	}()
 	fmt.Println("ready")
-	for m := range questions {
+	wkim.Handle(node, questions, func(m *wkim.Message) {
 		time.Sleep(20 * time.Millisecond)
 		answer := wkim.Outgoing{From: "robot", To: wkim.Person(m.From), Payload: m.Payload, ClientMsgNo: fmt.Sprint(m.ID)}
 		for stored := 0; stored < 2; {
@@ -44,7 +44,7 @@ func main() {
 				log.Fatal(err)
 			}
 		}
-	}
+	})
 	if err := node.Close(); err != nil {
 		log.Fatal(err)
 	}

@@ -8,6 +8,8 @@ int wkimGoPrepare(void *user, wkim_node *node);
 void wkimGoRelease(void *user, wkim_node *node);
 int wkimGoDiscover(void *user, wkim_discovery_list *list);
 void wkimGoReport(void *user, int level, char *text);
+void wkimGoLeftOut(void *user, char *why, char *record);
+void wkimGoProgress(void *user, wkim_import_counts *counts);
 */
 import "C"
 
@@ -22,6 +24,8 @@ var (
 	releaseCallback  = C.wkim_service_release_fn(C.wkimGoRelease)
 	discoverCallback = C.wkim_discovery_fn(C.wkimGoDiscover)
 	reportCallback   = C.wkim_config_report_fn(C.wkimGoReport)
+	leftOutCallback  = (*[0]byte)(C.wkimGoLeftOut)
+	progressCallback = (*[0]byte)(C.wkimGoProgress)
 )
 
 // newUserData returns a pointer that C may keep and that leads back to value.
@@ -56,4 +60,14 @@ func wkimGoDiscover(user unsafe.Pointer, list *C.wkim_discovery_list) C.int {
 //export wkimGoReport
 func wkimGoReport(user unsafe.Pointer, level C.int, text *C.char) {
 	userData[*configProblems](user).add(int(level), C.GoString(text))
+}
+
+//export wkimGoLeftOut
+func wkimGoLeftOut(user unsafe.Pointer, why, record *C.char) {
+	userData[*transfer](user).tellLeftOut(C.GoString(why), C.GoString(record))
+}
+
+//export wkimGoProgress
+func wkimGoProgress(user unsafe.Pointer, counts *C.wkim_import_counts) {
+	userData[*transfer](user).tellProgress(readCounts(counts))
 }

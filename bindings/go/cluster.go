@@ -128,7 +128,7 @@ func (n *Node) SetReplicas(ctx context.Context, count uint32) error {
 }
 
 // Proceed ends the wait of this node, which is empty or has founded a second cluster. It gives up the
-// data that the node waits for.
+// data that the node waits for. StartAsync and StartServiceAsync give you a node that waits.
 func (n *Node) Proceed(ctx context.Context) error {
 	return n.changeCluster(ctx, C.WKIM_CLUSTER_PROCEED, 0, 0, 0)
 }

@@ -60,12 +60,6 @@ func configInt(config *C.wkim_config, key string) int64 {
 	return int64(C.wkim_config_int(config, name))
 }
 
-func configText(config *C.wkim_config, key string) string {
-	name := C.CString(key)
-	defer C.free(unsafe.Pointer(name))
-	return C.GoString(C.wkim_config_get(config, name))
-}
-
 type configProblems struct{ errors, warnings []string }
 
 func (p *configProblems) add(level int, text string) {

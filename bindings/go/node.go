@@ -81,19 +81,29 @@ type Node struct {
 // How long Close may take, and how long a start waits before it looks at its context again.
 const stopMs, lookMs = 10000, 50
 
-// Start opens the data directory and returns when clients can be served.
-func Start(ctx context.Context, o Options) (*Node, error) {
+// Start opens the data directory and returns when clients can be served.  StartAsync also gives you the
+// node while it waits for its cluster.
+func Start(ctx context.Context, o Options) (*Node, error) { return startNode(ctx, o, nil) }
+
+func (o *Options) checkDataDir() error {
 	if strings.TrimSpace(o.DataDir) == "" {
-		return nil, invalid(`Options.DataDir is empty: name a folder for the node's data, such as "data"`)
+		return invalid(`Options.DataDir is empty: name a folder for the node's data, such as "data"`)
+	}
+	return nil
+}
+
+func startNode(ctx context.Context, o Options, held *heldNode) (*Node, error) {
+	if err := o.checkDataDir(); err != nil {
+		return nil, err
 	}
 	for tries := 1; ; tries++ { // who joins a cluster is told to begin anew: wkim/node.h
-		if n, err := startOnce(ctx, o); !errors.Is(err, ErrAgain) || tries == 3 {
+		if n, err := startOnce(ctx, o, held); !errors.Is(err, ErrAgain) || tries == 3 {
 			return n, err
 		}
 	}
 }
 
-func startOnce(ctx context.Context, o Options) (*Node, error) {
+func startOnce(ctx context.Context, o Options, held *heldNode) (*Node, error) {
 	config, err := newConfig(o)
 	if err != nil {
 		return nil, err
@@ -102,6 +112,20 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	if err := addHookEvents(config, o.Hooks); err != nil {
 		return nil, err
 	}
+	n, err := newNode(config, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.start(ctx, o, config, held); err != nil {
+		held.set(nil)
+		n.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// newNode makes a node that has not started yet.
+func newNode(config *C.wkim_config, o Options) (*Node, error) {
 	var native *C.wkim_node
 	if err := failure(C.native_node_new(&native, config)); err != nil {
 		return nil, err
@@ -109,13 +133,8 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n, err := wrapNode(native, o)
 	if err != nil {
 		C.wkim_node_free(native)
-		return nil, err
 	}
-	if err := n.start(ctx, o, config); err != nil {
-		n.Close()
-		return nil, err
-	}
-	return n, nil
+	return n, err
 }
 
 // wrapNode sets up calls and events for a node that has not started yet.
@@ -139,8 +158,6 @@ func wrapNode(native *C.wkim_node, o Options) (n *Node, err error) {
 
 // startHandlers connects the logger and the functions of o to a node that has not started yet.
 func (n *Node) startHandlers(o Options, config *C.wkim_config) error {
-	defaults := configText(config, "defaults")
-	n.events.progress.passesOn = defaults == "0.5" || defaults == "0.6"
 	if err := n.startLog(o.LogLevel); err != nil {
 		return err
 	}
@@ -153,7 +170,7 @@ func (n *Node) startHandlers(o Options, config *C.wkim_config) error {
 	return n.startDiscovery(o)
 }
 
-func (n *Node) start(ctx context.Context, o Options, config *C.wkim_config) error {
+func (n *Node) start(ctx context.Context, o Options, config *C.wkim_config, held *heldNode) error {
 	if err := n.startHandlers(o, config); err != nil {
 		return err
 	}
@@ -163,11 +180,13 @@ func (n *Node) start(ctx context.Context, o Options, config *C.wkim_config) erro
 	if err := failure(C.native_node_start(n.c)); err != nil {
 		return err
 	}
+	held.set(n)
 	for code := C.int(C.WKIM_ETIMEOUT); code != C.WKIM_OK; {
-		if err := ctx.Err(); err != nil {
+		if err := n.enter(ctx); err != nil {
 			return err
 		}
 		code = C.wkim_node_wait_ready(n.c, lookMs)
+		n.leave()
 		if code != C.WKIM_OK && code != C.WKIM_ETIMEOUT {
 			return &Error{Code: Code(code), Text: "the node will not be ready: " + Code(code).Error()}
 		}
@@ -212,8 +231,9 @@ func (n *Node) leave() { n.life.RUnlock() }
 // Close ends the node and everything that waits for it, within about ten seconds.  What was acknowledged
 // is on disk.  Later calls fail with ErrStopped; Close itself may be called again.
 //
-// Readers of events get the last ones first, and calls work while the program answers them.  If a reader
-// shows no work for two seconds, the node ends, and its channel still gives what is left.  See Answering.
+// Readers of events get the last ones first, and calls work while the program answers them.  Close waits
+// for the handlers of Handle until they return.  It waits for any other reader until that has shown no work
+// for two seconds, after which its channel still gives what is left.  See Answering.
 func (n *Node) Close() error {
 	if n.owner != nil {
 		return n.owner.Close()

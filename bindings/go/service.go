@@ -29,6 +29,7 @@ type Service struct {
 	*Node
 
 	options ServiceOptions
+	held    *heldNode
 	user    unsafe.Pointer
 	urls    map[string]string // by configuration key
 
@@ -40,8 +41,12 @@ type Service struct {
 }
 
 // StartService starts a service and returns when it serves clients. In a cluster that needs a
-// majority, so start the services of one process in separate goroutines.
+// majority, so start the services of one process in separate goroutines, or with StartServiceAsync.
 func StartService(ctx context.Context, o ServiceOptions) (*Service, error) {
+	return startService(ctx, o, nil)
+}
+
+func startService(ctx context.Context, o ServiceOptions, held *heldNode) (*Service, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -55,7 +60,7 @@ func StartService(ctx context.Context, o ServiceOptions) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{options: o, config: config}
+	s := &Service{options: o, held: held, config: config}
 	s.user = newUserData(s)
 	native := C.wkim_service_options{size: C.sizeof_wkim_service_options, prepare: prepareCallback,
 		release: releaseCallback, user: s.user, config_warnings: C.uint64_t(warnings)}
@@ -119,6 +124,8 @@ func (s *Service) waitStarted(ctx context.Context) error {
 			return err
 		case ctx.Err() != nil:
 			return fmt.Errorf("%v: %w", err, ctx.Err())
+		case s.held.isEmpty() && s.Node.runs():
+			s.held.set(s.Node)
 		}
 	}
 }
@@ -149,6 +156,7 @@ func (s *Service) prepare(native *C.wkim_node) C.int {
 }
 
 func (s *Service) release() {
+	s.held.set(nil)
 	if s.Node != nil {
 		s.Node.refuseCalls()
 		s.Node.detach()
@@ -200,8 +208,11 @@ func (s *Service) Search(ctx context.Context, scope SearchScope, request any) (j
 
 // Close closes the ports, finishes the running HTTP requests and stops the node as Node.Close does.
 func (s *Service) Close() error {
-	if s.Node != nil {
-		s.Node.finishEvents(func() C.wkim_ssize {
+	s.mu.Lock() // a start that is under way may replace the node
+	n := s.Node
+	s.mu.Unlock()
+	if n != nil {
+		n.finishEvents(func() C.wkim_ssize {
 			s.mu.Lock() // only meanwhile, since a reader may search
 			defer s.mu.Unlock()
 			return C.wkim_service_prepare_stop(s.service, stopMs)

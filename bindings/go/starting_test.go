@@ -3,6 +3,8 @@ package wkim_test
 import (
 	"context"
 	"fmt"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,6 +82,37 @@ func TestProceedEndsTheWaitOfAHeldNode(t *testing.T) {
 		must(t, first.Close())
 		is(t, errorOf(node.Cluster(ctx)), wkim.ErrStopped)
 	})
+}
+
+func TestProceedGivesUpAClusterThatHasLostItsData(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	addresses, roots := []string{freeAddress(), freeAddress(), freeAddress()}, []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	begin := func(id int) *wkim.Starting[*wkim.Node] {
+		keys := memberKeys(id, addresses...)
+		delete(keys, "defaults")
+		keys["rootDir"] = roots[id-1]
+		starting := wkim.StartAsync(ctx, wkim.Options{DataDir: roots[id-1] + "/data", Config: keys, Log: silent})
+		t.Cleanup(func() { _ = starting.Close() }) // the last members of a cluster may not stop in time
+		return starting
+	}
+	members := []*wkim.Starting[*wkim.Node]{begin(1), begin(2), begin(3)}
+	for _, root := range roots {
+		eventually(t, func() bool {
+			remembered, _ := os.ReadFile(root + "/members.json")
+			return strings.Count(string(remembered), `"address"`) == len(members)
+		})
+	}
+	for i, member := range members {
+		_ = member.Close()
+		must(t, os.RemoveAll(roots[i]+"/data"))
+	}
+	first, second := begin(1), begin(2)
+	held := ok(first.Node(ctx))
+	eventually(t, func() bool { return held.Proceed(ctx) == nil })
+	ok(second.Wait(ctx))
+	same(t, say(ctx, ok(first.Wait(ctx)), "ann", wkim.Person("bob"), "hello").Seq, 1)
 }
 
 func TestAHeldNodeEndsInThreeWays(t *testing.T) {

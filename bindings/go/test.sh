@@ -9,7 +9,7 @@ build=$root/build/go
 export SAY="$build/say"
 (cd "$root/test/sdk/go" && go build -mod=readonly -o "$SAY" ./say)
 sh "$root/test/sdk/npm.sh"
-go vet . && (cd "$root/test/perf/overhead" && go vet sends.go) || exit 1
+go vet ./... && (cd "$root/test/perf/overhead" && go vet sends.go) || exit 1
 # The full check of pointers that cross to C; before Go 1.21 it had another name.
 pointers=GOEXPERIMENT=cgocheck2
 case $(go env GOVERSION) in go1.19* | go1.20*) pointers=GODEBUG=cgocheck=2 ;; esac

@@ -55,7 +55,7 @@ type ImportOptions struct {
 }
 
 // ImportBundle imports bundles into the data directory of a node or service that does not run. Pass the options
-// that you will start it with; the import opens no client port and calls none of their functions. The node must
+// that you will start it with; the import opens no client port and calls no hook or data source. The node must
 // be alone, and others can join it afterwards.
 //
 // It also succeeds if records were left out, so check LeftOut. Once begun it runs to its end. After a failure the
@@ -128,6 +128,9 @@ func nodeForImport(ctx context.Context, into any) (n *Node, err error) {
 		return nil, err
 	}
 	if err = n.startLog(o.LogLevel); err == nil {
+		err = n.startDiscovery(o) // so that the library refuses a node that is going to join a cluster
+	}
+	if err == nil {
 		err = n.waitLock(ctx)
 	}
 	if err != nil {

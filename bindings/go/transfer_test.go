@@ -29,6 +29,10 @@ func TestABundleMovesDataToAService(t *testing.T) {
 	same(t, ok(wkim.ExportBundle(ctx, export)).Messages, 2)
 	is(t, errorOf(wkim.ExportBundle(ctx, export)), wkim.ErrExists)
 
+	joining := smallNode(t)
+	joining.Discover = func(context.Context) ([]wkim.Peer, error) { return nil, nil }
+	is(t, errorOf(wkim.ImportBundle(ctx, joining, wkim.ImportOptions{Dirs: []string{bundle}})), wkim.ErrUnsupported)
+
 	target := serviceOptions(t, "cluster: {slotCount: 2}")
 	is(t, errorOf(wkim.ImportBundle(ctx, target, wkim.ImportOptions{})), wkim.ErrInvalid)
 	same(t, ok(wkim.ImportBundle(ctx, target, wkim.ImportOptions{Dirs: []string{bundle}, DryRun: true})).Messages, 2)

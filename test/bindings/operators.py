@@ -137,6 +137,11 @@ class Operators(unittest.TestCase):
                         "-L", BUILD, "-lwkim", "-o", OUT / "cpp"], check=True)
         self.check(OUT / "cpp")
 
+    def test_go(self):
+        subprocess.run(["sh", "-ec", 'root=$0; . "$root/bindings/go/env.sh"; go build -buildvcs=false -o "$1"', ROOT, OUT / "go"],
+                       cwd=ROOT / "bindings/go/examples/cluster", check=True)
+        self.check(OUT / "go")
+
     def test_python(self):
         self.check(sys.executable, ROOT / "bindings/python/examples/cluster.py")
 

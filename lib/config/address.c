@@ -124,8 +124,8 @@ const char *wk_config_origin_mistake(const char *origin)
     if (!wk_config_host_valid(host, n))
         return "it has no valid host name or IP address";
     if (*port) {
-        const bool is_number = *port == ':' && port[1] > '0' &&
-                               !port[1 + strspn(port + 1, "0123456789")];
+        const bool is_number =
+            *port == ':' && port[1] > '0' && !port[1 + strspn(port + 1, "0123456789")];
 
         if (!is_number || strtol(port + 1, NULL, 10) > 65535)
             return "the port must be a number from 1 to 65535, without leading zeros";

@@ -82,29 +82,29 @@ static const struct form {
     const char *open, *close; /* close "": the template ends with its name */
     bool (*fits)(wkim_slice inside);
 } forms[] = {
-    { "${", "}", unfilled_is_anything },   /* shells, Compose, Terraform, GitHub Actions */
-    { "$${", "}", unfilled_is_anything },  /* the same, escaped once too often */
-    { "$(", ")", unfilled_is_anything },   /* shells, Kubernetes, make */
-    { "$$(", ")", unfilled_is_anything },  /* the same, escaped once too often */
-    { "{{", "}}", unfilled_is_anything },  /* Jinja, Go templates, Mustache */
-    { "{%", "%}", unfilled_is_anything },  /* Jinja */
-    { "<%", "%>", unfilled_is_anything },  /* ERB, EJS */
-    { "#{", "}#", unfilled_is_anything },  /* Azure Pipelines */
-    { "#{", "}", unfilled_is_anything },   /* Octopus, Ruby */
-    { "%{", "}", unfilled_is_anything },   /* Hiera */
-    { "%(", ")s", unfilled_is_anything },  /* supervisord */
+    { "${", "}", unfilled_is_anything },     /* shells, Compose, Terraform, GitHub Actions */
+    { "$${", "}", unfilled_is_anything },    /* the same, escaped once too often */
+    { "$(", ")", unfilled_is_anything },     /* shells, Kubernetes, make */
+    { "$$(", ")", unfilled_is_anything },    /* the same, escaped once too often */
+    { "{{", "}}", unfilled_is_anything },    /* Jinja, Go templates, Mustache */
+    { "{%", "%}", unfilled_is_anything },    /* Jinja */
+    { "<%", "%>", unfilled_is_anything },    /* ERB, EJS */
+    { "#{", "}#", unfilled_is_anything },    /* Azure Pipelines */
+    { "#{", "}", unfilled_is_anything },     /* Octopus, Ruby */
+    { "%{", "}", unfilled_is_anything },     /* Hiera */
+    { "%(", ")s", unfilled_is_anything },    /* supervisord */
     { "<path:", ">", unfilled_is_anything }, /* Argo CD */
-    { "`", "`", unfilled_is_words },       /* shells */
-    { "<", ">", unfilled_is_words },       /* manuals, and Go's <no value> */
-    { "((", "))", unfilled_is_words },     /* Concourse */
-    { "[[", "]]", unfilled_is_words },     /* Nomad Pack */
-    { "{", "}", unfilled_is_name },        /* Python */
-    { "%", "%", unfilled_is_name },        /* Windows */
-    { "@", "@", unfilled_is_name },        /* Maven, CMake */
-    { "__", "__", unfilled_is_name },      /* sed scripts */
-    { "$env:", "", unfilled_is_anything }, /* PowerShell */
-    { "$$", "", unfilled_is_name },        /* shells, escaped once too often */
-    { "$", "", unfilled_is_name },         /* shells */
+    { "`", "`", unfilled_is_words },         /* shells */
+    { "<", ">", unfilled_is_words },         /* manuals, and Go's <no value> */
+    { "((", "))", unfilled_is_words },       /* Concourse */
+    { "[[", "]]", unfilled_is_words },       /* Nomad Pack */
+    { "{", "}", unfilled_is_name },          /* Python */
+    { "%", "%", unfilled_is_name },          /* Windows */
+    { "@", "@", unfilled_is_name },          /* Maven, CMake */
+    { "__", "__", unfilled_is_name },        /* sed scripts */
+    { "$env:", "", unfilled_is_anything },   /* PowerShell */
+    { "$$", "", unfilled_is_name },          /* shells, escaped once too often */
+    { "$", "", unfilled_is_name },           /* shells */
 };
 
 /* The length of the template of this form with which the text begins, or 0. */

@@ -101,6 +101,9 @@ class Forms(unittest.TestCase):
             self.assertIn(f"wk.yaml:{line}: a no-break space", self.check(QUIET + text, code=code))
         self.check(QUIET + "# a\u00a0b\nmanagerUID: 'it''s\u00a0b' # c\u00a0d\njwt.issuer: \"a\\\"\u00a0b\"", "--strict-config")
 
+    def test_a_file_without_an_end_is_refused(self):
+        self.assertIn("must be UTF-8", self.check("", "--config", "/dev/zero", code=78))
+
     def test_an_origin_that_no_browser_sends_gets_a_warning(self):
         usable = ["*", "null", "file://", "https://App.example", "http://localhost:5173", "http://[::1]:3000", "http://10.0.0.1",
                   "capacitor://localhost", "chrome-extension://abcdef", "https://xn--bcher-kva.example", "app://."]

@@ -184,9 +184,10 @@ static int yaml_pass(struct loader *l, FILE *f,
     return ok;
 }
 
-static void yaml_read(struct loader *l, FILE *f)
+static void yaml_read(struct loader *l, FILE *f, long size)
 {
-    yaml_find_odd_spaces(l, f);
+    if (size > 0) /* a device has no size, and may have no end */
+        yaml_find_odd_spaces(l, f);
     if (yaml_pass(l, f, yaml_check))
         (void)yaml_pass(l, f, yaml_load);
 }
@@ -226,6 +227,6 @@ void wk_config_file(wkim_config *cfg, const char *path, int ignore_missing, stru
     else if (size > FILE_BYTES_MAX)
         wk_problems_add(p, 1, "config: \"%s\" is larger than %ld bytes", path, FILE_BYTES_MAX);
     else
-        yaml_read(&l, f);
+        yaml_read(&l, f, size);
     (void)fclose(f);
 }

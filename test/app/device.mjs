@@ -1,22 +1,59 @@
 // A user's device for the tests of the cache: one storage and one network, which its tabs share.
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
+import fs from 'node:fs';
 import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
+import os from 'node:os';
 import { text } from 'node:stream/consumers';
+import { repository } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
 import { App, RUNS } from './client.mjs';
 
-// Takes any upload. `objects` has them by their paths.
+// Takes any upload, and lets browsers cache downloads. `objects` has them by their paths, and `gate` may hold an upload back.
 export async function mockBucket() {
   const objects = new Map();
+  const bucket = { objects, gate: undefined };
   const server = createServer(async (request, response) => {
     response.setHeader('Access-Control-Allow-Origin', '*').setHeader('Access-Control-Allow-Headers', '*').setHeader('Access-Control-Allow-Methods', '*');
     const path = request.url.split('?')[0];
+    if (request.method === 'GET') response.setHeader('Cache-Control', 'private,max-age=900');
+    if (request.method === 'PUT') await bucket.gate?.(request);
     if (request.method === 'PUT') objects.set(path, Buffer.from(await text(request.setEncoding('latin1')), 'latin1'));
     response.end(request.method === 'GET' ? objects.get(path) : undefined);
   }).listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
-  return { objects, read: (id) => String([...objects].find(([path]) => path.endsWith(id))?.[1]),
-    files: { s3: { publicUrl: `http://127.0.0.1:${server.address().port}`, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } };
+  return Object.assign(bucket, { read: (id) => String([...objects].find(([path]) => path.endsWith(id))?.[1]),
+    files: { s3: { publicUrl: `http://127.0.0.1:${server.address().port}`, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } });
+}
+
+// The adapter of release 0.7.0, from git, as a script that defines `released`. `more` are further exports.
+// It has the packages of that release's demo, of which `idb` is kept for this.
+export function releasedScript(more = '') {
+  const [folder, web] = [fs.mkdtempSync(`${os.tmpdir()}/wkim-adapter-`), `${repository}/server/web/`];
+  try {
+    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', '38844edc:bindings/typescript/src'], { cwd: repository }) });
+    return createRequire(web)('esbuild').buildSync({ bundle: true, write: false, globalName: 'released', nodePaths: [`${web}node_modules`],
+      stdin: { resolveDir: folder, contents: `export * as adapter from './index.ts'; export { cache } from './cache/index.ts'; ${more}` } }).outputFiles[0].text;
+  } finally {
+    fs.rmSync(folder, { recursive: true });
+  }
+}
+
+export const EXPIRED = { status: 403, body: 'Request has expired', header() {} };
+export const never = () => new Promise(() => {});
+let lastTimer;
+
+// Notes the newest timer, in both runtimes. When a PUT begins, that is its limit of silence.
+export function watchTimers() {
+  if (lastTimer) return;
+  const { setTimeout: set } = globalThis;
+  lastTimer = {};
+  globalThis.setTimeout = (call, ms, ...rest) => {
+    const timer = set(call, ms, ...rest);
+    lastTimer = { ms, get cleared() { return timer._destroyed; }, fire() { clearTimeout(timer); call(); } };
+    return timer;
+  };
 }
 
 export class Device {
@@ -27,6 +64,16 @@ export class Device {
   fault;
   /** Gets each request, and may return a promise that holds it back. */
   gate;
+  /** Gets each request's route, and may return its response. */
+  answer;
+  /** Gets each upload, and may return its response or a promise. `waitOut` lets the upload's `limit` pass at once. */
+  put;
+  /** As on Android, a larger item can be written but not read. */
+  itemMax = Infinity;
+  totalMax = Infinity;
+  unreadable = new Set();
+  /** Whether the storage has the method `remove`, which 0.7.0 did not ask for. */
+  removes = false;
 
   constructor(server, uid) {
     Object.assign(this, { server, uid });
@@ -48,23 +95,33 @@ export class Device {
       await this.fault?.(name, args[0]);
       return tab.dead ? [] : work(...args);
     };
-    return { get: call('get', (key) => items.get(key)), keys: call('keys', () => [...items.keys()]),
+    const read = (key) => {
+      if (this.unreadable.has(key) || items.get(key)?.length > this.itemMax) throw new Error('the row is too big');
+      return items.get(key);
+    };
+    const remove = (key) => [items, this.unreadable].forEach((all) => all.delete(key));
+    return { get: call('get', read), keys: call('keys', () => [...items.keys()]), ...this.removes && { remove: call('remove', remove) },
       update: call('update', (key, change) => {
-        const value = change(items.get(key));
-        if (value === undefined) items.delete(key);
-        else items.set(key, value);
+        const value = change(read(key));
+        if (value === undefined) return remove(key);
+        if ([...items].reduce((sum, [other, { length }]) => sum + (other === key ? 0 : length), value.length) > this.totalMax) throw new Error('the disk is full');
+        items.set(key, value);
       }) };
   }
 
-  // `limits` are the options of the cache; null opens a tab without one.
-  async open({ run = RUNS[1], limits = {}, ...options } = {}) {
+  // `limits` are the options of the cache; null opens a tab without one. `release` is another adapter, with its `cache`.
+  async open({ run = RUNS[1], limits = {}, release, ...options } = {}) {
     const token = await this.server.token(this.uid, 1);
-    const tab = Object.assign(new App(run, this.server), { paths: [] });
-    const request = async ({ url, method, headers, body }) => {
+    const tab = Object.assign(new App(run, this.server), { paths: [] }, release);
+    const request = async ({ url, method, headers, body }, onAbort, onProgress) => {
+      const limit = lastTimer;
       const path = method === 'PUT' ? 'PUT' : new URL(url).pathname;
       await this.gate?.(path, tab);
+      if (this.answer?.(path)) return this.answer(path);
       if (!this.online || tab.dead) throw new Error('there is no network');
       tab.paths.push(path);
+      const given = method === 'PUT' && await this.put?.({ url, body, onAbort, onProgress, limit, waitOut: () => limit.cleared || limit.fire() });
+      if (given) return given;
       const response = await fetch(url, { method, headers, body: typeof body === 'object' ? new Uint8Array(await body.arrayBuffer()) : body });
       return { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
     };
@@ -101,7 +158,7 @@ export class Device {
   }
 
   end() {
-    this.fault = this.gate = undefined;
+    this.fault = this.gate = this.put = undefined;
     [...this.tabs].forEach((tab) => this.close(tab));
   }
 }

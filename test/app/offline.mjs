@@ -1,5 +1,6 @@
 // The adapter's cache, its shared outbox and its observables: single cases, and then a seeded random model with reloads,
-// two tabs, offline periods and a failing storage. SEEDS, FIRST_SEED and STEPS vary the model, and ONLY selects by name.
+// two tabs, offline periods, uploads that stall or expire, and a failing storage.
+// SEEDS, FIRST_SEED and STEPS vary the model, and ONLY selects by name.
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
@@ -8,7 +9,8 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { RUNS, same } from './client.mjs';
-import { Device, mockBucket, sendFile, show, wordsOf } from './device.mjs';
+import { Device, EXPIRED, mockBucket, never, sendFile, show, watchTimers, wordsOf } from './device.mjs';
+import { files } from './files.mjs';
 
 const { SEEDS = 2, FIRST_SEED = 1, STEPS = 30, ONLY = '' } = process.env;
 const bucket = await mockBucket();
@@ -398,6 +400,7 @@ async function settle(walk) {
     if (!faulty) same(stored.filter((words) => round.includes(words)), round);
   }
   queued.forEach((item) => { item.done = true; });
+  device.unreadable.clear(); // What those items held must not be sent a second time.
   walk.faulty = false;
 }
 
@@ -408,7 +411,8 @@ function stepsOf(walk) {
     const item = { id: ids[random(2)], words: `own ${queued.length}`, fate: 'stored' };
     const message = await send(pick(device.tabs), item.id, item.words);
     queued.push(Object.assign(item, { no: message.clientMsgNo }));
-    if (!walk.faulty) await eventually('it is saved', () => device.text.includes(message.clientMsgNo) || message.messageSeq);
+    const isSaved = () => device.text.includes(message.clientMsgNo) && !new RegExp(`"${message.clientMsgNo}":\\{[^}]*"saving"`).test(device.text);
+    if (!walk.faulty) await eventually('it is saved', () => isSaved() || message.messageSeq);
   };
   // With a failing storage, a message that neither the server nor a tab has may be lost.
   const excuseUnheld = async (items) => {
@@ -430,7 +434,12 @@ function stepsOf(walk) {
     how();
     return excuseUnheld(queued.filter(({ no }) => text.includes(no)));
   });
+  const troubled = (trouble) => () => {
+    walk.troubles.set(`own ${queued.length}`, trouble);
+    return steps.file();
+  };
   const steps = {
+    stalledFile: troubled('stall'), expiredFile: troubled('expire'),
     text: queue((tab, id, words) => tab.send(id, 2, words)), file: queue(sendFile), textAgain: () => steps.text(),
     change: () => any(changes), changeAgain: () => any(changes),
     offline: () => device.disconnect(), online: () => device.connect(),
@@ -454,10 +463,26 @@ function stepsOf(walk) {
     storage: () => any({
       flaky: fault(() => { let calls = 0; device.fault = () => { if (++calls % 3 === 0) throw new Error('flaky'); }; }),
       full: fault(() => { device.fault = (name) => { if (name === 'update') throw new Error('full'); }; }),
+      unreadable: destroy(() => device.items.size && device.unreadable.add(pick([...device.items.keys()].sort()))),
+      unreadableFiles: fault(() => [...device.items.keys()].filter((key) => key.includes(':file:')).forEach((key) => device.unreadable.add(key))),
       evicted: destroy(() => device.items.clear()),
       damaged: destroy(() => device.items.forEach((value, key) => device.items.set(key, value.slice(0, -3)))) }),
   };
   return steps;
+}
+
+// A troubled file's first upload stalls, or its first URL has expired. Neither excuses its loss or a change of order.
+function troubledUploads({ troubles, met }) {
+  const expired = new Set();
+  return async ({ url, body, waitOut }) => {
+    const words = Buffer.from(await body.arrayBuffer()).toString();
+    const trouble = troubles.get(words);
+    if (troubles.delete(words)) met[trouble]++;
+    if (trouble === 'expire') expired.add(url);
+    if (trouble !== 'stall') return expired.has(url) ? EXPIRED : undefined;
+    waitOut();
+    return never();
+  };
 }
 
 // The user writes to the first two chats, and comes and goes in the third.
@@ -469,8 +494,10 @@ async function model(seed) {
   const [device, trace, queued] = [await deviceOf(...ids), [], []];
   const any = (actions) => actions[trace[trace.push(pick(Object.keys(actions))) - 1]]();
   const open = async () => withViews(await device.open({ run: RUNS[random(4) ? 1 : 0] }), ids);
-  const walk = { device, ids, trace, queued, random, pick, any, open, faulty: false };
+  const walk = { device, ids, trace, queued, random, pick, any, open, faulty: false, troubles: new Map(), met: { stall: 0, expire: 0 } };
   const steps = stepsOf(walk);
+  watchTimers();
+  Object.assign(device, { put: troubledUploads(walk), removes: seed % 2 === 0 });
   await open();
   await open();
   for (let step = 1; step <= STEPS; step++) {
@@ -478,13 +505,15 @@ async function model(seed) {
     await any(steps);
     if (step % 10 === 0) await settle(walk);
   }
-  return ['stored', 'discarded', 'either'].map((fate) => `${fate} ${queued.filter((item) => item.fate === fate).length}`).join(', ');
+  const fates = ['stored', 'discarded', 'either'].map((fate) => `${fate} ${queued.filter((item) => item.fate === fate).length}`).join(', ');
+  return `${fates}; stalled ${walk.met.stall}, expired ${walk.met.expire}, unreadable ${trace.filter((step) => step.startsWith('unreadable')).length}`;
 }
 
 try {
   await server.start();
   await copying();
   await sending();
+  await files({ check, deviceOf, becomes, storedBy, history, server, bucket });
   await observing();
   for (let seed = Number(FIRST_SEED); seed < Number(FIRST_SEED) + Number(SEEDS); seed++) {
     await check(`a random model with tabs, reloads and faults, seed ${seed}`, () => model(seed));

@@ -41,8 +41,9 @@ app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; e
 	@sh test/suites.sh "sh test/network.sh node test/app/uni.mjs" "sh test/network.sh node test/app/adapter.mjs crossed" \
 	  "sh test/network.sh node test/app/delivery.mjs crossed"
 
-perf-client: server app-packages ## a history page on the client port against the API port; an app's start with and without the cache
+perf-client: server app-packages ## a history page on the client port against the API port; an app's start, and a large file, with and without the cache
 	$(call install_deps,wrk python3-jwt $(DEPS_BROWSER))
 	@sh test/network.sh python3 test/app/bench.py
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/network.sh node test/app/bench_start.mjs
+	@sh test/network.sh node test/app/bench_file.mjs

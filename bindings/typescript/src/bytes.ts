@@ -2,6 +2,7 @@
 
 const BASE64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
 const SIXTHS = Array.from({ length: 128 }, (_, code) => BASE64.indexOf(String.fromCharCode(code)));
+const PADDING = '='.charCodeAt(0);
 const CHUNK = 4096; // A call with too many arguments overflows the stack.
 // One well-formed UTF-8 sequence, or else one byte that is not ASCII.
 const SEQUENCE = new RegExp('(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|[\xe1-\xec\xee\xef][\x80-\xbf]'
@@ -31,21 +32,24 @@ export function toText(bytes: ArrayLike<number>): string {
 }
 
 export function toBase64(bytes: Uint8Array): string {
-  const digits: string[] = [];
-  for (let at = 0; at < bytes.length; at += 3) {
+  const digits = new Uint8Array(Math.ceil(bytes.length / 3) * 4).fill(PADDING);
+  for (let at = 0, to = 0; at < bytes.length; at += 3, to += 4) {
     const bits = bytes[at] << 16 | bytes[at + 1] << 8 | bytes[at + 2];
-    for (let i = 0; i < 4; i++) digits.push(at + i > bytes.length ? '=' : BASE64[bits >> 18 - 6 * i & 63]);
+    for (let i = 0; i < 4 && at + i <= bytes.length; i++) digits[to + i] = BASE64.charCodeAt(bits >> 18 - 6 * i & 63);
   }
-  return digits.join('');
+  let text = '';
+  for (let at = 0; at < digits.length; at += CHUNK) text += String.fromCharCode.apply(null, digits.subarray(at, at + CHUNK) as unknown as number[]);
+  return text;
 }
 
 export function fromBase64(text: string): Uint8Array {
   const digits = text.replace(/[^A-Za-z0-9+/]/g, '');
-  const sixth = (at: number): number => SIXTHS[digits.charCodeAt(at)];
-  return new Uint8Array(digits.length * 3 >> 2).map((_, i) => {
-    const at = i + Math.floor(i / 3);
-    return (sixth(at) << 6 | sixth(at + 1)) >> 4 - 2 * (i % 3);
-  });
+  const bytes = new Uint8Array(digits.length * 3 >> 2);
+  for (let at = 0, to = 0, bits = 0; at < digits.length; at++) {
+    bits = bits << 6 | SIXTHS[digits.charCodeAt(at)];
+    if (at & 3) bytes[to++] = bits >> 6 - 2 * (at & 3);
+  }
+  return bytes;
 }
 
 export function concat(first: ArrayLike<number>, second: ArrayLike<number>): Uint8Array {

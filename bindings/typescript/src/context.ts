@@ -58,6 +58,8 @@ export interface Events {
   room: RoomState;
   /** Everybody who is typing in the channel now. */
   typing: { channel: wk.Channel; uids: string[] };
+  /** This tab has sent more of a message's file. `progress` goes from 0 to 1, and begins again if the upload does. */
+  upload: { channel: wk.Channel; message: wk.Message; progress: number };
   /** An upload, the store or a listener failed, or background work that will be tried again. After `close`, a message failed. */
   error: unknown;
 }
@@ -65,10 +67,14 @@ export interface Events {
 export class Context {
   readonly im: wk.WKSDK;
   private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
-    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], answer: [], room: [], typing: [], error: [] };
+    { connection: [], synced: [], update: [], profile: [], group: [], members: [], stream: [], answer: [], room: [], typing: [], upload: [], error: [] };
   private readonly undo: (() => void)[] = [];
   /** Told when an unsent message changes its status or is given up. */
   readonly outbox: ((message: wk.Message) => void)[] = [];
+  /** Told when the socket is given up because the network has gone silent. */
+  readonly silenceListeners = new Set<() => void>();
+  /** `Date.now()` by the server's clock, as far as that is known. */
+  serverTime = (): number => Date.now();
   /** The live channels that have proved to be rooms. One that was left stays, for late messages and open timelines. */
   readonly roomIds = new Set<string>();
   readonly joinedRooms = new Set<string>();

@@ -49,6 +49,8 @@ export interface Device {
   cursor(channel: wk.Channel): Promise<string | undefined>;
   /** Resolves when the server has the read position, or when it waits for the connection. */
   read(channel: wk.Channel, seq: number): Promise<void>;
+  /** A link from the server, or one that was kept if the server cannot be reached. */
+  fileUrl(channel: wk.Channel, fileId: string, name?: string): Promise<string>;
   /** Removes all that the device has of this user, and writes no more. */
   clear(): Promise<void>;
 }

@@ -44,6 +44,7 @@ export class Expiry {
       if (diff) this.offsetMs = (diff.gte('9223372036854775808') ? diff.minus('18446744073709551616') : diff).toNumber();
       notify(reason, connack);
     });
+    context.serverTime = () => Date.now() + this.offsetMs;
     context.onClose(() => clearTimeout(this.timer));
   }
 

@@ -1,44 +1,36 @@
 // Attachments: uploads for the SDK's media messages, and download links.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, retrying, succeeded } from './api.js';
+import { ApiError } from './api.js';
 import type { Context } from './context.js';
 import { Canceller, type FileData } from './platform.js';
+import type { Link } from './profiles.js';
+import { Transfer } from './transfer.js';
 
 export const FILE_ID = /^[0-9a-f]{32}(\/[0-9a-f]{32}){2}$/;
-const ALREADY_THERE = 412;
 
 /** Without a channel, the file is an avatar. */
 export async function upload(context: Context, channel: wk.Channel | null, file: FileData,
-  canceller: Canceller = new Canceller()): Promise<string> {
-  const target = await context.post<{ file_id: string; url: string; headers: Record<string, string> }>(
-    '/file/upload', channel,
-    { size: file.size, content_type: file.type || 'application/octet-stream', avatar: channel ? undefined : true });
-  await retrying(async () => {
-    const response = await canceller
-      .request(context.platform, { url: target.url, method: 'PUT', headers: target.headers, body: file })
-      .catch((error) => {
-        throw canceller.reason ?? new ApiError(0, 'upload_failed',
-          `${target.url.split('/', 3).join('/')} is unreachable, or the bucket's CORS rules refuse this page: ${error}`);
-      });
-    if (!succeeded(response) && response.status !== ALREADY_THERE) {
-      throw new ApiError(response.status, 'upload_failed', `the bucket refused the upload: ${response.body}`);
-    }
-  });
-  return target.file_id;
+  canceller: Canceller = new Canceller(), onProgress?: (progress: number) => void): Promise<string> {
+  return new Transfer(context, channel, file, canceller, onProgress).run();
 }
 
 // Senders choose the text of a payload, so anything but a file id is refused.
-export async function fileUrl(context: Context, channel: wk.Channel, fileId: string, name?: string): Promise<string> {
+export async function fileLink(context: Context, channel: wk.Channel, fileId: string, name?: string, tries?: number): Promise<Link> {
   if (!FILE_ID.test(fileId)) throw new ApiError(400, 'invalid_request', 'this is not a file id');
   const body = { file_ids: [fileId], names: name ? [name] : undefined };
-  return (await context.post<{ links: { url: string }[] }>('/file/links', channel, body)).links[0].url;
+  return (await context.post<{ links: Link[] }>('/file/links', channel, body, tries)).links[0];
+}
+
+export async function fileUrl(context: Context, channel: wk.Channel, fileId: string, name?: string): Promise<string> {
+  return context.device ? context.device.fileUrl(channel, fileId, name) : (await fileLink(context, channel, fileId, name)).url;
 }
 
 /** With `defaults: 0.7`, an upload that fails together with the connection is repeated after the next connect. */
-async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, canceller: Canceller): Promise<string> {
+async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, canceller: Canceller,
+  onProgress?: (progress: number) => void): Promise<string> {
   for (;;) {
     try {
-      return await upload(context, channel, content.file, canceller);
+      return await upload(context, channel, content.file, canceller, onProgress);
     } catch (error) {
       const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
       if (!offline || !context.hasNewDefaults) throw error;
@@ -49,7 +41,7 @@ async function uploadWhenOnline(context: Context, { channel, content }: wk.Messa
   }
 }
 
-export function uploadTask(context: Context, message: wk.Message): wk.MessageTask {
+export function uploadTask(context: Context, message: wk.Message, onProgress?: (progress: number) => void): wk.MessageTask {
   const { sdk: { MessageTask, MessageStatus, TaskStatus }, im: { chatManager: { sendingQueues } } } = context;
   const task = new MessageTask(message);
   const packet = sendingQueues.get(message.clientSeq) as wk.SendPacket;
@@ -62,7 +54,7 @@ export function uploadTask(context: Context, message: wk.Message): wk.MessageTas
     task.status = TaskStatus.processing;
     try {
       message.content.url = message.content.remoteUrl =
-        await uploadWhenOnline(context, message, canceller);
+        await uploadWhenOnline(context, message, canceller, onProgress);
       if (canceller.reason) throw canceller.reason;
       if (!context.closed) sendingQueues.set(message.clientSeq, packet);
       task.status = TaskStatus.success;

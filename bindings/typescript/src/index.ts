@@ -341,8 +341,8 @@ class Chat {
   }
 
   /** Returns a file id for a payload of your own. The SDK's media messages upload their file themselves. */
-  upload(channel: wk.Channel, file: FileData): Promise<string> {
-    return upload(this.context, channel, file);
+  upload(channel: wk.Channel, file: FileData, onProgress?: (progress: number) => void): Promise<string> {
+    return upload(this.context, channel, file, undefined, typeof onProgress === 'function' ? onProgress : undefined);
   }
 
   /** An expiring URL for the file id in a message's `content.url`. A download is saved as `name`. */

@@ -47,6 +47,9 @@ export class Liveness {
     if (!pinged && silentMs >= PING_AFTER_MS) return this.probe();
     this.count(silentMs);
     // Rounding keeps a few short messages, or a timer that is a little late, from moving the verdict by a whole tick.
-    if (pinged && silentMs + TICK_MS / 2 > DEAD_AFTER_MS + transferMs(this.unansweredBytes())) connectManager.reConnect();
+    const isDead = pinged && silentMs + TICK_MS / 2 > DEAD_AFTER_MS + transferMs(this.unansweredBytes());
+    if (!isDead) return;
+    connectManager.reConnect();
+    this.context.silenceListeners.forEach((listener) => listener());
   }
 }

@@ -21,8 +21,57 @@ export interface HttpResponse {
 }
 
 export interface Platform {
-  /** Resolves with a response of any status. Pass `onAbort` a function that cancels the request, if you can. */
-  request(request: HttpRequest, onAbort: (abort: () => void) => void): Promise<HttpResponse>;
+  /**
+   * Resolves with a response of any status. Pass `onAbort` a function that cancels the request, if you can.
+   * An upload has `onProgress`. Call it with the bytes that have been sent so far, if you can tell.
+   */
+  request(request: HttpRequest, onAbort: (abort: () => void) => void, onProgress?: (sent: number) => void): Promise<HttpResponse>;
+}
+
+const COUNTED_BYTES = 16 << 10;
+
+export function isBlob(file: unknown): file is Blob {
+  return typeof Blob !== 'undefined' && file instanceof Blob;
+}
+
+/** A browser's `fetch` does not tell how an upload goes. */
+function uploadByXhr({ url, method, headers }: HttpRequest, body: Blob | ArrayBuffer, onAbort: (abort: () => void) => void,
+  onProgress: (sent: number) => void): Promise<HttpResponse> {
+  return new Promise((resolve, reject) => {
+    const xhr = new XMLHttpRequest();
+    xhr.open(method, url);
+    Object.entries(headers).forEach(([name, value]) => xhr.setRequestHeader(name, value));
+    if (xhr.upload) xhr.upload.onloadstart = xhr.upload.onprogress = ({ loaded }) => onProgress(loaded);
+    xhr.onload = () => resolve({ status: xhr.status, body: xhr.responseText, header: (name) => xhr.getResponseHeader(name) });
+    xhr.onerror = xhr.onabort = xhr.ontimeout = () => reject(new Error('the request failed'));
+    xhr.send(body);
+    onAbort(() => xhr.abort());
+  });
+}
+
+/** Node.js reads a Blob through its `stream`, as fast as the socket takes it. A stream as the body would lack a length. */
+function counting(body: Blob | ArrayBuffer, onProgress: (sent: number) => void): Blob | ArrayBuffer {
+  if (typeof Blob === 'undefined' || typeof ReadableStream === 'undefined') return body;
+  const blob = isBlob(body) ? body : new Blob([body]);
+  const stream = (): ReadableStream<Uint8Array> => {
+    const reader = blob.stream().getReader();
+    let [rest, sent] = [new Uint8Array(0), 0];
+    return new ReadableStream({
+      async pull(controller) {
+        onProgress(sent);
+        while (!rest.length) {
+          const { done, value } = await reader.read();
+          if (done) return controller.close();
+          rest = value;
+        }
+        const chunk = rest.slice(0, COUNTED_BYTES);
+        [rest, sent] = [rest.subarray(chunk.length), sent + chunk.length];
+        controller.enqueue(chunk);
+      },
+      cancel: (reason) => reader.cancel(reason),
+    }, { highWaterMark: 0 });
+  };
+  return Object.assign(new Blob([blob], { type: blob.type }), { stream });
 }
 
 /** For browsers, Node.js and React Native. */
@@ -31,12 +80,16 @@ export function fetchPlatform(custom?: (url: string, init: RequestInit) => Promi
     throw new TypeError('there is no fetch here: pass the option platform, such as uniPlatform(uni.request)');
   }
   return {
-    async request({ url, method, headers, body }, onAbort) {
+    async request(request, onAbort, onProgress) {
+      const { url, method, headers, body: given } = request;
       const controller = typeof AbortController === 'undefined' ? undefined : new AbortController();
       onAbort(() => controller?.abort());
-      const native = typeof body !== 'object' || (typeof Blob !== 'undefined' && body instanceof Blob);
-      const response = await (custom ?? fetch)(url,
-        { method, headers, body: native ? body : await body.arrayBuffer(), signal: controller?.signal });
+      let body = typeof given !== 'object' || isBlob(given) ? given : await given.arrayBuffer();
+      if (onProgress && typeof body === 'object') {
+        if (typeof XMLHttpRequest !== 'undefined') return uploadByXhr(request, body, onAbort, onProgress);
+        body = counting(body, onProgress);
+      }
+      const response = await (custom ?? fetch)(url, { method, headers, body, signal: controller?.signal });
       return { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
     },
   };
@@ -96,14 +149,17 @@ export function uniPlatform(request: (options: UniRequest) => unknown): Platform
 /** Cancels requests, also where the platform cannot. */
 export class Canceller {
   reason?: Error;
+  /** They are cancelled with this one, but can also be cancelled alone. */
+  readonly followers = new Set<Canceller>();
   private stop?: (reason: Error) => void;
 
   cancel(reason: Error): void {
     this.reason ??= reason;
     this.stop?.(reason);
+    this.followers.forEach((follower) => follower.cancel(reason));
   }
 
-  request(platform: Platform, request: HttpRequest): Promise<HttpResponse> {
+  request(platform: Platform, request: HttpRequest, onProgress?: (sent: number) => void): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       if (this.reason) throw this.reason;
       this.stop = reject;
@@ -113,7 +169,7 @@ export class Canceller {
           reject(reason);
           abort();
         };
-      }).then(resolve, reject);
+      }, onProgress).then(resolve, reject);
     });
   }
 }

@@ -31,7 +31,12 @@ export interface Row extends Pick<wk.SendPacket, 'clientMsgNo' | 'channelID' | '
   timestamp: number;
   reason?: number;
   /** With a file, the payload has a placeholder for `url`, which is set by the upload. Only a cache keeps such rows. */
-  file?: { size: number; type: string };
+  file?: {
+    size: number;
+    type: string;
+    /** Counts how often the app has put another file into the failed message. */
+    version?: number;
+  };
   url?: string;
 }
 
@@ -46,7 +51,7 @@ export interface Outcome {
 export interface Kept {
   rows: Row[];
   ended: Map<string, Outcome>;
-  files?: Map<string, FileData>;
+  files?: Map<string, FileData | undefined>;
 }
 
 export interface Keeper {
@@ -63,6 +68,8 @@ export interface Keeper {
     /** Refreshes, and resolves with whether this tab may send the message now. */
     take(packet: wk.SendPacket): Promise<boolean>;
     release(packet: wk.SendPacket): void;
+    /** The saved copy of the message's file, if there is one. Rejects if that is damaged or unreadable. */
+    file(packet: wk.SendPacket): Promise<FileData | undefined>;
     /** Resolves with the file id that the message has to use, which is that of the first tab to bring one. */
     agree(unsent: Unsent, url: string): Promise<string>;
   };

@@ -55,6 +55,8 @@ export class Sending {
   private readonly uploading = new WeakSet<wk.SendPacket>();
   /** Those that are in the queue already, and upload their file when they are first. */
   private readonly uploads = new WeakMap<wk.SendPacket, QueuedUpload>();
+  /** How much of its file each has sent. */
+  private readonly progresses = new WeakMap<wk.SendPacket, number>();
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
@@ -88,7 +90,7 @@ export class Sending {
   uploadTask(message: wk.Message): wk.MessageTask {
     const { context, manager } = this;
     const keepsPlace = !!this.saved?.turns || (context.hasNewDefaults && !context.im.connectManager.connected());
-    if (!keepsPlace) return uploadTask(context, message);
+    if (!keepsPlace) return uploadTask(context, message, (progress) => this.progressed(message, progress));
     const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
     const upload = new QueuedUpload(context, packet, message);
     const unsent = this.find(message);
@@ -106,12 +108,18 @@ export class Sending {
     return this.find(message)?.reason;
   }
 
+  progress(message: wk.Message): number | undefined {
+    const unsent = this.find(message);
+    return unsent?.message.status === this.context.sdk.MessageStatus.Wait ? this.progresses.get(unsent.packet) : undefined;
+  }
+
   resend(given: wk.Message): boolean {
     const { sdk, im: { config, taskManager } } = this.context;
     const message = this.writable(given);
     const packet = this.find(message)?.packet;
     if (!packet || message.status !== sdk.MessageStatus.Fail) return false;
     message.status = sdk.MessageStatus.Wait;
+    this.progresses.delete(packet);
     this.manager.sendingQueues.set(packet.clientSeq, packet);
     if (!this.saved?.turns) this.restore(); // Another tab may have discarded it.
     const task = this.uploading.has(packet) && config.provider.messageUploadTask(message);
@@ -154,6 +162,13 @@ export class Sending {
 
   private changed(unsent?: Unsent): void {
     if (unsent) this.context.notify(this.context.outbox, unsent.message);
+  }
+
+  private progressed(given: wk.Message, progress: number): void {
+    const unsent = this.find(given);
+    if (!unsent) return;
+    this.progresses.set(unsent.packet, progress);
+    this.context.emit('upload', { channel: unsent.message.channel, message: unsent.message, progress });
   }
 
   // The SDK makes a packet, queues it or starts its upload, and then announces its message.
@@ -334,6 +349,7 @@ export class Sending {
     const unsent = this.unsent.get(clientSeq);
     this.dequeue(clientSeq);
     this.unsent.delete(clientSeq);
+    unsent?.upload?.task.cancel(); // The SDK's task manager does not know those of restored messages.
     if (unsent) this.failed.delete(unsent);
     if (unsent && !unsent.packet.noPersist) this.saved?.remove(unsent.packet, outcomeOf(unsent));
     this.changed(unsent);
@@ -387,13 +403,15 @@ export class Sending {
     const wanted = (): boolean => entry.step === 'uploading' && !context.closed;
     entry.step = 'uploading';
     try {
-      const url = await upload.run();
+      const copy = await this.saved?.turns?.file(entry.packet);
+      const url = await upload.run(copy, (progress) => this.progressed(unsent.message, progress));
       const agreed = wanted() && (await this.saved?.turns?.agree(unsent, url) ?? url);
       if (!agreed || !wanted()) return false;
       upload.finish(agreed);
       this.save(entry.packet.clientSeq);
       return true;
     } catch (error) {
+      if (this.progresses.delete(entry.packet)) this.changed(unsent);
       if (!wanted()) return false;
       const temporary = error instanceof ApiError && error.temporary;
       if (temporary && (!connectManager.connected() || ++entry.tries < UPLOAD_TRIES)) {

@@ -8,6 +8,8 @@ export type TimelineMessage = StreamMessage & ThreadMessage & {
   readonly key: string;
   /** The reason code with which an own message was refused. */
   readonly reason?: number;
+  /** On an unsent message whose file this tab has begun to upload: the part that has been sent, from 0 to 1. */
+  readonly uploadProgress?: number;
   /** In the main view and in a thread, on a message that has replies. */
   readonly thread?: ThreadSummary;
   /** In the main view, on the newest reply of a thread that has new replies. Draw it as one line that leads to the thread. */
@@ -16,7 +18,7 @@ export type TimelineMessage = StreamMessage & ThreadMessage & {
   readonly mentionLine?: true;
 };
 
-export interface Row extends Pick<TimelineMessage, 'reason' | 'thread' | 'threadLine' | 'mentionLine'> {
+export interface Row extends Pick<TimelineMessage, 'reason' | 'uploadProgress' | 'thread' | 'threadLine' | 'mentionLine'> {
   message: wk.Message;
 }
 
@@ -48,14 +50,14 @@ export function nextSnapshot(before: TimelineSnapshot | undefined, rows: Row[],
   state: Omit<TimelineSnapshot, 'messages'>): TimelineSnapshot {
   const known = new Map(before?.messages.map((message) => [message.key, message]));
   const keys = new Set<string>();
-  const copies = rows.map(({ message, reason, thread, threadLine, mentionLine }): TimelineMessage => {
+  const copies = rows.map(({ message, reason, uploadProgress, thread, threadLine, mentionLine }): TimelineMessage => {
     const key = keys.has(keyOf(message)) ? message.messageID : keyOf(message);
     const copy = known.get(key);
     keys.add(key);
     const sameThread = copy?.thread?.count === thread?.count && copy?.thread?.lastSeq === thread?.lastSeq;
-    if (copy && sameThread && hasAll(copy, { reason, threadLine, mentionLine }) && hasAll(copy, message)) return copy;
+    if (copy && sameThread && hasAll(copy, { reason, uploadProgress, threadLine, mentionLine }) && hasAll(copy, message)) return copy;
     return Object.freeze(Object.assign(Object.create(Object.getPrototypeOf(message)), message, { key, reason },
-      thread && { thread }, threadLine && { threadLine }, mentionLine && { mentionLine }));
+      uploadProgress !== undefined && { uploadProgress }, thread && { thread }, threadLine && { threadLine }, mentionLine && { mentionLine }));
   });
   const same = before?.messages.length === copies.length && hasAll(before.messages, copies);
   const next = { ...state, messages: same ? before.messages : Object.freeze(copies) };

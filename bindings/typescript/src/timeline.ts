@@ -222,6 +222,7 @@ export class Timeline {
       () => expiring.splice(expiring.indexOf(expired), 1),
       context.on('update', here((update) => this.updated(update))),
       context.on('answer', here(() => undefined)), // The message has its new text already.
+      context.on('upload', here(() => undefined)),
       context.on('members', here(() => this.error && this.doubt())),
       context.on('room', here(({ state }) => state === 'joined' && this.doubt())),
       context.on('synced', () => {
@@ -394,7 +395,7 @@ export class Timeline {
     const stored = new Set(entries.map(({ message }) => keyOf(message)));
     const own = hasNewer ? [] : [...this.arrived.filter((message) => message.clientSeq), ...this.sending.list(this.channel)];
     const tail = own.filter((message) => this.view.lists(message) && !stored.has(keyOf(message)))
-      .map((message) => ({ message, reason: this.sending.reason(message) }));
+      .map((message) => ({ message, reason: this.sending.reason(message), uploadProgress: this.sending.progress(message) }));
     this.snapshot = nextSnapshot(before, [...rows, ...tail], { hasOlder: low > 1, hasNewer, firstUnread: page?.firstUnread ?? firstUnread,
       loading: this.load?.kind, error, ...this.cache && { cached: page && true } });
     if (this.snapshot !== before) this.context.notify(this.listeners);

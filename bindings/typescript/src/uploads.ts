@@ -4,7 +4,7 @@ import type * as wk from 'wukongimjssdk';
 import { fromLatin1, toLatin1 } from './bytes.js';
 import type { Context } from './context.js';
 import { upload } from './files.js';
-import { Canceller } from './platform.js';
+import { Canceller, type FileData } from './platform.js';
 
 export const placeholder = (clientMsgNo: string): string => `upload:${clientMsgNo}`;
 
@@ -28,12 +28,13 @@ export class QueuedUpload {
       progress: () => (this.url ? 1 : 0), cancel: () => this.canceller.cancel(new Error('the upload was cancelled')) });
   }
 
-  /** Returns the file's id. The caller passes it, or that of a faster tab, to `finish`. */
-  async run(): Promise<string> {
-    const { context, message: { channel, content: { file } } } = this;
+  /** Returns the file's id. The caller passes it, or that of a faster tab, to `finish`. `copy` is the cache's copy of the file. */
+  async run(copy?: FileData, onProgress?: (progress: number) => void): Promise<string> {
+    const { context, message: { channel, content } } = this;
+    const file = copy ?? content.file;
     if (!file) throw new Error(`the file of message ${this.packet.clientMsgNo} is no longer on this device`);
     this.task.status = context.sdk.TaskStatus.processing;
-    return upload(context, channel, file, this.canceller);
+    return upload(context, channel, file, this.canceller, onProgress);
   }
 
   finish(url: string): void {

@@ -75,6 +75,7 @@ export class Copy {
     const { conversationManager } = context.im;
     const listed = ({ channel }: wk.Conversation, action: wk.ConversationAction): void => {
       pages.listed(channel);
+      if (action === context.sdk.ConversationAction.remove) pages.links.prune(channel);
       this.changed(action === context.sdk.ConversationAction.remove);
     };
     const flush = (): void => void (this.due < Infinity && this.write());
@@ -97,7 +98,7 @@ export class Copy {
     const { context, sync: { history } } = this;
     const stored = parse<Stored>(await this.items.get('copy'));
     if (!stored || context.closed || this.barred) return;
-    if (Date.now() - stored.syncedAt > AGE_MAX_MS) return this.items.update('copy', () => undefined);
+    if (Date.now() - stored.syncedAt > AGE_MAX_MS) return this.items.remove('copy');
     ({ epoch: this.epoch, coverage: this.coverage, syncedAt: this.syncedAt } = stored);
     if (context.api.epoch === '0') context.api.epoch = stored.epoch;
     history.expiry.offsetMs ||= stored.clockOffsetMs;
@@ -169,7 +170,7 @@ export class Copy {
     this.barred = true;
     this.pages.dropAll();
     if (!this.checked) conversations.removeAll();
-    this.items.update('copy', () => undefined).catch((error) => this.items.failed(error));
+    this.items.remove('copy').catch((error) => this.items.failed(error));
   }
 
   /** Ends each catch-up, when the list is current and the history has read the cursors that it follows. */
@@ -255,12 +256,13 @@ export class Copy {
       return behind ? item : text;
     }, text.length).then(() => others?.epoch === epoch && this.merge(others), (error) => {
       items.failed(error);
-      return items.update('copy', () => undefined); // The old copy may hold what has to go, and the outbox may need its room.
+      return items.remove('copy'); // The old copy may hold what has to go, and the outbox may need its room.
     }).catch(() => undefined);
   }
 
   /** The chats that were opened in another tab stay in the copy. This tab cannot tell what they have missed. */
   private merge({ chats, profiles }: Stored): void {
+    if (!this.barred && this.pages.adoptLinks(chats)) this.changed(false);
     const unknown = chats.filter((chat) => !this.sync.history.loaded(this.channelOf(chat)) && !this.pages.has(this.channelOf(chat))
       && this.context.im.conversationManager.findConversation(this.channelOf(chat)));
     if (!unknown.length || this.context.closed || this.barred) return;

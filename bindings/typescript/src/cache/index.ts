@@ -17,9 +17,11 @@ export interface CacheOptions {
   maxBytes?: number;
   /** The most that is kept of one user's unsent messages and files, as base64. The default is 64 MiB. */
   maxOutboxBytes?: number;
+  /** The largest item that the storage can write and read back. By default, there is no such limit. */
+  maxItemBytes?: number;
 }
 
-function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes }: Required<CacheOptions>): Device {
+function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes, maxItemBytes }: Required<CacheOptions>): Device {
   const { context, sync, url, uid, saved } = parts;
   const items = new Items(context, storage, `wkim:${scopeOf(url, uid)}:`);
   const reads: Reads = new Reads(context, sync, items, (channel, seq) => copy.showRead(channel, seq));
@@ -27,9 +29,10 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
     const { epoch } = copy;
     return (seq) => reads.add(channel, seq, epoch);
   });
-  const copy: Copy = new Copy(parts, items, pages, maxBytes);
+  const copy: Copy = new Copy(parts, items, pages, Math.min(maxBytes, maxItemBytes));
   const loaded = copy.load().catch((error) => items.failed(error));
-  const outbox = new Outbox(context, items, maxOutboxBytes, loaded, saved);
+  const outbox = new Outbox(context, items, maxOutboxBytes, loaded, saved, maxItemBytes);
+  items.listeners.push((news) => news === 'cleared' && pages.links.clear());
   void loaded.then(() => reads.load());
   sync.pollListeners.push(() => void outbox.refresh()); // A tab may have died before it could tell of a message.
   return {
@@ -38,19 +41,20 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
     view: (channel, options, changed) => pages.view(channel, options, changed),
     cursor: (channel) => loaded.then(() => pages.cursorOf(channel)),
     read: (channel, seq) => loaded.then(() => reads.add(channel, seq, context.api.epoch)),
+    fileUrl: (channel, fileId, name) => loaded.then(() => pages.links.url(channel, fileId, name)),
     clear: () => items.clear(),
   };
 }
 
 /** The value for the option `cache` of `install`. It can serve one user after another. */
 export function cache(storage: DeviceStorage, options: CacheOptions = {}): Cache {
-  const { maxBytes = 4 << 20, maxOutboxBytes = 64 << 20 } = options;
+  const { maxBytes = 4 << 20, maxOutboxBytes = 64 << 20, maxItemBytes = Number.MAX_SAFE_INTEGER } = options;
   if (![storage?.get, storage?.update, storage?.keys].every((method) => typeof method === 'function')) {
     throw new TypeError('the storage needs the methods get, update and keys, as indexedDb() has them');
   }
-  checkSpelling(options, ['maxBytes', 'maxOutboxBytes']);
-  for (const [name, value] of Object.entries({ maxBytes, maxOutboxBytes })) {
+  checkSpelling(options, ['maxBytes', 'maxOutboxBytes', 'maxItemBytes']);
+  for (const [name, value] of Object.entries({ maxBytes, maxOutboxBytes, maxItemBytes })) {
     if (!Number.isSafeInteger(value) || value < BYTES_MIN) throw new RangeError(`${name} must be an integer of at least ${BYTES_MIN}, not ${value}`);
   }
-  return { attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes }) };
+  return { attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes, maxItemBytes }) };
 }

@@ -1,5 +1,5 @@
 // The cache's storage in a browser. It uses IndexedDB directly, so that it asks nothing of the packages that an app has.
-import type { DeviceStorage } from './storage.js';
+import { BLOBS, type BlobStorage, type DeviceStorage } from './storage.js';
 
 const ITEMS = 'items';
 
@@ -22,6 +22,18 @@ class Database {
       this.close(); // A connection can break, as when the user clears the site's data. The next access opens a new one.
       throw error;
     }
+  }
+
+  get<T>(key: string): Promise<T | undefined> {
+    return this.run('readonly', (store) => store.get(key));
+  }
+
+  remove(key: string): Promise<void> {
+    return this.run('readwrite', (store) => store.delete(key));
+  }
+
+  put(key: string, value: unknown): Promise<unknown> {
+    return this.run('readwrite', (store) => store.put(value, key));
   }
 
   async keys(): Promise<string[]> {
@@ -65,12 +77,15 @@ async function update(database: Database, key: string, change: (value?: string) 
   if (errors.length) throw errors[0];
 }
 
-/** Keeps the items in the IndexedDB database of this name, which is opened when it is first needed. */
+/** Keeps the items in the IndexedDB database of this name, and unsent files in "NAME:files". Each is opened when it is first needed. */
 export function indexedDb(name: string = 'wkim'): DeviceStorage {
   const texts = new Database(name);
-  return {
-    get: (key) => texts.run('readonly', (store) => store.get(key)),
+  const blobs: BlobStorage = new Database(`${name}:files`);
+  const storage: DeviceStorage = {
+    get: (key) => texts.get<string>(key),
     keys: () => texts.keys(),
     update: (key, change) => update(texts, key, change),
+    remove: (key) => texts.remove(key),
   };
+  return Object.defineProperty(storage, BLOBS, { value: blobs });
 }

@@ -1,36 +1,50 @@
-// The unsent messages of all of a user's tabs, in one item, the journal. Each file has an item of its own.
+// The unsent messages of all of a user's tabs, in one item, the journal. Their files are kept apart (files.ts).
 //
 // A tab exchanges its changes for the others' in one atomic update. To send a message, it writes a short lease into the
 // row and renews it, so one tab sends, and a tab that dies or freezes holds nothing up for long. That needs no Web Locks,
 // which pages on plain http lack. Leases only save work: two tabs that send one row send the same bytes, and the server
 // stores them once. So when the storage fails, a tab goes on alone.
+//
+// A row is written at once, and its tab holds the lease until the file is saved too. The other tabs show the message when
+// they have read the file, and send nothing of that chat past it. A row whose file cannot be saved is taken out again.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, requestId } from '../api.js';
 import { fromBase64, toBase64, toLatin1 } from '../bytes.js';
 import type { Context } from '../context.js';
 import type { MessageRow } from '../messages.js';
-import type { FileData } from '../platform.js';
 import { type Keeper, type Kept, type Outcome, type Row, type Saved, type Unsent, toRow } from '../saved.js';
 import { placeholder } from '../uploads.js';
-import { type Items, parse, seal, unseal } from './storage.js';
+import { FileStore } from './file_store.js';
+import { Files, needsFile } from './files.js';
+import { type Items, parse, seal } from './storage.js';
 
 const LEASE_MS = 6000;
 const RENEW_MS = 2000;
 const ENDED_MAX = 1000;
 const AGREE_MS = 1000;
 const [AUTHOR_TRIES, OTHER_TRIES] = [2, 6];
-const ORPHAN_S = 600; // A file is written before its row.
+const [ENDED_BYTES, ROW_BYTES] = [256, 512]; // at most, for a message's outcome, and for its short fields and lease
+const JOURNAL = 'outbox';
+/** Takes the journal's place while that is unreadable. The journal stays, because it may become readable again. */
+const SPARE = 'outbox-spare';
 
 interface Journal {
   /** Changes when the item was lost. */
   id: string;
   rows: Row[];
   ended: [string, Outcome][];
-  leases: Record<string, { tab: string; until: number }>;
+  /** With `saving`, the tab is still writing the row's file. */
+  leases: Record<string, { tab: string; until: number; saving?: true }>;
 }
 
-const fileName = ({ timestamp, clientMsgNo }: Row): string => `file:${timestamp}:${clientMsgNo}`;
-const needsFile = (row: Row): boolean => !!row.file && !row.url;
+/** A journal, and the changes of this tab that it has taken. */
+interface Written {
+  journal: Journal;
+  puts: Map<string, Row>;
+  ends: Map<string, Outcome>;
+}
+
+const chatOf = (row: Row): string => `${row.channelType} ${row.channelID}`;
 const bytesOf = (row: Row): number => row.payload.length + (needsFile(row) ? Math.ceil((row.file?.size ?? 0) * 4 / 3) : 0);
 
 /** The file id in a stored message, which stands where the row has its placeholder. */
@@ -39,17 +53,15 @@ function urlIn({ payload }: MessageRow, row?: Row): string | undefined {
   return at < 0 ? undefined : /^[0-9a-f/]+/.exec(toLatin1(fromBase64(payload ?? '')).slice(at))?.[0];
 }
 
-function toFile(base64: string, type: string): FileData {
-  const bytes = fromBase64(base64);
-  if (typeof document !== 'undefined') return new Blob([bytes.buffer as ArrayBuffer], { type });
-  return { size: bytes.length, type, arrayBuffer: async () => bytes.buffer as ArrayBuffer };
-}
-
 export class Outbox implements Keeper {
   listener?: (kept: Kept) => void;
   readonly turns: Keeper['turns'] = {
     take: (packet) => this.take(packet.clientMsgNo),
     release: (packet) => void (this.wanted.delete(packet.clientMsgNo) && this.refresh()),
+    file: async ({ clientMsgNo }) => {
+      const row = this.rowOf(clientMsgNo) ?? this.unsaved.get(clientMsgNo);
+      return row?.file && this.files.copy(row);
+    },
     agree: (unsent, url) => this.agree(unsent, url),
   };
 
@@ -63,9 +75,15 @@ export class Outbox implements Keeper {
   private readonly wanted = new Set<string>();
   private readonly authored = new Set<string>();
   /** Those that there was no room for. They stay with this tab. */
-  private readonly unsaved = new Set<string>();
-  private readonly files = new Map<string, FileData>();
-  private readonly writtenFiles = new Set<string>();
+  private readonly unsaved = new Map<string, Row>();
+  /** The rows that the listener has been given. The others wait for a file. */
+  private told = new Set<string>();
+  private readonly files: Files;
+  private readonly endedMax: number;
+  /** Which item the last exchange has used. */
+  private item?: typeof JOURNAL | typeof SPARE;
+  /** The spare has been looked at since it was last used, so the journal has all rows. */
+  private whole = false;
   private last: Promise<void>;
   private next?: Promise<void>;
   private working = true;
@@ -73,8 +91,10 @@ export class Outbox implements Keeper {
 
   /** The first exchange waits for `after`. */
   constructor(private readonly context: Context, private readonly items: Items, private readonly maxBytes: number,
-    after: Promise<void>, saved?: Saved) {
+    after: Promise<void>, saved?: Saved, private readonly maxItemBytes: number = Infinity) {
     this.last = after;
+    this.endedMax = Math.min(ENDED_MAX, Math.ceil(maxItemBytes / 4 / ENDED_BYTES));
+    this.files = new Files(new FileStore(items, maxItemBytes), (written) => void this.refresh().then(() => written && items.tell('outbox')));
     items.listeners.push((news) => (news === 'cleared' ? this.leave() : news === 'outbox' && void this.refresh()));
     context.on('connection', ({ state }) => {
       if (state === 'online' || !this.wanted.size) return;
@@ -82,7 +102,7 @@ export class Outbox implements Keeper {
       void this.refresh();
     });
     context.onClose(() => {
-      clearTimeout(this.timer);
+      if (!this.files.busy) clearTimeout(this.timer);
       if (this.wanted.size) void this.refresh();
       this.wanted.clear();
     });
@@ -101,44 +121,48 @@ export class Outbox implements Keeper {
       });
       // Another tab may end without a word, and a write that has failed is repeated.
       const sends = this.context.im.connectManager.connected() && this.journal?.rows.some(({ reason }) => reason === undefined);
-      const waits = sends || (!this.working && this.puts.size + this.ends.size > 0);
+      const waits = sends || this.rows().some((row) => !this.isKnown(row)) || (!this.working && this.puts.size + this.ends.size > 0);
       clearTimeout(this.timer);
-      if (waits && !this.context.closed) this.timer = setTimeout(() => this.refresh(), RENEW_MS);
+      if (this.files.busy || (waits && !this.context.closed)) this.timer = setTimeout(() => this.refresh(), RENEW_MS);
     });
   }
 
   put(unsent: Unsent): void {
     const { upload, message: { content: { file } }, packet: { clientMsgNo: no } } = unsent;
     const before = this.rowOf(no);
+    const isNewFile = !!upload && !upload.url && !!file && file !== this.files.shown.get(no);
+    if (this.unsaved.has(no) && isNewFile) this.unsaved.set(no, { ...toRow(unsent), file: undefined });
     if (this.unsaved.has(no) || (before && before.reason === unsent.reason && before.url === upload?.url)) return;
     const row: Row = { ...before ?? toRow(unsent), reason: unsent.reason, url: upload?.url };
     if (!before && upload) Object.assign(row, { payload: toBase64(upload.template), file: { size: file?.size ?? 0, type: file?.type ?? '' } });
+    if (before && isNewFile) row.file = { size: file.size, type: file.type, version: (before.file?.version ?? 0) + 1 };
     if (!before) this.authored.add(no);
-    if (!before && this.rows().reduce((sum, one) => sum + bytesOf(one), bytesOf(row)) > this.maxBytes) {
-      return this.keepInMemory(no, `the outbox would exceed ${this.maxBytes} bytes`);
-    }
-    if (needsFile(row) && file) this.files.set(no, file);
+    const excess = (!before || isNewFile) && this.excessWith(row);
+    if (excess) return this.keepInMemory({ ...row, file: undefined }, excess);
     this.puts.set(no, row);
+    if (isNewFile) this.files.add(row, file, (error) => this.notSaved(row, error));
     void this.refresh();
   }
 
   remove({ clientMsgNo: no }: wk.SendPacket, outcome: Outcome): void {
-    if (this.rowOf(no)) this.ends.set(no, outcome);
-    for (const all of [this.puts, this.authored, this.unsaved, this.wanted, this.files]) all.delete(no);
+    if (this.rowOf(no) || this.isShared(no)) this.ends.set(no, outcome);
+    for (const all of [this.puts, this.authored, this.unsaved, this.wanted]) all.delete(no);
+    this.files.forget(no);
     if (this.ends.size > ENDED_MAX) this.ends.delete(this.ends.keys().next().value as string);
     if (this.ends.has(no)) void this.refresh();
   }
 
   holds({ packet: { clientMsgNo: no } }: Unsent): boolean {
-    return !this.items.cleared && (this.isShared(no) || (this.working && this.puts.has(no)));
+    return !this.items.cleared && !this.unsaved.has(no) && (this.isShared(no) || (this.working && this.puts.has(no)));
   }
 
   private rows(): Row[] {
     return [...new Map([...this.journal?.rows ?? [], ...this.puts.values()].map((row) => [row.clientMsgNo, row])).values()]
-      .filter(({ clientMsgNo }) => !this.ends.has(clientMsgNo));
+      .filter(({ clientMsgNo }) => !this.ends.has(clientMsgNo) && !this.unsaved.has(clientMsgNo));
   }
 
   private rowOf(no: string): Row | undefined {
+    if (this.unsaved.has(no)) return undefined;
     return this.puts.get(no) ?? this.journal?.rows.find(({ clientMsgNo }) => clientMsgNo === no);
   }
 
@@ -146,9 +170,31 @@ export class Outbox implements Keeper {
     return !!this.journal?.rows.some(({ clientMsgNo }) => clientMsgNo === no);
   }
 
-  private keepInMemory(no: string, why: string): void {
+  private isKnown({ clientMsgNo: no }: Row): boolean {
+    return this.told.has(no) || this.authored.has(no);
+  }
+
+  /** Which limit the row would break, if any. */
+  private excessWith(row: Row): string | undefined {
+    const rows = [...this.rows().filter(({ clientMsgNo }) => clientMsgNo !== row.clientMsgNo), row];
+    if (rows.reduce((sum, one) => sum + bytesOf(one), 0) > this.maxBytes) return `the outbox would exceed ${this.maxBytes} bytes`;
+    const roomForRows = this.maxItemBytes - this.endedMax * ENDED_BYTES;
+    const rowBytes = (one: Row): number => one.payload.length + ROW_BYTES + 3 * (one.channelID.length + (one.topic?.length ?? 0));
+    if (rows.reduce((sum, one) => sum + rowBytes(one), 0) <= roomForRows) return undefined;
+    return `the unsent messages would not fit into an item of ${this.maxItemBytes} bytes`;
+  }
+
+  /** After `close`, no page is left to hold the message. Its row stays, so that the next start shows that it has failed. */
+  private notSaved(row: Row, error: unknown): void {
+    if (this.context.closed) this.items.failed(error);
+    else if (!this.rowOf(row.clientMsgNo)?.url) this.keepInMemory(row, `its file could not be saved: ${error}`);
+  }
+
+  private keepInMemory(row: Row, why: string): void {
+    const no = row.clientMsgNo;
     this.puts.delete(no);
-    this.unsaved.add(no);
+    this.unsaved.set(no, row);
+    if (this.isShared(no)) void this.refresh();
     this.context.report(Object.assign(new Error(`message ${no} waits in this page only, because ${why}`), { code: 'cache_failed' }));
   }
 
@@ -157,7 +203,15 @@ export class Outbox implements Keeper {
     this.wanted.add(no);
     await this.refresh();
     const lease = this.journal?.leases[no];
-    return !this.working || this.items.cleared || !lease || lease.tab === this.tab;
+    if (!this.working || this.items.cleared) return true;
+    return (!lease || lease.tab === this.tab) && !this.followsUnknown(no);
+  }
+
+  /** Whether an earlier message of its chat waits, which this tab's queue lacks so far. */
+  private followsUnknown(no: string): boolean {
+    const rows = this.rows();
+    const place = rows.findIndex(({ clientMsgNo }) => clientMsgNo === no);
+    return rows.some((row, i) => i < place && row.reason === undefined && !this.isKnown(row) && chatOf(row) === chatOf(rows[place]));
   }
 
   // If the storage fails here, two tabs may each hold an id of their own. The message's author then goes first, and
@@ -186,50 +240,77 @@ export class Outbox implements Keeper {
   }
 
   private async exchange(): Promise<void> {
-    await this.writeFiles();
     const before = this.journal;
-    let puts = new Map<string, Row>();
-    let ends = new Map<string, Outcome>();
-    let journal: Journal | undefined;
-    let news = false;
-    await this.items.update('outbox', (item) => {
-      const stored = parse<Journal>(item);
-      // A message that came while the files were written waits for the next exchange, and so do those behind it.
-      const rows = [...this.puts];
-      const unready = rows.findIndex(([no, row]) => needsFile(row) && this.files.has(no) && !this.writtenFiles.has(no));
-      [puts, ends] = [new Map(unready < 0 ? rows : rows.slice(0, unready)), new Map(this.ends)];
-      journal = this.merge(stored, puts, ends);
-      news = JSON.stringify([stored?.rows ?? [], stored?.ended ?? []]) !== JSON.stringify([journal.rows, journal.ended]);
-      return stored || news ? seal(JSON.stringify(journal)) : undefined;
-    });
-    if (!journal) return;
-    if (news) this.items.tell('outbox');
-    const { id, rows } = journal;
+    const written = await this.writeJournal();
+    if (!written) return;
+    const { journal, puts, ends } = written;
     const ended = new Map(journal.ended);
-    await this.readFiles(rows.filter(({ clientMsgNo }) => !this.rowOf(clientMsgNo)));
-    // The files may have been lost with the journal.
-    const lost = !!before?.rows.length && before.id !== id;
-    if (lost) this.writtenFiles.clear();
     this.journal = journal;
     puts.forEach((row, no) => this.puts.get(no) === row && this.puts.delete(no));
     ends.forEach((_, no) => this.ends.delete(no));
     // This tab has slept through the end of these, and the record of that has been dropped since.
-    for (const { clientMsgNo: no } of before?.rows ?? []) if (!ended.has(no) && !this.isShared(no)) ended.set(no, {});
-    this.listener?.({ rows: this.rows(), ended, files: this.files });
-    if (lost) await this.writeFiles();
-    for (const row of [...before?.rows ?? [], ...puts.values()].filter(needsFile)) {
-      const now = this.rowOf(row.clientMsgNo);
-      if ((now && needsFile(now)) || !this.writtenFiles.delete(row.clientMsgNo)) continue;
-      this.files.delete(row.clientMsgNo);
-      await this.items.update(fileName(row), () => undefined);
+    for (const { clientMsgNo: no } of before?.rows ?? []) if (!ended.has(no) && !this.isShared(no) && !this.unsaved.has(no)) ended.set(no, {});
+    this.files.keepOnly([...journal.rows, ...this.puts.values(), ...this.unsaved.values()].filter(needsFile));
+    // The files may have been lost with the journal.
+    if (before?.rows.length && before.id !== journal.id) this.files.saveAgain(this.rows().filter(needsFile), (error) => this.items.failed(error));
+    const rows = this.readyRows(journal);
+    this.told = new Set(rows.map(({ clientMsgNo }) => clientMsgNo));
+    this.listener?.({ rows, ended, files: this.files.shown });
+  }
+
+  /** Leaves out the new rows whose file is not here yet. While one is only being read, the rows behind it wait too, to keep their order. */
+  private readyRows({ leases }: Journal): Row[] {
+    const waitingChats = new Set<string>();
+    return this.rows().filter((row) => {
+      if (this.isKnown(row)) return true;
+      if (!needsFile(row) || this.files.shown.has(row.clientMsgNo)) return !waitingChats.has(chatOf(row));
+      const isSaving = !!leases[row.clientMsgNo]?.saving;
+      this.files.fetch(row, isSaving);
+      if (!isSaving) waitingChats.add(chatOf(row));
+      return false;
+    });
+  }
+
+  /** Writes this tab's changes into the journal, or into the spare. What the spare holds moves back when the journal can be read. */
+  private async writeJournal(): Promise<Written | undefined> {
+    const { items } = this;
+    const spare = this.whole ? undefined : await items.get(SPARE).then((item) => ({ item, journal: parse<Journal>(item) }), () => undefined);
+    try {
+      const written = await this.write(JOURNAL, spare?.journal);
+      this.whole ||= !!spare;
+      if (written && spare?.item) void items.remove(SPARE).catch((error) => items.failed(error));
+      this.item = JOURNAL;
+      return written;
+    } catch (error) {
+      if (this.item !== SPARE && !await items.isUnreadable(JOURNAL)) throw error;
+      const written = await this.write(SPARE);
+      if (this.item !== SPARE) items.failed(`the saved outbox cannot be read: ${error}`);
+      [this.item, this.whole] = [SPARE, false];
+      return written;
     }
   }
 
-  private merge(stored: Journal | undefined, puts: Map<string, Row>, ends: Map<string, Outcome>): Journal {
+  private async write(name: string, spare?: Journal): Promise<Written | undefined> {
+    let written: Written | undefined;
+    let news = false;
+    await this.items.update(name, (item) => {
+      const stored = parse<Journal>(item);
+      const [puts, ends] = [new Map(this.puts), new Map(this.ends)];
+      const journal = this.merge(stored, puts, ends, spare);
+      written = { journal, puts, ends };
+      news = JSON.stringify([stored?.rows ?? [], stored?.ended ?? []]) !== JSON.stringify([journal.rows, journal.ended]);
+      return stored || news ? seal(JSON.stringify(journal)) : undefined;
+    });
+    if (news) this.items.tell('outbox');
+    return written;
+  }
+
+  private merge(stored: Journal | undefined, puts: Map<string, Row>, ends: Map<string, Outcome>, spare?: Journal): Journal {
     // What this tab knows of a journal that was lost goes into the new one.
-    const rescued = stored?.id === this.journal?.id ? undefined : this.journal;
-    const ended = new Map([...rescued?.ended ?? [], ...stored?.ended ?? []]);
+    const rescued = [stored?.id, spare?.id].includes(this.journal?.id) ? undefined : this.journal;
+    const ended = new Map([...rescued?.ended ?? [], ...stored?.ended ?? [], ...spare?.ended ?? []]);
     const rows = new Map([...rescued?.rows ?? [], ...stored?.rows ?? []].map((row) => [row.clientMsgNo, row]));
+    spare?.rows.forEach((row) => rows.set(row.clientMsgNo, { ...row, url: rows.get(row.clientMsgNo)?.url ?? row.url }));
     ends.forEach((outcome, no) => ended.get(no)?.messageID || ended.set(no, outcome));
     puts.forEach((row, no) => {
       const old = rows.get(no);
@@ -237,53 +318,24 @@ export class Outbox implements Keeper {
       if (queuedAgain) rows.delete(no);
       rows.set(no, { ...row, url: old?.url ?? row.url });
     });
-    ended.forEach((_, no) => rows.delete(no));
+    for (const no of [...ended.keys(), ...this.unsaved.keys()]) rows.delete(no);
     const now = Date.now();
     const leases: Journal['leases'] = {};
     for (const no of rows.keys()) {
       const lease = stored?.leases[no];
       const othersHold = lease && lease.tab !== this.tab && lease.until > now && lease.until <= now + LEASE_MS; // The clock may have been set back.
       if (othersHold) leases[no] = lease;
+      else if (this.files.isSaving(no)) leases[no] = { tab: this.tab, until: now + LEASE_MS, saving: true };
       else if (this.wanted.has(no)) leases[no] = { tab: this.tab, until: now + LEASE_MS };
     }
-    return { id: stored?.id ?? requestId(), rows: [...rows.values()], ended: [...ended].slice(-ENDED_MAX), leases };
-  }
-
-  private async writeFiles(): Promise<void> {
-    for (const row of this.rows()) {
-      const no = row.clientMsgNo;
-      const file = this.files.get(no);
-      if (!needsFile(row) || !file || this.writtenFiles.has(no)) continue;
-      try {
-        const bytes = new Uint8Array(await file.arrayBuffer());
-        const item = seal(typeof btoa === 'function' ? btoa(toLatin1(bytes)) : toBase64(bytes));
-        await this.items.update(fileName(row), () => item, item.length);
-        this.writtenFiles.add(no);
-        if (!this.rowOf(no) && this.writtenFiles.delete(no)) await this.items.update(fileName(row), () => undefined);
-      } catch (error) {
-        if (this.isShared(no)) this.writtenFiles.add(no);
-        else if (this.puts.has(no)) this.keepInMemory(no, `its file could not be saved: ${error}`);
-      }
-    }
-  }
-
-  /** A message whose file is lost is shown all the same, and fails when it is its turn. */
-  private async readFiles(rows: Row[]): Promise<void> {
-    for (const row of rows) {
-      const no = row.clientMsgNo;
-      if (!needsFile(row) || this.writtenFiles.has(no) || this.files.has(no)) continue;
-      const base64 = unseal(await this.items.get(fileName(row), bytesOf(row)));
-      if (base64 !== undefined) this.files.set(no, toFile(base64, row.file?.type ?? ''));
-      this.writtenFiles.add(no);
-    }
+    return { id: stored?.id ?? requestId(), rows: [...rows.values()], ended: [...ended].slice(-this.endedMax), leases };
   }
 
   private async removeOrphans(): Promise<void> {
-    if (!this.working || this.items.cleared) return;
-    for (const name of await this.items.names()) {
-      const isOld = name.startsWith('file:') && Math.abs(Date.now() / 1000 - Number(name.split(':')[1])) > ORPHAN_S;
-      if (isOld && !this.rows().some((row) => needsFile(row) && fileName(row) === name)) await this.items.update(name, () => undefined);
-    }
+    if (!this.working || !this.journal || this.items.cleared) return;
+    const { ended, rows } = this.journal;
+    const over = new Set([...ended.map(([no]) => no), ...rows.filter(({ url }) => url).map(({ clientMsgNo }) => clientMsgNo)]);
+    await this.files.removeOrphans((no) => over.has(no), this.whole);
   }
 
   /** Moves the messages that the app has kept in its `store` so far. */

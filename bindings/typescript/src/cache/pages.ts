@@ -14,6 +14,7 @@ import type { Sync } from '../sync.js';
 import { type ThreadMessage, standIn } from '../threads.js';
 import type { TimelineOptions } from '../timeline.js';
 import { type Entry, MessageWindow, isStored } from '../window.js';
+import { Links, type NamedLink } from './links.js';
 import { type CachedRow, messageOf, rowOf } from './rows.js';
 
 const CHATS_MAX = 50;
@@ -22,7 +23,7 @@ const MESSAGES_MAX = 100; // of one page
 const COMMAND = 99;
 
 type Look = Pick<TimelineOptions, 'view' | 'rootSeq' | 'hideBlocked' | 'respectVisibles'>;
-type StoredEntry = Omit<Entry, 'message'> & { row: CachedRow };
+type StoredEntry = Omit<Entry, 'message'> & { row: CachedRow; links?: NamedLink[] };
 
 export interface StoredPage {
   look: Look;
@@ -55,7 +56,16 @@ interface Chat {
 const lookOf = ({ view, rootSeq, hideBlocked, respectVisibles }: Look): Look =>
   ({ view, rootSeq, hideBlocked: hideBlocked || undefined, respectVisibles: respectVisibles || undefined });
 
+function linksIn(chats: StoredChat[]): [ChannelFields, NamedLink[]][] {
+  return chats.map((chat) => {
+    const found: NamedLink[] = [];
+    chat.pages.forEach(({ entries }) => entries.forEach(({ links = [] }) => found.push(...links)));
+    return [chat, found];
+  });
+}
+
 export class Pages {
+  readonly links: Links;
   /** The one that was opened last comes last. */
   private readonly chats = new Map<string, Chat>();
   private readonly watchers = new Set<{ channel: wk.Channel; changed: () => void }>();
@@ -65,6 +75,8 @@ export class Pages {
   /** `changed` is told whether the change is urgent, as a removal is. `marker` gives a function that marks a chat as read, in the pages' epoch. */
   constructor(private readonly context: Context, private readonly sync: Sync, private readonly changed: (removed: boolean) => void,
     private readonly marker: (channel: wk.Channel) => (seq: number) => Promise<void>) {
+    this.links = new Links(context, (channel) => this.entriesOf(channel), changed);
+    sync.history.expiry.listeners.push(({ channel }) => this.links.prune(channel));
     context.on('update', (update) => this.updated(update));
     context.onMessage((message) => this.received(message));
     context.outbox.push((message) => this.received(message));
@@ -107,6 +119,7 @@ export class Pages {
   /** Takes the chats from the storage that are not here yet. */
   adopt(stored: StoredChat[], unchecked: boolean): void {
     const own = [...this.chats];
+    const links = linksIn(stored);
     const others = stored.map((one): [string, Chat] => {
       const channel = new this.context.sdk.Channel(one.channel_id, one.channel_type);
       return [channel.getChannelKey(), { channel, cursor: one.cursor, unchecked: unchecked || one.unchecked || !one.cursor,
@@ -116,7 +129,13 @@ export class Pages {
     [...others, ...own].forEach(([key, chat]) => this.chats.set(key, chat));
     this.trim();
     others.forEach(([, { channel }]) => this.listed(channel));
+    this.addLinks(links);
     others.forEach(([, { channel }]) => this.tell(channel));
+  }
+
+  /** Takes only the links of the chats that are here. Returns whether one of them is news. */
+  adoptLinks(stored: StoredChat[]): boolean {
+    return this.addLinks(linksIn(stored));
   }
 
   has(channel: wk.Channel): boolean {
@@ -157,13 +176,15 @@ export class Pages {
   /** Applies what the chat's conversation says now. */
   listed(channel: wk.Channel): void {
     const chat = this.chats.get(channel.getChannelKey());
-    const conversation = chat && this.context.im.conversationManager.findConversation(channel);
-    if (!chat || !conversation) return this.drop(channel);
+    if (!chat) return;
+    const conversation = this.context.im.conversationManager.findConversation(channel);
+    if (!conversation) return this.drop(channel);
     const deletedTo = (conversation.extra as ConversationRow | undefined)?.deleted_to_seq ?? 0;
     if ([...chat.pages.values()].some((page) => page.deletedTo < deletedTo)) this.apply(chat, { messages: [], deletedSeqs: [], deletedToSeq: deletedTo });
   }
 
   dropAll(): void {
+    this.links.clear();
     this.chats.forEach(({ channel }) => this.drop(channel));
   }
 
@@ -184,11 +205,27 @@ export class Pages {
 
   /** The one that was opened last comes first. */
   stored(): StoredChat[] {
-    return [...this.chats.values()].reverse().map(({ channel, cursor, unchecked, pages }) => ({
-      ...channelFields(channel), cursor: cursor ?? this.sync.history.cursorOf(channel) ?? '', unchecked,
-      pages: [...pages.values()].map(({ window, ...page }) => (!window ? page : { ...page, low: window.low, high: window.high,
-        entries: window.entries.map(({ message, ...entry }) => ({ ...entry, row: rowOf(entry.hidden ? standIn(this.context, message) : message) })) })),
-    }));
+    return [...this.chats.values()].reverse().map((chat) => {
+      const { channel, cursor, unchecked, pages } = chat;
+      const linksOf = this.links.finder(channel);
+      const storedPage = (whole: Page): StoredPage => {
+        if (linksOf) this.windowOf(chat, whole);
+        const { window, ...page } = whole;
+        if (!window) return { ...page, entries: page.entries.map((entry) => ({ ...entry, links: undefined })) };
+        return { ...page, low: window.low, high: window.high, entries: window.entries.map(({ message, ...entry }) =>
+          ({ ...entry, row: rowOf(entry.hidden ? standIn(this.context, message) : message), links: linksOf?.({ ...entry, message }) })) };
+      };
+      return { ...channelFields(channel), cursor: cursor ?? this.sync.history.cursorOf(channel) ?? '', unchecked, pages: [...pages.values()].map(storedPage) };
+    });
+  }
+
+  private addLinks(all: [ChannelFields, NamedLink[]][]): boolean {
+    return all.filter(([{ channel_id: id, channel_type: type }, links]) => this.links.adopt(new this.context.sdk.Channel(id, type), links)).length > 0;
+  }
+
+  private entriesOf(channel: wk.Channel): Entry[] {
+    const chat = this.chats.get(channel.getChannelKey());
+    return ([] as Entry[]).concat(...[...chat?.pages.values() ?? []].map((page) => this.windowOf(chat as Chat, page).entries));
   }
 
   private rowOf(channel: wk.Channel): ConversationRow | undefined {
@@ -252,6 +289,7 @@ export class Pages {
 
   private tell(channel: wk.Channel, removed?: boolean): void {
     this.watchers.forEach((watcher) => channel.isEqual(watcher.channel) && watcher.changed());
+    if (removed) this.links.prune(channel);
     if (removed !== undefined) this.changed(removed);
   }
 
@@ -268,6 +306,7 @@ export class Pages {
     const chat = this.chats.get(update.channel.getChannelKey());
     if (update.reset) this.drop(update.channel);
     else if (chat) this.apply(chat, update);
+    this.links.prune(update.channel); // The chat may have no pages.
   }
 
   private apply(chat: Chat, { messages, deletedSeqs, deletedToSeq }: Pick<Update, 'messages' | 'deletedSeqs' | 'deletedToSeq'>): void {

@@ -4,6 +4,8 @@ import type { Context } from '../context.js';
 
 const ANSWER_MS = 5000;
 const CHARS_PER_MS = 2000; // of a slow device
+const BLOB_ANSWER_MS = 60_000; // A call may have to wait for the files of other tabs.
+const UNREADABLE_TRIES = 3;
 
 /** Text by key. Each method may return a promise. An installation makes one call at a time. */
 export interface DeviceStorage {
@@ -11,6 +13,27 @@ export interface DeviceStorage {
   /** Replaces an item by what `change` makes of it, and removes it if that is undefined. No other tab may write in between. */
   update(key: string, change: (value: string | null | undefined) => string | undefined): unknown;
   keys(): readonly string[] | Promise<readonly string[]>;
+  /** Removes an item without reading it. It is called when `update` has failed to remove one, as it does if the item is unreadable. */
+  remove?(key: string): unknown;
+}
+
+/** Where `indexedDb()` keeps files. It is apart from the texts, so that those never wait for it. */
+export interface BlobStorage {
+  get(key: string): Promise<Blob | undefined>;
+  put(key: string, blob: Blob): Promise<unknown>;
+  remove(key: string): Promise<unknown>;
+  keys(): Promise<string[]>;
+}
+
+/** The key of a storage's BlobStorage. The property is not enumerable, so an app's storage that copies ours gets the files too, as text. */
+export const BLOBS = Symbol.for('wkim.blobs');
+
+/** Rejects if the promise has not settled in time. */
+export function answered<T>(promise: Promise<T>, ms: number): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error('it does not answer')), ms);
+    void Promise.resolve(promise).then(resolve, reject).then(() => clearTimeout(timer));
+  });
 }
 
 export type News = 'outbox' | 'reads' | 'cleared';
@@ -23,15 +46,17 @@ export class Items {
   cleared = false;
   /** Told what another tab has changed. */
   readonly listeners: ((news: News) => void)[] = [];
+  readonly blobs?: BlobStorage;
   private failing = false;
   private channel?: BroadcastChannel;
 
   constructor(private readonly context: Context, private readonly storage: DeviceStorage, private readonly prefix: string) {
+    this.blobs = (storage as { [BLOBS]?: BlobStorage })[BLOBS];
     if (typeof BroadcastChannel === 'undefined') return;
     const channel = this.channel = new BroadcastChannel(prefix);
     channel.onmessage = ({ data }) => {
       // A write of this tab may have come after the other tab's removal.
-      if (data === 'cleared' && !this.cleared) this.remove().catch((error) => this.failed(error));
+      if (data === 'cleared' && !this.cleared) this.removeAll().catch((error) => this.failed(error));
       this.listeners.forEach((listener) => listener(data));
     };
     context.onClose(() => {
@@ -51,9 +76,35 @@ export class Items {
     this.failing = false;
   }
 
+  async remove(name: string): Promise<void> {
+    await this.access(() => (this.cleared ? undefined : this.removeKey(this.prefix + name)));
+  }
+
   async names(): Promise<string[]> {
-    const keys = await this.access(() => this.storage.keys());
-    return keys.filter((key) => key.startsWith(this.prefix)).map((key) => key.slice(this.prefix.length));
+    return this.namesIn(await this.access(() => this.storage.keys()));
+  }
+
+  /** Whether reading the item fails again and again. */
+  async isUnreadable(name: string): Promise<boolean> {
+    for (let tries = 0; tries < UNREADABLE_TRIES; tries++) if (await this.get(name).then(() => true, () => false)) return false;
+    return true;
+  }
+
+  async getBlob(name: string): Promise<Blob | undefined> {
+    return this.blobs && !this.cleared ? answered(this.blobs.get(this.prefix + name), BLOB_ANSWER_MS) : undefined;
+  }
+
+  /** IndexedDB keeps the order of the calls, so a sign-out finds a file whose write has begun. */
+  async putBlob(name: string, blob: Blob): Promise<void> {
+    if (this.blobs && !this.cleared) await answered(this.blobs.put(this.prefix + name, blob), BLOB_ANSWER_MS + blob.size / CHARS_PER_MS);
+  }
+
+  async removeBlob(name: string): Promise<void> {
+    if (this.blobs) await answered(this.blobs.remove(this.prefix + name), BLOB_ANSWER_MS);
+  }
+
+  async blobNames(): Promise<string[]> {
+    return this.blobs ? this.namesIn(await answered(this.blobs.keys(), BLOB_ANSWER_MS)) : [];
   }
 
   /** Also works after `close`, which the last write follows. */
@@ -66,7 +117,7 @@ export class Items {
 
   clear(): Promise<void> {
     this.tell('cleared');
-    return this.remove();
+    return this.removeAll();
   }
 
   /** The app hears of the first failure, and of the next one after the storage has worked again. */
@@ -75,27 +126,53 @@ export class Items {
     this.failing = true;
   }
 
-  /** One access, so that the user's next installation finds either all or nothing. */
-  private remove(): Promise<void> {
-    this.cleared = true;
-    return this.access(async () => {
-      for (const key of await this.storage.keys()) if (key.startsWith(this.prefix)) await this.storage.update(key, () => undefined);
-    });
+  private namesIn(keys: readonly string[]): string[] {
+    return keys.filter((key) => key.startsWith(this.prefix)).map((key) => key.slice(this.prefix.length));
   }
 
-  /** While an access is overdue, the others fail at once. `late` tells `work` that its caller has given up. */
-  private access<T>(work: (late: () => boolean) => T | Promise<T>, chars: number = 0): Promise<T> {
+  private async removeKey(key: string): Promise<void> {
+    const { storage } = this;
+    try {
+      await storage.update(key, () => undefined);
+    } catch (error) {
+      if (typeof storage.remove !== 'function') throw error;
+      await storage.remove(key);
+      if ((await storage.keys()).includes(key)) throw error;
+    }
+  }
+
+  /** Removes all that it can before it rejects. The texts take one access, so that the user's next installation finds none of them. */
+  private async removeAll(): Promise<void> {
+    const errors: unknown[] = [];
+    const note = (error: unknown): void => void errors.push(error);
+    this.cleared = true;
+    const texts = this.access(async (_, moved) => {
+      for (const name of this.namesIn(await this.storage.keys())) await this.removeKey(this.prefix + name).catch(note).then(moved);
+    });
+    const blobs = this.blobNames().then((names) => Promise.all(names.map((name) => this.removeBlob(name).catch(note))));
+    await Promise.all([texts.catch(note), blobs.catch(note)]);
+    if (errors.length) throw errors[0];
+  }
+
+  /** While an access is overdue, the others fail at once. `late` tells `work` that its caller has given up, and `moved` restarts the wait. */
+  private access<T>(work: (late: () => boolean, moved: () => void) => T | Promise<T>, chars: number = 0): Promise<T> {
     const queue = queues.get(this.storage) ?? { last: Promise.resolve(), overdue: 0 };
     queues.set(this.storage, queue);
     const result = queue.last.then(() => new Promise<T>((resolve, reject) => {
       if (queue.overdue) throw new Error('it does not answer');
       let late = false;
-      const timer = setTimeout(() => {
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const giveUp = (): void => {
         late = true;
         queue.overdue++;
         reject(new Error('it does not answer'));
-      }, ANSWER_MS + chars / CHARS_PER_MS);
-      void Promise.resolve().then(() => work(() => late)).then(resolve, reject).then(() => {
+      };
+      const moved = (): void => {
+        clearTimeout(timer);
+        if (!late) timer = setTimeout(giveUp, ANSWER_MS + chars / CHARS_PER_MS);
+      };
+      moved();
+      void Promise.resolve().then(() => work(() => late, moved)).then(resolve, reject).then(() => {
         clearTimeout(timer);
         if (late) queue.overdue--;
       });
@@ -107,8 +184,9 @@ export class Items {
 
 // FNV-1a.
 function checksum(text: string): string {
+  const { imul } = Math; // A sandbox makes each use of a global slow.
   let hash = 0x811c9dc5;
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  for (let at = 0; at < text.length; at++) hash = imul(hash ^ text.charCodeAt(at), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, '0');
 }
 

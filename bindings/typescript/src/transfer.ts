@@ -1,0 +1,161 @@
+// One file's way into the bucket. A PUT can stall without ever failing, and its signed URL can expire while the device
+// sleeps. So each attempt is watched, and a URL that may have expired is replaced.
+//
+// The limits measure silence, so an upload that moves is never given up. A platform that reports no progress is silent
+// from the start, and gets the time that the whole file needs on the slowest link. Every transfer ends, and the error
+// says whether the file, the network or the bucket was the cause.
+import type * as wk from 'wukongimjssdk';
+import { ApiError, retrying, succeeded } from './api.js';
+import type { Context } from './context.js';
+import { answerMs } from './packets.js';
+import { Canceller, type FileData, type HttpResponse, isBlob } from './platform.js';
+
+const ALREADY_THERE = 412;
+const EXPIRY_STATUSES = [400, 401, 403]; // Providers differ.
+const RENEWALS_MAX = 2; // in one attempt
+const SILENCES_MAX = 3;
+const RESTARTS_MAX = 2; // A link that the upload fills can make the socket seem dead, again and again.
+const BUFFERED_BYTES = 300_000; // They count as sent while they still wait in the device's buffers.
+const MOVING_MS = 10_000;
+const GRACE_MS = 1000;
+
+interface Target {
+  file_id: string;
+  url: string;
+  headers: Record<string, string>;
+  expires_at: number;
+}
+
+/** A failure without a response, which another try would not cure. */
+class FinalError extends ApiError {
+  constructor(message: string) {
+    super(0, 'upload_failed', message);
+  }
+
+  override get temporary(): boolean {
+    return false;
+  }
+}
+
+/** A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error. */
+async function checkReadable(file: FileData): Promise<void> {
+  try {
+    await (isBlob(file) ? file.slice(0, 1) : file).arrayBuffer?.(); // React Native's Blob lacks the method.
+  } catch (error) {
+    throw new FinalError(`the file cannot be read, and may have been changed or deleted: ${error}`);
+  }
+}
+
+export class Transfer {
+  private target?: Target;
+  /** The target's URL has been tried before. */
+  private used = false;
+  private silences = 0;
+  private restarts = 0;
+  private percent?: number;
+
+  /** `onProgress` gets the part that has been sent, from 0 to 1, at most once for each percent of an attempt. */
+  constructor(private readonly context: Context, private readonly channel: wk.Channel | null, private readonly file: FileData,
+    private readonly canceller: Canceller, private readonly onProgress?: (progress: number) => void) {}
+
+  /** Resolves with the file's id. */
+  async run(): Promise<string> {
+    await this.askForUrl();
+    const id = await retrying(() => this.attempt());
+    this.report(1);
+    return id;
+  }
+
+  private get pastExpiry(): boolean {
+    return this.context.serverTime() >= (this.target as Target).expires_at * 1000;
+  }
+
+  private async askForUrl(tries?: number): Promise<void> {
+    const { context, channel, file: { size, type } } = this;
+    if (this.canceller.reason) throw this.canceller.reason;
+    this.target = await context.post<Target>('/file/upload', channel,
+      { size, content_type: type || 'application/octet-stream', avatar: channel ? undefined : true }, tries);
+    this.used = false;
+  }
+
+  private async attempt(): Promise<string> {
+    // A browser hides a refusal that has no CORS headers, so the clock has a say too.
+    if (this.used && this.pastExpiry) await this.askForUrl(1);
+    for (let renewals = 0; ; renewals++) {
+      const [target, repeated] = [this.target as Target, this.used];
+      this.used = true;
+      const response = await this.put(target);
+      if (succeeded(response) || response.status === ALREADY_THERE) return target.file_id;
+      const mayHaveExpired = EXPIRY_STATUSES.includes(response.status) && (repeated || this.pastExpiry || /expired/i.test(response.body));
+      if (!mayHaveExpired || renewals === RENEWALS_MAX) {
+        throw new ApiError(response.status, 'upload_failed', `the bucket refused the upload: ${response.body}`);
+      }
+      await this.askForUrl(1);
+    }
+  }
+
+  private async put({ url, headers }: Target): Promise<HttpResponse> {
+    const { context, canceller, file } = this;
+    const origin = url.split('/', 3).join('/');
+    const request = new Canceller();
+    const watch = this.watch(origin, request);
+    try {
+      if (canceller.reason) throw canceller.reason;
+      canceller.followers.add(request);
+      this.report(0);
+      return await request.request(context.platform, { url, method: 'PUT', headers, body: file }, watch.moved);
+    } catch (error) {
+      const reason = canceller.reason ?? request.reason;
+      if (reason) throw reason;
+      await checkReadable(file);
+      throw new ApiError(0, 'upload_failed', `${origin} is unreachable, or the bucket's CORS rules refuse this page: ${error}`);
+    } finally {
+      canceller.followers.delete(request);
+      watch.stop();
+    }
+  }
+
+  /** Cancels the request when it has been silent for too long, or when the socket has gone silent with it. */
+  private watch(origin: string, request: Canceller): { moved(sent: number): void; stop(): void } {
+    const { context, file: { size } } = this;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    let [stopped, movedAt, mostSent] = [false, Date.now(), -1];
+    const giveUp = (ms: number): void => {
+      const why = `the upload to ${origin} has made no progress for ${Math.round(ms / 1000)} s`;
+      const isLast = context.im.connectManager.connected() && ++this.silences >= SILENCES_MAX;
+      request.cancel(isLast ? new FinalError(why) : new ApiError(0, 'upload_failed', why));
+    };
+    // Each silence earns the next attempt more time. A page that was suspended gets its late reports before it judges.
+    const allow = (unconfirmedBytes: number): void => {
+      const ms = answerMs(unconfirmedBytes) * (this.silences + 1);
+      clearTimeout(timer);
+      timer = setTimeout(() => { timer = setTimeout(() => giveUp(ms), GRACE_MS); }, ms);
+    };
+    const socketDied = (): void => {
+      if (Date.now() - movedAt < MOVING_MS || this.restarts++ >= RESTARTS_MAX) return;
+      request.cancel(new ApiError(0, 'upload_failed', `the network went silent during the upload to ${origin}`));
+    };
+    allow(size);
+    context.silenceListeners.add(socketDied);
+    return {
+      moved: (sent) => {
+        if (stopped || !(sent > mostSent)) return;
+        [movedAt, mostSent] = [Date.now(), sent];
+        allow(Math.min(sent, BUFFERED_BYTES));
+        if (size) this.report(Math.min(1, sent / size));
+      },
+      stop: () => {
+        stopped = true;
+        clearTimeout(timer);
+        context.silenceListeners.delete(socketDied);
+      },
+    };
+  }
+
+  private report(progress: number): void {
+    const percent = Math.floor(progress * 100);
+    if (percent === this.percent) return;
+    this.percent = percent;
+    if (this.onProgress) this.context.notify([this.onProgress], progress);
+  }
+}

@@ -40,6 +40,7 @@ function Message({ chat, message, onSeen }) {
     <li ref={item}>
       <b><Name chat={chat} channel={person(fromUID)} />:</b> {remoteExtra.revoke ? <i>recalled</i> : streamText || content.conversationDigest}
       {content instanceof chat.MessageFile && content.url && <button onClick={download}>Download</button>}
+      {message.uploadProgress !== undefined && <progress value={message.uploadProgress} aria-label="Uploading" />}
       {status === sdk.MessageStatus.Wait && ' …'}
       {status === sdk.MessageStatus.Fail && <button onClick={() => chat.resend(message)}>Send again</button>}
       {status === sdk.MessageStatus.Fail && <button onClick={() => chat.discard(message)}>Discard</button>}

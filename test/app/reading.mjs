@@ -20,7 +20,8 @@ const { en } = TEXTS;
 const [MESSAGES = 800, SCROLLED = 300] = process.argv.slice(2).map(Number);
 const pictures = path.join(repository, 'build/test/app');
 const axe = await readFile(path.join(repository, 'test/browser/node_modules/axe-core/axe.min.js'), 'utf8');
-const server = await demoServer({ mode: 'release', managerToken: 'manager', search: { on: true }, storage: { sync: false }, files: (await mockBucket()).files,
+const bucket = await mockBucket();
+const server = await demoServer({ mode: 'release', managerToken: 'manager', search: { on: true }, storage: { sync: false }, files: bucket.files,
   clients: { adminsModerate: true }, clientApi: { addr: '127.0.0.1:5400', selfService: true, streams: true, origins: ['http://127.0.0.1:8000'] } });
 const agent = new http.Agent({ keepAlive: true, timeout: 2000 });
 const TEAM = { channel_id: 'team', channel_type: 2 };
@@ -339,7 +340,7 @@ try {
       return page;
     };
     await stranger({ server, newPage, signIn, accessible, shot: (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`), animations: 'disabled' }) });
-    await tunnel({ server, context, newPage, signIn, accessible });
+    await tunnel({ server, bucket, context, newPage, signIn, accessible });
     const page = await newPage(server.demo);
     await signIn(page, 'ben');
     for (const part of [longChats, writing, answers, endings, react]) await part(page);

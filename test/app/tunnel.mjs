@@ -1,25 +1,28 @@
-// The demo without a network, on a slow one, and across an upgrade of its files; part of reading.mjs.
+// The demo without a network, on a slow one, with pasted and dropped files, and across an upgrade of its files; part of reading.mjs.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createHash } from 'node:crypto';
 import http from 'node:http';
+import os from 'node:os';
 import path from 'node:path';
 import { eventually, say, states, texts } from '../browser/chatdemo.mjs';
 import { repository } from '../sdk/server.mjs';
 import { test } from '../sdk/suite.mjs';
+import { releasedScript } from './device.mjs';
 
 const TRIP = { channel_id: 'trip', channel_type: 2 };
 const ROW = '.chat-row[data-key="2:trip"]';
 const [DESKTOP, PHONE] = [{ width: 1180, height: 760 }, { width: 390, height: 780 }];
 
 // The keys and values of the cache in a page's IndexedDB, as one text.
-export const storedItems = (page) => page.evaluate(async () => {
+export const storedItems = (page, name = 'wkim') => page.evaluate(async (databaseName) => {
   const result = (request) => new Promise((done) => { request.onsuccess = () => done(request.result); });
-  const database = await result(indexedDB.open('wkim'));
+  const database = await result(indexedDB.open(databaseName));
   const items = database.transaction('items').objectStore('items');
   return String(await Promise.all([result(items.getAllKeys()), result(items.getAll())]).finally(() => database.close()));
-});
+}, name);
+const savedFiles = async (page) => (await storedItems(page, 'wkim:files')).split('[object Blob]').length - 1;
 const keptFiles = (page) => page.evaluate(async () => (await Promise.all((await caches.keys()).map(async (name) =>
   (await (await caches.open(name)).keys()).map(({ url }) => url.replace(/.*chatdemo|\?.*/g, ''))))).flat().sort());
 
@@ -49,6 +52,7 @@ async function withoutNetwork({ server, context, newPage, signIn, accessible }) 
     await second.goto(first.url());
     await second.bringToFront();
     await eventually(async () => [await texts(second), await states(second)], [written, Array(3).fill('sending')]);
+    await eventually(() => savedFiles(second), 2);
     await first.close();
     await second.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
     await accessible(second, 'offline-desktop');
@@ -73,6 +77,85 @@ async function withoutNetwork({ server, context, newPage, signIn, accessible }) 
     await second.click('#sign-out');
   });
   await second.close();
+}
+
+// `files` are pairs of a name and a size, and `strings` has texts by their type.
+const transfer = (page, kind, files, strings = {}) => page.$eval('#compose', (field, given) => {
+  const data = new DataTransfer();
+  for (const [name, size] of given.files) data.items.add(new File([new Uint8Array(size)], name));
+  for (const [type, text] of Object.entries(given.strings)) data.setData(type, text);
+  const options = { clipboardData: data, dataTransfer: data, bubbles: true, cancelable: true };
+  return !field.dispatchEvent(new (given.kind === 'paste' ? ClipboardEvent : DragEvent)(given.kind, options));
+}, { kind, files, strings });
+
+async function attaching({ server, bucket, context, newPage, signIn, accessible }) {
+  const page = await newPage(server.demo);
+  const stored = async () => (await server.history('uma', 'trip', 2, { start_message_seq: 6 })).messages.map((row) => JSON.parse(atob(row.payload)));
+  const names = async () => (await stored()).map(({ name }) => name);
+  const atBothWidths = async (name) => {
+    await page.setViewportSize(PHONE);
+    await accessible(page, `${name}-phone`);
+    await page.setViewportSize(DESKTOP);
+    await accessible(page, `${name}-desktop`);
+  };
+  await test('a picture that was just shown is there after a reload without a network', async () => {
+    await signIn(page, 'tom');
+    await page.click(ROW);
+    await page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    await eventually(async () => (await storedItems(page)).includes(await page.getAttribute('.picture', 'src')), true);
+    await context.setOffline(true);
+    await page.reload();
+    await page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+  });
+  await test('a waiting file is sent as it was, although the original has changed', async () => {
+    const folder = await mkdtemp(path.join(os.tmpdir(), 'wkim-file-'));
+    await writeFile(`${folder}/minutes.txt`, 'The minutes');
+    await page.setInputFiles('#file', `${folder}/minutes.txt`);
+    await eventually(() => savedFiles(page), 1);
+    await rm(folder, { recursive: true });
+    await context.setOffline(false);
+    await eventually(async () => [(await stored()).map(({ url }) => bucket.read(url)), await savedFiles(page)], [['The minutes'], 0]);
+  });
+  await context.setOffline(false);
+  await test('dropped and pasted files are sent in order, with their progress, and a pasted text stays a text', async () => {
+    let release;
+    const released = new Promise((done) => { release = done; });
+    bucket.gate = () => released;
+    assert.equal(await transfer(page, 'dragover', [['video.mp4', 1]]), true);
+    await atBothWidths('dropping');
+    await transfer(page, 'drop', [['video.mp4', 16e6], ['notes.txt', 5]]);
+    await page.waitForFunction(() => document.querySelector('.progress:not([hidden]) progress')?.position > 0.01);
+    assert.ok(await page.$eval('.progress:not([hidden]) progress', (bar) => bar.position < 1));
+    await atBothWidths('uploading');
+    release();
+    assert.deepEqual([await transfer(page, 'paste', [['cells.png', 1]], { 'text/plain': '1\t2', 'text/html': '<table>' }),
+      await transfer(page, 'paste', [['pasted.bin', 7]])], [false, true]);
+    await eventually(names, ['minutes.txt', 'video.mp4', 'notes.txt', 'pasted.bin']);
+    await eventually(() => page.locator('.progress:visible, .dropping').count(), 0);
+  });
+  await test('a file that 0.7.0 has saved in IndexedDB is sent', async () => {
+    const url = decodeURIComponent(/wkim:([^:]*):tom:/.exec(await storedItems(page))[1]);
+    const chat = page.url();
+    await page.goto(new URL('licences.txt', chat).href);
+    await page.evaluate(`${releasedScript("export { indexedDb } from './cache/indexeddb.ts'; export * as sdk from 'wukongimjssdk';")}; window.old = released; 0`);
+    await page.evaluate(async (address) => {
+      const { adapter, cache, indexedDb, sdk } = window.old;
+      const { im, MessageFile } = adapter.install(sdk, { url: address, uid: 'tom', token: () => new Promise(() => {}), cache: cache(indexedDb()) });
+      await im.chatManager.send(new MessageFile(new File(['of 0.7.0'], 'old.txt')), new sdk.Channel('trip', 2));
+    }, url);
+    await eventually(async () => (await storedItems(page)).includes('"file":{'), true);
+    await page.goto(chat);
+    await eventually(async () => [bucket.read((await stored()).at(-1).url), (await storedItems(page)).includes(':file:')], ['of 0.7.0', false]);
+  });
+  await test('a sign-out removes a waiting file', async () => {
+    bucket.gate = () => new Promise(() => {});
+    await transfer(page, 'paste', [['private.bin', 7]]);
+    await eventually(() => savedFiles(page), 1);
+    await page.click('#sign-out');
+    await eventually(() => savedFiles(page), 0);
+  });
+  bucket.gate = undefined;
+  await page.close();
 }
 
 async function slowAnswers({ server, newPage, signIn }) {
@@ -148,5 +231,5 @@ export async function tunnel(world) {
   for (const content of ['The train leaves at 8:15.', 'Bring your tickets.']) await server.send('uma', 'trip', 2, { type: 1, content }, { wait: 1 });
   await server.post('/conversations/settings', { ...TRIP, uid: 'tom', pinned: true });
   await server.post('/message/pin', { ...TRIP, login_uid: 'uma', message_id: (await server.history('uma', 'trip', 2)).messages[1].message_idstr, on: true });
-  for (const part of [withoutNetwork, slowAnswers, upgrade]) await part(world);
+  for (const part of [withoutNetwork, attaching, slowAnswers, upgrade]) await part(world);
 }

@@ -45,6 +45,7 @@ function plain(m) {
     picture: undefined,
     attachment: undefined,
     local: m.content.file,
+    uploadProgress: m.uploadProgress,
     ...references(m.content),
     ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
       m.fromUID),

@@ -8,7 +8,7 @@ import { endText } from './link.js';
 import { isClosed, waitOf } from './live.js';
 import { completion, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
-import { attachButton } from './pictures.js';
+import { attacher } from './pictures.js';
 import { quoteView } from './quote.js';
 
 const HEIGHT_MAX_PX = 160;
@@ -55,7 +55,14 @@ function lockView(store: Store, c: Chat, onSignIn: () => void): View {
   };
 }
 
-export function composer(store: Store, c: Chat, onSignIn: () => void): View & { focus(): void; reply(to?: Message): void } {
+interface Composer extends View {
+  focus(): void;
+  reply(to?: Message): void;
+  /** Sends the files that are pasted or dropped into this part of the page. */
+  takeFilesFrom(area: HTMLElement): void;
+}
+
+export function composer(store: Store, c: Chat, onSignIn: () => void): Composer {
   const { draft } = c;
   const prompt = c.rootSeq ? 'replyInThread' : 'message';
   const field: HTMLTextAreaElement = h('textarea', { id: idIn(c, 'compose'), rows: 1, value: draft.text,
@@ -65,9 +72,10 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): View & { 
   const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
   const excess = h('p', { class: 'why excess', id: idIn(c, 'too-long'), role: 'alert' });
   const wait = h('p', { class: 'soft small wait', id: idIn(c, 'wait'), role: 'timer' });
+  const files = store.config.files ? attacher(store, c, () => !whyLocked(store, c)) : undefined;
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
     h('div', { class: 'entry' }, names.node, replying, excess, wait,
-      h('div', { class: 'row' }, field, store.config.files ? attachButton(store, c) : null)), button);
+      h('div', { class: 'row' }, field, files?.nodes)), button);
 
   function fit(): void {
     draft.text = field.value;
@@ -117,5 +125,5 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): View & { 
   // Enter also ends a word in an input method; then it is not meant for us.
   field.addEventListener('keydown', (event) => !event.isComposing && event.keyCode !== 229 && key(event) && event.preventDefault());
   queueMicrotask(fit);
-  return { node: h('div', { class: 'composer' }, form, lock.node), draw, reply, focus: () => field.focus() };
+  return { node: h('div', { class: 'composer' }, form, lock.node), draw, reply, focus: () => field.focus(), takeFilesFrom: (area) => files?.takeFrom(area) };
 }

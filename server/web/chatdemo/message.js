@@ -8,7 +8,7 @@ import { h, icon, setText, tint } from './dom.js';
 import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
 import { labelsOf, marked } from './mentions.js';
-import { fileView, pictureView } from './pictures.js';
+import { fileView, pictureView, progressView } from './pictures.js';
 import { originalOf, quoteView } from './quote.js';
 import { replyCount } from './replies.js';
 import { textOf } from './stream.js';
@@ -68,7 +68,9 @@ export function textView(store, c, m) {
 
 function failure(store, c, m) {
   const button = (call, action) => h('button', { class: 'link', type: 'button', onclick: () => store.connection[call](m) }, t(action));
-  const why = c.type === PERSON && UNWANTED.includes(m.reason) ? t('unwanted') : reasonText(m.reason);
+  let why = reasonText(m.reason);
+  if (c.type === PERSON && UNWANTED.includes(m.reason)) why = t('unwanted');
+  else if (!m.reason && (m.picture || m.attachment)) why = t('notUploaded');
   return [t('notSent', { why }), ' · ', button('resend', 'retry'), ' · ', button('discard', 'discard')];
 }
 
@@ -91,13 +93,14 @@ export function messageRow(store, c, m, onOpen) {
   };
   const reactions = reactionBar(store, m);
   const replies = replyCount(store, m);
+  const upload = mine && (m.picture || m.attachment) ? progressView(m) : null;
   const receipt = h('span', { class: 'receipt' });
   const bubble = h('div', { class: `bubble ${textOf(m) === null && !m.attachment ? 'odd' : ''}`, oncontextmenu }, parts.map((part) => part.node),
     h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
       h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });
   const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}` },
-    picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, replies.node, why, buttons.map((button) => button.node)), actions);
+    picture?.node, h('div', { class: 'stack' }, bubble, upload?.node, reactions.node, replies.node, why, buttons.map((button) => button.node)), actions);
   let drawn;
 
   const tell = (now) => {
@@ -116,7 +119,7 @@ export function messageRow(store, c, m, onOpen) {
         setText(why, endingOf(m));
       }
       actions.hidden = store.config.level < 2 || !m.seq || store.visitor;
-      for (const part of [...parts, picture, reactions, replies, ...buttons]) part?.draw();
+      for (const part of [...parts, picture, upload, reactions, replies, ...buttons]) part?.draw();
       const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');
       setText(receipt, readers.length ? t('readBy', { n: readers.length }) : '');

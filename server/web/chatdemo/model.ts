@@ -81,6 +81,8 @@ export interface Message {
   attachment?: Attachment;
   /** The picture or file itself, if it was chosen on this device. */
   local?: Blob;
+  /** From 0 to 1, while this tab uploads it. */
+  uploadProgress?: number;
   mention?: Mention;
   /** The message that it answers. */
   replySeq?: number;

@@ -80,6 +80,7 @@ export function threadPanel(store: Store, c: Chat, onOpen: OpenChat, onSignIn: (
     onkeydown: (event: KeyboardEvent) => event.key === 'Escape' && !event.defaultPrevented && !event.isComposing && close() },
   h('header', { class: 'row' }, toolButton('close', t('close'), close, { id: 'close-thread' }), h('h2', null, t('thread'))),
   root.node, messages.node, write.node);
+  write.takeFilesFrom(node);
   root.node.tabIndex = 0; // A long root scrolls.
   return {
     node,

@@ -81,6 +81,7 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
   const title = heading({ store, c, onBack, onInfo, onSignOut });
   const node = h('div', { class: 'columns' },
     h('section', { class: 'thread', 'aria-labelledby': 'thread-name' }, title.node, notice.node, pins.node, messages.node, write.node));
+  write.takeFilesFrom(node.firstChild);
   const drawFrame = batched(() => {
     if (store.open !== c) return;
     for (const view of [title, notice, pins, write, side]) view?.draw();

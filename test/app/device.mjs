@@ -117,7 +117,8 @@ export class Device {
       const limit = lastTimer;
       const path = method === 'PUT' ? 'PUT' : new URL(url).pathname;
       await this.gate?.(path, tab);
-      if (this.answer?.(path)) return this.answer(path);
+      const answer = this.answer?.(path);
+      if (answer) return answer;
       if (!this.online || tab.dead) throw new Error('there is no network');
       tab.paths.push(path);
       const given = method === 'PUT' && await this.put?.({ url, body, onAbort, onProgress, limit, waitOut: () => limit.cleared || limit.fire() });

@@ -72,10 +72,22 @@ async function silence({ check, deviceOf, becomes, storedBy }) {
     tab.clock.now = now;
     await becomes(async () => [(await storedBy('unmeasured', 'unmeasured')).map(({ length }) => length), limits], [[1e6], [130_000, 130_000]]);
   });
+  await check("an upload is repeated after the bucket's time-out, but not when the server has no space", async () => {
+    const device = await deviceOf('refusals');
+    const [tab, statuses] = [await (await device.open()).synced(), [408]];
+    const upload = () => tab.chat.upload(tab.channel('refusals', 2), tab.file('photo'));
+    device.put = () => statuses.length && { ...EXPIRED, status: statuses.pop(), body: '' };
+    assert.match(await upload(), /^[0-9a-f/]+$/);
+    let asked = 0;
+    device.answer = (route) => route === '/file/upload' && ++asked && { ...EXPIRED, status: 507, body: '{"code":"storage_full"}' };
+    await assert.rejects(upload(), { status: 507, code: 'storage_full', temporary: false });
+    same([statuses, asked], [[], 1]);
+  });
   await check('an upload ends with its true cause, and the chat goes on', async () => {
     const gone = { size: 1, type: '', arrayBuffer: () => Promise.reject(new Error('deleted')) };
     const cases = [[({ waitOut }) => { waitOut(); return never(); }, /no progress/, 3], [() => EXPIRED, /expired/, 3],
-      [() => ({ ...EXPIRED, body: 'SignatureDoesNotMatch' }), /refused.*Signature/, 1], [() => undefined, /cannot be read.*deleted/, 1, gone]];
+      [() => ({ ...EXPIRED, body: 'SignatureDoesNotMatch' }), /refused.*Signature/, 1], [() => ({ ...EXPIRED, status: 507, body: 'storage_full' }), /storage_full/, 1],
+      [() => undefined, /cannot be read.*deleted/, 1, gone]];
     await Promise.all(cases.map(async ([put, cause, tries, file], i) => {
       const device = await deviceOf(`cause${i}`);
       const tab = await (await device.open()).synced();

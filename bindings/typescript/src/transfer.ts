@@ -10,7 +10,7 @@ import type { Context } from './context.js';
 import { answerMs } from './packets.js';
 import { Canceller, type FileData, type HttpResponse, isBlob } from './platform.js';
 
-const ALREADY_THERE = 412;
+const [TIMED_OUT, ALREADY_THERE, NO_SPACE] = [408, 412, 507];
 const EXPIRY_STATUSES = [400, 401, 403]; // Providers differ.
 const RENEWALS_MAX = 2; // in one attempt
 const SILENCES_MAX = 3;
@@ -26,15 +26,22 @@ interface Target {
   expires_at: number;
 }
 
-/** A failure without a response, which another try would not cure. */
-class FinalError extends ApiError {
-  constructor(message: string) {
-    super(0, 'upload_failed', message);
+/** A failure whose status does not tell whether another try may cure it. */
+class JudgedError extends ApiError {
+  constructor(status: number, message: string, private readonly curable: boolean, code: string = 'upload_failed') {
+    super(status, code, message);
   }
 
   override get temporary(): boolean {
-    return false;
+    return this.curable;
   }
+}
+
+function refusalOf({ status, body }: HttpResponse): ApiError {
+  const why = `the bucket refused the upload: ${body}`;
+  const timedOut = status === TIMED_OUT || /<Code>RequestTimeout</.test(body); // S3 says so with 400.
+  if (timedOut || status === NO_SPACE) return new JudgedError(status, why, timedOut);
+  return new ApiError(status, 'upload_failed', why);
 }
 
 /** A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error. */
@@ -42,7 +49,7 @@ async function checkReadable(file: FileData): Promise<void> {
   try {
     await (isBlob(file) ? file.slice(0, 1) : file).arrayBuffer?.(); // React Native's Blob lacks the method.
   } catch (error) {
-    throw new FinalError(`the file cannot be read, and may have been changed or deleted: ${error}`);
+    throw new JudgedError(0, `the file cannot be read, and may have been changed or deleted: ${error}`, false);
   }
 }
 
@@ -60,7 +67,7 @@ export class Transfer {
 
   /** Resolves with the file's id. */
   async run(): Promise<string> {
-    await this.askForUrl();
+    await retrying(() => this.askForUrl());
     const id = await retrying(() => this.attempt());
     this.report(1);
     return id;
@@ -70,27 +77,28 @@ export class Transfer {
     return this.context.serverTime() >= (this.target as Target).expires_at * 1000;
   }
 
-  private async askForUrl(tries?: number): Promise<void> {
+  private async askForUrl(): Promise<void> {
     const { context, channel, file: { size, type } } = this;
+    const body = { size, content_type: type || 'application/octet-stream', avatar: channel ? undefined : true };
     if (this.canceller.reason) throw this.canceller.reason;
-    this.target = await context.post<Target>('/file/upload', channel,
-      { size, content_type: type || 'application/octet-stream', avatar: channel ? undefined : true }, tries);
+    context.checkOpen();
+    this.target = await context.post<Target>('/file/upload', channel, body, 1).catch((error) => {
+      throw error?.status === NO_SPACE ? new JudgedError(NO_SPACE, error.message, false, error.code) : error;
+    });
     this.used = false;
   }
 
   private async attempt(): Promise<string> {
     // A browser hides a refusal that has no CORS headers, so the clock has a say too.
-    if (this.used && this.pastExpiry) await this.askForUrl(1);
+    if (this.used && this.pastExpiry) await this.askForUrl();
     for (let renewals = 0; ; renewals++) {
       const [target, repeated] = [this.target as Target, this.used];
       this.used = true;
       const response = await this.put(target);
       if (succeeded(response) || response.status === ALREADY_THERE) return target.file_id;
       const mayHaveExpired = EXPIRY_STATUSES.includes(response.status) && (repeated || this.pastExpiry || /expired/i.test(response.body));
-      if (!mayHaveExpired || renewals === RENEWALS_MAX) {
-        throw new ApiError(response.status, 'upload_failed', `the bucket refused the upload: ${response.body}`);
-      }
-      await this.askForUrl(1);
+      if (!mayHaveExpired || renewals === RENEWALS_MAX) throw refusalOf(response);
+      await this.askForUrl();
     }
   }
 
@@ -123,7 +131,7 @@ export class Transfer {
     const giveUp = (ms: number): void => {
       const why = `the upload to ${origin} has made no progress for ${Math.round(ms / 1000)} s`;
       const isLast = context.im.connectManager.connected() && ++this.silences >= SILENCES_MAX;
-      request.cancel(isLast ? new FinalError(why) : new ApiError(0, 'upload_failed', why));
+      request.cancel(new JudgedError(0, why, !isLast));
     };
     // Each silence earns the next attempt more time. A page that was suspended gets its late reports before it judges.
     const allow = (unconfirmedBytes: number): void => {

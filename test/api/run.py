@@ -43,6 +43,7 @@ SUITES = [
     ("test_people", None, [], 300),
     ("test_invitations", None, [], 300),
     ("test_stream_model", None, [], 300),
+    ("test_erased_streams", ["OneNode.test_after_a_crash"], [], 300),
     ("test_publishing", ["Coverage", "Rooms"], [], 300),
     ("test_stream_life", ["Text"], [], 300),
     ("test_wire", [], [], 300),

@@ -7,8 +7,17 @@ import unittest
 
 import three
 import wkproto
+from test_erased_streams import Erasing
 
 ROOMS = [{"channel_id": "room%d" % i, "channel_type": 2} for i in range(8)]
+
+
+class ErasedStreams(three.Running, Erasing, unittest.TestCase):
+    def test_text_stays_erased_under_a_new_leader(self):
+        def lose_the_leader():
+            self.server.lose(self.server.leader_of("any"))
+        self.begin()
+        self.check(lose_the_leader)
 
 
 class Restart(three.Running, unittest.TestCase):

@@ -26,7 +26,7 @@ struct event_body {
     uint64_t from_msg_event_seq;
     uint8_t channel_type, include_private;
     wkim_slice login_uid;
-    const json_t *payload, *enforce;
+    const json_t *payload, *enforce, *append_only;
 };
 
 #define F(name, kind) WK_FIELD(struct event_body, name, kind)
@@ -35,6 +35,7 @@ static const struct wk_field event_fields[] = {
     F(client_msg_no, STR), F(event_id, STR), F(event_type, STR), F(event_key, STR),
     F(visibility, STR), F(occurred_at, I64), F(payload, JSON), F(enforce, BOOL),
     WK_FIELD_WITH(struct event_body, login_uid, STR, WK_FIELD_ADDED(3)), F(text_offset, I64),
+    WK_FIELD_WITH(struct event_body, append_only, BOOL, WK_FIELD_ADDED(8)),
 };
 static const struct wk_field sync_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),
@@ -143,6 +144,15 @@ static void event_on_coded(struct wk_http_call *c, const wkim_reply *reply)
         event_on(c, reply);
 }
 
+static void event_on_append_only(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (wkim_reply_code(reply) == WKIM_ECONFLICT && !wkim_reply_refusal(reply))
+        wk_answer_coded(c->req, 409, "text_replaced",
+                        "somebody else has changed the text: only append from now on");
+    else
+        event_on_coded(c, reply);
+}
+
 static const char *event_missing(const struct event_body *b)
 {
     if (wk_text_blank(b->channel_id))
@@ -199,11 +209,14 @@ void wk_api_message_event(struct wk_req *r)
                           .payload = payload,
                           .message_id = b.message_id,
                           .occurred_ms = b.occurred_at > 0 ? (uint64_t)b.occurred_at : 0,
+                          .append_only = json_is_true(b.append_only) && !placed,
                           .channel_type = b.channel_type};
     const int rc = wk_event_put_as(wk_req_node(r), &e, actor, b.text_offset, wk_req_queue(r),
                                    WKIM_TAG(&r->call));
 
-    if (enforce || placed)
+    if (e.append_only)
+        wk_coded_call(r, event_on_append_only, rc);
+    else if (enforce || placed)
         wk_coded_call(r, event_on_coded, rc);
     else if (wk_req_try(&r->call, event_on, rc) != WKIM_OK)
         event_refuse(r, rc,

@@ -2,6 +2,7 @@
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
 #include "im/channel/mutes.h"
+#include "im/event/event.h"
 #include "im/event/lane.h"
 #include "im/event/requests.h"
 #include "im/history/history.h"
@@ -155,16 +156,22 @@ static int find_message(struct finding *f, const struct wk_browse_row *row)
     return WKIM_OK;
 }
 
+static void find_emit_lane(void *arg, const struct im_lane_key *k)
+{
+    struct finding *f = arg;
+
+    im_lane_key_encode(&f->request, k);
+    find_emit(f, IM_LANE_FORGET);
+}
+
 /* What the user has written on other people's messages, or on none. */
 static int find_lane(struct finding *f, const struct wk_browse_row *row)
 {
     struct im_lane_key k;
 
     if (wk_slice_eq(im_lane_writer(row->u.record, row->table == IM_TABLE_CHUNK), f->uid) &&
-        im_lane_key_decode(&k, row->key) == WKIM_OK) {
-        im_lane_key_encode(&f->request, &k);
-        find_emit(f, IM_LANE_FORGET);
-    }
+        im_lane_key_decode(&k, row->key) == WKIM_OK)
+        find_emit_lane(f, &k);
     return WKIM_OK;
 }
 
@@ -361,7 +368,25 @@ static void find_read(struct im_slot *is, struct wk_call *c)
     wk_buf_fini(&f.commands);
 }
 
+/* On the shard: the newest lanes are only in memory, and would be saved after the scan. */
+static void find_unsaved_lanes(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+    struct finding f = { .is = is, .uid = wk_cursor_str(&in) };
+    const struct rule *stage = find_stage(wk_cursor_u8(&in));
+
+    if (c->code == WKIM_OK && stage->table == IM_TABLE_LANE) {
+        im_events_visit_lanes_of(is, f.uid, find_emit_lane, &f);
+        wk_buf_bytes(&c->out, f.commands.p, f.commands.n);
+        if (f.commands.oom || c->out.oom)
+            c->code = WKIM_ENOMEM;
+    }
+    wk_buf_fini(&f.request);
+    wk_buf_fini(&f.commands);
+    wk_call_finish(c);
+}
+
 enum wk_call_result im_erasure_find_handle(struct im_slot *is, struct wk_call *c)
 {
-    return im_read_slowly(is, c, find_read, NULL);
+    return im_read_slowly(is, c, find_read, find_unsaved_lanes);
 }

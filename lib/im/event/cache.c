@@ -132,7 +132,7 @@ static bool cache_has_ended(const struct im_events *ev, const struct im_event_ta
 }
 
 /* The same from the store, which a new leader has too.  WKIM_ENOTFOUND: the target means a removed
- * message rather than r. */
+ * message rather than r, or rather than none. */
 static int cache_check_removed(struct im_slot *is, const struct im_event_target *t,
                                const struct wk_record *r)
 {
@@ -143,10 +143,32 @@ static int cache_check_removed(struct im_slot *is, const struct im_event_target 
                                      .from_uid = sender ? WK_LIT("") : t->from_uid,
                                      .message_id = t->message_id };
 
-    if (!r->message_seq || (t->message_id ? t->message_id == r->message_id : !named.from_uid.n))
+    if (!r->message_seq && !is->im->opt.event_allow_orphan)
+        return WKIM_OK;
+    if (t->message_id ? t->message_id == r->message_id : !named.from_uid.n)
         return WKIM_OK;
     const int rc = im_tombstone_find(is, &named);
     return rc == 1 ? WKIM_ENOTFOUND : rc;
+}
+
+void im_events_visit_lanes_of(struct im_slot *is, wkim_slice uid,
+                              void (*visit)(void *arg, const struct im_lane_key *k), void *arg)
+{
+    struct wk_list *n, *tmp;
+
+    WK_LIST_EACH(n, tmp, &is->events->lru) {
+        const struct im_stream *st = WK_CONTAINER(n, struct im_stream, lru);
+        struct wk_cursor key = wk_cursor(wk_slice(st->key, st->key_n));
+        struct im_lane_key k;
+
+        im_channel_key_decode(&key, &k.key);
+        k.stream = wk_cursor_str(&key);
+        for (size_t i = 0; i < st->n_lanes && !key.bad && !st->gone; i++) {
+            k.lane = wk_buf_slice(&st->lanes[i]->key);
+            if (wk_slice_eq(wk_buf_slice(&st->lanes[i]->from_uid), uid))
+                visit(arg, &k);
+        }
+    }
 }
 
 static uint64_t cache_hints(const struct im_event_target *t)

@@ -107,10 +107,12 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
     im_event_tell(is, st, e, l);
     enum wk_call_result res = im_event_answer(c, e, l->seq, l->status);
     im_timeout_watch(is, st);
-    /* A crash may lose the newest deltas, but later ones must not become public through that. */
-    if (!was_private && im_lane_private(l) && !st->passing && c->code == WKIM_OK) {
+    /* A crash may lose the newest deltas, but that must not bring back the text that they have
+     * replaced, or make later ones public. */
+    const bool hides_text = l->needs_row || (!was_private && im_lane_private(l));
+    if (hides_text && !st->passing && c->code == WKIM_OK) {
         l->unsaved = true;
-        res = im_event_result(c, im_event_save_deltas(is, c, st, e));
+        res = im_event_result(c, im_event_save_deltas(is, c, st, e, true));
     }
     im_flush_want(is->events);
     return res;
@@ -133,6 +135,16 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
                (is->im->opt.stream_life && st->streamed && e->bits & IM_EVENT_TEXT_WHOLE);
     const int rc = im_event_admit(is, c, st, e, kind);
     return im_event_result(c, rc == WKIM_OK ? im_event_put(is, c, st, e, true) : rc);
+}
+
+/* Removes from the store the text that the snapshot of a stream.finish has replaced. */
+static int event_drop_replaced(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                               const struct im_event *last)
+{
+    st->in_flight++; /* a command that fails at once must not free it */
+    const int rc = im_event_save_deltas(is, c, st, last, false);
+    st->in_flight--;
+    return rc == WKIM_OK && st->stale ? WKIM_EBUSY : rc;
 }
 
 /* The snapshot of stream.finish is the last delta of the lane that the event names, and so goes to
@@ -165,7 +177,10 @@ static enum wk_call_result event_finish(struct im_slot *is, struct wk_call *c, s
         rc = (l = im_event_lane_for(st, key)) ? event_write(is, st, l, &last) : WKIM_ENOMEM;
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
-    const enum wk_call_result res = event_store(is, c, st, e, IM_EVENT_FINISH);
+    if (l->needs_row && !st->passing)
+        rc = event_drop_replaced(is, c, st, &last);
+    const enum wk_call_result res =
+        rc == WKIM_OK ? event_store(is, c, st, e, IM_EVENT_FINISH) : im_event_result(c, rc);
     im_flush_want(is->events);
     return res;
 }
@@ -201,11 +216,20 @@ static bool event_gives_up(const struct im_slot *is, const struct im_stream *st,
 }
 
 /* For a snapshot or end with wkim_event.append_only.  WKIM_ECONFLICT: it would undo some text. */
-static int event_check_append_only(const struct im_lane *l, struct im_event *e,
+static int event_check_append_only(const struct im_stream *st, struct im_event *e,
                                    enum im_event_kind kind, struct wk_arena *arena)
 {
+    const struct im_lane *l = im_stream_lane(st, e->key);
+    const wkim_slice text = kind == IM_EVENT_SNAPSHOT ? e->delta : e->snapshot;
+    /* A missing lane may have gone with its message, or with the erasure of its writer.  That would
+     * also have removed a message of theirs. */
+    const bool by_sender = st->anchored && wk_slice_eq(e->from_uid, wk_buf_slice(&st->from_uid));
+
     e->bits &= (uint8_t)~IM_EVENT_OFFSET;
-    if (im_lane_keeps_text(l, e, kind))
+    e->append_only = true;
+    if (!l)
+        return by_sender || !text.n ? WKIM_OK : WKIM_ECONFLICT;
+    if (im_lane_keeps_text(l, text))
         return WKIM_OK;
     if (!e->allows_longer || kind < IM_EVENT_CLOSE || l->snapshot.n <= e->snapshot.n)
         return WKIM_ECONFLICT;
@@ -231,7 +255,7 @@ static enum wk_call_result event_dispatch(struct im_slot *is, struct wk_call *c,
     else if (end)
         return im_event_late(is, c, st, e, end);
     else if (e->bits & IM_EVENT_OFFSET && kind != IM_EVENT_DELTA)
-        rc = event_check_append_only(im_stream_lane(st, e->key), e, kind, arena);
+        rc = event_check_append_only(st, e, kind, arena);
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
     if (e->seals || event_gives_up(is, st, e, kind))

@@ -12,6 +12,9 @@ void im_events_close(struct im_slot *is);
 void im_events_drop_all(struct im_slot *is);
 bool im_events_save(struct im_slot *is); /* deltas go to the log now; true: all are there */
 enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c);
+/* cache.c: the lanes in memory that this user writes, which may have no row yet. */
+void im_events_visit_lanes_of(struct im_slot *is, wkim_slice uid,
+                              void (*visit)(void *arg, const struct im_lane_key *k), void *arg);
 /* life.c */
 int im_stream_open_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_stream_end_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

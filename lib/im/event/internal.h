@@ -143,9 +143,10 @@ int im_event_admit(struct im_slot *is, struct wk_call *c, struct im_stream *st,
  * or from constants.  With `answers`, c ends with it: at once, or later if that returns 1. */
 int im_event_put(struct im_slot *is, struct wk_call *c, struct im_stream *st,
                  const struct im_event *e, bool answers);
-/* Stores the stream's deltas up to e now.  c has its answer, and ends later if this returns 1. */
+/* Stores the deltas of e's lane now.  With `answers`, c has its answer, and ends later if this
+ * returns 1. */
 int im_event_save_deltas(struct im_slot *is, struct wk_call *c, struct im_stream *st,
-                         const struct im_event *e);
+                         const struct im_event *e, bool answers);
 enum wk_call_result im_event_result(struct wk_call *c, int rc); /* of those, or an error */
 /* Answers an event that changes nothing with the end of the lane `end`. */
 enum wk_call_result im_event_late(struct im_slot *is, struct wk_call *c, const struct im_stream *st,

@@ -10,6 +10,9 @@
 #define BIT_EDITED 8
 #define BIT_SEALS 16
 #define BIT_HALF 32 /* the row or chunk ends with the two bytes of first_half */
+/* No text has been erased from the lane.  Releases up to 0.7.0 neither set nor read this bit, so
+ * the text in their rows counts as the rest of an erasure. */
+#define BIT_INTACT 64
 
 /* Older leaders refuse a request with further fields, and these options must work at every feature
  * level.  So they take the place of a text that the event does not use: the delta of an end, or the
@@ -148,17 +151,35 @@ static int lane_set(struct wk_buf *b, wkim_slice s)
     return b->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+static bool lane_has_text(const struct im_lane *l)
+{
+    return l->text && l->snapshot.n;
+}
+
+static bool lane_is_extended_by(const struct im_lane *l, wkim_slice s)
+{
+    const size_t had = l->snapshot.n;
+
+    return !had || (s.n >= had && memcmp(s.p, l->snapshot.p, had) == 0);
+}
+
+/* Whether the lane loses text if it gets the content s, which is text or JSON. */
+static bool lane_is_cut_by(const struct im_lane *l, wkim_slice s, bool text)
+{
+    return lane_has_text(l) && !(text && lane_is_extended_by(l, s));
+}
+
 /* Everything before this replacement has no meaning any more. */
 static int lane_replace(struct im_lane *l, const struct im_event *e, wkim_slice s, bool text)
 {
-    const size_t had = l->snapshot.n;
-    const bool extends = !had || (s.n >= had && memcmp(s.p, l->snapshot.p, had) == 0);
+    const bool extends = lane_is_extended_by(l, s), cuts = lane_is_cut_by(l, s, text);
     int rc = lane_set(&l->snapshot, s);
 
     if (rc != WKIM_OK)
         return rc;
     l->edited |= e->actor.n && !extends;
-    l->rewritten |= !extends;
+    l->rewritten |= cuts;
+    l->needs_row |= cuts;
     l->text = text;
     l->has_snapshot = true;
     l->unsaved = l->unsaved_whole = true;
@@ -185,11 +206,6 @@ static int lane_release_half(struct im_lane *l)
 
     l->first_half = 0;
     return waits ? lane_append(l, WK_LIT(WK_UNICODE_REPLACEMENT)) : WKIM_OK;
-}
-
-static bool lane_has_text(const struct im_lane *l)
-{
-    return l->text && l->snapshot.n;
 }
 
 static bool lane_payload_is_blank(const struct im_event *e)
@@ -246,14 +262,28 @@ bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e)
     return lane_has_text(l) && (lane_payload_is_blank(e) || e->bits & IM_EVENT_TEXT);
 }
 
-bool im_lane_keeps_text(const struct im_lane *l, const struct im_event *e, enum im_event_kind kind)
+bool im_lane_keeps_text(const struct im_lane *l, wkim_slice text)
 {
-    const wkim_slice text = kind == IM_EVENT_SNAPSHOT ? e->delta : e->snapshot;
-
-    if (!l || im_lane_terminal(l))
+    if (im_lane_terminal(l))
         return true;
-    return !l->rewritten && (!l->snapshot.n || (l->text && text.n >= l->snapshot.n &&
-                                                memcmp(text.p, l->snapshot.p, l->snapshot.n) == 0));
+    if (l->rewritten && text.n != l->snapshot.n)
+        return false;
+    return !l->snapshot.n || (l->text && lane_is_extended_by(l, text));
+}
+
+/* A back-end's snapshot that adds nothing may be meant to erase deltas that a crash has lost. */
+static bool lane_may_erase(const struct im_lane *l, const struct im_event *e)
+{
+    const bool adds = e->delta.n > (l->text ? l->snapshot.n : 0);
+
+    return e->bits & IM_EVENT_TEXT_WHOLE && !e->actor.n && !e->append_only && !adds;
+}
+
+void im_lane_note_row(struct im_lane *l)
+{
+    l->chunk_first = l->chunk_next;
+    l->seen_saved = l->saves_seen ? l->seen.n : 0;
+    l->unsaved = l->unsaved_whole = l->needs_row = false;
 }
 
 static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_kind kind)
@@ -282,6 +312,7 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
 
     if (kind == IM_EVENT_SNAPSHOT) {
         bool text = e->bits & IM_EVENT_TEXT_WHOLE;
+        l->rewritten |= lane_may_erase(l, e);
         rc = lane_replace(l, e, text ? e->delta : e->payload, text);
         if (e->opens)
             l->status = IM_LANE_OPEN;
@@ -303,10 +334,7 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
     l->message_id = e->message_id;
     l->occurred_ms = e->occurred_ms ? e->occurred_ms : e->now_ms;
     l->seq = seq;
-    /* The row of this event holds the whole snapshot: earlier pieces go. */
-    l->chunk_first = l->chunk_next;
-    l->seen_saved = l->saves_seen ? l->seen.n : 0;
-    l->unsaved = l->unsaved_whole = false;
+    im_lane_note_row(l);
     return rc;
 }
 
@@ -350,11 +378,12 @@ static uint16_t lane_cut_half(struct wk_cursor *c, uint8_t bits)
 void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
 {
     const bool seen = l->saves_seen && l->seen.n;
+    const bool intact = l->saves_intact && !l->rewritten && !im_lane_terminal(l);
 
     wk_buf_u8(out, seen ? ROW_FORMAT_SEEN : ROW_FORMAT);
     wk_buf_u8(out, l->status);
     wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->has_snapshot ? 2 : 0) |
-                             (l->edited ? BIT_EDITED : 0) |
+                             (l->edited ? BIT_EDITED : 0) | (intact ? BIT_INTACT : 0) |
                              (l->seals && l->saves_seal ? BIT_SEALS : 0) | lane_half_bit(l) |
                              (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_u8(out, l->end_reason);
@@ -401,6 +430,7 @@ int im_lane_row_decode(struct im_lane *l, wkim_slice in)
             return WKIM_ENOMEM;
     }
     l->edited = bits & BIT_EDITED;
+    l->rewritten = l->has_snapshot && !(bits & BIT_INTACT);
     l->seals = l->saves_seal = bits & BIT_SEALS;
     l->reuses_ids = bits & BIT_REUSES_IDS;
     l->saves_seen = l->seen.n != 0;
@@ -449,8 +479,10 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
     l->reuses_ids |= (bits & BIT_REUSES_IDS) != 0;
     l->saves_seen = l->seen.n != 0;
     l->seen_saved = l->seen.n;
-    if (bits & 2)
+    if (bits & 2) {
+        l->rewritten |= lane_is_cut_by(l, text, bits & 1);
         wk_buf_clear(&l->snapshot);
+    }
     wk_buf_bytes(&l->snapshot, text.p, text.n);
     l->text = bits & 1;
     l->has_snapshot = true;
@@ -468,6 +500,8 @@ void im_lane_strip_ids(struct wk_buf *row, bool chunk)
 {
     const size_t bits_at = chunk ? 1 : 2;
 
+    if (row->n > bits_at)
+        row->p[bits_at] &= (uint8_t)~BIT_INTACT;
     if (row->n > bits_at + sizeof(uint16_t) && row->p[bits_at] & BIT_HALF) {
         row->p[bits_at] &= (uint8_t)~BIT_HALF;
         row->n -= sizeof(uint16_t);

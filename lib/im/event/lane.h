@@ -62,6 +62,7 @@ struct im_event {
     bool spares_text;  /* as a delta of another kind, it does not replace text */
     bool seals;        /* it ends the whole stream */
     bool gated;        /* it has passed the gate of a room already */
+    bool append_only;  /* as a snapshot, it has been checked against the lane's text */
     bool own_payload;  /* payload is not borrowed from the request */
     wkim_slice private_key; /* of a stream.finish: the private lane that its snapshot is for */
     const char *state; /* of the stream, for the answer and the push; NULL: not shown */
@@ -86,7 +87,9 @@ struct im_lane {
     bool saves_seen;          /* rows may have it: from feature level 5 */
     bool reuses_ids;          /* one id has come with two payloads */
     bool edited;              /* a user has replaced something that readers could see */
-    bool rewritten;           /* anybody has, since the lane is in memory */
+    bool rewritten;           /* text may have been erased, so none can be restored */
+    bool saves_intact;        /* its row says if none was: from feature level 6 */
+    bool needs_row;           /* its stored rows hold text that has been replaced since */
     bool seals;               /* its end was that of the whole stream */
     bool saves_seal;          /* its row says so: from feature level 6 */
     bool text, has_snapshot;
@@ -111,10 +114,14 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e);
 int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kind kind,
                   uint64_t seq);
 
+/* The lane is about to get a row, which holds its whole text.  Earlier pieces then go. */
+void im_lane_note_row(struct im_lane *l);
+
 /* Whether the snapshot of an event that ends the lane replaces what the lane has. */
 bool im_lane_takes(const struct im_lane *l, const struct im_event *e);
-/* Whether the text of a snapshot or end only adds to the lane, which may be NULL or have ended. */
-bool im_lane_keeps_text(const struct im_lane *l, const struct im_event *e, enum im_event_kind kind);
+/* Whether a writer's whole text neither replaces what the lane has nor brings back what was erased.
+ * The lane may have ended. */
+bool im_lane_keeps_text(const struct im_lane *l, wkim_slice text);
 
 /* Whether a stream.snapshot has no content at all, and would only erase the lane's text. */
 bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e);

@@ -313,6 +313,12 @@ static struct im_put *put_new(struct wk_call *c, const struct im_event *e)
     return p;
 }
 
+static void put_choose_form(const struct im_slot *is, struct im_lane *l)
+{
+    l->saves_seal = l->saves_intact = im_level(is->im) >= WK_LEVEL_6;
+    l->saves_half = im_level(is->im) >= WK_LEVEL_7;
+}
+
 /* Changes the stream in memory, and makes p->call the command that stores the change. */
 static int put_prepare(struct im_slot *is, struct im_stream *st, struct im_put *p)
 {
@@ -326,8 +332,7 @@ static int put_prepare(struct im_slot *is, struct im_stream *st, struct im_put *
     if (im_lane_store(l, &p->e, im_event_kind_of(p->e.type), st->seq + 1) != WKIM_OK ||
         im_stream_settle(st) != WKIM_OK)
         return WKIM_ENOMEM;
-    l->saves_seal = im_level(is->im) >= WK_LEVEL_6;
-    l->saves_half = im_level(is->im) >= WK_LEVEL_7;
+    put_choose_form(is, l);
     st->seq++;
     p->seq = l->seq;
     p->status = l->status;
@@ -379,25 +384,43 @@ int im_event_put(struct im_slot *is, struct wk_call *c, struct im_stream *st,
     return answers;
 }
 
-int im_event_save_deltas(struct im_slot *is, struct wk_call *c, struct im_stream *st,
-                         const struct im_event *e)
+/* Writes the request that saves the deltas of l, and returns its command.  Text that they have
+ * replaced must leave the store, which only a row of the lane does. */
+static uint16_t put_request_deltas(struct wk_buf *b, const struct im_slot *is, struct im_stream *st,
+                                   struct im_lane *l)
 {
+    if (!l->needs_row) {
+        while (!im_flush_gather(st, b) && !b->oom)
+            continue; /* the limits of a stream bound the command */
+        return IM_EVENT_CHUNKS;
+    }
+    const uint64_t first = l->chunk_first;
+    put_choose_form(is, l);
+    im_lane_note_row(l);
+    put_request(b, st, l, first, im_level(is->im) >= WK_LEVEL_3);
+    return IM_EVENT_PUT;
+}
+
+int im_event_save_deltas(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                         const struct im_event *e, bool answers)
+{
+    struct im_lane *l = im_stream_lane(st, e->key);
     struct im_put *p = put_new(c, e);
     struct wk_buf in = WK_BUF_INIT;
 
+    WK_ASSERT(l && !st->passing);
     if (!p)
         return WKIM_ENOMEM;
-    while (!im_flush_gather(st, &in) && !in.oom)
-        continue; /* the limits of a stream bound the command */
-    wk_call_init(&p->call, IM_EVENT_CHUNKS, wk_blob_take(&in), put_done);
+    const uint16_t op = put_request_deltas(&in, is, st, l);
+    wk_call_init(&p->call, op, wk_blob_take(&in), put_done);
     if (!p->call.in) {
         put_failed(is->events, st, p->e.key);
         put_free(p);
         return WKIM_ENOMEM;
     }
     p->told = true;
-    put_send(is, st, p, c);
-    return 1;
+    put_send(is, st, p, answers ? c : NULL);
+    return answers;
 }
 
 void im_event_puts_stop(struct im_events *ev)

@@ -176,13 +176,17 @@ static void event_fill_put(struct wk_api_call *a, struct wkim_reply *r)
                  "another message with this client_msg_no has events: both can from level 3 on");
 }
 
-/* Over HTTP only a delta has an offset.  In the library, append_only also checks a whole text. */
+static bool event_has_whole_text(const struct wk_event_payload *p, enum im_event_kind kind)
+{
+    return kind == IM_EVENT_SNAPSHOT ? p->text_snapshot
+                                     : kind >= IM_EVENT_CLOSE && p->snapshot_text;
+}
+
+/* Only a delta has an offset.  A whole text is checked with append_only. */
 static int event_check_offset(const wkim_event *e, const struct wk_event_payload *p,
                               enum im_event_kind kind)
 {
-    if (kind == IM_EVENT_DELTA      ? p->text
-        : kind == IM_EVENT_SNAPSHOT ? e->append_only && p->text_snapshot
-                                    : e->append_only && kind >= IM_EVENT_CLOSE && p->snapshot_text)
+    if (kind == IM_EVENT_DELTA ? p->text : e->append_only && event_has_whole_text(p, kind))
         return WKIM_OK;
     return wk_refuse(WKIM_EINVAL, e->append_only
                                       ? "append_only is for a delta, snapshot or end with a text"
@@ -217,6 +221,9 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
              : wk_refuse(WKIM_ENOMEM, "out of memory");
     if (rc == WKIM_OK && text_offset >= 0)
         rc = event_check_offset(e, &p, im_event_kind_of(type));
+    else if (rc == WKIM_OK && e->append_only && event_has_whole_text(&p, im_event_kind_of(type)) &&
+             wkim_node_level(n) >= WK_LEVEL_6)
+        text_offset = 0;
     if (rc != WKIM_OK) {
         wk_arena_fini(&arena);
         return rc;

@@ -94,7 +94,8 @@ public:
         text_->continued = false;
         return caller_.call<Sent>(wkim_message_send, &s);
     }
-    // An empty text tells the node that a slow answer is still being written.
+    // An empty text tells the node that a slow answer is still being written. A character may be
+    // split between two calls, and bytes that are not UTF-8 become U+FFFD.
     Call<Lane> append(std::string_view text)
     {
         // Below feature level 7, a leader may take the text that is there for a conflict.
@@ -151,6 +152,8 @@ private:
     friend class Viewer;
     Call<Lane> end(const char *type, std::string members = {})
     {
+        if (text_->characters.drop_incomplete())
+            (void)append(detail::replacement_character);
         return caller_.call_in_steps<Lane>(
             [write = detail::StreamWrite(loop(), text_, type, std::move(members)),
              answering = std::move(text_->answering)](auto... step) mutable {

@@ -20,6 +20,7 @@
 
 #include "core.hpp"
 #include "json.hpp"
+#include "stream_utf8.hpp"
 
 namespace wkim::detail {
 
@@ -27,6 +28,10 @@ inline std::string unique_id(wkim_node *node)
 {
     return std::to_string(node ? wkim_message_id_make(node) : 0);
 }
+
+// The limits of docs/features/streams.md. A part fits into an event even if JSON escapes all of it.
+inline constexpr size_t lane_text_max = 4 << 20, user_lane_text_max = 1 << 20;
+inline constexpr size_t event_part_max = 128 << 10;
 
 // The calls under way of a Stream and its lanes, numbered in their order.
 class StreamCalls {
@@ -64,6 +69,7 @@ struct StreamText {
     std::string adopted{};             // what a moderated lane had before the pieces
     std::vector<std::string> pieces{}; // one that has failed is empty
     size_t bytes = 0;                  // of all that
+    Characters characters{};           // holds an incomplete one that follows the pieces
     size_t replaced = 0;               // the pieces before the program's own snapshot
     size_t running = 0;                // calls under way in this lane
     bool continued = false;            // the message was not opened by this Stream
@@ -90,9 +96,13 @@ struct StreamText {
             out += pieces[i];
         return out;
     }
-    std::string snapshot(size_t count) const
+    std::string snapshot(size_t count, const std::string &more = {}) const
     {
-        return R"({"kind":"text","text":)" + json_string(text(count)) + "}";
+        return R"({"kind":"text","text":)" + json_string(text(count) + more) + "}";
+    }
+    bool has_room_for(size_t more) const
+    {
+        return bytes + more <= (actor.empty() ? lane_text_max : user_lane_text_max);
     }
     // The lane's own text takes the place of the first `count` pieces.
     void adopt(std::string found, size_t count)
@@ -115,12 +125,18 @@ class StreamWrite {
 public:
     using Fill = std::function<void(wkim_event &)>;
 
-    static StreamWrite delta(Loop &loop, std::shared_ptr<StreamText> stream, std::string_view text)
+    static StreamWrite delta(Loop &loop, std::shared_ptr<StreamText> stream, std::string_view bytes)
     {
+        const Characters::Mark mark = stream->characters.mark();
+        const std::string text = stream->characters.add(bytes);
         StreamWrite write(loop, std::move(stream), "stream.delta",
                           R"("kind":"text","delta":)" + json_string(text));
         write.is_delta_ = true;
         write.adds_ = !text.empty();
+        write.mark_ = mark;
+        write.in_parts_ = write.members_.size() + std::string_view("{}").size() >
+                              WKIM_EVENT_PAYLOAD_MAX &&
+                          write.stream_->has_room_for(text.size());
         if (write.adds_)
             write.stream_->pieces.emplace_back(text);
         write.stream_->bytes += text.size();
@@ -195,7 +211,12 @@ private:
     bool may_overtake() const
     {
         const bool is_unknown = !stream_->actor.empty() && !stream_->takes_deltas;
-        return stream_->moderated || (is_unknown && !is_delta_);
+        return stream_->moderated || in_parts_ || (is_unknown && !is_delta_);
+    }
+    std::string next_part() const
+    {
+        const std::string &piece = stream_->pieces[index_];
+        return piece.substr(sent_, character_start(piece, sent_ + event_part_max) - sent_);
     }
     bool is_piece() const { return adds_ && (step_ == Step::checked || step_ == Step::plain); }
     Step first() const
@@ -223,7 +244,12 @@ private:
         }
         stream_->takes_deltas |= is_piece();
         const std::string status = json["stream_status"].text();
-        if (status.empty() || status == "open")
+        const bool is_open = status.empty() || status == "open";
+        if (is_open && in_parts_ && is_piece()) {
+            sent_ += next_part().size();
+            return sent_ < stream_->pieces[index_].size() ? first() : Step::done;
+        }
+        if (is_open)
             return after(code);
         stream_->checked = false;
         return is_delta_ ? Step::done : after(code);
@@ -242,7 +268,7 @@ private:
             return Step::done;
         if (code == WKIM_ECONFLICT && step_ == Step::checked && !stream_->calls->is_oldest(number_))
             return Step::first; // an earlier call deals with the cause
-        if (code == WKIM_ECONFLICT && step_ == Step::checked && stream_->checked && offset_)
+        if (code == WKIM_ECONFLICT && step_ == Step::checked && stream_->checked && offset_ + sent_)
             return Step::restore;
         if (code == WKIM_ECONFLICT || code == WKIM_EUNSUPPORTED) {
             stream_->checked = false;
@@ -277,6 +303,8 @@ private:
     {
         if (code != WKIM_OK && adds_)
             stream_->bytes -= std::exchange(stream_->pieces[index_], {}).size();
+        if (code != WKIM_OK && mark_)
+            stream_->characters.take_back(*mark_);
         stream_->running--;
         stream_->drop_failed();
         stream_->calls->remove(number_, *loop_);
@@ -300,27 +328,33 @@ private:
             step_ = Step::whole;
         auto e = s.addressed<wkim_event>(s.lane);
         std::string type = type_, payload = members_.empty() ? "" : '{' + members_ + '}';
-        if (step_ == Step::restore || step_ == Step::whole) {
+        if (step_ == Step::whole) {
             type = "stream.snapshot";
-            payload = s.snapshot(index_ + (step_ == Step::whole));
+            payload = s.snapshot(index_ + 1);
+        } else if (step_ == Step::restore) {
+            type = "stream.snapshot";
+            payload = s.snapshot(index_, sent_ ? s.pieces[index_].substr(0, sent_) : "");
         } else if (step_ == Step::length) {
             type = "stream.delta";
             payload.clear();
         } else if (adds_ && index_ < s.replaced) { // A snapshot has overtaken it.
             payload = R"({"kind":"text","delta":""})";
+        } else if (in_parts_) {
+            payload = R"({"kind":"text","delta":)" + json_string(next_part()) + '}';
         } else if (step_ == Step::checked && !is_delta_) {
             payload = '{' + members_ + (members_.empty() ? "" : ",") + R"("snapshot":)" +
                       s.snapshot(index_) + '}';
         }
         // A delta that the program repeats after a failure has the same id, and so is added once.
-        const std::string id = is_piece() ? s.name + '-' + std::to_string(index_) + '-' +
-                                                std::to_string(std::hash<std::string>()(payload))
-                                          : unique_id(node);
+        const size_t hash = std::hash<std::string>()(payload) + sent_;
+        const std::string id =
+            is_piece() ? s.name + '-' + std::to_string(index_) + '-' + std::to_string(hash)
+                       : unique_id(node);
         e.event_id = slice(id);
         e.event_type = slice(type);
         e.payload = slice(payload);
         e.append_only = step_ != Step::plain && step_ != Step::whole;
-        e.text_offset = e.append_only && type == "stream.delta" ? offset_ : 0;
+        e.text_offset = e.append_only && type == "stream.delta" ? offset_ + sent_ : 0;
         e.allow_longer = e.append_only && !needs_whole_ && step_ != Step::restore;
         return wkim_event_put(node, &e, queue, tag);
     }
@@ -332,6 +366,9 @@ private:
     size_t index_, offset_; // the pieces and the bytes before it
     uint64_t number_ = 0;   // in StreamCalls
     bool is_delta_ = false, adds_ = false;
+    bool in_parts_ = false; // the piece is too long for one event
+    size_t sent_ = 0;       // its bytes that the node has taken
+    std::optional<Characters::Mark> mark_{};
     bool needs_whole_ = false, has_read_ = false;
     Step step_ = Step::first;
 };

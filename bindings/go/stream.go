@@ -118,22 +118,19 @@ func (s *Stream) put(ctx context.Context, e StreamEvent, offset int) (lane Lane,
 }
 
 // Append adds text to the main lane. It fails with ErrDenied if the lane has ended. An empty text
-// tells the node that a slow answer is still being written.
+// tells the node that a slow answer is still being written. A character may be split between two
+// calls, and bytes that are not UTF-8 become U+FFFD.
 func (s *Stream) Append(ctx context.Context, text string) error {
 	if err := s.lane.lock(ctx); err != nil {
 		return err
 	}
 	defer s.lane.unlock()
-	text = string([]rune(text)) // as JSON carries it: a byte that is not UTF-8 becomes U+FFFD
-	lane, err := s.append(ctx, text)
-	if err != nil {
-		return err
+	text, incomplete := wholeCharacters(s.lane.incomplete + text)
+	err := s.write(ctx, text)
+	if err == nil {
+		s.lane.incomplete = incomplete
 	}
-	if lane.Status != "open" {
-		return &Error{Code: ErrDenied, Text: "the stream has ended with status " + lane.Status}
-	}
-	s.lane.text = append(s.lane.text, text...)
-	return nil
+	return err
 }
 
 // Close ends the main lane.

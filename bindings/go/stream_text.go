@@ -6,6 +6,7 @@ package wkim
 // whole text, and from then on only appends.
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -14,24 +15,32 @@ import (
 	"fmt"
 	"hash/crc32"
 	"time"
+	"unicode/utf8"
 )
 
 const (
 	streamRetryTime  = 30 * time.Second
 	streamRetryPause = 250 * time.Millisecond
 	unchecked        = -1 // in place of an offset
+
+	// The limits of docs/features/streams.md. A part fits into an event even if JSON escapes all of it.
+	eventPayloadMax = 1032192
+	eventPartMax    = 128 << 10
+	laneTextMax     = 4 << 20
+	userLaneTextMax = 1 << 20
 )
 
 type jsonFields = map[string]any
 
 // streamText is what a Stream knows of the lane that it writes.
 type streamText struct {
-	key       string
-	turn      chan struct{} // held for the length of a call
-	name      string        // the beginning of the ids of deltas
-	text      []byte
-	checked   bool // text is all that the lane has
-	moderated bool // the node takes only whole texts
+	key        string
+	turn       chan struct{} // held for the length of a call
+	name       string        // the beginning of the ids of deltas
+	text       []byte
+	incomplete string // the first bytes of the character that follows the text
+	checked    bool   // text is all that the lane has
+	moderated  bool   // the node takes only whole texts
 }
 
 func newStreamText(key string) *streamText {
@@ -59,6 +68,17 @@ func randomID() string {
 
 func wholeText(text string) jsonFields { return jsonFields{"kind": "text", "text": text} }
 
+func textDelta(piece string) jsonFields { return jsonFields{"kind": "text", "delta": piece} }
+
+// eventPayload does not escape for HTML, which would make a text up to six times as long.
+func eventPayload(payload jsonFields) []byte {
+	var encoded bytes.Buffer
+	encoder := json.NewEncoder(&encoded)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(payload) // cannot fail for strings
+	return bytes.TrimSuffix(encoded.Bytes(), []byte("\n"))
+}
+
 func refusedAs(err error, refusal string) bool {
 	var failed *Error
 	return errors.As(err, &failed) && failed.Refusal == refusal
@@ -82,7 +102,7 @@ func temporary(err error) bool {
 func (s *Stream) post(ctx context.Context, kind string, payload jsonFields, offset int) (Lane, error) {
 	e, t := StreamEvent{Type: kind, Key: s.lane.key, ID: randomID()}, s.lane
 	if len(payload) > 0 {
-		e.Payload, _ = json.Marshal(payload) // cannot fail for strings
+		e.Payload = eventPayload(payload)
 	}
 	if piece, _ := payload["delta"].(string); piece != "" { // if the program repeats it after a failure, it is added once
 		e.ID = fmt.Sprintf("%s-%d-%x", t.name, len(t.text), crc32.ChecksumIEEE(e.Payload))
@@ -100,6 +120,43 @@ func (s *Stream) post(ctx context.Context, kind string, payload jsonFields, offs
 	}
 }
 
+// parts cuts a piece that is too long for one event, unless the lane cannot hold it anyway.
+func (s *Stream) parts(piece string) (parts []string) {
+	room := laneTextMax - len(s.lane.text)
+	if s.actor != "" {
+		room = userLaneTextMax - len(s.lane.text)
+	}
+	if len(piece) <= eventPartMax || len(piece) > room || len(eventPayload(textDelta(piece))) <= eventPayloadMax {
+		return []string{piece}
+	}
+	for len(piece) > eventPartMax {
+		end := eventPartMax
+		for !utf8.RuneStart(piece[end]) {
+			end--
+		}
+		parts, piece = append(parts, piece[:end]), piece[end:]
+	}
+	return append(parts, piece)
+}
+
+// write adds valid text. After a failure it forgets the parts that were added, so that a repeat gives
+// them the same ids.
+func (s *Stream) write(ctx context.Context, piece string) error {
+	t, added := s.lane, 0
+	for _, part := range s.parts(piece) {
+		lane, err := s.append(ctx, part)
+		if err == nil && lane.Status != "open" {
+			err = &Error{Code: ErrDenied, Text: "the stream has ended with status " + lane.Status}
+		}
+		if err != nil {
+			t.text = bytes.TrimSuffix(t.text, []byte(piece[:added]))
+			return err
+		}
+		t.text, added = append(t.text, part...), added+len(part)
+	}
+	return nil
+}
+
 func (s *Stream) append(ctx context.Context, piece string) (Lane, error) {
 	t := s.lane
 	for !t.moderated || piece == "" {
@@ -107,7 +164,7 @@ func (s *Stream) append(ctx context.Context, piece string) (Lane, error) {
 		if t.checked {
 			offset = len(t.text)
 		}
-		lane, err := s.post(ctx, "stream.delta", jsonFields{"kind": "text", "delta": piece}, offset)
+		lane, err := s.post(ctx, "stream.delta", textDelta(piece), offset)
 		switch {
 		case refusedAs(err, "snapshot_required") && piece != "":
 			if err = s.learnText(ctx); err != nil {
@@ -158,6 +215,9 @@ func (s *Stream) end(ctx context.Context, kind string, payload jsonFields) error
 		return err
 	}
 	defer t.unlock()
+	if t.incomplete != "" && s.write(ctx, string(utf8.RuneError)) == nil { // the lane must end in any case
+		t.incomplete = ""
+	}
 	if t.checked && len(t.text) > 0 {
 		payload["snapshot"] = wholeText(string(t.text))
 		_, err := s.post(ctx, kind, payload, 0)

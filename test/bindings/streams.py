@@ -1,20 +1,25 @@
-"""The model of test/api/test_stream_model.py, written through both clients and the library in four languages.
+"""The model of test/api/test_stream_model.py, written through both clients and the library in four languages, and the
+table of stream_cases.toml, which all writers of the bindings must pass.
 
 Each program in writers/ reads one command a line, and answers with a line that ends in "ok" or names the error:
 
-    open ID TYPE:CHANNEL user|backend      write ID LANE xHEX      end ID close|error -      read ID SEQ -
+    open ID TYPE:CHANNEL user|backend      write ID LANE xHEX      end ID close|error|cancel -      read ID SEQ -
 
-In C++ and Go, `continue ID - -` goes on with a new Stream.  In C++, `burst ID LANE xHEX` appends each byte without waiting.  A remote
+The lane "-" has no name.  In the libraries of the bindings, `continue ID - -` goes on with a new writer.
+In C++, `burst ID LANE xHEX` appends each byte without waiting.  A remote
 node does not keep calls in order, so bindings/cpp/test/features.cpp has the model's bursts in lanes that are shared or moderated.
 
 The libraries use remote nodes, so that the server can crash while they live.  Unlike a writer over HTTP, they must lose nothing."""
+import base64
 import functools
 import itertools
+import json
 import os
 import pathlib
 import select
 import subprocess
 import sys
+import tomllib
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -23,6 +28,7 @@ import client_api  # noqa: E402
 import results  # noqa: E402
 import server as srv  # noqa: E402
 import test_stream_model as model  # noqa: E402
+from receiver import Endpoint  # noqa: E402
 from test_stream_model import ACCEPTED, BOT, REFUSED  # noqa: E402
 
 SOURCES, BUILD = ROOT / "test/bindings/writers", ROOT / "build"
@@ -189,6 +195,98 @@ class OnASmallDisk(Programs, model.OnASmallDisk):
         super().fill_the_disk()
         self.recall(probe)
         self.answers.remove(probe)
+
+
+class Table(srv.Running, unittest.TestCase):
+    """All writers take each step side by side, each in a group of its own."""
+    CASES = tomllib.loads((ROOT / "test/bindings/stream_cases.toml").read_text())["case"]
+    STATUSES = {"finished": "closed", "failed": "error", "cancelled": "cancelled"}
+
+    def ok(self, path, **body):
+        status, answer = self.server.post(path, body)
+        self.assertEqual(status, 200, (path, answer))
+        return answer
+
+    def start(self, options):
+        self.server = client_api.serve(self, {"defaults": "0.7", "message": {"idempotent": True}, "storage": {"sync": False}, **options})
+        api, ws, port = (f"{scheme}://127.0.0.1:{self.server.ports[name]}" for scheme, name in (("http", "http"), ("ws", "ws"), ("http", "client")))
+        python, go, cpp = (sys.executable, SOURCES / "writer.py"), (OUT / "go",), (OUT / "cpp",)
+        tokens = [client_api.Caller(self.server, BOT, flag=flag).token for flag in (0, 2)]
+        writers = {"python client": Client(self, True, *python, ws, port, tokens[0]), "go client": Client(self, True, *go, ws, port, tokens[1])}
+        for (language, program), user in itertools.product({"python": python, "go": go, "cpp": cpp}.items(), (True, False)):
+            if user or "webhook" not in options:
+                writers[f"{language} {'user' if user else 'back-end'} library"] = Library(self, user, *program, api)
+        for name in writers:
+            self.ok("/channel", channel_id=name.replace(" ", "-"), channel_type=2, subscribers=[BOT])
+        return writers
+
+    @staticmethod
+    def text_of(text, name=""):
+        """As bytes.  Python's program decodes them with surrogatepass."""
+        if isinstance(text, dict) and name.startswith("python"):
+            return bytes.fromhex(text["utf16"]).decode("utf-16-be", "surrogatepass").encode("utf-8", "surrogatepass")
+        if isinstance(text, dict):
+            return bytes.fromhex(text["utf8"])
+        return (text if isinstance(text, str) else text[0] * text[1]).encode()
+
+    def shown(self, answer):
+        """The stream's state, and the text and status of each lane that has text."""
+        [message] = self.ok("/channel/messagesync", **answer.channel, login_uid=BOT, limit=1)["messages"]
+        meta = message.get("event_meta", {})
+        return meta.get("state"), {lane["event_key"]: (lane["snapshot"]["text"].encode(), lane["status"])
+                                   for lane in meta.get("events", ()) if lane.get("snapshot", {}).get("text")}
+
+    def take(self, step, name, answer):
+        lane, result = step.get("lane", "main"), ACCEPTED
+        if "write" in step:
+            result = answer.writer.ask("write", answer, lane or "-", "x" + self.text_of(step["write"], name).hex())
+        elif "end" in step or "continue" in step:
+            result = answer.writer.ask("end" if "end" in step else "continue", answer, step.get("end", "-"))
+        elif "shows" in step:
+            srv.eventually(lambda: self.assertEqual(self.shown(answer)[1].get(lane), (self.text_of(step["shows"]), "open"), name), 60)
+        elif "recall" in step:
+            self.ok("/message/revoke", **answer.channel, login_uid=BOT, message_id=str(answer.message_id))
+        else:
+            self.ok("/message/event", **answer.channel, from_uid=BOT, client_msg_no=answer.number, event_id=str(next(NAMES)),
+                    event_key=lane, event_type="stream." + step["backend"], payload=step.get("payload"))
+        refused = step.get("refused", [])
+        is_named = any(who == "all" or name.endswith(who) for who in ([refused] if isinstance(refused, str) else refused))
+        return result == (REFUSED if is_named else ACCEPTED)
+
+    def run_case(self, case, writers):
+        answers, wrong = {}, []
+        for name, writer in writers.items():
+            if name.endswith(case.get("only", "")):
+                answers[name] = model.Answer({"channel_id": name.replace(" ", "-"), "channel_type": 2}, "", writer)
+                answers[name].message_id = writer.open(answers[name])
+        for number, step in enumerate(case["steps"], 1):
+            if "crash" in step:
+                self.server.kill()
+                self.server.start()
+            else:
+                wrong += [f"{name}, step {number}:{a.writer.said}" for name, a in answers.items() if not self.take(step, name, a)]
+        for name, answer in answers.items():
+            state = {**case, **case.get(name.split()[-1], {})}.get("state")
+            lanes = {lane: (self.text_of(text), self.STATUSES[state]) for lane, text in case["texts"].items()}
+            if (shown := self.shown(answer)) != (state, lanes):
+                wrong.append(f"{name} has left {shown!s:.200}")
+        self.assertFalse(wrong, "\n" + "\n".join(wrong))
+
+    def run_cases(self, moderated, options):
+        writers = self.start(options)
+        for case in self.CASES:
+            if case.get("moderated", False) == moderated:
+                with self.subTest(case["name"]):
+                    self.run_case(case, writers)
+
+    def test_all_writers_are_alike(self):
+        self.run_cases(False, {})
+
+    def test_under_moderation(self):
+        hook = Endpoint(lambda _path, _headers, body: (
+            200, {}, json.dumps({"allow": b"spam" not in base64.b64decode(json.loads(body)["payload"])}).encode()))
+        self.addCleanup(hook.close)
+        self.run_cases(True, {"webhook": {"before_send": {"enabled": True, "http_addr": hook.url, "timeout": "30s"}}})
 
 
 if __name__ == "__main__":

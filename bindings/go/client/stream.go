@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -12,6 +11,8 @@ import (
 
 // ErrStopped is returned by Stream if the reader or the back-end has ended the answer.
 var ErrStopped = errors.New("wkim: the stream was stopped")
+
+var errEnded = errors.New("wkim: the stream has ended")
 
 const (
 	batchInterval = 100 * time.Millisecond // writes that come faster are joined
@@ -40,19 +41,21 @@ type answer struct {
 	err    error     // of later writes
 }
 
-// lane is the writer of one event_key. Its answer's mutex guards text and full.
+// lane is the writer of one event_key. Its answer's mutex guards text, incomplete and full.
 type lane struct {
-	answer *answer
-	key    string
-	text   []byte
-	full   bool
-	posted int
+	answer     *answer
+	key        string
+	text       []byte
+	incomplete string // the first bytes of the character that follows the text
+	full       bool
+	posted     int
+	shared     bool // somebody else has changed the text, so only deltas without an offset may follow
 }
 
 // Stream sends a message whose text appears while produce writes it. It needs DialWithCatchUp, and
 // clientApi.streams on the server. Lost and throttled requests are repeated, and no text is doubled
 // or left out. If the stream ends early, produce's context ends and its writes fail; Stream waits
-// for it.
+// for it. The answer counts as cancelled if ctx is, and as failed after any other error.
 func (c *Client) Stream(ctx context.Context, to Channel, produce func(context.Context, io.Writer) error) error {
 	return c.StreamTopic(ctx, to, "", produce)
 }
@@ -77,7 +80,14 @@ func (c *Client) StreamTopic(ctx context.Context, to Channel, topic string, prod
 	}
 	ending, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
-	if _, failed := a.post(ending, a.main, "error", noContent); failed == nil { // an earlier end stays
+	kind := "error"
+	if errors.Is(ctx.Err(), context.Canceled) {
+		kind = "cancel"
+	}
+	if ctx.Err() != nil { // what was written stays
+		_, _ = a.endLanes(ending, kind)
+	}
+	if _, failed := a.post(ending, a.main, kind, noContent); failed == nil { // an earlier end stays
 		_, _ = a.post(ending, a.main, "finish", noContent)
 	}
 	return err
@@ -112,7 +122,9 @@ func (l *lane) Write(p []byte) (int, error) {
 		return 0, l.answer.err
 	}
 	if !l.full {
-		l.text = append(l.text, p...)
+		var text string
+		text, l.incomplete = wholeCharacters(l.incomplete + string(p))
+		l.text = append(l.text, text...)
 	}
 	l.answer.heard = time.Now()
 	return len(p), nil
@@ -122,15 +134,21 @@ func (l *lane) Write(p []byte) (int, error) {
 func (l *lane) written() string {
 	l.answer.mu.Lock()
 	defer l.answer.mu.Unlock()
-	start := len(l.text) - 1
-	for start > 0 && !utf8.RuneStart(l.text[start]) {
-		start--
+	return string(l.text)
+}
+
+// refuseWrites makes later writes fail. A character that is incomplete then stays so.
+func (a *answer) refuseWrites(cause error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.err == nil {
+		a.err = cause
 	}
-	text := l.text
-	if start >= 0 && !utf8.FullRune(text[start:]) {
-		text = text[:start]
+	for _, l := range append([]*lane{a.main}, a.others...) {
+		if l.incomplete != "" {
+			l.text, l.incomplete = utf8.AppendRune(l.text, utf8.RuneError), ""
+		}
 	}
-	return strings.ToValidUTF8(string(text), "\uFFFD")
 }
 
 func noContent() fields { return fields{} }
@@ -146,7 +164,11 @@ func (l *lane) delta() fields {
 		text = text[:end]
 	}
 	l.posted = len(text)
-	return fields{"text_offset": offset, "payload": fields{"kind": "text", "delta": text[offset:]}}
+	event := fields{"payload": fields{"kind": "text", "delta": text[offset:]}}
+	if !l.shared {
+		event["text_offset"] = offset
+	}
+	return event
 }
 
 func (l *lane) snapshot() fields {
@@ -155,12 +177,19 @@ func (l *lane) snapshot() fields {
 	return fields{"payload": fields{"kind": "text", "text": text}}
 }
 
+// restored is a snapshot that the server refuses if somebody else has changed the text.
+func (l *lane) restored() fields {
+	event := l.snapshot()
+	event["append_only"] = true
+	return event
+}
+
 // final leaves out an empty text, which would withdraw what somebody else has written.
 func (l *lane) final() fields {
-	if l.written() == "" {
+	if l.written() == "" || l.shared {
 		return noContent()
 	}
-	return fields{"payload": fields{"snapshot": l.snapshot()["payload"]}}
+	return fields{"append_only": !l.answer.moderated, "payload": fields{"snapshot": l.snapshot()["payload"]}}
 }
 
 // state returns the lanes that take text, the main one last, and the time since the last write.
@@ -195,9 +224,7 @@ func (a *answer) follow(ctx context.Context, produce func(context.Context, io.Wr
 			alive = time.Now()
 		}
 		if err != nil {
-			a.mu.Lock()
-			a.err = err
-			a.mu.Unlock()
+			a.refuseWrites(err)
 			stop()
 			<-produced
 			return err
@@ -205,22 +232,28 @@ func (a *answer) follow(ctx context.Context, produce func(context.Context, io.Wr
 	}
 }
 
-func (a *answer) end(ctx context.Context, failure error) error {
+// endLanes posts the rest of the text and ends each lane. It returns the status of the main one.
+func (a *answer) endLanes(ctx context.Context, kind string) (status string, err error) {
 	posted, err := a.flushNew(ctx)
 	for posted && err == nil {
 		posted, err = a.flushNew(ctx)
 	}
-	if failure != nil {
-		_, _ = a.endLane(ctx, a.main, "error")
-		return failure
-	}
 	lanes, _ := a.state()
-	status := ""
 	for _, l := range lanes {
 		if err == nil {
-			status, err = a.endLane(ctx, l, "close")
+			status, err = a.endLane(ctx, l, kind)
 		}
 	}
+	return status, err
+}
+
+func (a *answer) end(ctx context.Context, failure error) error {
+	a.refuseWrites(errEnded)
+	if failure != nil {
+		_, _ = a.endLanes(ctx, "error")
+		return failure
+	}
+	status, err := a.endLanes(ctx, "close")
 	if err == nil && status != "closed" {
 		return ErrStopped
 	}
@@ -229,6 +262,9 @@ func (a *answer) end(ctx context.Context, failure error) error {
 
 func (a *answer) endLane(ctx context.Context, l *lane, kind string) (string, error) {
 	status, err := a.post(ctx, l, kind, l.final)
+	if status == "text_replaced" {
+		return a.post(ctx, l, kind, noContent)
+	}
 	if !errors.Is(err, errTooLarge) {
 		return status, err
 	}
@@ -251,6 +287,20 @@ func (a *answer) flushNew(ctx context.Context) (posted bool, err error) {
 	return true, err
 }
 
+// postDelta also restores text that a crash has lost, but none that somebody has erased.
+func (a *answer) postDelta(ctx context.Context, l *lane) (string, error) {
+	offset := l.posted
+	status, err := a.post(ctx, l, "delta", l.delta)
+	if status == "offset_mismatch" && offset > 0 {
+		status, err = a.post(ctx, l, "snapshot", l.restored)
+	}
+	if status == "offset_mismatch" || status == "text_replaced" {
+		l.posted, l.shared = offset, true
+		status, err = a.post(ctx, l, "delta", l.delta)
+	}
+	return status, err
+}
+
 // flush posts what is new. If nothing is, the empty delta shows that the answer is alive.
 func (a *answer) flush(ctx context.Context, l *lane) (err error) {
 	status := ""
@@ -258,10 +308,10 @@ func (a *answer) flush(ctx context.Context, l *lane) (err error) {
 		status, err = a.post(ctx, l, "delta", emptyDelta)
 	} else {
 		if !a.moderated {
-			status, err = a.post(ctx, l, "delta", l.delta)
+			status, err = a.postDelta(ctx, l)
 			a.moderated = status == "snapshot_required"
 		}
-		if a.moderated || status == "offset_mismatch" {
+		if a.moderated {
 			status, err = a.post(ctx, l, "snapshot", l.snapshot)
 		}
 	}

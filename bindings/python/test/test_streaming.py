@@ -93,6 +93,16 @@ class Streams(srv.Running, unittest.TestCase):
             bot.stream("ann", interrupted(), client_msg_no="a")
         self.assertEqual(self.shown(), "Hello")
 
+    def test_a_repeated_call_starts_its_open_answer_again(self):
+        bot, answer = self.start(), {"from_uid": "bot", "channel_id": "ann", "channel_type": 1, "client_msg_no": "a"}
+
+        def repeated():
+            event = {"event_id": "1", "event_type": "stream.delta", "payload": {"kind": "text", "delta": "First try"}}
+            self.assertEqual(self.server.post("/message/event", {**answer, **event})[0], 200)
+            yield "Second try"
+        self.assertTrue(bot.stream("ann", repeated(), client_msg_no="a"))
+        self.assertEqual(self.shown(), "Second try")
+
     def test_a_last_half_stays_alone(self):
         self.assertTrue(self.start().stream("ann", ["\ud83c", "\udf89\ud83c"]))
         self.assertEqual(self.shown(), "🎉\ufffd")

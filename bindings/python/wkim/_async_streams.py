@@ -21,15 +21,34 @@ from ._calls import _json, _kind
 from ._extras import encode
 from ._library import LIB, Error, Refused, put, put_bytes, struct
 from ._results import EventState, from_json
-from ._text import KEEP_ALIVE_S, SILENCE_S_MAX, Pieces
+from ._text import KEEP_ALIVE_S, SILENCE_S_MAX, Pieces, character_start
 
 RETRY_S = 30
 TEMPORARY = (Err.EBUSY, Err.ENOLEADER, Err.ENOTLEADER, Err.ETIMEOUT, Err.EUNKNOWN)
 UNCHECKABLE = (Err.ECONFLICT, Err.EUNSUPPORTED)  # another writer, or a cluster of an older version
+# The limits of docs/features/streams.md.  A part fits into an event even if JSON escapes all of it.
+PAYLOAD_BYTES_MAX, PART_BYTES_MAX = 1032192, 128 << 10
+LANE_BYTES_MAX, USER_LANE_BYTES_MAX = 4 << 20, 1 << 20
 
 
 def _whole(text: bytearray) -> dict[str, Any]:
     return {"kind": "text", "text": text.decode()}
+
+
+def _delta(piece: bytes) -> dict[str, Any]:
+    return {"kind": "text", "delta": piece.decode()}
+
+
+def _parts(piece: bytes, room: int) -> list[bytes]:
+    """Cuts a piece that is too long for one event, unless the lane cannot hold it anyway."""
+    if not PART_BYTES_MAX < len(piece) <= room or len(encode(_delta(piece))) <= PAYLOAD_BYTES_MAX:
+        return [piece]
+    parts = []
+    while piece:
+        end = character_start(piece, PART_BYTES_MAX)
+        parts.append(piece[:end])
+        piece = piece[end:]
+    return parts
 
 
 class StreamWriter:
@@ -56,12 +75,23 @@ class StreamWriter:
     async def write(self, text: str) -> None:
         """Raises Refused once the stream has ended, for example by a stream.cancel from elsewhere."""
         async with self.__lock:
-            piece = self.__pieces.encode("" if text is None else text)
-            state = await self.__append(piece)
-            if state.stream_status != "open":
-                raise Refused(Err.EDENIED, "the stream has ended: " + state.stream_status, Reason.NOT_ALLOW_SEND)
-            self.__text += piece
+            with self.__pieces.attempt():
+                await self.__write(self.__pieces.encode("" if text is None else text))
             self.__written = time.monotonic()
+
+    async def __write(self, piece: bytes) -> None:
+        """After a failure it forgets the parts that were added, so that a repeat gives them the same ids."""
+        added = 0
+        try:
+            for part in _parts(piece, (USER_LANE_BYTES_MAX if self.__enforce else LANE_BYTES_MAX) - len(self.__text)):
+                state = await self.__append(part)
+                if state.stream_status != "open":
+                    raise Refused(Err.EDENIED, "the stream has ended: " + state.stream_status, Reason.NOT_ALLOW_SEND)
+                self.__text += part
+                added += len(part)
+        except BaseException:
+            self.__text = self.__text.removesuffix(piece[:added])
+            raise
 
     async def _keep_alive(self) -> None:
         """Tells the node that a silent answer is still being written."""
@@ -72,7 +102,7 @@ class StreamWriter:
                     await self.__append(b"")
 
     async def __append(self, piece: bytes) -> EventState:
-        delta = {"kind": "text", "delta": piece.decode()}
+        delta = _delta(piece)
         while not (self.__moderated and piece):
             try:
                 return await self.__post("stream.delta", delta, self.__checked, len(self.__text))

@@ -21,7 +21,7 @@ from ._abi import Err, Reason, Sent
 from ._catch_up import CatchUp
 from ._library import Error, Refused
 from ._room import pauses
-from ._text import KEEP_ALIVE_S, SILENCE_S_MAX, Pieces
+from ._text import KEEP_ALIVE_S, SILENCE_S_MAX, Pieces, character_start
 
 Piece = Union[str, tuple[str, Union[str, None]], None]
 Fields = dict[str, object]
@@ -76,20 +76,26 @@ class Lane:
         self.key, self.pieces, self.text = key, Pieces(), bytearray()
         self.posted = 0
         self.full = False
+        self.shared = False  # somebody else has changed the text, so only deltas without an offset may follow
 
     def delta(self) -> Fields:
-        offset, self.posted = self.posted, min(len(self.text), self.posted + DELTA_BYTES_MAX)
-        while self.posted < len(self.text) and self.text[self.posted] & 0xC0 == 0x80:  # inside a character
-            self.posted -= 1
-        return {"text_offset": offset, "payload": {"kind": "text", "delta": self.text[offset:self.posted].decode()}}
+        offset, self.posted = self.posted, character_start(self.text, self.posted + DELTA_BYTES_MAX)
+        event: Fields = {"payload": {"kind": "text", "delta": self.text[offset:self.posted].decode()}}
+        return event if self.shared else {**event, "text_offset": offset}
 
     def snapshot(self) -> Fields:
         self.posted = len(self.text)
         return {"payload": {"kind": "text", "text": self.text.decode()}}
 
-    def final(self) -> Fields:
+    def restored(self) -> Fields:
+        """A snapshot that the server refuses if somebody else has changed the text."""
+        return {**self.snapshot(), "append_only": True}
+
+    def final(self, moderated: bool) -> Fields:
         """An empty final text would withdraw what somebody else has written."""
-        return {"payload": {"snapshot": self.snapshot()["payload"]}} if self.text else {}
+        if not self.text or self.shared:
+            return {}
+        return {"append_only": not moderated, "payload": {"snapshot": self.snapshot()["payload"]}}
 
 
 class Stopped(Exception):
@@ -97,7 +103,9 @@ class Stopped(Exception):
 
 
 class Answer:
-    def __init__(self, api: CatchUp, turns: Turns, timeout: float, **address: object) -> None:
+    def __init__(self, api: CatchUp, turns: Turns, timeout: float, *, may_repeat: bool, **address: object) -> None:
+        """With may_repeat, an earlier call may have begun this answer, which then starts again."""
+        self._may_repeat = may_repeat
         self._api, self._turns, self._timeout, self._address = api, turns, timeout, address
         self._urls = list(api.urls)
         self._main = Lane("main")
@@ -111,16 +119,18 @@ class Answer:
         reading.add_done_callback(lambda _: self._news.set())
         try:
             await self._follow(reading)
-            for lane in self._others():
-                await self._end(lane, "close")
-            complete = await self._end(self._main, "error" if reading.exception() else "close") == "closed"
+            complete = await self._end_lanes("error" if reading.exception() else "close") == "closed"
             reading.result()
         except Stopped:
             complete = False
-        except BaseException:
+        except BaseException as error:
             reading.cancel()
+            cancelled = not isinstance(error, Exception)
+            if cancelled:  # what was written stays
+                with contextlib.suppress(Error, Stopped):
+                    await self._end_lanes("cancel")
             with contextlib.suppress(Error):
-                await self._post(self._main, "error")
+                await self._post(self._main, "cancel" if cancelled else "error")
                 await self._post(self._main, "finish")
             raise
         reading.cancel()
@@ -134,7 +144,7 @@ class Answer:
         key, text = piece if isinstance(piece, tuple) else ("main", piece)
         if text is None or text == "":
             return
-        lane = self._lanes.get(key) or self._lanes.setdefault(key, Lane(key))
+        lane = self._lanes.get(key or "main") or self._lanes.setdefault(key, Lane(key))
         if not lane.full:
             lane.text += lane.pieces.encode(text)
         self._news.set()
@@ -161,8 +171,6 @@ class Answer:
             if self._news.is_set():
                 heard = time.monotonic()
             self._news.clear()
-            for lane in self._lanes.values() if reading.done() else ():
-                lane.text += lane.pieces.rest()
             due = [lane for lane in (*self._others(), self._main) if lane.posted < len(lane.text)]
             if not due and reading.done():
                 return
@@ -182,9 +190,9 @@ class Answer:
             if self._moderated and lane.posted == len(lane.text):  # moderation may have changed the length
                 status = await self._post(lane, "delta", lambda: {"payload": {"kind": "text", "delta": ""}})
             else:
-                status = "snapshot_required" if self._moderated else await self._post(lane, "delta", lane.delta)
+                status = "snapshot_required" if self._moderated else await self._post_delta(lane)
                 self._moderated = status == "snapshot_required"
-                if self._moderated or status == "offset_mismatch":
+                if self._moderated:
                     status = await self._post(lane, "snapshot", lane.snapshot)
         except Error as error:
             if error.code != Err.ETOOBIG or lane is self._main:
@@ -194,9 +202,31 @@ class Answer:
         if status in ("closed", "error", "cancelled"):
             raise Stopped
 
+    async def _post_delta(self, lane: Lane) -> str:
+        """Also restores text that a crash has lost, but none that somebody has erased."""
+        offset = lane.posted
+        status = await self._post(lane, "delta", lane.delta)
+        if status == "offset_mismatch" and (offset or self._may_repeat):
+            status = await self._post(lane, "snapshot", lane.restored if offset else lane.snapshot)
+        if status in ("offset_mismatch", "text_replaced"):
+            lane.posted, lane.shared = offset, True
+            status = await self._post(lane, "delta", lane.delta)
+        return status
+
+    async def _end_lanes(self, kind: str) -> str:
+        """Posts the rest of the text and ends each lane.  Returns the status of the main one."""
+        for lane in (*self._others(), self._main):
+            lane.text += lane.pieces.rest()
+            while lane.posted < len(lane.text) and not lane.full:
+                await self._flush(lane)
+        for lane in self._others():
+            await self._end(lane, kind)
+        return await self._end(self._main, kind)
+
     async def _end(self, lane: Lane, kind: str) -> str:
         try:
-            return await self._post(lane, kind, lane.final)
+            status = await self._post(lane, kind, lambda: lane.final(self._moderated))
+            return await self._post(lane, kind) if status == "text_replaced" else status
         except Error as error:
             if error.code != Err.ETOOBIG:
                 raise

@@ -177,7 +177,7 @@ class Client:
         A piece is text of the answer, or (lane, text) for another lane, such as "reasoning".  None adds nothing.
         It needs catch_up, and clientApi.streams on the server.  A failed request is repeated for up to timeout, a
         throttled one for longer, and no text is doubled or left out.  A plain iterable runs on a thread of its own, so
-        it may block.  If it raises, the stream ends with an error."""
+        it may block.  If it raises, the stream ends with an error.  If this call is cancelled, so is the stream."""
         if self._catch_up is None:
             raise Error(Err.EINVAL, "stream() needs catch_up, the URL of the client API")
         if self._ended is not None:
@@ -185,8 +185,9 @@ class Client:
         number = client_msg_no or uuid.uuid4().hex
         sent = await self.__turns.begin(lambda: self._send_message(
             channel_id, "", channel_type, number, Flag.RED_DOT, 0, topic, stream=True), self._timeout, channel_type == ChannelType.LIVE)
-        return await Answer(self._catch_up, self.__turns, self._timeout, channel_id=channel_id, client_msg_no=number,
-                            channel_type=channel_type or ChannelType.PERSON, message_id=sent.message_id).write(pieces)
+        return await Answer(self._catch_up, self.__turns, self._timeout, may_repeat=bool(client_msg_no), channel_id=channel_id,
+                            client_msg_no=number, channel_type=channel_type or ChannelType.PERSON,
+                            message_id=sent.message_id).write(pieces)
 
     async def _send_message(self, channel_id: str, payload: Payload, channel_type: int, client_msg_no: str, flags: int,
                             expire_s: int, topic: str, stream: bool = False) -> Sent:

@@ -45,8 +45,10 @@ wkim::Stream stream_of(Remote &node, wkim::Channel to, bool as_user, std::string
 void write(Answer &answer, const std::string &key, const std::string &hex, bool burst)
 {
     std::string piece;
-    for (size_t i = 1; i < hex.size(); i += 2)
-        piece += static_cast<char>(std::stoi(hex.substr(i, 2), nullptr, 16));
+    for (size_t i = 1; i < hex.size(); i += 2) {
+        const char digits[] = { hex[i], hex[i + 1], 0 };
+        piece += static_cast<char>(std::strtoul(digits, nullptr, 16));
+    }
     wkim::Stream &lane = key == "main"
                              ? answer.main
                              : answer.lanes.try_emplace(key, answer.main.lane(key)).first->second;
@@ -68,7 +70,10 @@ void write(Answer &answer, const std::string &key, const std::string &hex, bool 
 
 void end(wkim::Stream &lane, const std::string &kind)
 {
-    repeated([&] { return kind == "close" ? lane.close() : lane.fail("no model"); }).value();
+    if (kind == "cancel")
+        repeated([&] { return lane.put({ .type = "stream.cancel" }); }).value();
+    else
+        repeated([&] { return kind == "close" ? lane.close() : lane.fail("no model"); }).value();
 }
 
 void run(Remote &node, const std::string &command, const std::string &id, const std::string &a,
@@ -86,7 +91,7 @@ void run(Remote &node, const std::string &command, const std::string &id, const 
             id, Answer{ old.channel, old.as_user,
                         stream_of(node, old.channel, old.as_user, old.main.client_msg_no()) });
     } else if (command == "write" || command == "burst") {
-        write(answers.at(id), a, b, command == "burst");
+        write(answers.at(id), a == "-" ? "" : a, b, command == "burst");
     } else if (command == "end") {
         for (auto &[key, lane] : answers.at(id).lanes)
             end(lane, a);
@@ -95,6 +100,7 @@ void run(Remote &node, const std::string &command, const std::string &id, const 
         const auto page = node.history(answers.at(id).channel, { "bot", std::stoull(a), 1 }).get();
         for (const char c : wkim::stream_text(page.at(0)))
             std::printf("%02x", static_cast<uint8_t>(c));
+        std::fflush(stdout);
     }
 }
 
@@ -102,6 +108,7 @@ void run(Remote &node, const std::string &command, const std::string &id, const 
 
 int main(int argc, char **argv)
 try {
+    std::ios::sync_with_stdio(false);
     Remote node(argc == 2 ? argv[1] : "");
     for (std::string command, id, a, b; std::cin >> command >> id >> a >> b;) {
         try {

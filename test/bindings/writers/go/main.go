@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
 
 	"wkim"
 	"wkim/client"
@@ -17,7 +19,7 @@ import (
 
 type answer interface {
 	write(lane, piece string) error
-	end(failed bool) error
+	end(kind string) error
 	read(seq uint64) (string, error)
 }
 
@@ -50,16 +52,21 @@ func (a *inLibrary) continued() answer {
 	return &inLibrary{a.node, a.to, stream, map[string]*wkim.Stream{}, a.user}
 }
 
-func (a *inLibrary) end(failed bool) error {
+func (a *inLibrary) end(kind string) error {
+	end := func(lane *wkim.Stream) error { return lane.Close(ctx) }
+	switch kind {
+	case "error":
+		end = func(lane *wkim.Stream) error { return lane.Fail(ctx, "no model") }
+	case "cancel":
+		_, err := a.main.Put(ctx, wkim.StreamEvent{Type: "stream.cancel"})
+		return err
+	}
 	for _, lane := range a.lanes {
-		if err := lane.Close(ctx); err != nil {
+		if err := end(lane); err != nil {
 			return err
 		}
 	}
-	if failed {
-		return a.main.Fail(ctx, "no model")
-	}
-	return a.main.Close(ctx)
+	return end(a.main)
 }
 
 func (a *inLibrary) read(seq uint64) (string, error) {
@@ -83,6 +90,7 @@ func openInLibrary(node *wkim.Node, to wkim.Channel, asUser bool) (answer, error
 type inClient struct {
 	w            io.Writer
 	ending, done chan error
+	cancel       context.CancelFunc
 }
 
 func (a *inClient) write(lane, piece string) error {
@@ -90,12 +98,17 @@ func (a *inClient) write(lane, piece string) error {
 	return err
 }
 
-func (a *inClient) end(failed bool) error {
-	if failed {
+func (a *inClient) end(kind string) error {
+	switch kind {
+	case "cancel":
+		a.cancel()
+		a.ending <- context.Canceled
+	case "error":
 		a.ending <- io.EOF
+	default:
+		a.ending <- nil
 	}
-	close(a.ending)
-	if err := <-a.done; !errors.Is(err, io.EOF) {
+	if err := <-a.done; !errors.Is(err, io.EOF) && !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
@@ -104,9 +117,11 @@ func (a *inClient) end(failed bool) error {
 func (a *inClient) read(uint64) (string, error) { return "", errors.New("a client does not read") }
 
 func openInClient(bot *client.Client, to client.Channel) (answer, error) {
-	a, begun := &inClient{ending: make(chan error, 1), done: make(chan error, 1)}, make(chan io.Writer)
+	streaming, cancel := context.WithCancel(ctx)
+	a, begun := &inClient{ending: make(chan error, 8), done: make(chan error, 1), cancel: cancel}, make(chan io.Writer)
 	go func() {
-		a.done <- bot.Stream(ctx, to, func(_ context.Context, w io.Writer) error {
+		defer close(a.done)
+		a.done <- bot.Stream(streaming, to, func(_ context.Context, w io.Writer) error {
 			begun <- w
 			return <-a.ending
 		})
@@ -131,10 +146,10 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	answers := map[string]answer{}
+	answers, input := map[string]answer{}, bufio.NewReader(os.Stdin)
 	for {
 		var command, id, a, b, text string
-		if _, err := fmt.Scan(&command, &id, &a, &b); err != nil {
+		if _, err := fmt.Fscan(input, &command, &id, &a, &b); err != nil {
 			return
 		}
 		switch {
@@ -148,9 +163,9 @@ func main() {
 			}
 		case command == "write":
 			piece, _ := hex.DecodeString(b[1:])
-			err = answers[id].write(a, string(piece))
+			err = answers[id].write(strings.Trim(a, "-"), string(piece))
 		case command == "end":
-			err = answers[id].end(a != "close")
+			err = answers[id].end(a)
 		default:
 			seq, _ := strconv.ParseUint(a, 10, 64)
 			text, err = answers[id].read(seq)

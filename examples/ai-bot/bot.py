@@ -129,10 +129,14 @@ async def explained(pieces: AsyncIterator[Piece], question: wkim.Message) -> Asy
     except Exception as error:
         logging.exception("the model failed for %r", question.from_uid)
         payload: dict[str, object] = {"error": reason_of(error)}
-        if written:  # The last pieces may not have been posted yet.
-            payload["snapshot"] = {"kind": "text", "text": written}
-        await post("/message/event", question, from_uid=UID, client_msg_no=answer_number(question.message_id),
-                   event_id="failure", event_type="stream.error", payload=payload)
+        final = {"snapshot": {"kind": "text", "text": written}} if written else {}  # The last pieces may not have been posted yet.
+        event = {"from_uid": UID, "client_msg_no": answer_number(question.message_id), "event_id": "failure", "event_type": "stream.error"}
+        try:
+            await post("/message/event", question, **event, payload=payload | final, append_only=True)
+        except urllib.error.HTTPError as refusal:
+            if refusal.code != 409:
+                raise
+            await post("/message/event", question, **event, payload=payload)  # Somebody has erased text, which must not come back.
 
 
 async def answer(bot: Client, model: openai.AsyncOpenAI, question: wkim.Message) -> None:

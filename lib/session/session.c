@@ -17,6 +17,7 @@ int wk_session_new(struct wk_session **out, const struct wk_session_options *opt
         opt->outbound_bytes_max ? opt->outbound_bytes_max : WK_OUTBOUND_BYTES_MAX;
     s->encrypt = opt->encrypt;
     s->allow_json = opt->allow_json;
+    s->camel_case_only = opt->camel_case_only;
     s->framed = opt->framed;
     s->version_max = opt->version_max;
     *out = s;

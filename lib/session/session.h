@@ -50,6 +50,7 @@ enum wk_session_state {
 struct wk_session_options {
     bool encrypt;           /* binary clients: false when disableEncryption */
     bool allow_json;        /* false when disableJSONRPC */
+    bool camel_case_only;   /* JSON-RPC ignores names in snake_case */
     bool framed;            /* output is read by wk_session_next_frame, never as a stream */
     uint8_t version_max;    /* 5, or 6 */
     uint64_t node_id;       /* told in CONNACK */

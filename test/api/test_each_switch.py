@@ -58,6 +58,16 @@ class Switches(Node):
             text = (srv.ROOT / "test" / file).read_text()
             self.assertEqual([name for name in names.split() if name not in text], [], file)
 
+    def test_the_preset_0_6(self) -> None:
+        """It has an effect and no switch.  compat/test_0_6.py compares it with the release."""
+        def type_of_the_payload() -> type:
+            client = wkproto.JsonClient(self.node.tcp, "bob", device_flag=0)
+            self.addCleanup(client.close)
+            self.send("ann")
+            return type(client.next()["params"]["payload"])
+
+        self.check("0.6", type_of_the_payload, dict, str)
+
     def test_send_result(self) -> None:
         self.check("sendResult", lambda: self.send("ann").get("reason"), None, 1)
 

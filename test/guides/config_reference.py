@@ -59,6 +59,7 @@ DEFAULTS = """\
 `defaults: 0.7` selects the limits and safe behaviours that this release recommends for a public app. It includes those of 0.6.
 `wkim-server init`, the public Compose file and the Helm chart set it. Without it, a node keeps the built-in defaults
 above, so an upgrade does not change how it treats users. What a released value of `defaults` selects never changes.
+The values end at 0.7: later releases offer new behaviour through options or new names.
 
 A key that you set wins, even if you set it to 0 or to an empty list. To turn off one of the switches, list it in
 [`compat`](#compatibility) with a `-` before its name. Give all nodes the same value.
@@ -68,6 +69,8 @@ COMPATIBILITY = """\
 a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_COMPAT=0.3,-plainSync`. Give all nodes the
 same list: the [verdict](../operations/health.md#check-the-cluster) has the notice `behaviour_differs` for a node whose switches or `defaults`
 differ from the others'. Nodes of 0.5.0 and earlier are not compared. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
+
+`0.6` is the last preset. The presets of earlier releases do not include it, so list it beside them if you need it, as in `compat: [0.5, 0.6]`.
 """
 
 

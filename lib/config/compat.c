@@ -67,10 +67,10 @@ bool wk_compat_selects(const char *defaults, char *const *items, size_t n, const
     const unsigned release = wk_defaults_number(defaults);
     const struct row *wanted = compat_find(switches, name);
 
-    if (wk_defaults_number(name))
-        return release >= wk_defaults_number(name);
     if (!wanted->name)
         wanted = compat_find(presets, name);
+    if (!wanted->name && wk_defaults_number(name))
+        return release >= wk_defaults_number(name);
     bool on = release >= WK_DEFAULTS_0_6 && wanted->value & D0_6;
 
     for (size_t i = 0; wanted->name && i < n; i++) {

@@ -231,9 +231,12 @@ static int config_derive_presets(wkim_config *c)
     const char *values[WK_CONFIG_KEYS] = {0};
     int rc = WKIM_OK;
 
-    for (const struct wk_compat_value *row = wk_compat_values; row->key; row++)
-        if (config_switch(c, row->selector))
+    for (const struct wk_compat_value *row = wk_compat_values; row->key; row++) {
+        const unsigned release = wk_defaults_number(row->selector); /* 0.6 also names a preset */
+
+        if (release ? wk_defaults(c) >= release : config_switch(c, row->selector))
             values[wk_config_find(row->key, NULL)] = row->value;
+    }
     for (int i = 0; rc == WKIM_OK && i < WK_CONFIG_KEYS; i++)
         rc = config_preset_value(c, i, values[i]);
     return rc;

@@ -66,7 +66,9 @@ class Switches(Node):
             self.send("ann")
             return type(client.next()["params"]["payload"])
 
-        self.check("0.6", type_of_the_payload, dict, str)
+        self.check("0.6", lambda: (type_of_the_payload(), self.reason_of_login("eve")), (dict, 1), (str, 1))
+        self.start(defaults="0.6", tokenAuthOn=False)  # The preset and the defaults share only their name.
+        self.assertEqual(type_of_the_payload(), dict)
 
     def test_send_result(self) -> None:
         self.check("sendResult", lambda: self.send("ann").get("reason"), None, 1)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Text that was removed from a stream stays removed, whatever the node has forgotten when its writer goes on."""
 import base64
+import gzip
 import json
 import unittest
 from typing import Any
@@ -168,9 +169,8 @@ class OneNode(Erasing, unittest.TestCase):
         self.assertEqual(self.server.stop(), 0)
         bundle = self.server.root / "bundle"
         Case.command(self, self.server, "export", "--out", str(bundle))
-        lines = "".join(path.read_text() for path in bundle.rglob("*.jsonl"))
-        rows = [base64.b64decode(line["value"]) for path in bundle.rglob("event_state*") for line in map(json.loads, path.read_text().splitlines())]
-        self.assertEqual((shows_the_secret(lines), "stream.snapshot" in repr(rows)), (False, True))
+        lines = "".join(gzip.decompress(path.read_bytes()).decode() for path in bundle.glob("*.jsonl.gz"))
+        self.assertEqual((shows_the_secret(lines), "event_state" in lines), (False, True))
 
     def test_append_only_names_its_refusal_and_means_nothing_without_a_whole_text(self) -> None:
         self.begin()

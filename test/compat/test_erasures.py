@@ -1,5 +1,5 @@
 """Text that was erased from a stream under 0.7.0 stays erased, and the rows that say so do not disturb that release."""
-from releases import NEW, V0_7, Case, srv, start, three
+from releases import NEW, V0_7, Case, srv, start, status, three
 
 # isort: split
 from test_erased_streams import BEGINNING, LATER, WRITTEN, Answer, replace_in_every_way, whole
@@ -32,7 +32,7 @@ class Erasures(Case):
         def lead(index: int) -> None:
             def leads() -> bool:
                 asked.post("/cluster/slots/0/leader", {"node_id": three.FIRST_ID + index})
-                return cluster.leader_of("any") is cluster.nodes[index]
+                return bool(status(asked)["slots"][0]["leader"] == three.FIRST_ID + index)
             srv.wait_for(leads, 60, "the new leader")
 
         lead(0)

@@ -122,7 +122,8 @@ def recommended() -> str:
     for release, _, version in reversed(compat_rows("WK_DEFAULTS")):
         values = [f"| `{key}` | `{text}` |" for selector, key, text in compat_rows("WK_VALUE") if selector == version]
         switches = [f"| `{name}` | {text} |" for _, name, among, text in compat_rows("WK_SWITCH") if f"D{release}" in among]
-        lines += table_of(f"| Effect with `defaults: {version}` |", effects(version))
+        is_preset = any(name == version for _, name, _ in compat_rows("WK_PRESET"))  # then the effects are those of the preset
+        lines += table_of(f"| Effect with `defaults: {version}` |", [] if is_preset else effects(version))
         lines += table_of(f"| Key | Value with `defaults: {version}` |", values)
         lines += table_of(f"| Switch | Effect with `defaults: {version}` |", switches)
     return "\n".join(lines)

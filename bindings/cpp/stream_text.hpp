@@ -134,9 +134,9 @@ public:
         write.is_delta_ = true;
         write.adds_ = !text.empty();
         write.mark_ = mark;
-        write.in_parts_ = write.members_.size() + std::string_view("{}").size() >
-                              WKIM_EVENT_PAYLOAD_MAX &&
-                          write.stream_->has_room_for(text.size());
+        write.in_parts_ =
+            write.members_.size() + std::string_view("{}").size() > WKIM_EVENT_PAYLOAD_MAX &&
+            write.stream_->has_room_for(text.size());
         if (write.adds_)
             write.stream_->pieces.emplace_back(text);
         write.stream_->bytes += text.size();

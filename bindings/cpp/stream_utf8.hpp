@@ -13,15 +13,11 @@
 #include <string_view>
 #include <utility>
 
-namespace wkim::detail
-{
+namespace wkim::detail {
 
 inline constexpr std::string_view replacement_character = "\xef\xbf\xbd";
 
-inline bool continues_character(char c)
-{
-    return (static_cast<uint8_t>(c) & 0xc0) == 0x80;
-}
+inline bool continues_character(char c) { return (static_cast<uint8_t>(c) & 0xc0) == 0x80; }
 
 // The last position up to this one at which valid text can be cut.
 inline size_t character_start(std::string_view text, size_t position)
@@ -32,15 +28,14 @@ inline size_t character_start(std::string_view text, size_t position)
     return position;
 }
 
-class Characters
-{
-  public:
+class Characters {
+public:
     // The state before a call of add().
     struct Mark {
         uint64_t call;
         std::string incomplete;
     };
-    Mark mark() const { return { calls_ + 1, incomplete_ }; }
+    Mark mark() const { return {calls_ + 1, incomplete_}; }
 
     // Returns the characters that are complete now.
     std::string add(std::string_view bytes)
@@ -75,7 +70,7 @@ class Characters
         before_failures_.reset();
     }
 
-  private:
+private:
     // The bytes of a character that begins with c, or 0 if none does.
     static size_t length_after(char c)
     {
@@ -92,7 +87,8 @@ class Characters
     bool fits(char c) const
     {
         const auto first = static_cast<uint8_t>(incomplete_[0]), next = static_cast<uint8_t>(c);
-        const bool is_ruled_out = (first == 0xe0 && next < 0xa0) || (first == 0xed && next > 0x9f) ||
+        const bool is_ruled_out = (first == 0xe0 && next < 0xa0) ||
+                                  (first == 0xed && next > 0x9f) ||
                                   (first == 0xf0 && next < 0x90) || (first == 0xf4 && next > 0x8f);
         return continues_character(c) && (incomplete_.size() > 1 || !is_ruled_out);
     }

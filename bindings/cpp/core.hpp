@@ -27,6 +27,8 @@
 
 #include <wkim/wkim.h>
 
+#include "open_streams.hpp"
+
 namespace wkim {
 
 // ---- errors -------------------------------------------------------------------------------------
@@ -390,6 +392,9 @@ struct End {
     std::weak_ptr<std::function<void(Reply)>> on_offer;
     std::recursive_mutex handling; // for a Caller on a thread that the Node has just left
     std::atomic<int> answering{0}; // live results of Caller::answering
+    OpenStreams streams;
+
+    bool is_answering() const { return answering || streams.any(); }
 };
 
 using Clock = std::chrono::steady_clock;
@@ -480,6 +485,7 @@ struct Loop {
             waiting.emplace(next_tag++, std::move(p));
             return;
         }
+        p->steps = nullptr; // a Call that is kept must not keep its Stream open
         if (code == no_further_step)
             p->reply = std::move(reply);
         else
@@ -608,13 +614,13 @@ struct Loop {
         const uint64_t last = events_handled + static_cast<uint64_t>(count);
         while (events_handled < last && stop_waits(WKIM_READER_STATE_BUSY) && poll(0)) {}
         const auto state = [&] {
-            if (!waiting.empty() || !due.empty() || end->answering)
+            if (!waiting.empty() || !due.empty() || end->is_answering())
                 return WKIM_READER_STATE_BUSY;
             // A handler may have passed its event to another Caller's thread.
             return end.use_count() > 1 ? WKIM_READER_STATE_IDLE : WKIM_READER_STATE_NONE;
         };
         for (Clock::time_point active = handled_at; stop_waits(state(), active); poll(2)) {
-            if (end->answering)
+            if (end->is_answering())
                 active = Clock::now();
         }
     }
@@ -631,6 +637,7 @@ struct Loop {
         const std::shared_ptr<wkim_node> last = std::move(node);
         if (!last)
             return Done{};
+        end->streams.remove_writer(this);
         Result<> stopped = stop_node ? stop_node(stop_ms) : Done{};
         epoll_ctl(fd, EPOLL_CTL_DEL, wkim_queue_fd(end->bell.get()), nullptr);
         if (stop_node) {
@@ -662,7 +669,7 @@ struct Loop {
             ~StopAnyway() { (void)loop.stop(); }
         } anyway{*this};
         const auto prepare = std::exchange(prepare_stop, nullptr);
-        if (prepare && node && (subscribed || end->answering)) {
+        if (prepare && node && (subscribed || end->is_answering())) {
             const wkim_ssize count = prepare();
             closing = true;
             if (stop_waits(WKIM_READER_STATE_BUSY) && with_events && !in_handler)
@@ -982,7 +989,8 @@ protected:
             const int code = steps(n, nullptr, q, tag);
             return code == detail::step_later ? WKIM_OK : code;
         });
-        first.pending_->steps = std::move(steps);
+        if (!first.pending_->done())
+            first.pending_->steps = std::move(steps);
         return first;
     }
     friend class Stream;

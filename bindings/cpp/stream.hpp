@@ -89,10 +89,10 @@ public:
                                       .flags = flags,
                                       .setting = WKIM_SETTING_STREAM});
         s.enforce = !text_->actor.empty();
-        if (!caller_.loop_->stop_node) // the Node's own thread cannot write while it closes
-            text_->answering = caller_.answering();
         text_->continued = false;
-        return caller_.call<Sent>(wkim_message_send, &s);
+        if (loop().stop_node) // the Node's own thread cannot write while it closes
+            return caller_.call<Sent>(wkim_message_send, &s);
+        return open_awaited(s);
     }
     // An empty text tells the node that a slow answer is still being written. A character may be
     // split between two calls, and bytes that are not UTF-8 become U+FFFD.
@@ -101,7 +101,7 @@ public:
         // Below feature level 7, a leader may take the text that is there for a conflict.
         if (text_->continued && text_->checked && text_->pieces.empty() && caller_.native())
             text_->checked = wkim_node_level(caller_.native()) >= 7;
-        return caller_.call_in_steps<Lane>(detail::StreamWrite::delta(loop(), text_, text));
+        return write(detail::StreamWrite::delta(loop(), text_, text), text_->lane, "stream.delta");
     }
     // A Stream whose append(), close() and fail() work on another lane, such as "reasoning". Keep
     // it for all writes to that lane, and close it before the main lane.
@@ -135,8 +135,8 @@ public:
             e.payload = slice(event.payload);
             e.occurred_ms = event.unix_ms;
         };
-        return caller_.call_in_steps<Lane>(
-            detail::StreamWrite::given(loop(), text_, in_lane ? event.type : "", fill));
+        return write(detail::StreamWrite::given(loop(), text_, in_lane ? event.type : "", fill),
+                     event.key, event.type);
     }
     // The newest stored event of each lane.
     Call<StreamEvents> events(const EventQuery &query = {})
@@ -154,14 +154,58 @@ private:
     {
         if (text_->characters.drop_incomplete())
             (void)append(detail::replacement_character);
+        return write([last_write = detail::StreamWrite(loop(), text_, type, std::move(members)),
+                      answering = std::move(text_->answering)](
+                         auto... step) mutable { return last_write(step...); },
+                     text_->lane, type);
+    }
+    // The Node's close() waits for the stream, unless its message is not stored. `s` is borrowed
+    // only for the first step.
+    Call<Sent> open_awaited(const wkim_send &s)
+    {
+        text_->answering = loop().end->streams.add(message_key(*text_), &loop());
+        return caller_.call_in_steps<Sent>([&s, text = text_](wkim_node *node,
+                                                              const wkim_reply *last,
+                                                              wkim_queue *queue, uint64_t tag) {
+            const int code = last ? wkim_reply_code(last) : wkim_message_send(node, &s, queue, tag);
+            if (code != WKIM_OK)
+                text->answering.reset();
+            return last ? detail::no_further_step : code;
+        });
+    }
+    // Runs the steps, and tells the Node when a reply shows that the stream has ended.
+    Call<Lane> write(detail::Steps steps, std::string_view key, std::string_view type)
+    {
+        const bool is_main = key.empty() || key == "main" || type == "stream.finish";
         return caller_.call_in_steps<Lane>(
-            [write = detail::StreamWrite(loop(), text_, type, std::move(members)),
-             answering = std::move(text_->answering)](auto... step) mutable {
-                const int code = write(step...);
-                if (code != WKIM_OK && code != detail::step_later)
-                    answering.reset();
+            [next = std::move(steps), text = text_, &streams = loop().end->streams,
+             is_main](wkim_node *node, const wkim_reply *last, wkim_queue *queue, uint64_t tag) {
+                const int code = next(node, last, queue, tag);
+                if (code == detail::no_further_step && shows_end(last, is_main))
+                    streams.remove_message(message_key(*text));
                 return code;
             });
+    }
+    static bool shows_end(const wkim_reply *r, bool is_main)
+    {
+        const int code = wkim_reply_code(r);
+        if (code == WKIM_OK) {
+            const detail::Json json(view(wkim_reply_json(r)));
+            const std::string status = json["stream_status"].text();
+            const bool has_final_state = !json["stream_state"].text().empty();
+            return has_final_state || (is_main && !status.empty() && status != "open");
+        }
+        const bool is_refused =
+            wkim_err_outcome(code, wkim_reply_reason(r)) == WKIM_OUTCOME_REFUSED;
+        const bool lane_has_ended = code == WKIM_EDENIED && is_refused && !wkim_reply_refusal(r);
+        return is_main && lane_has_ended;
+    }
+    // The same for every Stream of one message, also for that of its recipient.
+    static std::string message_key(const detail::StreamText &s)
+    {
+        const bool by_recipient = s.to.type == WKIM_CHANNEL_PERSON && s.to.id == s.from;
+        const std::string &to = by_recipient && !s.actor.empty() ? s.actor : s.to.id;
+        return s.from + '\0' + to + '\0' + std::to_string(s.to.type) + '\0' + s.client_msg_no;
     }
     detail::Loop &loop() const { return *caller_.loop_; }
     Caller &caller_;

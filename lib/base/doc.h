@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <wkim/types.h>
 
-json_t *wk_doc_text(wkim_slice text); /* invalid UTF-8 becomes U+FFFD */
+json_t *wk_doc_text(wkim_slice text);                           /* invalid UTF-8 becomes U+FFFD */
 json_int_t wk_doc_int(const json_t *object, const char *name);  /* 0 if absent */
 const char *wk_doc_str(const json_t *object, const char *name); /* "" if absent */
 bool wk_doc_flag(const json_t *object, const char *name);

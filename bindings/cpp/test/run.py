@@ -77,6 +77,9 @@ class Cpp(unittest.TestCase):
         done = subprocess.run(OUT / "features", cwd=folder, timeout=240, text=True, stderr=subprocess.PIPE)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_operating(self):
+        self.output(CPP / "test/operating.cpp")
+
     def test_a_global_node_serves_and_stops_during_exit(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test "

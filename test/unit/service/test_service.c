@@ -385,8 +385,7 @@ static void expect_not_to_stop(wkim_node *n, const char *reason)
     assert_int_equal(wkim_node_may_stop(n, q, 0), WKIM_OK);
     assert_int_equal(wkim_queue_next(q, &r, WAIT_MS), WKIM_OK);
     assert_int_equal(wkim_reply_code(r), WKIM_OK);
-    json_t *answer =
-        json_loadb((const char *)wkim_reply_json(r).p, wkim_reply_json(r).n, 0, NULL);
+    json_t *answer = json_loadb((const char *)wkim_reply_json(r).p, wkim_reply_json(r).n, 0, NULL);
 
     assert_true(json_is_false(json_object_get(answer, "may_stop")));
     assert_non_null(strstr(json_string_value(json_object_get(answer, "reason")), reason));

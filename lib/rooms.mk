@@ -4,8 +4,8 @@
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/machine \
-	hook node node/conn node/api node/health node/offline net listen sim sim/api \
-	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics service
+	hook node node/conn node/api node/files node/health node/offline net listen sim sim/api \
+	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
 # Only wkim_service and wkim_config_load need these.  libwkim-node lacks them.
 SERVICE_ROOMS := jwt config/load outbound remote registry plugin fulltext http service
 
@@ -168,6 +168,6 @@ THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jans
 THIRD_remote := sys/param.h
 THIRD_registry := jansson.h zookeeper/*
 THIRD_plugin := event2/* openssl/evp.h *.pb-c.h jansson.h
-THIRD_http := curl/* event2/* openssl/* jansson.h fnmatch.h
+THIRD_http := curl/* event2/* openssl/* jansson.h fnmatch.h sys/sendfile.h
 THIRD_fulltext := jansson.h sqlite3.h
 THIRD_service := jansson.h

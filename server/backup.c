@@ -195,6 +195,21 @@ static int backup_open_stream(struct watch *w)
     return rc;
 }
 
+/* wkim-backup copies the attachments itself.  It names a file in which it wants their path. */
+static int backup_note_files(const wkim_config *cfg, const json_t *answer)
+{
+    const char *dir = json_string_value(json_object_get(answer, "files_dir"));
+    const char *note = getenv("WKIM_BACKUP_NOTE");
+    FILE *f = dir && note ? fopen(note, "we") : NULL;
+
+    if (f)
+        fprintf(f, "%lld\n%s\n", (long long)wkim_config_int(cfg, "storage.reserve"), dir);
+    if (!dir || (f && fclose(f) == 0))
+        return 0;
+    fprintf(stderr, "backup: the attachments in %s are not included: use wkim-backup\n", dir);
+    return note != NULL;
+}
+
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
 {
     struct watch w = {.cfg = cfg, .dedup = o->dedup};
@@ -216,6 +231,8 @@ int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
                         "--partial and put all files into one folder\n");
         rc = !o->partial;
     }
+    if (rc == 0)
+        rc = backup_note_files(cfg, answer);
     json_decref(answer);
     return rc < 0 ? 2 : rc;
 }

@@ -17,7 +17,8 @@ void wk_settings_report(void *user, int level, const char *text)
 
     p->errors += level > 0;
     p->warnings += level == 0;
-    p->advice += level == 0 && strstr(text, "config: compat: ") == text;
+    p->advice += level == 0 && (strstr(text, "config: compat: ") == text ||
+                                strstr(text, "config: files.dir: ") == text); /* init sets it */
     if (items)
         p->items = items;
     if (!copy) {

@@ -113,7 +113,9 @@ push:                             # notifications for offline devices (docs/feat
   #inProcess: false               # for programs that embed the node and handle msg.push themselves
   maxAge: 1h                      # older messages are not pushed
   badge: false                    # add the user's unread total
-files:                            # the node signs S3 URLs (docs/features/attachments.md)
+files:                            # attachments, in a folder or a bucket (docs/features/attachments.md)
+  #dir: files                     # relative: under rootDir; the nodes of a cluster must share it
+  #publicUrl: https://example.com/im  # the client API as clients reach it
   maxSize: 100MiB
   bytesPerDay: 0                  # signed upload bytes per user; 0: no limit
   linkExpire: 15m

@@ -1,6 +1,8 @@
-/* Attachments: the node signs S3 URLs, and clients move the bytes themselves.  Call rules: node.h.
+/* Attachments: the node signs URLs, and clients move the bytes themselves.  Call rules: node.h.
  * Channels are named as in message.h.  The calls need feature level 3, and return WKIM_ECONFIG
- * without files.s3.publicUrl.  The node never contacts the bucket and stores nothing. */
+ * without files.s3.publicUrl or files.dir.  The node never contacts a bucket.  A folder is served
+ * by the client API of a service, so a plain node also needs files.publicUrl.  While the folder
+ * cannot be used, the calls may return WKIM_EBUSY, and an upload also WKIM_ENOSPC. */
 #ifndef WKIM_FILE_H
 #define WKIM_FILE_H
 

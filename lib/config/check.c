@@ -658,6 +658,25 @@ static void check_files(struct report *r)
         check_say(r, 0, token, "has no effect without %s", url);
 }
 
+static void check_file_dir(struct report *r)
+{
+    const char *url = "files.publicUrl", *host = strstr(wkim_config_get(r->c, url), "://");
+    const bool has_dir = check_filled(r, "files.dir");
+    const bool has_bucket = check_filled(r, "files.s3.publicUrl");
+
+    if (host && !check_plain_path(host + 3 + strcspn(host + 3, "/?#@")))
+        check_say(r, 1, url, "must be scheme://host[:port][/path], with a path of letters, digits "
+                             "and -._~");
+    if (host && (!has_dir || has_bucket))
+        check_say(r, 0, url, "has no effect: it is only for attachments in files.dir");
+    if (has_dir && has_bucket)
+        check_say(r, 0, "files.dir", "has no effect, because a bucket is set. Move the files that "
+                                     "it holds (docs/features/attachments.md), and remove the key");
+    else if (has_dir && !host && !check_filled(r, "clientApi.addr"))
+        check_say(r, 0, "files.dir", "attachments are off without clientApi.addr, which serves "
+                                     "them, or the %s of a node that does", url);
+}
+
 int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level, const char *text),
                       void *user)
 {
@@ -684,5 +703,6 @@ int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level
     check_datasource(&r);
     check_client_api(&r);
     check_files(&r);
+    check_file_dir(&r);
     return r.errors;
 }

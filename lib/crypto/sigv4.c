@@ -199,9 +199,27 @@ static void sigv4_name(struct wk_buf *out, wkim_slice name, bool encoded)
     }
 }
 
+void wk_sigv4_get_as(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
+                     wkim_slice disposition)
+{
+    struct wk_buf query = WK_BUF_INIT;
+
+    wk_buf_printf(&query, "&response-cache-control=private%%2Cmax-age%%3D%" PRIu64, s3->expires_s);
+    wk_buf_printf(&query, "&response-content-disposition=");
+    sigv4_escape(&query, disposition);
+    const struct request r = { .method = "GET",
+                               .header_names = "host",
+                               .more_query = wk_buf_slice(&query),
+                               .object = object };
+
+    sigv4_url(out, s3, &r);
+    out->oom |= query.oom;
+    wk_buf_fini(&query);
+}
+
 void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object, wkim_slice name)
 {
-    struct wk_buf disposition = WK_BUF_INIT, query = WK_BUF_INIT;
+    struct wk_buf disposition = WK_BUF_INIT;
 
     wk_buf_printf(&disposition, "attachment");
     if (name.n) {
@@ -210,16 +228,7 @@ void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
         wk_buf_printf(&disposition, "\"; filename*=UTF-8''");
         sigv4_name(&disposition, name, true);
     }
-    wk_buf_printf(&query, "&response-cache-control=private%%2Cmax-age%%3D%" PRIu64, s3->expires_s);
-    wk_buf_printf(&query, "&response-content-disposition=");
-    sigv4_escape(&query, wk_buf_slice(&disposition));
-    const struct request r = { .method = "GET",
-                               .header_names = "host",
-                               .more_query = wk_buf_slice(&query),
-                               .object = object };
-
-    sigv4_url(out, s3, &r);
-    out->oom |= disposition.oom || query.oom;
+    wk_sigv4_get_as(out, s3, object, wk_buf_slice(&disposition));
+    out->oom |= disposition.oom;
     wk_buf_fini(&disposition);
-    wk_buf_fini(&query);
 }

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 
 #define WK_SIGV4_EXPIRES_S_MAX 604800
+#define WK_SIGV4_SIGNATURE_CHARS 64 /* with which every URL ends */
 
 struct wk_s3 {
     /* http[s]://host[:port][/path], whose path needs no escaping.  The bucket is added unless the
@@ -25,4 +26,7 @@ void wk_sigv4_put(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
 /* The object is served as a download, so that an uploaded page cannot run on the bucket's origin.
  * <img> and <video> still show it.  `name` is any UTF-8 text, or empty. */
 void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object, wkim_slice name);
+/* The same, with the Content-Disposition that such a URL holds. */
+void wk_sigv4_get_as(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
+                     wkim_slice disposition);
 #endif

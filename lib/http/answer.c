@@ -27,6 +27,8 @@ static const char *answer_status_text(int status)
         return "Accepted";
     case 204:
         return "No Content";
+    case 206:
+        return "Partial Content";
     case 301:
         return "Moved Permanently";
     case 302:
@@ -97,6 +99,47 @@ static void answer_put_date(struct wk_jsonbuf *b, const struct wk_http_thread *t
     wk_jsonbuf_lit(b, text);
 }
 
+static void answer_put_head(struct wk_req *r, int status, const char *fields, uint64_t length)
+{
+    struct wk_jsonbuf *head = &r->thread->head;
+
+    head->n = 0;
+    answer_put_first_line(head, status);
+    wk_jsonbuf_lit(head, fields);
+    wk_jsonbuf_raw(head, r->fields.p, r->fields.n);
+    answer_put_date(head, r->thread);
+    if (status != 204 && !(status == 304 && r->is_transfer)) {
+        wk_jsonbuf_lit_u64(head, "Content-Length: ", length);
+        wk_jsonbuf_lit(head, "\r\n");
+    }
+    if (!wk_conn_goes_on(r->conn))
+        wk_jsonbuf_lit(head, "Connection: close\r\n");
+    else if (r->head.minor == 0)
+        wk_jsonbuf_lit(head, "Connection: keep-alive\r\n");
+    wk_jsonbuf_lit(head, "\r\n");
+}
+
+bool wk_answer_head(struct wk_req *r, int status, uint64_t length, struct wk_buf *out)
+{
+    const struct wk_jsonbuf *head = &r->thread->head;
+
+    wk_http_count(r, status, wk_text_equal(r->head.method, "HEAD") ? 0 : (size_t)length);
+    answer_put_head(r, status, "", length);
+    wk_buf_bytes(out, head->p, head->n);
+    return !r->fields.failed && !head->failed && !out->oom;
+}
+
+void wk_answer_was_sent(struct wk_req *r)
+{
+    struct wk_http_conn *c = r->conn;
+    struct wk_jsonbuf none;
+
+    wk_jsonbuf_init(&none);
+    r->answered = 1;
+    r->conn = NULL;
+    wk_conn_answer(c, &none, &none);
+}
+
 /* Line ends and fields; the body is taken. */
 static void answer_send_reply(struct wk_req *r, int status, const char *fields,
                               struct wk_jsonbuf *body)
@@ -116,22 +159,9 @@ static void answer_send_reply(struct wk_req *r, int status, const char *fields,
         wk_jsonbuf_fini(body);
         return;
     }
-    head->n = 0;
-    answer_put_first_line(head, status);
-    wk_jsonbuf_lit(head, fields);
-    wk_jsonbuf_raw(head, r->fields.p, r->fields.n);
-    answer_put_date(head, r->thread);
-    if (status != 204) {
-        wk_jsonbuf_lit_u64(head, "Content-Length: ", body->n);
-        wk_jsonbuf_lit(head, "\r\n");
-    }
+    answer_put_head(r, status, fields, body->n);
     if (wk_text_equal(r->head.method, "HEAD"))
         wk_jsonbuf_fini(body);
-    if (!wk_conn_goes_on(c))
-        wk_jsonbuf_lit(head, "Connection: close\r\n");
-    else if (r->head.minor == 0)
-        wk_jsonbuf_lit(head, "Connection: keep-alive\r\n");
-    wk_jsonbuf_lit(head, "\r\n");
     r->conn = NULL;
     wk_conn_answer(c, head, body);
 }

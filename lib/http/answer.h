@@ -15,6 +15,11 @@ int wk_answer_has_field(const struct wk_req *r, const char *name); /* by wk_answ
 /* A complete answer, without a body, to bytes that are not a request. */
 void wk_answer_no_request(struct wk_jsonbuf *b, int status);
 
+/* For a handler that has borrowed the socket (conn.h) and sends a body of this length itself.  It
+ * gets the head to send first; false: no memory.  After the last byte it calls the second. */
+bool wk_answer_head(struct wk_req *r, int status, uint64_t length, struct wk_buf *out);
+void wk_answer_was_sent(struct wk_req *r);
+
 /* Takes the bytes of b (b is empty afterwards); type NULL: no Content-Type. */
 void wk_answer_buf(struct wk_req *r, int status, const char *type, struct wk_jsonbuf *b);
 /* The most bytes that the response may have, for wk_jsonbuf.max; 0: its route sets the limit. */

@@ -423,6 +423,22 @@ bool wk_conn_is_known(const struct wk_http_conn *c)
     return c->known;
 }
 
+int wk_conn_lend(struct wk_http_conn *c, uint64_t body, struct wk_buf *out)
+{
+    const size_t n = body < c->in.n ? (size_t)body : c->in.n;
+
+    WK_ASSERT(c->phase == HANDLING && !c->busy && c->known);
+    conn_listen(c, 0);
+    wk_buf_bytes(out, c->in.p, n);
+    wk_buf_consume(&c->in.buf, n);
+    return c->fd;
+}
+
+void wk_conn_abort(struct wk_http_conn *c)
+{
+    conn_close(c);
+}
+
 const char *wk_conn_address(const struct wk_http_conn *c)
 {
     return c->peer.text;

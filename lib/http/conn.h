@@ -39,5 +39,9 @@ void wk_conn_body_freed(struct wk_http_conn *c);
 int wk_conn_goes_on(struct wk_http_conn *c);
 /* Sends the answer to the request.  Copies the head, takes the body and the request's holding. */
 void wk_conn_answer(struct wk_http_conn *c, const struct wk_jsonbuf *head, struct wk_jsonbuf *body);
+/* Lends the socket to the handler of the request.  The connection neither uses nor closes it until
+ * the answer or wk_conn_abort.  Up to `body` bytes that came after the head are moved to `out`. */
+int wk_conn_lend(struct wk_http_conn *c, uint64_t body, struct wk_buf *out);
+void wk_conn_abort(struct wk_http_conn *c); /* closes it, without the rest of the answer */
 
 #endif

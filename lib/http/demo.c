@@ -34,10 +34,11 @@ void wk_demo_config(struct wk_req *r)
     const struct wk_client_api *api = r->thread->http->client_api;
     const bool visitors = port ? api->visitors.suffix.n > 0
                                : wkim_config_int(api->config, "customerService.visitorsOn") != 0;
+    const bool has_folder = port && *demo_setting(r, "files.dir");
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit_u64(&b, "{\"files\":", *demo_setting(r, "files.s3.publicUrl") != 0);
+    wk_jsonbuf_lit_u64(&b, "{\"files\":", has_folder || *demo_setting(r, "files.s3.publicUrl"));
     wk_jsonbuf_member_u64(&b, "level", wkim_node_level(wk_req_node(r)));
     wk_jsonbuf_member_u64(&b, "self_service", r->thread->http->client_api->self_service);
     wk_jsonbuf_member_u64(&b, "bans", !port || wkim_config_int(r->thread->http->client_api->config,

@@ -381,10 +381,11 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     h->host = *host;
     pthread_mutex_init(&h->cpu.lock, NULL);
     pthread_mutex_init(&h->top_lock, NULL);
+    pthread_mutex_init(&h->transfers_lock, NULL);
     wk_attempts_init(&h->attempts);
     clock_gettime(CLOCK_REALTIME, &now);
     h->start_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    h->counts = wk_calloc(wk_routes_count + 1, sizeof(*h->counts));
+    h->counts = wk_calloc(wk_routes_count + 2, sizeof(*h->counts));
     rc = h->counts ? wk_http_options_read(&h->opt, cfg, err)
                    : http_fail(err, WKIM_ENOMEM, "counters");
     atomic_store(&node->read_memory.max, (size_t)h->opt.memory_max);
@@ -490,6 +491,7 @@ void wk_http_stop(struct wk_http *h)
     http_free_retired(h);
     wk_http_options_fini(&h->opt);
     pthread_mutex_destroy(&h->top_lock);
+    pthread_mutex_destroy(&h->transfers_lock);
     wk_free(h->counts);
     pthread_mutex_destroy(&h->cpu.lock);
     wk_free(h);

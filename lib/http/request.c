@@ -346,6 +346,8 @@ int wk_req_admit(struct wk_req *r)
 
 int wk_req_reads_body(const struct wk_req *r)
 {
+    if (r->is_transfer)
+        return 0;
     return wk_text_equal(r->head.method, "POST") || wk_text_equal(r->head.method, "PUT") ||
            wk_text_equal(r->head.method, "PATCH");
 }
@@ -405,6 +407,11 @@ void wk_req_handle(struct wk_req *r)
     atomic_fetch_add_explicit(&r->thread->http->bytes_in, r->body.n, memory_order_relaxed);
     r->began_us = wk_http_clock_us(r->thread);
     request_enter(r);
+    if (r->is_transfer) {
+        r->thread->http->client_api->transfer(r);
+        wk_req_settle(r);
+        return;
+    }
     if (request_is_page_too_many(r)) { /* any number may have been admitted before their bodies */
         wk_req_answer_busy(r);
         wk_req_settle(r);
@@ -512,15 +519,23 @@ void wk_req_client(const struct wk_req *r, char *out)
         (void)snprintf(out, WK_ADDR_TEXT, "%s", r->conn ? wk_conn_address(r->conn) : "");
 }
 
-int wk_req_is_local(const struct wk_req *r)
+bool wk_req_is_forwarded(const struct wk_req *r)
 {
     static const char *const proxied[] = {"X-Forwarded-For", "X-Forwarded-Host", "X-Real-IP",
                                           "Forwarded", "Via"};
-    const char *address = r->conn && !wk_conn_is_proxied(r->conn) ? wk_conn_address(r->conn) : "";
 
     for (size_t i = 0; i < sizeof(proxied) / sizeof(proxied[0]); i++) {
         if (wk_head_field(&r->head, proxied[i]).p)
-            return 0;
+            return true;
     }
+    return false;
+}
+
+int wk_req_is_local(const struct wk_req *r)
+{
+    const char *address = r->conn && !wk_conn_is_proxied(r->conn) ? wk_conn_address(r->conn) : "";
+
+    if (wk_req_is_forwarded(r))
+        return 0;
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }

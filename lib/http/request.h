@@ -69,6 +69,7 @@ struct wk_req {
     struct wk_attempt *attempt; /* until that caller's token has passed (client/short_path.c) */
     bool paid;                  /* that caller's rate has been charged for this request */
     uint8_t audit;              /* enum wk_audit_mode */
+    bool is_transfer; /* it has no route, and reads its body itself (transfer/transfer.h) */
     uint8_t answered;
     uint8_t started; /* it is counted in n_reqs of its thread */
     uint8_t away;    /* another thread works for it */
@@ -132,6 +133,7 @@ uint64_t wk_req_query_u64(struct wk_req *r, const char *key);
 uint8_t wk_req_query_u8(struct wk_req *r, const char *key);
 /* Frees the body, which is not needed any more. */
 void wk_req_free_body(struct wk_req *r);
+bool wk_req_is_forwarded(const struct wk_req *r); /* it has a header that proxies add */
 /* 1: the request comes from this host, and no proxy here passed it on for somebody else. */
 int wk_req_is_local(const struct wk_req *r);
 /* The caller's IP address: that of the socket, or what a proxy named in proxyProtocol.trusted says.

@@ -160,6 +160,8 @@ struct wk_http {
     struct wk_attempts attempts;
     struct wk_client_api *client_api; /* owned */
     struct wk_workers workers;
+    pthread_mutex_t transfers_lock;
+    LIST_HEAD(, wk_transfer) transfers; /* those under way, transfer/transfer.c */
     struct wk_http_retired *retired;      /* old values, freed at the end */
     struct wk_history *history;   /* owned; of the first thread */
     const struct wk_http_middleware *middleware; /* may be NULL */
@@ -167,7 +169,7 @@ struct wk_http {
     struct wk_probe *probe;       /* owned; NULL: there are no other nodes */
     struct wk_robot *robot;       /* as history; NULL: nobody asked for it */
     struct wk_http_thread threads[WK_HTTP_THREADS_MAX];
-    struct wk_http_count *counts; /* owned; one per route and one for unknown paths */
+    struct wk_http_count *counts; /* owned; one per route, then unknown paths, then transfers */
     _Atomic uint64_t refused;     /* requests answered 503 because too many were under way */
     _Atomic uint64_t under_way;   /* requests */
     _Atomic uint64_t connections;

@@ -91,18 +91,25 @@ void wk_workers_stop(struct wk_workers *w)
     }
 }
 
+static int work_threads_max(enum wk_work_kind kind)
+{
+    if (kind == WK_WORK_TRANSFER)
+        return WK_WORK_TRANSFERS_MAX;
+    return kind == WK_WORK_SEARCH ? WK_WORK_SEARCHES_MAX : 1;
+}
+
 int wk_work_add(struct wk_workers *w, enum wk_work_kind kind, struct wk_work *work)
 {
     struct wk_worker *k = &w->kinds[kind];
 
     pthread_mutex_lock(&k->lock);
-    int room = k->n < WK_WORK_WAITING_MAX;
+    int room = k->n < WK_WORK_WAITING_MAX || kind == WK_WORK_TRANSFER;
 
     if (room) {
         STAILQ_INSERT_TAIL(&k->waiting, work, link);
         k->n++;
-        if (kind == WK_WORK_SEARCH && k->n > k->idle && k->running < WK_WORK_SEARCHES_MAX &&
-            !k->stopping && wk_thread_start(&k->ids[k->running], work_worker_main, k) == 0)
+        if (k->n > k->idle && k->running < work_threads_max(kind) && !k->stopping &&
+            wk_thread_start(&k->ids[k->running], work_worker_main, k) == 0)
             k->running++;
         pthread_cond_signal(&k->wake);
     }

@@ -15,11 +15,13 @@ enum wk_work_kind {
     WK_WORK_ANSWER,
     WK_WORK_FILES,
     WK_WORK_SEARCH,
-    WK_WORK_PROMETHEUS
+    WK_WORK_PROMETHEUS,
+    WK_WORK_TRANSFER /* transfer/transfer.c bounds these, so they are never refused */
 };
-#define WK_WORK_KINDS 6
+#define WK_WORK_KINDS 7
 #define WK_WORK_WAITING_MAX 256 /* of one kind */
 #define WK_WORK_SEARCHES_MAX 32 /* searches mostly wait, so they get more threads on demand */
+#define WK_WORK_TRANSFERS_MAX 16 /* so do transfers, for their disk */
 
 struct wk_work { /* memory of the caller, until done() runs */
     STAILQ_ENTRY(wk_work) link;

@@ -1,10 +1,12 @@
 #include "node/eraser.h"
 #include "base/json.h"
 #include "im/erasure/erasure.h"
+#include "node/files/peers.h"
 #include "node/level.h"
 #include "node/reply.h"
 #include "node/task.h"
 #include <stdio.h>
+#include <wkim/file.h>
 
 #define RETRY_MS 500
 #define WARN_MS 60000
@@ -211,8 +213,16 @@ static int eraser_step(struct wk_eraser *e)
     rc = eraser_delete(e, slot, &found);
     if (rc != WKIM_OK)
         return rc;
-    if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node)))
+    if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node))) {
+        char prefix[WKIM_FILE_PREFIX_BYTES];
+
+        /* Files come last, so that a folder in trouble does not keep the user's messages. */
+        wkim_file_prefix(uid, prefix);
+        rc = wk_file_peers_erase(t, prefix);
+        if (rc != WKIM_OK)
+            return rc;
         s->finished_ms = wk_clock_wall_ms(t->node->clock);
+    }
     if (busy || s->slots_done != slot)
         wk_task_note(t, eraser_save(t->node, uid, s, t->queue));
     return wk_task_wait(t, NULL);

@@ -22,6 +22,7 @@
 #include "node/clock.h"
 #include "node/data.h"
 #include "node/eraser.h"
+#include "node/files/dir.h"
 #include "node/hook.h"
 #include "node/level.h"
 #include "node/last_members.h"
@@ -582,30 +583,8 @@ int wkim_node_wait_ready(wkim_node *n, int timeout_ms)
                : WKIM_OK;
 }
 
-void wkim_node_free(wkim_node *n)
+static void node_free_shards(wkim_node *n)
 {
-    if (!n || wk_node_is_inherited(n))
-        return;
-    if (n->remote)
-        n->remote->destroy(n->remote);
-    if (n->started)
-        (void)wkim_node_stop(n, 10000);
-    for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++)
-        wk_loop_stop(n->per[i].loop); /* a start that failed half-way */
-    wk_readers_stop(n->loaders);
-    wk_plain_stop(n);
-    if (n->cluster) {
-        wk_node_links_end(n);
-        wk_cluster_free(n->cluster);
-        wk_node_drain_shards(n);
-    }
-    wk_eraser_free(n->eraser);
-    wk_listen_free(n);
-    wk_node_links_free(n);
-    wk_node_hook_free(n);
-    wk_node_source_free(n);
-    wk_node_backup_free(n);
-    im_free(n->im);
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++) {
         struct wk_node_shard *p = &n->per[i];
         wk_conn_free_pool(p);
@@ -617,6 +596,35 @@ void wkim_node_free(wkim_node *n)
         wk_buf_fini(&p->scratch);
         wk_shard_fini(&n->shards[i]);
     }
+}
+
+void wkim_node_free(wkim_node *n)
+{
+    if (!n || wk_node_is_inherited(n))
+        return;
+    if (n->remote)
+        n->remote->destroy(n->remote);
+    if (n->started)
+        (void)wkim_node_stop(n, 10000);
+    wk_file_dir_stop(n);
+    for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++)
+        wk_loop_stop(n->per[i].loop); /* a start that failed half-way */
+    wk_readers_stop(n->loaders);
+    wk_plain_stop(n);
+    if (n->cluster) {
+        wk_node_links_end(n);
+        wk_cluster_free(n->cluster);
+        wk_node_drain_shards(n);
+    }
+    wk_eraser_free(n->eraser);
+    wk_file_dir_free(n);
+    wk_listen_free(n);
+    wk_node_links_free(n);
+    wk_node_hook_free(n);
+    wk_node_source_free(n);
+    wk_node_backup_free(n);
+    im_free(n->im);
+    node_free_shards(n);
     wk_readers_free(n->readers);
     wk_readers_free(n->background);
     wk_readers_free(n->loaders);
@@ -684,8 +692,12 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_plain_start(n, err);
     if (rc == WKIM_OK && !n->world && !n->eraser && !(n->eraser = wk_eraser_new(n)))
         rc = wk_fail(err, WKIM_ENOMEM, "eraser: out of memory");
+    if (rc == WKIM_OK && !n->world && !n->started)
+        rc = wk_file_dir_new(n, err);
     if (rc == WKIM_OK)
         rc = node_start(n, watch, err);
+    if (rc == WKIM_OK)
+        rc = wk_file_dir_start(n, err);
     return (int)wk_error_end(rc);
 }
 

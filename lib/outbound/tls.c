@@ -130,7 +130,7 @@ int wk_out_tls_new(struct wk_out_tls **out, const wkim_config *cfg, const struct
         return wk_refuse(WKIM_ENOMEM, "out of memory");
     /* Parsing the system's CAs takes as long as the rest of a start. Only clients use publicUrl. */
     for (size_t i = 0; !needed && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
-        needed = strcmp(key, "files.s3.publicUrl") != 0 &&
+        needed = strcmp(key, "files.s3.publicUrl") != 0 && strcmp(key, "files.publicUrl") != 0 &&
                  strcasestr(wkim_config_get(cfg, key), "https://") != NULL;
     return needed ? tls_load(*out, false) : WKIM_OK;
 }

@@ -1,9 +1,11 @@
-"""Signed URLs: names, stability, forms of the endpoint, credentials and late joiners.  No request goes to a bucket."""
+"""Signed URLs: names, stability, forms of the endpoint, credentials and late joiners, for a bucket and a folder.
+No request goes to a bucket."""
 import calendar
 import email.message
 import json
 import signal
 import subprocess
+import tempfile
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -34,9 +36,9 @@ def check_config(**s3):
     return done.returncode != 0, "\n".join(line for line in (done.stdout + done.stderr).splitlines() if "files.s3" in line)
 
 
-class Attachments(srv.Running, unittest.TestCase):
+class Attachments(srv.Running):
     def start(self, expire="15m", **s3):
-        self.server = self.serve({"files": {"linkExpire": expire, "s3": {**FILES["s3"], **s3}},
+        self.server = self.serve({"files": {"linkExpire": expire, **self.files(**s3)},
                                   "cluster": {"slotCount": 1}, "storage": {"sync": False}})
         ann = User(self.server, "ann")
         ann.ok("/channel", subscribers=["ann", "bob"], history="joined")
@@ -73,50 +75,6 @@ class Attachments(srv.Running, unittest.TestCase):
         ann, bob = self.start(), User(self.start().server, "bob")
         file = upload(ann)["file_id"]
         srv.eventually(lambda: self.assertEqual(link(ann, file), link(bob, file)))
-
-    def test_a_doubtful_endpoint_is_reported(self):
-        for s3, refused, text in (({"publicUrl": "https://chat.s3.example.com"}, False, "pathStyle: false"),
-                                  ({"publicUrl": "https://example.com/chat/s3"}, False, "added again"),
-                                  ({"publicUrl": "http://[::1]:9000", "pathStyle": "false"}, False, "an IP address"),
-                                  ({"proxyStripsPath": "true"}, False, "no path prefix"),
-                                  ({"sessionToken": "a b"}, True, "a space"),
-                                  *(({"publicUrl": "https://example.com" + path}, True, "[/path]")
-                                    for path in ("//", "/a//b", "/a/../b", "/a?b", "/%41", "/#"))):
-            failed, output = check_config(**s3)
-            self.assertTrue(failed == refused and text in output, (s3, output))
-        for s3 in ({"publicUrl": "https://chat.example.com/chat"}, {"publicUrl": "https://chats.example.com/"},
-                   {"publicUrl": "https://chat.s3.example.com", "pathStyle": "false"},
-                   {"publicUrl": "https://example.com/s3/", "proxyStripsPath": "true"}):
-            self.assertEqual(check_config(**s3), (False, ""))
-
-    def test_conditional_writes_can_be_switched_off(self):
-        put = upload(self.start(conditionalWrites=False))
-        self.assertEqual((put["headers"], query(put["url"])["X-Amz-SignedHeaders"]),
-                         ({"Content-Type": "a/b"}, "content-length;content-type;host"))
-
-    def test_credentials_reload_together_and_only_for_the_same_bucket(self):
-        ann = self.start(accessKey="0", sessionToken="0")
-        file = upload(ann)["file_id"]
-
-        def credentials():
-            signed = [query(each["url"]) for each in (upload(ann), link(ann, file))]
-            return [(each["X-Amz-Credential"].split("/")[0], each.get("X-Amz-Security-Token")) for each in signed]
-
-        def reload(**s3):
-            self.server.options["files"]["s3"].update(s3)
-            self.server.write_config()
-            self.server.process.send_signal(signal.SIGHUP)
-
-        for name in "123":
-            reload(accessKey=name, secretKey=name, sessionToken=name)
-            srv.eventually(lambda name=name: self.assertEqual(credentials(), [(name, name)] * 2))
-        old = link(ann, file)["url"]
-        reload(secretKey="another", sessionToken="")
-        srv.eventually(lambda: self.assertEqual(credentials(), [("3", None)] * 2))
-        self.assertNotEqual(link(ann, file)["url"], old)
-        reload(bucket="other", accessKey="4")
-        srv.wait_for(lambda: "files.s3.accessKey" in (self.server.root / "logs/warn.log").read_text())
-        self.assertEqual(credentials(), [("3", None)] * 2)
 
     def test_a_late_joiner_gets_no_link_to_the_file_of_a_hidden_message(self):
         ann = self.start()
@@ -166,6 +124,63 @@ class Attachments(srv.Running, unittest.TestCase):
         ann.ok("/channel/subscriber_add", subscribers=["cleo"])
         cleo.ok("/file/links", file_ids=[file] * 50)
         self.assertEqual(cleo.refusal("/file/links", file_ids=[file] * 100), HIDDEN)
+
+
+class Bucket(Attachments, unittest.TestCase):
+    def files(self, **s3):
+        return {"s3": {**FILES["s3"], **s3}}
+
+    def test_a_doubtful_endpoint_is_reported(self):
+        for s3, refused, text in (({"publicUrl": "https://chat.s3.example.com"}, False, "pathStyle: false"),
+                                  ({"publicUrl": "https://example.com/chat/s3"}, False, "added again"),
+                                  ({"publicUrl": "http://[::1]:9000", "pathStyle": "false"}, False, "an IP address"),
+                                  ({"proxyStripsPath": "true"}, False, "no path prefix"),
+                                  ({"sessionToken": "a b"}, True, "a space"),
+                                  *(({"publicUrl": "https://example.com" + path}, True, "[/path]")
+                                    for path in ("//", "/a//b", "/a/../b", "/a?b", "/%41", "/#"))):
+            failed, output = check_config(**s3)
+            self.assertTrue(failed == refused and text in output, (s3, output))
+        for s3 in ({"publicUrl": "https://chat.example.com/chat"}, {"publicUrl": "https://chats.example.com/"},
+                   {"publicUrl": "https://chat.s3.example.com", "pathStyle": "false"},
+                   {"publicUrl": "https://example.com/s3/", "proxyStripsPath": "true"}):
+            self.assertEqual(check_config(**s3), (False, ""))
+
+    def test_conditional_writes_can_be_switched_off(self):
+        put = upload(self.start(conditionalWrites=False))
+        self.assertEqual((put["headers"], query(put["url"])["X-Amz-SignedHeaders"]),
+                         ({"Content-Type": "a/b"}, "content-length;content-type;host"))
+
+    def test_credentials_reload_together_and_only_for_the_same_bucket(self):
+        ann = self.start(accessKey="0", sessionToken="0")
+        file = upload(ann)["file_id"]
+
+        def credentials():
+            signed = [query(each["url"]) for each in (upload(ann), link(ann, file))]
+            return [(each["X-Amz-Credential"].split("/")[0], each.get("X-Amz-Security-Token")) for each in signed]
+
+        def reload(**s3):
+            self.server.options["files"]["s3"].update(s3)
+            self.server.write_config()
+            self.server.process.send_signal(signal.SIGHUP)
+
+        for name in "123":
+            reload(accessKey=name, secretKey=name, sessionToken=name)
+            srv.eventually(lambda name=name: self.assertEqual(credentials(), [(name, name)] * 2))
+        old = link(ann, file)["url"]
+        reload(secretKey="another", sessionToken="")
+        srv.eventually(lambda: self.assertEqual(credentials(), [("3", None)] * 2))
+        self.assertNotEqual(link(ann, file)["url"], old)
+        reload(bucket="other", accessKey="4")
+        srv.wait_for(lambda: "files.s3.accessKey" in (self.server.root / "logs/warn.log").read_text())
+        self.assertEqual(credentials(), [("3", None)] * 2)
+
+
+class Folder(Attachments, unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-files-"))
+
+    def files(self):
+        return {"dir": self.folder, "publicUrl": "https://example.com/im"}
 
 
 if __name__ == "__main__":

@@ -18,6 +18,7 @@ import server as srv
 import wkproto
 from access import SEARCH, text
 from client_api import Caller
+from file_store import fetch, put
 from pushed import Pushed, register
 from updates import User, edit, enable_hints
 
@@ -137,7 +138,9 @@ class Content:
         self.ids[kind], self.seqs[kind] = str(sent["message_id"]), sent["message_seq"]
 
     def attach(self, kind: str) -> None:
-        self.files[kind] = self.author.ok("/file/upload", size=1, content_type="a/b")["file_id"]
+        target = self.author.ok("/file/upload", size=1, content_type="a/b")
+        assert put(target, b"f").status == 200
+        self.files[kind] = target["file_id"]
         self.say(kind, self.files[kind])
 
     def event(self, kind: str, payload: Any, **more: Any) -> None:
@@ -328,7 +331,10 @@ def reactors(s: Scene, p: Person) -> Answers:
 
 
 def files(s: Scene, p: Person) -> Answers:
-    return [p.ask("/file/links", file_ids=[file]) for content in s.contents for file in content.files.values()]
+    answers = [p.ask("/file/links", file_ids=[file]) for content in s.contents for file in content.files.values()]
+    for link in (json.loads(raw)["links"][0] for status, raw in answers if status == 200):
+        assert fetch(link["url"])[::2] == (200, b"f"), link
+    return answers
 
 
 def unread(s: Scene, p: Person) -> Answers:
@@ -389,10 +395,10 @@ def cell_of(s: Scene, answers: Answers) -> str:
     return "x" if answers and all(status != 200 for status, _ in answers) else "."
 
 
-def check_table(test: Any) -> None:
-    """On what test.serve gives: a server or a cluster."""
+def check_table(test: Any, store: dict[str, Any]) -> None:
+    """On what test.serve gives: a server or a cluster.  `store` is the section `files`."""
     pushed = Pushed(test)
-    server = client_api.serve(test, {**OPTIONS, "push": {"httpAddr": pushed.url}})
+    server = client_api.serve(test, {**OPTIONS, "files": store, "push": {"httpAddr": pushed.url}})
     scenes = [Scene(server, pushed, name) for name in READERS]
     expected, wrong = cells(), {}
     for s in scenes:

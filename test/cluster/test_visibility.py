@@ -1,17 +1,19 @@
 """The table of what each reader gets through each outlet, with joins and removals in the middle of a stream."""
+import tempfile
 import unittest
 
 import three
 
 # isort: split
 import visibility
+from file_store import in_folder
 
 
 class Table(three.Running, unittest.TestCase):
     maxDiff = None
 
     def test_nothing_hidden_reaches_a_reader(self) -> None:
-        visibility.check_table(self)
+        visibility.check_table(self, in_folder(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-files-"))))
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ from backups import Backups, recipe, srv
 
 # isort: split
 import wkproto
+from file_store import in_folder, start
 
 CHANNELS, ROUNDS, SIZE = 2000, 100, 1000
 WINDOW = 200
@@ -59,6 +60,18 @@ class Restic(Backups, unittest.TestCase):
         self.shell(idle, "wkim-backup --restic -- --no-such-option", 1)
         self.shell(idle, "env -u WK_HTTPADDR wkim-backup --restic -c wk.json", 2)
         self.assertEqual(len(json.loads(self.shell(idle, "restic snapshots --path /wkim --json"))), 1)
+
+    def test_attachments_are_a_second_snapshot(self) -> None:
+        folder = self.dir / "files"
+        node, ann, _ = start(self, in_folder(folder), count=1)
+        file, node = ann.store(b"kept"), node.nodes[0]
+        self.shell(node, "restic init; wkim-backup --restic -c wk.json -- --tag nightly; wkim-backup --restic --no-files -c wk.json")
+        self.assertEqual([each["paths"] for each in json.loads(self.shell(node, "restic snapshots --json"))], [["/wkim"], [str(folder)], ["/wkim"]])
+        node.stop()
+        self.shell(node, f"rm -r {folder}; restic restore latest --path {folder} --target {self.dir}/restored; mv {self.dir}/restored{folder} {folder}")
+        self.assertEqual(list((folder / "meta").iterdir()), [])
+        node.start()
+        self.assertEqual(srv.eventually(lambda: ann.read(file)), (200, b"kept"))
 
     def test_one_percent_more_messages_add_at_most_ten_percent(self):
         cluster = self.serve({"cluster": {"slotCount": 64}}, count=5)

@@ -24,7 +24,7 @@ def peak(output):
     return int(re.search(r"peak=(\d+)", output)[1]) * 1024
 
 
-class S3(Backups, unittest.TestCase):
+class Seaweed(Backups):
     def start_s3(self):
         routes = subprocess.check_output(["ip", "route", "show", "default"])
         self.assertEqual(routes, b"", "run this test inside test/network.sh")
@@ -43,6 +43,8 @@ class S3(Backups, unittest.TestCase):
         self.addCleanup(weed.wait)
         self.addCleanup(weed.kill)
 
+
+class S3(Seaweed, unittest.TestCase):
     def back_up(self, cluster, name):
         """Returns what must be in the backup, and the memory of each step."""
         script = f"{MEASURED} backup - | age -e -i ~/key | rclone rcat s3:backups/{name}"

@@ -21,7 +21,7 @@ import results
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 28500, 100              # of a suite
 SUITES = ["test_damage", "test_full_disk", "test_process", "test_storage", "test_space",    # slowest first
-          "test_descriptors", "test_dead_letters", "test_looking"]
+          "test_descriptors", "test_dead_letters", "test_looking", "test_files"]
 LIMIT_S = {"": 900, "--short": 300, "--long": 7200}
 
 

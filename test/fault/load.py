@@ -179,8 +179,8 @@ def slots_in(faults):
 
 class Faults:
     """The file that steers shim.c; `environment` is what the server needs."""
-    OPERATIONS = "write", "sync", "open", "rename", "allocate", "read", "folder sync", "look", "turn"   # look: list, is it there
-    AREAS = "log", "state", "webhook-dead", "copies", "shard 0", "shard 1", "MET"   # shards have only turns
+    OPERATIONS = "write", "sync", "open", "rename", "allocate", "read", "folder sync", "look", "turn", "link", "sendfile"   # look: list, is it there
+    AREAS = "log", "state", "webhook-dead", "copies", "shard 0", "shard 1", "MET", "share"   # shards have only turns
     ROW = struct.Struct("=iiQ")
 
     def __init__(self, folder):

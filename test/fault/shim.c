@@ -1,8 +1,9 @@
 /* Preloaded into a server: makes its storage slow or fail, steps its clock, as a shared file says.
  *
  * WKIM_FAULTS names the file; class Faults of load.py writes it.  Only files below a folder called
- * "log", "state", "webhook-dead" or "copies" are touched, so that the server's own log files and
- * sockets stay as they are.  The file MET and the first two shards can be delayed too. */
+ * "log", "state", "webhook-dead", "copies" or "share" are touched, so that the server's own log
+ * files and sockets stay as they are.  The file MET and the first two shards can be delayed too.
+ */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,6 +17,7 @@
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/uio.h>
@@ -25,8 +27,10 @@
 #define WALL_S 1000000000 /* seconds: since 1970, not since the boot */
 #define SLICE_NS 100000000
 
-enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, LOOK, TURN, OPERATIONS };
-enum area { LOG, STATE, DEAD, COPIES, SHARD_0, SHARD_1, MET, AREAS };
+enum operation {
+    WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, LOOK, TURN, LINK, SENDFILE, OPERATIONS
+};
+enum area { LOG, STATE, DEAD, COPIES, SHARD_0, SHARD_1, MET, SHARE, AREAS };
 
 struct fault {
     _Atomic int32_t error;    /* errno of a call that is not made */
@@ -62,6 +66,7 @@ static int met(enum operation op, const char *path)
                      : strstr(path, "/webhook-dead/") ? DEAD
                      : strstr(path, "/copies/")       ? COPIES
                      : strstr(path, "/MET/")          ? MET
+                     : strstr(path, "/share/")        ? SHARE
                      : !strcmp(path, "wk-shard-0")    ? SHARD_0
                      : !strcmp(path, "wk-shard-1")    ? SHARD_1
                                                       : -1;
@@ -115,6 +120,8 @@ OF_FD(WRITE, ssize_t, pwritev, (int fd, const struct iovec *p, int n, off_t at),
 OF_FD(WRITE, ssize_t, pwritev64, (int fd, const struct iovec *p, int n, off64_t at), (fd, p, n, at))
 OF_FD(READ, ssize_t, pread, (int fd, void *p, size_t n, off_t at), (fd, p, n, at))
 OF_FD(READ, ssize_t, pread64, (int fd, void *p, size_t n, off64_t at), (fd, p, n, at))
+OF_FD(SENDFILE, ssize_t, sendfile, (int to, int fd, off_t *at, size_t n), (to, fd, at, n))
+OF_FD(SENDFILE, ssize_t, sendfile64, (int to, int fd, off64_t *at, size_t n), (to, fd, at, n))
 OF_FD(SYNC, int, fdatasync, (int fd), (fd))
 OF_FD(ALLOCATE, int, fallocate, (int fd, int mode, off_t at, off_t n), (fd, mode, at, n))
 OF_FD(ALLOCATE, int, fallocate64, (int fd, int mode, off64_t at, off64_t n), (fd, mode, at, n))
@@ -161,6 +168,12 @@ int rename(const char *from, const char *to)
 {
     REAL(rename);
     return path_met(RENAME, to) ? -1 : real(from, to);
+}
+
+int link(const char *from, const char *to)
+{
+    REAL(link);
+    return path_met(LINK, to) ? -1 : real(from, to);
 }
 
 int renameat(int from_dir, const char *from, int to_dir, const char *to)

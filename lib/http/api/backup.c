@@ -8,6 +8,7 @@
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/files/dir.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -38,6 +39,7 @@ static int backup_name_is_good(wkim_slice name)
 static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
 {
     const wkim_backup *made = wkim_reply_backup(reply);
+    const char *files = wk_file_dir_path(wk_req_node(c->req));
     struct wk_jsonbuf b;
 
     if (wk_answer_failed(c, reply))
@@ -49,6 +51,8 @@ static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_lit(&b, made->slots < made->slot_count ? ",\"complete\":false"
                                                       : ",\"complete\":true");
     wk_jsonbuf_member_cstr(&b, "dir", c->req->state);
+    if (files)
+        wk_jsonbuf_member_cstr(&b, "files_dir", files);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
 }

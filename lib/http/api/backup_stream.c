@@ -4,6 +4,7 @@
 #include "http/decode.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
+#include "node/files/dir.h"
 
 #include <wkim/backup.h>
 
@@ -89,6 +90,7 @@ void wk_api_backup_renew(struct wk_req *r)
 static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
 {
     const wkim_backup *made = wkim_reply_backup(reply);
+    const char *files = wk_file_dir_path(wk_req_node(c->req));
 
     if (wk_answer_failed(c, reply))
         return;
@@ -97,8 +99,10 @@ static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
         return;
     }
     wk_respond(c->req, 200,
-               json_pack("{s:i, s:I, s:i, s:i}", "status", 200, "bytes", (json_int_t)made->bytes,
-                         "slots", (int)made->slots, "slot_count", (int)made->slot_count));
+               json_pack("{s:i, s:I, s:i, s:i, s:o*}", "status", 200, "bytes",
+                         (json_int_t)made->bytes, "slots", (int)made->slots, "slot_count",
+                         (int)made->slot_count, "files_dir",
+                         files ? wk_doc_text(wk_str(files)) : NULL));
 }
 
 void wk_api_backup_close(struct wk_req *r)

@@ -3,6 +3,7 @@
 #include "http/api/coded.h"
 #include "http/client/client.h"
 #include "http/route.h"
+#include "http/transfer/transfer.h"
 #include "node/charged.h"
 #include "node/node.h"
 #include "node/people.h"
@@ -15,6 +16,7 @@ struct file_body {
     uint64_t size;
     uint8_t channel_type;
     const json_t *enforce, *avatar;
+    const char *address; /* of the client API for this caller, if the files are in a folder */
 };
 
 #define F(name, kind) WK_FIELD(struct file_body, name, kind)
@@ -47,6 +49,8 @@ static const struct file_body *file_decode(struct wk_req *r)
         return NULL;
     if (wk_slice_blank(b->login_uid))
         b->login_uid = b->uid;
+    if (wk_req_node(r)->file_dir && !(b->address = wk_transfer_address(r)))
+        return NULL;
     if (file_is_avatar(b))
         return b;
     const bool valid = wk_coded_require(r, b->login_uid.n, "login_uid is required") &&
@@ -61,17 +65,37 @@ static void file_call(struct wk_req *r, void (*then)(struct wk_http_call *, cons
         wk_answer_coded(r, 404, "not_configured", wkim_last_error()->text);
     else if (rc == WKIM_ETOOBIG)
         wk_answer_coded(r, 413, "too_large", wkim_last_error()->text);
+    else if (rc == WKIM_ENOSPC)
+        wk_answer_coded(r, 507, "storage_full", wkim_last_error()->text);
     else
         wk_coded_call(r, then, rc);
 }
 
+/* The library knows only the address that the configuration names. */
+static void file_put_url(struct wk_jsonbuf *b, const struct wk_req *r, wkim_slice url)
+{
+    const struct file_body *body = r->state;
+    struct wk_buf moved = WK_BUF_INIT;
+
+    if (body->address) {
+        const size_t skipped = strlen(wk_file_dir_address(wk_req_node(r)->file_dir));
+
+        wk_buf_lit(&moved, body->address);
+        wk_buf_bytes(&moved, url.p + skipped, url.n - skipped);
+        url = wk_buf_slice(&moved);
+    }
+    wk_jsonbuf_str(b, url);
+    b->failed |= moved.oom;
+    wk_buf_fini(&moved);
+}
+
 /* Without the closing brace. */
-static void file_put(struct wk_jsonbuf *b, const wkim_file *f)
+static void file_put(struct wk_jsonbuf *b, const struct wk_req *r, const wkim_file *f)
 {
     wk_jsonbuf_lit(b, "{\"file_id\":");
     wk_jsonbuf_str(b, f->file_id);
     wk_jsonbuf_lit(b, ",\"url\":");
-    wk_jsonbuf_str(b, f->url);
+    file_put_url(b, r, f->url);
     wk_jsonbuf_member_u64(b, "expires_at", f->expires_ms / 1000);
 }
 
@@ -83,10 +107,10 @@ static void file_on_upload(struct wk_http_call *c, const wkim_reply *reply)
     if (wk_coded_failed(c, reply))
         return;
     wk_jsonbuf_init(&b);
-    file_put(&b, wkim_reply_file(reply, 0));
+    file_put(&b, c->req, wkim_reply_file(reply, 0));
     wk_jsonbuf_lit(&b, ",\"headers\":{\"Content-Type\":");
     wk_jsonbuf_str(&b, body->content_type);
-    if (wkim_config_int(wk_req_node(c->req)->cfg, "files.s3.conditionalWrites"))
+    if (body->address || wkim_config_int(wk_req_node(c->req)->cfg, "files.s3.conditionalWrites"))
         wk_jsonbuf_lit(&b, ",\"If-None-Match\":\"*\"");
     wk_jsonbuf_lit(&b, "}}");
     wk_answer_json(c->req, &b);
@@ -119,7 +143,7 @@ static void file_on_links(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"links\":[");
     for (size_t i = 0; i < wkim_reply_count(reply); i++) {
-        file_put(&b, wkim_reply_file(reply, i));
+        file_put(&b, c->req, wkim_reply_file(reply, i));
         wk_jsonbuf_lit(&b, "},");
     }
     wk_jsonbuf_chop(&b, ',');

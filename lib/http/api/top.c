@@ -34,7 +34,7 @@ static void top_put_http(struct wk_jsonbuf *b, struct wk_http *h)
 {
     uint64_t by_class[6] = {0}, total = 0;
 
-    for (size_t i = 0; i <= wk_routes_count; i++) {
+    for (size_t i = 0; i < wk_routes_count + 2; i++) {
         for (size_t c = 0; c < 6; c++)
             by_class[c] += atomic_load_explicit(&h->counts[i].by_class[c], memory_order_relaxed);
     }

@@ -11,6 +11,7 @@ struct wk_client_api {
     /* For request.c.  `admit` judges the head; what it does not answer goes on to `handle`. */
     void (*admit)(struct wk_req *r);
     void (*handle)(struct wk_req *r);
+    void (*transfer)(struct wk_req *r); /* in place of `handle`, if r->is_transfer */
     /* For http.c: takes the place of c->then while the request has an attempt. */
     void (*on_attempt)(struct wk_http_call *c, const wkim_reply *reply);
     wkim_config *config;          /* owned */
@@ -37,6 +38,7 @@ static inline bool wk_req_is_client(const struct wk_req *r)
 bool wk_members_want_profiles(struct wk_req *r);
 /* cors.c: adds the CORS headers for the response.  False: the origin is not allowed. */
 bool wk_client_cors(struct wk_req *r);
+bool wk_client_cors_for_files(struct wk_req *r); /* the same for transfer/admit.c */
 /* restrict.c: what client.def says about the request's route. */
 struct wk_client_row {
     const char *path;

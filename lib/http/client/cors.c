@@ -52,23 +52,35 @@ static void cors_tell_defaults(struct wk_req *r)
     wk_answer_field(r, "X-WK-Defaults", name);
 }
 
-bool wk_client_cors(struct wk_req *r)
+static bool cors_answer(struct wk_req *r, const char *methods, const char *exposed)
 {
     const char *origin = wk_req_field(r, "Origin");
 
-    wk_answer_field(r, "Cache-Control", "no-store");
-    wk_answer_field(r, "Vary", "Origin");
-    cors_tell_defaults(r);
     if (!*origin || !cors_allows(r, origin))
         return false;
     wk_answer_field(r, "Access-Control-Allow-Origin", origin);
     if (!wk_text_equal(r->head.method, "OPTIONS")) {
-        wk_answer_field(r, "Access-Control-Expose-Headers",
-                        "X-WK-Content-Epoch, Retry-After, X-WK-Defaults, X-WK-Upgrade-Needed");
+        wk_answer_field(r, "Access-Control-Expose-Headers", exposed);
         return true;
     }
-    wk_answer_field(r, "Access-Control-Allow-Methods", "GET, POST");
+    wk_answer_field(r, "Access-Control-Allow-Methods", methods);
     cors_allow_headers(r);
     wk_answer_field(r, "Access-Control-Max-Age", "7200");
     return true;
+}
+
+bool wk_client_cors(struct wk_req *r)
+{
+    wk_answer_field(r, "Cache-Control", "no-store");
+    wk_answer_field(r, "Vary", "Origin");
+    cors_tell_defaults(r);
+    return cors_answer(r, "GET, POST",
+                       "X-WK-Content-Epoch, Retry-After, X-WK-Defaults, X-WK-Upgrade-Needed");
+}
+
+bool wk_client_cors_for_files(struct wk_req *r)
+{
+    wk_answer_field(r, "Vary", "Origin");
+    return cors_answer(r, "GET, HEAD, PUT",
+                       "Accept-Ranges, Content-Disposition, Content-Range, ETag, Retry-After");
 }

@@ -14,6 +14,7 @@
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "http/transfer/transfer.h"
 
 #define KEYS_PAUSE_US 100000
 #define KEYS_WAIT_US 5000000
@@ -63,7 +64,7 @@ static bool gate_refuse_busy(struct wk_req *r, enum wk_class cls)
     return true;
 }
 
-static void gate_admit(struct wk_req *r)
+static void gate_admit_call(struct wk_req *r)
 {
     const bool allowed = wk_client_cors(r), preflight = wk_text_equal(r->head.method, "OPTIONS");
 
@@ -78,6 +79,14 @@ static void gate_admit(struct wk_req *r)
         wk_answer_coded(r, 404, "not_found", "the client API has no such route");
     else if (!gate_refuse_busy(r, WK_CLASS_USER))
         gate_read_user(r);
+}
+
+static void gate_admit(struct wk_req *r)
+{
+    if (wk_transfer_is_wanted(r))
+        wk_transfer_admit(r);
+    else
+        gate_admit_call(r);
 }
 
 /* Only authenticated requests are charged, so that nobody can use up another user's rate. */
@@ -193,6 +202,7 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     c->streams = wkim_config_int(cfg, "clientApi.streams");
     c->admit = gate_admit;
     c->handle = gate_handle;
+    c->transfer = wk_transfer_handle;
     c->on_attempt = wk_short_path_on_reply;
     *out = c;
     return WKIM_OK;

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
+#include "node/files/dir.h"
 #include "node/node.h"
 #include "node/refusals.h"
 #include "node/replication.h"
@@ -402,6 +403,22 @@ static void checks_search(struct wk_fulltext *index, long long id, json_t *list)
                        "the search indexer of node %lld has not caught up for %lld s", id, lag);
 }
 
+static void checks_attachments(struct wk_file_dir *dir, long long id, json_t *list)
+{
+    static const enum wk_problem_kind kinds[] = {
+        [WK_FILES_HUNG] = WK_PROBLEM_ATTACHMENTS_FAILING,
+        [WK_FILES_MISSING] = WK_PROBLEM_ATTACHMENTS_MISSING,
+        [WK_FILES_FAILING] = WK_PROBLEM_ATTACHMENTS_FAILING,
+        [WK_FILES_DIFFER] = WK_PROBLEM_ATTACHMENTS_DIFFER,
+        [WK_FILES_FULL] = WK_PROBLEM_ATTACHMENTS_FULL,
+    };
+    const struct wk_file_state s = dir ? wk_file_dir_state(dir) : (struct wk_file_state){ 0 };
+
+    if (s.trouble)
+        wk_problem_add(list, kinds[s.trouble], id, s.other_node,
+                       "attachments fail on node %lld: %s", id, s.cause);
+}
+
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
                    json_t *list)
 {
@@ -431,5 +448,6 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);
+    checks_attachments(m->http->node->file_dir, s->node, list);
     wk_check_figures(m->http->node, report, s->node, list);
 }

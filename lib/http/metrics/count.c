@@ -27,8 +27,8 @@ static void count_add(_Atomic uint64_t *v, uint64_t n)
 void wk_http_count(const struct wk_req *r, int status, size_t bytes_out)
 {
     struct wk_http *h = r->thread->http;
-    struct wk_http_count *c =
-        &h->counts[r->route ? (size_t)(r->route - wk_routes) : wk_routes_count];
+    const size_t unrouted = wk_routes_count + r->is_transfer;
+    struct wk_http_count *c = &h->counts[r->route ? (size_t)(r->route - wk_routes) : unrouted];
     uint64_t now = wk_http_clock_us(r->thread), us = now > r->began_us ? now - r->began_us : 0;
     size_t i = 0;
 

@@ -4,6 +4,7 @@
 #include "http/answer.h"
 #include "http/probe.h"
 #include "http/route.h"
+#include "node/node.h"
 
 #include <string.h>
 
@@ -118,6 +119,8 @@ static void metric_put_routes(struct wk_jsonbuf *b, const struct wk_http *h,
             put(b, &sum, wk_routes[i].method, wk_routes[i].path);
     }
     put(b, &h->counts[wk_routes_count], "ANY", "unknown");
+    if (h->node->file_dir)
+        put(b, &h->counts[wk_routes_count + 1], "ANY", "/files/*");
 }
 
 static void metric_put_probes(struct wk_jsonbuf *b, struct wk_probe *probe)

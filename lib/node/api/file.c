@@ -17,11 +17,11 @@
 #include "im/file_requests.h"
 #include "im/profile.h"
 #include "node/charged.h"
+#include "node/files/dir.h"
+#include "node/files/url.h"
 #include "node/level.h"
 #include "node/people.h"
 #include "node/s3_keys.h"
-
-#define CONTENT_TYPE_BYTES_MAX 255
 
 struct asking {
     struct wk_api_target target;
@@ -36,6 +36,8 @@ struct signing {
     struct wk_s3 s3;
     struct wk_s3_keys keys;
     struct wk_buf url;
+    struct wk_file_dir *dir; /* NULL: the files are in a bucket */
+    char dir_key[WK_FILE_KEY_CHARS + 1];
 };
 
 #define UPLOAD_FIELDS(X) X(str, id) X(u64, bytes) X(str, content_type)
@@ -58,10 +60,18 @@ void wkim_file_prefix(wkim_slice uid, char *out)
 static int file_ready(const wkim_node *n)
 {
     const int rc = wk_api_started(n);
+    char key[WK_FILE_KEY_CHARS + 1];
 
-    if (rc == WKIM_OK && !*wkim_config_get(n->cfg, "files.s3.publicUrl"))
-        return wk_refuse(WKIM_ECONFIG, "attachments are off: files.s3.publicUrl is not set");
-    return rc;
+    if (rc != WKIM_OK || *wkim_config_get(n->cfg, "files.s3.publicUrl"))
+        return rc;
+    if (n->world && *wkim_config_get(n->cfg, "files.dir"))
+        return wk_node_refuse_simulated("files.dir");
+    if (!n->file_dir)
+        return wk_refuse(WKIM_ECONFIG,
+                         "attachments are off: files.s3.publicUrl is not set, nor is files.dir");
+    if (!*wk_file_dir_address(n->file_dir))
+        return wk_refuse(WKIM_ECONFIG, "attachments are off: " WK_FILE_NO_ADDRESS);
+    return wk_file_dir_key(n->file_dir, key);
 }
 
 /* Below level 4 the access rule knows only the channel. */
@@ -157,10 +167,25 @@ static bool file_signing_init(struct signing *s, wkim_node *n)
         .prepend_bucket = wk_compat(n->cfg, WK_COMPAT_PREPEND_BUCKET),
         .proxy_strips_path = wkim_config_int(n->cfg, "files.s3.proxyStripsPath"),
         .conditional = wkim_config_int(n->cfg, "files.s3.conditionalWrites"),
-        .signed_s = wk_clock_wall_ms(n->clock) / 1000,
-        .expires_s = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire") / 1000,
     };
+    s->dir = n->file_dir;
+    if (s->dir) {
+        const int rc = wk_file_dir_key(s->dir, s->dir_key);
+
+        WK_ASSERT(rc == WKIM_OK); /* file_ready has seen one, and it is never forgotten */
+        s->s3 = wk_file_url_signer(s->dir_key);
+    }
+    s->s3.signed_s = wk_clock_wall_ms(n->clock) / 1000;
+    s->s3.expires_s = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire") / 1000;
     return copied;
+}
+
+/* Completes s->url after it was signed. */
+static wkim_slice file_url(struct signing *s)
+{
+    if (s->dir)
+        wk_file_url_set_address(&s->url, wk_file_dir_address(s->dir));
+    return wk_buf_slice(&s->url);
 }
 
 static void file_signing_fini(struct signing *s)
@@ -186,7 +211,7 @@ static void file_keep_stable(struct wk_s3 *s3)
 static void file_add(struct wk_buf *rows, struct signing *s, wkim_slice id)
 {
     im_row_a(rows, id, (s->s3.signed_s + s->s3.expires_s) * 1000, 0, 0);
-    im_row_a(rows, wk_buf_slice(&s->url), 0, 0, 0);
+    im_row_a(rows, file_url(s), 0, 0, 0);
     rows->oom |= s->url.oom;
     wk_buf_clear(&s->url);
 }
@@ -238,7 +263,7 @@ static void file_fill_upload(struct wk_api_call *a, struct wkim_reply *r)
 /* It becomes a signed header, in which S3 would collapse blanks. */
 static bool file_is_content_type(wkim_slice type)
 {
-    if (!type.p || !type.n || type.n > CONTENT_TYPE_BYTES_MAX || !memchr(type.p, '/', type.n))
+    if (!type.p || !type.n || type.n > WK_FILE_TYPE_BYTES_MAX || !memchr(type.p, '/', type.n))
         return false;
     for (size_t i = 0; i < type.n; i++) {
         const bool edge = i == 0 || i + 1 == type.n;
@@ -281,6 +306,9 @@ static int file_upload(wkim_node *n, wkim_slice login_uid, const struct wk_chann
         return wk_refuse(WKIM_EINVAL, "content_type of an avatar must be an image type, not SVG");
     if (!channel && bytes > WKIM_AVATAR_BYTES_MAX)
         return wk_refuse(WKIM_ETOOBIG, "size of an avatar must be at most 10 MiB");
+    rc = n->file_dir ? wk_file_dir_admit_upload(n->file_dir, bytes) : WKIM_OK;
+    if (rc != WKIM_OK)
+        return rc;
     if (wk_clock_random(n->clock, random, sizeof(random)) != WKIM_OK)
         return wk_refuse(WKIM_EIO, "the system gives no random numbers");
     rc = channel ? file_begin(&s, n, login_uid, channel->id, channel->type, WKIM_ACTION_SEND)
@@ -410,8 +438,13 @@ void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8
         (channel_id.n && file_check_link(&a, id, WK_LIT(""), 0) != WKIM_OK))
         return;
     out->oom |= !file_signing_init(&s, n);
-    if (!out->oom)
-        wk_sigv4_get(out, &s.s3, id, WK_LIT(""));
+    if (!out->oom) {
+        wk_sigv4_get(&s.url, &s.s3, id, WK_LIT(""));
+        const wkim_slice url = file_url(&s);
+
+        wk_buf_bytes(out, url.p, url.n);
+        out->oom |= s.url.oom;
+    }
     file_signing_fini(&s);
 }
 

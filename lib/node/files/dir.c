@@ -1,0 +1,534 @@
+/* A folder can be unmounted, full, another one than the peers', or on a share that never answers.
+ * The threads that sign URLs and admit requests must know that, and must not wait for the disk.
+ * So one thread looks at the folder every two seconds and keeps what it finds.  It also notes when
+ * it began to wait for the disk, which is how the others recognise a folder that hangs.
+ *
+ * The lock is never held during a call to the disk.  Uploads are admitted only while all bytes that
+ * were admitted before still fit, beside the space that is left to messages. */
+#include "node/files/dir.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/disk.h"
+#include "base/folder.h"
+#include "node/files/peers.h"
+#include "node/files/url.h"
+#include "node/task.h"
+
+#define LOOK_MS 2000
+#define STARTING_LOOK_MS 100 /* until the node is ready, so that it knows its peers by then */
+#define SWEEP_MS 60000
+#define HUNG_MS 10000
+#define FIRST_LOOK_MS 2000
+#define FAILURE_SHOWN_MS 60000
+#define HEADROOM_BYTES (UINT64_C(1) << 30)
+#define INODES_KEPT 10000
+#define USED_FOLDER "FILES" /* in the data directory */
+
+struct wk_file_dir {
+    wkim_node *node;
+    char *root, *address;
+    struct wk_file_writer writer;
+    struct wk_task task;
+    pthread_mutex_t asking;      /* held while the thread calls the node */
+    _Atomic uint64_t waiting_ms; /* since when the thread waits for the disk; 0: it does not */
+    bool used;                   /* the data directory says so */
+    uint64_t swept_ms;
+    enum wk_file_trouble logged;
+
+    pthread_mutex_t lock; /* of what follows */
+    pthread_cond_t looked;
+    bool has_looked, running;
+    char key[WK_FILE_KEY_CHARS + 1]; /* the last that was read; empty: none yet */
+    int error;                       /* of the last look */
+    uint64_t beacons;
+    struct wk_file_stranger stranger;
+    uint64_t room, reserved; /* bytes that files may still take; those that uploads will write */
+    struct {
+        int error;
+        uint64_t at_ms, bytes;
+    } failure; /* the latest of a request */
+    struct {
+        char uploader[IM_FILE_PART + 1];
+        uint64_t until_ms;
+        enum wk_erasing state;
+    } erasure;
+};
+
+/* ---- space ----------------------------------------------------------------------------------- */
+
+/* Messages are refused at storage.reserve, so they need that and room to grow.  The same is kept on
+ * any disk, because a path does not tell whether two volumes draw on one pool. */
+static int dir_measure(const struct wk_file_dir *d, uint64_t *room)
+{
+    struct statvfs disk;
+
+    *room = 0;
+    if (statvfs(d->root, &disk) != 0)
+        return errno;
+    const uint64_t size = (uint64_t)disk.f_blocks * disk.f_frsize;
+    const uint64_t left = (uint64_t)disk.f_bavail * disk.f_frsize;
+    const uint64_t reserve = (uint64_t)wkim_config_int(d->node->cfg, "storage.reserve");
+    const uint64_t headroom = size / 10 < HEADROOM_BYTES ? size / 10 : HEADROOM_BYTES;
+    const uint64_t kept = 2 * wk_disk_reserve(reserve, size) + headroom;
+    const bool lacks_inodes = disk.f_favail < disk.f_files / 10 && disk.f_favail < INODES_KEPT;
+
+    if (!size) /* a share that does not report one */
+        *room = UINT64_MAX;
+    else if (left > kept && !lacks_inodes)
+        *room = left - kept;
+    return 0;
+}
+
+static bool dir_fits(const struct wk_file_dir *d, uint64_t bytes)
+{
+    return d->room >= d->reserved && d->room - d->reserved >= bytes;
+}
+
+int wk_file_dir_reserve(struct wk_file_dir *d, uint64_t bytes)
+{
+    uint64_t room;
+    int error = dir_measure(d, &room);
+
+    if (error)
+        return error;
+    pthread_mutex_lock(&d->lock);
+    d->room = room;
+    if (bytes ? dir_fits(d, bytes) : room > 0)
+        d->reserved += bytes;
+    else
+        error = ENOSPC;
+    pthread_mutex_unlock(&d->lock);
+    return error;
+}
+
+void wk_file_dir_release(struct wk_file_dir *d, uint64_t bytes)
+{
+    pthread_mutex_lock(&d->lock);
+    WK_ASSERT(d->reserved >= bytes);
+    d->reserved -= bytes;
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* ---- the state ------------------------------------------------------------------------------- */
+
+static struct wk_file_state dir_state_of_error(int error)
+{
+    struct wk_file_state s = { .trouble = WK_FILES_FAILING };
+
+    if (error == ENOSPC || error == EDQUOT)
+        return (struct wk_file_state){ WK_FILES_FULL, "files.dir has too little free space", 0 };
+    if (error == WK_FILE_NOT_MOUNTED)
+        return (struct wk_file_state){ WK_FILES_MISSING,
+                                       "files.dir lacks its folder meta, and may not be mounted",
+                                       0 };
+    (void)snprintf(s.cause, sizeof(s.cause), "files.dir cannot be used: %s",
+                   error == EBADMSG ? "meta/key is damaged" : strerror(error));
+    return s;
+}
+
+/* What the last look has found.  Under the lock. */
+static struct wk_file_state dir_state_of_look(const struct wk_file_dir *d)
+{
+    const uint64_t since_ms = d->waiting_ms;
+    struct wk_file_state s = { .trouble = WK_FILES_WELL };
+
+    if (!d->has_looked || (since_ms && wk_now_ms() > since_ms + HUNG_MS))
+        return (struct wk_file_state){ WK_FILES_HUNG, "the disk of files.dir does not answer", 0 };
+    if (d->error)
+        return dir_state_of_error(d->error);
+    if (d->stranger.node) {
+        s.trouble = WK_FILES_DIFFER;
+        s.other_node = d->stranger.node;
+        (void)snprintf(s.cause, sizeof(s.cause),
+                       d->stranger.has_folder ? "node %u has another folder as files.dir"
+                                              : "node %u does not use files.dir",
+                       d->stranger.node);
+    }
+    return s;
+}
+
+struct wk_file_state wk_file_dir_state(struct wk_file_dir *d)
+{
+    pthread_mutex_lock(&d->lock);
+    struct wk_file_state s = dir_state_of_look(d);
+    const bool failed_lately =
+        d->failure.error && wk_now_ms() < d->failure.at_ms + FAILURE_SHOWN_MS;
+    const bool would_fit_now = d->failure.error == ENOSPC && dir_fits(d, d->failure.bytes);
+    const bool is_mounted_now = d->failure.error == WK_FILE_NOT_MOUNTED;
+
+    if (!s.trouble && !d->room)
+        s = dir_state_of_error(ENOSPC);
+    else if (!s.trouble && failed_lately && !would_fit_now && !is_mounted_now)
+        s = dir_state_of_error(d->failure.error);
+    pthread_mutex_unlock(&d->lock);
+    return s;
+}
+
+static int dir_refuse(const struct wk_file_state *s, const char *what)
+{
+    WK_ASSERT(s->trouble);
+    return wk_refuse(s->trouble == WK_FILES_FULL ? WKIM_ENOSPC : WKIM_EBUSY, "%s: %s", what,
+                     s->cause);
+}
+
+int wk_file_dir_failed(struct wk_file_dir *d, int error, uint64_t upload_bytes)
+{
+    const struct wk_file_state s = dir_state_of_error(error);
+
+    pthread_mutex_lock(&d->lock);
+    d->failure.error = error;
+    d->failure.at_ms = wk_now_ms();
+    d->failure.bytes = upload_bytes;
+    pthread_mutex_unlock(&d->lock);
+    return dir_refuse(&s, upload_bytes ? "the upload is refused" : "the file cannot be read");
+}
+
+int wk_file_dir_admit_upload(struct wk_file_dir *d, uint64_t bytes)
+{
+    pthread_mutex_lock(&d->lock);
+    const struct wk_file_state s = dir_state_of_look(d);
+    const bool fits = dir_fits(d, bytes);
+
+    pthread_mutex_unlock(&d->lock);
+    if (s.trouble)
+        return dir_refuse(&s, "the upload is refused");
+    return fits ? WKIM_OK : wk_file_dir_failed(d, ENOSPC, bytes);
+}
+
+int wk_file_dir_admit_download(struct wk_file_dir *d)
+{
+    pthread_mutex_lock(&d->lock);
+    const struct wk_file_state s = dir_state_of_look(d);
+
+    pthread_mutex_unlock(&d->lock);
+    return s.trouble == WK_FILES_HUNG ? dir_refuse(&s, "the file cannot be read") : WKIM_OK;
+}
+
+int wk_file_dir_key(struct wk_file_dir *d, char key[WK_FILE_KEY_CHARS + 1])
+{
+    pthread_mutex_lock(&d->lock);
+    const struct wk_file_state s = dir_state_of_look(d);
+
+    memcpy(key, d->key, sizeof(d->key));
+    pthread_mutex_unlock(&d->lock);
+    return *key ? WKIM_OK : wk_refuse(WKIM_EBUSY, "attachments are unavailable: %s", s.cause);
+}
+
+const char *wk_file_dir_path(const wkim_node *n)
+{
+    return n->file_dir ? n->file_dir->root : NULL;
+}
+
+struct wk_file_writer *wk_file_dir_writer(struct wk_file_dir *d)
+{
+    return &d->writer;
+}
+
+const char *wk_file_dir_address(const struct wk_file_dir *d)
+{
+    return d->address;
+}
+
+/* ---- questions of the peers, and erasure ----------------------------------------------------- */
+
+/* Begins an erasure, or tells how the same one has ended.  Under the lock. */
+static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, uint64_t until_ms)
+{
+    const bool is_known =
+        d->erasure.until_ms == until_ms && strcmp(d->erasure.uploader, uploader) == 0;
+
+    if (!d->running || dir_state_of_look(d).trouble == WK_FILES_HUNG)
+        return WK_ERASING_FAILED;
+    if (is_known && d->erasure.state != WK_ERASING_RUNS)
+        return d->erasure.state;
+    if (d->erasure.state != WK_ERASING_RUNS) {
+        memcpy(d->erasure.uploader, uploader, sizeof(d->erasure.uploader));
+        d->erasure.until_ms = until_ms;
+        d->erasure.state = WK_ERASING_RUNS;
+    }
+    wkim_queue_wake(d->task.queue);
+    return WK_ERASING_RUNS;
+}
+
+/* Runs on a shard, so it only tells what the thread has found, and gives it work. */
+static int dir_answer(void *node, wkim_slice request, struct wk_relayed *handle)
+{
+    struct wk_file_dir *d = ((wkim_node *)node)->file_dir;
+    struct wk_file_answer a = { .has_folder = d != NULL };
+    char uploader[IM_FILE_PART + 1] = "";
+    struct wk_buf out = WK_BUF_INIT;
+    struct wk_file_question q;
+
+    if (wk_file_question_decode(&q, request) != WKIM_OK)
+        return WKIM_EPROTO;
+    if (q.uploader.n == IM_FILE_PART)
+        memcpy(uploader, q.uploader.p, IM_FILE_PART);
+    if (q.uploader.n && strspn(uploader, "0123456789abcdef") != IM_FILE_PART)
+        return WKIM_EPROTO;
+    if (d) {
+        pthread_mutex_lock(&d->lock);
+        a.run = d->writer.run;
+        a.count = d->error ? 0 : d->beacons;
+        if (*uploader)
+            a.erasing = (uint8_t)dir_erase(d, uploader, q.until_ms);
+        pthread_mutex_unlock(&d->lock);
+    }
+    wk_file_answer_encode(&out, &a);
+    wk_node_relay_answer(handle, out.oom ? WKIM_ENOMEM : WKIM_OK, wk_buf_slice(&out));
+    wk_buf_fini(&out);
+    return WKIM_OK;
+}
+
+static bool dir_goes_on(void *user)
+{
+    struct wk_file_dir *d = user;
+
+    d->waiting_ms = wk_now_ms();
+    return !d->task.stop;
+}
+
+/* The request does not change while its state is WK_ERASING_RUNS. */
+static void dir_erase_if_asked(struct wk_file_dir *d)
+{
+    pthread_mutex_lock(&d->lock);
+    const bool asked = d->erasure.state == WK_ERASING_RUNS;
+
+    pthread_mutex_unlock(&d->lock);
+    if (!asked)
+        return;
+    d->waiting_ms = wk_now_ms();
+    const int error = wk_layout_erase(&d->writer, d->erasure.uploader, d->erasure.until_ms / 1000,
+                                      dir_goes_on, d);
+
+    d->waiting_ms = 0;
+    if (error && error != ECANCELED && error != ENOTEMPTY)
+        (void)wk_file_dir_failed(d, error, 0);
+    pthread_mutex_lock(&d->lock);
+    d->erasure.state = error ? WK_ERASING_FAILED : WK_ERASING_DONE;
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* ---- the thread ------------------------------------------------------------------------------ */
+
+/* Creates the folder if this node has never used its path. */
+static int dir_begin_use(struct wk_file_dir *d)
+{
+    const wkim_slice path = wk_str(wkim_config_get(d->node->cfg, "files.dir"));
+    struct wk_buf before = WK_BUF_INIT;
+    int error = wk_folder_get(d->node->data_dir, USED_FOLDER, &before) ? 0 : errno;
+    const bool is_new = error == ENOENT || (!error && !wk_slice_eq(wk_buf_slice(&before), path));
+
+    wk_buf_fini(&before);
+    if (is_new)
+        error = wk_layout_create(d->root);
+    if (is_new && !error && !wk_folder_put(d->node->data_dir, USED_FOLDER, path))
+        error = errno;
+    d->used = !error;
+    return error;
+}
+
+/* A node that is alone writes only to find out that it can. */
+static void dir_look(struct wk_file_dir *d, bool has_peers)
+{
+    const bool writes = has_peers || d->error || !d->beacons;
+    char key[WK_FILE_KEY_CHARS + 1];
+    uint64_t room = 0;
+
+    d->waiting_ms = wk_now_ms();
+    int error = d->used ? 0 : dir_begin_use(d);
+
+    if (!error && (d->error || !d->swept_ms || wk_now_ms() > d->swept_ms + SWEEP_MS) &&
+        wk_layout_sweep(&d->writer) == 0)
+        d->swept_ms = wk_now_ms();
+    if (!error)
+        error = wk_layout_key(&d->writer, key);
+    const bool has_key = !error;
+
+    if (!error && writes)
+        error = wk_layout_put_beacon(&d->writer, d->beacons + 1);
+    if (!error)
+        error = dir_measure(d, &room);
+    d->waiting_ms = 0;
+    pthread_mutex_lock(&d->lock);
+    if (has_key)
+        memcpy(d->key, key, sizeof(key));
+    d->error = error;
+    d->beacons += !error && writes;
+    d->room = room;
+    d->has_looked = true;
+    pthread_cond_broadcast(&d->looked);
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* Returns whether the node has peers.  Sets *ready if it was ready before it asked them. */
+static bool dir_compare(struct wk_file_dir *d, bool *ready)
+{
+    struct wk_file_stranger stranger = { 0 };
+    struct wk_file_peers peers = { 0 };
+
+    /* A peer may restart or write between its answer and the read, so it gets a second chance. */
+    for (int attempt = 0; attempt < 2 && (!attempt || stranger.node); attempt++) {
+        pthread_mutex_lock(&d->asking);
+        peers.n = 0;
+        if (!d->task.stop) {
+            *ready |= wkim_node_ready(d->node) != 0;
+            wk_file_peers_ask(&d->task, &peers);
+        }
+        pthread_mutex_unlock(&d->asking);
+        d->waiting_ms = wk_now_ms();
+        stranger = wk_file_peers_compare(&peers, d->root);
+        d->waiting_ms = 0;
+    }
+    pthread_mutex_lock(&d->lock);
+    d->stranger = stranger;
+    pthread_mutex_unlock(&d->lock);
+    return peers.n > 0;
+}
+
+static void dir_log(struct wk_file_dir *d)
+{
+    const struct wk_file_state s = wk_file_dir_state(d);
+    char path[300];
+
+    if (s.trouble == d->logged)
+        return;
+    d->logged = s.trouble;
+    (void)wk_log_quote(path, sizeof(path), d->root, strlen(d->root));
+    if (s.trouble)
+        wk_log(&d->node->log, WK_LOG_WARN, "node", "files_dir_trouble", "dir=%s cause=\"%s\"", path,
+               s.cause);
+    else
+        wk_log(&d->node->log, WK_LOG_INFO, "node", "files_dir_recovered", "dir=%s", path);
+}
+
+static void *dir_run(void *arg)
+{
+    struct wk_file_dir *d = arg;
+    bool has_peers = false, ready = false;
+    uint64_t look_ms = 0;
+
+    (void)pthread_setname_np(pthread_self(), "wk-files");
+    do {
+        dir_erase_if_asked(d);
+        if (wk_now_ms() < look_ms)
+            continue;
+        dir_look(d, has_peers);
+        has_peers = dir_compare(d, &ready);
+        dir_log(d);
+        look_ms = wk_now_ms() + (ready ? LOOK_MS : STARTING_LOOK_MS);
+    } while (wk_task_sleep(&d->task, ready ? LOOK_MS : STARTING_LOOK_MS));
+    return NULL;
+}
+
+/* ---- beginning and end ----------------------------------------------------------------------- */
+
+static char *dir_root(const wkim_config *cfg)
+{
+    const char *path = wkim_config_get(cfg, "files.dir");
+    struct wk_buf whole = WK_BUF_INIT;
+
+    if (*path != '/')
+        wk_buf_printf(&whole, "%s/", wkim_config_get(cfg, "rootDir"));
+    wk_buf_bytes(&whole, path, strlen(path) + 1);
+    char *root = whole.oom ? NULL : wk_folder_absolute((const char *)whole.p);
+
+    wk_buf_fini(&whole);
+    return root;
+}
+
+int wk_file_dir_new(wkim_node *n, wkim_error *err)
+{
+    const bool wanted =
+        *wkim_config_get(n->cfg, "files.dir") && !*wkim_config_get(n->cfg, "files.s3.publicUrl");
+    struct wk_file_dir *d = wanted && !n->file_dir ? wk_calloc(1, sizeof(*d)) : NULL;
+
+    wk_node_relay_serve(n, WK_RELAY_FILES, dir_answer, n);
+    if (!wanted || n->file_dir)
+        return WKIM_OK;
+    if (!d)
+        return wk_fail(err, WKIM_ENOMEM, "files.dir: out of memory");
+    n->file_dir = d;
+    d->node = n;
+    pthread_mutex_init(&d->asking, NULL);
+    pthread_mutex_init(&d->lock, NULL);
+    wk_cond_init(&d->looked);
+    d->writer.root = d->root = dir_root(n->cfg);
+    d->address = wk_file_url_address(n->cfg, n->in_service);
+    if (d->root && d->address && wk_random_bytes(&d->writer.run, sizeof(d->writer.run)) == WKIM_OK)
+        return WKIM_OK;
+    wk_file_dir_free(n);
+    return wk_fail(err, WKIM_ENOMEM, "files.dir: out of memory");
+}
+
+/* A service has these warnings from wkim_config_check. */
+static void dir_report_unused(const wkim_node *n)
+{
+    const char *key = "files.dir", *why = NULL;
+
+    if (n->file_dir && !*n->file_dir->address) {
+        why = WK_FILE_NO_ADDRESS;
+    } else if (!n->file_dir && *wkim_config_get(n->cfg, key)) {
+        why = n->world ? "has no effect in a simulation" : "has no effect, because a bucket is set";
+    } else if (!n->file_dir && *wkim_config_get(n->cfg, "files.publicUrl")) {
+        key = "files.publicUrl";
+        why = "has no effect without files.dir";
+    }
+    if (why)
+        wk_log(&n->log, WK_LOG_WARN, "node", "config_ignored", "key=%s text=\"%s\"", key, why);
+}
+
+int wk_file_dir_start(wkim_node *n, wkim_error *err)
+{
+    struct wk_file_dir *d = n->file_dir;
+    const uint64_t until_ms = wk_now_ms() + FIRST_LOOK_MS;
+
+    if (!n->in_service)
+        dir_report_unused(n);
+    if (!d)
+        return WKIM_OK;
+    d->writer.node = (unsigned)n->set.node_id;
+    pthread_mutex_lock(&d->lock);
+    const bool running = d->running = wk_task_start(&d->task, n, dir_run, d) == WKIM_OK;
+
+    while (running && !d->has_looked && wk_cond_wait_until(&d->looked, &d->lock, until_ms))
+        continue;
+    pthread_mutex_unlock(&d->lock);
+    return running ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "files.dir: cannot start a thread");
+}
+
+void wk_file_dir_stop(wkim_node *n)
+{
+    struct wk_file_dir *d = n->file_dir;
+
+    if (!d)
+        return;
+    pthread_mutex_lock(&d->lock);
+    if (d->running) {
+        d->task.stop = true;
+        wkim_queue_wake(d->task.queue);
+    }
+    d->running = false;
+    pthread_mutex_unlock(&d->lock);
+    pthread_mutex_lock(&d->asking);
+    pthread_mutex_unlock(&d->asking);
+}
+
+void wk_file_dir_free(wkim_node *n)
+{
+    struct wk_file_dir *d = n->file_dir;
+
+    if (!d)
+        return;
+    wk_file_dir_stop(n);
+    wk_task_stop(&d->task);
+    WK_ASSERT(d->reserved == 0);
+    pthread_cond_destroy(&d->looked);
+    pthread_mutex_destroy(&d->lock);
+    pthread_mutex_destroy(&d->asking);
+    wk_free(d->root);
+    wk_free(d->address);
+    wk_free(d);
+    n->file_dir = NULL;
+}

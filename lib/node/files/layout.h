@@ -1,0 +1,66 @@
+/* The content of files.dir (README).  `root` is its path.  Every call blocks, may be made by any
+ * thread, and returns 0 or an errno. */
+#ifndef WK_NODE_FILES_LAYOUT_H
+#define WK_NODE_FILES_LAYOUT_H
+#include "im/file_requests.h"
+
+#define WK_FILE_KEY_CHARS 64
+#define WK_FILE_TYPE_BYTES_MAX 255
+#define WK_FILE_NOT_MOUNTED ENOMEDIUM /* the folder has no meta/ */
+#define WK_FILE_ERASED EOWNERDEAD     /* its uploader was erased after the URL was signed */
+
+/* One process of a node.  The names of its unfinished files begin with this. */
+struct wk_file_writer {
+    const char *root;
+    unsigned node;
+    uint64_t run; /* random */
+    _Atomic uint64_t drafts;
+};
+
+/* An unfinished file. */
+struct wk_file_draft {
+    int fd; /* -1: none */
+    char name[64];
+};
+
+/* What an upload URL has signed. */
+struct wk_file_grant {
+    char id[IM_FILE_ID_BYTES + 1];
+    wkim_slice type;
+    uint64_t signed_s;
+};
+
+struct wk_file_opened {
+    int fd;
+    uint64_t bytes;
+    char type[WK_FILE_TYPE_BYTES_MAX + 1]; /* empty if it is not recorded */
+};
+
+int wk_layout_create(const char *root);
+/* Reads the signing key, or makes one.  EBADMSG: the file holds something else. */
+int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1]);
+
+int wk_layout_draft(struct wk_file_writer *w, struct wk_file_draft *out);
+/* Gives the draft its id, durably.  EEXIST: another file has it.  Discard the draft afterwards. */
+int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
+                     const struct wk_file_grant *g);
+void wk_layout_discard(const char *root, struct wk_file_draft *d);
+/* 0 if the id is free.  EEXIST: a file has it, and is durable.  Also WK_FILE_ERASED. */
+int wk_layout_vacant(const char *root, const struct wk_file_grant *g);
+/* ENOENT only if the folder is there and the file is not. */
+int wk_layout_open(const char *root, const char *id, struct wk_file_opened *out);
+
+/* Deletes the files whose ids begin with these IM_FILE_PART digits, and keeps out those whose URLs
+ * were signed until until_s.  `goes_on` is called after each file; false ends it with ECANCELED. */
+int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t until_s,
+                    bool (*goes_on)(void *user), void *user);
+/* Deletes what has ended in meta/. */
+int wk_layout_sweep(const struct wk_file_writer *w);
+
+/* A node writes a new `count` now and then, so a copy of the folder soon has an old one. */
+struct wk_file_beacon {
+    uint64_t run, count;
+};
+int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count);
+int wk_layout_get_beacon(const char *root, unsigned node, struct wk_file_beacon *out);
+#endif

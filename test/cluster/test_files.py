@@ -1,0 +1,78 @@
+"""Attachments in a folder that three nodes share, or fail to share."""
+import pathlib
+import shutil
+import tempfile
+import unittest
+from typing import Any
+
+import three
+from three import srv
+
+# isort: split
+from file_store import Owner, begin_put, drafts, fetch, in_folder, put, response_on, start, stored, troubles
+from updates import ROOM
+from visibility import erase
+
+
+def at(node: Any, url: str) -> str:
+    return f"http://127.0.0.1:{node.ports['client']}/" + url.split("/", 3)[3]
+
+
+class Files(three.Running, unittest.TestCase):
+    def setUp(self) -> None:
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-files-")))
+        self.folder = self.dir / "shared"
+        self.cluster, _, _ = start(self, in_folder(self.folder))
+        self.nodes = self.cluster.nodes
+        self.ann, self.bob = Owner(self.nodes[0], "ann"), Owner(self.nodes[1], "bob")
+
+    def restart(self, node: Any, folder: object) -> None:
+        node.stop()
+        node.options = srv.merged(node.options, {"files": {"dir": str(folder)}})
+        node.write_config()
+        node.start(60)
+
+    def test_every_node_takes_every_url_and_one_may_die(self) -> None:
+        first, second, third = self.nodes
+        self.assertEqual(troubles(first), {})
+        dying, living = self.ann.ask(2), self.ann.ask(2)
+        with begin_put({**dying, "url": at(third, dying["url"])}, b"ab", 1), begin_put({**living, "url": at(second, living["url"])}, b"cd", 1) as upload:
+            srv.wait_for(lambda: len(drafts(self.folder)) == 2)
+            third.kill()
+            self.assertEqual(put(dying, b"ab").status, 200)
+            srv.eventually(lambda: self.ann.store(b"meanwhile"), 60)
+            third.start(60)
+            srv.wait_for(lambda: len(drafts(self.folder)) == 1)   # its own, and not the other node's
+            upload.sendall(b"d")
+            self.assertEqual(response_on(upload).status, 200)
+        url = srv.eventually(lambda: self.bob.link(living["file_id"]))
+        self.assertEqual([fetch(at(node, url)).body for node in self.nodes], [b"cd"] * 3)
+        self.assertEqual(put({**dying, "url": at(third, dying["url"])}, b"xy").status, 412)
+        erase(second, "ann")
+        self.assertEqual((stored(self.folder), troubles(first)), (set(), {}))
+
+    def test_nodes_with_different_folders_refuse_uploads(self) -> None:
+        first, _, third = self.nodes
+        file, target = self.ann.store(b"ab"), self.bob.ask(2)
+        copy = shutil.copytree(self.folder, self.dir / "copy")   # it has the same key
+
+        def assert_refused(cause: str, *nodes: Any) -> None:
+            for node in nodes:
+                status, answer = Owner(node, "bob").call("/file/upload", {**ROOM, "size": 1, "content_type": "a/b"})
+                self.assertEqual((status, cause in answer.get("msg", "")), (503, True), answer)
+            self.assertIn("attachments_differ", troubles(first))
+
+        self.restart(third, "")
+        srv.eventually(lambda: assert_refused("node 1003 does not use files.dir", *self.nodes[:2]))
+        self.restart(third, copy)
+        srv.eventually(lambda: assert_refused("has another folder", *self.nodes))
+        self.assertEqual((put(target, b"cd").status, self.bob.read(file)), (503, (200, b"ab")))
+        erase(first, "ann")
+        self.assertEqual((stored(self.folder), stored(copy)), (set(), set()))
+        self.restart(third, self.folder)
+        srv.wait_for(lambda: not troubles(first))
+        self.assertEqual(put({**target, "url": at(third, target["url"])}, b"cd").status, 200)
+
+
+if __name__ == "__main__":
+    unittest.main()

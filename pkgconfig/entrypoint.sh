@@ -13,6 +13,7 @@ warn() { echo "$program: $*" >&2; }
 fail() { warn "$*"; exit 78; }
 in_volume() { [ "$(findmnt --first-only --noheadings --output TARGET --target "$1")" != / ]; }
 setting() { sed -n "s/  # default\$//; s/^$1: //p" <<<"$settings"; }
+keeps_files() { [ "$command" = server ] && [ -n "$files" ] && [ -z "$(setting files.s3.publicUrl)" ]; }
 
 # Finds the command, and the arguments that say which directories it uses.
 read_arguments() {
@@ -96,6 +97,8 @@ read_settings() {
     fi
     root=$(setting rootDir) data=$(setting dataDir) logs=$(setting logger.dir)
     [[ $logs = /* ]] || logs=$root/$logs
+    files=$(setting files.dir)
+    [[ -z $files || $files = /* ]] || files=$root/$files
 
     if grep -qx "rootDir: $compatible  # default" <<<"$settings" && [ -d $own/data ] && [ ! $own/data -ef "$data" ]; then
         fail "$compatible is mounted, but $own has data: choose one with WK_ROOTDIR"
@@ -103,13 +106,25 @@ read_settings() {
 }
 
 # Only volumes and empty directories change their owner, never the files of the image.
+# There may be millions of attachments, so their folder and its copies in backups are left out.
 own_directory() {
+    local skipped=(-path '*/auto-*Z/files' -o -path '*/.unfinished/files')
+    [ ! -d "$files" ] || [ "$files" -ef "$1" ] || skipped+=(-o -samefile "$files")
     mkdir -p -- "$1" || return
     if in_volume "$1" || [ -z "$(ls -A -- "$1")" ]; then
         # A configuration file that the server can read stays editable by its owner on the host.
-        find "$(realpath -- "$1")" -xdev ! -user "$user" -writable ! \( -name wk.yaml -perm -o=r \) \
+        find "$(realpath -- "$1")" -xdev -type d \( "${skipped[@]}" \) -prune -o \
+            ! -user "$user" -writable ! \( -name wk.yaml -perm -o=r \) \
             -execdir chown --no-dereference "$user:$group" {} +
     fi
+}
+
+can_write_files() { "${as_user[@]}" sh -c '[ -w "$1" ] && { [ ! -e "$1/meta" ] || [ -w "$1/meta" ]; }' sh "$files"; }
+
+# A share may refuse chown and still be writable. The folder is walked only when it is new to the server's user.
+own_files() {
+    mkdir -p -- "$files" || return
+    can_write_files || { own_directory "$files" && can_write_files; }
 }
 
 own_directories() {
@@ -123,6 +138,9 @@ own_directories() {
         for directory in "$root" "$data" "$logs" "$(setting backup.dir)"; do
             own_directory "$directory" || warn "cannot give $directory to user $user"
         done
+    fi
+    if keeps_files; then
+        own_files || warn "user $user cannot write attachments to $files"
     fi
 }
 
@@ -175,10 +193,11 @@ read_arguments "$@"
 command=$program
 [ "$program" != wkim-server ] || command=${words[0]:-server}
 
-as_user=() options=() settings='' root='' data=''
+as_user=() options=() settings='' root='' data='' files=''
 [ "$(id -u)" != 0 ] || choose_user
 [[ $program != wkim-server && $program != wkim-backup ]] || read_settings
 [ "$(id -u)" != 0 ] || own_directories
+if keeps_files; then (warn_if_not_kept "$files"); fi
 result=$(result_path)
 [ -z "$result" ] || warn_if_not_kept "$result"
 

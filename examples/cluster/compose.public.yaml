@@ -8,10 +8,13 @@ x-node: &node
     WK_CLIENTAPI_ORIGINS: ${APP_ORIGINS:-}
     WK_CLIENTAPI_SELFSERVICE: "true"
     WK_CLIENTAPI_STREAMS: "true"
+    WK_FILES_DIR: /var/lib/wkim-files
+    WK_FILES_PUBLICURL: ${CLIENT_API_URL:-}
     WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
     WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}
     WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:?set it to the name that clients connect to}:15100
     WK_PROXYPROTOCOL_TRUSTED: ${SUBNET:-172.29.51}.2
+  volumes: ["files:/var/lib/wkim-files"]  # the attachments, shared by all nodes
 
 services:
   node1: *node
@@ -24,3 +27,6 @@ services:
       - 15400:15400
       - 127.0.0.1:15001:15001
       - 127.0.0.1:15300:15300
+
+volumes:
+  files:

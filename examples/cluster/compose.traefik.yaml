@@ -12,6 +12,7 @@ services:
       - --entrypoints.websocket.address=:15200
       - --entrypoints.console.address=:15300
       - --entrypoints.client.address=:15400
+      - --entrypoints.client.transport.respondingtimeouts.readtimeout=1h  # an upload may take longer than a minute
       - --log.level=WARN  # shows failed health checks
       - --global.checknewversion=false
     volumes: !override

@@ -5,6 +5,7 @@ http:
     api: {entryPoints: [api], rule: "PathPrefix(`/`)", service: api, middlewares: &retried [as-503, ask-for-425, retry-refused, reconnect]}
     backups: {entryPoints: [api], rule: "PathPrefix(`/cluster/backup`)", service: backups}
     client: {entryPoints: [client], rule: "PathPrefix(`/`)", service: client, middlewares: *retried}
+    files: {entryPoints: [client], rule: "PathPrefix(`/files/`)", service: client}  # a retry would buffer the upload
     websocket: {entryPoints: [websocket], rule: "PathPrefix(`/`)", service: websocket}
     console: {entryPoints: [console], rule: "PathPrefix(`/`)", service: console}
     demo: {entryPoints: [demo], rule: "PathPrefix(`/`)", service: demo, middlewares: [login]}

@@ -22,6 +22,8 @@ clients:
 limits:
   sendPerSecondPerUser: 100
 files:
+  dir: files                      # attachments, under rootDir
+  publicUrl: https://localhost/im # where clients reach clientApi.addr
   bytesPerDay: 1GiB
 managerToken: change-me           # whoever uses /api/ shows it
 external:

@@ -56,7 +56,11 @@ class ExampleTest(HostsTest):
         self.create_network(self.addresses["nginx"])
 
     def start_node(self, name, program="wkim-server"):
-        return self.start_host(name, [program], {"HOME": self.dir / name, **self.services[name]["environment"]})
+        environment = {"HOME": self.dir / name, **self.services[name]["environment"]}
+        for volume in self.services[name]["volumes"]:
+            if volume["target"] == environment.get("WK_FILES_DIR"):
+                environment["WK_FILES_DIR"] = self.dir / "volumes" / volume["source"]
+        return self.start_host(name, [program], environment)
 
     def start_nodes(self, program="wkim-server"):
         self.nodes = {name: self.start_node(name, program) for name in NODES}

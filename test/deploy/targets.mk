@@ -20,7 +20,8 @@ proxy-tools:
 deployment: server web kubernetes-tools proxy-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Traefik, Prometheus and Chromium (root; LONG=1, SEED)
 	$(call install_deps,$(DEPS_BROWSER) haproxy nginx libnginx-mod-stream prometheus wget)
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py"
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py" \
+	  "sh test/network.sh python3 test/deploy/test_file_proxies.py"
 
 chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
 	$(call install_deps,wget)
@@ -46,7 +47,8 @@ s3-tools:
 
 backup-s3: server s3-tools ## back up seven nodes under load through age and rclone to SeaweedFS, and restore them
 	$(call install_deps,python3 iproute2 age time)
-	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_backup_s3.py"
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_backup_s3.py" \
+	  "sh test/network.sh python3 test/deploy/test_files_s3.py"
 
 .PHONY: backup-restic
 backup-restic: server ## a second backup of five nodes adds little to a restic repository, and restores

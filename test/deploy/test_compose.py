@@ -8,6 +8,7 @@ import unittest
 
 from example import EXAMPLE, PROXY_TOOLS, ExampleTest, compose_config, program
 from hosts import ROOT, can_log_in, eventually, http, run, send, stored
+from test_file_proxies import assert_files_pass
 
 API = "http://127.0.0.1:15001"
 CLIENTS = ("127.0.0.1", 15100)
@@ -90,16 +91,18 @@ class Compose(ExampleTest):
         self.up(*files, **variables)
         self.verify_public()
 
-        self.proxy.stop()
-        self.services = compose_config(*files, "-f", "compose.traefik.yaml", cwd=EXAMPLE, env=variables)["services"]
-        self.start_proxy("nginx", self.services["nginx"])
-        self.verify_public()
+        for proxy in "traefik", "haproxy":
+            self.proxy.stop()
+            self.services = compose_config(*files, "-f", f"compose.{proxy}.yaml", cwd=EXAMPLE, env=variables)["services"]
+            self.proxy = self.start_proxy("nginx", self.services["nginx"])
+            self.verify_public()
 
     def verify_public(self):
         self.assertEqual(self.public_ports(), {15100, 15200, 15400})
         self.assertIn("Bearer", http("http://127.0.0.1:15400/route", token="manager")[1])
         self.assert_tokens_required(API, CLIENTS, "manager")
         self.assertIn("ws://im.example.com:15200", http(f"{API}/route", token="manager")[1])
+        assert_files_pass(self, "http://127.0.0.1:15400", self.dir / "volumes/files")
 
 
 class Versions(unittest.TestCase):

@@ -87,6 +87,17 @@ class Image(ImageTest):
         container = self.start({PUBLISHED: self.volume("rootDir: ./wukongimdata")})
         self.assertIn("wukongimdata/data is not in a volume", container.log.read_text())
 
+    def test_attachments_need_a_volume_and_are_not_walked(self) -> None:
+        volume = self.volume("files.dir: files")
+        container = self.start({PUBLISHED: volume})
+        (volume / "files/of-root").touch()
+        container.execute("wkim-server", "check-config", env=self.env)
+        self.assertEqual([(volume / "files" / name).stat().st_uid for name in ("meta", "of-root")], [10001, 0])
+        self.assertEqual(container.stop(), 0)
+        self.assertNotIn("wkim-server: ", container.log.read_text())
+        container = self.start({PUBLISHED: self.volume("files.dir: /srv/files")})
+        self.assertIn("/srv/files is not in a volume", container.log.read_text())
+
     def test_mounted_configuration_applies(self):
         private = self.volume(PROTECTED)
         (private / "wk.yaml").chmod(0o600)

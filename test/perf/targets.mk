@@ -30,6 +30,11 @@ perf-growth: server load ## one node with 100,000 and 1 million channels, and wi
 perf-memory: server load ## resident memory per idle connection and per replica (CONNECTIONS=5000)
 	@sh test/network.sh python3 test/perf/memory.py
 
+.PHONY: perf-files
+perf-files: server ## memory while 100 slow clients move files of files.dir, and a download's CPU time beside nginx
+	$(call install_deps,nginx)
+	@sh test/network.sh python3 test/perf/files.py
+
 perf: $(B)/test/perf/reconnects
 
 .PHONY: perf-threads

@@ -154,9 +154,11 @@ limits:
   maxHttpBody: 10MiB              # largest body of an HTTP request
   maxHttpRequests: 4096           # HTTP requests under way; beyond: 503
   #maxHttpMemory: 160MiB          # of unanswered requests; beyond: the oldest incomplete ones get 503.
+                                  # As much again for responses; beyond: long reads wait.
                                   # The default is per HTTP thread
   maxHttpConnections: 10000       # at most a quarter of the descriptors; beyond: idle ones are closed
-  httpRequestTimeout: 10s         # to receive a request, plus 1s for each 16 KiB; beyond: 408
+  httpRequestTimeout: 10s         # to receive a request, plus 1s for each 16 KiB; beyond: 408.
+                                  # Also for a client that has stopped reading its response
   #maxConnections: 100000         # default: the limit of open files, less 1024 for everything else
                                   # At most an eighth may be waiting for login; beyond: the oldest of
                                   # these is closed.  At most a quarter may be visitors without a token.

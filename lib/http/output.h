@@ -7,12 +7,12 @@
 
 struct evbuffer;
 
-struct wk_output {           /* zeroed at first */
-    struct evbuffer *buffer; /* NULL: the socket took everything so far */
+struct wk_output {             /* zeroed at first */
+    struct evbuffer *buffer;   /* NULL: the socket took everything so far */
     struct wk_holding holding; /* the response's part of the read memory */
-    uint64_t unacknowledged; /* in the socket at the last look, and written since */
-    uint32_t heard_s;        /* when the client last took bytes */
-    uint32_t grace_s;        /* that it may need to work through them */
+    uint64_t unacknowledged;   /* in the socket at the last look, and written since */
+    uint32_t heard_s;          /* when the client last took bytes */
+    uint32_t grace_s;          /* that it may need to work through them */
 };
 
 size_t wk_output_length(const struct wk_output *o);

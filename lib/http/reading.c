@@ -28,7 +28,7 @@
 #define USER_TURN_BYTES (40 << 20) /* a thread has a turn for users for so much of its limit */
 #define USER_TURNS_MAX 4
 #define NEED_SHARE 8    /* of the limit: a read that needs more waits for only this much room */
-#define WAITING_SHARE 4 /* of limits.maxHttpRequests may wait, and of the limit for their bodies */
+#define WAITING_SHARE 4 /* of limits.maxHttpRequests may wait; likewise for parsed bodies */
 #define WAIT_TIMEOUTS 3 /* of limits.httpRequestTimeout, to outlast a client that has stopped */
 
 /* Other threads and the slots free memory without telling this thread. */

@@ -30,16 +30,16 @@ enum wk_reading_state {
     WK_READING_IN_TURN  /* it runs again, and is not refused */
 };
 
-struct wk_reading { /* of a request */
+struct wk_reading {      /* of a request */
     struct wk_list link; /* while it waits */
     struct wk_holding holding;
-    size_t needed;     /* at least, by what it has read so far */
-    size_t fields;     /* bytes of r->fields before it ran */
-    uint32_t since_s;  /* when it began to wait */
-    uint8_t state;     /* enum wk_reading_state */
+    size_t needed;    /* at least, by what it has read so far */
+    size_t fields;    /* bytes of r->fields before it ran */
+    uint32_t since_s; /* when it began to wait */
+    uint8_t state;    /* enum wk_reading_state */
 };
 
-struct wk_readings { /* of a thread */
+struct wk_readings {        /* of a thread */
     struct wk_list waiting; /* oldest first */
     size_t n_waiting;
     unsigned turns[2]; /* under way: of the back-end, and of users */

@@ -71,7 +71,9 @@ void wk_req_reset(struct wk_req *r, size_t fields)
 
 static void request_free(struct wk_req *r)
 {
-    if (!r->answered && (r->actor || r->relayed))
+    const bool has_response = r->answered && r->reading.state != WK_READING_ASIDE;
+
+    if (!has_response && (r->actor || r->relayed))
         r->thread->http->middleware->ended(r, 0, NULL);
     if (r->started)
         request_leave(r);

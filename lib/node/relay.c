@@ -110,6 +110,7 @@ static int relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node
         .node = n, .queue = wk_queue_ref(q), .reply = reply, .rework = rework
     };
     wk_call_init(&sent->call, IM_RELAY, in, relay_done);
+    sent->call.memory = wk_queue_memory(q);
     wk_call_send_node(n->cluster, &sent->call, (uint16_t)node_id);
     return WKIM_OK;
 }

@@ -2,7 +2,7 @@
  *
  * Nobody knows how long a read's answer is before it has been read, and reserving the worst case
  * would let only a few reads run at once.  So reads run freely, and their bytes are counted as they
- * appear.  A read whose bytes do not fit drops them; its caller waits and repeats it (http/reading.c).
+ * appear.  A read whose bytes do not fit drops them; its caller waits and repeats it.
  *
  *   - A small read always fits.  The limits on requests and connections bound those.
  *   - The longer a read is, the more it has to leave free, so that long ones never crowd out

@@ -38,6 +38,7 @@ SUITES = [
     ("test_damage", None, [], 600),
     ("test_input_bound", None, [], 600),
     ("test_budgets", None, [], 300),
+    ("test_read_memory", ["Routes", "WhileItIsFull"], [], 300),
     ("test_fair_use", None, [], 600),
     ("test_capacity", None, [], 300),
     ("test_people", None, [], 300),

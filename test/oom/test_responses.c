@@ -177,8 +177,6 @@ static void a_refused_response_is_not_built_first(void **state)
     }
 }
 
-/* The batches together exceed their share of maxHttpMemory, so each must have given its part back.
- */
 static void a_response_up_to_the_limit_is_given_and_a_back_end_has_none(void **state)
 {
     const size_t fitting = 8 * MIB / (MESSAGE_BYTES / 3 * 4);

@@ -26,7 +26,7 @@ FEW, MANY = 40, 400
 HESITATION_S = 1  # before a caller reads its response
 OTHERS_S_MAX = 5
 STORMS = {**SETTINGS, "managerToken": reading.TOKEN, "search.on": "true", "cluster.slotCount": 16, "limits.httpThreads": 1,
-          "limits.maxHttpMemory": f"{BUDGET_MIB}MiB"}
+          "limits.maxHttpMemory": f"{BUDGET_MIB}MiB", "disableEncryption": "true"}
 
 Ports = dict[str, int]
 
@@ -40,6 +40,7 @@ async def call(ports: Ports, request: Request, uid: str, hesitation_s: float = 0
     loop, head = asyncio.get_running_loop(), b""
     with socket.socket() as link:
         link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 8000)  # buffers grow with it
         link.setblocking(False)
         await loop.sock_connect(link, ("127.0.0.1", ports[reading.PORTS[request.side]]))
         await loop.sock_sendall(link, request.encode(uid))
@@ -99,7 +100,7 @@ class Storms:
 
 def measure(folder: pathlib.Path, name: str, nodes: int) -> Iterator[Figure]:
     server = Wkim(folder, name, nodes, settings=STORMS)
-    world = reading.World(ports_of(server.nodes[0]), [f"u{i}" for i in range(MANY)], groups=4, messages=20, size=60000)
+    world = reading.World(ports_of(server.nodes[0]), [f"u{i}" for i in range(MANY)], groups=2, messages=12, size=60000)
     storms = Storms(server, world)
     for callers in FEW, MANY:
         for request in world.requests():

@@ -1,6 +1,7 @@
 /* Pages of channels and users: one slot after the other is asked until the page is full.
  *
  * A cursor is u16 operation | u16 slot | where the slot goes on, as it told. */
+#include "node/api/page_memory.h"
 #include "node/reply.h"
 #include "base/cursor.h"
 #include "base/limits.h"
@@ -15,6 +16,7 @@ struct directory {
     uint16_t op, slot;
     uint32_t left;
     struct wk_buf rows, after;
+    size_t held; /* of the read memory, for `rows` */
 };
 
 static int directory_fill(struct directory *d)
@@ -37,6 +39,7 @@ static int directory_fill(struct directory *d)
 static void directory_end(struct directory *d, int code)
 {
     wk_reply_result(d->reply, code == WKIM_OK ? directory_fill(d) : code, 0);
+    (void)wk_page_memory_hold(d->queue, &d->held, 0);
     wk_queue_put(d->queue, d->reply);
     wk_queue_unref(d->queue);
     wk_buf_fini(&d->rows);
@@ -58,7 +61,7 @@ static int directory_take(struct directory *d, const struct wk_call *c)
     wk_buf_bytes(&d->after, after.p, after.n);
     if (after.n == 0)
         d->slot++;
-    return WKIM_OK;
+    return wk_page_memory_hold(d->queue, &d->held, d->rows.n);
 }
 
 static void directory_ask(struct directory *d);
@@ -91,6 +94,7 @@ static void directory_ask(struct directory *d)
     }
     wk_call_init(&d->call, d->op, blob, directory_answered);
     d->call.slot = d->slot;
+    d->call.memory = wk_queue_memory(d->queue);
     wk_call_send(d->node->cluster, &d->call);
 }
 

@@ -3,6 +3,7 @@
  * A part is the range of rows that fits into one call's scan limit.  While a part has more
  * results, the cursor holds its start, its end and the score of the last result; after that, only
  * the start of the next part. */
+#include "node/api/page_memory.h"
 #include "node/reply.h"
 
 #include "im/search/search.h"
@@ -33,6 +34,7 @@ struct search {
     struct place start, at, end;
     struct im_score ceiling;
     struct im_best best;
+    size_t held;     /* of the read memory, for `best` */
     uint64_t budget; /* rows left while the end of the part is unknown */
 };
 
@@ -118,6 +120,7 @@ static void search_finish(struct search *s, int code)
     struct wkim_node *node = s->node;
 
     wk_reply_result(s->reply, code == WKIM_OK ? search_fill_reply(s) : code, 0);
+    (void)wk_page_memory_hold(s->queue, &s->held, 0);
     wk_queue_put(s->queue, s->reply);
     wk_queue_unref(s->queue);
     search_free(s);
@@ -145,6 +148,8 @@ static void search_step_done(struct wk_call *c)
     int rc = c->code == WKIM_OK ? search_merge(s, c) : c->code;
 
     wk_call_fini(c);
+    if (rc == WKIM_OK)
+        rc = wk_page_memory_hold(s->queue, &s->held, s->best.bytes);
     if (rc == WKIM_OK && atomic_load(&s->node->stopping))
         rc = WKIM_ESTOPPED;
     if (rc == WKIM_OK)
@@ -186,6 +191,7 @@ static void search_continue(struct search *s)
     }
     wk_call_init(&s->call, IM_SEARCH, request, search_step_done);
     s->call.slot = s->at.slot;
+    s->call.memory = wk_queue_memory(s->queue);
     wk_call_send(s->node->cluster, &s->call);
 }
 

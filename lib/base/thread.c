@@ -51,9 +51,15 @@ static void *thread_main(void *arg)
 
 int wk_thread_start(pthread_t *out, void *(*run)(void *), void *user)
 {
+    return wk_thread_start_with(out, NULL, run, user);
+}
+
+int wk_thread_start_with(pthread_t *out, const pthread_attr_t *attr, void *(*run)(void *),
+                         void *user)
+{
     const struct thread_entry entry = { run, user };
     void *arg = wk_memdup(&entry, sizeof(entry));
-    const int rc = arg ? wk_thread_create(out, NULL, thread_main, arg) : ENOMEM;
+    const int rc = arg ? wk_thread_create(out, attr, thread_main, arg) : ENOMEM;
 
     if (rc != 0)
         wk_free(arg);

@@ -13,4 +13,6 @@ void wk_signals_restore(const sigset_t *before);
 int wk_thread_create(pthread_t *out, const pthread_attr_t *attr, void *(*run)(void *), void *user);
 /* The same, and in the C locale, so that numbers and dates keep their wire format. */
 int wk_thread_start(pthread_t *out, void *(*run)(void *), void *user);
+int wk_thread_start_with(pthread_t *out, const pthread_attr_t *attr, void *(*run)(void *),
+                         void *user);
 #endif

@@ -5,6 +5,9 @@
 
 #include <unistd.h>
 
+/* Stacks count against a limit on the data segment, and 32 of the usual size take 256 MiB. */
+#define SEARCH_STACK_BYTES ((size_t)2 << 20)
+
 void wk_work_post(struct wk_work *w)
 {
     const uint64_t one = 1;
@@ -96,6 +99,19 @@ static int work_threads_max(enum wk_work_kind kind)
     if (kind == WK_WORK_TRANSFER)
         return WK_WORK_TRANSFERS_MAX;
     return kind == WK_WORK_SEARCH ? WK_WORK_SEARCHES_MAX : 1;
+}
+
+static bool work_add_search_thread(struct wk_worker *k)
+{
+    pthread_attr_t attr;
+
+    if (pthread_attr_init(&attr) != 0)
+        return false;
+    (void)pthread_attr_setstacksize(&attr, SEARCH_STACK_BYTES); /* or it keeps the usual one */
+    const int rc = wk_thread_start_with(&k->ids[k->running], &attr, work_worker_main, k);
+
+    (void)pthread_attr_destroy(&attr);
+    return rc == 0;
 }
 
 int wk_work_add(struct wk_workers *w, enum wk_work_kind kind, struct wk_work *work)

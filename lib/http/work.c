@@ -101,13 +101,14 @@ static int work_threads_max(enum wk_work_kind kind)
     return kind == WK_WORK_SEARCH ? WK_WORK_SEARCHES_MAX : 1;
 }
 
-static bool work_add_search_thread(struct wk_worker *k)
+static bool work_add_thread(struct wk_worker *k, enum wk_work_kind kind)
 {
     pthread_attr_t attr;
 
     if (pthread_attr_init(&attr) != 0)
         return false;
-    (void)pthread_attr_setstacksize(&attr, SEARCH_STACK_BYTES); /* or it keeps the usual one */
+    if (kind == WK_WORK_SEARCH) /* after a failure it keeps the usual size */
+        (void)pthread_attr_setstacksize(&attr, SEARCH_STACK_BYTES);
     const int rc = wk_thread_start_with(&k->ids[k->running], &attr, work_worker_main, k);
 
     (void)pthread_attr_destroy(&attr);
@@ -125,7 +126,7 @@ int wk_work_add(struct wk_workers *w, enum wk_work_kind kind, struct wk_work *wo
         STAILQ_INSERT_TAIL(&k->waiting, work, link);
         k->n++;
         if (k->n > k->idle && k->running < work_threads_max(kind) && !k->stopping &&
-            wk_thread_start(&k->ids[k->running], work_worker_main, k) == 0)
+            work_add_thread(k, kind))
             k->running++;
         pthread_cond_signal(&k->wake);
     }

@@ -105,7 +105,8 @@ static void conn_free(struct wk_http_conn *c)
         event_free(c->readable);
     if (c->writable)
         event_free(c->writable);
-    wk_output_fini(&c->out, t->http);
+    wk_output_fini(&c->out);
+    wk_holding_set(t->http, &c->out.holding, 0);
     wk_jsonbuf_fini(&c->in);
     close(c->fd);
     wk_free(c);

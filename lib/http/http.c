@@ -64,7 +64,7 @@ static void http_on_readings(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
-    wk_reading_admit(arg);
+    wk_reading_admit(arg, wk_req_resume);
 }
 
 static void http_on_answers(evutil_socket_t fd, short what, void *arg)

@@ -96,9 +96,8 @@ bool wk_output_is_stalled(struct wk_output *o, int fd, uint32_t now_s, uint32_t 
     return false;
 }
 
-void wk_output_fini(struct wk_output *o, struct wk_http *h)
+void wk_output_fini(struct wk_output *o)
 {
     if (o->buffer)
         evbuffer_free(o->buffer);
-    wk_holding_set(h, &o->holding, 0);
 }

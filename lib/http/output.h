@@ -25,6 +25,6 @@ bool wk_output_write(struct wk_output *o, int fd);
 void wk_output_watch(struct wk_output *o, int fd, uint32_t now_s);
 /* Whether the client has taken nothing for too long.  Call once a second. */
 bool wk_output_is_stalled(struct wk_output *o, int fd, uint32_t now_s, uint32_t limit_s);
-void wk_output_fini(struct wk_output *o, struct wk_http *h);
+void wk_output_fini(struct wk_output *o); /* the caller gives the holding back */
 
 #endif

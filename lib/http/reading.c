@@ -16,10 +16,8 @@
 #include "http/reading.h"
 
 #include "base/hash.h"
-#include "http/answer.h"
 #include "http/client/client.h"
-#include "http/conn.h"
-#include "http/route.h"
+#include "http/request.h"
 #include "node/reply.h"
 
 #define OWNER_VISITORS 1 /* anybody can be any number of visitors, so they count as one user */
@@ -68,22 +66,20 @@ static bool reading_fits(const struct wk_req *r, size_t bytes)
 static uint16_t reading_owner(const struct wk_req *r)
 {
     const uint64_t first = OWNER_VISITORS + 1, seed = r->thread->http->owner_seed;
+    const wkim_slice suffix = r->thread->http->client_api->visitors.suffix;
 
     if (!r->user.n)
         return 0;
-    if (wk_client_is_visitor(r, r->user))
+    if (suffix.n && wk_slice_ends_with(r->user, suffix))
         return OWNER_VISITORS;
     return (uint16_t)(first + wk_hash64(r->user.p, r->user.n, seed) % (WK_READING_OWNERS - first));
 }
 
-void wk_reading_begin(struct wk_req *r)
+void wk_reading_begin(struct wk_req *r, bool may_wait)
 {
-    /* The public pages of strangers have a pool of their own (conn.c), and take nothing here. */
-    const bool is_public = wk_route_is_open(r->route) && !(r->conn && wk_conn_is_known(r->conn));
-
     r->reading.holding.owner = reading_owner(r);
     r->reading.fields = r->fields.n;
-    r->reading.state = !is_public && wk_route_is_read(r) ? WK_READING_TRYING : WK_READING_FIXED;
+    r->reading.state = may_wait ? WK_READING_TRYING : WK_READING_FIXED;
 }
 
 bool wk_reading_hold(struct wk_req *r, size_t bytes)
@@ -149,7 +145,7 @@ static unsigned *reading_turns(const struct wk_req *r)
 
 static bool reading_has_free_turn(const struct wk_req *r)
 {
-    const struct wk_http_options *o = wk_req_options(r);
+    const struct wk_http_options *o = &r->thread->http->opt;
     const unsigned turns = *reading_turns(r);
 
     if (!turns)
@@ -215,11 +211,9 @@ bool wk_reading_wait(struct wk_req *r)
     struct wk_reading *g = &r->reading;
 
     WK_ASSERT(g->state == WK_READING_ASIDE && !r->calls);
-    wk_req_reset(r, g->fields);
     reading_release(r);
     if (!reading_may_wait(r) || !reading_look_again(all)) {
         g->state = WK_READING_FIXED;
-        wk_req_answer_busy(r);
         return false;
     }
     g->state = WK_READING_WAITING;
@@ -231,35 +225,31 @@ bool wk_reading_wait(struct wk_req *r)
     return true;
 }
 
-/* May free the request. */
-static void reading_consider(struct wk_req *r)
+/* True: its wait is over. */
+static bool reading_consider(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
     struct wk_reading *g = &r->reading;
     const size_t most = (size_t)t->http->opt.memory_max / NEED_SHARE;
     const size_t needed = g->needed < most ? g->needed : most;
+    const bool is_gone = !r->conn && !r->relayed;
+    const bool is_late = t->now_s - g->since_s > WAIT_TIMEOUTS * t->http->opt.request_s;
+    const bool gets_turn = !is_gone && reading_has_free_turn(r) && reading_fits(r, needed);
 
-    if (!r->conn && !r->relayed) {
-        reading_leave_queue(r);
-        r->answered = 1; /* nobody is there */
-    } else if (reading_has_free_turn(r) && reading_fits(r, needed)) {
-        reading_leave_queue(r);
+    if (!gets_turn && !is_gone && !is_late && !t->stopping)
+        return false;
+    reading_leave_queue(r);
+    if (gets_turn) {
         g->state = WK_READING_IN_TURN;
         g->needed = 0;
         ++*reading_turns(r);
         wk_holding_set(t->http, &g->holding, needed);
-        wk_req_run(r);
-    } else if (t->stopping || t->now_s - g->since_s > WAIT_TIMEOUTS * t->http->opt.request_s) {
-        reading_leave_queue(r);
-        wk_req_answer_busy(r);
-    } else {
-        return;
     }
-    wk_req_settle(r);
+    return true;
 }
 
 /* A request that does not fit lets later ones pass, so that no user can hold up the others. */
-void wk_reading_admit(struct wk_http_thread *t)
+void wk_reading_admit(struct wk_http_thread *t, void (*resume)(struct wk_req *r))
 {
     struct wk_list unseen;
 
@@ -267,9 +257,11 @@ void wk_reading_admit(struct wk_http_thread *t)
     wk_list_move(&t->readings.waiting, &unseen);
     while (!wk_list_empty(&unseen)) {
         struct wk_list *link = wk_list_pop(&unseen);
+        struct wk_req *r = WK_CONTAINER(link, struct wk_req, reading.link);
 
         wk_list_push(&t->readings.waiting, link);
-        reading_consider(WK_CONTAINER(link, struct wk_req, reading.link));
+        if (reading_consider(r))
+            resume(r);
     }
     if (t->readings.n_waiting)
         (void)reading_look_again(&t->readings);

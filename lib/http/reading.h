@@ -52,7 +52,7 @@ struct wk_readings {        /* of a thread */
 void wk_holding_set(struct wk_http *h, struct wk_holding *holding, size_t bytes);
 
 /* Call before a request runs for the first time. */
-void wk_reading_begin(struct wk_req *r);
+void wk_reading_begin(struct wk_req *r, bool may_wait);
 /* The request needs `bytes` in all from now on.  False: they do not fit, so free what was built and
  * call wk_reading_set_aside.  A worker may call this while it works for the request. */
 bool wk_reading_hold(struct wk_req *r, size_t bytes);
@@ -65,10 +65,10 @@ bool wk_reading_take_reply(struct wk_req *r, const wkim_reply *reply);
 bool wk_reading_take_response(struct wk_req *r, size_t bytes);
 /* The request has freed what it had read, and pauses. */
 void wk_reading_pause(struct wk_req *r);
-/* For a request that is set aside and has no call under way.  False: it got 503 instead. */
+/* For a request that is set aside and has been reset.  False: it cannot wait; refuse it. */
 bool wk_reading_wait(struct wk_req *r);
 void wk_reading_end(struct wk_req *r); /* when it is freed */
-/* Runs the waiting requests that fit now, and refuses those whose time is up.  On `event`. */
-void wk_reading_admit(struct wk_http_thread *t);
+/* Resumes the requests whose wait is over; those that fit now are in their turn.  On `event`. */
+void wk_reading_admit(struct wk_http_thread *t, void (*resume)(struct wk_req *r));
 
 #endif

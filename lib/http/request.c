@@ -91,8 +91,14 @@ static void request_free(struct wk_req *r)
 
 void wk_req_settle(struct wk_req *r)
 {
-    if (r->calls || (r->reading.state == WK_READING_ASIDE && wk_reading_wait(r)))
+    if (r->calls)
         return;
+    if (r->reading.state == WK_READING_ASIDE) {
+        wk_req_reset(r, r->reading.fields);
+        if (wk_reading_wait(r))
+            return;
+        wk_req_answer_busy(r);
+    }
     if (!r->answered)
         wk_answer_problem(r, 500, WK_JSON_TYPE, "the request was not handled", NULL);
     request_free(r);
@@ -392,7 +398,7 @@ static int request_wait_for_turn(struct wk_req *r)
     return 1;
 }
 
-void wk_req_run(struct wk_req *r)
+static void request_run(struct wk_req *r)
 {
     wk_http_thread_hold(r->thread);
     if ((r->thread->http->middleware && r->thread->http->middleware->divert(r)) ||
@@ -402,6 +408,25 @@ void wk_req_run(struct wk_req *r)
         r->thread->http->client_api->handle(r);
     else if (r->route->decode == WK_DECODE_NONE || !wk_decode_ahead(r, r->route->handler))
         r->route->handler(r);
+}
+
+void wk_req_resume(struct wk_req *r)
+{
+    if (r->reading.state == WK_READING_IN_TURN)
+        request_run(r);
+    else if (r->conn || r->relayed)
+        wk_req_answer_busy(r);
+    else
+        r->answered = 1; /* nobody is there */
+    wk_req_settle(r);
+}
+
+/* The public pages of strangers have a pool of their own (conn.c), and wait for nothing. */
+static bool request_may_wait(const struct wk_req *r)
+{
+    const bool is_public = wk_route_is_open(r->route) && !(r->conn && wk_conn_is_known(r->conn));
+
+    return !is_public && wk_route_is_read(r);
 }
 
 void wk_req_handle(struct wk_req *r)
@@ -419,10 +444,10 @@ void wk_req_handle(struct wk_req *r)
         wk_req_settle(r);
         return;
     }
-    wk_reading_begin(r);
+    wk_reading_begin(r, request_may_wait(r));
     if (request_is_page(r) && request_wait_for_turn(r))
         return;
-    wk_req_run(r);
+    request_run(r);
     wk_req_settle(r);
 }
 

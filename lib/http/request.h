@@ -88,8 +88,8 @@ bool wk_req_comes_too_late(const struct wk_req *r);
 int wk_req_reads_body(const struct wk_req *r);
 /* Call when the request is complete: runs its handler. */
 void wk_req_handle(struct wk_req *r);
-/* Checks the caller and runs the handler, also for a read that has waited.  Then settle it. */
-void wk_req_run(struct wk_req *r);
+/* Runs a read that has waited for memory, or refuses it if it has got no turn.  May free it. */
+void wk_req_resume(struct wk_req *r);
 /* Takes back what a run of the handler has left, and all but `fields` bytes of r->fields.  The
  * parsed body stays.  No call may be under way. */
 void wk_req_reset(struct wk_req *r, size_t fields);

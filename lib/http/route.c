@@ -78,6 +78,13 @@ bool wk_route_is_health(const struct wk_route *route)
     return route && wk_health_check_of(wk_text_slice(route->path)) != WK_HEALTH_NONE;
 }
 
+static bool route_is_probe(const struct wk_route *route)
+{
+    return wk_route_is_health(route) || strcmp(route->path, "/metrics") == 0 ||
+           strcmp(route->path, "/cluster/health") == 0 ||
+           strcmp(route->path, "/manager/v1/overview/node") == 0;
+}
+
 bool wk_route_is_read(const struct wk_req *r)
 {
     static const wkim_slice reads[] = {
@@ -85,12 +92,9 @@ bool wk_route_is_read(const struct wk_req *r)
 #include "http/reads.def"
 #undef WK_READ
     };
-    const wk_handler handler = r->route->handler;
-    const bool is_probe = handler == wk_api_metrics || handler == wk_api_cluster_health ||
-                          handler == wk_operator_overview_node;
 
     if (wk_head_is_get(&r->head))
-        return !is_probe && !wk_route_is_health(r->route);
+        return !route_is_probe(r->route);
     for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
         if (wk_slice_eq(r->head.path, reads[i]))
             return true;

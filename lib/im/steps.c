@@ -110,6 +110,8 @@ static void step_job_done(struct wk_read_job *j)
             return;
         step_run_job(j); /* there is no room, or the node stops */
     }
+    if (!r->after) /* the answer is complete, and a busy shard may leave many waiting */
+        wk_call_hold(r->call);
     r->post.run = step_back;
     wk_shard_post(r->shard, &r->post);
 }

@@ -255,6 +255,7 @@ static void command_answer(struct sync *s)
     command_free_sync(s);
     wk_buf_fini(&gen);
     wk_buf_fini(&row);
+    wk_call_hold(c); /* the answer waits for the log */
     if (propose && c->code == WKIM_OK) {
         im_propose_next(is, c, IM_CMD_HANDED, &in);
         return;

@@ -45,7 +45,7 @@ struct wkim_reply {
     int kind, code, reason;
     uint64_t tag;
     void (*give_back)(struct wkim_reply *r); /* instead of freeing it: notice.c */
-    char text[128];
+    char text[sizeof(((wkim_error *)NULL)->text)]; /* holds the text of any wkim_error */
     const char *refusal; /* wkim_reply_refusal */
     const char *cause;   /* wk_stages_refusal */
     bool unchecked;      /* wk_stages_unchecked */

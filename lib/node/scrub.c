@@ -154,7 +154,7 @@ static void *scrub_run(void *arg)
            wkim_err_name(rc));
     wk_reply_result(s->reply, rc, 0);
     if (rc != WKIM_OK)
-        (void)snprintf(s->reply->text, sizeof(s->reply->text), "%.127s", s->error.text);
+        (void)snprintf(s->reply->text, sizeof(s->reply->text), "%s", s->error.text);
     s->finished_ms = wk_wall_ms();
     wk_queue_put(s->queue, s->reply);
     s->reply = NULL;

@@ -142,6 +142,20 @@ class Operators(unittest.TestCase):
                        cwd=ROOT / "bindings/go/examples/cluster", check=True)
         self.check(OUT / "go")
 
+    def test_a_refusal_keeps_its_advice(self):
+        """A long error text comes from the library in the same way in every language."""
+        self.command = sys.executable, ROOT / "bindings/python/examples/cluster.py"
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        copies = [self.launch(node, member(node)) for node in NODES]
+        for copy in copies:
+            self.until(copy, "wait", "^ready$")
+        for copy in copies:
+            self.leave(copy)
+        self.launch(1, member(1))
+        empty = self.launch("empty", member(2))
+        self.until(empty, "wait", "^waiting: .*its cluster waits for")
+        self.assertRegex(empty.ask("proceed"), r"^error: the cluster has no majority.*recovery\.md#a-node-is-empty$")
+
     def test_python(self):
         self.check(sys.executable, ROOT / "bindings/python/examples/cluster.py")
 

@@ -357,7 +357,7 @@ void nodes_prepare(struct nodes *n, unsigned count, const struct cl_options *opt
     }
     o.founders.n_voters = (uint8_t)count;
     for (unsigned i = 0; i < count; i++) {
-        n->end[i] = (struct nodes_end){ n, i, { on_send, on_lost, &n->end[i] } };
+        n->end[i] = (struct nodes_end){ n, i, { on_send, on_lost, &n->end[i], NULL } };
         o.node_id = (uint16_t)(i + 1);
         o.transport = &n->end[i].transport;
         cl_prepare(&n->node[i], &o);

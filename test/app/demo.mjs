@@ -14,9 +14,11 @@ import { Site } from './site.mjs';
 
 const pictures = path.join(repository, 'build/test/app');
 const site = await Site.make();
+const inFolder = process.argv[2] === 'folder';
+const store = inFolder ? { dir: path.join(site.folder, 'files') } : { s3: site.bucket };
 process.env.WKIM_NODES = '3';
 const cluster = await Server.make({ managerToken: 'manager', customerService: { visitorsOn: false }, search: { on: true },
-  clientJwt: { keys: [`app:HS256:${site.folder}/app.key`], audience: 'chat' }, files: { s3: site.bucket, bytesPerDay: '1GiB' },
+  clientJwt: { keys: [`app:HS256:${site.folder}/app.key`], audience: 'chat' }, files: { ...store, bytesPerDay: '1GiB' },
   clients: { channelTypes: [1, 2], systemContent: false, newChatsPerHour: 30 },
   external: { wsAddr: 'ws://127.0.0.1:8080/ws' } });
 const problems = [];
@@ -106,7 +108,7 @@ async function story(context) {
     await phone.waitForSelector('.chat-list li:first-child .pinned');
     await shot(phone, 'phone-list');
   });
-  await test('a picture goes through the bucket', async () => {
+  await test(`a picture goes through the ${inFolder ? 'shared folder' : 'bucket'}`, async () => {
     await anna.setInputFiles('#file', path.join(repository, 'docs/demo.png'));
     await phone.click(ANNA);
     for (const page of [anna, ben, phone]) await page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
@@ -156,7 +158,7 @@ try {
     node.options.demo = { on: true, addr: `127.0.0.1:${5172 + i}`, robot: false, clientApiUrl: '/im', backendUrl: '/app' };
     await node.configure();
   }
-  await Promise.all([mkdir(pictures, { recursive: true }), cluster.start(), site.startS3(), site.startFront(cluster.nodes)]);
+  await Promise.all([mkdir(pictures, { recursive: true }), cluster.start(), inFolder || site.startS3(), site.startFront(cluster.nodes)]);
   await withBrowser(story);
   site.reloadFront();
   await cluster.start();

@@ -30,6 +30,7 @@ app-long: server web app-packages ## the demo on a chat of 100,000 messages, mor
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/timeline.mjs" \
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/unread.mjs" \
 	  "sh test/network.sh env SEEDS=20 STEPS=60 ONLY=model node test/app/offline.mjs" \
+	  "sh test/network.sh node test/app/demo.mjs folder" \
 	  "sh test/network.sh env VIEWERS=5000 node test/app/crowd.mjs"
 
 app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; each SDK in its other runtime (root)

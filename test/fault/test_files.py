@@ -17,7 +17,7 @@ import load
 
 # isort: split
 import server as srv
-from file_store import MIB, Target, begin_put, drafts, fetch, in_folder, put, response_on, start, stored, troubles
+from file_store import MIB, Owner, Target, begin_put, drafts, fetch, in_folder, put, response_on, start, stored, troubles
 from updates import ROOM, User
 
 KILLS = 4 if os.environ.get("WKIM_FAULT_SHORT") else 20
@@ -52,12 +52,14 @@ class Files(srv.Running, unittest.TestCase):
         acknowledged: set[str] = set()
 
         def upload_until_killed(sizes: random.Random) -> None:
+            ann = Owner(self.server, "ann", self.ann.token)   # a caller keeps its last response, so threads cannot share one
             with contextlib.suppress(OSError, http.client.HTTPException):
                 while True:
                     size = sizes.choice([1, 5000, 300_000, 2 * MIB])
-                    target = self.ann.ask(size)
+                    target = ann.ask(size)
                     begun.append((target, size))
-                    assert put(target, content(target, size)).status == 200
+                    response = put(target, content(target, size))
+                    assert response.status == 200, response
                     acknowledged.add(target["file_id"])
 
         for _ in range(KILLS):

@@ -99,6 +99,16 @@ class Calls(Folder):
             self.assertIn("X-Amz-Security-Token=renewed&", node.file_links("ann", [file.file_id], login_uid="bob")[0].url)
             self.assertRaises(wkim.Error, node.configure, "files.s3.secretKey", "")
 
+    def test_a_plain_node_needs_an_address_for_its_folder(self):
+        config = {**SMALL, "files.dir": self.data + "/attachments"}
+        with self.assertLogs("wkim", "WARNING") as logged, wkim.sync.Node(self.data + "/plain", config) as node:
+            with self.assertRaisesRegex(wkim.Error, "files.publicUrl"):
+                node.file_upload("bob", 3, "image/png", login_uid="ann")
+        self.assertRegex(" ".join(logged.output), "config_ignored.*files.dir")
+        with wkim.sync.Node(self.data + "/plain", {**config, "files.publicUrl": "https://example.com/im"}) as node:
+            file = node.file_upload("bob", 3, "image/png", login_uid="ann")
+        self.assertEqual(file.url.split("?")[0], "https://example.com/im/files/" + file.file_id)
+
     def test_an_enforced_edit_is_offered(self):
         def on_send(offer):
             return wkim.Replace("%s to %s: %d" % (offer.text, offer.channel_id, offer.message_id))

@@ -792,5 +792,5 @@ void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
 void wk_conn_free_all(struct wk_http_thread *t)
 {
     while (!TAILQ_EMPTY(&t->conns))
-        conn_close(TAILQ_FIRST(&t->conns));
+        conn_cut(TAILQ_FIRST(&t->conns), "the node is stopping");
 }

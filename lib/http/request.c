@@ -89,6 +89,15 @@ static void request_free(struct wk_req *r)
     wk_free(r);
 }
 
+static bool request_refuse_unserved(struct wk_req *r);
+
+/* A read that was set aside has done nothing, so a proxy may repeat it if this node is leaving. */
+static void request_refuse_read(struct wk_req *r)
+{
+    if (!request_refuse_unserved(r))
+        wk_req_answer_busy(r);
+}
+
 void wk_req_settle(struct wk_req *r)
 {
     if (r->calls)
@@ -97,7 +106,7 @@ void wk_req_settle(struct wk_req *r)
         wk_req_reset(r, r->reading.fields);
         if (wk_reading_wait(r))
             return;
-        wk_req_answer_busy(r);
+        request_refuse_read(r);
     }
     if (!r->answered)
         wk_answer_problem(r, 500, WK_JSON_TYPE, "the request was not handled", NULL);
@@ -415,7 +424,7 @@ void wk_req_resume(struct wk_req *r)
     if (r->reading.state == WK_READING_IN_TURN)
         request_run(r);
     else if (r->conn || r->relayed)
-        wk_req_answer_busy(r);
+        request_refuse_read(r);
     else
         r->answered = 1; /* nobody is there */
     wk_req_settle(r);

@@ -89,6 +89,7 @@ class Request(typing.NamedTuple):
     path: str
     fields: object      # of the body or the query; bytes are the body itself
     long: bool = True
+    headers: dict = {}  # besides the credentials
 
     def __str__(self):
         return f"{self.side} {self.method} {self.path}"
@@ -99,6 +100,7 @@ class Request(typing.NamedTuple):
         if self.side == "CLIENT":
             head = {"Authorization": "Bearer t", "X-WK-Uid": uid, "X-WK-Device-Flag": 1}
             fields = {name: value for name, value in fields.items() if name not in ("uid", "login_uid")}
+        head.update(self.headers)
         if self.method == "GET":
             target += "?" + urllib.parse.urlencode(fields)
         else:

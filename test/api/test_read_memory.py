@@ -130,6 +130,15 @@ class WhileItIsFull(Case):
         self.server.stop()
         self.assertEqual([finish(link)[0] for link in waiting], [503] * 5)
 
+    def test_a_stop_lets_a_proxy_repeat_the_waiting_reads_and_logs_a_response_that_it_cuts(self):
+        world = self.start()
+        hog(self, world)
+        waiting = [begin(self.ports, page(world, side)._replace(headers={"X-WK-Retry": 425})) for side in ("API", "CLIENT")]
+        self.reaches("wkim_http_reads_waiting", 2)
+        self.server.stop()
+        self.assertEqual([finish(link)[0] for link in waiting], [425] * 2)
+        self.assertRegex(self.server.tail(), r"http_response_cut.*the node is stopping")
+
 
 class Clients(Case):
     def test_one_user_cannot_take_the_memory_of_others(self):

@@ -83,6 +83,17 @@ async function silence({ check, deviceOf, becomes, storedBy }) {
     await assert.rejects(upload(), { status: 507, code: 'storage_full', temporary: false });
     same([statuses, asked], [[], 1]);
   });
+  await check("a URL from before the folder's key changed is replaced, and the folder's refusal is given in its own words", async () => {
+    const device = await deviceOf('folder');
+    const [tab, urls] = [await (await device.open()).synced(), []];
+    const upload = () => tab.chat.upload(tab.channel('folder', 2), tab.file('photo'));
+    const refusal = (status, code, msg) => ({ ...EXPIRED, status, body: JSON.stringify({ status, code, msg }) });
+    device.put = ({ url }) => urls.push(url) === 1 && refusal(403, 'bad_signature', 'not signed');
+    assert.match(await upload(), /^[0-9a-f/]+$/);
+    same(new Set(urls).size, 2);
+    device.put = () => refusal(507, 'storage_full', 'files.dir has too little free space');
+    await assert.rejects(upload(), { status: 507, code: 'upload_failed', message: 'files.dir has too little free space (storage_full)' });
+  });
   await check('an upload ends with its true cause, and the chat goes on', async () => {
     const gone = { size: 1, type: '', arrayBuffer: () => Promise.reject(new Error('deleted')) };
     const cases = [[({ waitOut }) => { waitOut(); return never(); }, /no progress/, 3], [() => EXPIRED, /expired/, 3],

@@ -1,9 +1,9 @@
-// One file's way into the bucket. A PUT can stall without ever failing, and its signed URL can expire while the device
-// sleeps. So each attempt is watched, and a URL that may have expired is replaced.
+// One file's way into the server's folder or the bucket. A PUT can stall without ever failing, and its signed URL can expire
+// while the device sleeps. So each attempt is watched, and a URL that may have expired is replaced.
 //
 // The limits measure silence, so an upload that moves is never given up. A platform that reports no progress is silent
 // from the start, and gets the time that the whole file needs on the slowest link. Every transfer ends, and the error
-// says whether the file, the network or the bucket was the cause.
+// says whether the file, the network or the storage was the cause.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, retrying, succeeded } from './api.js';
 import type { Context } from './context.js';
@@ -37,8 +37,18 @@ class JudgedError extends ApiError {
   }
 }
 
-function refusalOf({ status, body }: HttpResponse): ApiError {
-  const why = `the bucket refused the upload: ${body}`;
+/** A node explains its refusal in JSON. A bucket or a proxy does not. */
+function explanationIn({ body }: HttpResponse): { code?: string; msg?: string } {
+  try {
+    return JSON.parse(body) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+function refusalOf(response: HttpResponse): ApiError {
+  const [{ status, body }, { code, msg }] = [response, explanationIn(response)];
+  const why = code && msg ? `${msg} (${code})` : `the bucket or a proxy refused the upload: ${body}`;
   const timedOut = status === TIMED_OUT || /<Code>RequestTimeout</.test(body); // S3 says so with 400.
   if (timedOut || status === NO_SPACE) return new JudgedError(status, why, timedOut);
   return new ApiError(status, 'upload_failed', why);
@@ -97,7 +107,8 @@ export class Transfer {
       const response = await this.put(target);
       if (succeeded(response) || response.status === ALREADY_THERE) return target.file_id;
       const mayHaveExpired = EXPIRY_STATUSES.includes(response.status) && (repeated || this.pastExpiry || /expired/i.test(response.body));
-      if (!mayHaveExpired || renewals === RENEWALS_MAX) throw refusalOf(response);
+      const keyMayHaveChanged = explanationIn(response).code === 'bad_signature';
+      if (!(mayHaveExpired || keyMayHaveChanged) || renewals === RENEWALS_MAX) throw refusalOf(response);
       await this.askForUrl();
     }
   }
@@ -116,7 +127,7 @@ export class Transfer {
       const reason = canceller.reason ?? request.reason;
       if (reason) throw reason;
       await checkReadable(file);
-      throw new ApiError(0, 'upload_failed', `${origin} is unreachable, or the bucket's CORS rules refuse this page: ${error}`);
+      throw new ApiError(0, 'upload_failed', `${origin} is unreachable, or a proxy or a bucket's CORS rules refuse the upload: ${error}`);
     } finally {
       canceller.followers.delete(request);
       watch.stop();

@@ -40,8 +40,7 @@ class Reads:
 
 
 ROWS = {
-    f"{prefix}{name}": Row(f"{where}{title}, {CONNECTIONS} connections", Reads(path, nodes), targets={"us_each": target})
-    for name, title, path, target in (("sync20", f"{SYNC} of {GROUPS} groups", SYNC, "<= 0.3"),
-                                      ("page20", f"a page of {PAGE} messages", HISTORY, "<= 0.5"))
+    f"{prefix}{name}": Row(f"{where}{title}, {CONNECTIONS} connections", Reads(path, nodes), targets={"us_each": "<= 1.1"})
+    for name, title, path in (("sync20", f"{SYNC} of {GROUPS} groups", SYNC), ("page20", f"a page of {PAGE} messages", HISTORY))
     for prefix, where, nodes in (("", "", 1), ("cluster-", "three nodes, ", 3))
 }

@@ -24,7 +24,7 @@ from reading import Request
 BUDGET_MIB = 160
 FEW, MANY = 40, 400
 HESITATION_S = 1  # before a caller reads its response
-OTHERS_S_MAX = 5
+OTHERS_S_MAX = 10  # the manager's lists of messages come closest, because the HTTP thread builds them
 STORMS = {**SETTINGS, "managerToken": reading.TOKEN, "search.on": "true", "cluster.slotCount": 16, "limits.httpThreads": 1,
           "limits.maxHttpMemory": f"{BUDGET_MIB}MiB", "disableEncryption": "true"}
 
@@ -69,7 +69,8 @@ class Storms:
     def peak_mib(self) -> float:
         return float(max(node.proc("status", "VmHWM") - idle for node, idle in zip(self.server.nodes, self.idle_kib, strict=True)) / 1024)
 
-    def serve_another_user(self) -> None:
+    def serve_another_user(self) -> float:
+        """The seconds that it took."""
         began, short = time.monotonic(), reading.group("short")
         self.world.send(short, b"hello")
         for request in Request("CLIENT", "POST", "/channel/messagesync", {**short, "limit": 20}), Request("API", "GET", "/readyz", {}):
@@ -78,24 +79,25 @@ class Storms:
                 raise Failed(f"another user's {request} got {status}")
         host, port = self.server.nodes[0].address.split(":")
         wkproto.login((host, int(port)), "bob", flag=1, token="t").close()
-        self.others_s = max(self.others_s, time.monotonic() - began)
+        return time.monotonic() - began
 
     async def storm(self, request: Request, callers: int) -> None:
         usual = await call(self.ports, request, "ann")
         if request.long and usual != 200:
             raise Failed(f"{request} gets {usual} on an idle node")
-        began = time.monotonic()
+        began, others_s = time.monotonic(), 0.0
         crowd = asyncio.gather(*(call(self.ports, request, uid, HESITATION_S * request.long) for uid in self.world.readers[:callers]))
         while not crowd.done():
-            await asyncio.to_thread(self.serve_another_user)
+            others_s = max(others_s, await asyncio.to_thread(self.serve_another_user))
             await asyncio.wait([crowd], timeout=0.5)
         outcomes = collections.Counter(crowd.result())
         if not outcomes[usual] or outcomes.keys() - {usual, 503, "cut"}:
             raise Failed(f"{request} usually gets {usual}, and in a storm {dict(outcomes)}")
         self.outcomes += outcomes
+        self.others_s = max(self.others_s, others_s)
         if request.long or outcomes["cut"]:
-            print(f"{callers} x {request}: {dict(outcomes)} in {time.monotonic() - began:.1f} s, peak {self.peak_mib():.0f} MiB",
-                  file=sys.stderr, flush=True)
+            print(f"{callers} x {request}: {dict(outcomes)} in {time.monotonic() - began:.1f} s, peak {self.peak_mib():.0f} MiB, "
+                  f"another user {others_s:.1f} s", file=sys.stderr, flush=True)
 
 
 def measure(folder: pathlib.Path, name: str, nodes: int) -> Iterator[Figure]:

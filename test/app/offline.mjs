@@ -207,20 +207,27 @@ async function sending() {
     await becomes(() => [chat(), others.map(unsentOf), [...device.items.keys()].filter((key) => key.includes(':file:'))], [['tabs 1', 'first', 'photo', 'caption'], [[], []], []]);
     same([await storedBy('tabs', 'tabs'), others.flatMap(({ paths }) => paths).filter((one) => one === 'PUT').length], [['first', 'photo', 'caption'], 1]);
   });
-  for (const saves of [true, false]) {
-    await check(`a tab dies after sending a file whose id ${saves ? 'is' : 'could not be'} saved, and it is stored once`, async () => {
-      const device = await deviceOf(`dying${Number(saves)}`);
+  for (const unsaved of ['nothing', 'id', 'content']) {
+    await check(`a tab dies after sending a file of which ${unsaved} is left unsaved, and it is stored once`, async () => {
+      const device = await deviceOf(`dying-${unsaved}`);
       const { uid } = device;
       const tab = await (await device.open()).synced();
       tab.sdk.chatManager.onPacket = () => {}; // No SENDACK arrives.
-      device.gate = (route) => { if (route === 'PUT' && !saves) device.fault = () => { throw new Error('full'); }; };
+      const full = () => { throw new Error('full'); };
+      const has = (key) => [...device.items.keys()].some((one) => one.includes(key));
+      if (unsaved === 'content') device.fault = (_, key) => (key?.includes('file:') ? never() : undefined);
+      device.gate = async (route) => {
+        if (route !== 'PUT' || unsaved === 'nothing') return;
+        if (unsaved === 'id') await eventually('the file is saved', () => has('file:') && !device.text.includes('"saving"'));
+        device.fault = full;
+      };
       await sendFile(tab, uid, 'once');
       await becomes(() => storedBy(uid, uid), ['once']);
       device.kill(tab);
       device.fault = device.gate = undefined;
       const next = await device.open();
       await next.acked(await next.send(uid, 2, 'after'));
-      same([await storedBy(uid, uid), unsentOf(next), next.paths.includes('PUT')], [['once', 'after'], [], !saves]);
+      same([await storedBy(uid, uid), unsentOf(next), next.paths.includes('PUT')], [['once', 'after'], [], unsaved === 'id']);
     });
   }
   await check('a refusal and a resend show in both tabs, and a file beyond the bound waits in its own', async () => {

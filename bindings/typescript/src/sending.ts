@@ -404,6 +404,7 @@ export class Sending {
     entry.step = 'uploading';
     try {
       const copy = await this.saved?.turns?.file(entry.packet);
+      if (!wanted()) return false;
       const url = await upload.run(copy, (progress) => this.progressed(unsent.message, progress));
       const agreed = wanted() && (await this.saved?.turns?.agree(unsent, url) ?? url);
       if (!agreed || !wanted()) return false;

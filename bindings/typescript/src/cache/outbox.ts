@@ -60,7 +60,11 @@ export class Outbox implements Keeper {
     release: (packet) => void (this.wanted.delete(packet.clientMsgNo) && this.refresh()),
     file: async ({ clientMsgNo }) => {
       const row = this.rowOf(clientMsgNo) ?? this.unsaved.get(clientMsgNo);
-      return row?.file && this.files.copy(row);
+      const copy = row?.file && await this.files.copy(row);
+      // A tab that died may have sent the message before it could save the file.
+      const isLost = row && !copy && !this.authored.has(clientMsgNo);
+      if (isLost) await this.onServer(clientMsgNo, new this.context.sdk.Channel(row.channelID, row.channelType));
+      return copy;
     },
     agree: (unsent, url) => this.agree(unsent, url),
   };
@@ -214,19 +218,22 @@ export class Outbox implements Keeper {
     return rows.some((row, i) => i < place && row.reason === undefined && !this.isKnown(row) && chatOf(row) === chatOf(rows[place]));
   }
 
+  /** If the server has the message already, this ends it and returns its file id. */
+  private async onServer(no: string, channel: wk.Channel): Promise<string | undefined> {
+    const { context } = this;
+    const { messages = [] } = await context.post<{ messages?: MessageRow[] }>('/messages', channel, { client_msg_nos: [no] })
+      .catch((error) => (error instanceof ApiError && !error.temporary ? { messages: [] } : Promise.reject(error)));
+    const [own, row] = [messages.find(({ from_uid: uid }) => uid === context.im.config.uid), this.rowOf(no)];
+    if (own) this.listener?.({ rows: [], ended: new Map([[no, { messageID: own.message_idstr, messageSeq: Number(own.message_seq), url: urlIn(own, row) }]]) });
+    return own && urlIn(own, row);
+  }
+
   // If the storage fails here, two tabs may each hold an id of their own. The message's author then goes first, and
   // each tab asks the server whether it has the message already.
   private async agree({ packet: { clientMsgNo: no }, message: { channel } }: Unsent, url: string): Promise<string> {
     const { context } = this;
-    const onServer = async (): Promise<string | undefined> => {
-      const { messages = [] } = await context.post<{ messages?: MessageRow[] }>('/messages', channel, { client_msg_nos: [no] })
-        .catch((error) => (error instanceof ApiError && !error.temporary ? { messages: [] } : Promise.reject(error)));
-      const [own, row] = [messages.find(({ from_uid: uid }) => uid === context.im.config.uid), this.rowOf(no)];
-      if (own) this.listener?.({ rows: [], ended: new Map([[no, { messageID: own.message_idstr, messageSeq: Number(own.message_seq), url: urlIn(own, row) }]]) });
-      return own && urlIn(own, row);
-    };
     if (!this.rowOf(no)) return url;
-    const stored = this.isShared(no) && await onServer();
+    const stored = this.isShared(no) && await this.onServer(no, channel);
     if (stored) return stored;
     const row = this.rowOf(no);
     if (row && !row.url) this.puts.set(no, { ...row, url });
@@ -236,7 +243,7 @@ export class Outbox implements Keeper {
       await new Promise((done) => setTimeout(done, AGREE_MS));
       await this.refresh();
     }
-    return await onServer() ?? this.rowOf(no)?.url ?? url;
+    return await this.onServer(no, channel) ?? this.rowOf(no)?.url ?? url;
   }
 
   private async exchange(): Promise<void> {

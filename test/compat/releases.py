@@ -1,4 +1,5 @@
 """The released builds, and test servers that can switch between them and the current build."""
+import functools
 import importlib.util
 import os
 import pathlib
@@ -53,6 +54,15 @@ LONG = bool(os.environ.get("LONG"))
 def long(test):
     """Tags a slow test of an older release, which only `make compat LONG=1` runs."""
     return test if LONG else None
+
+
+def from_a_lower_level(test):
+    """Tags a test that needs an older feature level.  In place of a release with today's, it gets the last one before that."""
+    @functools.wraps(test)
+    def with_that_release(self):
+        self.old = [release for release in NUMBERED if release.level <= min(self.old.level, LEVEL - 1)][-1]
+        test(self)
+    return with_that_release
 
 
 def run(*argv, code=0, **more):

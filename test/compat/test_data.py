@@ -2,7 +2,7 @@
 import gzip
 import shutil
 
-from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, V0_3, Case, command, start, status
+from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, V0_3, Case, command, from_a_lower_level, start, status
 
 
 def export(program, node, name):
@@ -55,6 +55,7 @@ class Folders(FirstRelease):
             verify()
         self.assertEqual(export(self.old.server, node, "old"), export(NEW, node, "new"))
 
+    @from_a_lower_level
     def test_upgrade_survives_a_kill_and_locks_the_old_release_out(self):
         node = start(self.old.server, self.node())
         verify = self.fill(node)
@@ -115,6 +116,7 @@ class Copies(Case):
         command(NEW, start(NEW, node), "restore", folder, "--online")
         verify()
 
+    @from_a_lower_level
     def test_a_backup_of_the_new_level_needs_the_new_release(self):
         node = self.node()
         folder, verify = self.backup(NEW, node)

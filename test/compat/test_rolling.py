@@ -4,7 +4,7 @@ import re
 import shutil
 
 from load import Load
-from releases import LEVEL, NEW, V0_1, Case, command, console, launch, long, run, srv, start, status, three, wkproto
+from releases import LEVEL, NEW, V0_1, Case, command, console, from_a_lower_level, launch, long, run, srv, start, status, three, wkproto
 
 # isort: split
 import checksums
@@ -70,9 +70,10 @@ class Rolling(Clusters):
         self.assertEqual(checksums.problems(cluster.nodes), [])
         for node in cluster.nodes:
             node.kill()
-            self.assert_old_release_refuses(node)
-        for node in cluster.nodes:
-            launch(NEW, node)
+            if self.old.level < LEVEL:
+                self.assert_old_release_refuses(node)
+        for node in cluster.nodes:    # without a new level, the way back stays open
+            launch(NEW if self.old.level < LEVEL else old, node)
         cluster.wait()
         self.settle(cluster, LEVEL)
         load.verify()
@@ -88,6 +89,7 @@ class Rolling(Clusters):
         fragile = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "slotReplicaCount": 1}})
         says(fragile.nodes[0], 1, "slots would have no majority without it")
 
+    @from_a_lower_level
     def test_upgrade_names_the_member_that_prevents_it(self):
         cluster = self.cluster(NEW, self.old.server)
         first, second, third = cluster.nodes
@@ -139,6 +141,7 @@ class Mixed(Clusters):
         self.settle(cluster, self.old.level)
         verify()
 
+    @from_a_lower_level
     def test_retention_waits_for_the_last_old_node_and_not_for_the_upgrade(self):
         """An old node cannot report its limits, so the others cannot tell what it wants to keep."""
         cluster = three.Cluster({"cluster": {"slotCount": trimming.SLOTS}, "retention": {"on": True, "scanInterval": "1s"}})
@@ -159,6 +162,7 @@ class Mixed(Clusters):
         start(NEW, old)
         trimming.await_lengths(old, 3)
 
+    @from_a_lower_level
     def test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node(self):
         cluster = self.cluster(NEW, NEW)
         late = cluster.nodes[2]

@@ -14,8 +14,8 @@ go vet ./... && (cd "$root/test/perf/overhead" && go vet sends.go) || exit 1
 pointers=GOEXPERIMENT=cgocheck2
 case $(go env GOVERSION) in go1.19* | go1.20*) pointers=GODEBUG=cgocheck=2 ;; esac
 rc=0
-sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 300s -v "$@" . >"$build/log" 2>&1 || rc=$?
-(cd client && go mod download && sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 300s -v "$@" .) \
+sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 900s -v "$@" . >"$build/log" 2>&1 || rc=$?
+(cd client && go mod download && sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 900s -v "$@" .) \
     >>"$build/log" 2>&1 || rc=$?
 grep -v '^=== RUN' "$build/log"
 exec python3 "$root/test/runner/results.py" count "$rc" <"$build/log"

@@ -1,6 +1,5 @@
 """Erasing a user, and scrubbing the bytes from the data folders."""
 import contextlib
-import mmap
 import shutil
 import unittest
 
@@ -21,10 +20,8 @@ def files_with(node, text):
     found = []
     for path in node.root.rglob("*"):
         with contextlib.suppress(FileNotFoundError):
-            if path.is_file() and path.stat().st_size:
-                with path.open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
-                    if data.find(text.encode()) >= 0:
-                        found.append(path)
+            if path.is_file() and text.encode() in path.read_bytes():    # not mapped, because the node may shorten it
+                found.append(path)
     return found
 
 

@@ -42,7 +42,7 @@ test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 .PHONY: asan-build unit-asan sanitized-unit server-asan server-tsan
 UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
 asan-build:
-	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address build/address/wkim-server $(UNIT_BIN:$(B)/%=build/address/%)
+	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address build/address/wkim-server
 
 unit-asan: test-deps ## unit tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=address sanitized-unit

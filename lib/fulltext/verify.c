@@ -6,7 +6,7 @@
 
 #define PAGE_BYTES_MAX (32U << 20)
 #define MESSAGE_BYTES (1U << 20) /* that one under way counts for against bytes_max */
-#define PAGE_COPIES 3 /* as values, and as a text that grows by doubling */
+#define PAGE_COPIES 3            /* as values, and as a text that grows by doubling */
 /* A link ends when 64 MiB wait for it, and all hits may be large and on one node.  So the 32
  * searches of a node share this many messages under way, and beyond that each asks for one. */
 #define FETCHING_MAX 24U

@@ -43,5 +43,5 @@ int wk_transport_add(struct wk_rpc_transport *t, const struct wk_job *job, wkim_
 /* Refuses new calls, waits for the others, and fails those that are left. */
 void wk_transport_stop(struct wk_rpc_transport *t, int timeout_ms);
 size_t wk_transport_urls(const struct wk_rpc_transport *t); /* how many it has */
-void wk_transport_free(struct wk_rpc_transport *t); /* NULL allowed */
+void wk_transport_free(struct wk_rpc_transport *t);         /* NULL allowed */
 #endif

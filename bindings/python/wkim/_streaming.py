@@ -91,11 +91,11 @@ class Lane:
         """A snapshot that the server refuses if somebody else has changed the text."""
         return {**self.snapshot(), "append_only": True}
 
-    def final(self, moderated: bool) -> Fields:
+    def final(self) -> Fields:
         """An empty final text would withdraw what somebody else has written."""
         if not self.text or self.shared:
             return {}
-        return {"append_only": not moderated, "payload": {"snapshot": self.snapshot()["payload"]}}
+        return {"payload": {"snapshot": self.snapshot()["payload"]}}
 
 
 class Stopped(Exception):
@@ -224,8 +224,12 @@ class Answer:
         return await self._end(self._main, kind)
 
     async def _end(self, lane: Lane, kind: str) -> str:
+        def final() -> Fields:
+            fields = lane.final()
+            return fields and {**fields, "append_only": not self._moderated}
+
         try:
-            status = await self._post(lane, kind, lambda: lane.final(self._moderated))
+            status = await self._post(lane, kind, final)
             return await self._post(lane, kind) if status == "text_replaced" else status
         except Error as error:
             if error.code != Err.ETOOBIG:

@@ -20,7 +20,7 @@ ci-build:
 .PHONY: quick
 QUICK_BIN := $(filter $(addprefix $(B)/test/,unit/proto/% unit/session/% unit/raft/% unit/config/% unit/im/message/% scenario/%),$(TEST_BIN))
 QUICK_API := test_http_v2 test_scenarios test_client_api test_websocket
-quick: test-deps ## a first answer in about two minutes on a built tree; make check is the full one
+quick: test-deps ## a first answer in about a minute on a built tree; make check is the full one
 	@$(MAKE) -s -j$(JOBS) --no-print-directory server $(SIMS) $(QUICK_BIN)
 	@WKIM_TEST_TAGS= JOBS=$(JOBS) sh test/suites.sh "python3 test/tidy/tidy.py" "sh test/run.sh $(QUICK_BIN)" "sh test/sim/run.sh $(B) 1 10 10" \
 	  "sh test/network.sh --if-root python3 test/api/run.py --quick test_docs $(QUICK_API)"

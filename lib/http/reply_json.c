@@ -21,13 +21,13 @@ static void json_add_thread(struct wk_jsonbuf *b, const wkim_thread *thread)
     wk_jsonbuf_lit(b, "}}");
 }
 
-void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
-                            wkim_slice reader)
+static void json_put_messages(struct wk_jsonbuf *b, const wkim_reply *r, size_t first, size_t n,
+                              const wkim_updates *counts, wkim_slice reader)
 {
-    size_t n = wkim_reply_count(r), next = 0;
+    size_t next = 0;
 
     wk_jsonbuf_char(b, '[');
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = first; i < first + n; i++) {
         const wkim_message *m = wkim_reply_message(r, i);
 
         wk_message_json_for(b, m, reader);
@@ -44,19 +44,51 @@ void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wki
     wk_jsonbuf_char(b, ']');
 }
 
-void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r,
-                         const wkim_updates *counts, wkim_slice reader)
+void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
+                            wkim_slice reader)
+{
+    json_put_messages(b, r, 0, wkim_reply_count(r), counts, reader);
+}
+
+/* The library's max_bytes cannot do this: it counts stored bytes, and drops the text of streamed
+ * answers that do not fit.  Here they are measured as they will be sent, and stay whole. */
+static size_t json_count_fitting(const wkim_reply *r, wkim_slice reader, struct wk_page_limit limit)
+{
+    const size_t count = wkim_reply_count(r);
+    struct wk_jsonbuf text;
+    size_t n = 0;
+
+    if (!limit.bytes || count < 2)
+        return count;
+    wk_jsonbuf_init(&text);
+    for (; n < count; n++) {
+        const size_t i = limit.descending ? count - 1 - n : n;
+
+        wk_message_json_for(&text, wkim_reply_message(r, i), reader);
+        if (text.failed || text.n > limit.bytes)
+            break;
+    }
+    wk_jsonbuf_fini(&text);
+    return n ? n : 1;
+}
+
+uint64_t wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end,
+                             const wkim_reply *r, const wkim_updates *counts, wkim_slice reader,
+                             struct wk_page_limit limit)
 {
     const wkim_page *page = r ? wkim_reply_page(r) : NULL;
+    const size_t count = r ? wkim_reply_count(r) : 0;
+    const size_t n = r ? json_count_fitting(r, reader, limit) : 0;
+    const size_t first = limit.descending ? count - n : 0;
 
     wk_jsonbuf_lit_u64(b, "\"start_message_seq\":", start);
     wk_jsonbuf_lit_u64(b, ",\"end_message_seq\":", end);
-    wk_jsonbuf_lit_u64(b, ",\"more\":", page && page->more);
+    wk_jsonbuf_lit_u64(b, ",\"more\":", n < count || (page && page->more));
     wk_jsonbuf_lit(b, ",\"messages\":");
-    if (r)
-        wk_reply_json_messages(b, r, counts, reader);
-    else
-        wk_jsonbuf_lit(b, "[]");
+    json_put_messages(b, r, first, n, counts, reader);
+    if (n == count)
+        return 0;
+    return wkim_reply_message(r, limit.descending ? first : n - 1)->message_seq;
 }
 
 void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more)

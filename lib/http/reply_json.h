@@ -14,9 +14,16 @@ struct wk_req;
 /* All messages of the answer as an array; with their reactions unless counts is NULL. */
 void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
                             wkim_slice reader);
-/* The members of an object that tell of a range: its ends, `more`, the messages.  r NULL: none. */
-void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r,
-                         const wkim_updates *counts, wkim_slice reader);
+/* Ends a page early.  Zeros keep all of it. */
+struct wk_page_limit {
+    size_t bytes;    /* of its messages as JSON, without reactions; one message always fits */
+    bool descending; /* the page was read from its newest message back */
+};
+/* The members of an object that tell of a range: its ends, `more`, the messages.  r NULL: none.
+ * Returns the message_seq with which the limit has ended the page, or 0 if all of it fits. */
+uint64_t wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end,
+                             const wkim_reply *r, const wkim_updates *counts, wkim_slice reader,
+                             struct wk_page_limit limit);
 /* Appends further members of item i. */
 typedef void wk_extras_fn(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
                           const struct wk_req *req);

@@ -5,6 +5,7 @@
 #include "http/api/channel_body.h"
 #include "http/api/conv_extras.h"
 #include "http/message_json.h"
+#include "http/preview.h"
 #include "http/render.h"
 #include "http/reply_json.h"
 #include "http/route.h"
@@ -19,6 +20,12 @@ struct list_body {
     int64_t limit, completed_coverage;
     const json_t *enforce, *include_profiles;
     struct wk_objects channels;
+    uint32_t preview_bytes;
+};
+
+struct list_call {
+    struct wk_http_call call; /* first */
+    uint32_t preview_bytes;
 };
 
 #define F(name, kind) WK_FIELD(struct list_body, name, kind)
@@ -29,26 +36,30 @@ static const struct wk_field list_fields[] = {
     F(cursor, STR),
     F(completed_coverage, I64),
     F(limit, I64),
+    WK_FIELD_WITH(struct list_body, preview_bytes, U32, WK_FIELD_ADDED(8)),
 };
 static const struct wk_field retry_fields[] = {
     F(uid, STR),
     F(enforce, BOOL),
     F(include_profiles, BOOL),
     WK_CHANNEL_NAMES(struct list_body, channels),
+    WK_FIELD_WITH(struct list_body, preview_bytes, U32, WK_FIELD_ADDED(8)),
 };
 #undef F
 WK_BODY(conversation_list, "conversationListReq", list_fields);
 WK_BODY(conversation_retry, "conversationRetryReq", retry_fields);
 
-static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_reply *reply, size_t at)
+static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_message *whole, size_t max)
 {
-    const wkim_message *m = wkim_reply_recent(reply, at, 0);
+    struct wk_preview preview;
+    const wkim_message *m = &preview.message;
 
     wk_jsonbuf_lit(b, ",\"last_message\":");
-    if (!m) {
+    if (!whole) {
         wk_jsonbuf_lit(b, "null");
         return;
     }
+    b->failed |= wk_preview_init(&preview, whole, max) != WKIM_OK;
     wk_jsonbuf_lit(b, "{\"message_id\":");
     wk_jsonbuf_i64(b, m->message_id);
     wk_jsonbuf_lit(b, ",\"message_idstr\":\"");
@@ -71,11 +82,12 @@ static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_reply *reply,
         wk_jsonbuf_char(b, ',');
         wk_jsonbuf_raw(b, (const char *)m->events.p, m->events.n);
     }
-    wk_jsonbuf_char(b, '}');
+    wk_jsonbuf_lit(b, preview.truncated ? ",\"truncated\":true}" : "}");
+    wk_preview_fini(&preview);
 }
 
 static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i,
-                         const wkim_conversation *c, const struct wk_req *r)
+                         const wkim_conversation *c, const struct list_call *l)
 {
     wk_jsonbuf_lit(b, "{\"channel_id\":");
     wk_jsonbuf_str(b, c->channel_id);
@@ -87,8 +99,8 @@ static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i
         wk_jsonbuf_lit(b, ",\"unread\":");
         wk_jsonbuf_i64(b, c->unread);
         wk_reply_json_settings(b, wkim_reply_conversation_settings(reply, i));
-        wk_conv_extras(b, reply, i, r);
-        conv_put_last_message(b, reply, i);
+        wk_conv_extras(b, reply, i, l->call.req);
+        conv_put_last_message(b, wkim_reply_recent(reply, i, 0), l->preview_bytes);
     } else if (c->state == WKIM_CONVERSATION_DELETED) {
         wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":", c->deleted_to_seq);
         wk_jsonbuf_lit_u64(b, ",\"deleted_at\":", c->updated_ms);
@@ -97,24 +109,27 @@ static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i
 }
 
 static void conv_put_state(struct wk_jsonbuf *b, const wkim_reply *reply, const char *name,
-                           uint8_t state, const struct wk_req *r)
+                           uint8_t state, const struct list_call *l)
 {
     wk_jsonbuf_lit(b, name);
     for (size_t i = 0; i < wkim_reply_count(reply); i++) {
         const wkim_conversation *c = wkim_reply_conversation(reply, i);
 
         if (c->state == state)
-            conv_put_one(b, reply, i, c, r);
+            conv_put_one(b, reply, i, c, l);
     }
     wk_jsonbuf_chop(b, ',');
     wk_jsonbuf_char(b, ']');
 }
 
-static void conv_put_states(struct wk_jsonbuf *b, const wkim_reply *reply, const struct wk_req *r)
+static void conv_put_states(struct wk_jsonbuf *b, const wkim_reply *reply,
+                            const struct wk_http_call *c)
 {
-    conv_put_state(b, reply, "{\"conversations\":[", WKIM_CONVERSATION_LIVE, r);
-    conv_put_state(b, reply, ",\"deletes\":[", WKIM_CONVERSATION_DELETED, r);
-    conv_put_state(b, reply, ",\"unresolved\":[", WKIM_CONVERSATION_UNRESOLVED, r);
+    const struct list_call *l = (const struct list_call *)c;
+
+    conv_put_state(b, reply, "{\"conversations\":[", WKIM_CONVERSATION_LIVE, l);
+    conv_put_state(b, reply, ",\"deletes\":[", WKIM_CONVERSATION_DELETED, l);
+    conv_put_state(b, reply, ",\"unresolved\":[", WKIM_CONVERSATION_UNRESOLVED, l);
 }
 
 static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
@@ -123,7 +138,7 @@ static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
     const wkim_coverage *coverage = wkim_reply_coverage(reply);
     const wkim_slice cursor = wkim_reply_page(reply)->cursor;
 
-    conv_put_states(b, reply, c->req);
+    conv_put_states(b, reply, c);
     if (cursor.n) {
         wk_jsonbuf_lit(b, ",\"next_cursor\":");
         wk_jsonbuf_str(b, cursor);
@@ -148,6 +163,20 @@ static bool conv_ready(struct wk_req *r, struct list_body *b)
 
     return wk_enforce_by_default(r, &b->enforce, b->uid) &&
            wk_conv_extras_begin(r, &profiles);
+}
+
+/* NULL: the request is answered. */
+static struct wk_http_call *conv_call(struct wk_req *r, const struct list_body *b)
+{
+    struct list_call *l = wk_req_alloc(r, sizeof(*l));
+
+    if (!l) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return NULL;
+    }
+    l->call.req = r;
+    l->preview_bytes = b->preview_bytes;
+    return &l->call;
 }
 
 void wk_api_conversation_list(struct wk_req *r)
@@ -177,18 +206,22 @@ void wk_api_conversation_list(struct wk_req *r)
                                          .cursor = b.cursor,
                                          .coverage_ms = (uint64_t)b.completed_coverage,
                                          .limit = (uint32_t)b.limit};
-    int rc = wkim_conversation_list(wk_req_node(r), &page, wk_req_queue(r), WKIM_TAG(&r->call));
+    struct wk_http_call *call = conv_call(r, &b);
+
+    if (!call)
+        return;
+    int rc = wkim_conversation_list(wk_req_node(r), &page, wk_req_queue(r), WKIM_TAG(call));
 
     if (rc == WKIM_EINVAL)
         wk_answer_error(r, "cursor is not one of this uid");
     else
-        wk_req_call(&r->call, conv_on_list, rc);
+        wk_req_call(call, conv_on_list, rc);
 }
 
 static void conv_render_retry(struct wk_jsonbuf *b, const struct wk_http_call *c,
                               const wkim_reply *reply)
 {
-    conv_put_states(b, reply, c->req);
+    conv_put_states(b, reply, c);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -227,9 +260,9 @@ void wk_api_conversation_retry(struct wk_req *r)
     const wkim_conversation_page page = {.size = sizeof(page), .uid = b.uid, .channels = p,
                                          .n_channels = b.channels.n,
                                          .enforce = json_is_true(b.enforce)};
+    struct wk_http_call *call = p ? conv_call(r, &b) : NULL;
 
-    if (p)
-        wk_req_call(&r->call, conv_on_retry,
-                    wkim_conversation_list(wk_req_node(r), &page, wk_req_queue(r),
-                                           WKIM_TAG(&r->call)));
+    if (call)
+        wk_req_call(call, conv_on_retry,
+                    wkim_conversation_list(wk_req_node(r), &page, wk_req_queue(r), WKIM_TAG(call)));
 }

@@ -24,6 +24,7 @@
 #define CHANNEL_EMPTY "channel_id不能为空"
 #define LIMIT_MAX 10000
 #define LIMIT_DEFAULT 100
+#define PAGE_BYTES_MIN 4096
 
 struct range_body {
     wkim_slice login_uid, channel_id, event_summary_mode, view;
@@ -31,6 +32,7 @@ struct range_body {
     int64_t limit, pull_mode, include_event_meta;
     struct wk_strs include;
     const json_t *enforce;
+    uint32_t page_bytes;
     uint8_t channel_type;
     bool by_default; /* the request has no `enforce` */
 };
@@ -45,6 +47,7 @@ static const struct wk_field range_fields[] = {
     WK_FIELD_WITH(struct range_body, event_summary_mode, STR, WK_FIELD_TEXT),
     WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED(2)),
     WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED(2)),
+    WK_FIELD_WITH(struct range_body, page_bytes, U32, WK_FIELD_ADDED(8)),
 };
 #undef F
 WK_BODY(messagesync, "channelMessageSyncReq", range_fields);
@@ -67,11 +70,13 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
                               const wkim_reply *reply)
 {
     const struct range_state *s = c->req->state;
+    const bool descending = s->body.pull_mode != 1 || (!s->start && !s->end);
+    const struct wk_page_limit limit = { .bytes = s->body.page_bytes, .descending = descending };
 
     wk_jsonbuf_char(b, '{');
-    wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts,
-                        wk_req_reader(c->req, s->body.login_uid));
-    wk_view_put_through(b, s->chosen, reply);
+    const uint64_t cut_at = wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts,
+                                                wk_req_reader(c->req, s->body.login_uid), limit);
+    wk_view_put_through(b, s->chosen, reply, cut_at);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -156,6 +161,8 @@ void wk_api_messagesync(struct wk_req *r)
 
     if (!s)
         return;
+    if (b.page_bytes && b.page_bytes < PAGE_BYTES_MIN)
+        b.page_bytes = PAGE_BYTES_MIN;
     s->body = b;
     /* Here a person channel is named by its peer only, an agent channel by its stored id only. */
     const bool enforce = json_is_true(b.enforce);

@@ -187,9 +187,10 @@ static void many_put_ranged(struct wk_jsonbuf *b, const struct many *m, const st
 {
     many_put_key(b, it);
     wk_jsonbuf_char(b, ',');
-    wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply, it->reactions.counts,
-                        m->viewer.n && it->login_uid.n ? it->login_uid : m->viewer);
-    wk_view_put_through(b, it->chosen, reply);
+    (void)wk_reply_json_range(
+        b, it->start_message_seq, it->end_message_seq, reply, it->reactions.counts,
+        m->viewer.n && it->login_uid.n ? it->login_uid : m->viewer, (struct wk_page_limit){ 0 });
+    wk_view_put_through(b, it->chosen, reply, 0);
     if (error) {
         wk_jsonbuf_lit(b, ",\"error\":");
         wk_jsonbuf_cstr(b, error);

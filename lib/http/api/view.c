@@ -44,8 +44,11 @@ void wk_view_apply(const struct wk_req *r, wkim_message_range *range, struct wk_
     range->with_reactions = (range->view || range->with_threads) && bits & WKIM_INCLUDE_REACTIONS;
 }
 
-void wk_view_put_through(struct wk_jsonbuf *b, struct wk_view chosen, const wkim_reply *reply)
+void wk_view_put_through(struct wk_jsonbuf *b, struct wk_view chosen, const wkim_reply *reply,
+                         uint64_t cut_at)
 {
-    if (chosen.view)
-        wk_jsonbuf_member_u64(b, "through_seq", reply ? wkim_reply_page(reply)->through_seq : 0);
+    if (!chosen.view)
+        return;
+    const uint64_t read_to = reply ? wkim_reply_page(reply)->through_seq : 0;
+    wk_jsonbuf_member_u64(b, "through_seq", cut_at ? cut_at : read_to);
 }

@@ -20,7 +20,9 @@ bool wk_view_choose(struct wk_req *r, struct wk_view *out, wkim_slice name, uint
  * wk_reactions_fetch, which works at every feature level. */
 void wk_view_apply(const struct wk_req *r, wkim_message_range *range, struct wk_view chosen,
                    const struct wk_strs *include);
-/* Adds through_seq to the open object of a view's page.  reply is NULL without a page. */
-void wk_view_put_through(struct wk_jsonbuf *b, struct wk_view chosen, const wkim_reply *reply);
+/* Adds through_seq to the open object of a view's page.  reply is NULL without a page.  cut_at is
+ * the result of wk_reply_json_range. */
+void wk_view_put_through(struct wk_jsonbuf *b, struct wk_view chosen, const wkim_reply *reply,
+                         uint64_t cut_at);
 
 #endif

@@ -209,6 +209,7 @@ streamCache:                      # events on messages
   cleanupInterval: 5m             # how often idle streams are removed from memory
   #chunkInactivityTimeout: 45s    # ends a stream without an event for this long; default: never
 messageRetry:
+  #on: true                       # false: a connection gets each message only once
   interval: 60s                   # send again when the client does not acknowledge
   scanInterval: 30s
   maxCount: 5

@@ -226,6 +226,7 @@ struct wk_node_settings {
     bool suspends_when_full;       /* its client ports, with `defaults: 0.7` */
     bool reads_only_seen;          /* `defaults: 0.7`: see wk_send_read_flag */
     bool room_updates;             /* the switch roomUpdates */
+    bool retry_on;                 /* messageRetry.on */
     bool easy_sdk;                 /* the switch easySdk */
     bool camel_case_only;          /* JSON-RPC ignores names in snake_case, as 0.6.0 did */
     bool easy_sdk_binary;          /* the same for JSON-RPC in binary frames */

@@ -150,6 +150,7 @@ static void encode_recv_params(struct wk_buf *out, const struct wk_recv *r, uint
 {
     const bool names_system = dialect & WK_JSON_VERSION_3 && r->channel_id.n == 0 &&
                               r->channel_type == WKIM_CHANNEL_PERSON;
+    const bool from_system = dialect & WK_JSON_VERSION_3 && r->from_uid.n == 0;
 
     encode_member_header(out, flags, true, dialect);
     encode_member_setting(out, r->setting, dialect);
@@ -167,7 +168,7 @@ static void encode_recv_params(struct wk_buf *out, const struct wk_recv *r, uint
     encode_member_text(out, "channelId", names_system ? WK_LIT(WKIM_SYSTEM_UID) : r->channel_id);
     encode_member_u64(out, "channelType", r->channel_type);
     encode_member_text_unless_empty(out, "topic", r->topic);
-    encode_member_text(out, "fromUid", r->from_uid);
+    encode_member_text(out, "fromUid", from_system ? WK_LIT(WKIM_SYSTEM_UID) : r->from_uid);
     encode_member_payload(out, r->payload, dialect);
 }
 

@@ -74,6 +74,7 @@ class Settings:
             "mode": "release",
             "compat": ["wukongim3", "easySdk"],
             "tokenAuthOn": True,
+            "messageRetry.on": False,  # version 3 never repeats a message on an open connection
             "httpAddr": "127.0.0.1:5001",
             "demo.on": False,
             "manager.on": bool(old.get("manager.listen_addr")),

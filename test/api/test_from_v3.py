@@ -111,7 +111,8 @@ class Settings(Folder):
         (self.dir / "old.toml").write_text("".join(lines) + "[presence]\nroute_ttl = '90s'\n")
         convert = *TOOL, "config", "old.toml", "--out", "wk.yaml"
         self.assertIn("not carried: [presence] route_ttl", self.command(0, *convert))
-        self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old/wkim", "cluster.seed": "127.0.0.1:7011"})
+        self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old/wkim", "cluster.seed": "127.0.0.1:7011",
+                                                            "messageRetry.on": "false"})
         self.assertIn("exists", self.command(2, *convert))
 
     def convert(self, code: int, text: str) -> tuple[str, str]:

@@ -185,5 +185,24 @@ class Everybody(Node):
         self.assertEqual(self.refused(path, **ROOM, send_ban=0), (409, "channel_disbanded"))
 
 
+class Repeats(Node):
+    def test_without_repeats_a_message_comes_once_and_a_client_that_falls_behind_is_closed(self) -> None:
+        self.start(messageRetry={"on": False, "interval": "200ms", "scanInterval": "50ms"}, api={"metrics": True})
+        ann = self.login("ann", ack=False)
+        for seq in 1, 2, 3:
+            self.send("bob")
+            self.assertEqual(ann.wait("RECV")["messageSeq"], seq)
+        srv.eventually(lambda: self.assertRegex(self.ok("/metrics"), r"\nwkim_recvack_pending\S* 0\n"))
+        self.assertTrue(ann.ping())
+        self.assertIsNone(ann.wait("RECV", 0))
+        self.assertNotRegex(self.ok("/metrics"), r"\nwkim_retry_(exhausted_)?total\S* [1-9]")
+
+        self.start(messageRetry={"on": False, "interval": "1h"}, storage={"sync": False})
+        ann = self.login("ann", ack=False)
+        for _ in range(20):  # 16 MiB may be unacknowledged
+            self.ok("/message/send", from_uid="bob", **ROOM, payload="AAAA" * 330_000)
+        self.assertIsNotNone(ann.wait("CLOSED"))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -56,7 +56,7 @@ type Message struct {
 }
 
 // decodeMessage reads the params of "recv". With the server's switch easySdk, a payload can be a JSON
-// object and the system account's chat has a name. The app gets the same message from both forms.
+// object and the system account has a name. The app gets the same message from both forms.
 func decodeMessage(params []byte) (Message, error) {
 	var wire struct {
 		Message
@@ -66,6 +66,9 @@ func decodeMessage(params []byte) (Message, error) {
 	m := wire.Message
 	if m.Channel == systemChat {
 		m.Channel = Person("")
+	}
+	if m.From == systemUID {
+		m.From = ""
 	}
 	if err != nil || len(wire.Payload) == 0 {
 		return m, err

@@ -106,7 +106,7 @@ class Clients(Served):
         for payload in payloads:
             service.send("bob", payload)
             message = bob.receive(LIMIT)
-            self.assertEqual((message.payload, message.channel_id), (payload, "bob@"))
+            self.assertEqual((message.payload, message.channel_id, message.from_uid), (payload, "bob@", ""))
         self.assertRaisesRegex(wkim.Refused, "NOT_ALLOW_SEND", bob.send, "ann", "spam")
 
     def test_port_0_is_reported_advertised_and_no_change_for_a_reload(self):

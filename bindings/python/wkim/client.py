@@ -77,6 +77,8 @@ def _frame(text: str | bytes) -> dict[str, Any]:
     params = frame["params"] if frame.get("method") == "recv" else {}
     if (params.get("channelId"), params.get("channelType")) == (SYSTEM_UID, ChannelType.PERSON):
         params["channelId"] = ""
+    if params.get("fromUid") == SYSTEM_UID:
+        params["fromUid"] = ""
     return frame
 
 

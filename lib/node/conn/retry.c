@@ -1,4 +1,5 @@
-/* RECVs that wait for their RECVACK: a ring per connection, bounded. */
+/* RECVs that wait for their RECVACK: a ring per connection, bounded.  With messageRetry.on off they
+ * wait for one interval all the same, so that a client that falls behind is still closed. */
 #include "node/conn/conn.h"
 #include "base/hash.h"
 #include "im/recent.h"
@@ -206,7 +207,8 @@ void wk_conn_retry(struct wk_timer *t)
         struct wk_unacked *u = retry_at(c, i);
         if ((int32_t)(u->due_ms - now) > 0 || wk_session_state(c->session) != WK_SESSION_OPEN) {
             i++;
-        } else if (!retry_record(u, &r) || im_expired(c->shard->clock, &r, c->shard->wall_ms)) {
+        } else if (!c->node->set.retry_on || !retry_record(u, &r) ||
+                   im_expired(c->shard->clock, &r, c->shard->wall_ms)) {
             retry_drop(c, i);
         } else if (retry_is_exhausted(c, u)) {
             wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);

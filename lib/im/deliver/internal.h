@@ -145,6 +145,7 @@ struct im_walk { /* on one shard */
     bool lent;                   /* the memory is its maker's */
     uint32_t batch, batch_bytes; /* for im_push, in the first walk of a convoy */
     uint32_t pushed;             /* connections that got it */
+    uint64_t due_ms;             /* until then it waits for others to share its writes */
     /* With other nodes (post.c). */
     struct im_delivery *delivery; /* counted; NULL: alone */
     struct wk_list posted;        /* im_posts.open or settling */
@@ -194,7 +195,8 @@ void im_pushed_choose(struct wk_shard *s, struct im_walk *w); /* sets takes, whe
 bool im_pushed_give(const struct im_walk *w, size_t i, struct im_conn **found);
 
 /* viewed.c: a parcel for the viewers of a live channel.  @shard of the walk */
-uint64_t im_viewed_due_ms(const struct im_walk *w); /* when a queued walk should begin */
+/* Counts a walk that has arrived, and returns its due_ms.  0: it goes at once. */
+uint64_t im_viewed_due_ms(const struct wk_shard *s, const struct im_walk *w);
 bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w); /* false: nobody gets it */
 /* Gives n walks, linked from `first`, to the next viewer.  False: there is none left. */
 bool im_viewed_next(const struct wk_shard *s, const struct im_walk *first, uint32_t n);

@@ -6,13 +6,26 @@
 #define LATE_US 5000000 /* an overloaded shard leaves out what has waited so long */
 #define GATHER_MS_MAX 160u
 #define VIEWERS_PER_MS 10u
+#define RECENT_MAX 4 /* messages in the bucket, so that a burst is forgotten within 2 s */
 
-/* A write to a socket costs many times as much as a further message in it. */
-uint64_t im_viewed_due_ms(const struct im_walk *w)
+/* A write to a socket costs many times as much as a further message in it, so a message of a large
+ * room waits for others to share the write.  That pays only if others are likely to come.  Each
+ * message therefore adds two waits' worth of time to a bucket, which drains as time passes, and a
+ * room is busy while the bucket holds more than one message. */
+uint64_t im_viewed_due_ms(const struct wk_shard *s, const struct im_walk *w)
 {
-    const uint32_t ms = w->heavy ? w->parcel->live.viewers / VIEWERS_PER_MS : 0;
+    const struct im_parcel_live *live = &w->parcel->live;
+    struct wk_bucket *recent = im_viewers_recent(w->im, s, w->parcel->channel.base);
 
-    return w->parcel->live.came_us / 1000 + (ms < GATHER_MS_MAX ? ms : GATHER_MS_MAX);
+    if (!w->heavy || !recent)
+        return 0;
+    const uint64_t ms = live->viewers / VIEWERS_PER_MS;
+    const uint64_t wait_us = 1000 * (ms < GATHER_MS_MAX ? ms : GATHER_MS_MAX);
+    const uint64_t each_us = 2 * wait_us, held_us = wk_bucket_debt(recent, live->came_us);
+
+    if (held_us < RECENT_MAX * each_us)
+        wk_bucket_charge(recent, live->came_us, each_us);
+    return held_us > each_us ? (live->came_us + wait_us) / 1000 : 0;
 }
 
 bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w)

@@ -512,7 +512,7 @@ static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queu
     q->owed = 0;
     while (sh->walk_work < until && !wk_list_empty(&q->all)) {
         const struct im_walk *head = walk_head_of(q);
-        const uint64_t due_ms = !q->convoy && head->parcel->is_live ? im_viewed_due_ms(head) : 0;
+        const uint64_t due_ms = q->convoy ? 0 : head->due_ms;
         if (due_ms > s->now_ms && wk_timer_arm(&s->timers, &q->gather, due_ms) == WKIM_OK)
             return;
         if (!q->convoy)
@@ -628,6 +628,8 @@ static void walk_enqueue(struct wk_shard *s, struct walk_queue *q, struct im_wal
 
     q->shard = s;
     q->gather.fire = walk_gathered;
+    if (w->parcel->is_live)
+        w->due_ms = im_viewed_due_ms(s, w);
     if (wk_list_empty(&q->all))
         wk_list_push(&sh->walks_ready, &q->ready);
     wk_list_push(&q->all, &w->link);

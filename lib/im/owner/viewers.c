@@ -30,6 +30,7 @@ struct watched {
     uint64_t version, source_version; /* under which `checked` were judged */
     uint64_t settings;                /* a digest of those that the viewers know; 0: none yet */
     uint64_t last_id;                 /* of the newest stored message */
+    struct wk_bucket recent;          /* how busy it is (deliver/viewed.c) */
     uint32_t slot, n, reported;
     bool asking;
     uint8_t id[];
@@ -338,6 +339,14 @@ void im_viewers_free(struct im *im)
             viewers_forget(WK_CONTAINER(e, struct watched, entry));
         wk_map_fini(&im->shards[i].watched);
     }
+}
+
+struct wk_bucket *im_viewers_recent(const struct im *im, const struct wk_shard *s,
+                                    wkim_slice channel_id)
+{
+    struct watched *w = viewers_find(im, s, channel_id);
+
+    return w ? &w->recent : NULL;
 }
 
 bool im_viewers_take(const struct im *im, const struct wk_shard *s, wkim_slice channel_id,

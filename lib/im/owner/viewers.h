@@ -12,6 +12,9 @@ enum wk_call_result im_live_tell_handle(struct im *im, struct wk_call *c); /* se
 void im_viewers_gone(struct im_conn *c);
 void im_viewers_free(struct im *im);
 
+/* The bucket that measures how busy the channel is.  NULL: nobody watches it on this shard. */
+struct wk_bucket *im_viewers_recent(const struct im *im, const struct wk_shard *s,
+                                    wkim_slice channel_id);
 /* Whether the viewers get this copy.  If so, im_viewers_next starts again at the first. */
 bool im_viewers_take(const struct im *im, const struct wk_shard *s, wkim_slice channel_id,
                      const struct im_live_copy *copy);

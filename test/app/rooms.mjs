@@ -4,7 +4,8 @@ import { sleep } from '../sdk/server.mjs';
 import { eventually, test } from '../sdk/suite.mjs';
 import { App, same } from './client.mjs';
 
-const [RECV, SUB, SUBACK, EVENT] = [5, 10, 11, 12];
+const [RECV, RECVACK, SUB, SUBACK, EVENT] = [5, 6, 10, 11, 12];
+const DUP = 8;
 
 // Passes the packets of one type through `change`, which may return nothing. Returns a function that ends this.
 function intercept({ sdk: { connectManager } }, method, type, change) {
@@ -53,6 +54,38 @@ export async function rooms(run, server) {
       await joining.finally(() => other.chat.close());
     });
   }
+  await check('only what the server tracks is acknowledged', async () => {
+    const other = await new App(run, server).install(`acks-${run.name}`).synced();
+    const room = { channel_id: `acks-${run.name}`, channel_type: 9 };
+    const payload = Buffer.from(JSON.stringify({ type: 1, content: 'text' })).toString('base64');
+    let acks = 0;
+    const acksFor = async (header) => {
+      const [before, received] = [acks, other.texts().length];
+      await server.post('/message/send', { ...room, from_uid: 'host', payload, header });
+      await eventually('it arrives', () => other.texts().length > received);
+      return acks - before;
+    };
+    intercept(other, 'send', RECVACK, (data) => ++acks && data);
+    await server.post('/channel', { ...room, subscribers: [other.uid, 'host'] });
+    same(await acksFor({}), 1);
+    await server.post('/channel/info', { ...room, open: 1 });
+    await other.chat.rooms.join(room.channel_id);
+    same([await acksFor({}), await acksFor({ red_dot: 1 })], [0, 0]);
+
+    // The room closes, and the client does not know yet. Its subscriber gets ordinary messages.
+    intercept(other, 'onPacket', EVENT, () => undefined);
+    await server.post('/channel/info', { ...room, open: 0 });
+    same(await acksFor({ red_dot: 1 }), 1);
+    const restore = intercept(other, 'onPacket', RECV, (data) => Uint8Array.of(data[0] | DUP, ...data.slice(1)));
+    same(await acksFor({}), 1);
+    restore();
+
+    // It reconnects to a server that ignores SUB, as those before 0.5.0 do.
+    intercept(other, 'send', SUB, () => undefined);
+    await other.away(() => {});
+    same(await acksFor({}), 1);
+    other.chat.close();
+  });
   await check('a room shows recent history, then live messages, and fills a gap', async () => {
     await assert.rejects(chat.rooms.join(id), { code: 'join_refused', reason: 3 });
     await set({ open: 1, slow_mode: 3600 });

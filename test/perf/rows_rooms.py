@@ -1,20 +1,26 @@
-"""Live rooms beside core NATS, on one node and on three. The README describes the method."""
+"""Live rooms beside core NATS and the last release, on one node and on three. The README describes the method."""
 
 import contextlib
 import dataclasses
+import os
+import pathlib
 import resource
 import signal
+import statistics
 import time
 from collections.abc import Iterator
 
+from audience import Figure
 from loads import PAYLOAD_BYTES, SIDES
 from paired import Figures, Row, Run
-from programs import CoreNats, Failed, Node, Wkim
+from programs import BUILD, SERVER, CoreNats, Failed, Node, Wkim, srv
 from viewer import HEAP, NatsViewer, Viewer, open_room
 
 VIEWERS = 5000
 ROOMS = [f"room{i}" for i in range(11)]
 AT_ONCE = 64
+PAGES, PAGE_ROUNDS, PAGE_SECONDS = 1000, 3, 8
+RELEASE = pathlib.Path(os.environ.get("WKIM_BASELINE", BUILD / "baseline-38844edc/build/wkim-server"))
 
 
 @contextlib.contextmanager
@@ -87,6 +93,33 @@ def joins(run: Run) -> Figures:
     return {"join_us": 1e6 * cpu_s / further,
             **{f"viewer_{key}_bytes": (arrived[key] - before[key]) / count for key in before},
             **{f"sub_{key}_bytes": (joined[key] - arrived[key]) / further for key in before}}
+
+
+def watched_pages(folder: pathlib.Path, name: str, program: pathlib.Path, messages_per_s: int) -> Figures:
+    """Viewers like the adapter of the program's own release. That of 0.7.0 acknowledges every message."""
+    certificate, key = srv.certificate(folder)
+    server = Wkim(folder, name, 1, program, settings={"wssConfig.certFile": certificate, "wssConfig.keyFile": key})
+    try:
+        report = server.load("live", PAGE_SECONDS, "--members", PAGES, "--size", PAYLOAD_BYTES, "--rate", messages_per_s,
+                             *(() if program == RELEASE else ("--no-recvack",)), listener="wss")
+    finally:
+        server.nodes[0].stop(signal.SIGKILL)
+    return {"us_each": 1e6 * report["server_cores"] / report["deliveries_per_s"], "p50_ms": report["send_recv_us"]["p50"] / 1e3}
+
+
+def against_release(folder: pathlib.Path) -> Iterator[Figure]:
+    """The row `room` of `make perf-growth`."""
+    if not RELEASE.exists():
+        raise Failed(f"{RELEASE} is missing; `make perf-growth ARGS=room` builds it")
+    for rate, limits in (2, {"p50_ms": 0.33, "us_each": 0.65}), (10, {"us_each": 0.65}):
+        rounds = []
+        for number in range(PAGE_ROUNDS):
+            order = list({"build": SERVER, "release": RELEASE}.items())[::-1 if number % 2 else 1]
+            rounds.append({side: watched_pages(folder, f"room-{side}-{rate}-{number}", program, rate) for side, program in order})
+            print(f"  {rate} a second:", "; ".join(f"{side} {found['us_each']:.1f} µs a delivery, median {found['p50_ms']:.1f} ms"
+                                                   for side, found in sorted(rounds[-1].items())), flush=True)
+        for key, most in limits.items():
+            yield f"{key}_at_{rate}_ratio", statistics.median(pair["build"][key] / pair["release"][key] for pair in rounds), most
 
 
 def delivery_rows(name: str, messages_per_s: int) -> dict[str, Row]:

@@ -36,6 +36,8 @@ interface Room {
   callers?: { resolve: (channel: wk.Channel) => void; reject: (error: Error) => void }[];
   /** That of the unanswered SUB. */
   number?: string;
+  /** The server has admitted the present connection. */
+  admitted?: boolean;
   tries: number;
   timer?: ReturnType<typeof setTimeout>;
 }
@@ -63,14 +65,18 @@ export class Rooms {
   private ended = false;
 
   constructor(private readonly context: Context, private readonly sync: Sync, private readonly statuses: RoomStatuses) {
-    const { channelManager, connectManager, eventManager } = context.im;
+    const { channelManager, chatManager, connectManager, eventManager } = context.im;
     const onPacket = connectManager.onPacket.bind(connectManager);
     const passOn = channelManager.handleSuback.bind(channelManager);
+    const acknowledge = chatManager.sendRecvackPacket.bind(chatManager);
     const told = ({ type, dataJson }: wk.WKEvent): void => {
       const room = type === 'room_left' && dataJson?.reason && this.rooms.get(dataJson.channel_id);
       if (room && !room.number) this.fail(room, dataJson.reason);
     };
     context.replace(channelManager, 'handleSuback', (ack) => (ack.clientMsgNo.startsWith(PREFIX) ? this.answered(ack) : passOn(ack)));
+    context.replace(chatManager, 'sendRecvackPacket', (packet) => {
+      if (!this.isViewersCopy(packet)) acknowledge(packet);
+    });
     context.replace(connectManager, 'onPacket', (data) => {
       onPacket(data);
       if (data[0] >> 4 === PONG) this.ponged();
@@ -115,6 +121,15 @@ export class Rooms {
     await this.context.post('/messages/retention', new this.context.sdk.Channel(id, LIVE), { through_seq: throughSeq });
   }
 
+  /**
+   * Whether the message came to this connection as a viewer's. No server awaits a RECVACK for those, and reading one costs it nearly as
+   * much as the delivery. A room that was just closed sends its subscribers ordinary messages before `room_left` arrives. Those have
+   * a red dot, or else they come again with DUP.
+   */
+  private isViewersCopy({ channelID, channelType, reddot, dup, syncOnce }: wk.RecvPacket): boolean {
+    return channelType === LIVE && Boolean(this.rooms.get(channelID)?.admitted) && !reddot && !dup && !syncOnce;
+  }
+
   /** Returns the SUB's number, or undefined without a connection. */
   private send({ channelID, channelType }: wk.Channel, action: number): string | undefined {
     const { sdk, im: { connectManager } } = this.context;
@@ -156,7 +171,7 @@ export class Rooms {
     this.ended = state === 'kicked' || state === 'failed';
     for (const room of this.rooms.values()) {
       clearTimeout(room.timer);
-      Object.assign(room, { number: undefined, tries: 0 });
+      Object.assign(room, { number: undefined, admitted: false, tries: 0 });
       if (state === 'online') this.ask(room);
       else if (this.ended && room.callers) this.remove(room, cancelled('the connection has ended'));
     }
@@ -184,6 +199,7 @@ export class Rooms {
   private joined(room: Room): void {
     const { channel, callers } = room;
     room.callers = undefined;
+    room.admitted = true;
     this.context.joinedRooms.add(channel.channelID);
     callers?.forEach(({ resolve }) => resolve(channel));
     this.sync.rooms.add(channel);

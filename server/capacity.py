@@ -38,6 +38,7 @@ RATE_MIN = 10
 BISECTIONS = 2
 PAGE = 1000
 SATURATED = 0.9  # of a thread's time, or of a machine's cores
+THROTTLED = 0.8  # of a CPU limit, which applies to each tenth of a second and so holds up bursts below its mean
 BEHIND_S = 5  # the indexer lets changes wait for 2 s even when it is idle
 LATE_MS = 20  # a client that wakes up later than this is short of cores
 CHART_COLUMNS = 40
@@ -45,6 +46,7 @@ RATE_LIMITED = "22"
 DAMAGE = ("GAP", "REPEAT", "VERIFY", "SURPLUS_RECV", "PROTOCOL")  # failures of wkload that no overload excuses
 NOT_STARTED = ("SETUP", "CONNECT", "LOGIN")
 SEND_LIMITS = ('wkim_rate_limited_total{scope="send"}', 'wkim_budget_refused_total{budget="sends"}')
+SCRAPED = "scraped_s"  # beside the metrics: when they came
 BUSY = re.compile(r'wkim_thread_busy_ratio\{role="(.+)"\}')
 # Threads of low priority are left out, because they wait for a core whenever another thread wants it.
 ROLES = {"shard": "a shard", "stream": "a WebSocket and TLS thread", "http": "an HTTP thread", "log": "the log writer",
@@ -56,6 +58,21 @@ BACKLOGS = {"wkim_search_lag_seconds": "the search indexer", "wkim_webhook_oldes
 
 class Failure(Exception):
     """The measurement cannot go on."""
+
+
+def read_token() -> None:
+    """Removes the line end that a token from a file has, for wkload too."""
+    token = os.environ.pop("WKIM_TOKEN", "").strip()
+    if not token.isprintable():
+        raise Failure("WKIM_TOKEN contains a line break or another control character")
+    if token:
+        os.environ["WKIM_TOKEN"] = token
+
+
+def without_token(text: str) -> str:
+    """For text from outside: the error page of a proxy may quote the request's headers."""
+    token = os.environ.get("WKIM_TOKEN")
+    return text.replace(token, "[WKIM_TOKEN]") if token else text
 
 
 class Port:
@@ -79,17 +96,17 @@ class Port:
         connection = http.client.HTTPConnection(self.host, self.port, timeout=TIMEOUT_S)
         try:
             connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body).encode(),
-                               {"Content-Type": "application/json", **({"token": token} if token else {})})
+                               {"Content-Type": "application/json", **({"token": token.encode()} if token else {})})
             response = connection.getresponse()
             answer = response.read()
         except (OSError, ValueError, http.client.HTTPException) as error:
-            raise Failure(f"{self.name} does not answer {path}: {error}. {self.advice}") from None
+            raise Failure(f"{self.name} does not answer {path}: {without_token(str(error))}. {self.advice}") from None
         finally:
             connection.close()
         if response.status == 401:
             raise Failure(f"{self.name} needs its managerToken in WKIM_TOKEN")
         if response.status != 200:
-            said = " ".join(answer[:200].decode(errors="replace").split())
+            said = " ".join(without_token(answer.decode(errors="replace"))[:200].split())
             raise Failure(f"{self.name} answers {path} with {response.status}: {said}. {self.advice}")
         return answer
 
@@ -104,8 +121,8 @@ class Port:
 
     def metrics(self) -> Metrics:
         lines = self.call("/metrics").decode(errors="replace").splitlines()
-        pairs = (line.rpartition(" ") for line in lines if line.startswith(("wkim_", "system_cpu")))
-        return {name: float(value) for name, _, value in pairs}
+        pairs = (line.rpartition(" ") for line in lines if line.startswith(("wkim_", "system_cpu", "process_cpu")))
+        return {name: float(value) for name, _, value in pairs} | {SCRAPED: time.monotonic()}
 
 
 @dataclass
@@ -114,6 +131,7 @@ class Step:
     report: dict[str, Any] = field(default_factory=dict)  # wkload's
     scrapes: dict[str, list[Metrics]] = field(default_factory=lambda: defaultdict(list))  # by node
     stored: int = 0
+    limited: bool = False  # a limit on senders has refused something
 
     @property
     def latency_ms(self) -> float:
@@ -125,7 +143,7 @@ class Step:
         return int(self.report["acked"] - sum(self.report["refused"].values()))
 
     def failures(self, *kinds: str) -> list[str]:
-        return [f"{failure['first']} ({failure['count']:,} in all)"
+        return [f"{without_token(failure['first'])} ({failure['count']:,} in all)"
                 for kind, failure in self.report["failures"].items() if not kinds or kind in kinds]
 
     def growth(self, node: str, name: str) -> float:
@@ -135,6 +153,10 @@ class Step:
         """Leaves out the first scrape, whose ratios are from before the step."""
         later = self.scrapes[node][1:]
         return sum(metrics.get(name, 0) for metrics in later) / max(1, len(later))
+
+    def cores(self, node: str) -> float:
+        seconds = self.growth(node, SCRAPED)
+        return self.growth(node, "process_cpu_seconds_total") / seconds if seconds else 0
 
     def busiest(self) -> tuple[float, str]:
         found = [(self.mean(node, name), f"{ROLES[match[1]]} of {node}") for node, scrapes in self.scrapes.items()
@@ -242,7 +264,7 @@ class Cluster:
                 for line in process.stderr or ():
                     words = line.split()
                     if line.startswith("wkload"):
-                        complaints.append(line.strip())
+                        complaints.append(without_token(line.strip()))
                     progress(f"{step.rate:,} a second: {' '.join(words[:3])}")
                     if words[:1] in (["warm-up"], ["run"]) and time.monotonic() >= due:
                         self.scrape(step)
@@ -255,6 +277,9 @@ class Cluster:
         step.report = json.loads(report.read_text())
         if not step.report["sent"]:
             raise Failure("; ".join(step.failures(*NOT_STARTED) or step.failures() or complaints) + self.refusals())
+
+    def limited_sends(self) -> float:
+        return sum(metrics.get(name, 0) for metrics in map(Port.metrics, self.nodes) for name in SEND_LIMITS)
 
     def refusals(self) -> str:
         if any(node.metrics().get('wkim_rate_limited_total{scope="ip"}') for node in self.nodes):
@@ -287,8 +312,10 @@ class Cluster:
         step = Step(rate)
         progress.due = 0
         progress(f"{rate:,} a second: preparing {self.groups * self.options.members:,} users and their groups, one by one")
+        limited = self.limited_sends()
         with tempfile.TemporaryDirectory(prefix="wkim-capacity-") as folder:
             self.send(step, Path(folder, "report.json"))
+        step.limited = self.limited_sends() > limited  # a sender's burst may last beyond the step's last scrape
         step.stored = self.count_stored()
         self.steps.append(step)
         return step
@@ -336,13 +363,17 @@ def bottleneck(step: Step, options: argparse.Namespace) -> str:
     """What kept the cluster from carrying the step.  Limits of the measurement itself come first."""
     report = step.report
     client_is_busy = report["client_cpu_s"] > SATURATED * report["window_s"] * report["threads"]
-    limited = any(step.growth(node, name) for node in step.scrapes for name in SEND_LIMITS)
-    if limited and RATE_LIMITED in report["refused"] and report["send_ack_us"]["p50"] < options.latency * 1000:
+    if step.limited and RATE_LIMITED in report["refused"] and report["send_ack_us"]["p50"] < options.latency * 1000:
         return ("a limit on each sender, so the cluster may carry more. Raise limits.sendPerSecond and\n"
                 "limits.sendPerSecondPerUser for the measurement, or --groups and limits.maxConnectionsPerIp.")
     client_is_late = report["late_send_us"]["p99"] > 1000 * max(LATE_MS, options.latency / 2)
     if client_is_busy or client_is_late:
         return "the load client on this machine, so the cluster may carry more. Raise --threads, or use an idle machine."
+    for node, scrapes in step.scrapes.items():  # a throttled node's threads all look busy, and fall behind
+        quota = scrapes[-1].get("wkim_cpu_limit_cores", 0)
+        if quota and step.cores(node) >= THROTTLED * quota:
+            return (f"the CPU limit of {node}, whose container or cgroup may use {quota:g} cores.\n"
+                    f"It used {step.cores(node):.2f}. Raise that limit.")
     if backlog := step.backlog():
         return backlog + "."
     busy, who = step.busiest()
@@ -374,6 +405,12 @@ def print_chart(steps: list[Step], limit_ms: float) -> None:
         bar[column(limit_ms) - 1] = "|"
         busy, who = step.busiest()
         print(f"{step.rate:>9,}  {''.join(bar)}  {step.latency_ms:>9,.1f}  {f'{busy:4.0%} {who}' if who else ''}")
+    axis, labels = ["-"] * CHART_COLUMNS, ""
+    for ms in (10 ** power for power in range(int(math.log10(top_ms)) + 1)):
+        axis[column(ms) - 1] = "+"
+        if len(labels) < column(ms):
+            labels = labels.ljust(column(ms) - 1) + (f"{ms}ms " if ms < 1000 else f"{ms // 1000}s ")
+    print(f"{'':9}  {''.join(axis)}\n{'':9}  {labels.rstrip()}")
 
 
 def print_result(steps: list[Step], options: argparse.Namespace) -> int:
@@ -435,6 +472,7 @@ def main() -> int:
     options = parse_arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
+        read_token()
         cluster = Cluster(options, find_load())
         cluster.check()
         print(f"Groups: {cluster.groups:,}, of {options.members:,} members each. Messages have {options.size:,} bytes. "

@@ -43,8 +43,13 @@ static void host_lower(uint64_t *value, uint64_t limit)
 
 static void host_apply_quota(struct wk_host *host, uint64_t quota, uint64_t period)
 {
-    if (period)
-        host_lower(&host->cpus, (quota + period - 1) / period);
+    if (!quota || !period)
+        return;
+    const double cores = (double)quota / (double)period;
+
+    host_lower(&host->cpus, (quota + period - 1) / period);
+    if (host->quota == 0 || cores < host->quota)
+        host->quota = cores;
 }
 
 static void host_apply_group(struct wk_host *host, const char *folder)
@@ -137,7 +142,7 @@ struct wk_host wk_host_limits(void)
 {
     const long cpus = sysconf(_SC_NPROCESSORS_ONLN);
     const long pages = sysconf(_SC_PHYS_PAGES), page = sysconf(_SC_PAGESIZE);
-    struct wk_host host = { cpus > 0 ? (uint64_t)cpus : 1, 1U << 30 };
+    struct wk_host host = { .cpus = cpus > 0 ? (uint64_t)cpus : 1, .memory = 1U << 30 };
     cpu_set_t allowed[CPU_SETS];
 
     if (pages > 0 && page > 0)

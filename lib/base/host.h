@@ -6,6 +6,7 @@
 struct wk_host {
     uint64_t cpus;   /* at least 1; a fractional quota is rounded up */
     uint64_t memory; /* bytes */
+    double quota;    /* the lowest CPU quota of its cgroups, in cores; 0: none */
 };
 
 /* The machine's resources, reduced by CPU affinity and by cgroup v1 and v2 limits. */

@@ -17,7 +17,7 @@
 
 struct wk_process_view {
     double cpu_s, max_fds, open_fds, resident, start_s, virtual_bytes, virtual_max, heap, tasks;
-    double none, bytes_in, bytes_out, cpu_percent, warnings, refused, requests;
+    double none, bytes_in, bytes_out, cpu_percent, cpu_quota, warnings, refused, requests;
     double connections, memory, evicted, late, stalled, reads_waiting, reads_delayed;
 };
 
@@ -92,6 +92,7 @@ static void process_look(struct wk_process_view *v, struct wk_http *h)
     if (h->host.options.heap_bytes)
         v->heap = (double)h->host.options.heap_bytes(h->host.options.user);
     v->cpu_percent = process_cpu_percent(h, v->cpu_s);
+    v->cpu_quota = wk_host_limits().quota;
     if (wkim_node_stats_get(h->node, &s) == WKIM_OK) {
         v->bytes_in = (double)s.in_bytes;
         v->bytes_out = (double)s.out_bytes;

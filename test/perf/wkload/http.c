@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/time.h>
@@ -30,6 +31,8 @@ static int dial(struct http *h)
     }
     h->fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (h->fd >= 0) {
+        /* A request is written in two pieces, and the second must not wait for a delayed ACK. */
+        setsockopt(h->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
         setsockopt(h->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
         setsockopt(h->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
     }

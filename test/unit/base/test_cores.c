@@ -9,7 +9,7 @@
 
 static void expect(uint64_t cpus, uint64_t gib, struct wk_thread_counts want)
 {
-    const struct wk_thread_counts got = wk_thread_counts((struct wk_host){ cpus, gib << 30 });
+    const struct wk_thread_counts got = wk_thread_counts((struct wk_host){ cpus, gib << 30, 0 });
 
     assert_memory_equal(&got, &want, sizeof(want));
 }

@@ -1,14 +1,15 @@
 // Requests to the client API. This file knows no SDK, so apps on an EasySDK can use it alone.
-import { Canceller, type HttpResponse, type Platform, fetchPlatform } from './platform.js';
+import { type HttpResponse, type Platform, fetchPlatform } from './platform.js';
+import { Requests, type Unanswered } from './requests.js';
+import { Patience, SILENCE_MS, answered, seconds } from './silence.js';
 
-const TIMEOUT_MS = 20_000;
 const TRIES = 5;
 
 export interface ApiOptions {
   /** Where the proxy publishes clientApi.addr, such as "https://chat.example.com/im". */
   url: string;
   uid: string;
-  /** A function is called at first, and again whenever the server refuses its last token. */
+  /** A function is called at first, and again whenever the server refuses its last token or the function does not answer. */
   token: string | (() => string | Promise<string>);
   /** The device flag that the token was issued for. The default, 1, is web. */
   deviceFlag?: number;
@@ -29,6 +30,19 @@ export class ApiError extends Error {
     const conflict = this.status === 409 && this.code === 'upload_failed'; // S3: concurrent writes of one object
     return this.status === 0 || this.status >= 500 || this.code === 'rate_limited' || conflict;
   }
+}
+
+/** For a function that the app has passed, such as `token`. */
+export function noAnswer(what: string, ms: number): ApiError {
+  return new ApiError(0, 'no_answer', `${what} has not answered for ${seconds(ms)}`);
+}
+
+function networkError(url: string, path: string, { begun, silentMs, error }: Unanswered): ApiError {
+  const route = url + path.split('?')[0];
+  if (silentMs !== undefined) {
+    return new ApiError(0, 'network', begun ? `the response of ${route} has stalled for ${seconds(silentMs)}` : `${route} has not answered for ${seconds(silentMs)}`);
+  }
+  return new ApiError(0, 'network', begun ? `the response of ${route} broke off: ${error}` : `${url} is unreachable, or clientApi.origins lacks this page: ${error}`);
 }
 
 /** Grows from about a second to about 30, with jitter so that clients do not return together. */
@@ -60,23 +74,51 @@ export async function retrying<T>(action: () => Promise<T>, tries: number = TRIE
   }
 }
 
+interface WantedToken {
+  token: Promise<string>;
+  given: boolean;
+  give(token: string): void;
+}
+
+function wantedToken(): WantedToken {
+  const wanted = { given: false } as WantedToken;
+  wanted.token = new Promise((resolve) => {
+    wanted.give = (token) => {
+      wanted.given = true;
+      resolve(token);
+    };
+  });
+  return wanted;
+}
+
+const requestsOf = new WeakMap<ClientApi, Requests>();
+
+/** Lets the owner of a socket say whether the server is there. */
+export function followSocket(api: ClientApi, connected: () => boolean): void {
+  (requestsOf.get(api) as Requests).reachable = connected;
+}
+
 export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
   /** X-WK-Defaults of the latest response: the server's `defaults` if they are 0.7 or later, and otherwise empty. */
   defaults = '';
   readonly deviceFlag: number;
-  private readonly platform: Platform;
+  private readonly requests: Requests;
   private current?: Promise<string>;
+  private readonly tokenPatience = new Patience();
+  /** Gets the first token that any call of the function gives. A call that was given up may be waiting for the user. */
+  private wanted?: WantedToken;
 
   constructor(private readonly options: ApiOptions) {
     this.deviceFlag = options.deviceFlag ?? 1;
-    this.platform = options.platform && !options.fetch ? options.platform : fetchPlatform(options.fetch);
+    this.requests = new Requests(options.platform && !options.fetch ? options.platform : fetchPlatform(options.fetch));
+    requestsOf.set(this, this.requests);
   }
 
   token(): Promise<string> {
     const { token } = this.options;
-    this.current ??= Promise.resolve().then(() => (typeof token === 'string' ? token : token())).catch((error) => {
+    this.current ??= (typeof token === 'string' ? Promise.resolve(token) : this.askForToken(token)).catch((error) => {
       this.current = undefined;
       throw error;
     });
@@ -92,6 +134,23 @@ export class ClientApi {
     return retrying(() => this.authorized<T>(pairs.length ? `${path}?${pairs.join('&')}` : path), tries);
   }
 
+  private async askForToken(ask: () => string | Promise<string>): Promise<string> {
+    const { tokenPatience: patience, tokenPatience: { rounds } } = this;
+    const [wanted, startedAt] = [this.wanted ??= wantedToken(), Date.now()];
+    if (!wanted.given) {
+      const call = Promise.resolve().then(() => ask()).then((token) => {
+        patience.heard(Date.now() - startedAt);
+        wanted.give(token);
+      });
+      await answered(Promise.race([wanted.token, call]), rounds * SILENCE_MS, (ms) => {
+        patience.ranOut(rounds);
+        return noAnswer("the app's function `token`", ms);
+      });
+    }
+    this.wanted = undefined;
+    return wanted.token;
+  }
+
   private async authorized<T>(path: string, body?: string): Promise<T> {
     const used = this.token();
     try {
@@ -105,11 +164,9 @@ export class ClientApi {
 
   private async send<T>(token: string, path: string, body?: string): Promise<T> {
     const { url, uid } = this.options;
-    const canceller = new Canceller();
-    const timer = setTimeout(() => canceller.cancel(new Error(`no response in ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
     let response: HttpResponse;
     try {
-      response = await canceller.request(this.platform, {
+      response = await this.requests.make({
         url: url.replace(/\/+$/, '') + path,
         method: body ? 'POST' : 'GET',
         body,
@@ -121,9 +178,7 @@ export class ClientApi {
         },
       });
     } catch (error) {
-      throw new ApiError(0, 'network', `${url} is unreachable, or clientApi.origins lacks this page: ${error}`);
-    } finally {
-      clearTimeout(timer);
+      throw networkError(url, path, error as Unanswered);
     }
     let data;
     try {

@@ -1,9 +1,10 @@
 // Fills the SDK's channel info and subscribers, and keeps those current that the app has asked for.
 import type * as wk from 'wukongimjssdk';
-import { ApiError } from './api.js';
+import { ApiError, noAnswer } from './api.js';
 import { type Context, channelFields } from './context.js';
 import type { GroupChange, Role } from './groups.js';
 import type { ChannelProfile, ProfileRow, Profiles } from './profiles.js';
+import { SILENCE_MS, answered } from './silence.js';
 import type { Sync } from './sync.js';
 
 const PAGE = 200;
@@ -68,8 +69,26 @@ export class Channels {
     return members.slice(0, limit);
   }
 
+  /** If the app's function does not answer, the server's profile is shown until it does. */
+  private async ownProfile(channel: wk.Channel): Promise<Profile | undefined> {
+    if (!this.own) return undefined;
+    const own = Promise.resolve(this.own(channel));
+    const silent = noAnswer("the app's function `profile`", SILENCE_MS);
+    return answered(own, SILENCE_MS, () => silent).catch((error) => {
+      if (error !== silent) throw error;
+      this.context.emit('error', error);
+      own.then((late) => {
+        const info = !this.context.closed && this.manager.getChannelInfo(channel);
+        if (!info || !this.made.has(info) || this.made.get(info)) return;
+        this.made.set(info, late);
+        this.manager.notifyListeners(Object.assign(info, late, this.sync.conversations.flags(channel)));
+      }, (failure) => this.context.emit('error', failure));
+      return undefined;
+    });
+  }
+
   private async info(channel: wk.Channel): Promise<wk.ChannelInfo> {
-    const own = await this.own?.(channel);
+    const own = await this.ownProfile(channel);
     const stored = own?.title !== undefined && own.logo !== undefined ? {} : look(await this.profiles.get(channel));
     this.context.checkOpen();
     const info = Object.assign(new this.context.sdk.ChannelInfo(),

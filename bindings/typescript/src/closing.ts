@@ -5,6 +5,7 @@ import { ApiError } from './api.js';
 import type { Context } from './context.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, isTemporary, markStored, retryMs } from './packets.js';
 import { packetsOf } from './receiving.js';
+import { Silence } from './silence.js';
 
 const SENDACK = 4;
 const BACKOFF_STEPS = 4; // up to two seconds
@@ -24,7 +25,7 @@ export class Closing {
   /** By client_seq; each takes a reason code, or 0 if none will come. */
   private readonly waiting = new Map<number, (reason: number, ack?: wk.SendackPacket) => void>();
   private socket?: Socket;
-  private deadline?: ReturnType<typeof setTimeout>;
+  private readonly silence = new Silence(() => this.end());
   private bytes = 0;
 
   /** Takes each chat's messages in order, while the SDK is still connected. */
@@ -90,14 +91,13 @@ export class Closing {
   }
 
   private extend(): void {
-    clearTimeout(this.deadline);
-    this.deadline = setTimeout(() => this.end(), answerMs(this.bytes));
+    this.silence.allow(answerMs(this.bytes));
   }
 
   private end(): void {
     const { socket } = this;
     this.socket = undefined;
-    clearTimeout(this.deadline);
+    this.silence.stop();
     this.waiting.forEach((answer) => answer(0));
     socket?.close();
   }

@@ -1,9 +1,10 @@
 // Keeps the SDK connected. On its own, it gives up on a busy node and never renews its token.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, backoffMs } from './api.js';
+import { ApiError, backoffMs, followSocket } from './api.js';
 import { fromLatin1 } from './bytes.js';
 import type { ConnectionState, Context } from './context.js';
 import type { Liveness } from './liveness.js';
+import { Silence, seconds } from './silence.js';
 
 const CONNECT_MS = 25_000;
 const [AUTH_FAIL, BANNED] = [2, 19];
@@ -19,8 +20,11 @@ function enableHintsFrame(): Uint8Array {
 
 export class Connection {
   private readonly manager: wk.ConnectManager;
-  private state?: ConnectionState['state'];
+  private link?: ConnectionState;
+  /** Until the next attempt. */
   private timer?: ReturnType<typeof setTimeout>;
+  /** From the opening of a socket until its CONNACK. The steps before it have their own limits. */
+  private opening?: Silence;
   private failures = 0;
   private tokenRefused = false;
   /** The text of the packet being handled, if that is a DISCONNECT. The SDK passes on only its code. */
@@ -39,8 +43,11 @@ export class Connection {
       this.farewell = packet instanceof context.sdk.DisconnectPacket ? packet.reason : undefined;
       return packet;
     });
+    this.keepDeviceId();
+    followSocket(context.api, () => this.manager.connected());
     context.onClose(() => {
       clearTimeout(this.timer);
+      this.opening?.stop();
       this.manager.removeConnectStatusListener(listener);
       this.manager.disconnect();
     });
@@ -49,10 +56,22 @@ export class Connection {
 
   /** The network may have changed: tests an open connection, and otherwise tries again without waiting. */
   check(): void {
-    if (this.context.closed || !this.manager.needReconnect || !this.state) return;
+    if (this.context.closed || !this.manager.needReconnect || !this.link) return;
     if (this.manager.connected()) return this.liveness.probe();
     this.manager.onlyDisconnect(); // An attempt that is under way may hang on the old network.
     this.manager.connect();
+  }
+
+  // The SDK makes up a new one for each socket. The server would then count a dead socket toward the user's limit for
+  // minutes, whereas a login from the same device replaces it.
+  private keepDeviceId(): void {
+    const { context, context: { sdk, im: { config: { proto } } } } = this;
+    const encode = proto.encode.bind(proto);
+    let deviceID: string | undefined;
+    context.replace(proto, 'encode', (packet) => {
+      if (packet instanceof sdk.ConnectPacket) packet.deviceID = deviceID ??= packet.deviceID;
+      return encode(packet);
+    });
   }
 
   // "offline" ends nothing by itself, because a server on the same machine or LAN can still be reached.
@@ -67,17 +86,18 @@ export class Connection {
 
   private enter(next: ConnectionState, timeout?: () => void, ms?: number): void {
     clearTimeout(this.timer);
+    this.opening?.stop();
     this.timer = timeout && setTimeout(timeout, ms);
-    this.state = next.state;
+    this.link = next;
     this.context.emit('connection', next);
   }
 
   private async attempt(open: (address: string) => void): Promise<void> {
     const { api, im } = this.context;
+    const link: ConnectionState = { state: 'connecting' };
     this.manager.onlyDisconnect();
-    this.enter({ state: 'connecting' }, () => this.retry(), CONNECT_MS);
-    const { timer } = this;
-    const current = (): boolean => this.timer === timer && this.manager.needReconnect && !this.context.closed;
+    this.enter(link);
+    const current = (): boolean => this.link === link && this.manager.needReconnect && !this.context.closed;
     try {
       const route = await api.get<{ ws_addr: string; wss_addr: string }>('/route', {}, 1);
       const token = await api.token();
@@ -85,22 +105,29 @@ export class Connection {
       if (!address) throw new Error('/route names no WebSocket address: set external.wssAddr');
       if (!current()) return;
       im.config.token = token;
+      this.opening = new Silence((ms) => {
+        if (current()) this.failed(new ApiError(0, 'network', `the WebSocket at ${address} has not answered for ${seconds(ms)}`));
+      }).allow(CONNECT_MS);
       open(address);
     } catch (error) {
-      if (!current()) return;
-      if (this.failures === 0) this.context.emit('error', error);
-      if (error instanceof ApiError && error.status === 401) this.end('failed', AUTH_FAIL);
-      else if (error instanceof ApiError && error.code === 'user_banned') this.end('failed', BANNED);
-      else this.retry();
+      if (current()) this.failed(error);
     }
   }
 
-  private retry(): void {
-    if (!this.manager.needReconnect || this.state === 'waiting') return;
+  private failed(error: unknown): void {
+    if (this.failures === 0) this.context.emit('error', error);
+    if (error instanceof ApiError && error.status === 401) this.end('failed', AUTH_FAIL);
+    else if (error instanceof ApiError && error.code === 'user_banned') this.end('failed', BANNED);
+    else this.retry();
+  }
+
+  /** `reason` is that of a refusal. */
+  private retry(reason: number = 0): void {
+    if (!this.manager.needReconnect || this.link?.state === 'waiting') return;
     const ms = backoffMs(this.failures++);
     const wasConnected = this.manager.connected();
     this.manager.onlyDisconnect();
-    this.enter({ state: 'waiting', seconds: ms / 1000 }, () => this.manager.needReconnect && this.manager.connect(), ms);
+    this.enter({ state: 'waiting', seconds: ms / 1000, ...reason > 0 && { reason } }, () => this.manager.needReconnect && this.manager.connect(), ms);
     // The SDK tells its own listeners only of a socket that the other side has closed.
     if (wasConnected && !this.context.closed) this.manager.notifyConnectStatusListeners(0);
   }
@@ -120,7 +147,7 @@ export class Connection {
     } else if (status === ConnectFail || status === ConnectKick) {
       this.manager.needReconnect = RETRIED_REASONS.includes(reason) && !(reason === AUTH_FAIL && this.tokenRefused);
       this.tokenRefused = reason === AUTH_FAIL;
-      if (this.manager.needReconnect) this.retry();
+      if (this.manager.needReconnect) this.retry(reason);
       else this.end(status === ConnectKick ? 'kicked' : 'failed', reason);
     }
   }

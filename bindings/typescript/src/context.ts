@@ -17,7 +17,7 @@ export type Sdk = Omit<typeof wk, 'default'>;
 export interface ConnectionState {
   /** After `kicked` and `failed`, nothing is retried until `connect()` is called. */
   state: 'connecting' | 'online' | 'waiting' | 'kicked' | 'failed';
-  /** The protocol's reason code, with `kicked` and `failed`. */
+  /** The protocol's reason code, with `kicked` and `failed`, and with `waiting` if the server has refused the login for now. */
   reason?: number;
   /** The server's words, with `kicked`, if it gave any. */
   text?: string;
@@ -81,6 +81,8 @@ export class Context {
   /** The rooms whose messages stay on the page when the server refuses to read them, as it does once they are closed. */
   readonly transcripts = new Set<string>();
   readonly blocks: Blocks = new Blocks(this);
+  /** Only in a browser. */
+  readonly page?: Document = typeof document === 'undefined' ? undefined : document;
   /** Only with the option `cache`. */
   device?: Device;
   closed = false;

@@ -8,6 +8,8 @@ const [UNDECODABLE, NOT_ALLOWED, SYSTEM_ERROR, RATE_LIMIT] = [9, 11, 15, 22];
 const ANSWER_MS = 30_000;
 const BYTES_PER_MS = 10; // of the slowest link
 const BODY_MAX = 1024 * 1024; // A node closes the connection that sends a longer packet.
+const ID_EPOCH_MS = 1_288_834_974_657; // WK_SNOWFLAKE_EPOCH_MS
+const SAME_TIME_S = 2;
 const EMPTY_PAYLOAD_BYTES = 24; // one cipher block in base64
 
 interface Proto {
@@ -62,8 +64,20 @@ export function retryMs(tries: number): number {
   return Math.min(30_000, 125 * 2 ** tries) * (1 + Math.random() / 4);
 }
 
-export function markStored({ sdk }: Context, message: wk.Message, ack: wk.SendackPacket): wk.Message {
-  return Object.assign(message, { status: sdk.MessageStatus.Normal, messageID: String(ack.messageID), messageSeq: ack.messageSeq });
+/**
+ * When the server has stored a message, in Unix seconds. A SENDACK has no time, and that of a repeat can come days later,
+ * but the upper bits of an id are the ms in which it was made. Ids run ahead after the server's clock was set back.
+ */
+function storedAt(context: Context, messageID: string): number {
+  return Math.floor(Math.min(ID_EPOCH_MS + Number(messageID) / 2 ** 22, context.serverTime()) / 1000);
+}
+
+/** A message that has waited, or whose device has a wrong clock, takes the server's time. */
+export function markStored(context: Context, message: wk.Message, ack: wk.SendackPacket): wk.Message {
+  const messageID = String(ack.messageID);
+  const timestamp = Number(messageID) > 0 ? storedAt(context, messageID) : message.timestamp;
+  return Object.assign(message, { status: context.sdk.MessageStatus.Normal, messageID, messageSeq: ack.messageSeq },
+    Math.abs(timestamp - message.timestamp) > SAME_TIME_S && { timestamp });
 }
 
 /** A SENDACK for a failure that no server has reported. Decoding gives it the SDK's BigNumber as its id. */

@@ -24,8 +24,10 @@ export interface Platform {
   /**
    * Resolves with a response of any status. Pass `onAbort` a function that cancels the request, if you can.
    * An upload has `onProgress`. Call it with the bytes that have been sent so far, if you can tell.
+   * A request to the client API has `onReceived`. Call it whenever a part of the response arrives, if you can tell.
    */
-  request(request: HttpRequest, onAbort: (abort: () => void) => void, onProgress?: (sent: number) => void): Promise<HttpResponse>;
+  request(request: HttpRequest, onAbort: (abort: () => void) => void, onProgress?: (sent: number) => void,
+    onReceived?: () => void): Promise<HttpResponse>;
 }
 
 const COUNTED_BYTES = 16 << 10;
@@ -74,13 +76,25 @@ function counting(body: Blob | ArrayBuffer, onProgress: (sent: number) => void):
   return Object.assign(new Blob([blob], { type: blob.type }), { stream });
 }
 
+/** React Native's `fetch` has no streams, and gives a response only when it is complete. */
+async function textOf(response: Response, onReceived?: () => void): Promise<string> {
+  if (!onReceived || typeof response.body?.getReader !== 'function' || typeof TextDecoder === 'undefined') return response.text();
+  const [reader, decoder] = [response.body.getReader(), new TextDecoder()];
+  for (let text = ''; ;) {
+    onReceived();
+    const { done, value } = await reader.read();
+    if (done) return text + decoder.decode();
+    text += decoder.decode(value, { stream: true });
+  }
+}
+
 /** For browsers, Node.js and React Native. */
 export function fetchPlatform(custom?: (url: string, init: RequestInit) => Promise<Response>): Platform {
   if (!custom && typeof fetch === 'undefined') {
     throw new TypeError('there is no fetch here: pass the option platform, such as uniPlatform(uni.request)');
   }
   return {
-    async request(request, onAbort, onProgress) {
+    async request(request, onAbort, onProgress, onReceived) {
       const { url, method, headers, body: given } = request;
       const controller = typeof AbortController === 'undefined' ? undefined : new AbortController();
       onAbort(() => controller?.abort());
@@ -90,7 +104,7 @@ export function fetchPlatform(custom?: (url: string, init: RequestInit) => Promi
         body = counting(body, onProgress);
       }
       const response = await (custom ?? fetch)(url, { method, headers, body, signal: controller?.signal });
-      return { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
+      return { status: response.status, body: await textOf(response, onReceived), header: (name) => response.headers.get(name) };
     },
   };
 }
@@ -159,7 +173,7 @@ export class Canceller {
     this.followers.forEach((follower) => follower.cancel(reason));
   }
 
-  request(platform: Platform, request: HttpRequest, onProgress?: (sent: number) => void): Promise<HttpResponse> {
+  request(platform: Platform, request: HttpRequest, onProgress?: (sent: number) => void, onReceived?: () => void): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       if (this.reason) throw this.reason;
       this.stop = reject;
@@ -169,7 +183,7 @@ export class Canceller {
           reject(reason);
           abort();
         };
-      }, onProgress).then(resolve, reject);
+      }, onProgress, onReceived).then(resolve, reject);
     });
   }
 }

@@ -1,9 +1,11 @@
 // How a user's unsent messages are kept, and the keeper that uses the app's store.
 import type * as wk from 'wukongimjssdk';
+import { noAnswer } from './api.js';
 import { fromBase64, toBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
 import type { FileData } from './platform.js';
+import { SILENCE_MS, answered } from './silence.js';
 import { withRoot } from './threads.js';
 import { QueuedUpload } from './uploads.js';
 
@@ -78,6 +80,9 @@ export interface Keeper {
 // One access at a time, so that a new installation reads what the closed one was still writing.
 let accesses: Promise<unknown> = Promise.resolve();
 
+/** The stores with a write that has not answered. It may still land, and must not undo a later one, so there is no later one. */
+const stuck = new WeakSet<Store>();
+
 export function toRow({ packet, message: { timestamp }, reason }: Unsent): Row {
   const { clientMsgNo, channelID, channelType, topic, expire } = packet;
   return { clientMsgNo, channelID, channelType, topic, expire, timestamp, reason,
@@ -138,14 +143,14 @@ export class Saved implements Keeper {
   }
 
   holds({ upload }: Unsent): boolean {
-    return !this.cleared && (!upload || !!upload.url);
+    return !this.cleared && !stuck.has(this.store) && (!upload || !!upload.url);
   }
 
   /** Removes the user's items, and writes no more. */
   async clear(): Promise<void> {
     this.cleared = true;
     await this.access(async () => undefined);
-    for (const key of [this.key, this.discardsKey]) await this.store.removeItem(key);
+    for (const key of [this.key, this.discardsKey]) await this.setItem(key);
   }
 
   private access(work: () => Promise<void>): Promise<void> {
@@ -155,13 +160,24 @@ export class Saved implements Keeper {
   }
 
   private async read<T>(key: string, isValid: (item: T) => boolean): Promise<T[]> {
-    const text = await this.store.getItem(key);
+    const text = await answered(this.store.getItem(key), SILENCE_MS, (ms) => noAnswer("the store's `getItem`", ms));
     try {
       return JSON.parse(text || '[]').filter(isValid);
     } catch (error) {
       this.context.report(new Error(`the store's item ${key} is damaged: ${error}`));
       return [];
     }
+  }
+
+  /** Without a text, it removes the item. */
+  private async setItem(key: string, text?: string): Promise<void> {
+    const { store } = this;
+    if (stuck.has(store)) throw noAnswer('an earlier write to the store', SILENCE_MS);
+    const write = Promise.resolve(text === undefined ? store.removeItem(key) : store.setItem(key, text));
+    await answered(write.finally(() => stuck.delete(store)), SILENCE_MS, (ms) => {
+      stuck.add(store);
+      return noAnswer(`the store's \`${text === undefined ? 'removeItem' : 'setItem'}\``, ms);
+    });
   }
 
   private readDiscards(): Promise<string[]> {
@@ -182,11 +198,11 @@ export class Saved implements Keeper {
     const changes = new Map(this.changes);
     const rows = kept.filter((row) => !changes.has(row.clientMsgNo));
     changes.forEach((row) => row && rows.push(row));
-    await (rows.length ? this.store.setItem(this.key, JSON.stringify(rows)) : this.store.removeItem(this.key));
+    await this.setItem(this.key, rows.length ? JSON.stringify(rows) : undefined);
     changes.forEach((row, no) => this.changes.get(no) === row && this.changes.delete(no));
     if (!this.discards.length) return;
     const discards = [...this.discards];
-    await this.store.setItem(this.discardsKey, JSON.stringify([...new Set([...await this.readDiscards(), ...discards])].slice(-DISCARDED_MAX)));
+    await this.setItem(this.discardsKey, JSON.stringify([...new Set([...await this.readDiscards(), ...discards])].slice(-DISCARDED_MAX)));
     this.discards.splice(0, discards.length);
   }
 }

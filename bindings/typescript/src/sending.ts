@@ -10,6 +10,7 @@ import type { Context } from './context.js';
 import { uploadTask } from './files.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
 import { type Keeper, type Kept, type Outcome, type Unsent, fromRow } from './saved.js';
+import { Silence } from './silence.js';
 import { withRoot, withTopic } from './threads.js';
 import { QueuedUpload } from './uploads.js';
 
@@ -23,8 +24,10 @@ const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
 interface Entry {
   packet: wk.SendPacket;
-  /** Set while it waits for its SENDACK or for its next try. */
+  /** Set while it waits for its next try. */
   timer?: ReturnType<typeof setTimeout>;
+  /** Set while it waits for its SENDACK. */
+  silence?: Silence;
   /** Its size, while it is on the wire. */
   sentBytes?: number;
   tries: number;
@@ -76,11 +79,12 @@ export class Sending {
     context.replace(chatManager, 'deleteMessageFromSendingQueue', (clientSeq) => this.forget(clientSeq));
     context.onClose(() => {
       clearTimeout(this.paceTimer);
-      this.entries.forEach((entry) => clearTimeout(entry.timer));
+      this.entries.forEach((entry) => this.stopWaiting(entry));
       this.unsent.forEach(({ upload }) => upload?.task.cancel());
       for (const all of [this.entries, this.lanes, this.due, this.unsent, this.failed, chatManager.sendingQueues]) all.clear();
     });
     this.followMessages();
+    this.keepGroupsUnlisted();
     this.adopt();
     if (saved) saved.listener = (kept) => context.closed || this.reconcile(kept);
     this.restore();
@@ -191,6 +195,17 @@ export class Sending {
     });
   }
 
+  // The SDK lists the chat of each message that it hears of. A group that has refused a saved message is listed only if the
+  // server lists it, because the user may have been removed.
+  private keepGroupsUnlisted(): void {
+    const { context, context: { sdk, im: { conversationManager } } } = this;
+    const list = conversationManager.updateOrAddConversation.bind(conversationManager);
+    context.replace(conversationManager, 'updateOrAddConversation', (message) => {
+      const refused = message.channel.channelType !== sdk.ChannelTypePerson && !message.messageSeq && this.reason(message) !== undefined;
+      if (!refused || conversationManager.findConversation(message.channel)) list(message);
+    });
+  }
+
   /** Takes over what was sent before `install`, unless another user wrote it. */
   private adopt(): void {
     const { manager, context } = this;
@@ -208,10 +223,10 @@ export class Sending {
       if (waits) this.restoring--;
       waits = false;
       stop();
-      clearTimeout(timer);
+      silence.stop();
       if (!context.closed) this.pump();
     };
-    const timer = setTimeout(done, STORE_MS);
+    const silence = new Silence(done).allow(STORE_MS);
     const stop = context.onClose(done);
     this.restoring++;
     void saved.refresh().then(done);
@@ -313,9 +328,10 @@ export class Sending {
 
   private stopWaiting(entry: Entry): void {
     clearTimeout(entry.timer);
+    entry.silence?.stop();
     this.due.delete(entry);
     this.bytesOnWire -= entry.sentBytes ?? 0;
-    entry.timer = entry.sentBytes = undefined;
+    entry.timer = entry.silence = entry.sentBytes = undefined;
   }
 
   private pause(entry: Entry): void {
@@ -436,7 +452,7 @@ export class Sending {
     entry.sentBytes = frame.length;
     this.bytesOnWire += frame.length;
     // A connection that is alive may still leave a message unanswered.
-    entry.timer = setTimeout(() => connectManager.connected() && connectManager.reConnect(), answerMs(this.bytesOnWire));
+    entry.silence = new Silence(() => connectManager.connected() && connectManager.reConnect()).allow(answerMs(this.bytesOnWire));
     connectManager.send(frame);
   }
 
@@ -457,11 +473,21 @@ export class Sending {
     this.later(entry, retryMs(entry.tries));
   }
 
+  /** The conversation has the time at which its last message was written, which may be long before it was stored. */
+  private redate(message: wk.Message): void {
+    const { sdk, im: { conversationManager } } = this.context;
+    const conversation = conversationManager.findConversation(message.channel);
+    if (conversation?.lastMessage?.clientSeq !== message.clientSeq || conversation.timestamp === message.timestamp) return;
+    conversation.timestamp = message.timestamp;
+    conversationManager.notifyConversationListeners(conversation, sdk.ConversationAction.update);
+  }
+
   private settle(ack: wk.SendackPacket): void {
     const { Fail } = this.context.sdk.MessageStatus;
     const unsent = this.unsent.get(ack.clientSeq);
     if (unsent && ack.reasonCode === SUCCESS) {
       this.onStored(markStored(this.context, unsent.message, ack));
+      this.redate(unsent.message);
       this.forget(ack.clientSeq);
     } else if (unsent) {
       const known = unsent.reason !== undefined;

@@ -8,6 +8,7 @@ import {
   type Answer, answerOf, apply, copyOf, errorOf, isOpen, mainOf, stateOf, type StreamEvent, type StreamState, type StreamStatus,
 } from './lanes.js';
 import type { MessageRow } from './messages.js';
+import { Silence } from './silence.js';
 
 /** The text of each lane but `main` that has any, by its event_key. */
 export type StreamLanes = Readonly<Record<string, string | undefined>>;
@@ -47,7 +48,7 @@ interface Stream {
   /** That read may be too early. */
   stale?: boolean;
   timer?: Timer;
-  timeout?: Timer;
+  silence?: Silence;
 }
 
 const FOLLOWED_MAX = 500;
@@ -167,17 +168,17 @@ export class Streams {
 
   private forget(stream: Stream): void {
     clearTimeout(stream.timer);
-    clearTimeout(stream.timeout);
+    stream.silence?.stop();
     this.followed.delete(stream.message.messageID);
   }
 
   /** Not every server ends the answer of a bot that has died. Silence without a connection says nothing. */
   private awaitNext(stream: Stream): void {
-    clearTimeout(stream.timeout);
+    stream.silence?.stop();
     if (stateOf(stream.answer) !== 'open' || !(this.timeoutMs > 0)) return;
-    stream.timeout = setTimeout(() => {
+    stream.silence = new Silence(() => {
       if (this.context.im.connectManager.connected()) this.change(stream, stream.answer, 'abandoned');
-    }, Math.min(this.timeoutMs, TIMER_MS_MAX));
+    }).allow(Math.min(this.timeoutMs, TIMER_MS_MAX));
   }
 
   private change(stream: Stream, answer: Answer, state = stateOf(answer)): void {
@@ -189,7 +190,7 @@ export class Streams {
     const error = errorOf(answer);
     const changed = mainChanged || lanes !== stream.lanes || state !== stream.state || error !== errorOf(stream.answer);
     Object.assign(stream, { answer, lanes, state });
-    if (state !== 'open') clearTimeout(stream.timeout);
+    if (state !== 'open') stream.silence?.stop();
     if (mainChanged) this.context.emit('stream', { channel, messageID, text, status });
     if (changed) this.context.emit('answer', { channel, messageID, text, lanes, state, ...error && { error } });
     const conversation = mainChanged ? conversationManager.findConversation(channel) : undefined;

@@ -5,10 +5,11 @@
 // from the start, and gets the time that the whole file needs on the slowest link. Every transfer ends, and the error
 // says whether the file, the network or the storage was the cause.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, retrying, succeeded } from './api.js';
+import { ApiError, noAnswer, retrying, succeeded } from './api.js';
 import type { Context } from './context.js';
 import { answerMs } from './packets.js';
 import { Canceller, type FileData, type HttpResponse, isBlob } from './platform.js';
+import { SILENCE_MS, Silence, answered, seconds } from './silence.js';
 
 const [TIMED_OUT, ALREADY_THERE, NO_SPACE] = [408, 412, 507];
 const EXPIRY_STATUSES = [400, 401, 403]; // Providers differ.
@@ -17,7 +18,6 @@ const SILENCES_MAX = 3;
 const RESTARTS_MAX = 2; // A link that the upload fills can make the socket seem dead, again and again.
 const BUFFERED_BYTES = 300_000; // They count as sent while they still wait in the device's buffers.
 const MOVING_MS = 10_000;
-const GRACE_MS = 1000;
 
 interface Target {
   file_id: string;
@@ -57,7 +57,8 @@ function refusalOf(response: HttpResponse): ApiError {
 /** A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error. */
 async function checkReadable(file: FileData): Promise<void> {
   try {
-    await (isBlob(file) ? file.slice(0, 1) : file).arrayBuffer?.(); // React Native's Blob lacks the method.
+    const read = (isBlob(file) ? file.slice(0, 1) : file).arrayBuffer?.(); // React Native's Blob lacks the method.
+    await answered(read, SILENCE_MS, (ms) => noAnswer('its method `arrayBuffer`', ms));
   } catch (error) {
     throw new JudgedError(0, `the file cannot be read, and may have been changed or deleted: ${error}`, false);
   }
@@ -137,19 +138,14 @@ export class Transfer {
   /** Cancels the request when it has been silent for too long, or when the socket has gone silent with it. */
   private watch(origin: string, request: Canceller): { moved(sent: number): void; stop(): void } {
     const { context, file: { size } } = this;
-    let timer: ReturnType<typeof setTimeout> | undefined;
     let [stopped, movedAt, mostSent] = [false, Date.now(), -1];
-    const giveUp = (ms: number): void => {
-      const why = `the upload to ${origin} has made no progress for ${Math.round(ms / 1000)} s`;
+    const silence = new Silence((ms) => {
+      const why = `the upload to ${origin} has made no progress for ${seconds(ms)}`;
       const isLast = context.im.connectManager.connected() && ++this.silences >= SILENCES_MAX;
       request.cancel(new JudgedError(0, why, !isLast));
-    };
-    // Each silence earns the next attempt more time. A page that was suspended gets its late reports before it judges.
-    const allow = (unconfirmedBytes: number): void => {
-      const ms = answerMs(unconfirmedBytes) * (this.silences + 1);
-      clearTimeout(timer);
-      timer = setTimeout(() => { timer = setTimeout(() => giveUp(ms), GRACE_MS); }, ms);
-    };
+    });
+    // Each silence earns the next attempt more time.
+    const allow = (unconfirmedBytes: number): void => void silence.allow(answerMs(unconfirmedBytes) * (this.silences + 1));
     const socketDied = (): void => {
       if (Date.now() - movedAt < MOVING_MS || this.restarts++ >= RESTARTS_MAX) return;
       request.cancel(new ApiError(0, 'upload_failed', `the network went silent during the upload to ${origin}`));
@@ -165,7 +161,7 @@ export class Transfer {
       },
       stop: () => {
         stopped = true;
-        clearTimeout(timer);
+        silence.stop();
         context.silenceListeners.delete(socketDied);
       },
     };

@@ -1,6 +1,7 @@
 // One user's items in the device's storage. A storage may be full, emptied, damaged or forbidden, and may never answer.
 // Here each of those becomes a rejected promise or a missing item, so that nothing waits for it for long.
 import type { Context } from '../context.js';
+import { Silence, answered as within } from '../silence.js';
 
 const ANSWER_MS = 5000;
 const CHARS_PER_MS = 2000; // of a slow device
@@ -30,10 +31,7 @@ export const BLOBS = Symbol.for('wkim.blobs');
 
 /** Rejects if the promise has not settled in time. */
 export function answered<T>(promise: Promise<T>, ms: number): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('it does not answer')), ms);
-    void Promise.resolve(promise).then(resolve, reject).then(() => clearTimeout(timer));
-  });
+  return within(promise, ms, () => new Error('it does not answer'));
 }
 
 export type News = 'outbox' | 'reads' | 'cleared';
@@ -161,19 +159,17 @@ export class Items {
     const result = queue.last.then(() => new Promise<T>((resolve, reject) => {
       if (queue.overdue) throw new Error('it does not answer');
       let late = false;
-      let timer: ReturnType<typeof setTimeout> | undefined;
-      const giveUp = (): void => {
+      const silence = new Silence(() => {
         late = true;
         queue.overdue++;
         reject(new Error('it does not answer'));
-      };
+      });
       const moved = (): void => {
-        clearTimeout(timer);
-        if (!late) timer = setTimeout(giveUp, ANSWER_MS + chars / CHARS_PER_MS);
+        if (!late) silence.allow(ANSWER_MS + chars / CHARS_PER_MS);
       };
       moved();
       void Promise.resolve().then(() => work(() => late, moved)).then(resolve, reject).then(() => {
-        clearTimeout(timer);
+        silence.stop();
         if (late) queue.overdue--;
       });
     }));

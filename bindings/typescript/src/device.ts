@@ -39,6 +39,12 @@ export interface CachedView {
   stop(): void;
 }
 
+export interface Unread {
+  total: number;
+  muted: number;
+  partial: boolean;
+}
+
 /** The cache of one installation. */
 export interface Device {
   /** Resolves when what the storage has is shown, or when the storage has failed. */
@@ -51,6 +57,9 @@ export interface Device {
   read(channel: wk.Channel, seq: number): Promise<void>;
   /** A link from the server, or one that was kept if the server cannot be reached. */
   fileUrl(channel: wk.Channel, fileId: string, name?: string): Promise<string>;
+  /** These two give the result of `ask`, or what the device has if the server cannot be reached. */
+  message(channel: wk.Channel, seq: number, ask: (tries?: number) => Promise<wk.Message | undefined>): Promise<wk.Message | undefined>;
+  unread(ask: (tries?: number) => Promise<Unread>): Promise<Unread>;
   /** Removes all that the device has of this user, and writes no more. */
   clear(): Promise<void>;
 }

@@ -7,7 +7,7 @@ import { Connection } from './connection.js';
 import { type MessageFileClass, fileClass } from './content.js';
 import { type ChannelFields, Context, type Events, type Sdk } from './context.js';
 import type { Settings } from './conversations.js';
-import type { Cache } from './device.js';
+import type { Cache, Unread } from './device.js';
 import { fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
@@ -147,7 +147,7 @@ class Chat {
     this.replies = new Replies(this.context);
     if (options.hideBlocked) hideBlocked(this.context, (channel) => this.sync.touch(channel));
     this.observe = new Observe(this.context,
-      { sync: this.sync, profiles: this.profiles, groups: this.groups, channels: this.channels, typing: this.signals });
+      { sync: this.sync, profiles: this.profiles, groups: this.groups, channels: this.channels, typing: this.signals, sending: this.sending });
     this.MessageFile = fileClass(sdk);
     this.installProviders();
     this.installEditing();
@@ -224,8 +224,10 @@ class Chat {
     return this.change('/conversations/delete', channel, {});
   }
 
+  /** With a cache and without a network, it adds up the conversations that the device has. */
   unread(): Promise<{ total: number; muted: number; partial: boolean }> {
-    return this.api.post('/conversations/unread');
+    const ask = (tries?: number): Promise<Unread> => this.api.post('/conversations/unread', {}, tries);
+    return this.context.device?.unread(ask) ?? ask();
   }
 
   /** Fails with version_conflict if the message has changed since the app got it. */

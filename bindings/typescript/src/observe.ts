@@ -7,6 +7,7 @@ import type { ConnectionState, Context } from './context.js';
 import type { ConversationRow } from './conversations.js';
 import type { GroupInfo, Groups } from './groups.js';
 import type { ChannelProfile, Profiles } from './profiles.js';
+import type { Sending } from './sending.js';
 import { type TimelineMessage, type TimelineSnapshot, hasAll, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
 import type { Typing } from './typing.js';
@@ -96,6 +97,7 @@ interface Sources {
   groups: Groups;
   channels: Channels;
   typing: Typing;
+  sending: Sending;
 }
 
 /** The same call gives the same object, so a component can make it while it renders. */
@@ -119,6 +121,19 @@ export class Observe {
       outbox.push(changed);
       return [() => conversationManager.removeConversationListener(changed), () => outbox.splice(outbox.indexOf(changed), 1),
         context.on('answer', changed)];
+    }));
+  }
+
+  /** The messages of all chats that wait or have failed, oldest first, as a timeline gives them. */
+  unsent(): Observable<readonly TimelineMessage[]> {
+    const { context, context: { outbox, im: { chatManager } }, sources: { sending } } = this;
+    const state = { hasOlder: false, hasNewer: false, firstUnread: 0 };
+    const read = (before?: readonly TimelineMessage[]): readonly TimelineMessage[] => nextSnapshot(before && { ...state, messages: before },
+      sending.list().map((message) => ({ message, reason: sending.reason(message), uploadProgress: sending.progress(message) })), state).messages;
+    return this.once('unsent', () => observable(context, read, (changed) => {
+      chatManager.addMessageListener(changed);
+      outbox.push(changed);
+      return [() => chatManager.removeMessageListener(changed), () => outbox.splice(outbox.indexOf(changed), 1), context.on('upload', changed)];
     }));
   }
 

@@ -41,14 +41,20 @@ export class Replies {
 
   async message(channel: wk.Channel, seq: number): Promise<wk.Message | undefined> {
     if (!isSeq(seq)) throw new RangeError(`messageSeq must be an integer from 1 to ${2 ** 32 - 1}, not ${JSON.stringify(seq)}`);
-    const batch = this.batches.get(channel.getChannelKey()) ?? new Batch(PAGE, (seqs: number[]) => this.read(channel, seqs));
-    this.batches.set(channel.getChannelKey(), batch);
-    return batch.get(seq);
+    const ask = (tries?: number): Promise<wk.Message | undefined> => {
+      const key = `${tries} ${channel.getChannelKey()}`;
+      const batch = this.batches.get(key) ?? new Batch(PAGE, (seqs: number[]) => {
+        this.batches.delete(key);
+        return this.read(channel, seqs, tries);
+      });
+      this.batches.set(key, batch);
+      return batch.get(seq);
+    };
+    return this.context.device?.message(channel, seq, ask) ?? ask();
   }
 
-  private async read(channel: wk.Channel, seqs: number[]): Promise<(wk.Message | undefined)[]> {
-    this.batches.delete(channel.getChannelKey());
-    const page = await this.context.post<{ messages?: MessageRow[] }>('/messages', channel, { message_seqs: seqs });
+  private async read(channel: wk.Channel, seqs: number[], tries?: number): Promise<(wk.Message | undefined)[]> {
+    const page = await this.context.post<{ messages?: MessageRow[] }>('/messages', channel, { message_seqs: seqs }, tries);
     const messages = (page.messages ?? []).map((row) => toMessage(this.context, channel, row));
     return seqs.map((seq) => messages.find(({ messageSeq }) => messageSeq === seq));
   }

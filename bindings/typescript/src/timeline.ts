@@ -8,11 +8,12 @@ import type { CachedView } from './device.js';
 import type { Expired } from './expiry.js';
 import { mentionsUser } from './mentions.js';
 import { ReadPosition } from './position.js';
+import { Screen } from './screen.js';
 import type { Sending } from './sending.js';
-import { type Row, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
+import { type Row, type TimelineMessage, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
 import { standIn } from './threads.js';
-import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName } from './views.js';
+import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName, leavesOut, noticeSenders } from './views.js';
 import { type Filter, MessageWindow, isStored } from './window.js';
 
 const PAGE_MAX = 200; // of the client API
@@ -98,6 +99,8 @@ export class Timeline {
   private answered = 0;
   private firstUnread = 0;
   private readonly position: ReadPosition;
+  /** The last call of `seen` while the page was hidden. A restore gives its numbers to other messages. */
+  private unseen?: { seq: number; first?: number; epoch: string };
   private retryTimer?: ReturnType<typeof setTimeout>;
   private scheduled = false;
 
@@ -112,7 +115,7 @@ export class Timeline {
     this.options = { ...options, hideBlocked: options.hideBlocked ?? context.blocks.hidden };
     this.position = new ReadPosition(context, channel, {
       hideBlocked: Boolean(this.options.hideBlocked), row: () => this.conversation(), mark: (seq) => sync.read(channel, seq) });
-    this.noticeSenders = respectVisibles ? ['', ...Array.isArray(respectVisibles) ? respectVisibles : []] : [];
+    this.noticeSenders = noticeSenders(respectVisibles);
     if (view === 'main' || view === 'thread') this.counts = new ReplyCounts();
     this.view = this.viewFrom(1);
     this.wanted = checkPlace(at);
@@ -135,6 +138,7 @@ export class Timeline {
   /** Like `older` and `newer`, it resolves when the snapshot shows the result, which may be an `error`. */
   readonly jump = async (at: Place): Promise<void> => {
     this.wanted = checkPlace(at);
+    this.unseen = undefined;
     if (at === 'newest') this.firstUnread = 0;
     this.load = this.error = undefined;
     this.advance();
@@ -148,13 +152,38 @@ export class Timeline {
   /**
    * Takes the last message on the screen, and marks the chat as read up to it unless a jump has passed over unread ones.
    * That stops before a mention that has not been shown. Without `first`, the loaded messages up to `seq` count as shown.
+   * With the server's `defaults: 0.7`, a call in a hidden page marks nothing until the page is visible.
    */
   readonly seen = (seq: number, first?: number): void => {
-    if (this.snapshot.cached && this.marksRead) return this.cache?.seen(seq, first);
-    const { low, high } = this.window;
+    const { context, window: { low, high } } = this;
+    const waits = Boolean(context.page?.hidden) && context.hasNewDefaults;
+    if (waits && seq > 0) this.unseen = { seq, first, epoch: context.api.epoch };
+    if (this.snapshot.cached && this.marksRead) return waits ? undefined : this.cache?.seen(seq, first);
     if (!this.removers.length || this.wanted || !(seq >= low && seq <= high)) return;
     this.anchor = seq;
-    if (this.marksRead) this.position.seen(this.window, typeof first === 'number' ? first : low, seq);
+    if (this.marksRead && !waits) this.position.seen(this.window, typeof first === 'number' ? first : low, seq);
+  };
+
+  /**
+   * Calls `seen` for the rows that are on the screen, until you call the function that it returns. A row is an element
+   * inside `list` whose attribute `data-key` is a message's `key`. `onShown` gets the stored messages among them each time.
+   */
+  readonly markSeen = (list: Element | null, onShown?: (messages: TimelineMessage[]) => void): (() => void) => {
+    if (typeof list?.querySelectorAll !== 'function') throw new TypeError(`markSeen takes the element that holds the rows, not ${list}`);
+    const screen = new Screen(list, (keys) => {
+      const shown = this.snapshot.messages.filter((message) => keys.has(message.key) && message.messageSeq > 0 && isStored(message));
+      if (shown.length) this.seen(shown[shown.length - 1].messageSeq, shown[0].messageSeq);
+      if (onShown) this.context.notify([onShown], shown);
+    });
+    const stops = [this.subscribe(screen.look), this.context.onClose(() => screen.stop()), () => screen.stop()];
+    return () => stops.splice(0).forEach((stop) => stop());
+  };
+
+  private readonly visibilityChanged = (): void => {
+    const { unseen, context } = this;
+    if (!unseen || context.page?.hidden) return;
+    this.unseen = undefined;
+    if (unseen.epoch === context.api.epoch) this.seen(unseen.seq, unseen.first);
   };
 
   /** A chat has one read position, and a thread or the pins show too little of it to move that. */
@@ -174,11 +203,8 @@ export class Timeline {
     return new (view ? PinnedView : View)(history, channel);
   }
 
-  /** Whether one of the options leaves the message out. */
-  private hides({ fromUID, content }: wk.Message): boolean {
-    if (this.options.hideBlocked && this.context.blocks.has(fromUID)) return true;
-    const visibles = this.noticeSenders.includes(fromUID) && content.contentObj?.visibles;
-    return Array.isArray(visibles) && visibles.length > 0 && !visibles.includes(this.context.im.config.uid);
+  private hides(message: wk.Message): boolean {
+    return leavesOut(this.context, this.options, message);
   }
 
   private filterOf(view: View): Filter {
@@ -214,6 +240,7 @@ export class Timeline {
     const { listeners: expiring } = this.sync.history.expiry;
     context.outbox.push(received);
     expiring.push(expired);
+    context.page?.addEventListener?.('visibilitychange', this.visibilityChanged);
     this.removers = [
       () => chatManager.removeMessageListener(received),
       () => conversationManager.removeConversationListener(listed),
@@ -230,6 +257,7 @@ export class Timeline {
         this.doubt();
       }),
       context.onClose(() => this.stop()),
+      () => context.page?.removeEventListener?.('visibilitychange', this.visibilityChanged),
       () => this.stopPins?.(),
       () => this.cache?.stop(),
     ];
@@ -263,6 +291,7 @@ export class Timeline {
     this.reload();
     this.changedTo = 0; // A restore reuses sequence numbers.
     this.position.reset();
+    this.unseen = undefined;
   }
 
   /** Reads the window again, without taking back what the user has seen. */

@@ -5,6 +5,7 @@
 // invisible, the newest unread reply of each thread stays as a line, and so does each one that mentions the user. The
 // server's main view skips those replies, and so the unread part is read without a view.
 import type * as wk from 'wukongimjssdk';
+import type { Context } from './context.js';
 import type { History } from './history.js';
 import { COUNT_MAX, type ThreadMessage, type ThreadSummary } from './threads.js';
 import { type Entry, type MessageWindow, type Page, isStored } from './window.js';
@@ -12,6 +13,20 @@ import { type Entry, type MessageWindow, type Page, isStored } from './window.js
 export type ViewName = 'main' | 'thread' | 'pinned';
 
 const THREADS = ['reactions', 'threads'];
+
+/** The senders whose `visibles` count. */
+export function noticeSenders(respectVisibles?: boolean | string[]): string[] {
+  if (!respectVisibles) return [];
+  return Array.isArray(respectVisibles) ? ['', ...respectVisibles] : [''];
+}
+
+/** Whether one of these options of a timeline leaves the message out. */
+export function leavesOut(context: Context, options: { hideBlocked?: boolean; respectVisibles?: boolean | string[] },
+  { fromUID, content }: wk.Message): boolean {
+  if (options.hideBlocked && context.blocks.has(fromUID)) return true;
+  const visibles = noticeSenders(options.respectVisibles).includes(fromUID) && content.contentObj?.visibles;
+  return Array.isArray(visibles) && visibles.length > 0 && !visibles.includes(context.im.config.uid);
+}
 
 /** The plain history. */
 export class View {

@@ -7,10 +7,11 @@ import type * as wk from 'wukongimjssdk';
 import { requestId } from '../api.js';
 import { type ChannelFields, type Context, channelFields } from '../context.js';
 import { type ConversationRow, lastSeq } from '../conversations.js';
-import type { Parts } from '../device.js';
-import { timestampOf } from '../messages.js';
+import type { Parts, Unread } from '../device.js';
+import { detailsOf, timestampOf } from '../messages.js';
 import type { Link, ProfileRow, Profiles } from '../profiles.js';
 import type { Sync } from '../sync.js';
+import { Counts, type Expiring } from './counts.js';
 import type { Pages, StoredChat } from './pages.js';
 import { type CachedRow, messageOf, rowOf } from './rows.js';
 import { type Items, SEAL_CHARS, parse, seal } from './storage.js';
@@ -26,6 +27,8 @@ interface StoredProfile extends ChannelFields {
   link?: Link;
 }
 
+type StoredRow = ConversationRow & { expiring?: Expiring };
+
 interface Stored {
   /** First, so that a tab knows its own item without parsing it. */
   writer: string;
@@ -35,7 +38,9 @@ interface Stored {
   /** When the server was last heard. */
   syncedAt: number;
   clockOffsetMs: number;
-  rows: ConversationRow[];
+  rows: StoredRow[];
+  /** There was no room for some of the rows that have unread messages. */
+  partial?: boolean;
   profiles: StoredProfile[];
   chats: StoredChat[];
 }
@@ -60,11 +65,13 @@ export class Copy {
   private readonly context: Context;
   private readonly sync: Sync;
   private readonly profiles: Profiles;
+  private readonly counts: Counts;
   private readonly tab = requestId();
   private coverage = 0;
   private syncedAt = 0;
   /** The list has been read since the start. Until then, this tab knows no more than the storage. */
   private checked = false;
+  private partial = false;
   /** The server has ended the session. */
   private barred = false;
   private timer?: ReturnType<typeof setTimeout>;
@@ -73,14 +80,17 @@ export class Copy {
 
   constructor({ context, sync, profiles }: Parts, private readonly items: Items, private readonly pages: Pages, private readonly maxBytes: number) {
     const { conversationManager } = context.im;
-    const listed = ({ channel }: wk.Conversation, action: wk.ConversationAction): void => {
+    const listed = ({ channel, lastMessage }: wk.Conversation, action: wk.ConversationAction): void => {
       pages.listed(channel);
       if (action === context.sdk.ConversationAction.remove) pages.links.prune(channel);
+      if (action === context.sdk.ConversationAction.remove) this.counts.forget(channel);
+      else if (lastMessage) this.counts.note(lastMessage);
       this.changed(action === context.sdk.ConversationAction.remove);
     };
     const flush = (): void => void (this.due < Infinity && this.write());
-    [this.context, this.sync, this.profiles] = [context, sync, profiles];
+    [this.context, this.sync, this.profiles, this.counts] = [context, sync, profiles, new Counts(context, sync)];
     conversationManager.addConversationListener(listed);
+    pages.onKept = (message) => this.counts.note(message);
     sync.lastSteps.push(() => this.check());
     context.on('profile', () => this.changed(false));
     context.on('connection', ({ state }) => (state === 'kicked' || state === 'failed') && this.bar());
@@ -100,16 +110,35 @@ export class Copy {
     if (!stored || context.closed || this.barred) return;
     if (Date.now() - stored.syncedAt > AGE_MAX_MS) return this.items.remove('copy');
     ({ epoch: this.epoch, coverage: this.coverage, syncedAt: this.syncedAt } = stored);
+    this.partial = Boolean(stored.partial);
     if (context.api.epoch === '0') context.api.epoch = stored.epoch;
     history.expiry.offsetMs ||= stored.clockOffsetMs;
     stored.profiles.forEach((one) => this.profiles.restore(this.channelOf(one), one.row, one.link));
     const expired = stored.rows.filter((row) => this.endOf(row) <= Date.now());
     expired.forEach((row) => Object.assign(row, { last_message: null }));
-    stored.rows.forEach((row) => context.closed || this.show(row));
+    stored.rows.forEach(({ expiring, ...row }) => {
+      this.counts.restore(this.channelOf(row), expiring);
+      if (!context.closed) this.show(row);
+    });
     if (context.closed) return;
     this.pages.adopt(stored.chats, false);
     this.expire();
     if (expired.length) this.changed(true);
+  }
+
+  /** Undefined if the device has no list. */
+  unread(): Unread | undefined {
+    return this.syncedAt && !this.barred ? { ...this.counts.total(), partial: this.partial } : undefined;
+  }
+
+  /** A message of the pages or the list, unless that has only its beginning. */
+  message(channel: wk.Channel, seq: number): wk.Message | undefined {
+    if (this.barred) return undefined;
+    const last: (wk.Message & { truncated?: boolean }) | undefined = this.context.im.conversationManager.findConversation(channel)?.lastMessage;
+    const message = this.pages.entriesOf(channel).find(({ at, hidden }) => at === seq && !hidden)?.message
+      ?? (last?.messageSeq === seq && !last.truncated ? last : undefined);
+    const end = message && this.sync.history.expiry.endOf(message.fromUID, message.timestamp, detailsOf.get(message)?.expire);
+    return end && end > Date.now() ? message : undefined;
   }
 
   /** Shows a read position that waits for the connection. Only the server can count messages that the pages lack. */
@@ -147,16 +176,25 @@ export class Copy {
     return last ? this.sync.history.expiry.endOf(last.from_uid, timestampOf(last), last.expire) : Infinity;
   }
 
-  /** Without a connection, nothing else takes an expired message out of a preview or a resting page. */
+  /** Without a connection, nothing else takes an expired message out of a preview, a count or a resting page. */
   private expire(): void {
     const { conversationManager, connectManager } = this.context.im;
     let next = this.pages.expire();
     for (const conversation of [...conversationManager.conversations]) {
       const row = this.rowOf(conversation);
       const end = this.endOf(row);
-      if (end > Date.now()) next = Math.min(next, end);
-      if (end > Date.now() || connectManager.connected() || this.context.closed) continue;
-      this.show({ ...row, last_message: null });
+      const stays = end > Date.now();
+      const { expired, next: nextUnread } = this.counts.take(conversation.channel, row);
+      next = Math.min(next, nextUnread, stays ? end : Infinity);
+      if ((stays && !expired.length) || this.context.closed) continue;
+      if (connectManager.connected()) {
+        if (expired.length) this.sync.touch(conversation.channel);
+        continue;
+      }
+      const mention = expired.includes(Number(row.mention_seq)) ? this.pages.mentionAfter(conversation.channel, Number(row.mention_seq)) : row.mention_seq;
+      const counted = { ...row, unread: Math.max(0, (row.unread ?? 0) - expired.length), mention_seq: mention };
+      if (stays) this.sync.conversations.restore(counted, conversation.lastMessage);
+      else this.show({ ...counted, last_message: null });
       this.sync.touch(conversation.channel);
       this.changed(true);
     }
@@ -178,7 +216,9 @@ export class Copy {
     const { context, pages, sync: { conversations } } = this;
     const first = !this.checked;
     if (context.api.epoch !== this.epoch && pages.resting) pages.dropAll();
+    if (context.api.epoch !== this.epoch) this.counts.clear();
     this.epoch = context.api.epoch;
+    this.partial = false;
     if (pages.resting) await pages.resume(first ? await this.changedChats() : new Set());
     [this.coverage, this.syncedAt, this.checked, this.barred] = [conversations.coverage, Date.now(), true, false];
     this.changed(first);
@@ -206,7 +246,7 @@ export class Copy {
   }
 
   /** The list comes first, newest first, in up to half of the room. Then come the chats that were opened last. */
-  private contents(): Pick<Stored, 'rows' | 'profiles' | 'chats'> {
+  private contents(): Pick<Stored, 'rows' | 'partial' | 'profiles' | 'chats'> {
     const { context, maxBytes } = this;
     const profiles = new Map<string, StoredProfile>();
     let bytes = HEAD_BYTES;
@@ -221,7 +261,9 @@ export class Copy {
       return true;
     };
     fits(0, [context.person(context.im.config.uid as string)], maxBytes);
-    const rows = context.im.conversationManager.conversations.map((conversation) => this.rowOf(conversation))
+    // The outbox brings back the chat of an unsent message, so a chat that the server has never listed needs no row.
+    const all = context.im.conversationManager.conversations.filter(({ extra, lastMessage }) => extra?.channel_id || !lastMessage || lastMessage.messageSeq);
+    const rows = all.map((conversation): StoredRow => ({ ...this.rowOf(conversation), expiring: this.counts.stored(conversation.channel) }))
       .sort((a, b) => Number(b.pinned ?? false) - Number(a.pinned ?? false) || (b.active_at ?? 0) - (a.active_at ?? 0))
       .map((row) => (this.endOf(row) <= Date.now() || bytesOf(row) > maxBytes / 16 ? { ...row, last_message: null } : row))
       .filter((row) => fits(row, [this.channelOf(row), ...row.last_message ? [context.person(row.last_message.from_uid)] : []], maxBytes / 2));
@@ -237,7 +279,8 @@ export class Copy {
       }
       return true;
     });
-    return { rows, profiles: [...profiles.values()], chats };
+    const partial = this.partial || all.some(({ channel, unread }) => unread && !listed.has(channel.getChannelKey()));
+    return { rows, partial: partial || undefined, profiles: [...profiles.values()], chats };
   }
 
   private write(): void {

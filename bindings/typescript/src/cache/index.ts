@@ -2,6 +2,7 @@
 import type { Cache, Device, Parts } from '../device.js';
 import { scopeOf } from '../saved.js';
 import { checkSpelling } from '../spelling.js';
+import { serverOrCache } from './asking.js';
 import { Copy } from './copy.js';
 import { Outbox } from './outbox.js';
 import { Pages } from './pages.js';
@@ -42,6 +43,8 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
     cursor: (channel) => loaded.then(() => pages.cursorOf(channel)),
     read: (channel, seq) => loaded.then(() => reads.add(channel, seq, context.api.epoch)),
     fileUrl: (channel, fileId, name) => loaded.then(() => pages.links.url(channel, fileId, name)),
+    message: (channel, seq, ask) => loaded.then(() => serverOrCache(context, ask, () => copy.message(channel, seq))),
+    unread: (ask) => loaded.then(() => serverOrCache(context, ask, () => copy.unread())),
     clear: () => items.clear(),
   };
 }

@@ -11,8 +11,9 @@ import { mentionsUser } from '../mentions.js';
 import { detailsOf } from '../messages.js';
 import { ReadPosition } from '../position.js';
 import type { Sync } from '../sync.js';
-import { type ThreadMessage, standIn } from '../threads.js';
+import { COUNT_MAX, type ThreadMessage, standIn } from '../threads.js';
 import type { TimelineOptions } from '../timeline.js';
+import { leavesOut } from '../views.js';
 import { type Entry, MessageWindow, isStored } from '../window.js';
 import { Links, type NamedLink } from './links.js';
 import { type CachedRow, messageOf, rowOf } from './rows.js';
@@ -66,6 +67,8 @@ function linksIn(chats: StoredChat[]): [ChannelFields, NamedLink[]][] {
 
 export class Pages {
   readonly links: Links;
+  /** Gets each message that a timeline hands over. */
+  onKept?: (message: wk.Message) => void;
   /** The one that was opened last comes last. */
   private readonly chats = new Map<string, Chat>();
   private readonly watchers = new Set<{ channel: wk.Channel; changed: () => void }>();
@@ -80,6 +83,9 @@ export class Pages {
     context.on('update', (update) => this.updated(update));
     context.onMessage((message) => this.received(message));
     context.outbox.push((message) => this.received(message));
+    const commanded = (message: wk.Message): void => this.received(message);
+    context.im.chatManager.addCMDListener(commanded);
+    context.onClose(() => context.im.chatManager.removeCMDListener(commanded));
   }
 
   view(channel: wk.Channel, options: TimelineOptions, changed: () => void): CachedView {
@@ -156,6 +162,16 @@ export class Pages {
     return seqs.size;
   }
 
+  entriesOf(channel: wk.Channel): Entry[] {
+    const chat = this.chats.get(channel.getChannelKey());
+    return ([] as Entry[]).concat(...[...chat?.pages.values() ?? []].map((page) => this.windowOf(chat as Chat, page).entries));
+  }
+
+  /** The pages' first mention of the user above `seq`. */
+  mentionAfter(channel: wk.Channel, seq: number): number | undefined {
+    return this.entriesOf(channel).filter(({ at, mentions }) => mentions && at > seq).map(({ at }) => at).sort((a, b) => a - b)[0];
+  }
+
   get resting(): boolean {
     return [...this.chats.values()].some(({ cursor }) => cursor !== undefined);
   }
@@ -223,23 +239,19 @@ export class Pages {
     return all.filter(([{ channel_id: id, channel_type: type }, links]) => this.links.adopt(new this.context.sdk.Channel(id, type), links)).length > 0;
   }
 
-  private entriesOf(channel: wk.Channel): Entry[] {
-    const chat = this.chats.get(channel.getChannelKey());
-    return ([] as Entry[]).concat(...[...chat?.pages.values() ?? []].map((page) => this.windowOf(chat as Chat, page).entries));
-  }
-
   private rowOf(channel: wk.Channel): ConversationRow | undefined {
     return this.context.im.conversationManager.findConversation(channel)?.extra;
   }
 
-  private newWindow(low: number, high: number, entries: Entry[]): MessageWindow {
+  private newWindow({ view }: Look, low: number, high: number, entries: Entry[]): MessageWindow {
     const never = (): boolean => false;
-    const filter = { hides: never, conceals: never, isLine: never, mentions: (message: wk.Message) => mentionsUser(this.context, message) };
+    const isLine = (message: ThreadMessage): boolean => view === 'main' && Boolean(message.rootSeq);
+    const filter = { hides: never, conceals: never, isLine, mentions: (message: wk.Message) => mentionsUser(this.context, message) };
     return Object.assign(new MessageWindow(MESSAGES_MAX, low, filter), { high, entries });
   }
 
   private windowOf({ channel }: Chat, page: Page): MessageWindow {
-    page.window ??= this.newWindow(page.low, page.high,
+    page.window ??= this.newWindow(page.look, page.low, page.high,
       page.entries.splice(0).map(({ row, ...entry }) => ({ ...entry, message: messageOf(this.context, channel, row) })));
     return page.window;
   }
@@ -253,7 +265,8 @@ export class Pages {
     if (!conversation || furtherBack) return;
     const stored = all.filter(({ message }) => isStored(message));
     const entries = stored.slice(-MESSAGES_MAX);
-    const window = this.newWindow(stored.length > entries.length ? entries[0].at : low, high, entries);
+    const window = this.newWindow(look, stored.length > entries.length ? entries[0].at : low, high, entries);
+    stored.forEach(({ message }) => this.onKept?.(message));
     chat.pages.delete(name);
     chat.pages.set(name, { look, low, high, window, entries: [], deletedTo: conversation.extra?.deleted_to_seq ?? 0 });
     if (chat.pages.size > VIEWS_MAX) chat.pages.delete([...chat.pages].find(([, page]) => page.look.rootSeq)?.[0] ?? name);
@@ -326,16 +339,24 @@ export class Pages {
     this.tell(channel, true);
   }
 
-  /** A page grows with the messages that follow it, where no filter and no thread has a say. */
+  /** A page grows with the messages that follow it. A reply counts as one in its thread, even if the user cannot see its root. */
   private received(message: ThreadMessage): void {
     const chat = this.chats.get(message.channel.getChannelKey());
-    if (!chat || !isStored(message) || !message.messageSeq || message.contentType === COMMAND) return;
+    const { messageSeq: seq, rootSeq } = message;
+    if (!chat || !isStored(message) || !seq) return;
     if (message.send) this.changed(true); // It leaves the outbox now, and the user would miss it in both places.
     for (const page of chat.pages.values()) {
-      const { view, hideBlocked, respectVisibles } = page.look;
-      const plain = !(hideBlocked && this.context.blocks.has(message.fromUID)) && !respectVisibles && (!view || (view === 'main' && !message.rootSeq));
-      if (!plain || message.messageSeq !== (page.window ?? page).high + 1) continue;
-      this.windowOf(chat, page).push(message);
+      const { look, look: { view } } = page;
+      if (view === 'pinned' || seq !== (page.window ?? page).high + 1) continue;
+      const window = this.windowOf(chat, page);
+      const root = view && window.entries.find(({ at }) => at === rootSeq);
+      if (root && seq > (root.thread?.lastSeq ?? 0)) {
+        const thread = { count: Math.min(COUNT_MAX, (root.thread?.count ?? 0) + 1), lastSeq: seq };
+        window.entries = window.entries.map((entry) => (entry === root ? { ...root, thread } : entry));
+      }
+      const isElsewhere = view === 'thread' ? rootSeq !== look.rootSeq : view === 'main' && Boolean(rootSeq) && message.send;
+      if (isElsewhere || message.contentType === COMMAND || leavesOut(this.context, look, message)) window.high = seq;
+      else window.push(message);
       this.tell(chat.channel, false);
     }
   }

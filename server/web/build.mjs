@@ -20,6 +20,16 @@ async function buildWorker(from, to) {
     define: { FILES: JSON.stringify(files), VERSION: JSON.stringify(hash(JSON.stringify(files))) } });
 }
 
+// Copies the emoji picker's lists as files, and gives its database the `fetch` of emoji-list.ts.
+const emojiPicker = {
+  name: 'emoji',
+  setup(build) {
+    build.onLoad({ filter: /emoji-picker-element-data\/.*\/data\.json$/ }, async (file) => ({ contents: await readFile(file.path), loader: 'file' }));
+    build.onLoad({ filter: /emoji-picker-element\/database\.js$/ }, async (file) => ({
+      contents: `import { fetch } from ${JSON.stringify(path.join(here, 'chatdemo/emoji-list.ts'))};\n${await readFile(file.path, 'utf8')}` }));
+  },
+};
+
 async function buildPage(page) {
   const from = path.join(here, page);
   const to = path.join(out, page);
@@ -30,6 +40,8 @@ async function buildPage(page) {
     entryPoints: [path.join(from, 'app.js'), path.join(from, 'app.css')],
     alias: { 'wkim-client': path.join(adapter, 'index.ts'), 'wkim-client/cache': path.join(adapter, 'cache/index.ts'),
       'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts') },
+    plugins: [emojiPicker],
+    assetNames: 'emoji-[hash]',
     bundle: true,
     minify: true,
     // The SDK writes message contents to the console.

@@ -7,14 +7,14 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { withBrowser } from '../browser/browser.mjs';
-import { eventually, online, say, texts } from '../browser/chatdemo.mjs';
+import { eventually, online, say, storedItems, texts } from '../browser/chatdemo.mjs';
 import { demoServer } from '../browser/server.mjs';
 import { act, search } from '../browser/updates.mjs';
 import { repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
 import { mockBucket } from './device.mjs';
 import { stranger } from './stranger.mjs';
-import { storedItems, tunnel } from './tunnel.mjs';
+import { tunnel } from './tunnel.mjs';
 
 const { en } = TEXTS;
 const [MESSAGES = 800, SCROLLED = 300] = process.argv.slice(2).map(Number);

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import http from 'node:http';
 import os from 'node:os';
 import path from 'node:path';
-import { eventually, say, states, texts } from '../browser/chatdemo.mjs';
+import { eventually, say, states, storedItems, texts } from '../browser/chatdemo.mjs';
 import { repository } from '../sdk/server.mjs';
 import { test } from '../sdk/suite.mjs';
 import { releasedScript } from './device.mjs';
@@ -15,13 +15,6 @@ const TRIP = { channel_id: 'trip', channel_type: 2 };
 const ROW = '.chat-row[data-key="2:trip"]';
 const [DESKTOP, PHONE] = [{ width: 1180, height: 760 }, { width: 390, height: 780 }];
 
-// The keys and values of the cache in a page's IndexedDB, as one text.
-export const storedItems = (page, name = 'wkim') => page.evaluate(async (databaseName) => {
-  const result = (request) => new Promise((done) => { request.onsuccess = () => done(request.result); });
-  const database = await result(indexedDB.open(databaseName));
-  const items = database.transaction('items').objectStore('items');
-  return String(await Promise.all([result(items.getAllKeys()), result(items.getAll())]).finally(() => database.close()));
-}, name);
 const savedFiles = async (page) => (await storedItems(page, 'wkim:files')).split('[object Blob]').length - 1;
 const keptFiles = (page) => page.evaluate(async () => (await Promise.all((await caches.keys()).map(async (name) =>
   (await (await caches.open(name)).keys()).map(({ url }) => url.replace(/.*chatdemo|\?.*/g, ''))))).flat().sort());

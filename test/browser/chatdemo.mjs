@@ -85,6 +85,14 @@ const picture = (world, who, name) =>
   world.pages[who].screenshot({ path: path.join(world.pictures, `${name}.png`) });
 const payload = (text) => Buffer.from(JSON.stringify({ type: 1, content: text })).toString('base64');
 
+// The keys and values of the cache in a page's IndexedDB, as one text.
+export const storedItems = (page, name = 'wkim') => page.evaluate(async (databaseName) => {
+  const result = (request) => new Promise((done) => { request.onsuccess = () => done(request.result); });
+  const database = await result(indexedDB.open(databaseName));
+  const items = database.transaction('items').objectStore('items');
+  return String(await Promise.all([result(items.getAllKeys()), result(items.getAll())]).finally(() => database.close()));
+}, name);
+
 export { eventually, online, picture, say, signIn, startChat, states, texts };
 
 export const chatdemo = {

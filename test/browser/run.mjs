@@ -12,6 +12,7 @@ import { docs } from './docs.mjs';
 import { demoServer } from './server.mjs';
 import { show } from './show.mjs';
 import { updates } from './updates.mjs';
+import { writing } from './writing.mjs';
 
 const pictures = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'build', 'test', 'browser');
 const TEST_MS = 180000;
@@ -27,7 +28,8 @@ function limited(promise) {
 
 async function story(server, context, counts) {
   const world = { server, context, pictures, pages: {} };
-  for (const [name, test] of Object.entries({ ...chatdemo, ...backend, ...docs, ...operator, ...updates, ...show, ...compression })) {
+  const files = { chatdemo, backend, docs, console: operator, updates, writing, show, compression };
+  for (const [name, test] of (process.env.ONLY?.split(' ') ?? Object.keys(files)).flatMap((file) => Object.entries(files[file]))) {
     // They build on each other: after some failures the rest would only wait for nothing.
     if (counts.failed >= FAILURES_MAX) {
       counts.failed++;

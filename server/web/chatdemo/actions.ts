@@ -1,8 +1,9 @@
 // What users can do with a stored message: reply, react, copy, edit, recall and report.
 import { tooLong, whyLocked } from './composer.js';
-import { confirmDialog, formDialog, menu } from './controls.js';
+import { confirmDialog, formDialog, menu, toolButton } from './controls.js';
 import { rank } from './directory.js';
 import { h } from './dom.js';
+import { emojiDialog } from './emoji.js';
 import { t } from './i18n.js';
 import { labelsOf, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
@@ -34,8 +35,11 @@ export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message
   const recall = () => store.connection.recall(m);
   const recallAll = () => store.connection.recallFrom(c, m.from).then((n: number) => store.emit('notice', t('recalledAll', { n })));
   const copy = () => navigator.clipboard.writeText(textOf(m)).then(() => store.emit('notice', t('copied')));
-  const emojis = h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') }, EMOJI.map((emoji) =>
-    h('button', { class: 'tool', type: 'button', onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, emoji)));
+  const react = (emoji: string): void => store.attempt(store.updates.toggleReaction(m, emoji));
+  const anchor = event.currentTarget as Element;
+  const emojis = h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') },
+    EMOJI.map((emoji) => h('button', { class: 'tool', type: 'button', onclick: () => react(emoji) }, emoji)),
+    toolButton('plus', t('moreEmoji'), () => emojiDialog(anchor, react), { id: 'more-emoji' }));
   menu(store, event, t('actions'), () => [
     writes() && choice('reply', 'reply', () => store.emit('reply', { c, m })),
     writes() && store.communities && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),

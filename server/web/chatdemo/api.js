@@ -71,13 +71,13 @@ class PublicApi {
     if (config.level >= 6) this.modes.push('room');
   }
 
-  // Without a back-end, the password is the token.
+  // Without a back-end, the password is the token. A development server also names the group and the room of its sample.
   async signIn(uid, password) {
-    const { token } = this.backend
+    const { token, group, room } = this.backend
       ? await call(this.backend, '/login', { uid, password }, 'wrongPassword') : { token: password.trim() };
     checkAddress(await call(this.base, '/route', null, 'wrongToken',
       { Authorization: `Bearer ${token}`, 'X-WK-Uid': encodeURIComponent(uid), 'X-WK-Device-Flag': '1' }));
-    return token;
+    return { token, group, room };
   }
 
   async makeGroup(name, members) {
@@ -104,7 +104,7 @@ class OpenApi {
     if (answer?.status !== undefined && answer.status !== 200)
       throw new Error(t('httpError', { why: reasonText(answer.status) }));
     checkAddress(await this.call('/route'));
-    return token;
+    return { token };
   }
 
   // Sends a request of the client API to the back-end's port, which wants the user in the body.
@@ -168,12 +168,13 @@ async function fetchConfig() {
   return answer.status === 404 ? { level: 2 } : answer.json();
 }
 
-// Without a network, or on a very slow one, the page starts with the settings of its last visit.
+// Without a network, or on a very slow one, the page starts with the settings of its last visit.  `unreachable` tells the first case.
 export async function loadConfig() {
   const fresh = fetchConfig();
   fresh.then((config) => localStorage.setItem(CONFIG_KEY, JSON.stringify(config))).catch(() => {});
   const soon = await Promise.race([fresh.catch(() => null), new Promise((done) => { setTimeout(done, PATIENCE_MS); })]);
-  return soon ?? JSON.parse(localStorage.getItem(CONFIG_KEY)) ?? fresh;
+  const last = soon ? null : JSON.parse(localStorage.getItem(CONFIG_KEY));
+  return last ? { ...last, unreachable: soon === null } : fresh;
 }
 
 // The account that answers here; '': there is none. Pages that come from elsewhere have no robot.

@@ -1,11 +1,13 @@
 // The demo: signs people in, and shows the chats of one of them.
 import { apiOf, defaultBase, GROUP, loadConfig, PERSON, ROOM } from './api.js';
 import { h, icon } from './dom.js';
+import { forgetEmoji } from './emoji.js';
 import { currentLanguage, t } from './i18n.js';
 import { invitationView } from './invitation.js';
+import { forget, hasEnded, keptSession } from './kept.js';
 import { linkSpoken } from './link.js';
 import { loginView } from './login.js';
-import { dropSession, go, loadSession, route } from './session.js';
+import { dropSession, go, loadSession, route, saveSession } from './session.js';
 import { sidebar } from './sidebar.js';
 import { Store } from './store.js';
 import { thread } from './thread.js';
@@ -50,8 +52,9 @@ function showLogin(problem) {
     room,
     invited,
     problem,
-    onSignedIn: (s) => {
-      const chat = room ? { channel: room, type: ROOM } : peer && peer !== s.uid ? { channel: peer, type: PERSON } : {};
+    onSignedIn: (s, sampleGroup) => {
+      const chat = [{ channel: room, type: ROOM }, { channel: peer !== s.uid && peer, type: PERSON }, { channel: sampleGroup, type: GROUP }]
+        .find(({ channel }) => channel);
       if (!invited) go('/chat', { uid: s.uid, ...chat });
       enter(s);
       welcome();
@@ -113,6 +116,7 @@ function showChat() {
 
 function enter(s) {
   session = s;
+  if (!s.visitor) saveSession(s);
   store = new Store(apiOf(config, s), config, s);
   store.addEventListener('problem', (e) => toast(e.detail));
   store.addEventListener('notice', (e) => toast(e.detail, 'check'));
@@ -136,6 +140,10 @@ function signOut(event) {
   store.stop(forGood)?.catch(() => toast(t('notRemoved')));
   store = session = null;
   dropSession();
+  if (!visitor) {
+    forget(uid);
+    forgetEmoji();
+  }
   go('/', visitor ? { room: open.id } : { uid });
   render();
 }
@@ -157,8 +165,9 @@ function cleanAddress() {
 function navigated() {
   cleanAddress();
   const { path, params } = route();
-  const saved = loadSession();
   const uid = params.get('uid');
+  const own = loadSession();
+  const saved = own && (!uid || uid === own.uid) ? own : uid && keptSession(uid);
   if (path === '/watch' && config.visitor_suffix && params.get('channel') && Number(params.get('type')) === ROOM) {
     watchAnonymously();
   } else if (path !== '/chat' && path !== '/join') {
@@ -166,7 +175,7 @@ function navigated() {
     else showLogin();
   } else if (store && !store.visitor && (!uid || uid === store.uid)) {
     showMiddle(root.querySelector('.pane'));
-  } else if ((!store || store.visitor) && saved && (!uid || uid === saved.uid)) {
+  } else if ((!store || store.visitor) && saved) {
     store?.stop();
     enter(saved);
   } else {
@@ -176,6 +185,15 @@ function navigated() {
   }
 }
 
+// A new tab goes on as the last user. Where any name will do, it asks for one as long as it can, so that two tabs can be two people.
+function resume() {
+  const { path, params } = route();
+  const last = keptSession();
+  if (!last || (last.kept === 'open' && !config.unreachable)) return;
+  if (path === '/' && !String(params)) go('/chat', { uid: last.uid }, true);
+  else if (path === '/join' && !loadSession()) saveSession(last);
+}
+
 // Browsers have service workers only on https and on localhost, and may refuse them in a private window.
 navigator.serviceWorker?.register('worker.js').catch(() => {});
 applyTheme();
@@ -183,5 +201,7 @@ document.body.append(toasts, spoken);
 loadConfig().then((loaded) => {
   config = loaded;
   window.addEventListener('popstate', navigated);
+  window.addEventListener('storage', () => store && hasEnded(session) && signOut());
+  resume();
   navigated();
 }, () => root.replaceChildren(h('p', { class: 'note error' }, t('httpDown', { url: location.host }))));

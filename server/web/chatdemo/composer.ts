@@ -3,6 +3,7 @@ import { PERSON, ROOM } from './api.js';
 import { idIn, toolButton } from './controls.js';
 import { isMuted, rank } from './directory.js';
 import { h, icon, setText } from './dom.js';
+import { emojiDialog } from './emoji.js';
 import { momentText, reasonText, t } from './i18n.js';
 import { endText } from './link.js';
 import { isClosed, waitOf } from './live.js';
@@ -73,9 +74,10 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
   const excess = h('p', { class: 'why excess', id: idIn(c, 'too-long'), role: 'alert' });
   const wait = h('p', { class: 'soft small wait', id: idIn(c, 'wait'), role: 'timer' });
   const files = store.config.files ? attacher(store, c, () => !whyLocked(store, c)) : undefined;
+  const emoji = toolButton('smile', t('emoji'), () => emojiDialog(emoji, insert), { class: 'tool attach', id: idIn(c, 'emoji') });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
     h('div', { class: 'entry' }, names.node, replying, excess, wait,
-      h('div', { class: 'row' }, field, files?.nodes)), button);
+      h('div', { class: 'row' }, field, emoji, files?.nodes)), button);
 
   function fit(): void {
     draft.text = field.value;
@@ -84,6 +86,11 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     setText(excess, tooLong(field.value.trim()));
     button.disabled = !sendable();
     if (store.shows(c)) store.drafts.save(c);
+  }
+  function insert(text: string): void {
+    field.setRangeText(text, field.selectionStart, field.selectionEnd, 'end');
+    field.focus();
+    fit();
   }
   function sendable(): boolean {
     return Boolean(field.value.trim()) && !tooLong(field.value.trim()) && !waitOf(c);

@@ -28,13 +28,19 @@ export function choiceButton({ id, icon: sign, text, danger, action }: Choice): 
     icon(sign), h('span', null, text));
 }
 
+/** Moves a menu as near to this point as the window allows. */
+export function placeAt(dialog: HTMLElement, x: number, y: number): void {
+  const within = (at: number, room: number): string => `${Math.max(EDGE_PX, Math.min(at, room - EDGE_PX))}px`;
+  dialog.style.setProperty('--x', within(x, innerWidth - dialog.offsetWidth));
+  dialog.style.setProperty('--y', within(y, innerHeight - dialog.offsetHeight));
+}
+
 /** Opens beside the button or the pointer; on a phone, at the bottom. Its choices follow the store while it is open. */
 export function menu(store: Store, event: MouseEvent, title: string, choices: () => (Choice | false)[], top?: View): void {
   const { right, bottom } = (event.currentTarget as HTMLElement).getBoundingClientRect();
   const dialog: HTMLDialogElement = modal(title, top?.node);
   const fixed = [...dialog.children];
   const causes = ['people', 'list', 'link'];
-  const within = (at: number, room: number): string => `${Math.max(EDGE_PX, Math.min(at, room - EDGE_PX))}px`;
   const buttons = (): HTMLButtonElement[] => [...dialog.querySelectorAll<HTMLButtonElement>('button:not([hidden] *)')];
   // A choice that stays keeps its button, and with it the focus and a click that has begun.
   let drawn = new Map<string, HTMLButtonElement>();
@@ -45,8 +51,7 @@ export function menu(store: Store, event: MouseEvent, title: string, choices: ()
     place(dialog, [...fixed, ...drawn.values(), ...dialog.querySelectorAll('.toasts')]);
     if (!buttons().includes(document.activeElement as HTMLButtonElement)) buttons()[0]?.focus();
     const [x, y] = event.type === 'contextmenu' ? [event.clientX, event.clientY] : [right - dialog.offsetWidth, bottom + 4];
-    dialog.style.setProperty('--x', within(x, innerWidth - dialog.offsetWidth));
-    dialog.style.setProperty('--y', within(y, innerHeight - dialog.offsetHeight));
+    placeAt(dialog, x, y);
   };
   dialog.className = 'menu';
   dialog.addEventListener('click', () => dialog.close(), { capture: true });

@@ -53,7 +53,8 @@ export function newChatDialog({ store, onStart }) {
 
   function mistake(name) {
     if (!name) return t('idMissing');
-    if (badName(name) && !(mode === 'make' && api.selfService)) return t('idBad');
+    if (mode === 'person' && badName(name)) return t('idBad');
+    if (/[@#&]/.test(name) && !(mode === 'make' && api.selfService)) return t('nameBad'); // The name becomes the id.
     if (mode === 'person' && name === uid) return t('idSelf');
     return '';
   }

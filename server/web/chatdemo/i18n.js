@@ -37,14 +37,17 @@ function daysAgo(seconds) {
   return Math.round((new Date().setHours(0, 0, 0, 0) - day) / 86400000);
 }
 
+// Dates of this year go without it.
+function yearFormat(seconds) {
+  return new Date(seconds * 1000).getFullYear() === new Date().getFullYear() ? undefined : 'numeric';
+}
+
 export function dayText(seconds) {
   const ago = daysAgo(seconds);
   if (ago <= 0) return t('today');
   if (ago === 1) return t('yesterday');
-  const date = new Date(seconds * 1000);
-  const sameYear = date.getFullYear() === new Date().getFullYear();
-  return date.toLocaleDateString(language, {
-    weekday: ago < 7 ? 'long' : undefined, year: sameYear ? undefined : 'numeric',
+  return new Date(seconds * 1000).toLocaleDateString(language, {
+    weekday: ago < 7 ? 'long' : undefined, year: yearFormat(seconds),
     month: 'long', day: 'numeric' });
 }
 
@@ -56,5 +59,5 @@ export function agoText(seconds) {
   if (ago <= 0) return clockText(seconds);
   if (ago === 1) return t('yesterday');
   return new Date(seconds * 1000).toLocaleDateString(language,
-    ago < 7 ? { weekday: 'short' } : { month: 'numeric', day: 'numeric' });
+    ago < 7 ? { weekday: 'short' } : { year: yearFormat(seconds), month: 'short', day: 'numeric' });
 }

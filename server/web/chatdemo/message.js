@@ -7,6 +7,7 @@ import { rank } from './directory.js';
 import { h, icon, setText, tint } from './dom.js';
 import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
+import { formatted } from './markdown.js';
 import { labelsOf, marked } from './mentions.js';
 import { fileView, pictureView, progressView } from './pictures.js';
 import { originalOf, quoteView } from './quote.js';
@@ -18,8 +19,11 @@ const UNWANTED = [4, 13]; // the reasons for a block and for a privacy setting
 
 function bodyOf(store, m) {
   const text = textOf(m);
-  if (text !== null) return m.kind === 'system' ? [text] : marked(store, text, m.mention);
-  return [m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type })];
+  if (text === null) return [m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type })];
+  if (m.kind === 'system') return [text];
+  const mark = (words) => marked(store, words, m.mention);
+  const fragment = formatted(text, mark);
+  return fragment ? [h('div', { class: 'markdown' }, fragment)] : mark(text);
 }
 
 function readersOf(c, m) {

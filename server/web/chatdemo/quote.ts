@@ -2,6 +2,7 @@
 import { h, setText, tint } from './dom.js';
 import { handleOf, nameOf } from './face.js';
 import { t } from './i18n.js';
+import { unformatted } from './markdown.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { textOf } from './stream.js';
 
@@ -11,8 +12,9 @@ const SUMMARY_MAX = 300;
 export function summary(m: Message): string {
   if (m.recalled) return t('quoteRecalled');
   if (m.attachment) return `${t('file')} ${m.attachment.name}`;
-  return textOf(m)?.slice(0, SUMMARY_MAX).replace(/\s+/g, ' ')
-    ?? (m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type }));
+  const text: string | null = textOf(m);
+  if (text !== null) return unformatted(text.slice(0, SUMMARY_MAX)).replace(/\s+/g, ' ');
+  return m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type });
 }
 
 export function originalOf(store: Store, c: Chat, seq: number): Message | null | undefined {

@@ -2,6 +2,7 @@
 import { h, modal } from './dom.js';
 import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
+import { unformatted } from './markdown.js';
 import type { Message, OpenChat, Store } from './model.js';
 import { textOf } from './stream.js';
 
@@ -16,7 +17,7 @@ function hitRow(store: Store, m: Message, query: string, onclick: () => void): H
     h('span', { class: 'chat-text' },
       h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
-      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(textOf(m) ?? '', query)))));
+      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(unformatted(textOf(m) ?? ''), query)))));
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {

@@ -1,17 +1,20 @@
 // Who is signed in in this tab: sessionStorage, so two tabs can be two people, and the token is in no
-// address bar, bookmark or history.
+// address bar, bookmark or history.  kept.ts has the sign-ins that a new tab may take over.
+import { hasEnded, keep } from './kept.js';
+
 const KEY = 'wkim.session';
 
 export function loadSession() {
   try {
     const s = JSON.parse(sessionStorage.getItem(KEY));
-    return s && s.uid && s.token && s.api ? s : null;
+    return s && s.uid && s.token && s.api && !hasEnded(s) ? s : null;
   } catch {
     return null;
   }
 }
 
 export function saveSession(session) {
+  keep(session);
   sessionStorage.setItem(KEY, JSON.stringify(session));
 }
 

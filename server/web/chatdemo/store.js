@@ -17,7 +17,8 @@ export const keyOf = (id, type) => `${type}:${id}`;
 
 export class Store extends EventTarget {
   // robot: uid of the account that answers, '': there is none.  visitor: an anonymous viewer of one room.
-  constructor(api, config, { uid, token, robot, visitor = false }) {
+  // room: a live room to list, although the server keeps no conversation for it.
+  constructor(api, config, { uid, token, robot, room = '', visitor = false }) {
     super();
     this.api = api;
     this.config = config;
@@ -35,6 +36,7 @@ export class Store extends EventTarget {
     this.robot = robot;
     this.communities = config.level >= 6; // invitations, pins and threads
     this.ready = false;
+    if (room) this.conversation(room, ROOM);
     this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),

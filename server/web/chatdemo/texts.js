@@ -2,10 +2,10 @@
 
 export const TEXTS = {
   en: {
-    title: 'WuKongIM chat',
+    title: 'libwkim chat',
     tagline: 'Choose a name and write your first message.',
     taglinePeer: '{name} is waiting. Who are you?',
-    uid: 'Username', uidHint: 'for instance alice', more: 'Password and server',
+    uid: 'Username', uidHint: 'for instance ben', more: 'Password and server',
     password: 'Password', passwordHint: 'optional: the first one counts until the next',
     server: 'HTTP API address', signIn: 'Start chatting', guest: 'Come in as a guest',
     signingIn: 'Signing in…',
@@ -23,7 +23,7 @@ export const TEXTS = {
     personId: 'Username', groupId: 'Group name',
     members: 'Members', membersHint: 'Usernames, separated by commas',
     start: 'Start', join: 'Join', create: 'Create', cancel: 'Cancel',
-    idMissing: 'A name is needed.', idBad: 'Names cannot contain @ # & or blanks.',
+    idMissing: 'A name is needed.', idBad: 'Usernames cannot contain @ # & or blanks.', nameBad: 'This name cannot contain @ # or &.',
     idSelf: 'That is you.', membersMissing: 'Name at least one other member.',
     close: 'Close', present: 'online', away: 'offline',
     memberCount: '{n} members',
@@ -140,12 +140,14 @@ export const TEXTS = {
     thread: 'Thread', replyInThread: 'Reply in thread', oneReply: '1 reply', replyCount: '{n} replies',
     noReplies: 'No replies yet.', repliedIn: '{name} replied to', mentionedIn: '{name} mentioned you in',
     newReplies: 'New', hiddenRoot: 'Replies to a hidden message',
+    emoji: 'Emoji', moreEmoji: 'More emoji', staySignedIn: 'Stay signed in on this device',
+    developmentServer: 'This is a development server. Anybody can sign in under any name.',
   },
   zh: {
-    title: 'WuKongIM 聊天',
+    title: 'libwkim 聊天',
     tagline: '取个名字，发出你的第一条消息。',
     taglinePeer: '{name} 在等你。你是谁？',
-    uid: '用户名', uidHint: '例如 alice', more: '密码与服务器',
+    uid: '用户名', uidHint: '例如 ben', more: '密码与服务器',
     password: '密码', passwordHint: '可选：以最近一次设置为准',
     server: 'HTTP API 地址', signIn: '开始聊天', guest: '以访客身份进入', signingIn: '正在登录…',
     uidMissing: '请输入用户名。', uidBad: '用户名不能包含 @ # & 或空格。',
@@ -162,7 +164,7 @@ export const TEXTS = {
     personId: '对方用户名', groupId: '群名称',
     members: '成员', membersHint: '用户名，用逗号或空格分隔',
     start: '开始', join: '加入', create: '创建', cancel: '取消',
-    idMissing: '请输入名称。', idBad: '名称不能包含 @ # & 或空格。',
+    idMissing: '请输入名称。', idBad: '用户名不能包含 @ # & 或空格。', nameBad: '名称不能包含 @ # 或 &。',
     idSelf: '这是你自己。', membersMissing: '请至少填写一位其他成员。',
     close: '关闭', present: '在线', away: '不在线',
     memberCount: '{n} 位成员',
@@ -266,6 +268,8 @@ export const TEXTS = {
     thread: '消息串', replyInThread: '在消息串中回复', oneReply: '1 条回复', replyCount: '{n} 条回复',
     noReplies: '还没有回复。', repliedIn: '{name} 回复了', mentionedIn: '{name} 提到了你：',
     newReplies: '新回复', hiddenRoot: '对一条已隐藏消息的回复',
+    emoji: '表情', moreEmoji: '更多表情', staySignedIn: '在此设备上保持登录',
+    developmentServer: '这是开发服务器，任何人都可以用任意名字登录。',
   },
 };
 

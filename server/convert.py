@@ -10,6 +10,7 @@ import argparse
 import io
 import os
 import shlex
+import shutil
 import signal
 import sqlite3
 import sys
@@ -21,8 +22,8 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parent.parent / "share" / "wkim"))
 sys.dont_write_bytecode = True  # or removing the installation would leave files behind
 
-from wkim_convert import slack, table, times
-from wkim_convert.account import Account
+from wkim_convert import attachments, formats, slack, table, times
+from wkim_convert.account import Account, Unreadable
 from wkim_convert.history import History
 from wkim_convert.ids import Uids
 from wkim_convert.records import all_records
@@ -35,7 +36,7 @@ def parse_arguments() -> argparse.Namespace:
     commands = parser.add_subparsers(required=True, dest="command")
     rows = commands.add_parser("table", help="convert a table of messages, as CSV or JSON Lines")
     rows.add_argument("source", type=Path, metavar="FILE", help="columns: time, from, to or group, text or payload, "
-                      "and optionally id and thread")
+                      "and optionally id, thread, file and file_name")
     rows.add_argument("--users", type=Path, metavar="FILE", help="a table with the columns uid, name and avatar")
     rows.add_argument("--groups", type=Path, metavar="FILE", help="a table with the columns group, name and avatar")
     rows.add_argument("--members", type=Path, metavar="FILE", help="a table with the columns group, uid and role")
@@ -46,7 +47,12 @@ def parse_arguments() -> argparse.Namespace:
     for command in rows, export:
         command.add_argument("--out", type=Path, metavar="DIR", help="the new bundle")
         command.add_argument("--uids", type=Path, metavar="FILE", help="a table that maps each user's id to a uid")
+        command.add_argument("--files", type=Path, metavar="DIR", help="the folder with the files of the messages")
+        command.add_argument("--since", metavar="TIME", help="for import --continue: the source has all messages from "
+                             "this time on, or from 0; a date without a zone is in that of --zone, or else in UTC")
         command.add_argument("--encoding", help="of tables that are not in Unicode, such as cp1252 or gb18030")
+        command.add_argument("--format", choices=formats.WRITERS, help="of tables that can be read in several ways: "
+                             + "; ".join(f"{name} is from {writers}" for name, writers in formats.WRITERS.items()))
         command.add_argument("--dry-run", action="store_true", help="check and count everything, but keep no bundle")
         command.add_argument("--lossy", action="store_true", help="report what cannot be read, and convert the rest")
     args = parser.parse_args()
@@ -55,27 +61,48 @@ def parse_arguments() -> argparse.Namespace:
     return args
 
 
+def since_ms(args: argparse.Namespace) -> int | None:
+    if args.since in (None, "0"):
+        return None if args.since is None else 0
+    try:
+        return times.Clock(vars(args).get("zone") or "UTC", vars(args).get("dates")).microseconds(args.since) // 1000
+    except Unreadable as error:
+        raise ValueError(f"--since: {error}") from None
+
+
+def write(history: History, out: Path, product: str, since: int | None) -> Counter[str]:
+    try:
+        written = bundle.write_records(all_records(history, out), out)
+        bundle.write_manifest(out, sum(written.values()), "chats", {"product": product}, since)
+    except BaseException:
+        shutil.rmtree(out / attachments.FOLDER, ignore_errors=True)  # `out` had no such folder before
+        raise
+    return written
+
+
 def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
-    reader = Reader(args.encoding, account)
+    reader = Reader(args.encoding, args.format, account)
     clock = times.Clock(args.zone, args.dates) if args.command == "table" else None
+    downloads, since = attachments.Downloads(args.files) if args.files else None, since_ms(args)
     with bundle.working_index(out) as db:
         history = History(db, out, account)
         uids = Uids(db)
         if args.uids:
             table.read_uids(reader, args.uids, uids)
         if clock:
-            table.Table(reader, history, uids, clock).read(args.source, args.users, args.groups, args.members)
+            table.Table(reader, history, uids, clock, downloads).read(args.source, args.users, args.groups, args.members)
         else:
-            slack.read(args.source, history, uids)
+            slack.read(args.source, history, uids, downloads)
         if args.uids:
             uids.warn(args.uids, account)
         if not history.chat_count():
             raise ValueError(f"{args.source} has no message that could be converted")
         if args.dry_run:
-            written = Counter(item["t"] for item in all_records(history))
+            written = Counter(item["t"] for item in all_records(history, None))
         else:
-            written = bundle.write_records(all_records(history), out)
-            bundle.write_manifest(out, sum(written.values()), "chats", {"product": args.command})
+            written = write(history, out, args.command, since)
+        if downloads and not written["file"]:
+            account.warn("no message has a file in the folder of --files", args.files)
     account.print_counts(written)
 
 

@@ -30,6 +30,8 @@ class Account(Report):
         super().__init__()
         self.lossy, self.stopped = lossy, False
         self.messages_read = 0
+        self.messages_added = 0  # where one message of the old system becomes several
+        self.remarks = Findings()  # what the user should know, but need not act on
         self.unreadable = Findings()
         self.notes: list[str] = []
 
@@ -38,6 +40,10 @@ class Account(Report):
         self.left_out[reason] += 1
         if case is not None:
             self.warn(f"left out, because {reason}", case)
+
+    def omit(self, what: str, case: object) -> None:
+        """Counts something other than a message that is not carried."""
+        self.remarks.add(f"not carried: {what}", case)
 
     def refuse(self, error: Unreadable, place: str, is_message: bool = False) -> None:
         """The conversion goes on to find all faults, but writes a bundle only with --lossy."""
@@ -53,11 +59,15 @@ class Account(Report):
 
     def print_counts(self, written: Counter[str]) -> None:
         left_out = sum(self.left_out.values())
-        assert self.messages_read == written["message"] + left_out, "a message is not accounted for"
-        for note in self.notes:
+        assert self.messages_read + self.messages_added == written["message"] + left_out, "a message is not accounted for"
+        for note in self.notes + self.remarks.lines():
             print("note:", note)
         print(f"read: {self.messages_read} messages")
         print("carried:", ", ".join(f"{written[kind]} {name}" for kind, name in NAMES.items()))
+        if written["file"]:
+            print(f"attached: {written['file']} files")
+        if self.messages_added:
+            print(f"added: {self.messages_added} messages, for files and for replies that were also sent to the channel")
         print(f"left out: {left_out} messages")
         for reason, count in self.left_out.most_common():
             print(f"  {count}, because {reason}")

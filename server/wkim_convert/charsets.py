@@ -1,52 +1,27 @@
 """Finds the encoding of a table.
 
-Unicode can be recognised. A legacy encoding is taken only if it is the single one in which the file reads as ordinary
-text, and the result is shown to the user. In any other case the user has to name it."""
+Unicode can be recognised. Three legacy encodings are taken if no other common one reads the file as ordinary text,
+and the result is shown to the user. In any other case the user gets the candidates, and has to name one."""
 
 from __future__ import annotations
 
 import codecs
 import itertools
+import os
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from . import code_pages
 from .account import Account, quoted
+from .code_pages import decoded
 
 MARKS = ((codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"), (codecs.BOM_UTF16_LE, "utf-16"),
          (codecs.BOM_UTF16_BE, "utf-16"), (codecs.BOM_UTF8, "utf-8-sig"))
 OTHER_FILES = {b"PK\x03\x04": "a spreadsheet or a ZIP file", b"\xd0\xcf\x11\xe0": "a spreadsheet",
                b"\x1f\x8b": "compressed", b"SQLite format": "a database"}
 SAMPLE_BYTES = 1 << 20
-NOT_WESTERN = re.compile(r"[À-ÿ]{4}|[A-Za-z][¹³¼½¾¿¶±¤¦¨¯¸×÷][a-z]|[\x81\x8d\x8f\x90\x9d]")
-CHINESE = re.compile(r"[\u4e00-\u9fff]")
-
-
-def decoded(data: bytes, encoding: str) -> str:
-    try:
-        return data.decode(encoding)
-    except UnicodeError:
-        return ""
-
-
-def is_western(sample: bytes) -> bool:
-    text = decoded(sample, "cp1252")
-    return bool(text) and not NOT_WESTERN.search(text) and not re.search(r"[^\x00-\x7f\xa0]{5}", text)
-
-
-def is_chinese(sample: bytes) -> bool:
-    """Nearly all characters are common ones, and most stand beside another, unlike two accents within a word."""
-    text = decoded(sample, "gb18030")
-    codes = [letter.encode("gb18030") for letter in CHINESE.findall(text)]
-    common = [code[0] for code in codes if 0xB0 <= code[0] <= 0xD7 and code[1] >= 0xA1]
-    could_be_korean = bool(decoded(sample, "euc-kr")) and len(common) > 8 and max(common) <= 0xC8
-    within_words = len(re.findall(r"[A-Za-z][\u4e00-\u9fff][A-Za-z]", text))
-    return bool(codes) and len(common) >= 0.8 * len(codes) and within_words < len(codes) / 2 and not could_be_korean
-
-
-def is_japanese(sample: bytes) -> bool:
-    text = decoded(sample, "cp932")
-    return len(re.findall(r"[\u3041-\u30ff]", text)) > len(re.findall(r"[^\x00-\x7f]", text)) / 4
+TAKEN_UNASKED = "cp1252", "gb18030", "cp932"
 
 
 def lines_beyond_ascii(path: Path) -> Iterator[tuple[int, bytes]]:
@@ -68,6 +43,14 @@ def is_utf8(path: Path) -> bool:
     return True
 
 
+def example(line: bytes, encodings: list[str]) -> list[str]:
+    """Each encoding's reading of a line, from shortly before the first character in which they differ."""
+    texts = [line.decode(encoding, "replace").rstrip() for encoding in encodings]
+    same = len(os.path.commonprefix(texts)) if len(texts) > 1 else len(re.split(b"[\x80-\xff]", line)[0])
+    start = re.sub(r"\w{0,20}$", "", texts[0][:same])
+    return [quoted(text[len(start):][:40]) for text in texts]
+
+
 def legacy_encoding(path: Path, account: Account) -> str:
     lines, size = [], 0
     for number, line in itertools.islice(lines_beyond_ascii(path), 2000):
@@ -77,16 +60,17 @@ def legacy_encoding(path: Path, account: Account) -> str:
     if sum(bool(decoded(line, "utf-8")) for _, line in lines) >= len(lines) / 2:
         return "utf-8"  # with damaged rows, which are then refused one by one
     sample = b"".join(line for _, line in lines)
-    tests = {"cp1252": is_western, "gb18030": is_chinese, "cp932": is_japanese}
-    fitting = [name for name, fits in tests.items() if fits(sample)]
-    number, line = lines[0]
-    if len(fitting) != 1:
-        raise ValueError(f"{path}, line {number}, is not UTF-8: name the file's encoding with --encoding, such as "
-                         f"{' or '.join(fitting or ('cp1252', 'gb18030'))}")
-    example = re.findall(r"\w{0,20}[^\x00-\x7f]\w{0,20}", line.decode(fitting[0]))[0]
-    account.notes.append(f"{path} is read as {fitting[0]}, so that line {number} has {quoted(example)}; "
-                         "if that is wrong, give --encoding")
-    return fitting[0]
+    fitting = code_pages.fitting(sample)
+    if len(fitting) == 1 and fitting[0] in TAKEN_UNASKED:
+        number, line = lines[0]
+        account.notes.append(f"{path} is read as {fitting[0]}, so that line {number} has {example(line, fitting)[0]}; "
+                             "if that is wrong, give --encoding")
+        return fitting[0]
+    offered = fitting or code_pages.likely(sample)
+    number, line = max(lines, key=lambda item: len({decoded(item[1], name) for name in offered}))
+    choices = "".join(f"\n  --encoding {name:<8} {text}" for name, text in zip(offered, example(line, offered)))
+    raise ValueError(f"{path}, line {number}, is not UTF-8: name the file's encoding, after checking that it gives the "
+                     f"right text:{choices}")
 
 
 def encoding_of(path: Path, named: str | None, account: Account) -> str:

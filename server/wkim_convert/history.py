@@ -8,11 +8,13 @@ from __future__ import annotations
 import json
 import re
 import sqlite3
+from collections.abc import Sequence
 from dataclasses import astuple, dataclass
 from pathlib import Path
 from typing import NamedTuple
 
 from .account import Account, Unreadable, quoted
+from .attachments import Attachment
 from .ids import SYSTEM_UID
 
 MEMBER, ADMIN, OWNER = 1, 2, 3
@@ -76,7 +78,7 @@ class Message(NamedTuple):
     root: str | None  # the id of its thread's root
     sender: str
     payload: bytes
-    marks: str | None  # JSON: {"reactions": [[uid, emoji]], "pinned": true}
+    marks: str | None  # the result of marks_of
     place: int | str  # for warnings: a line of the table, or a text
 
 
@@ -94,6 +96,13 @@ class Group:
 def text_payload(text: str, content_type: int = 1) -> bytes:
     content: str = json.encoder.encode_basestring(text)  # type: ignore[attr-defined, unused-ignore]
     return f'{{"type":{content_type},"content":{content}}}'.encode(errors="replace")
+
+
+def marks_of(reactions: Sequence[tuple[str, str]] = (), pinned: bool = False, edited_ms: int = 0,
+             file: Attachment | None = None) -> str | None:
+    """What few messages have, as JSON."""
+    given = {"reactions": reactions, "pinned": pinned, "edited_ms": edited_ms, "file": file}
+    return json.dumps(given) if any(given.values()) else None
 
 
 def describe(place: int | str) -> str:
@@ -116,6 +125,12 @@ class History:
         self.waiting_bytes += len(message.payload) + 1024
         if self.waiting_bytes > 1 << 20:
             self.flush()
+
+    def add_parts(self, parts: list[Message]) -> None:
+        """Adds one message of the old system, which may have become several. Only the first can be too long."""
+        for part in parts:
+            self.add_message(part)
+        self.account.messages_added += len(parts) - 1
 
     def flush(self) -> None:
         self.db.executemany("insert into staged values (?, ?, ?, ?, ?, ?, ?, ?, ?)", self.waiting)

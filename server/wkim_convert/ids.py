@@ -46,6 +46,7 @@ class Uids:
         self.mapped = self.applied = False
         self.of = functools.lru_cache(maxsize=1 << 14)(self.find)
         db.execute("create table uids (id text primary key, uid text) without rowid")
+        db.execute("create table unmapped (id text primary key) without rowid")
         db.execute("create index uids_by_uid on uids (uid)")
 
     def add(self, old: str, uid: str) -> None:
@@ -62,11 +63,15 @@ class Uids:
             return str(row[0])
         if self.db.execute("select 1 from uids where uid = ?", (old,)).fetchone():  # two people would share their chats
             raise Unreadable("a user is missing in --uids, and their id is another user's uid there", old)
-        return checked_uid(old)
+        self.db.execute("insert or ignore into unmapped values (?)", (checked_uid(old),))
+        return old
 
     def warn(self, path: Path, account: Account) -> None:
         """Call it after all users were looked up."""
         if not self.applied:
             account.warn("no user is in --uids, so all keep their ids", path)
+        first, count = self.db.execute("select min(id), count(*) from unmapped").fetchone()
+        if self.applied and count:
+            account.remarks.add("a user has no uid in --uids, and keeps the old id", quoted(first), count)
         for (uid,) in self.db.execute("select uid from uids group by uid having count(*) > 1"):
             account.warn("several ids are mapped to one uid, which gets all their chats", quoted(uid))

@@ -9,9 +9,12 @@ import itertools
 import json
 from collections import Counter
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
+from . import attachments
 from .account import Account, quoted
+from .attachments import Attachment
 from .history import MEMBER, OWNER, History, describe
 
 Record = dict[str, Any]
@@ -28,19 +31,27 @@ def record(t: str, chat: str, **fields: Any) -> Record:
     return {"t": t, "channel_id": chat, "channel_type": PERSON if "@" in chat else GROUP, **fields}
 
 
+def file_id(file: Attachment, chat: str, sender: str, seq: int, old_id: str | None) -> str:
+    return attachments.file_id(file, sender, bytes([PERSON if "@" in chat else GROUP]) + chat.encode(), seq, old_id)
+
+
 def histories(old: History) -> Iterator[Record]:
     (total,) = old.db.execute("select coalesce(max(rowid), 0) from messages").fetchone()
     messages = old.db.execute("""
-        select rowid, ms, rank, id, sender, payload, root, place,
+        select rowid, ms, rank, id, sender, payload, marks, root, place,
                case when root is not null then (select min(rowid) from messages where chat = m.chat and id = m.root) end
         from messages m order by rowid""")
     for chat, before, count in old.db.execute("select id, before, count from chats order by id"):
         yield record("log", chat, last_seq=count)
         channel_type = PERSON if "@" in chat else GROUP
-        for n, ms, rank, old_id, sender, payload, root, place, root_n in itertools.islice(messages, count):
+        for n, ms, rank, old_id, sender, payload, marked, root, place, root_n in itertools.islice(messages, count):
             assert before < n <= before + count, "messages and chats are in the same order"
             # Like the server's own ids, it begins with the time. The rank among all messages makes it unique.
             message_id = (max(ms - ID_EPOCH_MS, 0) << ID_TIME_SHIFT) + rank
+            given = json.loads(marked) if marked else {}
+            if given.get("file"):
+                file = Attachment(*given["file"])
+                payload = payload.replace(file.sha256.encode(), file_id(file, chat, sender, n - before, old_id).encode(), 1)
             item = {
                 "t": "message",
                 "channel_id": chat,
@@ -53,6 +64,8 @@ def histories(old: History) -> Iterator[Record]:
                 "flags": RED_DOT,
                 "payload": base64.b64encode(payload).decode(),
             }
+            if given.get("edited_ms"):
+                item.update(version=1, updated_ms=given["edited_ms"])
             if root_n and root_n < n:
                 item.update(topic=f"re:{root_n - before}", setting=HAS_TOPIC)
             elif root and root != "0":  # many databases have 0 for "no thread"
@@ -79,14 +92,20 @@ def fitting(reactions: list[list[str]], place: str, account: Account) -> Iterato
         yield uid, emoji
 
 
-def marks(old: History) -> Iterator[Record]:
-    """Reactions and pins. A chat keeps the pins of its newest messages."""
-    rows = old.db.execute("""select chat, m.rowid - before, ms, marks, place from messages m
+def marks(old: History, bundle: Path | None) -> Iterator[Record]:
+    """Reactions, pins and files. A chat keeps the pins of its newest messages."""
+    rows = old.db.execute("""select chat, m.rowid - before, ms, marks, place, sender, m.id from messages m
                              cross join chats c on c.id = chat where marks is not null order by m.rowid desc""")
     for chat, messages in itertools.groupby(rows, key=lambda row: row[0]):
         pins = 0
-        for _, seq, ms, text, place in messages:
+        for _, seq, ms, text, place, sender, old_id in messages:
             given = json.loads(text)
+            if given["file"]:
+                file = Attachment(*given["file"])
+                if bundle:
+                    attachments.put(file, bundle)
+                yield record("file", chat, seq=seq, file_id=file_id(file, chat, sender, seq, old_id),
+                             content_type=file.content_type, bytes=file.size, sha256=file.sha256)
             for uid, emoji in fitting(given["reactions"], place, old.account):
                 yield record("reaction", chat, seq=seq, uid=uid, emoji=emoji, updated_ms=ms)
             pins += given["pinned"]
@@ -139,6 +158,8 @@ def groups(old: History) -> Iterator[Record]:
                 roles.append((uid, role))
         if count and uid is None:
             old.account.warn("a group has no members, so nobody sees it until you add some", quoted(chat))
+        if uid is not None and all(role != OWNER for _, role in roles):
+            old.account.remarks.add("a group has no owner, so only your back-end can change its members", quoted(name or chat))
         if roles:
             yield record("group", chat, value=roles_value(chat, roles))
         if name or avatar:
@@ -156,6 +177,6 @@ def users(old: History) -> Iterator[Record]:
         yield {"t": "profile", "channel_id": uid, "channel_type": PERSON, **profile(name, avatar)}
 
 
-def all_records(old: History) -> Iterator[Record]:
-    for part in histories, groups, direct_chats, marks, users:
-        yield from part(old)
+def all_records(old: History, bundle: Path | None) -> Iterator[Record]:
+    """Also puts the files of the messages into `bundle`."""
+    return itertools.chain(histories(old), groups(old), direct_chats(old), marks(old, bundle), users(old))

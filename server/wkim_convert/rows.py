@@ -1,7 +1,8 @@
-"""Reads the rows of a CSV or JSON Lines file, as databases and spreadsheets save them."""
+"""Reads the rows of a table with separators (formats.py) or of a JSON Lines file, as databases and spreadsheets save them."""
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import itertools
 import json
@@ -11,8 +12,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TextIO
 
+from . import formats
 from .account import Account, Unreadable, quoted
 from .charsets import encoding_of
+from .formats import Header, Misfit
 
 Row = dict[str, str]
 
@@ -20,6 +23,8 @@ ROW_MAX = 4 << 20  # characters
 TITLE_LINES_MAX = 100
 SEPARATORS = ",;\t|"
 ONE_A_LINE = "write each object on one line, as `jq -c '.[]'` does"
+MONGO_TYPES = {"$oid", "$date", "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"}
+RULE = re.compile(r"[-+|:= ─┼]*[-─]{3}[-+|:= ─┼]*")
 UNDECODED = re.compile(r"[\udc80-\udcff]")
 
 
@@ -53,6 +58,8 @@ def cell_of(name: str, value: object) -> str:
         return ""
     if isinstance(value, dict) and name == "payload":
         return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+    if isinstance(value, dict) and len(value) == 1 and value.keys() <= MONGO_TYPES:
+        return cell_of(name, *value.values())
     if isinstance(value, (int, float)) and not isinstance(value, bool):
         return repr(value)
     raise Unreadable(f"{name} is neither a text nor a number", value)
@@ -61,12 +68,13 @@ def cell_of(name: str, value: object) -> str:
 class File:
     """One pass over a table. `line` is where the current row begins."""
 
-    def __init__(self, path: Path, text: TextIO, columns: Columns, account: Account) -> None:
-        self.path, self.text, self.columns, self.account = path, text, columns, account
+    def __init__(self, path: Path, encoding: str, columns: Columns, account: Account) -> None:
+        self.path, self.encoding, self.columns, self.account = path, encoding, columns, account
         self.known, self.size = columns.known(), path.stat().st_size
         self.line = self.lines_read = self.row_length = 0
         self.damaged = False  # the current row has bytes that its encoding does not allow
         self.unknown: set[str] = set()
+        self.format = "csv"
 
     def place(self) -> str:
         return f"{self.path}, line {self.line}"
@@ -74,26 +82,35 @@ class File:
     def next_row(self) -> None:
         self.line, self.row_length, self.damaged = self.lines_read + 1, 0, False
 
-    def lines(self) -> Iterator[str]:
-        self.text.seek(0)
-        self.lines_read = 0
-        while line := self.text.readline(ROW_MAX + 1):
-            self.lines_read += 1
-            self.row_length += len(line)
-            if self.row_length > ROW_MAX:
-                raise ValueError(f"{self.place()}: the row has more than {ROW_MAX} characters; is a quote not closed?")
-            self.damaged = self.damaged or (not line.isascii() and bool(UNDECODED.search(line)))
-            if self.lines_read % 8192 == 0 and (done := self.text.buffer.tell()) < self.size:
-                self.account.progress(f"MiB of {self.path.name} read", done >> 20, (self.size >> 20) + 1)
-            yield line
+    def opened(self, newline: str | None) -> TextIO:
+        return self.path.open(encoding=self.encoding, errors="surrogateescape", newline=newline)
 
-    def rows(self) -> Iterator[Row | Unreadable]:
-        start = self.text.read(65536).lstrip("\ufeff \t\n")
+    def lines(self, newline: str | None = None) -> Iterator[str]:
+        """Each ends with a line feed. With `newline`, no other characters end a line."""
+        self.lines_read = 0
+        with self.opened(newline) as text:
+            while line := text.readline(ROW_MAX + 1):
+                self.lines_read += 1
+                self.row_length += len(line)
+                if self.row_length > ROW_MAX:
+                    raise ValueError(f"{self.place()}: the row has more than {ROW_MAX} characters; is a quote not closed?")
+                self.damaged = self.damaged or (not line.isascii() and bool(UNDECODED.search(line)))
+                if self.lines_read % 8192 == 0 and (done := text.buffer.tell()) < self.size:
+                    self.account.progress(f"MiB of {self.path.name} read", done >> 20, (self.size >> 20) + 1)
+                yield line.replace("\r\n", "\n") if newline == "\r\n" else line
+
+    def rows(self, named: str | None) -> Iterator[Row | Unreadable]:
+        with self.opened(None) as text:
+            start = text.read(65536).lstrip("\ufeff \t\n")
         if not start:
             raise ValueError(f"{self.path} is empty")
         if re.match(r"(\[\s*)?\{ *\n", start):
             raise ValueError(f"{self.path} is JSON, but not JSON Lines: {ONE_A_LINE}")
-        return self.json_rows() if re.match(r"(```.*\n|(#|//).*\n)*(\[\s*)?\{", start) else self.csv_rows()
+        if not re.match(r"(```.*\n|(#|//).*\n)*(\[\s*)?\{", start):
+            return self.separated_rows(named)
+        if named and self.columns.are_messages:
+            self.account.notes.append(f"{self.path} is JSON Lines, so --format does not apply to it")
+        return self.json_rows()
 
     def json_rows(self) -> Iterator[Row | Unreadable]:
         keys: list[str] = []
@@ -122,10 +139,11 @@ class File:
             self.unknown.update(name for name in names if name and name not in self.known)
         return names
 
-    def find_header(self, lines: Iterator[str]) -> tuple[list[str], str, bool]:
-        """Returns its cells, the separator, and whether a space follows each separator. Titles above it are skipped."""
+    def find_header(self) -> Header:
+        """Titles above the header are skipped."""
+        self.next_row()
         nearest: tuple[list[str], list[str], int] | None = None
-        for line in itertools.islice(lines, TITLE_LINES_MAX):
+        for line in itertools.islice(self.lines(), TITLE_LINES_MAX):
             for separator in SEPARATORS:
                 try:
                     cells = next(csv.reader([line], delimiter=separator, skipinitialspace=True), [])
@@ -133,50 +151,118 @@ class File:
                     continue
                 lacking = self.columns.lacking(self.columns.names(cells))
                 if not lacking and (len(cells) > 1 or not any(other in line for other in SEPARATORS)):
-                    return cells, separator, line.count(separator + " ") >= line.count(separator) > 0
+                    spaced = line.count(separator + " ") >= line.count(separator) > 0
+                    return Header(cells, separator, spaced, line.startswith('"'), self.lines_read)
                 if not nearest or (len(lacking), -len(cells)) < (len(nearest[0]), -len(nearest[1])):
                     nearest = lacking, cells, self.lines_read
             self.next_row()
         assert nearest
         raise ValueError(f"{self.path} has no header with the columns that are needed: line {nearest[2]} has "
-                         f"{quoted(nearest[1])}, and lacks: {'; '.join(nearest[0])}")
+                         f"{quoted(nearest[1])}, and lacks: {'; '.join(nearest[0])}. A table's first line must name its columns")
 
-    def csv_rows(self) -> Iterator[Row | Unreadable]:
-        self.next_row()
-        lines = self.lines()
-        header, separator, spaced = self.find_header(lines)
+    def line_end(self, header: Header) -> str:
+        with self.opened("") as text:
+            line = next(itertools.islice(text, header.line - 1, None))
+        return line[len(line.rstrip("\r\n")):] or "\n"
+
+    def cells(self, header: Header, format_name: str) -> Iterator[list[str]]:
+        """The rows below the header, without empty ones. Outside CSV, a carriage return is part of a text."""
+        lines = self.lines(None if format_name == "csv" else self.line_end(header))
+        for _ in itertools.islice(lines, header.line):
+            self.next_row()
+        for cells in formats.READERS[format_name](lines, header):
+            if "".join(cells).strip(" \t\n\xa0\x1a"):
+                yield cells
+            self.next_row()
+
+    def contains(self, pattern: str) -> bool:
+        with self.opened("") as text:
+            return any(re.search(pattern, block + text.readline(ROW_MAX)) for block in iter(lambda: text.read(1 << 20), ""))
+
+    def rivals(self, header: Header) -> list[str]:
+        """The formats besides CSV that are worth a pass over the file. Only a database leaves quotes as they are, and
+        it ends its lines with a line feed alone."""
+        found = []
+        bare = header.separator in "\t|" and not header.quoted and not header.spaced
+        by_database = header.separator == "\t" or header.quoted or self.contains(r"\\N\b")
+        raw_quotes = bare and self.line_end(header) == "\n" and self.contains('"')
+        if by_database and (raw_quotes or self.contains(r"\\(?!N)")):
+            found.append("escaped")
+        if raw_quotes:
+            found.append("plain")
+        return found
+
+    def difference(self, header: Header, rival: str) -> tuple[int, str, str] | None:
+        """The first line that CSV and the rival format read differently, with both readings. There is none if the file
+        cannot be in that format."""
+        def as_csv() -> Iterator[list[str]]:
+            with contextlib.suppress(Misfit, ValueError):
+                yield from File(self.path, self.encoding, self.columns, self.account).cells(header, "csv")
+
+        first, usual = None, as_csv()
+        wanted = [n for n, name in enumerate(self.columns.names(header.cells)) if name in self.known]
         try:
-            names = self.checked_names(header)
+            for cells in self.cells(header, rival):
+                if not formats.is_plausible(cells, header):
+                    return None
+                if not first:
+                    other = next(usual, []) + [""] * len(cells)
+                    first = next(((self.line, other[n], cells[n]) for n in wanted if other[n] != cells[n]), None)
+        except Misfit:
+            return None
+        return first
+
+    def format_of(self, header: Header, named: str | None) -> str:
+        """`named` stands for all files of a conversion, so the small tables follow it only where they are in doubt."""
+        if named == "csv" or (named and self.columns.are_messages):
+            return named
+        found = {rival: first for rival in self.rivals(header) if (first := self.difference(header, rival))}
+        if not found:
+            return "csv"
+        if named:
+            return named
+        line, usual, _ = min(found.values())
+        readings = {"csv": usual, **{rival: text if at == line else usual for rival, (at, _, text) in found.items()}}
+        choices = "".join(f"\n  --format {name:<8} if it is from {formats.WRITERS[name]}"
+                          + (f", which gives {quoted(text)}" if text else "") for name, text in readings.items())
+        raise ValueError(f"{self.path}, line {line}, can be read in more than one way; name the file's format:{choices}")
+
+    def separated_rows(self, named: str | None) -> Iterator[Row | Unreadable]:
+        header = self.find_header()
+        try:
+            names = self.checked_names(header.cells)
         except Unreadable as error:
             raise ValueError(f"{self.place()}: {error}") from None
         while not names[-1]:
             names.pop()
         wanted = [(n, name) for n, name in enumerate(names) if name in self.known]
         width, first = len(names), wanted[0][0]
-        reader = csv.reader(lines, delimiter=separator, skipinitialspace=spaced, strict=True)
-        while True:
-            self.next_row()
-            try:
-                cells = next(reader, None)
-            except csv.Error as error:  # nothing tells where the next row begins
-                raise ValueError(f"{self.place()}: the row is not valid CSV ({error}); a text with a quote, a "
-                                 'separator or a line break belongs in quotes, with each " doubled') from None
-            if cells is None:
-                return
-            cells += [""] * (width - len(cells))
-            if not "".join(cells).strip(" \t\n\xa0\x1a"):
-                continue
-            if cells[first] == header[first] and self.columns.names(cells[:width]) == names:
-                continue  # files that were joined repeat their header
-            if len(cells) > width and "".join(cells[width:]).strip():
-                yield Unreadable(f"the row has more cells than the header; a text with {separator!r} belongs in quotes")
-            else:
-                yield {name: cells[n] for n, name in wanted}
+        self.format = self.format_of(header, named)
+        exact = self.format != "csv" or header.separator == "|"  # sqlite3 writes "|" and line breaks in texts as they are
+        try:
+            for cells in self.cells(header, self.format):
+                count = len(cells)
+                cells += [""] * (width - count)
+                if cells[first] == header.cells[first] and self.columns.names(cells[:width]) == names:
+                    continue  # files that were joined repeat their header
+                if "---" in cells[0] + cells[1 % width] and RULE.fullmatch("".join(cells)):
+                    yield Unreadable("the table is drawn for a terminal; save it with psql --csv, sqlite3 -csv or mysql --batch")
+                elif count > width and "".join(cells[width:]).strip():
+                    yield Unreadable(f"the row has more cells than the header; a text with {header.separator!r} belongs in "
+                                     "quotes, as in CSV")
+                elif exact and count != len(header.cells):
+                    yield Unreadable("the row has not as many cells as the header; a text with a separator or a line "
+                                     "break belongs in quotes, as in CSV")
+                else:
+                    yield {name: cells[n] for n, name in wanted}
+        except Misfit as error:  # nothing tells where the next row begins
+            kind = "CSV" if self.format == "csv" else f"in the format {self.format}"
+            raise ValueError(f"{self.place()}: the row is not valid {kind} ({error}); --format names another format") from None
 
 
 class Reader:
-    def __init__(self, encoding: str | None, account: Account) -> None:
-        self.encoding, self.account = encoding, account
+    def __init__(self, encoding: str | None, format_name: str | None, account: Account) -> None:
+        self.encoding, self.format, self.account = encoding, format_name, account
         csv.field_size_limit(ROW_MAX)
         try:
             "a".encode(encoding or "utf-8")
@@ -188,24 +274,26 @@ class Reader:
         if path.exists() and not path.is_file():
             raise ValueError(f"{path} is not a regular file; a table is read twice, so it cannot come from a pipe")
         encoding = encoding_of(path, self.encoding, self.account)
-        with path.open(encoding=encoding, errors="surrogateescape") as text:
-            file = File(path, text, columns, self.account)
-            try:
-                for row in file.rows():
-                    self.account.messages_read += columns.are_messages
-                    try:
-                        if file.damaged:
-                            raise Unreadable(f"the row is not valid {encoding}; if the file has another encoding, "
-                                             "give --encoding")
-                        if isinstance(row, Unreadable):
-                            raise row
-                        take(row, file.line)
-                    except Unreadable as error:
-                        self.account.refuse(error, file.place(), columns.are_messages)
-                    except UnicodeEncodeError:
-                        self.account.refuse(Unreadable("a text has half of a surrogate pair"), file.place(),
-                                            columns.are_messages)
-            except UnicodeError as error:
-                raise ValueError(f"{path} is not valid {encoding} after line {file.lines_read}: {error}") from None
+        file = File(path, encoding, columns, self.account)
+        try:
+            for row in file.rows(self.format):
+                self.account.messages_read += columns.are_messages
+                try:
+                    if file.damaged:
+                        raise Unreadable(f"the row is not valid {encoding}; if the file has another encoding, "
+                                         "give --encoding")
+                    if isinstance(row, Unreadable):
+                        raise row
+                    if file.format == "escaped" and row.get("text") == "NULL":
+                        self.account.warn("the text NULL is carried, but mysql --batch writes the same for no text",
+                                          file.place())
+                    take(row, file.line)
+                except Unreadable as error:
+                    self.account.refuse(error, file.place(), columns.are_messages)
+                except UnicodeEncodeError:
+                    self.account.refuse(Unreadable("a text has half of a surrogate pair"), file.place(),
+                                        columns.are_messages)
+        except UnicodeError as error:
+            raise ValueError(f"{path} is not valid {encoding} after line {file.lines_read}: {error}") from None
         if file.unknown:
             self.account.notes.append(f"these columns of {path} are not carried: {quoted(sorted(file.unknown))}")

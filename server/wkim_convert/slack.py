@@ -5,22 +5,23 @@ Grid export repeats this for each workspace. A folder that no list names is left
 
 from __future__ import annotations
 
-import json
+import contextlib
 import re
-import time
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
-from . import ids, slack_export
+from . import ids, slack_export, times
 from .account import Unreadable, quoted
+from .attachments import Attachment, Downloads
 from .emoji import emoji_of
-from .history import MEMBER, NAME_MAX, OWNER, Group, History, Message, text_payload
-from .slack_text import Object, Texts, object_in, objects_in, text_in
+from .history import ADMIN, MEMBER, NAME_MAX, OWNER, Group, History, Message, marks_of, text_payload
+from .slack_text import Object, Texts, files_in, is_preview, name_of, object_in, objects_in, text_in
 
 CHAT_LISTS = "channels.json", "groups.json", "mpims.json", "dms.json"
 USER_LISTS = "users.json", "org_users.json"
+OTHER_LISTS = {"canvases.json": "a canvas", "lists.json": "a list", "usergroups.json": "a user group"}
 WORKSPACE_ROLES = "is_admin", "is_owner", "is_primary_owner"
 NOTICE = 1000
 NOTICES = re.compile(r"(channel|group)_\w+|bot_(add|remove|enable|disable)|(un)?pinned_item|tombstone|reminder_add")
@@ -29,6 +30,7 @@ LOGGED = {"message_changed": "it is Slack's record of an edit", "message_deleted
           "message_replied": "it is Slack's record of a reply"}
 ADDED_BOT = re.compile(r"/services/(B\w+)\|([^<>]+)>")
 SLACKBOT = "USLACKBOT"
+CLOCK = times.Clock(None, None)
 
 
 @dataclass
@@ -39,10 +41,15 @@ class Chat:
 
 
 def microseconds_of(ts: object) -> int:
-    found = re.fullmatch(r"(\d{9,10})(?:\.(\d{1,9}))?", str(ts), re.ASCII)
-    if not found or int(found[1]) > time.time() + 86400:
-        raise Unreadable("it has no valid time", ts)
-    return int(found[1]) * 10**6 + int((found[2] or "")[:6].ljust(6, "0"))
+    try:
+        return CLOCK.microseconds(str(ts))
+    except Unreadable:
+        raise Unreadable("it has no valid time", ts) from None
+
+
+def export_of(place: PurePosixPath) -> PurePosixPath:
+    """An Enterprise Grid export has its workspaces in teams/."""
+    return place.parent.parent if place.parent.name == "teams" else place
 
 
 def texts_in(value: object) -> list[str]:
@@ -58,20 +65,24 @@ def picture_in(profile: Object) -> str:
 
 
 class Workspace:
-    def __init__(self, files: slack_export.Files, history: History, uids: ids.Uids) -> None:
+    def __init__(self, files: slack_export.Files, history: History, uids: ids.Uids, downloads: Downloads | None) -> None:
         self.files, self.history, self.uids, self.account = files, history, uids, history.account
+        self.downloads, self.downloaded = downloads, downloads.by_slack_id() if downloads else {}
+        self.deactivated: set[str] = set()
+        self.first_lists: dict[str, tuple[PurePosixPath, frozenset[str]]] = {}  # each group's export and members
         self.texts = Texts()
         self.ranks: dict[str, int] = {}  # of the workspace's admins and owners, who manage every channel
         self.chats: dict[PurePosixPath, list[Chat]] = defaultdict(list)  # by the folders that they may have
         self.places = {path.parent for path in files if path.name in CHAT_LISTS}
 
-    def listed(self, names: tuple[str, ...]) -> Iterator[tuple[PurePosixPath, Object]]:
+    def listed(self, names: tuple[str, ...], optional: bool = False) -> Iterator[tuple[PurePosixPath, Object]]:
         for path in sorted(self.files):
             if path.name in names and path.parent in self.places:
                 try:
                     yield from ((path, item) for item in objects_in(slack_export.load(self.files, path)))
                 except Unreadable as error:
-                    self.account.refuse(error, quoted(str(path)))
+                    if not optional:
+                        self.account.refuse(error, quoted(str(path)))
 
     def read(self) -> None:
         for names, take in (USER_LISTS, self.listed_user), (CHAT_LISTS, self.listed_chat):
@@ -81,6 +92,8 @@ class Workspace:
                 except (Unreadable, UnicodeError) as error:
                     self.account.refuse(error if isinstance(error, Unreadable) else Unreadable("a text is no Unicode"),
                                         quoted(str(path)))
+        for path, item in self.listed(tuple(OTHER_LISTS), optional=True):
+            self.account.omit(OTHER_LISTS[path.name], quoted(name_of(item)))
         days = sorted(path for path in self.files if path.parent not in self.places)
         for done, path in enumerate(days, 1):
             self.day(path)
@@ -97,13 +110,20 @@ class Workspace:
     def listed_user(self, _path: PurePosixPath, item: Object) -> None:
         profile = object_in(item.get("profile"))
         self.user(text_in(item.get("id")), name_in(profile) or name_in(item), picture_in(profile))
-        if not item.get("deleted") and (rank := sum(bool(item.get(flag)) for flag in WORKSPACE_ROLES)):
+        if item.get("deleted"):
+            self.deactivated.add(item["id"])
+        elif rank := sum(bool(item.get(flag)) for flag in WORKSPACE_ROLES):
             self.ranks[item["id"]] = rank
 
     def listed_chat(self, path: PurePosixPath, item: Object) -> None:
         slack_id, name = text_in(item.get("id")), text_in(item.get("name"))
         members = list(dict.fromkeys(texts_in(item.get("members"))))
         if path.name != "dms.json" and not item.get("is_im"):
+            export = export_of(path.parent)
+            first_export, first_members = self.first_lists.setdefault(slack_id, (export, frozenset(members)))
+            if first_export != export and first_members != set(members):  # somebody who has left would read on
+                raise Unreadable("two exports in this folder give a chat different members; convert them one by one, and "
+                                 "import the later with --continue", name)
             chat = self.group(path.name, item, members)
         elif len(members) in (1, 2):
             chat = Chat(ids.direct_chat(self.uids.of(members[0]), self.uids.of(members[-1])))
@@ -126,13 +146,23 @@ class Workspace:
             group.created_ms = int(created) * 1000
         group.archived, group.history_all = bool(item.get("is_archived")), not of_people
         self.history.add_group(group)
+        if not of_people and any(object_in(item.get(key)).get("value") for key in ("topic", "purpose")):
+            self.account.omit("a channel's topic or description", quoted(group.name))
         owner = None if of_people else item.get("creator")
         if not of_people and owner not in members:
             owner = max(filter(self.ranks.get, members), key=self.ranks.__getitem__, default=None)
         if self.history.db.execute("select 1 from members where chat = ? and role = ?", (group.id, OWNER)).fetchone():
             owner = None  # a channel that workspaces share is listed in each
-        for member in members:
-            self.history.add_member(group.id, self.uids.of(member), OWNER if member == owner else MEMBER)
+        roles = dict.fromkeys(members, MEMBER)
+        if owner in members:
+            roles[owner] = OWNER
+        if owner in members and owner in self.deactivated:
+            roles.update(dict.fromkeys(filter(self.ranks.get, members), ADMIN))
+            if ADMIN not in roles.values():
+                self.account.remarks.add("a group's owner is deactivated, and no admin of the workspace is a member",
+                                         quoted(group.name))
+        for member, role in roles.items():
+            self.history.add_member(group.id, self.uids.of(member), role)
         return Chat(group.id, lacks_members=public and not members)
 
     def day(self, path: PurePosixPath) -> None:
@@ -180,6 +210,24 @@ class Workspace:
                                   count - len(users))
         return found
 
+    def attached(self, message: Object, place: str) -> tuple[dict[str, tuple[bytes, Attachment]], list[Object]]:
+        """Returns the files that were downloaded, by their ids, and the other ones."""
+        found, linked = {}, []
+        for file in files_in(message):
+            slack_id, case = text_in(file.get("id")), f"{quoted(name_of(file))} in {place}"
+            path = self.downloaded.get(slack_id)
+            if self.downloads and path and (
+                    read := self.downloads.read(path, name_of(file) or slack_id, text_in(file.get("mimetype")))):
+                found[slack_id] = read
+                continue
+            linked.append(file)
+            if self.downloads and file.get("mode") in ("hosted", "snippet", None) and not file.get("is_external"):
+                self.account.warn(f"a file is not in {self.downloads.named} or is empty, so only its name and link are "
+                                  "carried", case)
+            else:
+                self.account.omit("the content of a file, which keeps its name and link", case)
+        return found, linked
+
     def message(self, chat: Chat, message: Object, place: str) -> None:
         subtype = text_in(message.get("subtype"))
         if subtype in LOGGED:
@@ -189,10 +237,11 @@ class Workspace:
         uid, alias = self.sender(message)
         if chat.lacks_members and message.get("user"):
             self.history.add_member(chat.id, uid, MEMBER)
-        text = self.texts.message(message)
-        if not text and message.get("reply_count"):
+        files, linked = self.attached(message, place)
+        text = self.texts.message(message, linked)
+        if not text and not files and message.get("reply_count"):
             text = "(a message without text)"  # it holds a thread together
-        if not text:
+        if not text and not files:
             self.account.leave_out("it has no text and no file")
             return
         if subtype == "bot_add" and (bot := ADDED_BOT.search(text_in(message.get("text")))):
@@ -203,16 +252,36 @@ class Workspace:
             uid, payload = ids.SYSTEM_UID, text_payload(f"@{actor} {text}" if unnamed else text, NOTICE)
         else:
             payload = text_payload(f"{alias}: {text}" if alias else text)
-        reactions, pinned = self.reactions(message, place), ts in chat.pins or bool(message.get("pinned_to"))
-        marks = json.dumps({"reactions": reactions, "pinned": pinned}) if reactions or pinned else None
+        for item in objects_in(message.get("attachments")):
+            if is_preview(item, message):
+                self.account.omit("the preview of a link", place)
         root = str(message.get("thread_ts") or ts)
-        self.history.add_message(Message(chat.id, microseconds, 0, ts, ascii(root)[1:-1] if root != ts else None, uid,
-                                         payload, marks, place))
+        whole = Message(chat.id, microseconds, 0, ts, ascii(root)[1:-1] if root != ts else None, uid, payload, None, place)
+        self.history.add_parts(self.parts(whole, message, chat, files, bool(text)))
+
+    def parts(self, whole: Message, message: Object, chat: Chat, files: dict[str, tuple[bytes, Attachment]],
+              has_text: bool) -> list[Message]:
+        """The text and each file are a message. The first has the id, and so the replies, and also the reactions."""
+        edited_ms = 0
+        if has_text and message.get("edited"):
+            edited_ms = whole.microseconds // 1000
+            with contextlib.suppress(Unreadable):
+                edited_ms = microseconds_of(object_in(message["edited"]).get("ts")) // 1000
+        contents: list[tuple[str, bytes, Attachment | None]] = [("", whole.payload, None)] if has_text else []
+        contents += [(slack_id, *file) for slack_id, file in files.items()]
+        parts = [whole._replace(id=f"{whole.id}.{slack_id}" if n else whole.id, payload=payload,
+                                marks=marks_of(edited_ms=0 if file else edited_ms, file=file))
+                 for n, (slack_id, payload, file) in enumerate(contents)]
+        if whole.root and message.get("subtype") in ("thread_broadcast", "reply_broadcast"):
+            parts += [part._replace(id=f"{part.id}.channel", root=None) for part in parts]
+        pinned = whole.id in chat.pins or bool(message.get("pinned_to"))
+        parts[0] = parts[0]._replace(marks=marks_of(self.reactions(message, str(whole.place)), pinned, edited_ms, contents[0][2]))
+        return parts
 
 
-def read(source: Path, history: History, uids: ids.Uids) -> None:
+def read(source: Path, history: History, uids: ids.Uids, downloads: Downloads | None) -> None:
     with slack_export.opened(source) as files:
-        workspace = Workspace(files, history, uids)
+        workspace = Workspace(files, history, uids, downloads)
         if not workspace.places:
             raise ValueError(f"{source} is no Slack export: it has none of {', '.join(CHAT_LISTS)}")
         workspace.read()

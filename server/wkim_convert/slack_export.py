@@ -31,7 +31,8 @@ def normal(name: str) -> str:
 
 
 def is_data(path: PurePosixPath) -> bool:
-    return path.suffix == ".json" and not path.name.startswith("._") and "__MACOSX" not in path.parts
+    """slackdump keeps users' uploads in __uploads, and one of them could be named like a list of chats."""
+    return path.suffix == ".json" and not path.name.startswith("._") and not {"__MACOSX", "__uploads"} & set(path.parts)
 
 
 def entry_name(entry: zipfile.ZipInfo) -> str:

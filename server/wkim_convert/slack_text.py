@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Iterator
 from typing import Any
 
 from .emoji import emoji_of
@@ -45,6 +44,27 @@ def labelled(label: str, url: str) -> str:
     if not label or not url or without_token(label) == url:
         return url or label
     return label if re.sub(r"^\w+:(//)?", "", url) == label else f"{label} ({url})"
+
+
+def is_preview(attachment: Object, message: Object) -> bool:
+    """A link's preview is nobody's words, unlike a forwarded message or all that an app has sent."""
+    previewed = attachment.get("original_url") or attachment.get("from_url")
+    return bool(previewed and (message.get("text") or message.get("blocks")) and not attachment.get("is_share"))
+
+
+def files_in(message: Object) -> list[Object]:
+    """Its own files, and those of the messages that it forwards."""
+    forwarded = [item for item in objects_in(message.get("attachments")) if not is_preview(item, message)]
+    return [file for item in (message, *forwarded) for file in objects_in(item.get("files")) or objects_in([item.get("file")])]
+
+
+def name_of(file: Object) -> str:
+    return text_in(file.get("name")) or text_in(file.get("title"))
+
+
+def name_and_link(file: Object) -> tuple[str, str]:
+    url = text_in(file.get("permalink")) or text_in(file.get("url_private")) or text_in(file.get("external_url"))
+    return name_of(file) or ("" if url else "(a file that Slack no longer has)"), without_token(url)
 
 
 class Texts:
@@ -126,13 +146,8 @@ class Texts:
         parts += [self.blocks(item.get("blocks")), without_token(text_in(item.get("image_url")))]
         return "\n".join(filter(None, parts)) or self.plain(item.get("fallback"))
 
-    def files(self, message: Object) -> Iterator[tuple[str, str]]:
-        for item in objects_in(message.get("files")) or objects_in([message.get("file")]):
-            name = text_in(item.get("name")) or text_in(item.get("title"))
-            url = text_in(item.get("permalink")) or text_in(item.get("url_private")) or text_in(item.get("external_url"))
-            yield name if name or url else "(a file that Slack no longer has)", without_token(url)
-
-    def message(self, message: Object) -> str:
+    def message(self, message: Object, linked: list[Object]) -> str:
+        """`linked` are the files of which only the name and link are carried."""
         text, blocks = self.plain(message.get("text")), objects_in(message.get("blocks"))
         # What a person types is in both `text` and `blocks`. For an app's blocks, `text` is only a summary.
         if not text or any(block.get("type") != "rich_text" for block in blocks):
@@ -140,9 +155,6 @@ class Texts:
             typed = any(block.get("type") == "rich_text" for block in blocks)
             text = shown if (typed and shown) or text in shown else "\n".join(filter(None, (text, shown)))
         parts = [text]
-        for item in objects_in(message.get("attachments")):
-            previewed = text_in(item.get("original_url") or item.get("from_url"))
-            if not previewed or not text or item.get("is_share"):  # a link's preview is nobody's words
-                parts.append(self.attachment(item))
-        parts += [labelled(name, url) for name, url in self.files(message) if not url or url not in text]
+        parts += [self.attachment(item) for item in objects_in(message.get("attachments")) if not is_preview(item, message)]
+        parts += [labelled(name, url) for name, url in map(name_and_link, linked) if not url or url not in text]
         return "\n".join(filter(None, parts))

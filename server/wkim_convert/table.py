@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import dataclasses
 import json
 import re
 import unicodedata
@@ -10,13 +11,17 @@ from pathlib import Path
 
 from . import ids
 from .account import Unreadable, quoted
-from .history import ADMIN, MEMBER, OWNER, Group, History, Message, text_payload
+from .attachments import Attachment, Downloads
+from .history import ADMIN, MEMBER, OWNER, Group, History, Message, marks_of, text_payload
 from .rows import Columns, Reader, Row
 from .times import Clock
 
-MESSAGES = Columns((("time",), ("from",), ("to", "group"), ("text", "payload")), ("id", "thread"), are_messages=True)
-USERS = Columns((("uid",), ("name", "avatar")), aliases={"user": "uid", "id": "uid", "picture": "avatar"})
-GROUPS = Columns((("group",), ("name", "avatar")), aliases={"id": "group", "picture": "avatar"})
+MESSAGES = Columns((("time",), ("from",), ("to", "group"), ("text", "payload")), ("id", "thread"),
+                   aliases={"_id": "id"}, are_messages=True)
+WITH_FILES = dataclasses.replace(MESSAGES, required=(*MESSAGES.required[:-1], ("text", "payload", "file")),
+                                 optional=(*MESSAGES.optional, "file_name"))
+USERS = Columns((("uid",), ("name", "avatar")), aliases={"user": "uid", "id": "uid", "_id": "uid", "picture": "avatar"})
+GROUPS = Columns((("group",), ("name", "avatar")), aliases={"id": "group", "_id": "group", "picture": "avatar"})
 MEMBERS = Columns((("group",), ("uid",)), ("role",), aliases={"user": "uid", "member": "uid"})
 UIDS = Columns((("id",), ("uid",)))
 
@@ -80,13 +85,13 @@ def read_uids(reader: Reader, path: Path, uids: ids.Uids) -> None:
 
 
 class Table:
-    def __init__(self, reader: Reader, history: History, uids: ids.Uids, clock: Clock) -> None:
+    def __init__(self, reader: Reader, history: History, uids: ids.Uids, clock: Clock, downloads: Downloads | None) -> None:
         self.reader, self.history, self.uids, self.clock = reader, history, uids, clock
-        self.account = history.account
+        self.account, self.downloads = history.account, downloads
 
     def read(self, messages: Path, users: Path | None, groups: Path | None, members: Path | None) -> None:
         for path, columns, take in ((users, USERS, self.user), (groups, GROUPS, self.group),
-                                    (members, MEMBERS, self.member), (messages, MESSAGES, self.message)):
+                                    (members, MEMBERS, self.member), (messages, WITH_FILES if self.downloads else MESSAGES, self.message)):
             if path:
                 self.reader.read(path, columns, take)
         if members:
@@ -135,6 +140,18 @@ class Table:
             raise Unreadable("the role is not owner, admin or member", row["role"])
         self.history.add_member(ids.group_id(identifier(row, "group", required=True)), self.uid(row, "uid"), role)
 
+    def file(self, row: Row, line: int) -> list[tuple[bytes, Attachment | None]]:
+        """The row's file, if it has one. The name of one that is missing stays as a text."""
+        path = value(row, "file")
+        if not path or not self.downloads:
+            return []
+        name = value(row, "file_name") or re.split(r"[/\\]", path)[-1]
+        if found := self.downloads.read(path, name) or self.downloads.read(path.replace("\\", "/"), name):
+            return [found]
+        self.account.warn(f"a file is not in {self.downloads.named} or is empty, so only its name is carried",
+                          f"{quoted(path)} in line {line}")
+        return [(text_payload(name or path), None)]
+
     def message(self, row: Row, line: int) -> None:
         time = value(row, "time")
         if not time:
@@ -148,12 +165,15 @@ class Table:
         if len(own.encode()) > ID_MAX or len(root.encode()) > ID_MAX:
             raise Unreadable(f"id or thread has more than {ID_MAX} bytes")
         payload = payload_of(row)
-        if not payload:
+        contents = ([(payload, None)] if payload else []) + self.file(row, line)
+        if not contents:
             self.account.leave_out("it has neither text nor payload", f"line {line}")
             return
         if self.clock.in_doubt:
             self.account.warn("a change of the clocks makes a time ambiguous; it is read with the offset before the "
                               "change", f"{quoted(time)} in line {line}")
         number = min(int(own), (1 << 63) - 1) if own.isascii() and own.isdigit() else 0
-        self.history.add_message(Message(chat, microseconds, number, own or None, root if root not in ("", own) else None,
-                                         sender, payload, None, line))
+        part_ids = (own, f"{own}.file") if own else (None, None)
+        self.history.add_parts([Message(chat, microseconds, number, part_id, root if root not in ("", own) else None, sender,
+                                        content, marks_of(file=file) if file else None, line)
+                                for part_id, (content, file) in zip(part_ids, contents)])

@@ -25,6 +25,7 @@ NOON = 1704196800  # 2024-01-02 12:00 UTC
 HEADER = "id,time,from,to,group,text,thread\n"
 CLEAN = HEADER + ('1,2024-01-02T12:00:00Z,anna,1001,,"Grüße, ""Ben""\nbis bald",\n'
                   "2,2024-01-02T12:01:00Z,anna,,team,Café?,\n3,2024-01-02T12:02:00Z,1001,,team,NULL,2\n")
+PNG = b"\x89PNG\r\n\x1a\n\0\0\0\x0dIHDR\0\0\0\x03\0\0\0\x02"  # the start of a picture of 3 by 2
 PEOPLE = [{"id": "U1", "name": "anna", "profile": {"real_name": "Anna Ast", "image_192": "https://example.com/a.png"}},
           {"id": "U2", "name": "ben", "is_admin": True}, {"id": "U3", "name": "cat"}]
 
@@ -93,8 +94,11 @@ class Converting(unittest.TestCase):
         with gzip.open(self.bundle / "records.jsonl.gz") as lines:
             return [record for record in map(json.loads, lines) if kind in (None, record["t"])]
 
+    def payloads(self):
+        return [json.loads(base64.b64decode(message["payload"])) for message in self.records("message")]
+
     def texts(self):
-        return [json.loads(base64.b64decode(message["payload"]))["content"] for message in self.records("message")]
+        return [payload["content"] for payload in self.payloads()]
 
 
 class Tables(Converting):
@@ -133,6 +137,81 @@ class Tables(Converting):
                 self.table(0, content, *(() if known else ("--encoding", encoding)))
                 self.assertEqual(self.texts(), [text])
         self.assertRegex(self.table(2, CLEAN.encode().replace(b"NULL", b"\xff")), "not valid utf-8.*line 5")
+
+    def test_a_code_page_is_taken_only_if_no_other_one_fits(self):
+        for encoding, known, text in (
+                ("cp1252", True, "Très bien, à demain. Ça va être prêt"), ("cp1252", True, "¿Cómo estás? Mañana aquí"),
+                ("cp1252", True, "Grüße, ça va"), ("cp1252", True, "It’s £5"), ("cp1252", True, "Søren går på café"),
+                ("cp1250", False, "Děkuji za zprávu. Přijdu ve čtvrtek"), ("cp1250", False, "Cześć, dziękuję"),
+                ("cp1250", False, "Előre köszönöm"), ("cp1250", False, "előre"), ("cp1250", False, "Čekam te kod kuće"),
+                ("cp1250", False, "Mulţumesc, până mâine"), ("cp1250", False, "Grüße an Łukasz"),
+                ("cp1254", False, "Yarın görüşürüz"), ("cp1254", False, "Nasılsın"), ("cp1257", False, "Ačiū, iki rytojaus"),
+                ("cp1251", False, "да"), ("cp1253", False, "Καλημέρα σας"), ("cp1255", False, "שלום לכולם")):
+            with self.subTest(text):
+                content = f'time,from,to,text\n{NOON},a,b,"{text}"\n'.encode(encoding)
+                output = self.table(0 if known else 2, content)
+                if not known:
+                    self.assertRegex(output, f"--encoding {encoding} +'.*{text[-3:]}")
+                    self.table(0, content, "--encoding", encoding)
+                self.assertEqual(self.texts(), [text])
+
+    def test_a_database_format_is_read_right_or_asked_for(self):
+        """The rows are as PostgreSQL 15, MariaDB 10.11 and SQLite 3.40 write them."""
+        tabs, quotes = "time\tfrom\tto\ttext\tthread\n", '"time","from","to","text","thread"\n'
+        for format_name, content, text in (
+                ("escaped", tabs + "@\ta\tb\tone\\ntwo\\tC:\\\\new\\r\t\\N\n", "one\ntwo\tC:\\new\r"),
+                ("escaped", tabs + "@\ta\tb\twin\r\\ndows\tNULL\n", "win\r\ndows"),
+                ("escaped", tabs + "@\ta\tb\tone\\\ntwo\\\tends\\\\\t\\N\n", "one\ntwo\tends\\"),
+                ("escaped", tabs + '@\ta\tb\t"Hello" he said\tNULL\n', '"Hello" he said'),
+                ("escaped", quotes + '"@","a","b","one\\\ntwo, \\"3\\"",\\N\n', 'one\ntwo, "3"'),
+                ("plain", 'time|from|to|text\n@|a|b|"Hello"\n', '"Hello"'),
+                ("csv", tabs + "@\ta\tb\tC:\\new\t\n", "C:\\new"),
+                (None, tabs + "@\ta\tb\tC:\\Users\\new\t\n", "C:\\Users\\new"),
+                (None, tabs + '@\ta\tb\t"say ""hi"""\t\n', 'say "hi"'),
+                (None, (tabs + '@\ta\tb\t"Hello, Ben"\t\n').replace("\n", "\r\n"), "Hello, Ben"),
+                (None, quotes + '"@","a","b","C:\\new",""\n', "C:\\new"),
+                (None, 'time,from,to,text\n@,a,b,"make \\\nall"\n', "make \\\nall")):
+            with self.subTest(content):
+                content = content.replace("@", str(NOON))
+                if format_name:
+                    self.assertRegex(self.table(2, content), f"(?s)line 2, can be read in more than one way.*--format {format_name}")
+                self.table(0, content, *(("--format", format_name) if format_name else ()))
+                self.assertEqual(self.texts(), [text])
+        for content, reason in ((f" time | from | to | text\n------+------+----+-----\n {NOON} | a | b | x\n", "for a terminal"),
+                                (f"time|from|to|text|thread\n{NOON}|a|b|x|y|\n", "not as many cells"),
+                                (f"{NOON}\ta\tb\tx\n", "must name its columns")):
+            self.assertIn(reason, self.table(2, content))
+        self.assertIn("the same for no text", self.table(1, tabs + f"{NOON}\ta\tb\tNULL\t\n", "--format", "escaped"))
+
+    def test_the_types_of_mongoexport(self):
+        rows = [{"_id": {"$oid": "a1"}, "time": {"$date": "2024-01-02T12:00:00.25Z"}, "from": {"$oid": "ff"}, "group": "g", "text": "x"},
+                {"_id": {"$oid": "a2"}, "time": {"$date": {"$numberLong": f"{NOON + 1}000"}}, "from": {"$numberInt": "7"},
+                 "group": "g", "text": "y", "thread": {"$oid": "a1"}}]
+        self.table(0, "\n".join(map(json.dumps, rows)))
+        self.assertEqual([(m["timestamp_ms"] - NOON * 1000, m["from_uid"], m.get("topic")) for m in self.records("message")],
+                         [(250, "ff", None), (1000, "7", "re:1")])
+
+    def test_files_become_messages_of_their_own(self):
+        jpeg = b"\xff\xd8\xff\xe1\0\x0c\x01\x12\0\x03\0\0\0\x01\0\x06\xff\xc0\0\x11\x08\0\x02\0\x03"
+        webp = b"RIFF\0\0\0\0WEBPVP8X" + bytes(8) + b"\x02\0\0\x01\0\0"
+        for name, content in {"a/1": PNG, "2.jpg": jpeg, "3": webp, "4": b"GIF89a\x03\0\x02\0", "5.pdf": b"%PDF", "6": b""}.items():
+            self.file("files/" + name, content)
+        header = "id,time,from,group,text,file,file_name\n"
+        rows = [f"{n},{NOON},a,g,{cells}\n" for n, cells in enumerate(("look,a\\1,cat.png", ",2.jpg,", ",3,", ",4,", ",5.pdf,", ",6,"))]
+        output = self.table(1, header + "".join(rows), "--files", self.dir / "files")
+        self.assertRegex(output, r"(?s)attached: 5 files.*only its name is carried: '6' in line 7")
+        self.assertEqual([(p["type"], p.get("content") or p["name"], p.get("width"), p.get("height")) for p in self.payloads()],
+                         [(1, "look", None, None), (2, "cat.png", 3, 2), (2, "2.jpg", 2, 3), (2, "3", 3, 2), (2, "4", 3, 2),
+                          (8, "5.pdf", None, None), (1, "6", None, None)])
+        files = sorted(self.records("file"), key=lambda file: file["seq"])
+        self.assertEqual([file["file_id"] for file in files], [p["url"] for p in self.payloads() if "url" in p])
+        self.assertEqual([file["content_type"] for file in files], ["image/png", "image/jpeg", "image/webp", "image/gif", "application/pdf"])
+        self.assertEqual((self.bundle / "files" / files[0]["sha256"]).read_bytes(), PNG)
+        (self.dir / "files/link").symlink_to(self.file("secret", "x"))
+        for path in "../secret", "link", self.dir / "secret":
+            self.assertIn("outside the folder", self.table(2, header + f"1,{NOON},a,g,,{path},\n", "--files", self.dir / "files"))
+        self.assertIn("not a folder", self.table(2, CLEAN, "--files", self.dir / "secret"))
+        self.assertIn("no message has a file", self.table(1, CLEAN, "--files", self.dir / "files"))
 
     def test_times(self):
         for time, *words in (
@@ -191,7 +270,7 @@ class Tables(Converting):
         self.assertEqual(self.texts(), ["a", "b"])
 
     def test_mapped_ids_never_join_two_people(self):
-        self.table(0, CLEAN, "--uids", self.file("uids.csv", "id;uid\nanna;a-1\n1001;\n"))
+        self.assertIn("keeps the old id: '1001'", self.table(0, CLEAN, "--uids", self.file("uids.csv", "id;uid\nanna;a-1\n1001;\n")))
         self.assertEqual({m["from_uid"] for m in self.records("message")}, {"a-1", "1001"})
         self.assertIn("another user's uid", self.table(2, CLEAN, "--uids", self.file("uids.csv", "id,uid\nanna,1001\n")))
         self.assertIn("no user is in", self.table(1, CLEAN, "--uids", self.file("uids.csv", "id,uid\nzoe,z\n")))
@@ -261,6 +340,49 @@ class Slack(Converting):
         broken = self.zipped(workspace(**{"old/2024-01-03.json": "[{"}))
         self.assertRegex(self.convert(2, "slack", broken), "not valid JSON.*old/2024-01-03.json")
         self.assertIn("carried: 8 messages", self.convert(1, "slack", broken, "--lossy"))
+
+    def test_files_edits_and_replies_to_the_channel(self):
+        picture, sheet = {"id": "F1", "name": "cat.png"}, {"id": "F2", "name": "channels.json", "mimetype": "application/json"}
+        gone = {"id": "F3", "name": "gone.pdf", "permalink": "https://example.com/F3"}
+        files = {name: content for name, content in workspace().items() if "/" not in name}
+        files["D1/2024-01-02.json"] = [
+            said(1, text="two", files=[picture, sheet], edited={"ts": f"{NOON + 9}.5"}),
+            said(2, text="", files=[picture], reactions=[{"name": "+1", "users": ["U2"]}]),
+            said(3, text="all", subtype="thread_broadcast", thread_ts=said(2)["ts"]),
+            said(4, text="see", attachments=[{"is_share": True, "from_url": "x", "files": [gone]}, {"from_url": "y", "text": "preview"}])]
+        for name, content in files.items():
+            self.file("export/" + name, json.dumps(content))
+        self.file("export/D1/attachments/F1-cat.png", PNG)
+        self.file("export/__uploads/F2/channels.json", '[{"id": "G1", "name": "secret", "members": ["U3"]}]')
+        output = self.convert(1, "slack", self.dir / "export", "--files", self.dir / "export")
+        for part in "attached: 3 files", "added: 3 messages", "'gone.pdf' in message 4", "not carried: the preview of a link":
+            self.assertIn(part, output)
+        self.assertEqual([(p.get("content") or p["name"], m.get("topic"), m.get("updated_ms"))
+                          for p, m in zip(self.payloads(), self.records("message"))],
+                         [("two", None, (NOON + 9) * 1000 + 500), ("cat.png", None, None), ("channels.json", None, None),
+                          ("cat.png", None, None), ("all", None, None), ("all", "re:4", None),
+                          ("see\ngone.pdf (https://example.com/F3)", None, None)])
+        self.assertEqual([reaction["seq"] for reaction in self.records("reaction")], [4])
+        self.assertRegex(self.convert(0, "slack", self.dir / "export"), r"not carried: the content of a file.*\(4 in all\)")
+
+    def test_admins_stand_in_for_a_deactivated_owner(self):
+        files = workspace(**{"users.json": [{**PEOPLE[0], "deleted": True}, *PEOPLE[1:]], "canvases.json": [{"title": "Plan"}]})
+        files["channels.json"].append({"id": "C3", "name": "left", "creator": "U1", "members": ["U1", "U3"], "topic": {"value": "x"}})
+        output = self.convert(0, "slack", self.zipped(files))
+        for part in "no admin of the workspace is a member: 'left'", "has no owner", "a canvas: 'Plan'", "topic or description: 'left'":
+            self.assertIn(part, output)
+        roles = {group["channel_id"]: base64.b64decode(group["value"]) for group in self.records("group")}
+        self.assertIn(b"U1\x03\0\0\x02U2\x02", roles["C1"])
+
+    def test_two_exports_never_add_up_their_members(self):
+        later = workspace(**{"groups.json": [{"id": "G1", "name": "secret", "members": ["U1"]}],
+                             "secret/2024-01-02.json": [said(50, text="about Ben")]})
+        for folders, code in (("spring/", "winter/"), 2), (("teams/a/", "teams/b/"), 0):
+            both = {folder + name: content for folder, files in zip(folders, (workspace(), later)) for name, content in files.items()}
+            self.assertEqual("two exports" in self.convert(code, "slack", self.zipped(both)), code == 2)
+            if code:
+                self.convert(1, "slack", self.zipped(both), "--lossy")
+                self.assertNotIn("about Ben", self.texts())
 
     def test_a_private_channel_never_lands_in_a_public_one(self):
         files = workspace()

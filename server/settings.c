@@ -81,6 +81,46 @@ wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settin
     return cfg;
 }
 
+/* Whether the configuration names other nodes without --join, which hides cluster.seed. */
+static bool settings_name_peers(const struct wk_options *o, uint32_t flags)
+{
+    static const char *const keys[] = { "cluster.seed", "cluster.discovery.dns",
+                                        "cluster.discovery.etcd.endpoints",
+                                        "cluster.discovery.kubernetes.service",
+                                        "cluster.discovery.zookeeper.servers" };
+    struct wk_settings_problems ignored = { 0 };
+    struct wk_options next_start = *o;
+
+    next_start.join = NULL;
+    wkim_config *cfg = wk_settings_from_flags(&next_start, &ignored);
+    if (cfg)
+        (void)wkim_config_load(cfg, o->config, flags, NULL, NULL);
+    bool names = cfg && wkim_config_list(cfg, "cluster.initNodes", 0, NULL) > 1;
+    for (size_t i = 0; cfg && i < sizeof(keys) / sizeof(keys[0]); i++)
+        names |= *wkim_config_get(cfg, keys[i]) != 0;
+    wk_settings_problems_fini(&ignored);
+    wkim_config_free(cfg);
+    return names;
+}
+
+/* --join lasts for one start.  Without it and its disk, the node would create a cluster. */
+static void settings_check_join(const wkim_config *cfg, const struct wk_options *o, uint32_t flags,
+                                struct wk_settings_problems *p)
+{
+    char text[4400];
+
+    (void)snprintf(text, sizeof(text), "%s/state", wkim_config_get(cfg, "dataDir"));
+    if (strcmp(wkim_config_get(cfg, "defaults"), "0.7") != 0 || access(text, F_OK) == 0 ||
+        !wkim_config_is_set(cfg, "cluster.seed") || settings_name_peers(o, flags))
+        return;
+    (void)snprintf(text, sizeof(text),
+                   "config: --join applies to one start only, so this node would create a second "
+                   "cluster after losing its disk. Add this line to its file, and start it without "
+                   "--join: cluster.seed: [\"%s\"]",
+                   wkim_config_get(cfg, "cluster.seed"));
+    wk_settings_report(p, 1, text);
+}
+
 wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_problems *p)
 {
     const bool checks = o->command == WK_COMMAND_CHECK;
@@ -93,6 +133,8 @@ wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_pro
     if (!cfg)
         return NULL;
     (void)wkim_config_load(cfg, o->config, flags, wk_settings_report, p);
+    if (o->join)
+        settings_check_join(cfg, o, flags, p);
     if (listens)
         settings_check_import(cfg, p);
     return cfg;

@@ -4,7 +4,6 @@
 #include "base/error.h"
 #include "base/folder.h"
 #include "base/mount.h"
-#include "config/compat.h"
 #include "config/config.h"
 #include "config/load/tls.h"
 #include "jwt/clients.h"
@@ -152,43 +151,6 @@ static void load_read(wkim_config *cfg, const char *path, uint32_t flags, struct
         wk_config_env(cfg, environ, p);
 }
 
-/* Whether the file or the environment names other nodes, which a flag may hide. */
-static bool load_names_peers(const char *path, uint32_t flags)
-{
-    static const char *const keys[] = { "cluster.seed", "cluster.discovery.dns",
-                                        "cluster.discovery.etcd.endpoints",
-                                        "cluster.discovery.kubernetes.service",
-                                        "cluster.discovery.zookeeper.servers" };
-    struct wk_problems ignored = { 0 };
-    wkim_config *cfg;
-
-    if (wkim_config_new(&cfg) != WKIM_OK)
-        return false;
-    load_read(cfg, path, flags, &ignored);
-    bool names = wkim_config_list(cfg, "cluster.initNodes", 0, NULL) > 1;
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-        names |= *wkim_config_get(cfg, keys[i]) != 0;
-    wk_config_settle(cfg, &ignored);
-    wkim_config_free(cfg);
-    return names;
-}
-
-/* The server's --join lasts for one start.  Without it and its disk, the node creates a cluster. */
-static void load_check_join(const wkim_config *cfg, const char *path, uint32_t flags,
-                            struct wk_problems *p)
-{
-    const char *where = cfg->entries[wk_config_find("cluster.seed", NULL)].where;
-    const bool joins_once = where && strcmp(where, "flag --join") == 0;
-
-    if (joins_once && wk_defaults(cfg) >= WK_DEFAULTS_0_7 &&
-        !load_holds(wkim_config_get(cfg, "dataDir"), "state") && !load_names_peers(path, flags))
-        wk_problems_add(p, 1,
-                        "config: --join applies to one start only, so this node would create a "
-                        "second cluster after losing its disk. Add this line to its file, and "
-                        "start it without --join: cluster.seed: [\"%s\"]",
-                        wkim_config_get(cfg, "cluster.seed"));
-}
-
 void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct wk_problems *p)
 {
     load_read(cfg, path, flags, p);
@@ -199,7 +161,6 @@ void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct w
     load_check_folder(cfg, "dataDir", p);
     if (flags & WKIM_LOAD_FOR_SERVER && *wkim_config_get(cfg, "logger.dir") == '/')
         load_check_folder(cfg, "logger.dir", p);
-    load_check_join(cfg, path, flags, p);
     load_check_version_2(cfg, path, p);
     load_check_version_3(cfg, "rootDir", p);
     load_check_version_3(cfg, "dataDir", p);

@@ -34,6 +34,7 @@ wsAddr: ws://0.0.0.0:5200         # browsers
 #  keyFile: /etc/wukongim/key.pem
 httpAddr: 0.0.0.0:5001            # HTTP API for your back-end; keep it private or set managerToken
 #httpOn: true                     # false: no HTTP API, for programs that embed a service
+#httpSameOrigin: false            # true: refuse web pages of other origins, as wkim-server dev does
 #managerToken: change-me          # then all but health and /docs needs the header "token: change-me"
 #previousManagerToken: ""         # the old one, while callers change to a new managerToken
 #managerUID: ____manager          # the name that managerToken acts as
@@ -64,6 +65,7 @@ demo:
   robot: true                     # the account echo-robot answers; created when the page is opened
   #clientApiUrl: /im              # with clientApi.addr behind a proxy (examples/app/README.md)
   #backendUrl: /app               # signs the demo's users in
+  #openSignIn: false              # true: anybody signs in under any name, as in wkim-server dev
 auth:
   # Console accounts: name:password:* or name:password:[resource:actions,...]
   # Instead of a password its hash may stand here: wkim-server hash-password

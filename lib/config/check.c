@@ -551,6 +551,8 @@ static void check_client_api(struct report *r)
 
     if (on && !check_on(r, "tokenAuthOn"))
         check_say(r, 1, "clientApi.addr", "needs tokenAuthOn: it knows users by their tokens");
+    if (!on && check_on(r, "demo.openSignIn"))
+        check_say(r, 1, "demo.openSignIn", "needs clientApi.addr");
     for (size_t i = 0; !on && i < sizeof(keys) / sizeof(keys[0]); i++)
         if (check_filled(r, keys[i]))
             check_say(r, 0, keys[i], "has no effect without clientApi.addr");

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
+#include "http/client/client.h"
 #include "http/listen.h"
 #include "http/memory.h"
 #include "http/output.h"
@@ -82,8 +83,8 @@ static struct wk_pool *conn_waiting(const struct wk_http_conn *c)
 
 static const char *conn_too_long(const struct wk_http_conn *c)
 {
-    return c->listener->side == WK_SIDE_CLIENT ? "the body is longer than 2 MiB"
-                                               : "the body is longer than limits.maxHttpBody";
+    return c->req->listener->side == WK_SIDE_CLIENT ? "the body is longer than 2 MiB"
+                                                    : "the body is longer than limits.maxHttpBody";
 }
 
 static void conn_count(_Atomic uint64_t *v)
@@ -487,7 +488,7 @@ static void conn_begin_body(struct wk_http_conn *c, int comes)
 
     if (!wk_req_reads_body(c->req))
         return;
-    if (h->length > (uint64_t)c->listener->body_max)
+    if (h->length > (uint64_t)c->req->listener->body_max)
         wk_req_refuse(c->req, 413, conn_too_long(c));
     else if (h->wants_continue && (h->length || h->chunked) && !comes &&
              send(c->fd, go_on, sizeof(go_on) - 1, MSG_NOSIGNAL) != sizeof(go_on) - 1)
@@ -506,7 +507,7 @@ void wk_conn_trust(struct wk_http_conn *c)
 /* Its request was admitted.  It waits for nobody at this moment. */
 static void conn_recognize(struct wk_http_conn *c)
 {
-    if (c->listener->side != WK_SIDE_CLIENT &&
+    if (c->req->listener->side != WK_SIDE_CLIENT &&
         (!wk_route_is_open(c->req->route) ||
          (c->listener->side == WK_SIDE_API && wk_auth_allows(c->req))))
         wk_conn_trust(c);
@@ -577,7 +578,7 @@ static int conn_add_to_body(struct wk_http_conn *c, wkim_slice data)
     struct wk_bytes *b = &r->body;
     size_t cap = b->cap ? b->cap : BODY_FIRST;
 
-    if (b->n + data.n > (uint64_t)c->listener->body_max) {
+    if (b->n + data.n > (uint64_t)c->req->listener->body_max) {
         wk_req_refuse(r, 413, conn_too_long(c));
         return 0;
     }
@@ -703,7 +704,8 @@ static void conn_read(struct wk_http_conn *c)
         conn_listen(c, 0);
         return;
     }
-    ssize_t n = recv(c->fd, t->bytes, c->heard ? most : FIRST_READ, 0);
+    const bool handed_over = !c->heard && t->http->client_api->takes_websocket(c->listener, c->fd);
+    ssize_t n = handed_over ? 0 : recv(c->fd, t->bytes, c->heard ? most : FIRST_READ, 0);
     c->heard = 1;
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;

@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "base/mem.h"
 #include "http/client/client.h"
+#include "http/demo_open.h"
 #include "http/files.h"
 #include "http/robot.h"
 #include "http/route.h"
@@ -35,8 +36,13 @@ void wk_demo_config(struct wk_req *r)
     const bool visitors = port ? api->visitors.suffix.n > 0
                                : wkim_config_int(api->config, "customerService.visitorsOn") != 0;
     const bool has_folder = port && *demo_setting(r, "files.dir");
+    const char *client_api_url = demo_setting(r, "demo.clientApiUrl");
+    const char *backend_url = demo_setting(r, "demo.backendUrl");
+    const bool is_open = wk_req_options(r)->open_sign_in, signs_in = is_open && !*backend_url;
     struct wk_jsonbuf b;
 
+    if (is_open && !*client_api_url)
+        client_api_url = wk_demo_own_url(r, "", "");
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit_u64(&b, "{\"files\":", has_folder || *demo_setting(r, "files.s3.publicUrl"));
     wk_jsonbuf_member_u64(&b, "level", wkim_node_level(wk_req_node(r)));
@@ -47,8 +53,9 @@ void wk_demo_config(struct wk_req *r)
     wk_jsonbuf_member_cstr(&b, "visitor_suffix",
                            visitors ? demo_setting(r, "customerService.visitorsSuffix") : "");
     wk_jsonbuf_member_cstr(&b, "client_api_port", port ? port + 1 : "");
-    wk_jsonbuf_member_cstr(&b, "client_api_url", demo_setting(r, "demo.clientApiUrl"));
-    wk_jsonbuf_member_cstr(&b, "backend_url", demo_setting(r, "demo.backendUrl"));
+    wk_jsonbuf_member_cstr(&b, "client_api_url", client_api_url);
+    wk_jsonbuf_member_cstr(&b, "backend_url", signs_in ? "/chatdemo" : backend_url);
+    wk_jsonbuf_member_u64(&b, "open_sign_in", signs_in);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(r, &b);
 }

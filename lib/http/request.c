@@ -316,6 +316,25 @@ static bool request_refuse_unserved(struct wk_req *r)
     return true;
 }
 
+/* Where no credentials are needed, every site that is open in a browser on this machine could make
+ * calls.  Why this request is refused as one of them, or NULL. */
+static const char *request_foreign_page(struct wk_req *r)
+{
+    const struct wk_http_options *o = wk_req_options(r);
+    const bool signs_in = r->listener->side == WK_SIDE_DEMO && o->open_sign_in;
+
+    if (!o->same_origin && !signs_in)
+        return NULL;
+    if (!wk_origin_host_is_private(&r->head, o->advertise.host))
+        return "use an IP address or localhost, or name this host in external.ip";
+    if (wk_origin_is_own(&r->head))
+        return NULL;
+    if (!signs_in)
+        return "httpSameOrigin refuses web pages of other origins: they use the client API";
+    return r->thread->http->client_api->lists_origin(r) ? NULL
+                                                        : "the origin is not in clientApi.origins";
+}
+
 /* 1: the request has been answered. */
 static int request_answer_by_head(struct wk_req *r)
 {
@@ -326,6 +345,8 @@ static int request_answer_by_head(struct wk_req *r)
         return 1;
     if (wk_req_is_client(r)) {
         t->http->client_api->admit(r);
+    } else if (request_foreign_page(r)) {
+        wk_answer_problem(r, 403, WK_JSON_TYPE, request_foreign_page(r), NULL);
     } else if (t->n_reqs >= t->http->opt.requests_max || wk_req_comes_too_late(r) ||
                request_is_page_too_many(r)) {
         wk_req_answer_busy(r);
@@ -352,6 +373,9 @@ static int request_answer_by_head(struct wk_req *r)
 
 int wk_req_admit(struct wk_req *r)
 {
+    r->by_demo_port = r->thread->http->client_api->takes_request(r);
+    if (r->by_demo_port)
+        r->listener = &r->thread->listeners[WK_SIDE_CLIENT];
     r->route = wk_route_find(r, r->head.path);
     if (r->thread->http->middleware)
         r->thread->http->middleware->arrived(r);

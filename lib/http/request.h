@@ -69,6 +69,7 @@ struct wk_req {
     struct wk_attempt *attempt; /* until that caller's token has passed (client/short_path.c) */
     bool paid;                  /* that caller's rate has been charged for this request */
     uint8_t audit;              /* enum wk_audit_mode */
+    bool by_demo_port; /* a request of the client API that came in there (demo_open.h) */
     bool is_transfer; /* it has no route, and reads its body itself (transfer/transfer.h) */
     uint8_t answered;
     uint8_t started; /* it is counted in n_reqs of its thread */

@@ -51,6 +51,7 @@ struct wk_http_options {
     int cmd_legacy_id; /* command channel ids as v2 shows them */
     int trace_on, loki_on, prometheus_on, stress_on;
     int robot_on;
+    bool same_origin, open_sign_in;
     bool compat[WK_COMPAT_SWITCHES], preset[WK_PRESETS];
     unsigned defaults; /* wk_defaults */
 };

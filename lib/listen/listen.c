@@ -7,6 +7,7 @@
 #include "base/folder.h"
 #include "listen/accept_loop.h"
 #include "listen/certificate.h"
+#include "listen/hand_over.h"
 #include "listen/stream.h"
 #include "node/node.h"
 #include "node/ready.h"
@@ -329,6 +330,22 @@ int wkim_node_listen_open(wkim_node *n)
     }
     pthread_mutex_unlock(&n->listen->lock);
     return rc;
+}
+
+void wk_listen_hand_over(wkim_node *n, int fd)
+{
+    struct wk_listen *l = n->listen;
+    const bool locked = listen_lock(n) == WKIM_OK;
+
+    if (locked && l->streams) {
+        pthread_mutex_lock(&l->tls_lock); /* keeps the thread that accepts out of the same call */
+        wk_streams_take(l->streams, fd, NULL, WKIM_LISTENER_WS, wk_now_ms());
+        pthread_mutex_unlock(&l->tls_lock);
+    } else {
+        (void)close(fd);
+    }
+    if (locked)
+        pthread_mutex_unlock(&l->lock);
 }
 
 int wkim_node_listen_reload(wkim_node *n)

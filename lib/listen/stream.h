@@ -1,7 +1,7 @@
 /* Connections that carry the client protocol inside another one: TLS over TCP, ws:// and wss://.
  * Each belongs to one of limits.wsThreads threads and has one wkim_session.
  *
- * Threads: take by the thread that accepts, everything else by one thread at a time. */
+ * Threads: take under the tls_lock of listen.c, everything else by one thread at a time. */
 #ifndef WK_LISTEN_STREAM_H
 #define WK_LISTEN_STREAM_H
 

@@ -125,6 +125,8 @@ static void banner_say_unprotected(struct wkim_service *s)
         {tokens && wkim_config_int(c, "customerService.visitorsOn"),
          "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
          "false if you have none"},
+        {banner_has_demo(s) && wkim_config_int(c, "demo.openSignIn"),
+         "whoever reaches demo.addr gets a token for any user: remove demo.openSignIn"},
         {manager && !tokens, "clients sign in under any name without a token: set tokenAuthOn"},
         {tokens && !manager && !wk_compat(c, WK_COMPAT_MANAGER_NEEDS_TOKEN),
          "managerUID signs in without a token: set managerToken"},

@@ -383,6 +383,15 @@ static bool account_has_password_of(const struct wk_accounts *a, const struct ac
     return same;
 }
 
+void wk_accounts_demo_token(const struct wk_accounts *a, wkim_slice uid, char *out)
+{
+    uint8_t mac[32];
+
+    wk_hmac_sha256(mac, wk_str(a->secret), (wkim_slice[]){wk_str("demo sign-in: "), uid}, 2);
+    for (size_t i = 0; i < WK_DEMO_TOKEN_BYTES / 2; i++)
+        (void)snprintf(out + 2 * i, 3, "%02x", mac[i]);
+}
+
 char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t now_s,
                         int64_t *expires_s)
 {

@@ -39,6 +39,10 @@ int wk_accounts_allow(const struct wk_accounts *a, wkim_slice name, const char *
 /* Owned text (wk_free) or NULL; *expires_s is Unix time. */
 char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t now_s,
                         int64_t *expires_s);
+/* A client's token for demo.openSignIn.  It follows from the uid and the key of the console's
+ * tokens, so it is secret, and a second sign-in does not end the first. */
+#define WK_DEMO_TOKEN_BYTES 33 /* with the NUL */
+void wk_accounts_demo_token(const struct wk_accounts *a, wkim_slice uid, char *out);
 /* The known account that a valid token names, borrowed; NULL otherwise. */
 const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, int64_t now_s);
 /* The same, and its login.  The built-in guest has none, and leaves *out as it is. */

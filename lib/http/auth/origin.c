@@ -52,6 +52,34 @@ int wk_origin_is_local(const struct wk_head *h)
     return !wk_head_field(h, "Origin").p;
 }
 
+bool wk_origin_is_own(const struct wk_head *h)
+{
+    /* A picture or a script is fetched without Origin. */
+    const wkim_slice site = wk_head_field(h, "Sec-Fetch-Site");
+    const bool is_embedded =
+        wk_text_equal(wk_head_field(h, "Sec-Fetch-Mode"), "no-cors") &&
+        (wk_text_equal(site, "cross-site") || wk_text_equal(site, "same-site"));
+
+    return !is_embedded && !origin_is_foreign(h);
+}
+
+bool wk_origin_host_is_private(const struct wk_head *h, const char *own)
+{
+    wkim_slice host = wk_head_field(h, "Host"), name, port;
+    bool has_dot = false, is_number = true;
+
+    if (host.n && host.p[0] == '[')
+        return true;
+    if (wk_text_split(host, ':', &name, &port))
+        host = name;
+    for (size_t i = 0; i < host.n; i++) {
+        has_dot |= host.p[i] == '.';
+        is_number &= host.p[i] == '.' || (host.p[i] >= '0' && host.p[i] <= '9');
+    }
+    return !has_dot || is_number || wk_text_ends(host, ".localhost") ||
+           wk_text_ends(host, ".internal") || wk_head_same(host, own);
+}
+
 /* The console's calls carry their own credentials, which a browser never adds for a page.  They
  * look foreign behind a proxy that replaces Host. */
 static int origin_is_console_call(const struct wk_head *h)

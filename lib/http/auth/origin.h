@@ -4,11 +4,18 @@
 
 #include "http/head.h"
 
+#include <stdbool.h>
+
 /* The request names no origin, or this server by a name of the loopback interface.  Any other name
  * may belong to a site that has made it resolve to this host (DNS rebinding). */
 int wk_origin_is_local(const struct wk_head *h);
 /* 0: a call that changes something, from a page of another origin, which the browser sent without
  * asking first (OPTIONS), because its content type is one that forms have. */
 int wk_origin_allows(const struct wk_head *h);
+/* No page of another origin has made the request.  It may have led the user here by a link. */
+bool wk_origin_is_own(const struct wk_head *h);
+/* Host is `own` (which may be ""), an IP address, or a name that no site can register and rebind:
+ * one without a dot, or below .localhost or .internal. */
+bool wk_origin_host_is_private(const struct wk_head *h, const char *own);
 
 #endif

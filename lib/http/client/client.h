@@ -12,6 +12,10 @@ struct wk_client_api {
     void (*admit)(struct wk_req *r);
     void (*handle)(struct wk_req *r);
     void (*transfer)(struct wk_req *r); /* in place of `handle`, if r->is_transfer */
+    /* For request.c and conn.c, which ask about the demo port: cors.c and demo_open.h. */
+    bool (*lists_origin)(struct wk_req *r);
+    bool (*takes_request)(const struct wk_req *r);
+    bool (*takes_websocket)(const struct wk_http_listener *l, int fd);
     /* For http.c: takes the place of c->then while the request has an attempt. */
     void (*on_attempt)(struct wk_http_call *c, const wkim_reply *reply);
     wkim_config *config;          /* owned */
@@ -39,6 +43,7 @@ bool wk_members_want_profiles(struct wk_req *r);
 /* cors.c: adds the CORS headers for the response.  False: the origin is not allowed. */
 bool wk_client_cors(struct wk_req *r);
 bool wk_client_cors_for_files(struct wk_req *r); /* the same for transfer/admit.c */
+bool wk_client_lists_origin(struct wk_req *r);   /* clientApi.origins has the request's */
 /* restrict.c: what client.def says about the request's route. */
 struct wk_client_row {
     const char *path;

@@ -20,8 +20,9 @@ static bool cors_is_demo(struct wk_req *r, const char *origin)
            strncasecmp(page, called, n) == 0;
 }
 
-static bool cors_allows(struct wk_req *r, const char *origin)
+bool wk_client_lists_origin(struct wk_req *r)
 {
+    const char *origin = wk_req_field(r, "Origin");
     const wkim_config *cfg = r->thread->http->client_api->config;
     const char *item;
 
@@ -29,7 +30,7 @@ static bool cors_allows(struct wk_req *r, const char *origin)
         if (strcmp(item, "*") == 0 || strcasecmp(item, origin) == 0)
             return true;
     }
-    return cors_is_demo(r, origin);
+    return false;
 }
 
 /* Only the token grants access, so an allowed page may add any header, as tracing libraries do. */
@@ -56,7 +57,7 @@ static bool cors_answer(struct wk_req *r, const char *methods, const char *expos
 {
     const char *origin = wk_req_field(r, "Origin");
 
-    if (!*origin || !cors_allows(r, origin))
+    if (!*origin || !(wk_client_lists_origin(r) || cors_is_demo(r, origin)))
         return false;
     wk_answer_field(r, "Access-Control-Allow-Origin", origin);
     if (!wk_text_equal(r->head.method, "OPTIONS")) {

@@ -11,6 +11,7 @@
 #include "http/client/accepted.h"
 #include "http/client/short_path.h"
 #include "http/conn.h"
+#include "http/demo_open.h"
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -200,6 +201,9 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");
     c->self_service = wkim_config_int(cfg, "clientApi.selfService");
     c->streams = wkim_config_int(cfg, "clientApi.streams");
+    c->lists_origin = wk_client_lists_origin;
+    c->takes_request = wk_demo_takes_request;
+    c->takes_websocket = wk_demo_takes_websocket;
     c->admit = gate_admit;
     c->handle = gate_handle;
     c->transfer = wk_transfer_handle;

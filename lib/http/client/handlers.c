@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "http/answer.h"
+#include "http/demo_open.h"
 #include "http/api/fulltext.h"
 #include "http/memory.h"
 #include "http/route.h"
@@ -20,7 +21,9 @@ void wk_client_route(struct wk_req *r)
 
     wk_advertise(r, 1, at);
     for (size_t i = 0; i < WK_COUNT(names); i++)
-        named |= *o->set[i] && !*o->host;
+        named |= *o->set[i] && !*o->host && !r->by_demo_port;
+    if (r->by_demo_port)
+        wk_demo_advertise(r, at);
     wk_jsonbuf_init(&b);
     for (size_t i = 0; i < WK_COUNT(names); i++) {
         wk_jsonbuf_lit(&b, names[i]);

@@ -1,5 +1,5 @@
 # One non-recursive Makefile.  Rooms and layers come from lib/rooms.mk; everything made is in build/.
-#   make            library, server and command line      make run      install what is missing, build, start
+#   make            library, server and command line      make dev      install what is missing, build, start
 #   make check      install what is missing, build, test  make help-all all targets
 # SAN=address (with undefined behaviour) or thread builds a sanitized tree in build/<SAN>.  V=1 shows commands.
 # CROSS=arm64 builds for that Debian architecture in build/arm64.
@@ -96,7 +96,7 @@ server: $(B)/wkim-server $(if $(CROSS),,$(B)/defaults)
 load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
-HELP_EVERYDAY := all deps run run-cluster quick check lint format install uninstall clean
+HELP_EVERYDAY := all deps dev run run-cluster quick check lint format install uninstall clean
 HELP_BUILDING := help help-all web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
@@ -218,17 +218,27 @@ web: ## build the demo page and the console into build/web
 	-$(call install_deps,$(DEPS_WEB))
 	@if command -v npm >/dev/null 2>&1; then sh server/web/build.sh build/web; else echo "web: Node.js cannot be had, going on without the demo page and the console"; fi
 
+# The pages are built beside the server, and again when one of their sources is newer.
+.PHONY: dev
+DEV_DIR ?= build/dev$(if $(filter-out 1,$(NODES)),-$(NODES)-nodes)
+STALE_WEB = $(shell find server/web bindings/typescript/src -name node_modules -prune -o \
+	-type f -newer build/web/console/index.html -print -quit 2>&1)
+dev: deps ## build and start a development server with the demo (NODES=3: a cluster; data in build/dev)
+	@echo "building wkim-server"
+	@$(MAKE) -j$(JOBS) --no-print-directory $(if $(STALE_WEB),web) server
+	@exec $(if $(filter-out 1,$(NODES)),bash server/dev-cluster.sh $(B)/wkim-server "$(DEV_DIR)" "$(NODES)",$(B)/wkim-server dev --set "rootDir=$(DEV_DIR)")
+
 # The page comes while the server runs already; the server finds it by itself.
 RUN_DIR ?= build/run
 CONFIG ?= server/wk.yaml
-run: deps ## build and start one node with its demo page (data in build/run; CONFIG=server/wk.yaml)
+run: deps ## build and start one node with WuKongIM's open defaults (data in build/run; CONFIG=server/wk.yaml)
 	@echo "building wkim-server"
 	@$(MAKE) -j$(JOBS) --no-print-directory server
 	@sh server/run.sh $(B) $(RUN_DIR) $(CONFIG)
 
 .PHONY: run-cluster
 CLUSTER_DIR ?= build/cluster
-run-cluster: deps ## build and start three local nodes; Ctrl-C stops them (data in build/cluster)
+run-cluster: deps ## the same as three local nodes; Ctrl-C stops them (data in build/cluster)
 	@$(MAKE) -j$(JOBS) --no-print-directory server
 	@[ -f build/web/console/index.html ] || $(MAKE) --no-print-directory web || echo "starting without the demo page and the console"
 	@exec bash server/run-cluster.sh $(B)/wkim-server "$(CLUSTER_DIR)"

@@ -10,11 +10,11 @@
 #define ANSWER_S 15
 
 /* Sockets that listen everywhere are asked on this machine. */
-int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
+int wk_ask_url_at(const wkim_config *cfg, const char *key, const char *path, char *out, size_t cap)
 {
     static const char *const any[][2] = {
         {":", "127.0.0.1"}, {"*:", "127.0.0.1"}, {"0.0.0.0:", "127.0.0.1"}, {"[::]:", "[::1]"}};
-    const char *address = wkim_config_get(cfg, "httpAddr"), *host = "";
+    const char *address = wkim_config_get(cfg, key), *host = "";
 
     if (strstr(address, "://"))
         address = strstr(address, "://") + 3;
@@ -25,6 +25,11 @@ int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
             host = any[i][1];
     (void)snprintf(out, cap, "http://%s%s%s", host, *host ? strrchr(address, ':') : address, path);
     return 0;
+}
+
+int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
+{
+    return wk_ask_url_at(cfg, "httpAddr", path, out, cap);
 }
 
 static int ask_fetch(CURL *e, const char *url, const char *token, const char *body, FILE *out,

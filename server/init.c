@@ -197,7 +197,7 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
     if (ok)
         (void)wkim_config_check(cfg, wk_settings_report, &problems);
     ok = ok && wk_settings_usable(in->options, &problems);
-    if (!ok || n == in->nodes)
+    if (!ok || (n == in->nodes && in->options->command == WK_COMMAND_INIT))
         wk_settings_problems_print(&problems);
     ok = ok && init_save(n->path, cfg, settings);
     wk_settings_problems_fini(&problems);
@@ -208,7 +208,9 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
 static bool init_write(const struct init *in, const struct node *n)
 {
     const bool cluster = in->count > 0, shares = n->shares;
-    char root[32], tcp[40], ws[40], api[40], client[40], manager[40], demo[40], peers[320] = "";
+    const char *inner = in->options->listen ? in->options->listen : "127.0.0.1";
+    char root[32], tcp[40], ws[40], demo[40];
+    char api[320], client[320], manager[320], peers[320] = "";
     const struct setting settings[] = {
         { "rootDir", shares ? root : NULL, "Data and logs.", shares },
         { "dataDir", NULL, NULL, shares },
@@ -220,8 +222,8 @@ static bool init_write(const struct init *in, const struct node *n)
         { "demo.addr", shares ? demo : NULL, NULL, false },
         { "httpAddr", api, "HTTP API. Use a private address if the back-end is elsewhere.",
           shares },
-        { "managerToken", in->manager_token, "The back-end sends it in the header `token`.",
-          false },
+        { "managerToken", *in->manager_token ? in->manager_token : NULL,
+          "The back-end sends it in the header `token`.", false },
         { "clientApi.addr", client, "HTTP API for clients. Publish it through a TLS proxy.",
           shares },
         { "clientApi.selfService", "true", "Users manage their profiles and groups.", false },
@@ -240,9 +242,9 @@ static bool init_write(const struct init *in, const struct node *n)
     (void)snprintf(root, sizeof(root), "node%s", n->id);
     (void)snprintf(tcp, sizeof(tcp), "tcp://0.0.0.0:%d", 5100 + n->rank);
     (void)snprintf(ws, sizeof(ws), "ws://0.0.0.0:%d", 5200 + n->rank);
-    (void)snprintf(api, sizeof(api), "127.0.0.1:%d", 5001 + n->rank);
-    (void)snprintf(client, sizeof(client), "127.0.0.1:%d", 5400 + n->rank);
-    (void)snprintf(manager, sizeof(manager), "127.0.0.1:%d", 5300 + n->rank);
+    (void)snprintf(api, sizeof(api), "%.255s:%d", inner, 5001 + n->rank);
+    (void)snprintf(client, sizeof(client), "%.255s:%d", inner, 5400 + n->rank);
+    (void)snprintf(manager, sizeof(manager), "%.255s:%d", inner, 5300 + n->rank);
     (void)snprintf(demo, sizeof(demo), "0.0.0.0:%d", 5172 + n->rank);
     (void)snprintf(peers, sizeof(peers), "tcp://%s%.32s", init_is_loopback(n->host) ? n->host : any,
                    n->address + strlen(n->host));
@@ -261,6 +263,14 @@ static bool init_name_file(const struct init *in, struct node *n)
     return snprintf(n->path, sizeof(n->path), "%s%s%s", o->out ? o->out : "", o->out ? "/" : "",
                     o->config ? o->config : name) < PATH_MAX ||
            init_fail(name, "the path is too long");
+}
+
+bool wk_init_file(const struct wk_options *o)
+{
+    static struct init in;
+
+    in.options = o;
+    return init_name_file(&in, in.nodes) && init_write(&in, in.nodes);
 }
 
 int wk_init_command(const struct wk_options *o)

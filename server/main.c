@@ -71,6 +71,15 @@ static int main_restore(const struct server *s)
     return rc;
 }
 
+static int main_daemon(const struct server *s, int argc, char **argv)
+{
+    const int rc = wk_process_daemon(argc, argv);
+
+    if (rc == 0 && s->options->command == WK_COMMAND_DEV)
+        wk_dev_greet(s);
+    return rc;
+}
+
 static int main_run(struct server *s, int argc, char **argv)
 {
     const struct wk_options *o = s->options;
@@ -99,7 +108,7 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_IMPORT: return wk_import(s->config, o);
     case WK_COMMAND_EXPORT: return wk_export(data, o);
     case WK_COMMAND_STOP: return wk_process_stop(s->config, o->stop_timeout_s);
-    default: return o->daemon ? wk_process_daemon(argc, argv) : wk_serve(s);
+    default: return o->daemon ? main_daemon(s, argc, argv) : wk_serve(s);
     }
 }
 
@@ -162,6 +171,8 @@ int main(int argc, char **argv)
         printf("wkim-server %s\n", wkim_version());
         return 0;
     }
+    if (options.command == WK_COMMAND_DEV && (rc = wk_dev_prepare(&options)) != 0)
+        return rc;
     s.config = wk_settings_load(&options, &s.problems);
     if (s.config)
         rc = main_run(&s, argc, argv);

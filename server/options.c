@@ -27,12 +27,14 @@ static const struct {
     {"mode", 0, TEXT(mode), "MODE       debug, release, bench or test"},
     {"join", 0, TEXT(join), "HOST[:PORT] join the cluster through this node (cluster.seed)"},
     {"set", 0, 1, O_SET, 0, "KEY=VALUE  set any configuration key; may be repeated"},
+    {"listen", 0, TEXT(listen), "HOST       init, dev: listen there in place of 127.0.0.1"},
     {"daemon", 'd', SWITCH(daemon), "           run in the background"},
     {"noStdout", 0, SWITCH(no_stdout), "           log to files only"},
     {"pingback", 0, TEXT(pingback), "ADDR       internal: where to report readiness"},
     {"check-config", 0, 0, O_CHECK, 0, "           check the configuration and exit"},
     {"strict-config", 0, SWITCH(strict), "           warnings are errors, except advice on compat"},
-    {"verbose", 'v', SWITCH(verbose), "           check-config: print every value"},
+    {"verbose", 'v', SWITCH(verbose),
+     "           check-config: print every value; dev: print the log"},
     {"timeout", 0, 1, O_TIMEOUT, 0, "SECONDS    stop: wait this long before killing (30)"},
     {"data", 0, TEXT(data), "DIR        check-data, repair-data, restore, export: the dataDir"},
     {"online", 0, SWITCH(online),
@@ -67,6 +69,8 @@ static const struct {
     const char *text;
 } commands[] = {
     {"server", WK_COMMAND_SERVE, "start the server (the default)"},
+    {"dev", WK_COMMAND_DEV,
+     "start an open server for development, with the demo and a sample team; takes --set"},
     {"init [HOST...]", WK_COMMAND_INIT,
      "write a secure wk.yaml, or a file for each node [ID@]HOST[:PORT]; takes --set"},
     {"stop", WK_COMMAND_STOP, "stop the server that runs on the same rootDir"},
@@ -266,6 +270,7 @@ static int options_check_command(const struct wk_options *o)
     const int on_folder = exports || o->command == WK_COMMAND_RESTORE ||
                           o->command == WK_COMMAND_CHECK_DATA ||
                           o->command == WK_COMMAND_REPAIR_DATA;
+    const int develops = o->command == WK_COMMAND_DEV;
     const struct {
         const char *name;
         int given, taken;
@@ -277,6 +282,9 @@ static int options_check_command(const struct wk_options *o)
                {"--follow", o->follow, imports},
                {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},
                {"--daemon", o->daemon, o->command != WK_COMMAND_INIT},
+               {"--listen", o->listen != NULL, develops || o->command == WK_COMMAND_INIT},
+               {"--config", o->config != NULL, !develops},
+               {"--join", o->join != NULL, !develops},
                {"--partial", o->partial, o->command == WK_COMMAND_BACKUP && *o->word != '-'},
                {"--dedup", o->dedup, o->command == WK_COMMAND_BACKUP && *o->word == '-'},
                {"--yes", o->yes, o->command == WK_COMMAND_PROCEED},

@@ -7,6 +7,7 @@
 enum wk_command {
     WK_COMMAND_SERVE,
     WK_COMMAND_INIT,
+    WK_COMMAND_DEV,
     WK_COMMAND_CHECK,
     WK_COMMAND_STOP,
     WK_COMMAND_STATUS,
@@ -43,6 +44,7 @@ struct wk_options {
     const char *data;                     /* check-data, repair-data; NULL: dataDir */
     const char *mode;                     /* NULL: not given */
     const char *join;                     /* cluster.seed; NULL: not given */
+    const char *listen;                   /* init, dev: a host; NULL: loopback */
     const char *pingback;                 /* NULL: started in the foreground */
     const char *sets[WK_OPTION_SETS_MAX]; /* key=value */
     size_t n_sets;

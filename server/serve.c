@@ -48,6 +48,8 @@ static void serve_on_ready_timer(evutil_socket_t fd, short what, void *user)
         (void)event_base_loopbreak(s->base);
         return;
     }
+    if (s->options->command == WK_COMMAND_DEV)
+        wk_dev_ready(s);
     wk_process_notify();
     if (s->options->pingback && wk_process_pingback(s->options->pingback) != 0)
         wk_log_file_say(s->log, WKIM_LOG_WARN, "pingback_failed", "addr=%s", s->options->pingback);

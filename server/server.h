@@ -58,8 +58,18 @@ struct wk_asked {
 };
 int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a);
 int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap); /* 0 or -1 */
+/* The same for the HTTP listener that a key names. */
+int wk_ask_url_at(const wkim_config *cfg, const char *key, const char *path, char *out, size_t cap);
 /* init.c: the exit code. */
 int wk_init_command(const struct wk_options *o);
+/* Writes o->config for one node without a managerToken, and prints only errors. */
+bool wk_init_file(const struct wk_options *o);
+/* dev.c: writes the configuration and names it in o.  0, or the exit code. */
+int wk_dev_prepare(struct wk_options *o);
+void wk_dev_ready(const struct server *s); /* adds the sample to a new server, and greets */
+void wk_dev_greet(const struct server *s);
+/* sample.c: false after a failure, which was printed.  It may be repeated. */
+bool wk_sample_add(const wkim_config *cfg);
 /* backup.c: exit codes.  Without data_dir and node, the backup is only checked. */
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o);
 int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_node *node);

@@ -124,7 +124,7 @@ static void settings_check_join(const wkim_config *cfg, const struct wk_options 
 wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_problems *p)
 {
     const bool checks = o->command == WK_COMMAND_CHECK;
-    const bool listens = checks || o->command == WK_COMMAND_SERVE;
+    const bool listens = checks || o->command == WK_COMMAND_SERVE || o->command == WK_COMMAND_DEV;
     const uint32_t flags = WKIM_LOAD_ENV | (o->ignore_missing ? WKIM_LOAD_OPTIONAL : 0) |
                            (checks ? WKIM_LOAD_ALL_CERTIFICATES | WKIM_LOAD_FOR_SERVER : 0) |
                            (listens ? 0 : WKIM_LOAD_NO_CERTIFICATES);

@@ -1,0 +1,198 @@
+/* The sample team of a new development server.  It is added through the HTTP API, as a back-end
+ * would add it.  Every step may be repeated, so a start that was interrupted leaves no gap. */
+#include "server.h"
+
+#include <curl/curl.h>
+#include <stdio.h>
+#include <string.h>
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define JSON(...) #__VA_ARGS__
+#define TEAM "sample-team", 2 /* the demo adds everybody who signs in to this group */
+#define ROOM "sample-live", 9
+#define PICTURE NULL
+#define PICTURE_TYPE "image/svg+xml"
+#define UPLOAD_S 15L
+
+/* clang-format off */
+static const char *const sample_setup[][2] = {
+    { "/profile/set", JSON({"uid": "anna", "name": "Anna Berg"}) },
+    { "/profile/set", JSON({"uid": "ben", "name": "Ben Okafor"}) },
+    { "/profile/set", JSON({"uid": "chen", "name": "Chen Wei"}) },
+    { "/profile/set", JSON({"uid": "dana", "name": "Dana Ruiz"}) },
+    { "/channel", JSON({"channel_id": "sample-team", "channel_type": 2, "history": "all",
+                        "subscribers": ["anna", "ben", "chen", "dana"]}) },
+    { "/group/member", JSON({"channel_id": "sample-team", "member": "anna", "role": "owner"}) },
+    { "/profile/set", JSON({"channel_id": "sample-team", "channel_type": 2,
+                            "name": "Sample team"}) },
+    { "/channel", JSON({"channel_id": "sample-live", "channel_type": 9, "open": 1}) },
+    { "/group/member", JSON({"channel_id": "sample-live", "channel_type": 9, "member": "anna",
+                             "role": "admin"}) },
+    { "/profile/set", JSON({"channel_id": "sample-live", "channel_type": 9,
+                            "name": "Sample live room"}) },
+};
+
+static const struct sample_message {
+    const char *from, *channel;
+    int type;
+    const char *text;
+    bool pinned, in_thread;      /* of the last message that is in none */
+    const char *reactions[3][2]; /* who, and the emoji */
+} sample_messages[] = {
+    { "anna", ROOM, .text = "This is a sample live room. Whoever opens it can watch and write." },
+    { "chen", ROOM, .text = "Sound and picture are fine here 👋" },
+    { "dana", ROOM, .text = "Will there be a recording?" },
+    { "chen", "ben", 1, .text = "Lunch at half past twelve?" },
+    { "ben", "chen", 1, .text = "Yes, see you downstairs." },
+    { "dana", "ben", 1, .text = "Could you read my draft before Thursday?" },
+    { "anna", TEAM, .text = "Welcome! This team is a **sample**, and its people are made up.",
+      .pinned = true },
+    { "chen", TEAM, .text = "The release candidate is ready. Shall we launch on Thursday?",
+      .reactions = { { "anna", "👍" }, { "ben", "👍" }, { "dana", "🎉" } } },
+    { "dana", TEAM, .text = "Thursday works. The announcement is nearly done.", .in_thread = true },
+    { "ben", TEAM, .text = "I will tag `v1.0` on Wednesday evening.", .in_thread = true },
+    { "anna", TEAM, .text = "Then it is settled: **Thursday at ten**.", .in_thread = true },
+    { "dana", TEAM, .text = PICTURE, .reactions = { { "anna", "❤️" }, { "chen", "❤️" } } },
+    { "ben", TEAM, .text = "That is our cover picture. Thank you, Dana!" },
+};
+
+static const char sample_picture[] =
+    "<svg xmlns='http://www.w3.org/2000/svg' width='640' height='320' viewBox='0 0 640 320'>"
+    "<linearGradient id='sky' x2='0' y2='1'><stop stop-color='#3b4a9e'/>"
+    "<stop offset='.45' stop-color='#e8799a'/><stop offset='.75' stop-color='#ffd08a'/>"
+    "</linearGradient><path fill='url(#sky)' d='M0 0h640v320H0z'/>"
+    "<circle cx='420' cy='175' r='52' fill='#fff3d1'/>"
+    "<path fill='#9a6aa6' d='M0 210l90-80 70 55 85-85 125 115 60-25 100-60 110 85v105H0z'/>"
+    "<path fill='#5d4a8f' d='M0 250l130-65 110 60 90-35 120 50 110-55 80 40v75H0z'/>"
+    "<path fill='#2c2a5e' d='M0 285q150-50 320-5t320-10v50H0z'/></svg>";
+/* clang-format on */
+
+/* Takes body.  The answer is owned; NULL: it has failed. */
+static json_t *sample_post(const wkim_config *cfg, const char *path, json_t *body)
+{
+    char *text = json_dumps(body, JSON_COMPACT);
+    json_t *answer = NULL;
+
+    if (text)
+        (void)wk_ask(cfg, path, text, &answer);
+    free(text);
+    json_decref(body);
+    return answer;
+}
+
+static bool sample_do(const wkim_config *cfg, const char *path, json_t *body)
+{
+    json_t *answer = sample_post(cfg, path, body);
+    const bool ok = answer != NULL;
+
+    json_decref(answer);
+    return ok;
+}
+
+/* Uploads to this node, even if files.publicUrl gives clients another address for it. */
+static bool sample_put_picture(const wkim_config *cfg, const char *signed_url)
+{
+    const char *path = signed_url ? strstr(signed_url, "/files/") : NULL;
+    struct curl_slist absent = { .data = (char[]){ "If-None-Match: *" } };
+    struct curl_slist headers = { (char[]){ "Content-Type: " PICTURE_TYPE }, &absent };
+    CURL *e = curl_easy_init();
+    char url[2048];
+    bool ok = e && path && wk_ask_url_at(cfg, "clientApi.addr", path, url, sizeof(url)) == 0;
+
+    if (ok) {
+        (void)curl_easy_setopt(e, CURLOPT_URL, url);
+        (void)curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, "PUT");
+        (void)curl_easy_setopt(e, CURLOPT_HTTPHEADER, &headers);
+        (void)curl_easy_setopt(e, CURLOPT_POSTFIELDS, sample_picture);
+        (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
+        (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+        (void)curl_easy_setopt(e, CURLOPT_FAILONERROR, 1L);
+        (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, UPLOAD_S);
+        const CURLcode rc = curl_easy_perform(e);
+
+        ok = rc == CURLE_OK;
+        if (!ok)
+            fprintf(stderr, "dev: the sample's picture: %s\n", curl_easy_strerror(rc));
+    }
+    curl_easy_cleanup(e);
+    return ok;
+}
+
+/* The message's content, owned.  NULL: its picture could not be uploaded. */
+static json_t *sample_content(const wkim_config *cfg, const struct sample_message *m)
+{
+    if (m->text != PICTURE)
+        return json_pack("{si ss}", "type", 1, "content", m->text);
+    if (*wkim_config_get(cfg, "files.s3.publicUrl"))
+        return json_pack("{si ss}", "type", 1, "content",
+                         "The sample puts no picture in a bucket.");
+    json_t *content = NULL;
+    json_t *file =
+        sample_post(cfg, "/file/upload",
+                    json_pack("{ss ss si si ss}", "login_uid", m->from, "channel_id", m->channel,
+                              "channel_type", m->type, "size", (int)strlen(sample_picture),
+                              "content_type", PICTURE_TYPE));
+
+    if (sample_put_picture(cfg, json_string_value(json_object_get(file, "url"))))
+        content = json_pack("{si sO si si}", "type", 2, "url", json_object_get(file, "file_id"),
+                            "width", 640, "height", 320);
+    json_decref(file);
+    return content;
+}
+
+/* Takes content.  The API accepts a payload as a list of bytes. */
+static json_t *sample_payload(json_t *content)
+{
+    char *text = json_dumps(content, JSON_COMPACT);
+    json_t *bytes = text ? json_array() : NULL;
+
+    for (const char *p = text; p && *p; p++)
+        (void)json_array_append_new(bytes, json_integer((unsigned char)*p));
+    free(text);
+    json_decref(content);
+    return bytes;
+}
+
+/* *root is the message_seq of the last message that is in no thread. */
+static bool sample_send(const wkim_config *cfg, const struct sample_message *m, json_int_t *root)
+{
+    char number[32], topic[32] = "";
+    const char *id = NULL;
+    json_int_t seq = 0;
+
+    (void)snprintf(number, sizeof(number), "sample-%d", (int)(m - sample_messages));
+    if (m->in_thread)
+        (void)snprintf(topic, sizeof(topic), "re:%lld", (long long)*root);
+    json_t *sent = sample_post(
+        cfg, "/message/send",
+        json_pack("{ss ss si ss ss s{si} si so}", "from_uid", m->from, "channel_id", m->channel,
+                  "channel_type", m->type, "client_msg_no", number, "topic", topic, "header",
+                  "red_dot", 1, "wait", 1, "payload", sample_payload(sample_content(cfg, m))));
+    bool ok = json_unpack(sent, "{ss sI}", "message_idstr", &id, "message_seq", &seq) == 0;
+
+    if (!m->in_thread)
+        *root = seq;
+    if (ok && m->pinned)
+        ok = sample_do(cfg, "/message/pin",
+                       json_pack("{ss ss si ss sb}", "login_uid", m->from, "channel_id", m->channel,
+                                 "channel_type", m->type, "message_id", id, "on", true));
+    for (size_t i = 0; ok && i < COUNT(m->reactions) && m->reactions[i][0]; i++)
+        ok = sample_do(cfg, "/message/reaction",
+                       json_pack("{ss ss si ss ss sb}", "login_uid", m->reactions[i][0],
+                                 "channel_id", m->channel, "channel_type", m->type, "message_id",
+                                 id, "emoji", m->reactions[i][1], "on", true));
+    json_decref(sent);
+    return ok;
+}
+
+bool wk_sample_add(const wkim_config *cfg)
+{
+    json_int_t root = 0;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < COUNT(sample_setup); i++)
+        ok = sample_do(cfg, sample_setup[i][0], json_loads(sample_setup[i][1], 0, NULL));
+    for (size_t i = 0; ok && i < COUNT(sample_messages); i++)
+        ok = sample_send(cfg, &sample_messages[i], &root);
+    return ok;
+}

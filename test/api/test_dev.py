@@ -1,0 +1,220 @@
+"""wkim-server dev: where it listens, whose folder it opens, its sample, and which web pages it serves."""
+
+import base64
+import http.client
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+import server as srv
+import wkproto
+
+# The keys of the listeners, and what their values have before the host.
+LISTENERS = {"addr": "tcp://", "wsAddr": "ws://", "httpAddr": "", "manager.addr": "", "clientApi.addr": "", "demo.addr": ""}
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WK_")}
+PROGRAM = str(Path(srv.PROGRAM).resolve())
+TEAM = {"channel_id": "sample-team", "channel_type": 2}
+APP = "http://127.0.0.1:3000"
+
+
+class Dev:
+    """One `wkim-server dev` in `home`. With own_network it has the default ports, and otherwise free ones."""
+
+    def __init__(self, home: Path, *arguments: str, own_network: bool = False) -> None:
+        self.ports = dict(zip(LISTENERS, srv.free_ports(len(LISTENERS))))
+        moved = [f"--set={key}={LISTENERS[key]}127.0.0.1:{port}" for key, port in self.ports.items()]
+        command = [PROGRAM, "dev", "--set=cluster.slotCount=4", *arguments]
+        command = ["sh", str(srv.ROOT / "test/network.sh"), *command] if own_network else command + moved
+        self.output = home / "output"
+        with self.output.open("w") as output:
+            self.process = subprocess.Popen(command, cwd=home, env=ENVIRONMENT, stdout=output, stderr=output)
+
+    def __enter__(self) -> "Dev":
+        try:
+            srv.wait_for(lambda: self.process.poll() is not None or "Ctrl-C" in self.output.read_text(), 60)
+            assert self.process.poll() is None, self.output.read_text()
+        except AssertionError:
+            self.process.kill()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.process.send_signal(signal.SIGINT)
+        assert self.process.wait(60 * srv.PATIENCE) == 0, self.output.read_text()
+
+    def call(self, key: str, path: str, body: object = None, method: str = "", **headers: str) -> tuple[int, Any]:
+        connection = http.client.HTTPConnection("127.0.0.1", self.ports[key], timeout=20)
+        fields = {"Content-Type": "application/json", **{name.replace("_", "-"): text for name, text in headers.items()}}
+        connection.request(method or ("POST" if body else "GET"), path, json.dumps(body) if body else None, fields)
+        response = connection.getresponse()
+        data = response.read()
+        connection.close()
+        return response.status, json.loads(data) if "json" in response.getheader("Content-Type", "") else data
+
+    def sign_in(self, uid: str) -> dict[str, str]:
+        status, answer = self.call("demo.addr", "/chatdemo/login", {"uid": uid})
+        assert status == 200, answer
+        return dict(answer)
+
+    def as_user(self, uid: str, path: str, body: object = None, **headers: str) -> Any:
+        """Calls the client API on the demo port, as the page does."""
+        bearer = "Bearer " + self.sign_in(uid)["token"]
+        status, answer = self.call("demo.addr", path, body, Authorization=bearer, X_WK_Uid=uid, X_WK_Device_Flag="1", **headers)
+        assert status == 200, answer
+        return answer
+
+    def history(self, uid: str, **more: object) -> Any:
+        return self.as_user(uid, "/channel/messagesync", {**TEAM, "limit": 100, **more})["messages"]
+
+
+class Running(unittest.TestCase):
+    dev: Dev
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        home = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="wkim-dev-")))
+        cls.dev = cls.enterClassContext(Dev(home, f"--set=clientApi.origins={APP}"))
+
+    def test_greeting_is_short_and_its_curl_leaves_a_badge(self) -> None:
+        greeting = self.dev.output.read_text()
+        self.assertLess(greeting.count("\n"), 20)
+        self.assertNotIn("warning", greeting)
+        self.assertIn("Not for production", greeting)
+        self.assertIn(f"http://127.0.0.1:{self.dev.ports['demo.addr']}/", greeting)
+        (curl,) = re.findall(r"(?s)curl http.*?\n\n", greeting)
+        subprocess.run(["sh", "-c", curl], env={**ENVIRONMENT, "no_proxy": "*"}, capture_output=True, check=True)
+        chats = self.dev.as_user("ben", "/conversation/sync", {"msg_count": 1})
+        self.assertEqual([chat["unread"] for chat in chats if chat["channel_id"] == "anna"], [1])
+
+    def test_a_new_name_finds_the_whole_sample(self) -> None:
+        self.assertEqual(self.dev.sign_in("zoe")["group"], TEAM["channel_id"])
+        messages = self.dev.history("zoe", view="main", include=["threads", "reactions"])
+        self.assertEqual([m["thread"]["count"] for m in messages if "thread" in m], [3])
+        self.assertTrue(any(m["reactions"] for m in messages))
+        (pin,) = self.dev.history("zoe", view="pinned")
+        self.assertIn(b"sample", base64.b64decode(pin["payload"]))
+        contents = [json.loads(base64.b64decode(m["payload"])) for m in messages]
+        pictures = [content["url"] for content in contents if content["type"] == 2]
+        (link,) = self.dev.as_user("zoe", "/file/links", {**TEAM, "file_ids": pictures})["links"]
+        path = link["url"].removeprefix(f"http://127.0.0.1:{self.dev.ports['demo.addr']}")
+        self.assertEqual(self.dev.call("demo.addr", path)[1][:4], b"<svg")
+        self.assertTrue(self.dev.as_user("zoe", "/room/info?channel_id=sample-live")["open"])
+        srv.wait_for(lambda: self.dev.as_user("zoe", "/plugins/wk.plugin.search/usersearch", {"text": "candidate"})["messages"])
+
+    def test_the_page_needs_one_port_under_any_number(self) -> None:
+        config = self.dev.call("demo.addr", "/chatdemo/config", Host="localhost:8080")[1]
+        self.assertEqual((config["open_sign_in"], config["client_api_url"]), (1, "//localhost:8080"))
+        self.assertEqual(self.dev.as_user("ben", "/route", Host="localhost:8080")["ws_addr"], "ws://localhost:8080/chatdemo/ws")
+        login = {"uid": "ben", "token": self.dev.sign_in("ben")["token"], "deviceFlag": 1}
+        request = json.dumps({"id": "1", "method": "connect", "params": login}).encode()
+        with socket.create_connection(("127.0.0.1", self.dev.ports["demo.addr"]), 20) as connection:
+            connection.sendall(
+                b"GET /chatdemo/ws HTTP/1.1\r\nHost: localhost:8080\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+            )
+            self.assertIn(b" 101 ", connection.recv(4096))
+            connection.sendall(b"\x81\xfe" + len(request).to_bytes(2) + bytes(4) + request)
+            self.assertIn(b'"reasonCode":1', connection.recv(4096))
+
+    def test_clients_still_need_their_token(self) -> None:
+        user = {"X_WK_Uid": "ben", "X_WK_Device_Flag": "1"}
+        token = self.dev.sign_in("anna")["token"]
+        self.assertEqual(self.dev.call("demo.addr", "/route", Authorization=f"Bearer {token}", **user)[0], 401)
+        self.assertEqual(self.dev.call("demo.addr", "/user/token", {"uid": "ben", "token": "mine"})[0], 404)
+        for uid in "ben", "____manager", "eve___vstr":
+            client = wkproto.Client(("127.0.0.1", self.dev.ports["addr"]), uid, flag=1)
+            self.addCleanup(client.close)
+            self.assertEqual(client.wait("CONNACK")["reasonCode"], 2, uid)
+
+    def test_bad_names_are_refused(self) -> None:
+        for uid in " ", "a@b", "____system", "x" * 3000, 7:
+            self.assertEqual(self.dev.call("demo.addr", "/chatdemo/login", {"uid": uid})[0], 400, uid)
+
+    def test_pages_of_other_sites_get_nothing(self) -> None:
+        calls = [
+            ("httpAddr", "/user/token", {"uid": "mallory", "token": "mine", "device_flag": 1}),
+            ("httpAddr", "/varz", None),
+            ("manager.addr", "/metrics", None),
+            ("manager.addr", "/manager/login", {"username": "guest", "password": "guest"}),
+            ("demo.addr", "/chatdemo/login", {"uid": "ben"}),
+        ]
+        for key, path, body in calls:
+            own, rebound = f"127.0.0.1:{self.dev.ports[key]}", f"site.example:{self.dev.ports[key]}"
+            for status, headers in (
+                (200, {}),
+                (200, {"Origin": f"http://{own}"}),
+                (200, {"Host": "wkim:5001"}),
+                (200 if key == "demo.addr" else 403, {"Origin": APP}),
+                (403, {"Origin": "https://site.example"}),
+                (403, {"Origin": "https://site.example", "method": "OPTIONS"}),
+                (403, {"Origin": "http://127.0.0.1:3001"}),
+                (403, {"Origin": "null"}),
+                (403, {"Host": rebound}),
+                (403, {"Host": rebound, "Origin": f"http://{rebound}"}),
+                (403, {"Host": "127.0.0.1.site.example"}),
+                (403, {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Mode": "no-cors"}),
+            ):
+                self.assertEqual(self.dev.call(key, path, body, **headers)[0], status, (path, headers))
+
+
+class Starts(unittest.TestCase):
+    def setUp(self) -> None:
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-dev-")))
+
+    def refusal(self, *arguments: str, **variables: str) -> str:
+        done = subprocess.run([PROGRAM, "dev", *arguments], cwd=self.home, env={**ENVIRONMENT, **variables},
+                              capture_output=True, text=True, timeout=60, check=False)
+        self.assertIn(done.returncode, (64, 78), done.stderr)
+        return done.stderr
+
+    def test_data_and_tokens_are_kept_and_the_sample_is_added_once(self) -> None:
+        with Dev(self.home) as dev:
+            token, before = dev.sign_in("ben")["token"], len(dev.history("ben"))
+            dev.call("httpAddr", "/message/send", {**TEAM, "from_uid": "anna", "payload": "aGk="})
+            settings = (self.home / "wkim-dev/wk.yaml").read_text()
+            self.assertIn("is in use by pid", self.refusal())
+            self.assertEqual((self.home / "wkim-dev/wk.yaml").read_text(), settings)
+        with Dev(self.home, "--set=managerToken=now-with-a-token") as dev:
+            self.assertEqual((dev.sign_in("ben")["token"], len(dev.history("ben"))), (token, before + 1))
+            self.assertEqual(dev.call("httpAddr", "/varz")[0], 401)
+        shutil.rmtree(self.home / "wkim-dev")
+        with Dev(self.home) as dev:
+            self.assertNotEqual(dev.sign_in("ben")["token"], token)
+
+    def test_the_data_of_others_stays_closed(self) -> None:
+        (self.home / "real").mkdir()
+        (self.home / "real/wk.yaml").write_text("mode: release\n")
+        self.assertIn("did not create this folder", self.refusal("--set=rootDir=real"))
+        self.assertIn("did not create this folder", self.refusal(WK_ROOTDIR="real"))
+        self.assertIn("dataDir", self.refusal("--set=dataDir=real"))
+        self.assertIn("dataDir", self.refusal(WK_DATADIR="real"))
+        self.assertIn("--config", self.refusal("-c", "real/wk.yaml"))
+        self.assertIn("--join", self.refusal("--join", "127.0.0.1:1"))
+        self.assertIn("nonsense", self.refusal("--set=nonsense=1"))
+        self.assertEqual([path.name for path in self.home.rglob("*")], ["real", "wk.yaml"])
+
+    def test_other_servers_sign_nobody_in(self) -> None:
+        with Dev(self.home, "--set=demo.openSignIn=false") as dev:
+            self.assertEqual(dev.call("demo.addr", "/chatdemo/login", {"uid": "ben"})[0], 404)
+            self.assertEqual(dev.call("demo.addr", "/route")[0], 404)
+            self.assertEqual(dev.call("demo.addr", "/chatdemo/config")[1]["open_sign_in"], 0)
+
+    @srv.privileged
+    def test_it_listens_on_loopback_unless_it_is_told(self) -> None:
+        for arguments, host in ((), "127.0.0.1"), (("--listen", "127.0.0.2"), "127.0.0.2"):
+            with Dev(self.home, *arguments, own_network=True) as dev:
+                sockets = subprocess.check_output(["nsenter", "-t", str(dev.process.pid), "-n", "ss", "-Hltun"], text=True)
+                self.assertEqual(sorted(line.split()[4] for line in sockets.splitlines()),
+                                 [f"{host}:{port}" for port in (5001, 5100, 5172, 5200, 5300, 5400)])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -62,7 +62,7 @@ until all_ready; do sleep 0.2; done
 grep -v '^Ctrl-C stops it' "$folder/node1.out"
 echo
 for n in $(seq "$count"); do
-    echo "  Node $n      http://127.0.0.1:$((5171 + n))/       pid ${pids[n]}"
+    echo "  Node $n      http://127.0.0.1:$((5171 + n))/chatdemo/  pid ${pids[n]}"
 done
 printf '\nThe cluster is ready. Ctrl-C stops it.\n'
 wait

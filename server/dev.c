@@ -135,7 +135,7 @@ void wk_dev_greet(const struct server *s)
     static const struct {
         const char *title, *on, *key, *path, *remark;
     } links[] = {
-        { "Chat", "demo.on", "demo.addr", "/", "sign in as ben, or under any name" },
+        { "Chat", "demo.on", "demo.addr", "/chatdemo/", "sign in as ben, or under any name" },
         { "HTTP API", "httpOn", "httpAddr", "/docs", "for your back-end" },
         { "Client API", "tokenAuthOn", "clientApi.addr", "", "for your app" },
         { "Console", "manager.on", "manager.addr", "/web/", "sign in as admin" },
@@ -148,8 +148,8 @@ void wk_dev_greet(const struct server *s)
     for (size_t i = 0; i < COUNT(links); i++)
         if (wkim_config_int(s->config, links[i].on) &&
             wk_ask_url_at(s->config, links[i].key, links[i].path, url, sizeof(url)) == 0)
-            printf("  %-11s %-28s %s\n", links[i].title, url, links[i].remark);
-    printf("  %-11s %-28s data, logs and admin.password\n\n", "Folder", root);
+            printf("  %-11s %-32s %s\n", links[i].title, url, links[i].remark);
+    printf("  %-11s %-32s data, logs and admin.password\n\n", "Folder", root);
     if (wk_ask_url(s->config, "/message/send", url, sizeof(url)) == 0)
         printf(
             "Send Ben a message:\n\n"

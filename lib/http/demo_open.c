@@ -17,6 +17,7 @@
 #define DEMO_PATH "/chatdemo"
 #define WEBSOCKET_PATH DEMO_PATH "/ws"
 #define SAMPLE_GROUP "sample-team" /* if it exists, everybody who signs in joins it */
+#define SAMPLE_ROOM "sample-live"
 #define WEB_DEVICE 1
 
 struct sign_in {
@@ -81,12 +82,14 @@ static void demo_on_joined(struct wk_http_call *c, const wkim_reply *reply)
 {
     const struct sign_in *s = c->req->state;
     const wkim_group_result *result = reply ? wkim_reply_group_result(reply) : NULL;
+    const bool has_joined = result && !result->n_skipped;
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"token\":");
     wk_jsonbuf_cstr(&b, s->token);
-    wk_jsonbuf_member_cstr(&b, "group", result && !result->n_skipped ? SAMPLE_GROUP : "");
+    wk_jsonbuf_member_cstr(&b, "group", has_joined ? SAMPLE_GROUP : "");
+    wk_jsonbuf_member_cstr(&b, "room", has_joined ? SAMPLE_ROOM : "");
     wk_jsonbuf_char(&b, '}');
     wk_answer_field(c->req, "Cache-Control", "no-store");
     wk_answer_json(c->req, &b);

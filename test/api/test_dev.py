@@ -95,7 +95,8 @@ class Running(unittest.TestCase):
         self.assertEqual([chat["unread"] for chat in chats if chat["channel_id"] == "anna"], [1])
 
     def test_a_new_name_finds_the_whole_sample(self) -> None:
-        self.assertEqual(self.dev.sign_in("zoe")["group"], TEAM["channel_id"])
+        session = self.dev.sign_in("zoe")
+        self.assertEqual(session["group"], TEAM["channel_id"])
         messages = self.dev.history("zoe", view="main", include=["threads", "reactions"])
         self.assertEqual([m["thread"]["count"] for m in messages if "thread" in m], [3])
         self.assertTrue(any(m["reactions"] for m in messages))
@@ -106,7 +107,7 @@ class Running(unittest.TestCase):
         (link,) = self.dev.as_user("zoe", "/file/links", {**TEAM, "file_ids": pictures})["links"]
         path = link["url"].removeprefix(f"http://127.0.0.1:{self.dev.ports['demo.addr']}")
         self.assertEqual(self.dev.call("demo.addr", path)[1][:4], b"<svg")
-        self.assertTrue(self.dev.as_user("zoe", "/room/info?channel_id=sample-live")["open"])
+        self.assertTrue(self.dev.as_user("zoe", f"/room/info?channel_id={session['room']}")["open"])
         srv.wait_for(lambda: self.dev.as_user("zoe", "/plugins/wk.plugin.search/usersearch", {"text": "candidate"})["messages"])
 
     def test_the_page_needs_one_port_under_any_number(self) -> None:
@@ -130,7 +131,7 @@ class Running(unittest.TestCase):
         self.assertEqual(self.dev.call("demo.addr", "/route", Authorization=f"Bearer {token}", **user)[0], 401)
         self.assertEqual(self.dev.call("demo.addr", "/user/token", {"uid": "ben", "token": "mine"})[0], 404)
         for uid in "ben", "____manager", "eve___vstr":
-            client = wkproto.Client(("127.0.0.1", self.dev.ports["addr"]), uid, flag=1)
+            client = wkproto.Client(("127.0.0.1", self.dev.ports["addr"]), uid, flag=1, encrypt=True)
             self.addCleanup(client.close)
             self.assertEqual(client.wait("CONNACK")["reasonCode"], 2, uid)
 
@@ -200,6 +201,12 @@ class Starts(unittest.TestCase):
         self.assertIn("--join", self.refusal("--join", "127.0.0.1:1"))
         self.assertIn("nonsense", self.refusal("--set=nonsense=1"))
         self.assertEqual([path.name for path in self.home.rglob("*")], ["real", "wk.yaml"])
+
+    def test_sign_in_makes_no_group_where_the_sample_is_gone(self) -> None:
+        with Dev(self.home) as dev:
+            self.assertEqual(dev.call("httpAddr", "/group/disband", TEAM)[0], 200)
+            session = dev.sign_in("zoe")
+            self.assertEqual((session["group"], session["room"]), ("", ""))
 
     def test_other_servers_sign_nobody_in(self) -> None:
         with Dev(self.home, "--set=demo.openSignIn=false") as dev:

@@ -74,3 +74,9 @@ perf-open: lib ## an empty node beside NATS: time to open and close it, and idle
 room-churn: server load ## 7,500 viewers come and go beside direct chats (idle machine; ARGS="--viewers 15000")
 	$(call install_deps,$(DEPS_TEST))
 	@sh test/suites.sh "WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/room_churn.py $(ARGS)"
+
+.PHONY: perf-link
+perf-link: server app-packages $(PERF_BASELINE) ## a list and a bot's chat in Chromium at 256 kbit/s and 300 ms, against the last release (root)
+	$(call install_deps,$(DEPS_BROWSER))
+	@sh test/browser/run.sh --version >/dev/null
+	@WKIM_BASELINE=$(PERF_BASELINE) sh test/network.sh node test/app/bench_link.mjs

@@ -3,10 +3,11 @@ import type * as wk from 'wukongimjssdk';
 import { type ChannelFields, type Context, channelFields } from './context.js';
 import { Mentions } from './mentions.js';
 import { type MessageRow, toMessage } from './messages.js';
-import { Previews } from './previews.js';
+import { PREVIEW_BYTES_MIN, Previews } from './previews.js';
 import type { ProfileRow, Profiles } from './profiles.js';
 
 const PAGE = 200;
+const LONG_BYTES = 4 * PREVIEW_BYTES_MIN; // A longer last message is worth a request of its own.
 
 export interface Settings {
   /** Unix seconds; 0 is off and -1 is always. */
@@ -60,6 +61,8 @@ export class Conversations {
   /** The newest stored message of a conversation whose preview shows an unsent one. */
   private readonly covered = new WeakMap<wk.Conversation, wk.Message>();
   coverage = 0;
+  /** The option of `install`. Without it, the app gets whole last messages. */
+  previewBytes?: number;
   /** Messages that arrive while a page is on its way, which it may not include. */
   private meanwhile?: wk.Message[];
 
@@ -128,25 +131,28 @@ export class Conversations {
     this.rows.forEach((row) => this.remove(row));
   }
 
-  /** Reads what has changed since the last call. */
-  async list(): Promise<void> {
+  /** Reads what has changed since the last call. Whole last messages that are long come last, so that they hold up no other chat. */
+  async list(tries?: number): Promise<void> {
     const unlisted = new Map(this.coverage ? [] : this.rows);
+    const long: wk.Channel[] = [];
     let page: Page | undefined;
     do {
       page = await this.read('/conversation/list',
-        { limit: PAGE, completed_coverage: this.coverage, cursor: page?.next_cursor });
+        { limit: PAGE, completed_coverage: this.coverage, cursor: page?.next_cursor, preview_bytes: this.previewBytes ?? LONG_BYTES }, tries);
+      long.push(...page.conversations.filter((row) => !this.accepts(row)).map((row) => this.channel(row)));
       for (const row of [...page.conversations, ...page.unresolved]) unlisted.delete(this.channel(row).getChannelKey());
     } while (page.next_cursor && !page.reset_required);
     unlisted.forEach((row) => this.remove({ ...row, last_message: null }));
+    await this.refresh(long, tries);
     this.coverage = page.coverage;
     if (!page.reset_required) return;
     this.observer.reset();
-    await this.list();
+    await this.list(tries);
   }
 
-  async refresh(channels: wk.Channel[]): Promise<void> {
+  async refresh(channels: wk.Channel[], tries?: number): Promise<void> {
     for (let i = 0; i < channels.length; i += PAGE) {
-      await this.read('/conversation/retry', { channels: channels.slice(i, i + PAGE).map(channelFields) });
+      await this.read('/conversation/retry', { channels: channels.slice(i, i + PAGE).map(channelFields), preview_bytes: this.previewBytes }, tries);
     }
   }
 
@@ -164,19 +170,30 @@ export class Conversations {
     return new this.context.sdk.Channel(row.channel_id, row.channel_type);
   }
 
-  private async read(path: string, body: object): Promise<Page> {
+  private accepts(row: ConversationRow): boolean {
+    return Boolean(this.previewBytes) || !row.last_message?.truncated;
+  }
+
+  private async read(path: string, body: object, tries?: number): Promise<Page> {
     const meanwhile: wk.Message[] = this.meanwhile = [];
     const askedAt = Date.now();
-    const page = await this.context.post<Page>(path, null, { ...body, include_profiles: true })
-      .then((listed) => this.previews.correct(listed)).finally(() => { this.meanwhile = undefined; });
-    for (const row of page.conversations) {
+    let page: Page;
+    let rows: ConversationRow[];
+    try {
+      page = await this.context.post<Page>(path, null, { ...body, include_profiles: true }, tries);
+      rows = page.conversations.filter((row) => this.accepts(row));
+      await this.previews.correct(rows);
+    } finally {
+      this.meanwhile = undefined;
+    }
+    for (const row of rows) {
       this.profiles.put(this.channel(row), row.profile, askedAt);
       if (row.last_message) this.profiles.put(this.context.person(row.last_message.from_uid), row.sender_profile, askedAt);
       this.put(row);
     }
     page.deletes.forEach((row) => this.remove(row));
     page.unresolved.forEach((row) => this.observer.unresolved(this.channel(row)));
-    const replaced = new Set([...page.conversations, ...page.deletes].map((row) => this.channel(row).getChannelKey()));
+    const replaced = new Set([...rows, ...page.deletes].map((row) => this.channel(row).getChannelKey()));
     for (const message of meanwhile) {
       this.context.checkOpen();
       if (replaced.has(message.channel.getChannelKey())) this.manager.updateOrAddConversation(message);

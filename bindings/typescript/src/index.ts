@@ -15,7 +15,7 @@ import { type MessageRow, type ReadRow, readPositions, toMessage } from './messa
 import { Observe } from './observe.js';
 import { People } from './people.js';
 import type { FileData } from './platform.js';
-import { hideBlocked } from './previews.js';
+import { PREVIEW_BYTES_MIN, hideBlocked } from './previews.js';
 import { type ChannelProfile, Profiles } from './profiles.js';
 import { installReceiving } from './receiving.js';
 import { Replies } from './replies.js';
@@ -26,7 +26,7 @@ import { recallFrom } from './spam.js';
 import { RoomStatuses } from './status.js';
 import { Sync } from './sync.js';
 import { keepRoot, replySetting } from './threads.js';
-import { Timeline, type TimelineOptions } from './timeline.js';
+import { BYTES_MAX, Timeline, type TimelineOptions, checkInteger } from './timeline.js';
 import { Typing } from './typing.js';
 
 export { ApiError, type ApiOptions, ClientApi, type Store };
@@ -55,6 +55,8 @@ export interface Options extends ApiOptions {
   store?: Store;
   /** A blocked person's message is neither a conversation's preview nor a mention. It is also the default for timelines. */
   hideBlocked?: boolean;
+  /** A conversation's last message that has more bytes is shortened, and has `truncated`. At least 1024; by default it is whole. */
+  previewBytes?: number;
   /** Keeps the chats and the outbox on the device. It comes from 'wkim-client/cache'. */
   cache?: Cache;
   /** After this much silence, an open answer has the `streamState` 'abandoned'. The default is 60,000, and 0 means never. */
@@ -90,6 +92,7 @@ export function install(sdk: Sdk, options: Options | VisitorOptions): Chat {
   const { cache } = options as Options;
   if (cache && typeof cache.attach !== 'function') throw new TypeError("the option cache takes the result of cache(storage), from 'wkim-client/cache'");
   if (cache && (options as VisitorOptions).visitor) throw new TypeError('a visitor has no chats to keep, and so takes no cache');
+  if (options.previewBytes !== undefined) checkInteger('previewBytes', options.previewBytes, PREVIEW_BYTES_MIN, BYTES_MAX);
   installed.get(im)?.close();
   const chat = 'visitor' in options && options.visitor
     ? new Chat(sdk, { ...options, uid: options.uid ?? `${requestId().replace(/\W/g, '')}___vstr`, token: 'visitor', commands: false }, true)
@@ -127,6 +130,7 @@ class Chat {
     installReceiving(this.context);
     this.profiles = new Profiles(this.context);
     this.sync = new Sync(this.context, this.profiles, options.commands ?? false);
+    this.sync.conversations.previewBytes = options.previewBytes;
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
     const { url, uid } = options;

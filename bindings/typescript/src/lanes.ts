@@ -15,6 +15,8 @@ interface Text {
 
 export interface StreamRow {
   revoke?: number;
+  /** The row is a preview, whose texts may lack their ends. */
+  truncated?: true;
   stream_data?: string;
   event_meta?: {
     completed: boolean;
@@ -67,11 +69,12 @@ function wholeText(value?: Text): string | undefined {
 }
 
 /** `known` has the text of the lanes that the row only lists. */
-export function answerOf({ stream_data: data, event_meta: meta, revoke }: StreamRow, known?: Answer): Answer {
+export function answerOf({ stream_data: data, event_meta: meta, revoke, truncated }: StreamRow, known?: Answer): Answer {
   const ended = meta ? meta.completed : data || revoke; // A search hit has only the text, and only after the end.
   const rest = ended ? 'closed' : 'open';
   const main = meta?.events?.find((one) => one.event_key === 'main');
-  const lanes = new Map([['main', laneOf(toText(fromBase64(data ?? '')), main?.status || rest)]]);
+  const shown = (truncated && wholeText(main?.snapshot)) || toText(fromBase64(data ?? '')); // Cut base64 can end inside a character.
+  const lanes = new Map([['main', laneOf(shown, main?.status || rest)]]);
   for (const { event_key: key, status: own, snapshot } of meta?.events ?? []) {
     const text = snapshot ? wholeText(snapshot) : known?.lanes.get(key)?.text;
     if (key !== 'main' && (own || text)) lanes.set(key, laneOf(text ?? '', own || rest));

@@ -56,7 +56,7 @@ export function toMessage(context: Context, channel: wk.Channel, row: MessageRow
   const content = toContent(context, fromBase64(row.payload ?? ''));
   const identity = { channel, messageID: row.message_idstr, messageSeq: Number(row.message_seq) };
   const isEdit = Boolean(row.version) && !row.revoke;
-  const message = Object.assign(new sdk.Message(), identity, {
+  const message = Object.assign(new sdk.Message(), identity, row.truncated && { truncated: true }, {
     content,
     contentVersion: row.version ?? '0',
     contentEpoch: api.epoch,

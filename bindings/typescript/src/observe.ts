@@ -119,6 +119,7 @@ export class Observe {
     return this.once('conversations', () => observable<readonly ConversationSnapshot[]>(context, (before) => this.list(before), (changed) => {
       conversationManager.addConversationListener(changed);
       outbox.push(changed);
+      this.sources.sync.prefetch();
       return [() => conversationManager.removeConversationListener(changed), () => outbox.splice(outbox.indexOf(changed), 1),
         context.on('answer', changed)];
     }));

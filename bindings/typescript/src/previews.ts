@@ -6,6 +6,9 @@ import type { ConversationRow } from './conversations.js';
 import { mentionsUser } from './mentions.js';
 import { type MessageRow, toMessage } from './messages.js';
 
+/** The server's least `preview_bytes`. A request that does not use the last messages asks for it. */
+export const PREVIEW_BYTES_MIN = 1024;
+
 const PAGE_SIZES = [10, 200, 200, 200]; // A search ends after these.
 
 /** The nearest message from `start` on, in the given direction, that a person who is not blocked wrote and that is `wanted`. */
@@ -46,17 +49,16 @@ export class Previews {
   constructor(private readonly context: Context) {}
 
   /** Corrects the rows of a page: their `mention_seq`, and their `preview` if `last_message` is hidden. */
-  async correct<T extends { conversations: ConversationRow[] }>(page: T): Promise<T> {
+  async correct(rows: ConversationRow[]): Promise<void> {
     const { context } = this;
-    if (!context.blocks.hidden) return page;
+    if (!context.blocks.hidden) return;
     await context.blocks.load();
-    for (const row of page.conversations) {
+    for (const row of rows) {
       const channel = new context.sdk.Channel(row.channel_id, row.channel_type);
       const last = row.last_message;
       if (row.mention_seq) row.mention_seq = await unblockedMention(context, channel, Number(row.mention_seq)) || undefined;
       if (last && context.blocks.has(last.from_uid)) row.preview = await search(context, channel, Number(last.message_seq) - 1, 0, () => true) ?? null;
     }
-    return page;
   }
 
   /** Takes a live message of a blocked person, which counts as unread and changes nothing else. False for any other. */

@@ -10,6 +10,8 @@ export type TimelineMessage = StreamMessage & ThreadMessage & {
   readonly reason?: number;
   /** On an unsent message whose file this tab has begun to upload: the part that has been sent, from 0 to 1. */
   readonly uploadProgress?: number;
+  /** With the option `previewBytes`, on a conversation's last message that is shortened. `chat.message` gets the whole of it. */
+  readonly truncated?: true;
   /** In the main view and in a thread, on a message that has replies. */
   readonly thread?: ThreadSummary;
   /** In the main view, on the newest reply of a thread that has new replies. Draw it as one line that leads to the thread. */

@@ -96,6 +96,7 @@ export class Streams {
   /** Gives a stream message its streamText and the other stream fields. A live message has no row. */
   attach(message: wk.Message, row?: MessageRow): void {
     const known = this.followed.get(message.messageID);
+    if (known && row?.truncated && !row.revoke) row = undefined; // A preview must not replace the whole text.
     if (!(known || message.setting.streamOn || row?.event_meta || row?.stream_data)) return;
     const answer = answerOf(row ?? {}, known?.answer);
     const stream = known ?? { message, answer, lanes: lanesOf(answer), state: stateOf(answer), hidden: new Set<string>() };

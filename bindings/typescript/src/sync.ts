@@ -54,6 +54,7 @@ export class Sync {
   private due = Infinity;
   private listedAt = 0;
   private unresolved = false;
+  private prefetched = false;
   private connects = 0;
   private syncedConnects = 0;
 
@@ -93,6 +94,15 @@ export class Sync {
       eventManager.removeEventListener(hinted);
       clearTimeout(this.timer);
     });
+  }
+
+  /** Reads the list while the first connect is under way, which takes four round trips. If that fails, the connect reads it. */
+  prefetch(): void {
+    if (this.connects || this.prefetched) return;
+    this.prefetched = true;
+    this.serial(async () => {
+      if (!this.context.closed && !this.listedAt) await this.list(1);
+    }).catch(() => undefined);
   }
 
   /** Reads a channel's conversation and updates again soon. */
@@ -183,9 +193,9 @@ export class Sync {
     }), ms);
   }
 
-  private async list(): Promise<void> {
+  private async list(tries?: number): Promise<void> {
     if (this.context.device) await this.context.device.loaded; // The server's list replaces the cached one.
-    if (!this.context.visitor) await this.conversations.list();
+    if (!this.context.visitor) await this.conversations.list(tries);
     this.history.started = true;
     this.listedAt = Date.now();
   }

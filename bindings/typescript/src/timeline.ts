@@ -8,6 +8,7 @@ import type { CachedView } from './device.js';
 import type { Expired } from './expiry.js';
 import { mentionsUser } from './mentions.js';
 import { ReadPosition } from './position.js';
+import { PREVIEW_BYTES_MIN } from './previews.js';
 import { Screen } from './screen.js';
 import type { Sending } from './sending.js';
 import { type Row, type TimelineMessage, type TimelineSnapshot, keyOf, nextSnapshot } from './snapshot.js';
@@ -17,7 +18,9 @@ import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName, lea
 import { type Filter, MessageWindow, isStored } from './window.js';
 
 const PAGE_MAX = 200; // of the client API
+const PAGE_BYTES_MIN = 4096;
 const EXTRA_PAGES = 8; // that the main view may read when it opens
+export const BYTES_MAX = 2 ** 32 - 1; // that a request can name
 const RETRY_MS = 3000;
 const QUIET_MS = 10_000;
 
@@ -29,6 +32,8 @@ export interface TimelineOptions {
   at?: Place;
   /** Messages per request, from 2 to 200. The default is 60. */
   pageSize?: number;
+  /** Ends a page before it has more bytes, so that a chat of long messages opens quickly. At least 4096; the default is no limit. */
+  pageBytes?: number;
   /** The most messages that it holds, apart from unsent ones. At least two pages; the default is four. */
   maxMessages?: number;
   /** Leaves out the messages of people whom the user has blocked. The default is the option of `install`. */
@@ -46,7 +51,7 @@ interface Load {
   done: Promise<void>;
 }
 
-function checkInteger(name: string, value: unknown, min: number, max: number = Number.MAX_SAFE_INTEGER): void {
+export function checkInteger(name: string, value: unknown, min: number, max: number = Number.MAX_SAFE_INTEGER): void {
   if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max) {
     throw new RangeError(`${name} must be an integer from ${min} to ${max}, not ${typeof value === 'string' ? `the string '${value}'` : value}`);
   }
@@ -109,6 +114,7 @@ export class Timeline {
     const { view, at = view === 'pinned' ? 'newest' : 'unread', pageSize = 60, maxMessages = 4 * pageSize, respectVisibles } = options;
     checkView(options);
     checkInteger('pageSize', pageSize, 2, PAGE_MAX);
+    if (options.pageBytes !== undefined) checkInteger('pageBytes', options.pageBytes, PAGE_BYTES_MIN, BYTES_MAX);
     checkInteger('maxMessages', maxMessages, 2 * pageSize);
     this.pageSize = pageSize;
     this.size = maxMessages;
@@ -197,7 +203,8 @@ export class Timeline {
   }
 
   private viewFrom(unreadFrom: number): View {
-    const { channel, sync: { history }, options: { view, rootSeq } } = this;
+    const { channel, sync, options: { view, rootSeq, pageBytes } } = this;
+    const history = { page: (of: wk.Channel, range: object) => sync.history.page(of, { ...range, page_bytes: pageBytes }) };
     if (view === 'main') return new MainView(history, channel, unreadFrom);
     if (view === 'thread') return new ThreadView(history, channel, rootSeq as number);
     return new (view ? PinnedView : View)(history, channel);
@@ -525,9 +532,9 @@ export class Timeline {
    * there is over half a page to show, and returns the messages that it has read after the first page's end.
    */
   private async widen(view: View, window: MessageWindow, anchor?: number): Promise<wk.Message[]> {
-    const { pageSize } = this;
+    const { pageSize, options: { pageBytes = Infinity } } = this;
     const later: wk.Message[] = [];
-    for (let i = 0; i < EXTRA_PAGES && window.entries.length <= pageSize >> 1; i++) {
+    for (let i = 0; i < EXTRA_PAGES && window.entries.length <= pageSize >> 1 && window.bytes() <= pageBytes / 2; i++) {
       if (window.hasNewer) {
         const page = await view.page(window.high + 1, 1, pageSize);
         later.push(...page.messages);
@@ -541,7 +548,7 @@ export class Timeline {
   private async conversation(): Promise<ConversationRow | undefined> {
     if (this.context.isRoom(this.channel)) return undefined;
     const { conversations: [row], unresolved } = await this.context.post<{ conversations: ConversationRow[]; unresolved: unknown[] }>(
-      '/conversation/retry', null, { channels: [channelFields(this.channel)] });
+      '/conversation/retry', null, { channels: [channelFields(this.channel)], preview_bytes: PREVIEW_BYTES_MIN });
     if (unresolved.length) throw new ApiError(503, 'unavailable', 'the read position cannot be read now');
     return row;
   }

@@ -12,6 +12,8 @@ import { type Entry, type MessageWindow, type Page, isStored } from './window.js
 
 export type ViewName = 'main' | 'thread' | 'pinned';
 
+type Pages = Pick<History, 'page'>;
+
 const THREADS = ['reactions', 'threads'];
 
 /** The senders whose `visibles` count. */
@@ -30,7 +32,7 @@ export function leavesOut(context: Context, options: { hideBlocked?: boolean; re
 
 /** The plain history. */
 export class View {
-  constructor(protected readonly history: History, protected readonly channel: wk.Channel) {}
+  constructor(protected readonly history: Pages, protected readonly channel: wk.Channel) {}
 
   /** A page is empty only if there is no more. A `start` of 0 reads the newest one. */
   page(start: number, forward: 0 | 1, limit: number): Promise<Page> {
@@ -75,7 +77,7 @@ export class PinnedView extends View {
 }
 
 export class ThreadView extends View {
-  constructor(history: History, channel: wk.Channel, private readonly rootSeq: number) {
+  constructor(history: Pages, channel: wk.Channel, private readonly rootSeq: number) {
     super(history, channel);
   }
 
@@ -96,7 +98,7 @@ export class MainView extends View {
   /** Replies that the server shows in the main view, because the user cannot see their root. */
   private readonly orphans = new WeakSet<wk.Message>();
 
-  constructor(history: History, channel: wk.Channel, private readonly unreadFrom: number) {
+  constructor(history: Pages, channel: wk.Channel, private readonly unreadFrom: number) {
     super(history, channel);
   }
 

@@ -1,7 +1,8 @@
 // A run of a chat's messages without a hole. This file does no I/O.
 import type * as wk from 'wukongimjssdk';
 import type { Update } from './context.js';
-import type { MessageRow } from './messages.js';
+import { type MessageRow, detailsOf } from './messages.js';
+import type { StreamMessage } from './streams.js';
 import { type ThreadMessage, type ThreadSummary, keepRoot } from './threads.js';
 
 const COMMAND = 99;
@@ -112,6 +113,12 @@ export class MessageWindow {
         entry.mentions = !entry.hidden && Boolean(this.filter?.mentions(message));
       }
     }
+  }
+
+  /** About as many bytes as its messages take in a response, where the text of a streamed answer stands twice. */
+  bytes(): number {
+    const bytesOf = (message: StreamMessage): number => (detailsOf.get(message)?.bytes ?? 0) + 2 * (message.streamText?.length ?? 0);
+    return this.entries.reduce((sum, { message }) => sum + bytesOf(message), 0);
   }
 
   /** Whether it shows every number that it covers as an ordinary message without replies. */

@@ -9,6 +9,7 @@ import { type ChannelFields, type Context, channelFields } from '../context.js';
 import { type ConversationRow, lastSeq } from '../conversations.js';
 import type { Parts, Unread } from '../device.js';
 import { detailsOf, timestampOf } from '../messages.js';
+import { PREVIEW_BYTES_MIN } from '../previews.js';
 import type { Link, ProfileRow, Profiles } from '../profiles.js';
 import type { Sync } from '../sync.js';
 import { Counts, type Expiring } from './counts.js';
@@ -228,7 +229,8 @@ export class Copy {
     const changed = new Set<string>();
     let page: ListPage | undefined;
     do {
-      page = await this.context.post<ListPage>('/conversation/list', null, { limit: 200, completed_coverage: this.coverage, cursor: page?.next_cursor });
+      page = await this.context.post<ListPage>('/conversation/list', null,
+        { limit: 200, completed_coverage: this.coverage, cursor: page?.next_cursor, preview_bytes: PREVIEW_BYTES_MIN });
       [...page.conversations, ...page.deletes, ...page.unresolved].forEach((row) => changed.add(this.channelOf(row).getChannelKey()));
     } while (page.next_cursor && !page.reset_required);
     if (page.reset_required) this.pages.dropAll();

@@ -2,9 +2,9 @@
 # compose.traefik.yaml runs it. docs/operations/deployment.md#proxies explains the rules that this file follows.
 http:
   routers:
-    api: {entryPoints: [api], rule: "PathPrefix(`/`)", service: api, middlewares: &retried [as-503, ask-for-425, retry-refused, reconnect]}
+    api: {entryPoints: [api], rule: "PathPrefix(`/`)", service: api, middlewares: [as-503, ask-for-425, retry-refused, reconnect]}
     backups: {entryPoints: [api], rule: "PathPrefix(`/cluster/backup`)", service: backups}
-    client: {entryPoints: [client], rule: "PathPrefix(`/`)", service: client, middlewares: *retried}
+    client: {entryPoints: [client], rule: "PathPrefix(`/`)", service: client, middlewares: [compress, as-503, ask-for-425, retry-refused, reconnect]}
     files: {entryPoints: [client], rule: "PathPrefix(`/files/`)", service: client}  # a retry would buffer the upload
     websocket: {entryPoints: [websocket], rule: "PathPrefix(`/`)", service: websocket}
     console: {entryPoints: [console], rule: "PathPrefix(`/`)", service: console}
@@ -24,6 +24,8 @@ http:
       retry: {attempts: 8, initialInterval: 150ms, retryNonIdempotentMethod: true}
     as-503:
       errors: {status: ["425"], statusRewrites: {"425": 503}, service: api, query: /readyz}
+    compress:  # A list of chats shrinks to about a sixth.
+      compress: {encodings: [gzip], includedContentTypes: [application/json]}
     login:
       redirectRegex: {regex: "^(https?://[^:/]+)(:\\d+)?/(login)?$", replacement: "/chatdemo/?apiurl=${1}:15001"}
 

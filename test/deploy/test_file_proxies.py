@@ -1,5 +1,6 @@
-"""Attachments in a folder through the two nginx files for one node.  test_compose.py has the cluster's proxies."""
+"""Attachments in a folder, and compression, through the two nginx files for one node.  test_compose.py has the cluster's proxies."""
 
+import gzip
 import http.client
 import json
 import os
@@ -49,6 +50,23 @@ def assert_files_pass(test: unittest.TestCase, address: str, folder: Path, conte
     url = ask("/file/links", file_ids=[target["file_id"]], names=["a b/é+%41.mp4"])["links"][0]["url"]
     test.assertTrue(call("GET", url, None, {}) == (200, data))
     test.assertEqual(call("GET", url, None, {"Range": "bytes=-3"}), (206, data[-3:]))
+
+    def encoding_of(method: str, url: str, body: Any, headers: dict[str, str]) -> str | None:
+        connection = connect()
+        connection.request(method, path_of(url), body, {**headers, "Accept-Encoding": "gzip"})
+        response = connection.getresponse()
+        encoding, data = response.getheader("Content-Encoding"), response.read()
+        test.assertEqual(response.status, 200)
+        test.assertTrue(json.loads(gzip.decompress(data) if encoding else data))
+        return encoding
+
+    # The client API is compressed, but not a file that happens to be JSON.
+    data = json.dumps(list(range(5000))).encode()
+    target = ask("/file/upload", size=len(data), content_type="application/json")
+    test.assertEqual(call("PUT", target["url"], data, target["headers"])[0], 200)
+    links = {"file_ids": [target["file_id"]] * 20}
+    test.assertEqual(encoding_of("POST", address + "/file/links", json.dumps({**CHAT, **links}), USER), "gzip")
+    test.assertIsNone(encoding_of("GET", ask("/file/links", **links)["links"][0]["url"], None, {}))
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")

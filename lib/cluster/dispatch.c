@@ -100,24 +100,11 @@ static void dispatch_return(struct wk_dispatch *d, struct dispatched *e)
     d->next = &e->link;
 }
 
-/* A node that is back with an empty folder is no member yet, so its word that it leads no more is
- * not heard.  Its refusal says the same. */
-static void dispatch_hear_refusal(struct wk_dispatch *d, uint64_t route)
-{
-    const struct wk_cluster *cl = d->slot->cluster;
-    const uint16_t node = wk_route_node(route);
-
-    if (node != cl->opt.node_id && wk_cluster_standing(cl, node) != WK_STANDING_MEMBER)
-        (void)wk_route_learn(d->slot, wk_route_term(route), node, false);
-}
-
 /* Whoever was given it is done with it. */
 static void dispatch_settle(struct wk_dispatch *d, struct dispatched *e, struct wk_list *home)
 {
     const int code = e->remote.call->code;
 
-    if (code == WKIM_ENOTLEADER && !e->remote.lost)
-        dispatch_hear_refusal(d, e->route);
     const bool over = e->remote.lost || wk_route(d->slot) != e->route;
     const bool again = code == WKIM_ENOTLEADER ||
                        (code == WKIM_EUNKNOWN && e->kind != WK_CALL_CHANGES);
@@ -145,15 +132,17 @@ static void dispatch_back(struct wk_remote_call *r)
 
 /* ---- a call goes to the leader --------------------------------------------------------------- */
 
+/* A node that is back with an empty folder leads nothing, but cannot say so: it is no member yet. */
 bool wk_dispatch_reaches(const struct wk_slot *s)
 {
     const uint16_t node = wk_route_node(wk_route(s));
 
     if (!node)
         return false;
-    return node == (uint16_t)s->cluster->opt.node_id
-               ? s->serving
-               : wk_wire_link(s->cluster->wire, s->shard, node) != 0;
+    if (node == (uint16_t)s->cluster->opt.node_id)
+        return s->serving;
+    return wk_wire_link(s->cluster->wire, s->shard, node) != 0 &&
+           wk_cluster_standing(s->cluster, node) == WK_STANDING_MEMBER;
 }
 
 /* Whether the leader of the moment may be given calls. */

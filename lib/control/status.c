@@ -97,8 +97,10 @@ static void status_add_node(const struct wk_control_view *v, struct wk_status *s
 
     *n = (struct wk_status_node){ .member = m, .id = m->id };
     n->linked = m->id == v->self || wk_cluster_linked(v->cluster, m->id);
+    const bool is_empty = n->linked && v->peers && wk_control_has_new_data(v->peers, m);
+
     for (uint32_t i = 0; i < s->n_slots; i++) {
-        n->replicas += wk_members_place_has(s->slots[i].place, m->id);
+        n->replicas += !is_empty && wk_members_place_has(s->slots[i].place, m->id);
         n->leads += s->slots[i].leader == m->id;
     }
     if (release)

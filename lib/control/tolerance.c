@@ -3,6 +3,7 @@
  * voters.  That leader reports the group's tolerance, and the controller passes the least of these
  * reports on to all nodes. */
 #include "control/tolerance.h"
+#include "cluster/space.h"
 #include "cluster/standing.h"
 #include "cluster/survey.h"
 #include "control/internal.h"
@@ -174,6 +175,19 @@ static bool tolerance_needs_self(const struct wk_control *k, const struct wk_mem
     return votes && 2 * others <= voters;
 }
 
+/* A node that is short of space still votes and serves reads.  So it can stand in for this node if
+ * this one is short of space too, and the nodes can be restarted to cure that. */
+static void tolerance_add_equals(const struct wk_control *k, const struct wk_members *m,
+                                 uint64_t now_ms, bool *up)
+{
+    if (!wk_space_is_short(k->cluster, k->opt.self.id, now_ms))
+        return;
+    for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
+        up[n->id] |= wk_cluster_member_link(k->cluster, n->id) &&
+                     wk_space_is_short(k->cluster, n->id, now_ms) &&
+                     wk_vitals_fitness(k->cluster, n->id, now_ms) != WK_UNFIT;
+}
+
 uint32_t wk_control_needed_by(struct wk_control *k, const struct wk_members *m, uint64_t now_ms)
 {
     bool up[WK_NODES_MAX] = { false };
@@ -183,6 +197,7 @@ uint32_t wk_control_needed_by(struct wk_control *k, const struct wk_members *m, 
     const uint32_t fragile = k->changes.tolerance.nodes ? 0 : k->changes.groups;
     pthread_mutex_unlock(&k->lock);
     tolerance_find_up(k, m, now_ms, up);
+    tolerance_add_equals(k, m, now_ms, up);
     for (uint32_t i = 0; i <= m->n_slots; i++)
         groups += tolerance_needs_self(k, m, i, up);
     return groups > fragile ? groups : fragile;

@@ -74,6 +74,17 @@ static bool waits_may_count_on(const struct wk_members *m, const struct wk_plan_
 }
 
 /* A discarded node never votes again, so every slot has to do without it already. */
+/* A proxy has nothing that a slot could need, unless a group is still removing its old replica. */
+static bool waits_holds_nothing(const struct wk_members *m, const struct wk_plan_view *v,
+                                const struct wk_members_node *n)
+{
+    bool holds = n->weight || v->control.busy || wk_members_place_has(&m->control.place, n->id);
+
+    for (uint32_t i = 0; i < m->n_slots; i++)
+        holds |= v->slots[i].busy || wk_members_place_has(&m->slots[i].place, n->id);
+    return !holds;
+}
+
 static int waits_discard(const struct wk_members *m, const struct wk_plan_view *v,
                          const struct wk_members_node *n, struct wkim_error *err)
 {
@@ -86,7 +97,7 @@ static int waits_discard(const struct wk_members *m, const struct wk_plan_view *
                        n->id);
     const uint32_t unsafe = waits_unsafe_slots(m, v);
 
-    if (!unsafe)
+    if (!unsafe || waits_holds_nothing(m, v, n))
         return WKIM_OK;
     return wk_fail(err, WKIM_EDENIED,
                    "%u slots have no majority without node %u, or no whole replica: start the "

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "cluster/space.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/files/dir.h"
@@ -43,6 +44,8 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
             break;
     if (slot.entry)
         return WK_PROBLEM_ENTRY_STUCK;
+    if (slot.code == WKIM_ENOSPC && wk_space_is_short(n->cluster, s->node, wk_now_ms()))
+        return WK_PROBLEM_DISK_FULL;
     return slot.code == WKIM_ECORRUPT ? damaged : WK_PROBLEM_DISK_FAILING;
 }
 

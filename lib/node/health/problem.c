@@ -58,13 +58,25 @@ json_t *wk_problem_add(json_t *list, enum wk_problem_kind kind, long long node, 
                   node ? json_integer(node) : NULL, "n", (json_int_t)n));
 }
 
-/* The first row with the problem's key, or NULL. */
+/* The row with the problem's key and advice.  Another release may word its advice differently, and
+ * then gets the first row with the key.  NULL: there is none. */
 static const struct kind *problem_kind(const json_t *problem)
 {
-    for (const struct kind *kind = kinds; kind < kinds + WK_PROBLEM_KINDS; kind++)
-        if (wk_problem_is(problem, kind->key))
+    const struct kind *first = NULL;
+
+    for (const struct kind *kind = kinds; kind < kinds + WK_PROBLEM_KINDS; kind++) {
+        if (!wk_problem_is(problem, kind->key))
+            continue;
+        if (strcmp(wk_doc_str(problem, "advice"), kind->advice) == 0)
             return kind;
-    return NULL;
+        first = first ? first : kind;
+    }
+    return first;
+}
+
+bool wk_problem_is_alike(const json_t *a, const json_t *b)
+{
+    return problem_kind(a) == problem_kind(b);
 }
 
 json_t *wk_problem_add_wait(json_t *list, const json_t *wait)

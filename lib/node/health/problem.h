@@ -20,11 +20,13 @@ enum wk_problem_kind {
 enum wk_holds {
     WK_HOLDS_NONE,
     WK_HOLDS_IF_STRICT,
+    WK_HOLDS_UNAFFECTED,
     WK_HOLDS_OTHERS,
     WK_HOLDS_ALL,
     WK_HOLDS_PENDING /* the key has no row */
 };
 enum wk_holds wk_problem_holds(const json_t *problem);
+bool wk_problem_is_alike(const json_t *a, const json_t *b); /* they are of one row */
 
 /* node 0: the whole cluster.  Returns the problem, borrowed, so that the caller can set `since_ms`,
  * or a `subject` where a node can have several of one kind.  NULL: no memory. */

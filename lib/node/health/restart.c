@@ -48,11 +48,24 @@ static bool restart_is_at_rest(const json_t *status)
            !json_is_false(json_object_get(status, "ready"));
 }
 
-static bool restart_holds_node(const json_t *problem, json_int_t node)
+static bool restart_shares(const json_t *problems, const json_t *problem, json_int_t node)
+{
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *other = json_array_get(problems, i);
+
+        if (wk_doc_int(other, "node") == node && wk_problem_is_alike(other, problem))
+            return true;
+    }
+    return false;
+}
+
+static bool restart_holds_node(const json_t *problems, const json_t *problem, json_int_t node)
 {
     const enum wk_holds holds = wk_problem_holds(problem);
     const bool is_own = wk_doc_int(problem, "node") == node;
 
+    if (holds == WK_HOLDS_UNAFFECTED)
+        return !restart_shares(problems, problem, node);
     if (holds == WK_HOLDS_OTHERS || holds == WK_HOLDS_PENDING)
         return !is_own;
     return holds == WK_HOLDS_ALL;
@@ -80,7 +93,7 @@ static const char *restart_obstacle(const json_t *status, const json_t *health, 
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const json_t *problem = json_array_get(problems, i);
 
-        if (restart_holds_node(problem, wk_doc_int(status, "node")))
+        if (restart_holds_node(problems, problem, wk_doc_int(status, "node")))
             return wk_doc_str(problem, "text");
     }
     if (!needing && !settled)

@@ -11,6 +11,9 @@
 #define PROBLEM(key, severity, node)                                                               \
     "{'groups_needing_node':0,'reasons':[{'key':'" key "','severity':'" severity "','node':" #node \
     ",'text':'this problem'}]}"
+#define SHARED(key)                                                                                \
+    "{'groups_needing_node':0,'reasons':[{'key':'" key "','node':2,'text':'this problem'},"        \
+    "{'key':'" key "','node':1}]}"
 #define NO_MAJORITY "slots would have no majority without it; they need three working replicas"
 
 static const struct verdict {
@@ -30,6 +33,11 @@ static const struct verdict {
     { STATUS, PROBLEM("replicas_in_trouble", "critical", 1), false, "" },
     { STATUS, PROBLEM("certificate_expired", "critical", 1), false, "this problem" },
     { STATUS, PROBLEM("node_starting", "degraded", 1), false, "this problem" },
+    /* Trouble that it shares with another node */
+    { STATUS, PROBLEM("connections_refused", "degraded", 2), false, "this problem" },
+    { STATUS, SHARED("connections_refused"), false, "" },
+    { STATUS, SHARED("replicas_in_trouble"), false, "this problem" },
+    { STATUS, SHARED("delivery_behind"), false, "this problem" },
     /* Pending changes, with or without advice, and a problem that only older releases have */
     { STATUS, PROBLEM("slot_copies", "notice", 2), true, "this problem" },
     { STATUS, PROBLEM("slot_copies','advice':'Wait.", "notice", 2), true, "this problem" },
@@ -102,7 +110,7 @@ static void what_is_no_status_gets_no_answer(void **state)
     assert_null(judge("", STATUS, "{'msg':'busy'}"));
 }
 
-static void rows_with_one_key_hold_the_same_nodes(void **state)
+static void no_row_holds_more_nodes_than_the_first_with_its_key(void **state)
 {
     static const struct {
         const char *key;
@@ -115,11 +123,13 @@ static void rows_with_one_key_hold_the_same_nodes(void **state)
     (void)state;
 
     for (int i = 0; i < WK_PROBLEM_KINDS; i++) {
-        for (int k = 0; k < i; k++)
-            if (strcmp(rows[i].key, rows[k].key) == 0)
-                assert_int_equal(rows[i].holds, rows[k].holds);
+        int first = 0;
+
+        while (strcmp(rows[i].key, rows[first].key) != 0)
+            first++;
+        assert_true(rows[i].holds <= rows[first].holds);
         if (rows[i].severity == WK_SEVERITY_CRITICAL)
-            assert_true(rows[i].holds == WK_HOLDS_OTHERS || rows[i].holds == WK_HOLDS_ALL);
+            assert_in_range(rows[i].holds, WK_HOLDS_UNAFFECTED, WK_HOLDS_ALL);
     }
 }
 
@@ -166,7 +176,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rule_judges_the_documents_of_every_release),
         cmocka_unit_test(what_is_no_status_gets_no_answer),
-        cmocka_unit_test(rows_with_one_key_hold_the_same_nodes),
+        cmocka_unit_test(no_row_holds_more_nodes_than_the_first_with_its_key),
         cmocka_unit_test(a_single_node_is_needed_and_verifies_its_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

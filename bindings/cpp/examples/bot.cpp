@@ -12,7 +12,9 @@ wkim::Task answer(wkim::Node &node, wkim::Message m)
 
 int main()
 {
-    auto node = wkim::Node::start({.data_dir = "data"}).value();
+    auto node = wkim::Node::start({.data_dir = "data",
+                                   .config = {{"defaults", "0.7"}, {"tokenAuthOn", "false"}}})
+                    .value();
     node.on_message([&](wkim::Message m) {
         if (m.to == wkim::person("robot") && m.from != "robot")
             answer(node, std::move(m));

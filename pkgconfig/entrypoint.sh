@@ -18,12 +18,12 @@ keeps_files() { [ "$command" = server ] && [ -n "$files" ] && [ -z "$(setting fi
 # Finds the command, and the arguments that say which directories it uses.
 read_arguments() {
     local flag value
-    config='' overrides=() words=() out='' data_option='' online='' dry_run=''
+    config='' overrides=() words=() out='' data_option='' online='' dry_run='' listen=''
     while [ $# -gt 0 ]; do
         flag=${1%%=*} value=${1#*=}
         case ${1,,} in
             --) break ;;
-            -c | --config | --set | --join | --mode | --out | --data | --from-v2 | --since | --skip-seq | --timeout)
+            -c | --config | --set | --join | --listen | --mode | --out | --data | --from-v2 | --since | --skip-seq | --timeout)
                 value=${2:-}
                 [ $# = 1 ] || shift ;;
             -?*) ;;
@@ -32,6 +32,7 @@ read_arguments() {
         case ${flag,,} in
             -c | --config) config=$value ;;
             --set | --join | --mode) overrides+=("$flag" "$value") ;;
+            --listen) listen=$value ;;
             --out) out=$value ;;
             --data) data_option=$value ;;
             --online) online=1 ;;
@@ -44,13 +45,13 @@ read_arguments() {
 # Under `docker exec`, reads the arguments and the user of the server that the container was started for.
 read_running_server() {
     local arguments i
-    server_config='' server_overrides=() user=wkim group=wkim
+    server_command='' server_config='' server_overrides=() user=wkim group=wkim
     [ $$ != 1 ] && [ $PPID != 1 ] && [ -r /proc/1/cmdline ] || return 0
     mapfile -d '' arguments </proc/1/cmdline
     for i in "${!arguments[@]}"; do # with `docker run --init`, the server's name is not the first
         [ "${arguments[i]##*/}" = wkim-server ] || continue
         read_arguments "${arguments[@]:i+1}"
-        server_config=$config server_overrides=("${overrides[@]}")
+        server_command=${words[0]:-} server_config=$config server_overrides=("${overrides[@]}")
         [ "$(stat -c %u /proc/1)" = 0 ] || user=$(stat -c %u /proc/1) group=$(stat -c %g /proc/1)
         break
     done
@@ -103,6 +104,22 @@ read_settings() {
     if grep -qx "rootDir: $compatible  # default" <<<"$settings" && [ -d $own/data ] && [ ! $own/data -ef "$data" ]; then
         fail "$compatible is mounted, but $own has data: choose one with WK_ROOTDIR"
     fi
+}
+
+# A development server writes its own configuration, in a folder apart from the data of a real one.
+read_dev_settings() {
+    find_config
+    [ -z "$config" ] || warn "dev does not read $config: use --set"
+    options=(--set "rootDir=${WK_ROOTDIR:-$volume/dev}")
+    settings=$($server check-config -v "${options[@]}" "${overrides[@]}" 2>&1) || settings=''
+    root=$(setting rootDir)
+    [ "$(id -u)" != 0 ] || [ -z "$root" ] || own_directory "$root" || warn "cannot give $root to user $user"
+}
+
+# Where `init` cannot write into the working directory, it writes where the server will look.
+place_new_config() {
+    [ -z "$config$out" ] && ! "${as_user[@]}" test -w . || return 0
+    out=$volume options+=(--out "$volume")
 }
 
 # Only volumes and empty directories change their owner, never the files of the image.
@@ -165,7 +182,8 @@ result_path() {
     case $command in
         server | import) echo "$data" ;;
         restore) [ -n "$online" ] || echo "${data_option:-$data}" ;;
-        export | wkim-from-v3 | wkim-convert) echo "$out" ;;
+        dev) echo "$root" ;;
+        init | export | wkim-from-v3 | wkim-convert) echo "$out" ;;
         backup) [ "${words[1]:-}" = - ] || setting backup.dir ;;
         wkim-backup) echo "${words[0]:-}" ;;
     esac
@@ -195,8 +213,20 @@ command=$program
 
 as_user=() options=() settings='' root='' data='' files=''
 [ "$(id -u)" != 0 ] || choose_user
-[[ $program != wkim-server && $program != wkim-backup ]] || read_settings
-[ "$(id -u)" != 0 ] || own_directories
+volume=${own%/*}
+if [ -d $compatible ] && in_volume $compatible; then volume=$compatible; fi
+if [ "$command" = dev ]; then
+    [ "$(id -u)" != 0 ] || own_directories
+    read_dev_settings
+else
+    [[ $program != wkim-server && $program != wkim-backup ]] || read_settings
+    # A development server would refuse a folder in which a command beside it has made anything first.
+    [ "$(id -u)" != 0 ] || [ "$server_command" = dev ] || own_directories
+fi
+[ "$command" != init ] || place_new_config
+if [[ $command =~ ^(dev|init)$ && -z $listen ]]; then
+    warn "ports on the container's loopback cannot be published: to publish them, add --listen 0.0.0.0"
+fi
 if keeps_files; then (warn_if_not_kept "$files"); fi
 result=$(result_path)
 [ -z "$result" ] || warn_if_not_kept "$result"

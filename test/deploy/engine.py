@@ -2,14 +2,18 @@
 
 Each container is process 1 of its own namespaces, on a fresh overlay of the image and with Docker's default
 capabilities, so only its volumes outlast it. The real Compose reads the example's files. Options that the manual
-does not use are errors. ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files.
+does not use are errors. A container with -p has a network of its own, and a relay for each published port.
+ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files.
 With ENGINE_SLOW, a new container stands still until the first `exec` has ended, like a server that starts slowly."""
 
 import argparse
+import asyncio
+import contextlib
 import json
 import os
 import secrets
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -111,20 +115,32 @@ class Engine:
         settings = self.state(name)["settings"] or {}
         return [*beside(pid), *limited(), "env", "-i", *self.image["Env"], *variables_of(settings), *command]
 
-    def network(self, name, service):
+    def network(self, name, address):
         if not Path("/run/netns", name).exists():
             run("ip", "netns", "add", name)
             run(*f"ip link add v{name} master hosts up type veth peer eth0 netns {name}".split())
-            for words in "link set lo up", "link set eth0 up", f"address add {address_of(service)}/24 dev eth0":
+            for words in "link set lo up", "link set eth0 up", f"address add {address}/24 dev eth0":
                 run("ip", "-n", name, *words.split())
         return ["nsenter", f"--net=/run/netns/{name}"]
+
+    def publish(self, name: str, ports: list[str]) -> list[str]:
+        """Returns the prefix of a command in a new network, of which only these ports reach the machine's."""
+        subnet = address_of(compose_config()["services"]["nginx"]).rsplit(".", 1)[0]
+        address = f"{subnet}.{200 + len(list(Path('/run/netns').glob('*')))}"
+        prefix: list[str] = self.network(name, address)
+        for entry in ports:
+            *host, outside, inside = entry.split(":")
+            with socket.create_server((host[0] if host else "0.0.0.0", int(outside))) as listener:
+                subprocess.Popen([sys.executable, __file__, "relay", address, inside], stdin=listener,
+                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        return prefix
 
     def service_line(self, project, name, options, command=()):
         service = project["services"][name]
         if name == "nginx":
             return isolated(*proxy_command(service, self.dir / name), {"PATH": PATH})
         volumes = [f"{project['volumes'][v['source']]['name']}:{v['target']}" for v in service["volumes"]]
-        return self.command_line(options, command, variables_of(service), volumes, self.network(name, service))
+        return self.command_line(options, command, variables_of(service), volumes, self.network(name, address_of(service)))
 
     def up(self, project, options):
         services = project["services"]
@@ -138,6 +154,23 @@ class Engine:
             if check := services[name].get("healthcheck"):
                 command = self.beside(name, ["sh", "-c", check["test"][1]])
                 eventually(lambda command=command: run(*command) == "", f"the health of {name}")
+
+
+async def relay(address: str, port: int) -> None:
+    """Passes the connections of the listener on standard input to a container, as docker-proxy does."""
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer):
+            while data := await reader.read(65536):
+                writer.write(data)
+                await writer.drain()
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            inner_reader, inner_writer = await asyncio.open_connection(address, port)
+            await asyncio.gather(copy(reader, inner_writer), copy(inner_reader, writer))
+
+    await (await asyncio.start_server(serve, sock=socket.socket(fileno=0))).serve_forever()
 
 
 def variables_of(service):
@@ -155,6 +188,8 @@ def parse(arguments):
 
 
 def main(arguments):
+    if arguments[0] == "relay":
+        return asyncio.run(relay(arguments[1], int(arguments[2])))
     engine, files = Engine(), []
     if is_compose := arguments[0] == "compose":
         arguments = arguments[1:]
@@ -179,7 +214,8 @@ def main(arguments):
         line = engine.service_line(compose_config(*files), words[0], options, words[1:])
     else:
         assert verb == "run" and words[0] == "localhost/wkim", arguments
-        line = engine.command_line(options, words[1:])
+        network = engine.publish(options.name[0], options.p) if options.p else ()
+        line = engine.command_line(options, words[1:], network=network)
     if options.d:
         return engine.start(options.name[0], line)
     os.execvp(line[0], line)

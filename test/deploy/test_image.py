@@ -230,6 +230,15 @@ class Image(ImageTest):
         self.assertIn(b"1704189600000", gzip.decompress(file.read_bytes()))
         self.assertIn("everything is stored", self.finish(0, mounts, "import", "/old/bundle"))
 
+    def test_init_keeps_its_file_and_says_what_cannot_be_published(self) -> None:
+        volume, folder = self.volume(), self.volume()
+        self.assertIn("add --listen 0.0.0.0", self.finish(0, {OWN: volume}, "init"))
+        self.assertIn('httpAddr: "127.0.0.1:5001"', (volume / "wk.yaml").read_text())
+        self.assertIn("exists already", self.finish(1, {OWN: volume}, "init"))
+        os.chown(folder, 10001, 10001)
+        self.finish(0, {OWN: self.volume(), "/home": folder}, "init")
+        self.assertTrue((folder / "wk.yaml").exists())
+
     def test_every_program_runs(self):
         for program in Path(self.files, "usr/bin").glob("wkim-*"):
             usage = self.finish(64 if program.name == "wkim-backup" else 0, {OWN: self.volume()}, program.name, "--help")

@@ -1,10 +1,12 @@
 """Runs the commands of docs/operations/deployment.md as they stand, with engine.py in place of Docker."""
 
+import contextlib
 import json
 import re
 import shutil
 import sys
 import unittest
+from http.client import HTTPConnection
 
 from example import EXAMPLE, NODES, address_of, compose_config
 from hosts import PATH, ROOT, eventually, http, send, stored
@@ -69,13 +71,44 @@ class Procedures(ImageTest):
             self.assertRegex(status, rf"(?m)^{number} +active +yes +8 ")
         self.wait_for(PROXY)
 
-    def test_single_node_is_repaired(self):
+    def assert_client_api(self, api: str, uid: str, token: str) -> str:
+        """Returns the WebSocket address that this user is given."""
+        status, body = http(f"{api}/route", **{"Authorization": f"Bearer {token}", "X-WK-Uid": uid, "X-WK-Device-Flag": "1"})
+        self.assertEqual(status, 200, body)
+        return str(json.loads(body)["ws_addr"])
+
+    def test_development_server_under_other_port_numbers(self) -> None:
         _build, pasted = blocks("The image")[0].split("\n", 1)
-        self.type("export ENGINE_SLOW=1\n" + pasted)
-        self.assertEqual(send(SINGLE), 200)
+        self.type("export ENGINE_SLOW=1\n" + pasted.replace("-p 127.0.0.1:", "-p 127.0.0.1:2"))
+        demo = "http://127.0.0.1:25172"
+        eventually(lambda: "Ctrl-C" in (self.logs / "wkim-dev.log").read_text(), "the greeting")
+        self.assertNotRegex((self.logs / "wkim-dev.log").read_text(), "(?m)^(wkim-server|dev|warning): ")
+        self.assertEqual(http(f"{demo}/chatdemo/app.js")[0], 200)
+        self.assertIn("/web/app.js", http("http://127.0.0.1:25300/web/")[1])
+        self.assertEqual(json.loads(http(f"{demo}/chatdemo/config")[1])["client_api_url"], "//127.0.0.1:25172")
+        session = json.loads(http(f"{demo}/chatdemo/login", {"uid": "zoe"}, Origin=demo)[1])
+        self.assertEqual(self.assert_client_api(demo, "zoe", session["token"]), "ws://127.0.0.1:25172/chatdemo/ws")
+        upgrade = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
+        with contextlib.closing(HTTPConnection("127.0.0.1", 25172, timeout=20)) as connection:
+            connection.request("GET", "/chatdemo/ws", headers=upgrade)
+            self.assertEqual(connection.getresponse().status, 101)
+        sample = history("http://127.0.0.1:25001", session["group"])
+        self.assertGreater(len(sample), 5)
+        self.type("docker stop wkim-dev; docker start wkim-dev")
+        self.wait_for("http://127.0.0.1:25001")
+        self.assertEqual(history("http://127.0.0.1:25001", session["group"]), sample)
+
+    def test_server_from_init_is_reached_and_repaired(self) -> None:
+        _, start, show_token = blocks("The image")
+        self.type("export ENGINE_SLOW=1\n" + start)
+        token = self.type(show_token).split()[-1].strip('"')
+        self.assert_tokens_required(SINGLE, ("127.0.0.1", 5100), token)
+        self.assertEqual(self.assert_client_api("http://127.0.0.1:5400", "anna", "secret"), "ws://127.0.0.1:5200")
+        self.assertIn("/web/app.js", http("http://127.0.0.1:5300/web/")[1])
+        self.assertEqual(send(SINGLE, token=token), 200)
         self.assertEqual(self.type(*blocks("Commands")).count("nothing is lost"), 2)
         self.wait_for(SINGLE)
-        self.assertEqual(stored(SINGLE), 1)
+        self.assertEqual(stored(SINGLE, token=token), 1)
 
     def test_single_node_of_version_2_moves_in(self):
         unpack_version_2("single", self.work / "wukongim/data")

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs several `wkim-server dev` as one cluster until Ctrl-C. Node N has the usual ports plus N-1.
+# Runs several `wkim-server dev` as one cluster until Ctrl-C. Their ports differ from a single server's.
 # usage: server/dev-cluster.sh WKIM_SERVER FOLDER NODES     (make dev NODES=3)
 set -eu
 server=$1 folder=$2 count=$3
@@ -15,12 +15,12 @@ stop_nodes() {
 
 # The nodes share their attachments. They also share jwt.secret, so that each gives a user the same token.
 start_node() {
-    local n=$1 rank=$(($1 - 1)) setting arguments=()
+    local n=$1 setting arguments=()
     for setting in "rootDir=$folder/node$n" "files.dir=$folder/files" \
-        "addr=tcp://127.0.0.1:$((5100 + rank))" "wsAddr=ws://127.0.0.1:$((5200 + rank))" \
-        "httpAddr=127.0.0.1:$((5001 + rank))" "clientApi.addr=127.0.0.1:$((5400 + rank))" \
-        "manager.addr=127.0.0.1:$((5300 + rank))" "demo.addr=127.0.0.1:$((5172 + rank))" \
-        "cluster.addr=tcp://127.0.0.1:$((11110 + rank))" "cluster.nodeId=$n" \
+        "addr=tcp://127.0.0.1:$((5110 + n))" "wsAddr=ws://127.0.0.1:$((5210 + n))" \
+        "httpAddr=127.0.0.1:$((5010 + n))" "clientApi.addr=127.0.0.1:$((5410 + n))" \
+        "manager.addr=127.0.0.1:$((5310 + n))" "demo.addr=127.0.0.1:$((5180 + n))" \
+        "cluster.addr=tcp://127.0.0.1:$((11110 + n))" "cluster.nodeId=$n" \
         "cluster.initNodes=${members# }" cluster.startTimeout=2m; do
         arguments+=(--set "$setting")
     done
@@ -55,14 +55,14 @@ flock -n 9 || fail "a cluster is already running in $folder"
 trap stop_nodes EXIT
 trap 'exit 0' INT TERM HUP
 
-for n in $(seq "$count"); do members+=" $n@127.0.0.1:$((11109 + n))"; done
+for n in $(seq "$count"); do members+=" $n@127.0.0.1:$((11110 + n))"; done
 for n in $(seq "$count"); do start_node "$n"; done
 until all_ready; do sleep 0.2; done
 
 grep -v '^Ctrl-C stops it' "$folder/node1.out"
 echo
 for n in $(seq "$count"); do
-    echo "  Node $n      http://127.0.0.1:$((5171 + n))/chatdemo/  pid ${pids[n]}"
+    echo "  Node $n      http://127.0.0.1:$((5180 + n))/chatdemo/  pid ${pids[n]}"
 done
 printf '\nThe cluster is ready. Ctrl-C stops it.\n'
 wait

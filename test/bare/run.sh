@@ -12,22 +12,17 @@ lines_of() {
     awk -v chapter="## $1" '/^## / { on = $0 == chapter } /^```/ { sh = on && $0 == "```sh"; next } sh' README.md
 }
 
-# make run with nothing configured; the seconds of a newcomer are told, nothing depends on them.
+# make dev with nothing configured; the seconds of a newcomer are told, nothing depends on them.
 first_minutes() {
-    lines=$(lines_of Run | sed '/make run/d')
+    lines=$(lines_of Run | sed '/make dev/d')
     (inside "apt-get update -q; $lines") >"$log" 2>&1 || return 1
-    inside "cd /srv/libwkim; make run" >>"$log" 2>&1 &
+    inside "cd /srv/libwkim; make dev" >>"$log" 2>&1 &
     run=$!
     until_true "grep -q '^building wkim-server' '$log'" && from=$(date +%s) &&
-        until_true "grep -q ' open page=demo url=' '$log'" || return 1
-    link=$(sed -n 's/.* open page=demo url=//p' "$log")
+        until_true "grep -q '^Ctrl-C stops it' '$log'" || return 1
+    link=$(awk '$1 == "Chat" { print $2 }' "$log")
     echo "        $(($(date +%s) - from)) s after the packages: the server runs and names $link"
-    runs=$(date +%s)
-    until_true "tail -1 '$root/var/log/apt/history.log' | grep -q ^End-Date && [ -e '$root/usr/bin/npm' ]" || return 1
-    node_s=$(($(date +%s) - runs))
-    until_true "curl -fsL '$link'" || return 1
-    echo "        $(($(date +%s) - from)) s after the packages: the demo page is there; $node_s s of them installed Node.js"
-    sh test/browser/run.sh first.mjs "$link" | tee -a "$log" | grep -q '^1 passed'
+    sh test/browser/run.sh dev.mjs "$link" >>"$log" 2>&1
     rc=$?
     kill -KILL "$run" # unshare blocks the other signals; all it started ends with it
     wait "$run" 2>/dev/null
@@ -46,13 +41,13 @@ check() {
     return $rc
 }
 
-for port in 5001 5100 5172 5200 5300; do
+for port in 5001 5100 5172 5200 5300 5400; do
     ! curl -s "telnet://127.0.0.1:$port" -m 1 </dev/null >/dev/null 2>&1 || fail "port $port is in use"
 done
 make_root
 git clone -q --no-hardlinks . "$root/srv/libwkim" || fail "no clone"
 echo "$release"
-step "make run: two people chat by the link it prints" first_minutes
+step "make dev: the link that it prints leads to the pictured page" first_minutes
 step "every command of README.md" whole_page
 [ "${CHECK:-1}" = 0 ] || step "make check" check
 finish

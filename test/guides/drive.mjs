@@ -43,8 +43,8 @@ class Tab {
     await this.page.locator(`${form} button`).first().click();
   }
 
-  async signIn(uid) {
-    await this.submit('#sign-in', { uid, password: PASSWORDS[uid] });
+  async signIn(uid, password = PASSWORDS[uid]) {
+    await this.submit('#sign-in', { uid, password });
     await this.sees('#status', `${uid} (online)`);
   }
 
@@ -93,6 +93,21 @@ class Tab {
 async function status(route, body, token = '') {
   const headers = { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` };
   return (await fetch(SITE + route, { method: 'POST', headers, body: JSON.stringify(body) })).status;
+}
+
+// The tutorial's page on the development server.
+async function firstPage(open) {
+  const [anna, ben] = [await open(''), await open('')];
+  await anna.signIn('anna', '');
+  await anna.click('nav button', 'Sample team');
+  await anna.sees('li', 'The release candidate is ready');
+  await anna.submit('#new', { uid: 'ben' });
+  await anna.send('Hello Ben');
+  await ben.signIn('ben', '');
+  await ben.click('nav button', 'Anna Berg (1)');
+  await ben.send('Hello Anna');
+  await anna.sees('li', 'ben Hello Anna');
+  await anna.shoot('first-page');
 }
 
 async function tutorial(open) {
@@ -294,7 +309,7 @@ async function supportDesk(open) {
   while (String(await stored()) !== '0,0') await sleep(100); // manual.py limits the time.
 }
 
-const steps = { tutorial, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
+const steps = { 'first-page': firstPage, tutorial, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
 
 await withBrowser(async (context) => {
   const errors = [];

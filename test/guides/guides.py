@@ -5,6 +5,7 @@ usage: test/guides/guides.py FILE...        in the root of the repository, on a 
 
   ```sh    commands, in a shell of their own; they must succeed or, when output follows, may run on
   ```text  what they print, or what a program started earlier prints now; "…" is anything
+  ```mermaid  a diagram, which is not checked
   others   the file that the text before links to, to the letter
 Programs that still run at the end of a page get Ctrl-C.
 """
@@ -121,6 +122,8 @@ def do(reader, language, text, link, output_follows):
         reader.expect(text)
     elif not language:
         raise Wrong("a block without a language")
+    elif language == "mermaid":
+        pass
     elif not link or (reader.page.parent / link).read_text() != text:
         raise Wrong("differs from %s" % link)
 

@@ -18,6 +18,7 @@ import guides
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
     "start/tutorial",
+    "start/development",
     "guides/community",
     "guides/live-stream",
     "guides/assistant",
@@ -42,7 +43,7 @@ PAGES = [
     "features/people",
     "features/rooms",
 ]
-STEP = re.compile(r"^<!-- (test|save|serve|instead|setup): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
+STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 240
 
 
@@ -56,7 +57,7 @@ def run_fixture(reader, commands):
 
 
 def follow_steps(reader, page, text):
-    """The directives are described in README.  All but `test` and `setup` apply to the next block."""
+    """The directives are described in README.  All but `test`, `setup` and `interrupt` apply to the next block."""
     pending, value = None, ""
     for step in STEP.finditer(text):
         directive, argument, language, block = step.groups()
@@ -65,7 +66,10 @@ def follow_steps(reader, page, text):
                 run_fixture(reader, argument)
             elif directive == "setup":
                 other = page.parent / argument
-                follow_steps(reader, other, other.read_text().split("<!-- end of setup -->")[0])
+                setup = other.read_text().split("<!-- end of setup -->")[0]
+                follow_steps(reader, other, re.sub(r"(?s)<!-- pause setup -->.*?<!-- resume setup -->", "", setup))
+            elif directive == "interrupt":
+                reader.leave()
             elif directive:
                 pending, value = directive, argument
                 continue

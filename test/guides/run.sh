@@ -41,7 +41,7 @@ fetch "$@" >"$place/fetch.log" 2>&1 || { tail -20 "$place/fetch.log"; echo "0 pa
 {
     export -p | grep -v '^export WK_'
     echo "export npm_config_offline=true DEBIAN_FRONTEND=noninteractive"
-    echo "cd $home && rm -rf build/run"
+    echo "cd $home && rm -rf build/run build/dev build/dev-3-nodes"
     echo "exec python3 test/guides/guides.py $* >/srv/guides/log 2>&1"
 } >"$place/inside.sh"
 # Tools may lie in /tmp: it is neither hidden nor emptied at the start.

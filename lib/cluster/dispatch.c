@@ -132,7 +132,7 @@ static void dispatch_back(struct wk_remote_call *r)
 
 /* ---- a call goes to the leader --------------------------------------------------------------- */
 
-/* A node that is back with an empty folder leads nothing, but cannot say so: it is no member yet. */
+/* A node that is back with an empty folder leads nothing.  As a stranger, it cannot say so. */
 bool wk_dispatch_reaches(const struct wk_slot *s)
 {
     const uint16_t node = wk_route_node(wk_route(s));

@@ -118,13 +118,6 @@ void wk_space_heard(struct wk_cluster *c, uint16_t node, uint8_t level, uint64_t
     }
 }
 
-bool wk_space_is_short(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
-{
-    if (node == c->opt.node_id)
-        return c->space.level != WK_SPACE_ENOUGH && wk_cluster_refusal(c, true) == WKIM_OK;
-    return now_ms < c->space.peer_ms[node][WK_SPACE_SCARCE - 1];
-}
-
 bool wk_space_any_peer(const struct wk_cluster *c, enum wk_space_level level, uint64_t now_ms)
 {
     return now_ms < c->space.any_ms[level - 1];

@@ -3,7 +3,6 @@
  * voters.  That leader reports the group's tolerance, and the controller passes the least of these
  * reports on to all nodes. */
 #include "control/tolerance.h"
-#include "cluster/space.h"
 #include "cluster/standing.h"
 #include "cluster/survey.h"
 #include "control/internal.h"
@@ -180,11 +179,11 @@ static bool tolerance_needs_self(const struct wk_control *k, const struct wk_mem
 static void tolerance_add_equals(const struct wk_control *k, const struct wk_members *m,
                                  uint64_t now_ms, bool *up)
 {
-    if (!wk_space_is_short(k->cluster, k->opt.self.id, now_ms))
+    if (!wk_standing_is_short_of_space(k->cluster, k->opt.self.id, now_ms))
         return;
     for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
         up[n->id] |= wk_cluster_member_link(k->cluster, n->id) &&
-                     wk_space_is_short(k->cluster, n->id, now_ms) &&
+                     wk_standing_is_short_of_space(k->cluster, n->id, now_ms) &&
                      wk_vitals_fitness(k->cluster, n->id, now_ms) != WK_UNFIT;
 }
 

@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "cluster/space.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/files/dir.h"
@@ -44,7 +43,7 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
             break;
     if (slot.entry)
         return WK_PROBLEM_ENTRY_STUCK;
-    if (slot.code == WKIM_ENOSPC && wk_space_is_short(n->cluster, s->node, wk_now_ms()))
+    if (slot.code == WKIM_ENOSPC && wk_standing_is_short_of_space(n->cluster, s->node, wk_now_ms()))
         return WK_PROBLEM_DISK_FULL;
     return slot.code == WKIM_ECORRUPT ? damaged : WK_PROBLEM_DISK_FAILING;
 }

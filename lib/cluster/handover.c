@@ -52,6 +52,13 @@ static bool handover_is_sick(const struct wk_slot *s)
     return s->trouble.code != WKIM_OK && !s->trouble.parked && !s->unfit;
 }
 
+bool wk_cluster_is_short_of_space(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
+{
+    if (node == c->opt.node_id)
+        return c->space.level != WK_SPACE_ENOUGH && wk_cluster_refusal(c, true) == WKIM_OK;
+    return now_ms < c->space.peer_ms[node][WK_SPACE_SCARCE - 1];
+}
+
 enum wk_health wk_cluster_own_health(const struct wk_cluster *c)
 {
     if (wk_cluster_refusal(c, false) != WKIM_OK)

@@ -265,13 +265,6 @@ bool wk_standing_is_bad(const struct wk_cluster *c, uint32_t slot)
     return s->shared && wk_record_is_bad(standing_decode(standing_own_byte(s)));
 }
 
-bool wk_standing_is_short_of_space(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
-{
-    if (node == c->opt.node_id)
-        return c->space.level != WK_SPACE_ENOUGH && wk_cluster_refusal(c, true) == WKIM_OK;
-    return now_ms < c->space.peer_ms[node][WK_SPACE_SCARCE - 1];
-}
-
 bool wk_standing_log_was_repaired(const struct wk_cluster *c)
 {
     return c->standings && c->standings->log_was_repaired;

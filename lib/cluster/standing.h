@@ -23,8 +23,6 @@ bool wk_standing_is_bad(const struct wk_cluster *c, uint32_t slot);
 bool wk_standing_falls_short(const struct wk_cluster *c, uint16_t node, uint32_t slot);
 /* The slot has a damaged or lossy replica, and no node in reach has a whole one. */
 bool wk_standing_lacks_whole(const struct wk_cluster *c, uint32_t slot);
-/* Whether the node refuses new data for lack of space.  Of this node: and for no other reason. */
-bool wk_standing_is_short_of_space(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
 
 /* The node started with a log that `repair-data` had written anew. */
 bool wk_standing_log_was_repaired(const struct wk_cluster *c);

@@ -26,6 +26,8 @@ enum wk_fitness wk_vitals_fitness(const struct wk_cluster *c, uint16_t node, uin
 
 /* What this node tells its peers of its storage, but for the trouble of single slots. */
 enum wk_health wk_cluster_own_health(const struct wk_cluster *c);
+/* Whether the node refuses new data for lack of space.  Of this node: and for no other reason. */
+bool wk_cluster_is_short_of_space(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
 
 /* For survey.c.  How long the work took since the last call, or WK_SLOW_FAILED; 0: there was none.
  * best_us: on the quickest peer; 0: unknown. */

@@ -179,11 +179,11 @@ static bool tolerance_needs_self(const struct wk_control *k, const struct wk_mem
 static void tolerance_add_equals(const struct wk_control *k, const struct wk_members *m,
                                  uint64_t now_ms, bool *up)
 {
-    if (!wk_standing_is_short_of_space(k->cluster, k->opt.self.id, now_ms))
+    if (!wk_cluster_is_short_of_space(k->cluster, k->opt.self.id, now_ms))
         return;
     for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
         up[n->id] |= wk_cluster_member_link(k->cluster, n->id) &&
-                     wk_standing_is_short_of_space(k->cluster, n->id, now_ms) &&
+                     wk_cluster_is_short_of_space(k->cluster, n->id, now_ms) &&
                      wk_vitals_fitness(k->cluster, n->id, now_ms) != WK_UNFIT;
 }
 

@@ -43,7 +43,7 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
             break;
     if (slot.entry)
         return WK_PROBLEM_ENTRY_STUCK;
-    if (slot.code == WKIM_ENOSPC && wk_standing_is_short_of_space(n->cluster, s->node, wk_now_ms()))
+    if (slot.code == WKIM_ENOSPC && wk_cluster_is_short_of_space(n->cluster, s->node, wk_now_ms()))
         return WK_PROBLEM_DISK_FULL;
     return slot.code == WKIM_ECORRUPT ? damaged : WK_PROBLEM_DISK_FAILING;
 }

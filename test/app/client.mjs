@@ -72,7 +72,7 @@ function loadBare(version, Socket, console, timers, intervals) {
     typeof Blob, typeof AbortController, typeof EventTarget, typeof queueMicrotask, typeof Buffer, typeof BigInt]
     .every((type) => type === 'undefined')`, context), true);
   bareScript(version).runInContext(context);
-  return context.bundle;
+  return { ...context.bundle, scope: context };
 }
 
 // Arrays of another context are not deepEqual to ours.
@@ -87,11 +87,12 @@ export class App extends JsClient {
     const [timers, intervals] = [[], []]; // of the bare runtime, so that a test need not wait for them
     const load = (Socket, console) => (bundle = loadBare(version, Socket, console, timers, intervals)).sdk;
     super({ sdk: version, load: bare && load });
-    Object.assign(this, { adapter: bundle?.adapter ?? adapter, cache: bundle?.cache ?? cache, clock: bundle?.clock, bare, timers, intervals, node: server, tokens: 0 });
+    Object.assign(this, { adapter: bundle?.adapter ?? adapter, cache: bundle?.cache ?? cache, clock: bundle?.clock, scope: bundle?.scope ?? globalThis, bare, timers, intervals, node: server, tokens: 0 });
   }
 
-  // Signs in, without waiting.
-  install(uid, { deviceFlag = 1, ...options } = {}) {
+  // Signs in, without waiting. `page` stands in for a browser's document, which the adapter looks up at this moment only.
+  install(uid, { deviceFlag = 1, page, ...options } = {}) {
+    if (page) this.scope.document = page;
     Object.assign(this, { uid, updates: [], errors: [], links: [], syncs: 0 });
     this.chat = this.adapter.install(this.names, { url: `http://${this.node.options.clientApi.addr}`, uid, deviceFlag,
       platform: this.bare ? this.adapter.uniPlatform(request) : undefined,
@@ -100,6 +101,7 @@ export class App extends JsClient {
         return `t${this.tokens}`;
       },
       ...options });
+    delete this.scope.document;
     this.chat.on('update', (update) => this.updates.push(update));
     this.chat.on('error', (error) => this.errors.push(error.code ?? error));
     this.chat.on('connection', ({ state }) => this.links.push(state));

@@ -42,7 +42,7 @@ export function releasedScript(more = '') {
 
 export const EXPIRED = { status: 403, body: 'Request has expired', header() {} };
 export const never = () => new Promise(() => {});
-let lastTimer;
+let lastTimer, lastLimit;
 
 // Notes the newest timer, in both runtimes. When a PUT begins, that is its limit of silence.
 export function watchTimers() {
@@ -52,9 +52,47 @@ export function watchTimers() {
   globalThis.setTimeout = (call, ms, ...rest) => {
     const timer = set(call, ms, ...rest);
     lastTimer = { ms, get cleared() { return timer._destroyed; }, fire() { clearTimeout(timer); call(); } };
+    if (ms >= 20_000) lastLimit = lastTimer;
     return timer;
   };
 }
+
+// Lets time pass at once for the wait that has just begun, and for no other. It needs `watchTimers`.
+export class Wait {
+  limit = lastLimit;
+  elapsed = 0;
+
+  // Returns false if the adapter has given up, which it has if it sets no new limit.
+  pass(ms) {
+    for (this.elapsed += ms; this.elapsed >= this.limit.ms && !this.limit.cleared;) {
+      this.elapsed -= this.limit.ms;
+      this.signal(this.limit.fire);
+    }
+    return !this.limit.cleared;
+  }
+
+  // Calls the adapter, and follows the limit that it sets in return.
+  signal(call) {
+    const [before, fired] = [lastLimit, call === this.limit.fire];
+    call?.();
+    if (lastLimit !== before) Object.assign(this, { limit: lastLimit }, !fired && { elapsed: 0 });
+  }
+}
+
+// For a function of the app that never answers.
+export function hang() {
+  const wait = new Wait();
+  setImmediate(() => wait.pass(wait.limit.ms));
+  return never();
+}
+
+// What a link does to a response. Each returns whether it arrives. 'mute' is a slow link on a platform without streams.
+const LINKS = {
+  slow: (wait, received) => [1, 2, 3, 4].every(() => wait.pass(15_000) && (wait.signal(received), true)),
+  mute: (wait) => wait.pass(30_000),
+  lost: (wait) => wait.pass(3_600_000),
+  stalled: (wait, received) => (wait.signal(received), wait.pass(3_600_000)),
+};
 
 export class Device {
   items = new Map();
@@ -66,8 +104,12 @@ export class Device {
   gate;
   /** Gets each request's route, and may return its response. */
   answer;
+  /** Gets each request's route, and may return one of LINKS. It needs `watchTimers`. */
+  link;
   /** Gets each upload, and may return its response or a promise. `waitOut` lets the upload's `limit` pass at once. */
   put;
+  /** Makes the option `token` a function. It gets the user's token, and returns it or a promise. */
+  token;
   /** As on Android, a larger item can be written but not read. */
   itemMax = Infinity;
   totalMax = Infinity;
@@ -112,9 +154,10 @@ export class Device {
   // `limits` are the options of the cache; null opens a tab without one. `release` is another adapter, with its `cache`.
   async open({ run = RUNS[1], limits = {}, release, ...options } = {}) {
     const token = await this.server.token(this.uid, 1);
-    const tab = Object.assign(new App(run, this.server), { paths: [] }, release);
-    const request = async ({ url, method, headers, body }, onAbort, onProgress) => {
-      const limit = lastTimer;
+    const tab = Object.assign(new App(run, this.server), { paths: [], page: Object.assign(new EventTarget(), { hidden: false }) }, release);
+    tab.hide = (hidden = true) => Object.assign(tab.page, { hidden }).dispatchEvent(new Event('visibilitychange'));
+    const request = async ({ url, method, headers, body }, onAbort, onProgress, onReceived) => {
+      const [limit, wait] = [lastTimer, new Wait()];
       const path = method === 'PUT' ? 'PUT' : new URL(url).pathname;
       await this.gate?.(path, tab);
       const answer = this.answer?.(path);
@@ -124,10 +167,12 @@ export class Device {
       const given = method === 'PUT' && await this.put?.({ url, body, onAbort, onProgress, limit, waitOut: () => limit.cleared || limit.fire() });
       if (given) return given;
       const response = await fetch(url, { method, headers, body: typeof body === 'object' ? new Uint8Array(await body.arrayBuffer()) : body });
-      return { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
+      const whole = { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
+      const link = method !== 'PUT' && LINKS[this.link?.(path)];
+      return !link || link(wait, onReceived) ? whole : never();
     };
     this.tabs.push(tab);
-    return tab.install(this.uid, { token, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined, ...options });
+    return tab.install(this.uid, { token: this.token ? () => this.token(token) : token, page: tab.page, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined, ...options });
   }
 
   close(tab) {
@@ -159,7 +204,7 @@ export class Device {
   }
 
   end() {
-    this.fault = this.gate = this.put = undefined;
+    this.fault = this.gate = this.put = this.link = undefined;
     [...this.tabs].forEach((tab) => this.close(tab));
   }
 }

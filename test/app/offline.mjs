@@ -1,5 +1,5 @@
 // The adapter's cache, its shared outbox and its observables: single cases, and then a seeded random model with reloads,
-// two tabs, offline periods, uploads that stall or expire, and a failing storage.
+// two tabs, hidden tabs, offline periods, slow links, requests and tokens that never come, uploads that stall or expire, and a failing storage.
 // SEEDS, FIRST_SEED and STEPS vary the model, and ONLY selects by name.
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
@@ -9,8 +9,11 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { RUNS, same } from './client.mjs';
-import { Device, EXPIRED, mockBucket, never, sendFile, show, watchTimers, wordsOf } from './device.mjs';
+import { Device, EXPIRED, hang, mockBucket, never, sendFile, show, watchTimers, wordsOf } from './device.mjs';
 import { files } from './files.mjs';
+import { released } from './released.mjs';
+import { sight } from './sight.mjs';
+import { waits } from './waits.mjs';
 
 const { SEEDS = 2, FIRST_SEED = 1, STEPS = 30, ONLY = '' } = process.env;
 const bucket = await mockBucket();
@@ -380,7 +383,17 @@ function withViews(tab, ids) {
   return Object.assign(tab, { views: [...ids.map((id) => show(tab, id)), show(tab, ids[0], { view: 'pinned' }), show(tab, ids[1], { view: 'main' })] });
 }
 
-// Goes online, and checks the model's two rules. An item's `fate` is 'stored', 'discarded', or 'either' if both are right.
+// No message of another user is read unless a visible page has shown it or a later one.
+async function checkReads({ device: { uid }, ids, shown, trace }) {
+  for (const id of ids.slice(0, 2)) {
+    const [row] = (await server.post('/conversation/retry', { uid, channels: [group(id)] })).conversations;
+    const allowed = Math.max(shown.get(id) ?? 0, row?.deleted_to_seq ?? 0);
+    const unseen = (await history(id)).filter(({ from_uid: from, message_seq: seq }) => from !== uid && seq > allowed && seq <= row?.read_seq);
+    assert.deepEqual(unseen.map(({ message_seq: seq }) => seq), [], `read unseen in ${id} after ${trace}`);
+  }
+}
+
+// Goes online, on a link that may still be slow, and checks the model's rules. An item's `fate` is 'stored', 'discarded', or 'either' if both are right.
 async function settle(walk) {
   const { device, device: { uid }, ids, queued, trace, faulty } = walk;
   device.fault = undefined;
@@ -398,6 +411,7 @@ async function settle(walk) {
   await eventually('', () => device.tabs.every((tab) => drawn(tab) === drawn(other)))
     .catch(() => assert.fail([trace, ...[...device.tabs, other].map(drawn)].join('\n')));
   fresh.end();
+  await checkReads(walk);
   for (const id of ids) {
     const stored = await storedBy(uid, id);
     const wordsWith = (wanted) => queued.filter((item) => item.id === id && wanted(item)).map(({ words }) => words);
@@ -409,6 +423,59 @@ async function settle(walk) {
   queued.forEach((item) => { item.done = true; });
   device.unreadable.clear(); // What those items held must not be sent a second time.
   walk.faulty = false;
+}
+
+// `shown` has the newest message that a visible page has shown of each chat.
+function pageSteps({ device, ids, pick, shown, met }) {
+  const note = (id, seq) => shown.set(id, Math.max(seq, shown.get(id) ?? 0));
+  const see = (tab, { timeline, snapshot }) => {
+    const [id, seq] = [timeline.channel.channelID, Array.from(snapshot().messages).findLast((m) => m.messageSeq)?.messageSeq ?? 0];
+    timeline.seen(seq);
+    if (tab.page.hidden) (tab.unseen ??= []).push([id, seq]);
+    else note(id, seq);
+  };
+  return {
+    see() {
+      const tab = pick(device.tabs);
+      see(tab, pick(tab.views));
+    },
+    async background() {
+      const [tab, words] = [pick(device.tabs), `unseen ${++met.hidden}`];
+      tab.hide();
+      await say(ids[0], words);
+      if (device.online) await eventually('the hidden tab has it', () => tab.views[0]().includes(words));
+      see(tab, tab.views[0]);
+    },
+    foreground() {
+      const tab = pick(device.tabs);
+      tab.unseen?.splice(0).forEach(([id, seq]) => note(id, seq));
+      tab.hide(false);
+    },
+  };
+}
+
+// A link stays as it is until the next such step. Only lists and pages are large enough to be slow without a sign.
+function linkSteps({ device, pick, met, seed }, reload) {
+  let [link, losses, hangs] = [seed % 2 ? 'slow' : undefined, [], false];
+  device.link = (route) => {
+    const kind = losses.shift() ?? (link !== 'mute' || /list|messagesync/.test(route) ? link : undefined);
+    if (kind) met[kind]++;
+    return kind;
+  };
+  device.token = (token) => {
+    if (!hangs) return token;
+    hangs = false;
+    met.token++;
+    return hang();
+  };
+  return {
+    link() { link = pick(['slow', 'slow', 'mute', undefined]); },
+    loss() { losses = [pick(['lost', 'stalled']), 'lost']; },
+    hangingToken() {
+      hangs = true;
+      return reload();
+    },
+  };
 }
 
 function stepsOf(walk) {
@@ -451,10 +518,7 @@ function stepsOf(walk) {
     change: () => any(changes), changeAgain: () => any(changes),
     offline: () => device.disconnect(), online: () => device.connect(),
     reload: replace('close'), crash: replace('kill'),
-    see() {
-      const { timeline, snapshot } = pick(pick(device.tabs).views);
-      timeline.seen(Array.from(snapshot().messages).findLast((m) => m.messageSeq)?.messageSeq ?? 0);
-    },
+    ...pageSteps(walk), ...linkSteps(walk, replace('close')),
     async discard() {
       const tab = pick(device.tabs);
       const message = pick(tab.chat.unsent());
@@ -501,7 +565,8 @@ async function model(seed) {
   const [device, trace, queued] = [await deviceOf(...ids), [], []];
   const any = (actions) => actions[trace[trace.push(pick(Object.keys(actions))) - 1]]();
   const open = async () => withViews(await device.open({ run: RUNS[random(4) ? 1 : 0] }), ids);
-  const walk = { device, ids, trace, queued, random, pick, any, open, faulty: false, troubles: new Map(), met: { stall: 0, expire: 0 } };
+  const walk = { seed, device, ids, trace, queued, random, pick, any, open, faulty: false, troubles: new Map(), shown: new Map(),
+    met: { stall: 0, expire: 0, slow: 0, mute: 0, lost: 0, stalled: 0, token: 0, hidden: 0 } };
   const steps = stepsOf(walk);
   watchTimers();
   Object.assign(device, { put: troubledUploads(walk), removes: seed % 2 === 0 });
@@ -513,7 +578,7 @@ async function model(seed) {
     if (step % 10 === 0) await settle(walk);
   }
   const fates = ['stored', 'discarded', 'either'].map((fate) => `${fate} ${queued.filter((item) => item.fate === fate).length}`).join(', ');
-  return `${fates}; stalled ${walk.met.stall}, expired ${walk.met.expire}, unreadable ${trace.filter((step) => step.startsWith('unreadable')).length}`;
+  return `${fates}; met ${Object.entries(walk.met).map((pair) => pair.join(' ')).join(', ')}, unreadable ${trace.filter((step) => step.startsWith('unreadable')).length}`;
 }
 
 try {
@@ -521,6 +586,7 @@ try {
   await copying();
   await sending();
   await files({ check, deviceOf, becomes, storedBy, history, server, bucket });
+  for (const part of [waits, sight, released]) await part({ check, deviceOf, becomes, storedBy, history, server, say, change, visit, listOf, unreadOf });
   await observing();
   for (let seed = Number(FIRST_SEED); seed < Number(FIRST_SEED) + Number(SEEDS); seed++) {
     await check(`a random model with tabs, reloads and faults, seed ${seed}`, () => model(seed));

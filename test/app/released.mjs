@@ -1,0 +1,73 @@
+// An app that was written for 0.7.0, on that release's adapter and on this one; part of offline.mjs.
+// Two users take the same steps in groups of their own, and after each step their apps must have seen the same.
+import assert from 'node:assert/strict';
+import { isDeepStrictEqual } from 'node:util';
+import { eventually } from '../sdk/suite.mjs';
+import { releasedScript, sendFile, show, wordsOf } from './device.mjs';
+
+// It has every field of the object, so that an added one shows, and the values of those that do not name a time or an id.
+const formOf = (m) => m && [Object.keys(m).sort(), wordsOf(m), m.messageSeq, m.status, m.reason, m.send, m.rootSeq, m.thread, m.threadLine,
+  m.remoteExtra.isEdit, m.reactions?.map(({ emoji, count, mine }) => [emoji, count, mine])];
+
+async function start(device, options) {
+  const tab = await device.open(options);
+  const { chat, sdk: { chatManager }, uid } = tab;
+  const events = { connection: [], message: [], status: [], update: new Set() };
+  chat.on('connection', (link) => events.connection.push([link.state, Object.keys(link)]));
+  // How changes are gathered into events depends on their timing.
+  chat.on('update', ({ messages, deletedSeqs }) => [...messages.map(wordsOf), ...deletedSeqs].forEach((one) => events.update.add(String(one))));
+  chatManager.addMessageListener((message) => events.message.push(wordsOf(message)));
+  chatManager.addMessageStatusListener(({ reasonCode }) => events.status.push(reasonCode));
+  await tab.synced();
+  const views = [show(tab, uid), show(tab, uid, { view: 'main' })];
+  const list = chat.observe.conversations();
+  list.subscribe(() => {});
+  await eventually('it is loaded', () => views.every((view) => view().length));
+  const seen = () => JSON.parse(JSON.stringify({ ...events, update: [...events.update].sort(), errors: tab.errors, syncs: tab.syncs, unsent: chat.unsent().map(wordsOf),
+    views: views.map(({ snapshot }) => ({ ...snapshot(), messages: snapshot().messages.map(formOf) })),
+    list: list.getSnapshot().map((c) => [Object.keys(c), c.unread, c.mute, c.mentionSeq, c.lastMessage && wordsOf(c.lastMessage)]) }).replaceAll(uid, 'UID'));
+  return { device, tab, chat, uid, views, seen, channel: tab.channel(uid, 2), group: { channel_id: uid, channel_type: 2 } };
+}
+
+// Each step has a sign of its end, and may return a value to compare.
+const stepsOf = ({ server, say, change }) => [
+  [({ uid }) => void say(uid, 'second'), /"second"/],
+  [async ({ tab, uid }) => (await tab.acked(await tab.send(uid, 2, 'own'))).messageSeq, /"own",3/],
+  [({ uid }) => void say(uid, 'reply', { topic: 're:1' }), /"count":1/],
+  [({ uid }) => void server.send('eve', uid, 2, { type: 1, content: 'look', mention: { uids: [uid] } }), /false,5,"look"/],
+  [({ chat }) => chat.unread(), /"look"/],
+  [({ views }) => views[0].timeline.seen(5), /0,false,0,"look"/],
+  [({ uid }) => change('/message/reaction', uid, 'second', { emoji: 'x', on: true }).then(() => {}), /\["x",1,false\]/],
+  [async ({ chat, tab, views }) => wordsOf(await chat.edit(views[0].snapshot().messages[2], new tab.names.MessageText('edited'))), /"edited"/],
+  [({ uid }) => change('/message/revoke', uid, 'second').then(() => {}), /"recalled",2/],
+  [({ chat, channel }) => Promise.all([2, 3, 99].map((seq) => chat.message(channel, seq).then(formOf))), /"edited"/],
+  [({ tab, uid }) => void sendFile(tab, uid, 'photo'), /"photo",6/],
+  [async ({ device, uid }) => {
+    device.tabs[0].sdk.connectManager.reConnect();
+    await say(uid, 'missed');
+  }, /"syncs":2/],
+  [async ({ tab, uid, group }) => {
+    await server.post('/group/member', { ...group, member: uid, mute_until: -1 });
+    await tab.send(uid, 2, 'refused');
+  }, /"refused",0,2,25/],
+  [({ chat }) => chat.discard(chat.unsent()[0]), /"unsent":\[\]/],
+  [({ chat, views }) => chat.recall(views[0].snapshot().messages[0]).catch(({ name, status, code }) => [name, status, code]), /"missed"/],
+];
+
+export async function released(world) {
+  const release = new Function(`${releasedScript()}; return released;`)();
+  for (const [name, limits] of Object.entries({ with: {}, without: null })) {
+    await world.check(`${name} the cache, an app for 0.7.0 sees the same events and values`, async () => {
+      const apps = await Promise.all([['old', release], ['new']].map(async ([age, adapter]) =>
+        start(await world.deviceOf(`${age}-${name}`), { limits, release: adapter })));
+      for (const [i, [step, sign]] of stepsOf(world).entries()) {
+        const [before, now] = await Promise.all(apps.map(step));
+        assert.deepEqual(now, before, `the result of step ${i}`);
+        await eventually(`step ${i}`, () => sign.test(JSON.stringify(apps[0].seen())) && isDeepStrictEqual(apps[1].seen(), apps[0].seen())).catch((error) => {
+          assert.deepEqual(apps[1].seen(), apps[0].seen());
+          throw error;
+        });
+      }
+    });
+  }
+}

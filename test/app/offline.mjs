@@ -418,7 +418,7 @@ async function settle(walk) {
     const [either, round] = [wordsWith(({ fate }) => fate === 'either'), wordsWith(({ fate, done }) => fate === 'stored' && !done)];
     same([...new Set(stored)], stored);
     same(stored.filter((words) => !either.includes(words)).sort(), wordsWith(({ fate }) => fate === 'stored').sort());
-    if (!faulty) same(stored.filter((words) => round.includes(words)), round);
+    if (!faulty) assert.deepEqual(stored.filter((words) => round.includes(words)), round, `${stored} after ${trace}`);
   }
   queued.forEach((item) => { item.done = true; });
   device.unreadable.clear(); // What those items held must not be sent a second time.

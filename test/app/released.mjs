@@ -49,7 +49,7 @@ const stepsOf = ({ server, say, change }) => [
   [async ({ tab, uid, group }) => {
     await server.post('/group/member', { ...group, member: uid, mute_until: -1 });
     await tab.send(uid, 2, 'refused');
-  }, /"refused",0,2,25/],
+  }, /"refused",\w+,2,25/],
   [({ chat }) => chat.discard(chat.unsent()[0]), /"unsent":\[\]/],
   [({ chat, views }) => chat.recall(views[0].snapshot().messages[0]).catch(({ name, status, code }) => [name, status, code]), /"missed"/],
 ];

@@ -296,6 +296,9 @@ static int options_check_command(const struct wk_options *o)
     for (size_t i = 0; o->command != WK_COMMAND_HELP && i < sizeof(all) / sizeof(all[0]); i++)
         if (all[i].given && !all[i].taken)
             return options_bad("this command does not take", all[i].name);
+    /* An empty host, as from an unset variable, would mean all interfaces. */
+    if (o->listen && (!*o->listen || (*o->listen != '[' && strchr(o->listen, ':'))))
+        return options_bad("--listen needs a host, such as 0.0.0.0 or [::1], not", o->listen);
     return 0;
 }
 

@@ -1,5 +1,6 @@
 /* The sample team of a new development server.  It is added through the HTTP API, as a back-end
- * would add it.  Every step may be repeated, so a start that was interrupted leaves no gap. */
+ * would add it.  After an interruption all steps are repeated, which at worst sends the picture
+ * twice. */
 #include "server.h"
 
 #include <curl/curl.h>

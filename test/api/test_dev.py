@@ -199,6 +199,8 @@ class Starts(unittest.TestCase):
         self.assertIn("dataDir", self.refusal(WK_DATADIR="real"))
         self.assertIn("--config", self.refusal("-c", "real/wk.yaml"))
         self.assertIn("--join", self.refusal("--join", "127.0.0.1:1"))
+        for host in "", "127.0.0.1:80":
+            self.assertIn("--listen needs a host", self.refusal("--listen", host))
         self.assertIn("nonsense", self.refusal("--set=nonsense=1"))
         self.assertEqual([path.name for path in self.home.rglob("*")], ["real", "wk.yaml"])
 

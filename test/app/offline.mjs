@@ -246,6 +246,19 @@ async function sending() {
     await sendFile(first, 'muted', 'x'.repeat(2000));
     await becomes(async () => [(await storedBy('muted', 'muted')).map(({ length }) => length).sort(), device.tabs.map(unsentOf), first.errors], [[2000, 7], [[], []], ['cache_failed']]);
   });
+  await check("another tab's message stays behind an earlier one, although a message that the journal lacks is first", async () => {
+    const device = await deviceOf('behind');
+    device.disconnect();
+    const [first, second] = [await device.open({ limits: { maxOutboxBytes: 1024 } }), await device.open()];
+    await sendFile(first, 'behind', 'x'.repeat(2000));
+    await first.send('behind', 2, 'earlier');
+    await becomes(() => unsentOf(second), ['earlier']);
+    await second.send('behind', 2, 'later');
+    await becomes(() => unsentOf(first).length, 3);
+    device.kill(second);
+    await device.connect();
+    await becomes(async () => (await storedBy('behind', 'behind')).map((words) => words.slice(0, 7)), ['xxxxxxx', 'earlier', 'later']);
+  });
   await check('what was read offline is read later, and neither that nor a queued message reads what came meanwhile', async () => {
     const device = await deviceOf('reader');
     await visit(device, [['reader']]);

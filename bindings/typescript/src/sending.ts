@@ -298,13 +298,15 @@ export class Sending {
     if (unsent && this.saves(unsent)) this.saved?.put(unsent);
   }
 
-  /** It goes before the first message that `follows` it, unless that one has been tried. */
+  /** It goes before the last messages of its lane that all follow it, as far as those have not been tried. */
   private line(packet: wk.SendPacket, follows?: (packet: wk.SendPacket) => boolean): void {
     const entry = { packet, tries: 0 };
     const lane = this.lanes.get(laneOf(packet)) ?? [];
-    const next = follows ? lane.findIndex((one) => !one.sentBytes && !one.tries && one.step !== 'uploading' && follows(one.packet)) : -1;
-    if (next === 0) this.pause(lane[0]);
-    lane.splice(next < 0 ? lane.length : next, 0, entry);
+    const yields = (one: Entry): boolean => !one.sentBytes && !one.tries && one.step !== 'uploading' && !!follows?.(one.packet);
+    let next = lane.length;
+    while (next > 0 && yields(lane[next - 1])) next--;
+    if (next === 0 && lane.length) this.pause(lane[0]);
+    lane.splice(next, 0, entry);
     if (lane[0] === entry) this.due.add(entry);
     this.lanes.set(laneOf(packet), lane);
     this.entries.set(packet.clientSeq, entry);

@@ -1,4 +1,5 @@
 """Attachments in a folder, on one node.  test/fault and test/cluster have a test_files.py each."""
+import json
 import os
 import pathlib
 import re
@@ -7,6 +8,7 @@ import socket
 import subprocess
 import tempfile
 import unittest
+import zipfile
 from typing import Any
 
 import server as srv
@@ -254,6 +256,38 @@ class Life(InFolder):
         self.server.start()
         response = srv.eventually(lambda: fetch(self.ann.link(first)))
         self.assertEqual((response.body, response.headers["Content-Type"], self.ann.read(second)), (b"first", "audio/ogg", (200, b"second")))
+
+
+class OwnData(InFolder):
+    def test_the_example_exports_what_the_user_may_see(self) -> None:
+        self.start({"defaults": "0.7"})
+        ann, cat = User(self.server, "ann"), Owner(self.server, "cat")
+        ann.send("before Cat joined")
+        ann.ok("/channel/info", history="joined")
+        ann.ok("/channel/subscriber_add", subscribers=["cat"])
+        avatar = cat.ok("/file/upload", avatar=True, size=2, content_type="image/png")
+        put(avatar, b"me")
+        cat.ok("/profile/set", name="Cat", avatar=avatar["file_id"])
+        contents = [{"type": 8, "url": self.ann.store(b"plan"), "name": "../plan.pdf"}, {"type": 8, "url": avatar["file_id"]},
+                    {"type": 2, "url": "file:///etc/passwd"}, *({"type": 1, "content": f"é{n}"} for n in range(501))]
+        for content in contents:
+            ann.send(json.dumps(content))
+        User(self.server, "ann", channel_id="cat", channel_type=1).send("no JSON")
+        User(self.server, "ann", channel_id="bob", channel_type=1).send("not for Cat")
+        command = f"WKIM_API={self.server.base} WKIM_TOKEN='{self.server.options.get('managerToken', '')}' {srv.ROOT}/examples/python/export_user.py cat"
+        srv.eventually(lambda: self.assertEqual(len(cat.ok("/conversation/list")["conversations"]), 2))
+        self.assertIn("2 chats, 1 missing files", self.shell(f"{command} cat.zip"))
+        with zipfile.ZipFile(self.dir / "cat.zip") as archive:
+            user = json.loads(archive.read("user.json"))
+            chats = {chat["channel_id"]: [json.loads(line) for line in archive.open(chat["folder"] + "/messages.jsonl")] for chat in user["chats"]}
+            room = chats[ROOM["channel_id"]]
+            self.assertEqual(([message["content"] for message in room], len(chats["ann"])), (contents, 1))
+            self.assertEqual((user["profile"]["name"], archive.read("avatar"), archive.read(room[0]["file"])), ("Cat", b"me", b"plan"))
+            self.assertEqual((user["missing_files"], len(archive.namelist())), ([room[1]["file"]], 5))
+        self.assertIn("File exists", self.shell(f"{command} cat.zip", 1))
+        self.server.stop()
+        self.assertIn("refused", self.shell(f"{command} again.zip", 1))
+        self.assertEqual([path.name for path in self.dir.glob("*.zip")], ["cat.zip"])
 
 
 if __name__ == "__main__":

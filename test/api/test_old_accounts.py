@@ -1,5 +1,6 @@
 """Accounts with more conversations than one answer, or one chunk of rows, holds. CHATS=200000 makes a larger one."""
 
+import concurrent.futures
 import itertools
 import os
 import re
@@ -12,6 +13,7 @@ import server as srv
 from updates import User, b64
 
 CHATS = int(os.environ.get("CHATS", "9000"))
+CHUNK = 8192  # rows that a request works on at a time
 OPTIONS = {"clientApi": {"requestsPerSecond": 0}, "storage": {"sync": False}, "api": {"metrics": True},
            "cluster": {"slotCount": 8}}
 
@@ -72,6 +74,26 @@ class OldAccounts(srv.Running, unittest.TestCase):
         before = self.rows_read()
         expect_unread([*peers[:3], peers[-1]])
         self.assertLess(self.rows_read() - before, 6000)
+
+    def test_a_total_of_many_unread_chats_reads_only_those_that_changed(self) -> None:
+        def expect(total: int, muted: int) -> None:
+            before = self.rows_read()
+            self.assertEqual(self.ok("/conversations/unread"), {"total": total, "muted": muted, "partial": False})
+            self.assertLess(self.rows_read() - before, 500)
+
+        self.start()
+        peers = [f"customer{i:06}" for i in range(CHATS)]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(self.hear_from, (peers[i::4] for i in range(4))))
+        srv.eventually(lambda: expect(CHATS, 0), 600)
+        for step, at in enumerate((0, CHUNK - 2, CHATS - 3), 1):  # both ends, and where the second chunk begins
+            read, muted, removed = ({"channel_id": peer, "channel_type": 1} for peer in peers[at:at + 3])
+            self.ok("/conversations/clearUnread", **read)
+            self.ok("/conversations/settings", **muted, mute_until=-1)
+            self.ok("/conversations/delete", **removed)
+            self.hear_from([f"new{step}", peers[100 + step]])
+            self.assertEqual(self.ok("/conversations/unread"), {"total": CHATS - step, "muted": step, "partial": False})
+        srv.eventually(lambda: expect(CHATS - 3, 3), 600)
 
     def test_a_page_of_new_chats_reads_no_more_than_a_page(self) -> None:
         def page_is_cheap(newest: list[str]) -> None:

@@ -3,8 +3,10 @@
 import base64
 import concurrent.futures
 import contextlib
+import functools
 import os
 import pathlib
+import statistics
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -147,4 +149,49 @@ def oversized_batches(folder: pathlib.Path) -> Iterator[Figure]:
         yield "four_batches_mib", (rig.node.proc("status", "VmHWM") - before) / 1024, BATCHES_MIB_MAX
 
 
-ROWS = {"lists": lists, "expired": expired_replies, "batches": oversized_batches}
+class Shop:
+    """A user whose direct chats each have an unread message."""
+
+    def __init__(self, rig: Rig, chats: int) -> None:
+        self.rig, self.uid, self.chats, self.unread = rig, f"shop{chats}", chats, 0
+        for _ in range(chats):
+            self.hear()
+
+    def hear(self) -> None:
+        self.rig.api.post("/message/send", {"from_uid": f"{self.uid}-{self.unread % self.chats}", "channel_id": self.uid,
+                                            "channel_type": 1, "payload": "aGk=", "header": {"red_dot": 1}, "wait": 1})
+        self.unread += 1
+
+    def total(self) -> None:
+        if (total := self.rig.api.post("/conversations/unread", {"uid": self.uid, "enforce": True})["total"]) != self.unread:
+            raise Failed(f"the total is {total}, not {self.unread}")
+
+    def list_all(self) -> None:
+        page: Body = {"done": False, "next_cursor": ""}
+        listed = 0
+        while not page["done"]:
+            page = self.rig.api.post("/conversation/list", {"uid": self.uid, "enforce": True, "limit": 200, "cursor": page["next_cursor"]})
+            listed += len(page["conversations"])
+        if listed != self.chats:
+            raise Failed(f"the list has {listed} of {self.chats}")
+
+    def cost(self, read: Callable[[], None]) -> float:
+        """The CPU time of a read that follows a new message."""
+        self.hear()
+        return self.rig.cpu_s(read)
+
+
+def many_chats(folder: pathlib.Path) -> Iterator[Figure]:
+    """Ten times the active chats. The medians leave out the first reads, which index an account in the background."""
+    with started(folder, "chats") as rig:
+        for name, read, count in ("total", Shop.total, 1000), ("list", Shop.list_all, 500):
+            shops = Shop(rig, count), Shop(rig, 10 * count)
+            costs: list[list[float]] = []
+            for _ in range(60):
+                costs.append([shop.cost(functools.partial(read, shop)) for shop in shops])
+                time.sleep(0.05)
+            few, many = map(statistics.median, zip(*costs, strict=True))
+            yield f"chats_{name}_ratio", many / few, LIST_RATIO_MAX
+
+
+ROWS = {"chats": many_chats, "lists": lists, "expired": expired_replies, "batches": oversized_batches}

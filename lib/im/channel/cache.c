@@ -39,6 +39,7 @@ void im_cache_drop_oldest(struct im_cache *cache)
     cache->bytes -= e->bytes;
     wk_map_remove(&cache->entries, &e->entry);
     wk_buf_fini(&e->list);
+    wk_blob_unref(e->shared);
     wk_free((uint8_t *)e - cache_name_bytes(e->entry.key));
 }
 
@@ -101,6 +102,7 @@ void im_cache_leave(struct im_cache *cache, struct im_cached *entered)
     if (entered) {
         cache->bytes -= entered->bytes;
         entered->bytes = entered->fixed_bytes + entered->list.cap;
+        entered->bytes += entered->shared ? entered->shared->n : 0;
         cache->bytes += entered->bytes;
     }
     while (cache->bytes > cache->bytes_max && cache->entries.count > 1)

@@ -11,11 +11,12 @@
 struct im_cached {
     struct wk_map_entry entry;
     struct wk_list lru;
-    size_t bytes;       /* as last counted */
-    size_t fixed_bytes; /* without the list */
-    uint64_t serial;    /* differs from that of an earlier entry with the same name */
-    struct wk_buf list; /* the part of the value that grows */
-    uint64_t value[];   /* the part that does not, zeroed at first */
+    size_t bytes;           /* as last counted */
+    size_t fixed_bytes;     /* without the list and the shared part */
+    uint64_t serial;        /* differs from that of an earlier entry with the same name */
+    struct wk_buf list;     /* the part of the value that grows */
+    struct wk_blob *shared; /* a part that readers may hold on to; owned, or NULL */
+    uint64_t value[];       /* the part that does not grow, zeroed at first */
 };
 
 struct im_cache {

@@ -94,6 +94,13 @@ struct im_cached *im_summary_enter_account(struct im_slot *is, wkim_slice uid, s
                           k.rc == WKIM_OK ? value_bytes : 0);
 }
 
+/* All other names are longer. */
+struct im_cached *im_summary_enter_part(struct im_slot *is, uint64_t number, size_t value_bytes)
+{
+    return im_cache_enter(im_shard_of(is)->summaries, wk_slice(&number, sizeof(number)),
+                          value_bytes);
+}
+
 void im_summaries_reset(struct im_slot *is)
 {
     is->summaries.epoch = 0;

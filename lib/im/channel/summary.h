@@ -46,6 +46,8 @@ struct im_user_summary *im_user_summary_get(struct im_slot *is, struct im_summar
                                             bool add);
 /* im_cache_enter on im_shard.summaries, for the rows of a user (conversation/account.c). */
 struct im_cached *im_summary_enter_account(struct im_slot *is, wkim_slice uid, size_t value_bytes);
+/* The same for a further entry of an account, under a number from im_shard.summary_serial. */
+struct im_cached *im_summary_enter_part(struct im_slot *is, uint64_t number, size_t value_bytes);
 void im_summary_clear(struct im_slot *is, struct im_summary *s); /* and its users' */
 void im_summaries_reset(struct im_slot *is); /* drops all that is cached of the slot */
 

@@ -1,6 +1,7 @@
 /* Opens accounts.  Their rows share the cache of the channels' summaries, and apply keeps them
  * current there.  Of an account that is too large for that, the cache has the names and positions
- * of the newest rows, which are all that the first pages of a sync need. */
+ * of the newest rows, which are all that the first pages of a sync need, and the rows that its
+ * total counts (counted.c). */
 #include "im/conversation/account.h"
 #include "im/channel/cache.h"
 #include "im/channel/summary.h"
@@ -18,6 +19,7 @@
 struct cached {
     uint64_t version; /* changes with the rows; 0 in a new entry */
     uint64_t tidied_ms, newest_from;
+    uint64_t counted; /* the number of its copy in counted.c; 0: none */
     bool loaded, whole, indexed;
     bool tidied; /* the pass that began at tidied_ms has succeeded */
 };
@@ -143,7 +145,10 @@ void im_account_changed(struct im_slot *is, wkim_slice uid, const struct wk_chan
     }
     if (s)
         s->version = ++im_shard_of(is)->summary_serial;
+    const uint64_t counted = s ? s->counted : 0;
     im_cache_leave(im_shard_of(is)->summaries, e);
+    if (counted)
+        im_counted_changed(is, counted, key);
 }
 
 /* ---- tidying: one account at a time on a shard, in steps of IM_CONV_TIDY --------------------- */
@@ -424,6 +429,25 @@ void im_accounts_open(struct im_slot *is, struct wk_call *c, struct im_account *
     *o = (struct opening){ is, c, c->mark, accounts, n, partial, .opened = opened };
     c->mark = o;
     account_look_up_all(o);
+}
+
+void im_account_open_counted(struct im_account *a)
+{
+    struct im_shard *shard = im_shard_of(a->is);
+
+    if (a->whole || !a->indexed || a->wakes || !a->is->im->opt.summary_bytes)
+        return;
+    struct im_cached *e = im_summary_enter_account(a->is, a->uid, 0);
+    const uint64_t number = e ? account_cached(e)->counted : 0;
+    im_cache_leave(shard->summaries, e);
+    if (number && im_counted_open(&a->counted, a->is, number, &a->named))
+        return;
+    e = im_summary_enter_account(a->is, a->uid, 0);
+    const uint64_t next = ++shard->summary_serial;
+    if (e)
+        account_cached(e)->counted = next;
+    im_cache_leave(shard->summaries, e);
+    im_counted_begin(&a->counted, a->is, next);
 }
 
 void im_account_read(const struct im_account *a, struct wk_call *c, bool needs_store,

@@ -3,6 +3,7 @@
 #ifndef WK_IM_CONVERSATION_ACCOUNT_H
 #define WK_IM_CONVERSATION_ACCOUNT_H
 #include "cluster/scatter.h"
+#include "im/conversation/counted.h"
 #include "im/conversation/index.h"
 
 #define IM_ACCOUNT_SMALL 128  /* up to so many awake rows, none is made dormant */
@@ -23,7 +24,8 @@ struct im_account {
     /* Without `whole`: what IM_ORDER_NEWEST has from position `newest_from` up (0: not known). */
     struct wk_buf newest; /* (str name, uint64_t position)*, in no order */
     uint64_t newest_from;
-    struct wk_scatter *wakes; /* if a slot has failed to answer IM_WAKES; its rows are all read */
+    struct im_counted counted; /* of a total, without `whole` */
+    struct wk_scatter *wakes;  /* if a slot has failed to answer IM_WAKES; its rows are all read */
     /* What im_account_next selects: the rows from these positions up (0: none), and named ones. */
     uint64_t from[IM_ORDERS];
     struct wk_buf named; /* (str name)* */
@@ -37,6 +39,9 @@ struct im_account {
  * set, perhaps before it returns.  partial, for one account: a slot may fail. */
 void im_accounts_open(struct im_slot *is, struct wk_call *c, struct im_account *accounts, size_t *n,
                       bool partial, im_read_fn opened);
+/* For a total, before it reads an open account.  It selects IM_ORDER_CHANGED from IM_FRONT only,
+ * and calls im_counted_keep before im_account_fini. */
+void im_account_open_counted(struct im_account *a);
 /* Runs read(), on a reader thread if it needs the store, and then after(), also on failure. */
 void im_account_read(const struct im_account *a, struct wk_call *c, bool needs_store,
                      im_read_fn read, im_read_fn after);

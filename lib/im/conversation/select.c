@@ -13,7 +13,7 @@ struct selection {
     wkim_slice after;
     struct wk_buf names; /* (str)* */
     wkim_slice *sorted;  /* the same */
-    size_t n_sorted;
+    size_t n_sorted, n_done;
     bool more;
     uint64_t from; /* of the order that is being scanned */
     size_t found;  /* likewise */
@@ -24,6 +24,7 @@ void im_account_fini(struct im_account *a)
     wk_scatter_free(a->wakes);
     wk_buf_fini(&a->rows);
     wk_buf_fini(&a->newest);
+    im_counted_fini(&a->counted);
     wk_buf_fini(&a->named);
     wk_buf_fini(&a->after);
     *a = (struct im_account){ .uid = a->uid };
@@ -188,6 +189,13 @@ static bool select_has_room(struct selection *s, const struct wk_channel_key *ke
     return !s->more;
 }
 
+static int select_give(struct selection *s, const struct wk_channel_key *key,
+                       const struct wk_row_conversation *row)
+{
+    im_counted_add(&s->account->counted, key, row);
+    return s->each(s->arg, key, row);
+}
+
 static int select_offer(void *arg, const struct wk_channel_key *key,
                         const struct wk_row_conversation *row)
 {
@@ -195,7 +203,7 @@ static int select_offer(void *arg, const struct wk_channel_key *key,
 
     if (!select_wants(s, key, row))
         return 0;
-    return select_has_room(s, key) ? s->each(s->arg, key, row) : 1;
+    return select_has_room(s, key) ? select_give(s, key, row) : 1;
 }
 
 static int select_from_rows(struct selection *s)
@@ -218,24 +226,49 @@ static int select_from_rows(struct selection *s)
     return rc;
 }
 
-static int select_from_names(struct selection *s)
+/* Goes on with the sorted names up to `last`, or with all of them if that is NULL. */
+static int select_from_names(struct selection *s, const wkim_slice *last)
 {
     int rc = WKIM_OK;
 
-    for (size_t i = 0; rc == WKIM_OK && i < s->n_sorted; i++) {
-        const struct wk_channel_key key = im_conv_name_key(s->sorted[i]);
+    while (rc == WKIM_OK && s->n_done < s->n_sorted &&
+           (!last || wk_slice_cmp(s->sorted[s->n_done], *last) <= 0)) {
+        const wkim_slice name = s->sorted[s->n_done++];
+        const struct wk_channel_key key = im_conv_name_key(name);
         struct wk_row_conversation row;
-        if (wk_slice_cmp(s->sorted[i], s->after) <= 0)
+        if (wk_slice_cmp(name, s->after) <= 0)
             continue;
         if (!select_has_room(s, &key))
             break;
-        s->after = s->sorted[i];
+        s->after = name;
         rc = im_account_get(s->account, &key, &row);
         if (rc == WKIM_OK && select_wants(s, &key, &row))
-            rc = s->each(s->arg, &key, &row);
+            rc = select_give(s, &key, &row);
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     }
     return rc;
+}
+
+/* A named row comes from the store, in place of its copy. */
+static int select_from_counted(struct selection *s)
+{
+    struct im_counted *counted = &s->account->counted;
+    const struct wk_blob *rows = counted->rows;
+    struct wk_cursor c = wk_cursor(wk_slice(rows->p + counted->at, rows->n - counted->at));
+    struct wk_row_conversation row;
+    wkim_slice name;
+    int rc = WKIM_OK;
+
+    for (; im_account_row_next(&c, &name, &row); counted->at = rows->n - wk_cursor_left(&c)) {
+        const struct wk_channel_key key = im_conv_name_key(name);
+
+        rc = select_from_names(s, &name);
+        if (rc == WKIM_OK && wk_slice_cmp(name, s->after) > 0 && select_has_room(s, &key))
+            rc = s->each(s->arg, &key, &row);
+        if (rc != WKIM_OK || s->more)
+            return rc;
+    }
+    return select_from_names(s, NULL);
 }
 
 /* The front is sorted by name, so a scan of it alone can end early. */
@@ -275,10 +308,12 @@ int im_account_next(struct im_account *a, size_t max, wk_conversation_each each,
 {
     struct wk_buf after = a->after;
     struct selection s = { a, each, arg, max, .after = wk_buf_slice(&after) };
-    bool by_index = a->indexed && !a->whole && !a->wakes;
+    bool by_index = a->indexed && !a->whole && !a->wakes && !a->counted.rows;
     int rc = after.oom ? WKIM_ENOMEM : WKIM_OK;
 
     a->after = (struct wk_buf)WK_BUF_INIT;
+    if (!after.n)
+        im_counted_rewind(&a->counted);
     for (enum im_order o = 0; by_index && rc == WKIM_OK && o < IM_ORDERS; o++) {
         s.from = a->from[o];
         s.found = 0;
@@ -291,8 +326,11 @@ int im_account_next(struct im_account *a, size_t max, wk_conversation_each each,
     wk_buf_bytes(&s.names, a->named.p, a->named.n);
     if (rc == WKIM_OK)
         rc = select_sort(&s);
-    if (rc == WKIM_OK)
-        rc = by_index ? select_from_names(&s) : select_from_rows(&s);
+    if (rc == WKIM_OK && a->counted.rows)
+        rc = select_from_counted(&s);
+    else if (rc == WKIM_OK)
+        rc = by_index ? select_from_names(&s, NULL) : select_from_rows(&s);
+    a->counted.complete = rc == WKIM_OK && !s.more;
     if (!s.more)
         wk_buf_clear(&a->after);
     wk_free(s.sorted);

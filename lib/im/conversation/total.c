@@ -34,8 +34,10 @@ static struct total *total_of(struct im_conv_view *v)
 static void total_free(struct total *t)
 {
     im_conv_view_fini(&t->view);
-    for (size_t i = 0; i < t->n_accounts; i++)
+    for (size_t i = 0; i < t->n_accounts; i++) {
+        im_counted_keep(&t->accounts[i].counted, t->view.is);
         im_account_fini(&t->accounts[i]);
+    }
     im_counts_fini(&t->counts);
     wk_free(t);
 }
@@ -169,6 +171,15 @@ static void total_read_on(struct im_slot *is, struct wk_call *c)
     im_account_read(slowest, c, false, total_read, total_ask);
 }
 
+static void total_opened(struct im_slot *is, struct wk_call *c)
+{
+    struct total *t = c->mark;
+
+    for (size_t i = 0; c->code == WKIM_OK && i < t->n_open; i++)
+        im_account_open_counted(&t->accounts[i]);
+    total_read_on(is, c);
+}
+
 enum wk_call_result im_conv_unread_handle(struct im_slot *is, struct wk_call *c)
 {
     const bool by_view = im_level(is->im) < WK_LEVEL_4;
@@ -200,6 +211,6 @@ enum wk_call_result im_conv_unread_handle(struct im_slot *is, struct wk_call *c)
                                     .background = r.new_seq != 0,
                                     .done = total_counted };
     c->mark = t;
-    im_accounts_open(is, c, t->accounts, &t->n_open, false, total_read_on);
+    im_accounts_open(is, c, t->accounts, &t->n_open, false, total_opened);
     return WK_CALL_PENDING;
 }

@@ -6,11 +6,13 @@ import subprocess
 import sys
 import tempfile
 
-from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, V0_4, Case, go, long, run, srv, start, wkproto
+from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, V0_4, V0_7, Case, go, long, run, srv, start, wkproto
 
 # isort: split
 import client_api
 import frozen
+
+KEPT = {folder.name: folder for tree in (V0_7.tree, ROOT) for folder in sorted(tree.glob("test/abi/[0-9]*"))}  # by version
 
 
 class Programs(Case):
@@ -31,7 +33,7 @@ class Programs(Case):
         folders = list(self.old.tree.glob("test/abi/[0-9]*"))
         self.assertTrue(folders)
         for folder in folders:
-            run("diff", "-r", folder, ROOT / "test/abi" / folder.name)
+            run("diff", "-r", folder, KEPT[folder.name])
 
     def test_c_binaries(self):
         env = dict(os.environ, LD_LIBRARY_PATH=str(BUILD), LD_BIND_NOW="1")
@@ -55,8 +57,15 @@ class Programs(Case):
 class Frozen(Case):
     def test_the_frozen_abi_is_that_of_the_release(self):
         for release in NUMBERED[1:]:
-            self.assertEqual(frozen.declarations(ROOT / "test/abi" / release.version.rpartition(".")[0]).split(),
+            self.assertEqual(frozen.declarations(KEPT[release.version.rpartition(".")[0]]).split(),
                              frozen.declarations(release.tree / "include").split())
+
+    def test_the_abi_of_the_releases_that_only_git_has(self):
+        older = [folder for folder in KEPT.values() if folder.is_relative_to(V0_7.tree)]
+        self.assertEqual(len(older), 5)
+        for version in older:
+            self.assertEqual(frozen.difference(version, frozen.declarations(frozen.INCLUDE), self.folder, frozen.MAP.read_text()), "")
+            self.assertEqual(frozen.old_program(version, self.folder, BUILD), "")
 
 
 class ProgramsOfLevel3(Case):
@@ -80,8 +89,8 @@ class ProgramsOfLevel2(Case):
     test_c_binaries = Programs.test_c_binaries
 
     def test_a_moderator_of_any_release_refuses_edits(self):
-        for i, headers in enumerate(("test/abi/0.2", "test/abi/0.3", "test/abi/0.4", "include")):
-            run("cc", ROOT / "test/compat/edit_offers.c", "-I", ROOT / headers, "-o", self.folder / "edit",
+        for i, headers in enumerate((KEPT["0.2"], KEPT["0.3"], KEPT["0.4"], ROOT / "include")):
+            run("cc", ROOT / "test/compat/edit_offers.c", "-I", headers, "-o", self.folder / "edit",
                 "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
             self.assertEqual(run(self.folder / "edit", self.folder / str(i)).split()[-2:], ["1", "EDENIED"], headers)
 

@@ -62,8 +62,7 @@ size_t wk_json_extent(wkim_slice in);
 /* Append one compact object: answers (CONNACK, SENDACK, PONG, and DISCONNECT acknowledgement) with
  * id, notifications (RECV, EVENT, DISCONNECT) without.  WKIM_OK; WKIM_EUNSUPPORTED when the packet
  * has no JSON form; WKIM_ETOOBIG over WK_JSON_OUT_BYTES_MAX; WKIM_ENOMEM.  On failure nothing is
- * appended.  Every object begins with WK_JSON_FRAME_START. */
-#define WK_JSON_FRAME_START "{\"jsonrpc\":\"2.0\""
+ * appended. */
 int wk_json_encode(struct wk_buf *out, const struct wk_packet *p, bool has_id, wkim_slice id,
                    unsigned dialect);
 int wk_json_error(struct wk_buf *out, bool has_id, wkim_slice id, int32_t code, const char *text);

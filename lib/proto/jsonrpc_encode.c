@@ -183,7 +183,7 @@ static void encode_event_params(struct wk_buf *out, const struct wk_event *e, ui
 
 static void encode_open_message(struct wk_buf *out, bool has_id, wkim_slice id)
 {
-    wk_buf_lit(out, WK_JSON_FRAME_START);
+    wk_buf_lit(out, "{\"jsonrpc\":\"2.0\"");
     if (has_id && id.n)
         encode_member_text(out, "id", id);
 }

@@ -6,7 +6,6 @@
 
 enum { VERDICT_NONE, VERDICT_OBJECT, VERDICT_OTHER }; /* of wk_session_recv_copy */
 enum { LENGTH_MARK = 0, LENGTH_BYTES = 1 + sizeof(uint32_t) };
-_Static_assert(LENGTH_BYTES < sizeof(WK_JSON_FRAME_START), "a length covers only known bytes");
 
 /* ---- queue ----------------------------------------------------------------------------------- */
 
@@ -45,24 +44,35 @@ int wk_session_queue_check(struct wk_session *s)
     return WKIM_EBUSY;
 }
 
-/* Scanning for the end of a frame would read an object payload again for each copy.  So while such
- * a frame waits, its length stands in place of its first bytes, which are always the same. */
-static void outbound_note_length(struct wk_session *s, size_t start)
+/* Scanning for the end of a frame would read an object payload again for each copy.  So in the
+ * queue, such a frame follows its length, which is not sent. */
+static int outbound_encode_with_length(struct wk_session *s, const struct wk_packet *p, bool has_id,
+                                       wkim_slice id, unsigned dialect)
 {
-    const uint32_t n = (uint32_t)(s->out.n - start);
+    const size_t start = s->out.n;
 
-    s->out.p[start] = LENGTH_MARK;
+    wk_buf_u8(&s->out, LENGTH_MARK);
+    wk_buf_u32(&s->out, 0);
+    const int rc = s->out.oom ? WKIM_ENOMEM : wk_json_encode(&s->out, p, has_id, id, dialect);
+    if (rc != WKIM_OK) {
+        s->out.n = start;
+        s->out.oom = false;
+        return rc;
+    }
+    const uint32_t n = (uint32_t)(s->out.n - start - LENGTH_BYTES);
     memcpy(s->out.p + start + 1, &n, sizeof(n));
+    return WKIM_OK;
 }
 
-static size_t outbound_take_json_length(struct wk_session *s, wkim_slice rest)
+static size_t outbound_take_json_length(struct wk_session *s)
 {
+    const wkim_slice rest = wk_session_out(s);
     uint32_t n;
 
     if (rest.p[0] != LENGTH_MARK)
         return wk_json_extent(rest);
     memcpy(&n, rest.p + 1, sizeof(n));
-    memcpy(s->out.p + s->out_head, WK_JSON_FRAME_START, LENGTH_BYTES);
+    s->out_head += LENGTH_BYTES;
     return n;
 }
 
@@ -73,16 +83,22 @@ static int outbound_queue(struct wk_session *s, const struct wk_packet *p, bool 
         return WKIM_ESTOPPED;
     wk_session_out_make_room(s);
     const size_t start = s->out.n;
-    const int rc = s->wire == WK_WIRE_JSON ? wk_json_encode(&s->out, p, has_id, id, dialect)
-                                           : wk_packet_encode(&s->out, p, s->version);
+    const bool has_length =
+        s->wire == WK_WIRE_JSON && s->framed && dialect & WK_JSON_OBJECT_PAYLOAD;
+    int rc;
+
+    if (has_length)
+        rc = outbound_encode_with_length(s, p, has_id, id, dialect);
+    else if (s->wire == WK_WIRE_JSON)
+        rc = wk_json_encode(&s->out, p, has_id, id, dialect);
+    else
+        rc = wk_packet_encode(&s->out, p, s->version);
     if (rc && s->out.n == s->out_head)
         outbound_out_release(s);
     if (rc)
         return rc;
-    if (s->framed && dialect & WK_JSON_OBJECT_PAYLOAD)
-        outbound_note_length(s, start);
     s->idle = p->type == WK_PACKET_CONNACK || p->type == WK_PACKET_PONG;
-    wk_session_count_out(s, p->type, s->out.n - start);
+    wk_session_count_out(s, p->type, s->out.n - start - (has_length ? LENGTH_BYTES : 0));
     return wk_session_queue_check(s);
 }
 
@@ -99,10 +115,9 @@ int wk_session_next_frame(struct wk_session *s, wkim_slice *frame)
         *frame = rest;
         return 0;
     }
-    const size_t n =
-        s->wire == WK_WIRE_JSON ? outbound_take_json_length(s, rest) : wk_frame_extent(rest);
-    WK_ASSERT(n > 0 && n <= rest.n);
-    *frame = wk_slice(rest.p, n);
+    const size_t n = s->wire == WK_WIRE_JSON ? outbound_take_json_length(s) : wk_frame_extent(rest);
+    WK_ASSERT(n > 0 && n <= s->out.n - s->out_head);
+    *frame = wk_slice(s->out.p + s->out_head, n);
     s->out_head += n;
     return 1;
 }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "log_line.h"
+#include "server.h"
 #include "process.h"
 
 #define LINE_BYTES_MAX 8192
@@ -142,7 +143,7 @@ static void *file_writer_main(void *arg)
     sigset_t for_main; /* The main thread changes the handlers of these without a lock. */
 
     (void)sigemptyset(&for_main);
-    for (const int *n = (const int[]){SIGTERM, SIGINT, SIGHUP, SIGUSR1, 0}; *n; n++)
+    for (const int *n = (const int[]){WK_SIGNALS, 0}; *n; n++)
         (void)sigaddset(&for_main, *n);
     (void)pthread_sigmask(SIG_BLOCK, &for_main, NULL);
     (void)pthread_setname_np(pthread_self(), "wk-text-log");

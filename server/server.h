@@ -76,6 +76,7 @@ int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_no
 int wk_restore_online(const wkim_config *cfg, const struct wk_options *o);
 
 /* signals.c */
+#define WK_SIGNALS SIGTERM, SIGINT, SIGHUP, SIGUSR1 /* those that the main thread handles */
 int wk_signals_start(struct server *s);
 void wk_signals_stop(struct server *s);
 /* Whether SIGTERM or SIGINT has arrived, even if the main loop has not run since.  Any thread. */

@@ -87,7 +87,7 @@ static void signal_on_stats(evutil_socket_t number, short what, void *user)
 
 int wk_signals_start(struct server *s)
 {
-    static const int numbers[4] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1};
+    static const int numbers[4] = {WK_SIGNALS};
     const event_callback_fn calls[4] = { signal_on_stop, signal_on_stop, signal_on_reload,
                                          signal_on_stats };
 

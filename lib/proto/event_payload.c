@@ -1,8 +1,9 @@
 #include "proto/event_payload.h"
 #include <jansson.h>
-#include <stdlib.h>
 #include "base/json.h"
 #include "base/error.h"
+#include "proto/json_check.h"
+#include "proto/json_text.h"
 
 #define ESCAPE_BYTES 6 /* \uXXXX */
 enum { FIRST_HALF = 0xd800, SECOND_HALF = 0xdc00 };
@@ -155,20 +156,6 @@ int wk_event_payload_mend_end(struct wk_event_payload *p, wkim_slice *json, stru
 
 /* ---- halves of UTF-16 pairs ------------------------------------------------------------------ */
 
-static bool payload_is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
-static wkim_slice payload_trimmed(const uint8_t *from, const uint8_t *to)
-{
-    while (from < to && payload_is_blank(*from))
-        from++;
-    while (from < to && payload_is_blank(to[-1]))
-        to--;
-    return wk_slice(from, (size_t)(to - from));
-}
-
 wkim_slice wk_event_payload_source(wkim_slice object, const char *name)
 {
     wkim_slice found = WK_LIT(""), string = WK_LIT("");
@@ -185,7 +172,7 @@ wkim_slice wk_event_payload_source(wkim_slice object, const char *name)
         } else if (depth == 1 && *p == ':' && wk_slice_eq(string, wk_str(name))) {
             value = p + 1;
         } else if (depth == 1 && value && (*p == ',' || *p == '}')) {
-            found = payload_trimmed(value, p); /* of equal keys, the parser takes the last too */
+            found = wk_json_trim(wk_slice(value, (size_t)(p - value))); /* the last key counts */
             value = NULL;
         }
         depth += *p == '{' || *p == '[';
@@ -197,15 +184,13 @@ wkim_slice wk_event_payload_source(wkim_slice object, const char *name)
 /* The unit of the escape \uXXXX at this place in a string, if it is a half of the given kind. */
 static uint16_t payload_half_at(wkim_slice string, size_t at, unsigned kind)
 {
-    char digits[5] = "";
     size_t backslashes = 0;
 
     while (backslashes <= at && string.p[at - backslashes] == '\\')
         backslashes++;
-    if (backslashes % 2 == 0 || string.p[at + 1] != 'u')
+    if (backslashes % 2 == 0)
         return 0;
-    memcpy(digits, string.p + at + 2, 4);
-    const unsigned long unit = strtoul(digits, NULL, 16);
+    const unsigned unit = (unsigned)wk_json_escaped_unit(string.p + at, string.p + string.n);
     return (unit & 0xfc00) == kind ? (uint16_t)unit : 0;
 }
 

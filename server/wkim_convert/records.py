@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from wkim_from_v3.bundle import GROUP, PERSON, RED_DOT
+
 from . import attachments
 from .account import Account, quoted
 from .attachments import Attachment
@@ -19,8 +21,7 @@ from .history import MEMBER, OWNER, History, describe
 
 Record = dict[str, Any]
 
-PERSON, GROUP = 1, 2
-RED_DOT, HAS_TOPIC = 2, 8
+HAS_TOPIC = 8
 CHOSEN_NAME, CHOSEN_AVATAR = 1, 2
 ID_EPOCH_MS, ID_TIME_SHIFT = 1288834974657, 22
 PINS_MAX, ROLES_BYTES_MAX = 20, 256 << 10

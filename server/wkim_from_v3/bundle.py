@@ -14,6 +14,8 @@ from pathlib import Path
 from typing import Any
 
 INDEX, RECORDS = "index.db", "records.jsonl.gz"
+PERSON, GROUP = 1, 2  # types of channels
+RED_DOT, SYNC_ONCE = 2, 4  # flags of messages
 
 
 @contextlib.contextmanager

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from .bundle import PERSON
 from .exports import (
     BINDINGS,
     CHANNELS,
@@ -17,7 +18,6 @@ from .exports import (
     COMMANDS,
     EDITS,
     LATEST,
-    PERSON,
     TASKS,
     Channel,
     Exports,

@@ -21,7 +21,6 @@ from .report import Report
 Row = dict[str, Any]
 Channel = tuple[str, int]
 
-PERSON, GROUP = 1, 2
 COMMANDS = "____cmd"
 USERS, DEVICES, CHANNELS, SUBSCRIBERS = "meta.users", "meta.devices", "meta.channels", "meta.subscribers"
 CHATS, BINDINGS = "meta.user_channel_memberships", "meta.user_cmd_channel_memberships"

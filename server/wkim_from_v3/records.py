@@ -8,6 +8,7 @@ import itertools
 from collections.abc import Iterator
 from typing import Any
 
+from .bundle import GROUP, PERSON, RED_DOT, SYNC_ONCE
 from .exports import (
     BINDINGS,
     CHANNELS,
@@ -16,8 +17,6 @@ from .exports import (
     DEVICES,
     EDITS,
     FLAGS,
-    GROUP,
-    PERSON,
     SUBSCRIBERS,
     TASKS,
     USERS,
@@ -29,7 +28,6 @@ from .exports import (
     number,
 )
 
-RED_DOT, SYNC_ONCE = 2, 4
 LISTS, SYSTEM_UIDS = "__wk_internal_memberlist__/", "__wk_internal_system_uids__"
 LIST_NAMES = {"allow": "allow", "deny": "deny", "temp": "subscriber"}
 

@@ -408,6 +408,14 @@ static bool has_leader(struct nodes *n, void *arg)
     return nodes_leader(n, *(uint32_t *)arg) >= 0;
 }
 
+void nodes_hand_over(struct nodes *n, int leader, uint32_t slot)
+{
+    struct wk_slot *s = wk_cluster_slot(n->node[leader].cluster, slot);
+
+    (void)cl_poll(&n->node[leader], wk_slot_shard(s)->index); /* its shard is this thread */
+    (void)wk_slot_hand_over(s, 0);
+}
+
 int nodes_wait_leader(struct nodes *n, uint32_t slot)
 {
     nodes_until(n, has_leader, &slot);

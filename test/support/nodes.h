@@ -73,6 +73,7 @@ void nodes_even(struct nodes *n);
 
 int nodes_leader(struct nodes *n, uint32_t slot); /* the node that serves it; -1: none */
 int nodes_wait_leader(struct nodes *n, uint32_t slot); /* until there is one */
+void nodes_hand_over(struct nodes *n, int leader, uint32_t slot); /* to any other voter */
 /* Asks a node.  Waits. */
 struct cl_answer nodes_do(struct nodes *n, unsigned node, uint16_t op, uint32_t slot,
                           struct wk_buf *in_take);

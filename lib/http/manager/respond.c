@@ -8,11 +8,6 @@ void wk_doc_write(struct wk_jsonbuf *b, const json_t *value)
     wk_json_dump(&b->buf, value, JSON_REAL_PRECISION(15));
 }
 
-json_t *wk_doc_id(uint64_t id)
-{
-    return json_sprintf("%llu", (unsigned long long)id);
-}
-
 json_t *wk_doc_error(const char *code, const char *message)
 {
     return json_pack("{s:{s:s, s:o}}", "error", "code", code, "message",

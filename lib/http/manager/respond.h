@@ -25,7 +25,6 @@ struct wk_respond_page {
 bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out); /* false: answered */
 
 json_t *wk_doc_error(const char *code, const char *message);
-json_t *wk_doc_id(uint64_t id); /* a string, since JavaScript would round the number */
 void wk_doc_write(struct wk_jsonbuf *b, const json_t *value);
 
 #endif

@@ -117,16 +117,6 @@ static void it_is_offline_if_its_node_falls_silent_again(void **state)
     assert_int_equal(im_written_receipt(is, l, stored_ms, true), IM_RECEIPT_MISSED);
 }
 
-static void hand_over_some_slot(void)
-{
-    const uint32_t slot = (uint32_t)wk_rng_below(&n.rng, n.node[0].opt.slots);
-    const unsigned node = (unsigned)nodes_wait_leader(&n, slot);
-    struct wk_slot *s = wk_cluster_slot(n.node[node].cluster, slot);
-
-    (void)cl_poll(&n.node[node], wk_slot_shard(s)->index); /* its shard is this thread */
-    (void)wk_slot_hand_over(s, 0);
-}
-
 static void nobody_is_offline_while_leaders_change(void **state)
 {
     static const char *const uids[] = { "b", "c", "d" };
@@ -137,8 +127,11 @@ static void nobody_is_offline_while_leaders_change(void **state)
         assert_int_equal(log_in(i, &conns[i], uids[i]), OK);
     n.delay_ms = 30;
     for (unsigned i = 0; i < 90; i++) {
-        if (i % 4 == 0)
-            hand_over_some_slot();
+        if (i % 4 == 0) {
+            const uint32_t slot = (uint32_t)wk_rng_below(&n.rng, n.node[0].opt.slots);
+
+            nodes_hand_over(&n, nodes_wait_leader(&n, slot), slot);
+        }
         assert_true(say(i / 3 % 3, "a", PERSON, uids[i % 3], "m"));
     }
     nodes_pass(&n, 6000);

@@ -178,11 +178,8 @@ static void hand_over(void)
     const uint32_t slot = (uint32_t)wk_rng_below(&n.rng, n.node[0].opt.slots);
     const int leader = nodes_leader(&n, slot);
 
-    if (leader >= 0) {
-        struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, slot);
-        (void)cl_poll(&n.node[leader], wk_slot_shard(s)->index); /* its shard is this thread */
-        (void)wk_slot_hand_over(s, 0);
-    }
+    if (leader >= 0)
+        nodes_hand_over(&n, leader, slot);
     go_on();
 }
 

@@ -137,11 +137,7 @@ static uint64_t notify(const char *group)
 
 static void hand_over(uint32_t slot)
 {
-    const int leader = nodes_wait_leader(&n, slot);
-    struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, slot);
-
-    (void)cl_poll(&n.node[leader], wk_slot_shard(s)->index); /* its shard is this thread */
-    (void)wk_slot_hand_over(s, 0);
+    nodes_hand_over(&n, nodes_wait_leader(&n, slot), slot);
     nodes_pass(&n, 3000);
 }
 

@@ -9,6 +9,7 @@ import { describe, references, TEXT } from './content.js';
 
 const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
+const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.
 const CACHE = cache(indexedDb());
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
@@ -102,10 +103,11 @@ export class Link {
 
   start() {
     const { tell } = this;
-    const chat = this.chat = install(sdk, { ...this.options, fetch: (url, init) => this.fetch(url, init),
+    const chat = this.chat = install(sdk, { ...this.options, previewBytes: PREVIEW_BYTES, fetch: (url, init) => this.fetch(url, init),
       ...!this.options.visitor && { cache: CACHE, store: sessionStorage } }); // An earlier version left its unsent messages there.
     this.follow(chat.observe.connection(), (link) => this.changed(link));
     this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
+    this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));
     chat.on('synced', tell.onSynced);
     chat.on('error', tell.onProblem);
     chat.on('profile', ({ channel, ...profile }) => tell.onProfile(chatOf(channel), profile));
@@ -157,7 +159,7 @@ export class Link {
 
   // A message stays one object for as long as the timeline holds it. The window is several screens high.
   timeline(c, options, onChange) {
-    const timeline = this.chat.timeline(channelOf(c), { maxMessages: Math.max(180, Math.ceil(innerHeight / 8)),
+    const timeline = this.chat.timeline(channelOf(c), { maxMessages: Math.max(180, Math.ceil(innerHeight / 8)), pageBytes: PAGE_BYTES,
       ...c.type === ROOM && { at: 'newest', hideBlocked: true }, ...options });
     let known = new Map();
     const stop = timeline.subscribe(() => {
@@ -168,8 +170,8 @@ export class Link {
       }));
       onChange([...known.values()], view);
     });
-    const { jump, older, newer, seen } = timeline;
-    return { jump, older, newer, seen, stop };
+    const { jump, older, newer, markSeen } = timeline;
+    return { jump, older, newer, markSeen, stop };
   }
 
   async search(text, page) {

@@ -95,7 +95,7 @@ const HUES = [4, 26, 140, 178, 208, 232, 262, 292, 330];
 // A stable colour per id.
 export function tint(el, id) {
   let hash = 0;
-  for (const c of id) hash = (hash * 31 + c.codePointAt(0)) >>> 0;
+  for (const c of id) hash = (hash * 89 + c.codePointAt(0)) >>> 0;
   el.style.setProperty('--hue', String(HUES[hash % HUES.length]));
   return el;
 }

@@ -23,8 +23,9 @@ export function emojiDialog(anchor: Element, onPick: (emoji: string) => void): v
     dialog.close();
     if (detail.unicode) onPick(detail.unicode);
   });
-  // A phone's keyboard would cover the emoji.
-  if (!matchMedia('(max-width: 720px)').matches) requestAnimationFrame(() => picker.shadowRoot?.querySelector('input')?.focus());
+  // The search field does not get the focus on a phone, whose keyboard would cover the emoji.
+  dialog.tabIndex = -1;
+  (matchMedia('(max-width: 720px)').matches ? dialog : picker.shadowRoot?.querySelector('input'))?.focus();
 }
 
 /** The picker remembers which emoji were chosen, and would show them to the next user. */

@@ -4,6 +4,7 @@ import { reasonText, t } from './i18n.js';
 
 const BANNED = 19;
 const KICKED = 12;
+const TOO_MANY = 22;
 
 // Why the session is over; '': it is not. All kicks have one reason code, so the server's words tell them apart.
 export function endText({ state, reason = 0, text = '' }) {
@@ -15,10 +16,16 @@ export function endText({ state, reason = 0, text = '' }) {
   return t(state, { why: reasonText(reason) });
 }
 
+// Why the server has refused the connection for now; '': it has not.
+function delayText({ reason }) {
+  if (!reason) return '';
+  return reason === TOO_MANY ? t('tooManyConnections') : t('failed', { why: reasonText(reason) });
+}
+
 function textOf(link, deadline, waiting) {
   switch (link.state) {
     case 'online': return t('online');
-    case 'waiting': return t(waiting, { s: Math.max(0, Math.ceil((deadline - Date.now()) / 1000)) });
+    case 'waiting': return delayText(link) || t(waiting, { s: Math.max(0, Math.ceil((deadline - Date.now()) / 1000)) });
     default: return endText(link) || t('connecting');
   }
 }
@@ -37,6 +44,7 @@ export function linkLine(store, onSignInAgain, waiting = 'waiting') {
   const draw = () => {
     const { state } = store.link;
     line.dataset.state = state;
+    line.classList.toggle('refused', Boolean(store.link.reason));
     line.title = text.textContent = textOf(store.link, deadline, waiting);
     again.hidden = !['waiting', 'kicked', 'failed'].includes(state);
     again.textContent = state === 'waiting' ? t('retryNow') : t('signInAgain');
@@ -53,5 +61,5 @@ export function linkLine(store, onSignInAgain, waiting = 'waiting') {
 
 // For who listens: once per change, not with every second of a countdown.
 export function linkSpoken(link) {
-  return link.state === 'waiting' ? t('lost') : textOf(link, 0);
+  return link.state === 'waiting' ? delayText(link) || t('lost') : textOf(link, 0);
 }

@@ -1,11 +1,11 @@
-// The scrolling list of a chat's timeline. It keeps the reader's place, asks for pages, and reports what is on the screen.
+// The scrolling list of a chat's timeline. It keeps the reader's place, asks for pages, and has the adapter mark what is on the screen.
 import { errorText } from './api.js';
 import { idIn, toolButton } from './controls.js';
 import { batched, h, icon, place, setText } from './dom.js';
 import { dayText, t } from './i18n.js';
 import { type Keys, listKeys } from './keys.js';
 import { messageRow } from './message.js';
-import type { Chat, Message, OpenChat, Place, Store, View } from './model.js';
+import type { Chat, Message, OpenChat, Place, Shown, Store, View } from './model.js';
 import { sawReply, threadLine } from './replies.js';
 
 const TOGETHER_S = 300; // Messages of one sender closer than this form a block.
@@ -42,6 +42,9 @@ export class Log {
   private top = 0;
   private paging = true;
   private frame = 0;
+  /** The messages that were last on the screen, in order. */
+  private shown: Shown[] = [];
+  private stopMarking?: () => void;
 
   constructor(private readonly store: Store, private readonly c: Chat, private readonly onOpen: OpenChat, private readonly help: View) {
     this.scroller = h('div', { class: 'scroller', tabindex: 0, role: 'log', 'aria-label': t('messageList'), onscroll: () => this.look() },
@@ -56,7 +59,7 @@ export class Log {
     this.resized.observe(this.scroller);
   }
 
-  /** Acts on what the next frame shows. A hidden tab has no frames, and so reads nothing. */
+  /** Acts on what the next frame shows. */
   look(): void {
     this.frame ||= requestAnimationFrame(() => {
       this.frame = 0;
@@ -73,6 +76,19 @@ export class Log {
     cancelAnimationFrame(this.frame);
     this.resized.disconnect();
     this.keys.stop();
+    this.mark(false);
+  }
+
+  private mark(on: boolean): void {
+    if (on) {
+      this.stopMarking ??= this.c.timeline?.markSeen(this.list, (messages) => {
+        this.shown = messages;
+        if (this.store.shows(this.c)) this.inspect();
+      });
+    } else {
+      this.stopMarking?.();
+      [this.stopMarking, this.shown] = [undefined, []];
+    }
   }
 
   private jump(at: Place): void {
@@ -150,6 +166,7 @@ export class Log {
     this.paging = Boolean(c.view.loading);
     this.atEnd = this.complete && this.below < NEAR_PX;
     this.top = scroller.scrollTop;
+    this.mark(!c.target); // Until the list has reached its target, it shows messages only in passing.
     this.look();
   }
 
@@ -172,20 +189,18 @@ export class Log {
       scroller.scrollTop = divider.offsetTop - MARGIN_PX;
     } else {
       scroller.scrollTop = scroller.scrollHeight;
-      c.seen = Math.max(0, ...c.messages.map(({ seq }) => seq));
+      c.seen = Math.max(0, ...c.messages.map(({ seq, from }) => (from === this.store.uid ? 0 : seq)));
     }
   }
 
   private inspect(): void {
-    const { store, c, c: { view, timeline } } = this;
+    const { store, shown, c, c: { view, timeline } } = this;
     this.measure();
-    // On a phone, the panel covers the chat.
-    if (!c.target && !document.hidden && getComputedStyle(this.scroller).visibility === 'visible') {
-      const seqs = this.inView().map(({ m }) => m.seq).filter(Boolean);
-      if (seqs.includes(c.mention)) store.sawMention(c);
-      if (seqs.length) store.saw(c, Math.max(...seqs), Math.min(...seqs));
-      sawReply(store, c, Math.max(0, ...seqs));
-    }
+    // The user's own message can be stored before those that it has to follow are loaded, and says nothing about them.
+    const theirs = shown.filter(({ send }) => !send).pop();
+    if (shown.some(({ messageSeq }) => messageSeq === c.mention)) store.sawMention(c);
+    if (theirs) store.saw(c, theirs.messageSeq);
+    if (shown.length) sawReply(store, c, shown[shown.length - 1].messageSeq);
     this.toMention.hidden = !c.mention || !c.loaded;
     this.toEnd.hidden = this.atEnd;
     setText(this.endText, t(c.unread ? 'toEnd' : 'toLatest'));

@@ -96,6 +96,12 @@ export interface Message {
   mentionLine?: boolean;
 }
 
+/** The adapter's message, as `markSeen` reports it. */
+export interface Shown {
+  messageSeq: number;
+  send: boolean;
+}
+
 export type Place = 'unread' | 'newest' | number;
 
 export interface Chat {
@@ -114,7 +120,11 @@ export interface Chat {
   /** The chat of a thread. */
   chat?: Chat;
   openThread?: Chat;
-  timeline?: { older(): Promise<void>; newer(): Promise<void> };
+  timeline?: {
+    older(): Promise<void>;
+    newer(): Promise<void>;
+    markSeen(list: Element, onShown: (messages: Shown[]) => void): () => void;
+  };
   /** The rest of the timeline's snapshot. */
   view: { hasOlder?: boolean; hasNewer?: boolean; firstUnread?: number; loading?: string; error?: unknown; cached?: boolean };
   loaded: boolean;

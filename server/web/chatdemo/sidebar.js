@@ -13,6 +13,7 @@ import { toolButtons } from './tools.js';
 
 function digest(store, c) {
   const m = c.last;
+  if (c.failed) return t('someNotSent');
   if (c.type === ROOM) return t('room');
   if (!m) return c.id === store.robot ? t('robotDigest') : t(c.outside ? 'notMember' : 'noMessages');
   if (m.recalled) return t('recalled', { name: nameOf(store, m.from) });
@@ -45,6 +46,7 @@ function rowOf(store, c, onOpen) {
       setText(handle, c.type === PERSON ? handleOf(store, c.id) : '');
       setText(last, typingText(store, c) || digest(store, c));
       last.classList.toggle('typing', c.typing.length > 0);
+      last.classList.toggle('failed', Boolean(c.failed));
       mention.hidden = !c.mention;
       badge.textContent = c.unread > 99 ? '99+' : String(c.unread || '');
       badge.setAttribute('aria-label', c.unread ? t('unreadCount', { n: c.unread }) : '');

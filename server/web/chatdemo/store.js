@@ -41,6 +41,7 @@ export class Store extends EventTarget {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
+      onFailed: (chats) => this.markFailed(chats),
       onMessage: (m) => this.received(m),
       onUpdate: (update) => {
         const c = this.conversations.get(keyOf(update.id, update.type));
@@ -135,9 +136,21 @@ export class Store extends EventTarget {
     if (!stays || !c.mention) c.mention = mention > c.mentionSeen ? mention : 0;
     if (c === this.open && c.type === GROUP && removed !== Boolean(c.outside)) this.directory.refresh(c);
     c.removed = removed;
-    if (removed && c !== this.open) this.conversations.delete(c.key);
+    if (removed && c !== this.open && !c.failed) this.conversations.delete(c.key);
     if (c === this.open && last?.seq && last.seq === c.seen && !c.mention && !document.hidden) c.unread = 0; // The server hears of it shortly.
     this.emit('list');
+  }
+
+  // A chat with a failed message is listed, even if the user has left it, until that message is sent or deleted.
+  markFailed(chats) {
+    const failing = new Set(chats.map(({ id, type }) => this.conversation(id, type)));
+    for (const c of this.conversations.values()) {
+      if (failing.has(c) === Boolean(c.failed)) continue;
+      c.failed = failing.has(c);
+      if (c.type === GROUP) c.removed ??= true;
+      if (c.removed && !c.failed && c !== this.open) this.conversations.delete(c.key);
+      this.emit('list');
+    }
   }
 
   groupRead(c) {
@@ -215,8 +228,10 @@ export class Store extends EventTarget {
 
   // at: 'unread', 'newest' or a message_seq
   jump(c, at) {
-    c.target = at;
-    c.timeline?.jump(at);
+    // Offline, the newest message is the last one here.  A jump would wait for the connection, and pass over all that came meanwhile.
+    const onlyScrolls = at === 'newest' && this.link.state !== 'online' && !c.view.hasNewer;
+    if (!onlyScrolls) c.timeline?.jump(at);
+    c.target = onlyScrolls && !c.loaded ? 'unread' : at;
     this.emit('messages', c);
   }
 
@@ -228,11 +243,10 @@ export class Store extends EventTarget {
     else onOpen(c.id, c.type);
   }
 
-  // first, seq: the first and the last message on the screen
-  saw(c, seq, first) {
-    c.timeline.seen(seq, first);
+  // seq: the last message of somebody else on the screen.  The server hears of it shortly, and the badge does not wait for that.
+  saw(c, seq) {
     c.seen = Math.max(c.seen, seq);
-    if (!c.unread || c.mention || seq < this.newestSeq(c)) return;
+    if (!c.unread || c.mention || c.view.hasNewer || seq < this.newestSeq(c)) return;
     c.unread = 0;
     this.emit('list');
   }
@@ -263,7 +277,7 @@ export class Store extends EventTarget {
   close() {
     if (this.open?.type === ROOM) this.live.leave(this.open);
     if (this.open) this.open.target = undefined;
-    if (this.open?.removed) this.conversations.delete(this.open.key);
+    if (this.open?.removed && !this.open.failed) this.conversations.delete(this.open.key);
     this.open = null;
     this.emit('list');
   }

@@ -142,6 +142,7 @@ export const TEXTS = {
     newReplies: 'New', hiddenRoot: 'Replies to a hidden message',
     emoji: 'Emoji', moreEmoji: 'More emoji', staySignedIn: 'Stay signed in on this device',
     developmentServer: 'This is a development server. Anybody can sign in under any name.',
+    someNotSent: 'A message was not sent', tooManyConnections: 'Too many connections. Close another tab or device.',
   },
   zh: {
     title: 'libwkim 聊天',
@@ -270,6 +271,7 @@ export const TEXTS = {
     newReplies: '新回复', hiddenRoot: '对一条已隐藏消息的回复',
     emoji: '表情', moreEmoji: '更多表情', staySignedIn: '在此设备上保持登录',
     developmentServer: '这是开发服务器，任何人都可以用任意名字登录。',
+    someNotSent: '有消息未发送', tooManyConnections: '连接过多，请关闭其他标签页或设备。',
   },
 };
 

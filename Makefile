@@ -83,7 +83,7 @@ DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_RUST = $(if $(shell PATH=$$PATH:$$HOME/.cargo/bin cargo -V 2>/dev/null | awk -F. '$$2 >= 86'),,cargo-web)
 DEPS_GUIDES := systemd-container
 DEPS_FUZZ := clang libclang-rt-dev
-DEPS_BROWSER := $(if $(CHROMIUM),,chromium) iproute2
+DEPS_BROWSER := $(if $(CHROMIUM),,chromium) iproute2 fonts-noto-color-emoji
 DEPS_PERF := redis-server redis-tools wrk python3
 
 .PHONY: all lib server load run check test sanitized integration browser bare sim asan ubsan tsan abi perf flood fault nemesis large-group soak install install-lib install-server uninstall dist wheel web deps lint clean help tidy examples
@@ -404,7 +404,7 @@ nodes: all ## clients and calls spread over three nodes, of which some are kille
 
 browser: all web ## the demo page in a real browser
 	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB))
-	@sh test/suites.sh "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh"
+	@sh test/suites.sh "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" "sh test/network.sh sh test/browser/dev.sh"
 
 RELEASE ?= trixie
 bare: ## the README's lines in a fresh Debian (root, debootstrap; RELEASE=bookworm|trixie)

@@ -34,7 +34,8 @@ async function markdown({ server, ann, world }) {
 
 async function emoji({ ann, world }) {
   const pick = async (query, character) => {
-    await ann.fill('emoji-picker #search', query);
+    await ann.waitForSelector('emoji-picker #search:focus');
+    await ann.keyboard.type(query);
     await ann.locator('emoji-picker #search-results').getByText(character, { exact: true }).click();
   };
   await ann.fill('#compose', 'Go !');
@@ -104,7 +105,11 @@ async function staying({ server, open }) {
   const second = await open(server.demo);
   await online(second);
   assert.equal(await second.textContent('#me'), 'cem');
-  await Promise.all([first.close(), second.close()]);
+  const third = await open(server.demo);
+  await eventually(() => third.textContent('.me .link-text'), TEXTS.en.tooManyConnections);
+  await first.close();
+  await online(third);
+  await Promise.all([second.close(), third.close()]);
   const later = await open('about:blank');
   await later.clock.setFixedTime(Date.now() + 31 * 86_400_000);
   await later.goto(server.demo);
@@ -115,7 +120,7 @@ async function staying({ server, open }) {
 export const writing = {
   async blanks_markdown_emoji_years_and_new_tabs(world) {
     const context = await world.context.browser().newContext({ viewport: { width: 1180, height: 760 }, locale: 'en-US' });
-    const server = await demoServer({ defaults: undefined });
+    const server = await demoServer({ defaults: undefined, limits: { maxConnectionsPerUser: 2 } });
     const problems = [];
     const open = async (url) => {
       const page = await context.newPage();

@@ -1,4 +1,4 @@
-import { StrictMode, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react';
+import { StrictMode, useEffect, useMemo, useState, useSyncExternalStore } from 'react';
 import { createRoot } from 'react-dom/client';
 import { install } from 'wkim-client';
 import { cache } from 'wkim-client/cache';
@@ -9,6 +9,7 @@ import * as sdk from 'wukongimjssdk';
 
 const CLIENT_API = 'http://127.0.0.1:5400';
 const CACHE = cache(indexedDb());
+const REASONS = { 2: 'wrong token', 22: 'too many tabs or devices' };
 
 /** @type {<T>(observable: Observable<T>) => T} */
 const useSnapshot = ({ subscribe, getSnapshot }) => useSyncExternalStore(subscribe, getSnapshot);
@@ -26,31 +27,39 @@ function Members({ chat, channel }) {
   return info && <p>{info.member_count} members: {members.map(({ uid, profile }) => profile?.name || uid).join(', ')}</p>;
 }
 
-/** @param {{ chat: Chat, message: TimelineMessage, onSeen: (seq: number) => void }} props */
-function Message({ chat, message, onSeen }) {
-  const { fromUID, messageSeq, status, streamText, content, remoteExtra } = message;
-  const item = useRef(null);
-  useEffect(() => {
-    const observer = new IntersectionObserver((changes) => changes.pop().isIntersecting && onSeen(messageSeq));
-    observer.observe(item.current);
-    return () => observer.disconnect();
-  }, [onSeen, messageSeq]);
+/** @param {{ chat: Chat, message: TimelineMessage }} props */
+function Retry({ chat, message }) {
+  return <><button onClick={() => chat.resend(message)}>Send again</button><button onClick={() => chat.discard(message)}>Discard</button></>;
+}
+
+/** The failed messages of the other chats, some of which may no longer be listed. @param {{ chat: Chat, open: sdk.Channel }} props */
+function Failed({ chat, open }) {
+  const failed = useSnapshot(chat.observe.unsent()).filter(({ status, channel }) => status === sdk.MessageStatus.Fail && !channel.isEqual(open));
+  return failed.map((message) => (
+    <p key={message.key} role="alert">
+      Not sent to <Name chat={chat} channel={message.channel} />: {message.content.conversationDigest} <Retry chat={chat} message={message} />
+    </p>
+  ));
+}
+
+/** @param {{ chat: Chat, message: TimelineMessage }} props */
+function Message({ chat, message }) {
+  const { key, fromUID, status, streamText, content, remoteExtra } = message;
   const download = async () => location.assign(await chat.fileUrl(message.channel, content.url, content.name));
   return (
-    <li ref={item}>
+    <li data-key={key}>
       <b><Name chat={chat} channel={person(fromUID)} />:</b> {remoteExtra.revoke ? <i>recalled</i> : streamText || content.conversationDigest}
       {content instanceof chat.MessageFile && content.url && <button onClick={download}>Download</button>}
       {message.uploadProgress !== undefined && <progress value={message.uploadProgress} aria-label="Uploading" />}
       {status === sdk.MessageStatus.Wait && ' …'}
-      {status === sdk.MessageStatus.Fail && <button onClick={() => chat.resend(message)}>Send again</button>}
-      {status === sdk.MessageStatus.Fail && <button onClick={() => chat.discard(message)}>Discard</button>}
+      {status === sdk.MessageStatus.Fail && <Retry chat={chat} message={message} />}
     </li>
   );
 }
 
 /** @param {{ chat: Chat, channel: sdk.Channel }} props */
 function Thread({ chat, channel }) {
-  const timeline = useMemo(() => chat.timeline(channel), [chat, channel]);
+  const timeline = useMemo(() => chat.timeline(channel, { pageBytes: 65536 }), [chat, channel]);
   const { messages, hasOlder, hasNewer, cached, error } = useSnapshot(timeline);
   const typing = useSnapshot(chat.observe.typing(channel));
   function send(content) {
@@ -65,7 +74,7 @@ function Thread({ chat, channel }) {
     <>
       {channel.channelType === sdk.ChannelTypeGroup && <Members chat={chat} channel={channel} />}
       {hasOlder && !cached && <button onClick={timeline.older}>Older</button>}
-      <ul>{messages.map((m) => <Message key={m.key} chat={chat} message={m} onSeen={timeline.seen} />)}</ul>
+      <ul ref={timeline.markSeen}>{messages.map((m) => <Message key={m.key} chat={chat} message={m} />)}</ul>
       {hasNewer && <button onClick={timeline.newer}>Newer</button>}
       {error && !cached && <p role="alert">{error.message}</p>}
       <p role="status">{typing.length > 0 && `${typing.join(', ')} is typing`}</p>
@@ -80,7 +89,7 @@ function Thread({ chat, channel }) {
 /** @param {{ chat: Chat, uid: string, peer: string, onSignOut: () => void }} props */
 function Chats({ chat, uid, peer, onSignOut }) {
   const [open, setOpen] = useState(() => person(peer));
-  const { state } = useSnapshot(chat.observe.connection());
+  const { state, reason } = useSnapshot(chat.observe.connection());
   const conversations = useSnapshot(chat.observe.conversations());
   return (
     <>
@@ -90,7 +99,8 @@ function Chats({ chat, uid, peer, onSignOut }) {
           <button key={key} onClick={() => setOpen(channel)}><Name chat={chat} channel={channel} />{unread > 0 && ` (${unread})`}</button>
         ))}
       </nav>
-      <h2>{uid} to <Name chat={chat} channel={open} />: {state}</h2>
+      <h2>{uid} to <Name chat={chat} channel={open} />: {state}{reason > 0 && ` (${REASONS[reason] ?? `reason ${reason}`})`}</h2>
+      <Failed chat={chat} open={open} />
       <Thread chat={chat} channel={open} />
     </>
   );
@@ -100,7 +110,7 @@ function Chats({ chat, uid, peer, onSignOut }) {
 function Session({ token, ...props }) {
   const [chat, setChat] = useState(null);
   useEffect(() => {
-    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE });
+    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE, previewBytes: 1024 });
     setChat(installed);
     return () => installed.close();
   }, [props.uid, token]);

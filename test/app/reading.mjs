@@ -296,6 +296,40 @@ async function react(page) {
     await shows('kim: Mine');
     await eventually(async () => (await server.post('/conversations/unread', { uid: 'joe' })).total, 0);
   });
+  await test('markSeen reads what has scrolled into view, but nothing in a hidden page or list', async () => {
+    const unread = async () => (await server.post('/conversations/unread', { uid: 'joe' })).total;
+    const frames = () => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done)))));
+    const scroll = (top) => page.$eval('ul', (list, y) => { list.scrollTop = y; }, top).then(frames);
+    const style = await page.addStyleTag({ content: 'ul { height: 200px; overflow: auto } li { height: 100px } li:nth-child(3) { height: 5000px } .covered { visibility: hidden }' });
+    await page.click('nav button:has-text("ida")');
+    await shows('ida: Hello', 'joe: Hi');
+    for (const content of ['long', 'fourth', 'fifth']) await server.send('ida', 'joe', 1, { type: 1, content }, { wait: 1 });
+    await eventually(() => page.locator('li').count(), 5);
+    // Playwright keeps all its pages visible, so this one only says that it is hidden.
+    const hide = (hidden) => page.evaluate((value) =>
+      Object.defineProperty(document, 'hidden', { value, configurable: true }).dispatchEvent(new Event('visibilitychange')), hidden);
+    const cover = (covered) => page.evaluate((on) => document.body.classList.toggle('covered', on), covered);
+    await scroll(10);
+    await scroll(60); // This crosses no threshold of the long message.
+    await eventually(unread, 2);
+    for (const conceal of [hide, cover]) {
+      await conceal(true);
+      await scroll(6000);
+      await scroll(0);
+      await conceal(false);
+    }
+    await cover(true);
+    await scroll(5110); // A tenth of the last message shows.
+    await cover(false);
+    await eventually(unread, 1);
+    await hide(true);
+    await scroll(6000);
+    await hide(false);
+    await eventually(unread, 0);
+    await style.evaluate((element) => element.remove());
+    await page.click('nav button:has-text("kim")');
+    await shows('kim: Mine');
+  });
   await test('the React example shows its chats without the node, and forgets them at sign-out', async () => {
     await eventually(async () => (await storedItems(page)).includes('"pages":[{') && (await storedItems(page)).includes(':joe:copy'), true);
     await page.route('http://127.0.0.1:5400/**', (route) => route.abort());

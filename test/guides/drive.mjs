@@ -128,6 +128,32 @@ async function tutorial(open) {
   await anna.click('nav button', 'ben');
   await anna.sees('li', 'ben Hello Anna');
   await anna.shoot('tutorial');
+
+  // Playwright keeps all its pages visible, so this one only says that it is hidden.
+  const hide = (hidden) => ben.page.evaluate((value) =>
+    Object.defineProperty(document, 'hidden', { value, configurable: true }).dispatchEvent(new Event('visibilitychange')), hidden);
+  await hide(true);
+  await anna.send('Are you there?');
+  await ben.sees('li', 'Are you there?');
+  await ben.accepted('/conversation/list', async () => { // After a reconnect, a timeline has reported all that it has seen.
+    await ben.page.evaluate(() => window.wk.WKSDK.shared().connectManager.reConnect());
+  });
+  await ben.sees('nav button', 'anna (1)');
+  await hide(false);
+  await ben.sees('nav button', /^anna$/);
+
+  await anna.submit('#new', { uid: 'ben' });
+  await anna.page.$eval('#send input', (field) => { field.value = 'x'.repeat(800000); });
+  await anna.submit('#send');
+  await anna.submit('#new', { uid: 'chen' });
+  await anna.sees('#failed p', 'Not sent to ben');
+  await anna.click('#failed button', 'Discard');
+  await anna.loses('#failed p', 'Not sent to ben');
+
+  // The node refuses her token, and the back-end refuses her a new one.
+  for (const route of ['**/route', '**/login']) await anna.page.route(route, (request) => request.fulfill({ status: 401, headers: { 'Access-Control-Allow-Origin': '*' } }));
+  await anna.page.evaluate(() => window.wk.WKSDK.shared().connectManager.reConnect());
+  await anna.sees('#sign-in', 'Sign in');
 }
 
 async function community(open) {

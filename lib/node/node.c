@@ -317,6 +317,7 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
 {
     const size_t n = wkim_config_list(cfg, "clients.channelTypes", 0, NULL);
     struct im_client_rules rules = { .listed = n > 0,
+                                     .read_history = *wkim_config_get(cfg, "clientApi.addr"),
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
                                      .admins_mute = wkim_config_int(cfg, "clients.adminsModerate"),
                                      .uniform = wk_compat(cfg, WK_COMPAT_UNIFORM_RULES),

@@ -36,10 +36,23 @@ bool wk_hints_exclude(const struct wk_event *e, bool visitor)
            wk_slice_eq(e->type, wk_str(WK_HINTS_CHANGES));
 }
 
-bool wk_hints_admit(struct wk_event *e, uint8_t wanted)
+bool wk_hints_target(const struct wk_event *e, struct wk_target *out)
+{
+    return wk_target_read(out, e->id) &&
+           (hints_include(e) || wk_slice_eq(e->type, wk_str(WK_HINTS_CHANGES)));
+}
+
+bool wk_hints_admit(struct wk_event *e, uint8_t wanted, const struct wk_shown *shown)
 {
     const bool changes = wk_slice_eq(e->type, wk_str(WK_HINTS_CHANGES));
+    struct wk_target target;
 
+    if (wk_hints_target(e, &target)) {
+        const bool page_follows = target.audience == WK_TO_ALL && wk_shown_has(shown, &target);
+
+        e->id = page_follows ? wk_str(WK_HINT_CARRIED) : e->type;
+        return wanted != WK_HINTS_OFF && wk_shown_admits(shown, &target);
+    }
     if (!changes && !hints_include(e))
         return true;
     const bool carried = wk_slice_eq(e->id, wk_str(WK_HINT_CARRIED));

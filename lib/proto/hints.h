@@ -1,12 +1,13 @@
 /* The events with which a client subscribes to hints about changed messages. */
 #ifndef WK_PROTO_HINTS_H
 #define WK_PROTO_HINTS_H
-#include "proto/packet.h"
+#include "proto/shown.h"
 
 #define WK_HINTS_ENABLE "message_updates.enable"
 #define WK_HINTS_READY "message_updates.ready"
 #define WK_HINTS_CHANGES "messages_changed"
-/* Inside the cluster, the id of a hint whose change WK_HINTS_CHANGES carries too. */
+/* The id of a hint whose change WK_HINTS_CHANGES carries too.  A room's is seen only inside the
+ * cluster. */
 #define WK_HINT_CARRIED "carried"
 /* Inside the cluster, the ids of a WK_HINTS_CHANGES that comes in two forms. */
 #define WK_CHANGES_FOR_USERS "users"
@@ -19,5 +20,7 @@ bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted);
 /* Whether the event is the form for the other class of viewer. */
 bool wk_hints_exclude(const struct wk_event *e, bool visitor);
 /* Whether a connection gets the event.  If so, it has the id with which it is sent. */
-bool wk_hints_admit(struct wk_event *e, uint8_t wanted);
+bool wk_hints_admit(struct wk_event *e, uint8_t wanted, const struct wk_shown *shown);
+/* Whether it is a hint or a page with a target (shown.h) as its id. */
+bool wk_hints_target(const struct wk_event *e, struct wk_target *out);
 #endif

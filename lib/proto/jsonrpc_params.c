@@ -312,14 +312,15 @@ void wk_json_params_event(struct wk_json_params *p, struct wk_json_in *out)
     struct wk_event *e = &out->packet.u.event;
     uint8_t wanted;
 
-    if (!type || strcmp(type, WK_HINTS_ENABLE) != 0)
+    const bool enables = type && strcmp(type, WK_HINTS_ENABLE) == 0;
+    if (!enables && (!type || strcmp(type, WK_HINTS_SHOW) != 0))
         return;
     out->packet.type = WK_PACKET_EVENT;
     e->id = params_text(p, "id");
     e->type = params_text(p, "type");
     e->timestamp = params_number(p, "timestamp", INT64_MIN, INT64_MAX);
     e->data = params_text(p, "data");
-    if (!wk_hints_parse(e, &wanted))
+    if (enables && !wk_hints_parse(e, &wanted))
         params_fail_field(p, "data", "not the text of an object with the boolean 'enabled'");
 }
 

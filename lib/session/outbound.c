@@ -249,7 +249,7 @@ int wk_session_event(struct wk_session *s, const struct wk_event *e)
     if (s->wire == WK_WIRE_BINARY && !wk_packet_understood(WK_PACKET_EVENT, s->version))
         return WKIM_EUNSUPPORTED;
     struct wk_packet p = { .type = WK_PACKET_EVENT, .u.event = *e };
-    if (!wk_hints_admit(&p.u.event, s->hints))
+    if (!wk_hints_admit(&p.u.event, s->hints, s->shown))
         return WKIM_EUNSUPPORTED;
     return wk_session_queue(s, &p, false, wk_slice(NULL, 0));
 }

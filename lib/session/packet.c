@@ -2,6 +2,7 @@
 #include "session/state.h"
 #include "base/error.h"
 #include "proto/hints.h"
+#include <stdio.h>
 
 static int packet_on_ping(struct wk_session *s, bool has_id, wkim_slice id)
 {
@@ -22,19 +23,45 @@ static int packet_on_disconnect(struct wk_session *s, const struct wk_packet *p,
     return wk_session_die(s, WKIM_OK, "disconnected by the client");
 }
 
-/* Every EVENT counts against the frame limit, because a client needs only one. */
+static int packet_answer_event(struct wk_session *s, const struct wk_event *e, wkim_slice type,
+                               wkim_slice data)
+{
+    const struct wk_event answer = {
+        .timestamp = e->timestamp, .id = e->id.n ? e->id : type, .type = type, .data = data
+    };
+    const int rc = wk_session_event(s, &answer);
+
+    return rc && rc != WKIM_EUNSUPPORTED ? wk_session_die(s, rc, wkim_strerror(rc)) : WKIM_OK;
+}
+
+/* A list that is refused leaves the connection with ordinary hints, so it misses nothing. */
+static int packet_on_show(struct wk_session *s, const struct wk_event *e)
+{
+    char answer[128];
+
+    wk_free(s->shown);
+    const char *error = wk_shown_parse(e->data, &s->shown);
+    if (error)
+        snprintf(answer, sizeof(answer), "{\"error\":\"%s\"}", error);
+    else
+        snprintf(answer, sizeof(answer), "{\"count\":%zu}", s->shown ? s->shown->n : 0);
+    return packet_answer_event(s, e, wk_str(WK_HINTS_SHOWN), wk_str(answer));
+}
+
+/* Every EVENT counts against the frame limit, because a client needs only a few. */
 static int packet_on_event(struct wk_session *s, const struct wk_event *e)
 {
+    const bool shows = wk_slice_eq(e->type, wk_str(WK_HINTS_SHOW));
+
     if (s->ev->on_useless)
-        s->ev->on_useless(s->user, 0);
-    if (s->state != WK_SESSION_OPEN || !wk_hints_parse(e, &s->hints))
+        s->ev->on_useless(s->user, shows ? e->data.n : 0);
+    if (s->state != WK_SESSION_OPEN)
         return WKIM_OK;
-    const wkim_slice type = wk_str(WK_HINTS_READY);
-    const struct wk_event ready = {
-        .timestamp = e->timestamp, .id = e->id.n ? e->id : type, .type = type, .data = e->data
-    };
-    const int rc = wk_session_event(s, &ready);
-    return rc && rc != WKIM_EUNSUPPORTED ? wk_session_die(s, rc, wkim_strerror(rc)) : WKIM_OK;
+    if (shows)
+        return packet_on_show(s, e);
+    if (!wk_hints_parse(e, &s->hints))
+        return WKIM_OK;
+    return packet_answer_event(s, e, wk_str(WK_HINTS_READY), e->data);
 }
 
 int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool has_id,

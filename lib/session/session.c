@@ -1,5 +1,6 @@
 #include "session/session.h"
 #include "base/error.h"
+#include "proto/shown.h"
 #include "session/state.h"
 
 int wk_session_new(struct wk_session **out, const struct wk_session_options *opt,
@@ -34,6 +35,7 @@ void wk_session_free(struct wk_session *s)
     wk_buf_fini(&s->out);
     wk_buf_fini(&s->subs);
     wk_free(s->handshake);
+    wk_free(s->shown);
     wk_acks_fini(s);
     explicit_bzero(&s->cipher, sizeof(s->cipher));
     wk_free(s);
@@ -141,5 +143,5 @@ size_t wk_session_buffers(const struct wk_session *s)
 
 size_t wk_session_memory(const struct wk_session *s)
 {
-    return sizeof(*s) + wk_session_buffers(s);
+    return sizeof(*s) + wk_shown_bytes(s->shown) + wk_session_buffers(s);
 }

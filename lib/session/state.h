@@ -57,6 +57,7 @@ struct wk_session {
     size_t out_head;
     struct wk_handshake *handshake;
     struct wk_acks *acks; /* NULL while empty */
+    struct wk_shown *shown; /* NULL: the client has not said which chats it shows */
     size_t acks_text_bytes;
     struct wk_json_scan scan;
     struct wk_cipher cipher;

@@ -60,6 +60,7 @@ SUITES = [
     ("test_client_rules", None, [], 300),
     ("test_attachments", None, [], 300),
     ("test_file_dir", None, [], 300),
+    ("test_shown", [], [], 300),
     ("test_visibility", ["Coverage", "LiveEvents"], [], 300),
     ("test_long_lists", None, [], 300),
     ("test_pins", None, [], 300),

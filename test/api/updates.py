@@ -53,3 +53,10 @@ def enable_hints(client, enabled=True, **more):
     client.raw(wkproto.frame(wkproto.EVENT, 0,
                              wkproto.text("") + wkproto.text("message_updates.enable") + bytes(8) + data))
     assert client.wait("EVENT", event="message_updates.ready", data=data)
+
+
+def show(client, channels):
+    """Sends message_updates.show with a list, None or the bytes of its data, and returns the answer."""
+    data = channels if isinstance(channels, bytes) else json.dumps({"channels": channels}).encode()
+    client.raw(wkproto.frame(wkproto.EVENT, 0, wkproto.text("") + wkproto.text("message_updates.show") + bytes(8) + data))
+    return json.loads(client.wait("EVENT", event="message_updates.shown")["data"])

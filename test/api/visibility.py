@@ -20,7 +20,7 @@ from access import SEARCH, text
 from client_api import Caller
 from file_store import fetch, put
 from pushed import Pushed, register
-from updates import User, edit, enable_hints
+from updates import User, edit, enable_hints, show
 
 #   +  The reader gets the visible content.        .  The reader gets no content.
 #   p  The same, and the pin from before the join.  x  Every request is refused.
@@ -47,6 +47,7 @@ messages  +        +        +       .    .      +       +      +
 streams   +        +        +       .    .      +       +      +
 hints     +        +        +       .    .      .       +      +
 changes   .        .        .       .    .      +       .      .
+pages     +        +        +       .    .      .       +      +
 push      +        +        +       .    .      .       +      +
 """
 # The other routes and events, by the reason why they have no row.
@@ -54,7 +55,7 @@ NO_ROW = {
     "it shows people or settings, and nothing of a message":
         "/route /channel/subscribers /profiles /user/blocked /user/presence /group/info /group/bans /group/mutes "
         "/group/preview /room/info /channel/reads message_updates.enable message_updates.ready channel_updated "
-        "conversation_updated group_updated room_updated room_member room_left",
+        "message_updates.show message_updates.shown conversation_updated group_updated room_updated room_member room_left",
     "it is a write, whose answer has nothing of another message":
         "/profile/set /user/block /user/unblock /user/privacy /message/report /conversations/clearUnread "
         "/conversations/setUnread /conversations/delete /conversations/settings /conversations/read /conversations/clear "
@@ -89,7 +90,7 @@ def erase(server: Any, uid: str) -> None:
 
 
 class Person:
-    """A user with a connection and a phone, who names the channel in their own way."""
+    """A user with a connection and a phone, who names the channel in their own way.  Two further connections show the chat."""
 
     def __init__(self, server: Any, uid: str, channel: dict[str, Any]) -> None:
         self.server, self.uid, self.channel = server, uid, channel
@@ -104,6 +105,21 @@ class Person:
         assert not room or self.client.join(self.channel["channel_id"]) == 1
         if not visitor:
             register(self.server, self.uid, device_flag=0)
+        self.showing = [] if room else [self.connect_showing(reads) for reads in (True, False)]
+
+    def connect_showing(self, reads: bool) -> Any:
+        client = wkproto.login(self.server.tcp, self.uid, flag=1, device=f"shows-{reads}", token=self.caller.token)
+        enable_hints(client)
+        assert show(client, [{**self.channel, "reads": reads}]) == {"count": 1}
+        return client
+
+    def close(self) -> None:
+        for client in self.client, *self.showing:
+            client.close()
+
+    def await_page(self, word: str) -> None:
+        for client in self.showing:
+            srv.wait_for(lambda: client.ping() and word in repr(client.kept), 60, f"a page for {self.uid}")  # noqa: B023
 
     def ask(self, path: str, **body: Any) -> tuple[int, str]:
         status = self.caller.call(path, {**self.channel, **body})[0]
@@ -201,7 +217,7 @@ def fill_room(s: "Scene") -> None:
 
 def start_anew(s: "Scene") -> None:
     erase(s.server, s.reader.uid)
-    s.reader.client.close()
+    s.reader.close()
     s.reader.sign_in()
 
 
@@ -242,8 +258,8 @@ class Scene:
         self.pushes_before = 0
 
     def close(self) -> None:
-        self.author.client.close()
-        self.reader.client.close()
+        self.author.close()
+        self.reader.close()
 
     def settle(self, reads: bool) -> None:
         """Until all that was written has arrived.  A channel's events arrive in order."""
@@ -253,7 +269,7 @@ class Scene:
         if not reads:
             User(self.server, "somebody", channel_id=self.reader.uid, channel_type=1).send(
                 number, client_msg_no=number, header={"no_persist": 1})
-        assert self.reader.client.wait("RECV", 60, clientMsgNo=number)
+        assert all(client.wait("RECV", 60, clientMsgNo=number) for client in (self.reader.client, *self.reader.showing))
 
     def await_push(self, content: Content, kind: str) -> None:
         if self.kind.channel_type != 9:
@@ -269,7 +285,8 @@ class Scene:
     def change(self) -> None:
         self.kind.change(self)
         self.settle(self.kind.reads_on)
-        self.reader.client.kept.clear()
+        for client in self.reader.client, *self.reader.showing:
+            client.kept.clear()
         self.pushes_before = len(self.pushed.accepted)
         status, raw = self.reader.ask("/channel/messageupdates")
         self.reader.cursor = json.loads(raw)["next_update_cursor"] if status == 200 else ""
@@ -279,11 +296,23 @@ class Scene:
         self.new.begin()
         self.new.go_on()
         self.contents.append(self.new)
+        if self.kind.channel_type != 9:
+            self.cause_pages()
         self.settle(self.kind.reads_on)
         if self.kind.reads_on:
             self.await_push(self.new, "stream")
         if self.kind.channel_type == 9:   # a room's changes are collected first
             srv.wait_for(lambda: self.reader.client.ping() and self.new.mark("edit") in readable(repr(self.reader.client.kept)))
+
+    def cause_pages(self) -> None:
+        """Pages are collected, so the first changes share one.  The last gets a page of its own, which has nothing hidden."""
+        self.backend.ok("/channel/read", message_seq=self.new.seqs["reply"])
+        for emoji, contents in ("shared", self.contents), ("alone", [self.new]):
+            for content in contents:
+                self.backend.ok("/message/reaction", message_id=content.ids["reply"], emoji=emoji + content.name, on=True)
+            self.author.await_page(emoji + self.new.name)
+        if self.kind.reads_on:
+            self.reader.await_page("alone" + self.new.name)
 
     def await_index(self) -> None:
         for node in getattr(self.server, "nodes", [self.server]) if self.kind.channel_type != 9 else []:
@@ -344,6 +373,12 @@ def unread(s: Scene, p: Person) -> Answers:
     return [(status, raw + s.old.mark("text") * (count > visible) + s.new.mark("text") * (0 < count == visible))]
 
 
+def pages(s: Scene, p: Person) -> Answers:
+    """What the connections get that show the chat.  A receipt counts as content."""
+    events = [repr(one) for client in p.showing for one in client.kept if one.get("event") == "messages_changed"]
+    return [(200, raw + s.new.mark("text") * ('"reads":[{' in raw)) for raw in events]
+
+
 def notifications(s: Scene, p: Person) -> Answers:
     return [(200, json.dumps(event)) for event in s.pushed.accepted[s.pushes_before:]
             if any(device["uid"] == p.uid for device in event["devices"])]
@@ -379,6 +414,7 @@ OUTLETS = {
                     "delta late snapshot custom end private", r"stream\..*|cited"),
     "hints": live("message_updated", "id", "message_updated"),
     "changes": live("messages_changed", "", "messages_changed"),
+    "pages": Outlet("messages_changed", pages, "edit reply reaction id"),
     "push": Outlet("", notifications),
 }
 

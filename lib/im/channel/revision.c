@@ -120,8 +120,7 @@ void im_revision_announce(struct im_slot *is, struct im_announcement a)
 {
     if (!is->announces)
         return;
-    if (a.key.type != WKIM_CHANNEL_LIVE ||
-        im_revision_current(is, &a.key, &a.revision_before) != WKIM_OK)
+    if (im_revision_current(is, &a.key, &a.revision_before) != WKIM_OK)
         a.revision_before = IM_REVISION_UNKNOWN;
     im_announcement_encode(&is->announcements, &a);
 }

@@ -28,7 +28,7 @@ int im_revision_next(struct im_slot *is, struct wk_txn *txn, const struct wk_cha
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
                         uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision);
 /* kind: a wkim_change_kind, or the following.  message_id, version: of an edit or recall.  uid,
- * emoji, on: of a reaction.  revision_before: of a live channel; else IM_REVISION_UNKNOWN. */
+ * emoji, on: of a reaction.  revision_before: may be IM_REVISION_UNKNOWN. */
 #define IM_CHANGE_LANE_ERASED 0x80 /* follows the WKIM_CHANGE_STREAM of an erased lane */
 #define IM_CHANGE_PINS 0x81        /* a message was pinned or unpinned */
 #define IM_REVISION_UNKNOWN UINT64_MAX

@@ -1,6 +1,7 @@
 /* Tells those who watch a channel that something in it has changed.  Apply notes every change of a
  * message as an announcement (im/channel/revision.h), and hint_announce decides who hears of it and
- * how.  Members get a hint to follow their cursor; viewers can get the change itself (broadcast.c).
+ * how.  Members get a hint to follow their cursor.  Viewers, and connections that show the chat,
+ * can get the change itself (broadcast.c).
  *
  * One timer per slot sends the delayed channel_updated events, repeats the hints of earlier leaders
  * and deletes the hint rows. */
@@ -23,6 +24,7 @@
 #define INTERVAL_MS 1000
 #define BATCH_BYTES (1u << 20)
 #define OF_GROUP UINT64_MAX /* as the version of a hint */
+#define PAGED 1             /* as its flags: a chat's page carries the change */
 
 struct im_hints {
     struct wk_timer timer;
@@ -36,7 +38,7 @@ struct im_hints {
 struct delayed {
     struct wk_map_entry entry;
     size_t n;
-    bool removed;
+    bool removed, paged;
     uint8_t key[];
 };
 
@@ -54,11 +56,24 @@ static const char *hint_type(const struct im_update *u)
     return u->version ? "message_updated" : "channel_updated";
 }
 
+/* A connection that has said what it shows needs a chat's hint only for its conversation list, so
+ * only if a message has changed or gone. */
+static void hint_put_id(struct wk_buf *id, struct im_slot *is, const struct im_update *u,
+                        wkim_slice name)
+{
+    const bool changes_list = u->version || u->payload.n;
+
+    if (u->flags & PAGED)
+        wk_target_put(id, changes_list ? WK_TO_ALL : WK_TO_UNDECLARED, u->key.type, name);
+    else if (u->version != OF_GROUP && im_broadcast_to_room(is, &u->key))
+        wk_buf_printf(id, WK_HINT_CARRIED);
+}
+
 /* Returns whether members were left out, because the hint names a message that they cannot read. */
 static bool hint_push(struct im_slot *is, const struct im_update *u, wkim_slice name, wkim_slice to)
 {
     const struct im_subject about = { .key = u->key, .seq = u->seq };
-    struct wk_buf data = WK_BUF_INIT;
+    struct wk_buf id = WK_BUF_INIT, data = WK_BUF_INIT;
     bool left_out = false;
 
     hint_begin(&data, name, u->key.type);
@@ -69,9 +84,10 @@ static bool hint_push(struct im_slot *is, const struct im_update *u, wkim_slice 
                       "\",\"version\":\"%" PRIu64 "\"",
                       (int64_t)u->message_id, u->seq, u->version);
     wk_buf_u8(&data, '}');
-    const bool carried = u->version != OF_GROUP && im_broadcast_applies(is, &u->key);
+    hint_put_id(&id, is, u, name);
+    data.oom |= id.oom;
     const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
-                                    .id = carried ? WK_LIT(WK_HINT_CARRIED) : WK_LIT(""),
+                                    .id = wk_buf_slice(&id),
                                     .type = wk_str(hint_type(u)),
                                     .data = wk_buf_slice(&data) };
     if (!data.oom && u->version == OF_GROUP)
@@ -80,6 +96,7 @@ static bool hint_push(struct im_slot *is, const struct im_update *u, wkim_slice 
         left_out = im_tell_readers(is, &about, to, &event);
     else if (!data.oom) /* at most one a second, and it stands in for those beyond the budget */
         im_fanout_paced_event(is, u->key.type, u->key.id, to, &event);
+    wk_buf_fini(&id);
     wk_buf_fini(&data);
     return left_out;
 }
@@ -100,7 +117,8 @@ static void hint_drain(struct im_hints *h, bool send)
     for (struct wk_map_entry *e = wk_map_next(&h->delayed, NULL); e;) {
         struct delayed *d = WK_CONTAINER(e, struct delayed, entry);
         struct wk_cursor c = wk_cursor(wk_slice(d->key, d->n));
-        struct im_update u = { .payload = wk_str(d->removed ? ",\"removed\":true" : "") };
+        struct im_update u = { .flags = d->paged ? PAGED : 0,
+                               .payload = wk_str(d->removed ? ",\"removed\":true" : "") };
         e = wk_map_next(&h->delayed, e);
         wk_map_remove(&h->delayed, &d->entry);
         im_channel_key_decode(&c, &u.key);
@@ -133,19 +151,22 @@ static void hint_arm(struct im_hints *h)
         (void)wk_timer_arm(&s->timers, &h->timer, s->now_ms + INTERVAL_MS);
 }
 
-static void hint_delay(struct im_hints *h, const struct wk_channel_key *channel, bool removed)
+static void hint_delay(struct im_hints *h, const struct im_update *u, bool removed)
 {
     struct wk_key k;
-    const wkim_slice key = im_key_with_name(&k, channel, WK_LIT(""));
+    const wkim_slice key = im_key_with_name(&k, &u->key, WK_LIT(""));
     struct wk_map_entry *waiting = wk_map_get(&h->delayed, key);
     struct delayed *d = waiting ? NULL : wk_calloc(1, sizeof(*d) + key.n);
 
-    if (waiting)
+    if (waiting) {
         WK_CONTAINER(waiting, struct delayed, entry)->removed |= removed;
+        WK_CONTAINER(waiting, struct delayed, entry)->paged &= u->flags & PAGED;
+    }
     if (!d)
         return;
     d->n = key.n;
     d->removed = removed;
+    d->paged = u->flags & PAGED;
     memcpy(d->key, key.p, key.n);
     if (wk_map_put(&h->delayed, &d->entry, wk_slice(d->key, d->n)) != WKIM_OK)
         wk_free(d);
@@ -159,7 +180,7 @@ static void hint_send_change(struct im_hints *h, const struct im_update *u, bool
 
     if (hint_send(h->is, u) && im_pins_get(h->is, &u->key, &pins) == WKIM_OK &&
         (unpins ? pins.revision != 0 : im_pins_has(&pins, u->seq)))
-        hint_delay(h, &u->key, false);
+        hint_delay(h, u, false);
 }
 
 /* The earlier leader may have died before it sent the hint of this row. */
@@ -170,8 +191,8 @@ static void hint_repeat(struct im_hints *h, const struct im_update *u)
                                        .revision_before = IM_REVISION_UNKNOWN };
 
     hint_send_change(h, u, true);
-    if (u->version != OF_GROUP && im_broadcast_applies(h->is, &u->key))
-        im_broadcast_change(h->is, &h->broadcasts, &a);
+    if (u->version != OF_GROUP && im_broadcast_to_room(h->is, &u->key))
+        (void)im_broadcast_change(h->is, &h->broadcasts, &a);
 }
 
 static void hint_tick(struct wk_timer *t)
@@ -225,11 +246,12 @@ static void hint_announce(struct im_slot *is, const struct im_announcement *a)
     /* The cursor has nothing of commands, and no removals below level 3. */
     if (im_key_id(&a->key).command || (removed && im_level(is->im) < WK_LEVEL_3))
         return;
-    const bool broadcast = im_broadcast_applies(is, &a->key);
+    const bool to_chat = im_broadcast_to_chat(is, a);
+    const bool broadcast = to_chat || im_broadcast_to_room(is, &a->key);
     const bool hinted = a->kind != WKIM_CHANGE_STREAM; /* the end of a lane is an event itself */
     struct im_hints *h = broadcast || hinted ? hint_state(is) : NULL;
-    if (h && broadcast)
-        im_broadcast_change(is, &h->broadcasts, a);
+    if (h && broadcast && im_broadcast_change(is, &h->broadcasts, a) && to_chat)
+        u.flags = PAGED;
     if (!h || !hinted)
         return;
     if (u.key.type == WKIM_CHANNEL_LIVE && !im_live_has_budget(is, u.key.id, IM_LIVE_EVENTS))
@@ -237,7 +259,7 @@ static void hint_announce(struct im_slot *is, const struct im_announcement *a)
     if (u.version || (!h->timer.pos && !removed))
         hint_send_change(h, &u, a->kind != WKIM_CHANGE_EDITED);
     else
-        hint_delay(h, &u.key, removed);
+        hint_delay(h, &u, removed);
     hint_arm(h);
 }
 

@@ -1,6 +1,7 @@
 /* The fields are those of /channel/messageupdates, so that a client needs one decoder.  Every
  * viewer gets the same bytes, which is why reactions have no `mine` and streams no lanes.  A like
- * must not send a long message to everybody again, so only a short or a new payload is included. */
+ * must not send a long message to everybody again, so only a short or a new payload is included.
+ * In a chat, a reaction lists its users, from which each of them can tell `mine`. */
 #include "im/update/page_json.h"
 #include <inttypes.h>
 #include "base/json_write.h"
@@ -35,6 +36,30 @@ int im_page_decode(struct im_page *out, const struct wk_call *answered)
 static bool page_next_message(struct wk_record *m, struct wk_cursor *records)
 {
     return wk_cursor_left(records) && wk_record_decode(m, wk_cursor_str(records)) == WKIM_OK;
+}
+
+static void page_note_seq(struct im_page_contents *in, uint64_t seq)
+{
+    if (!in->first_seq || seq < in->first_seq)
+        in->first_seq = seq;
+    if (seq > in->last_seq)
+        in->last_seq = seq;
+}
+
+struct im_page_contents im_page_contents(const struct im_page *page)
+{
+    struct wk_cursor items = wk_cursor(page->items), records = wk_cursor(page->records);
+    struct im_page_contents in = { .general = page->pins_changed };
+
+    for (struct wk_record m; page_next_message(&m, &records);)
+        page_note_seq(&in, m.message_seq);
+    for (struct page_item item; page_item_next(&item, &items);) {
+        if (item.kind == IM_ITEM_DELETED)
+            page_note_seq(&in, item.seq);
+        in.receipts |= item.kind == IM_ITEM_RECEIPT;
+        in.general |= item.kind == IM_ITEM_TRIMMED;
+    }
+    return in;
 }
 
 bool im_page_has_message_before(const struct im_page *page, uint64_t seq)
@@ -81,6 +106,20 @@ static void page_put_content(struct wk_buf *out, const struct wk_record *m)
     wk_buf_u8(out, '"');
 }
 
+/* `items` begins after a reaction. */
+static void page_put_reactors(struct wk_buf *out, struct wk_cursor items)
+{
+    bool any = false;
+
+    for (struct page_item item; page_item_next(&item, &items) && item.kind == IM_ITEM_USER;) {
+        wk_buf_printf(out, "%s", any ? "," : ",\"uids\":[");
+        wk_json_quote(out, item.text, WK_JSON_PLAIN);
+        any = true;
+    }
+    if (any)
+        wk_buf_u8(out, ']');
+}
+
 static void page_put_reactions(struct wk_buf *out, wkim_slice items, uint64_t seq)
 {
     struct wk_cursor c = wk_cursor(items);
@@ -88,10 +127,12 @@ static void page_put_reactions(struct wk_buf *out, wkim_slice items, uint64_t se
 
     wk_buf_printf(out, ",\"reactions\":[");
     for (struct page_item item; page_item_next(&item, &c);) {
-        if (item.kind != IM_ITEM_REACTION || item.seq != seq)
+        /* A reaction whose last user left during the read has the count 0. */
+        if (item.kind != IM_ITEM_REACTION || item.seq != seq || !(item.bits >> 1))
             continue;
         wk_buf_printf(out, "%s{\"count\":%" PRIu64, comma, item.bits >> 1);
         page_put_text(out, "emoji", item.text);
+        page_put_reactors(out, c);
         wk_buf_u8(out, '}');
         comma = ",";
     }
@@ -110,6 +151,8 @@ static void page_put_message(struct wk_buf *out, const struct im_page *page,
         wk_buf_printf(out, ",\"revoke\":1");
         page_put_text(out, "revoker", m->revoker);
     }
+    if (page->of_chat && m->flags & WKIM_FLAG_RED_DOT)
+        wk_buf_printf(out, ",\"header\":{\"red_dot\":1}");
     if (page_shows_payload(page, m))
         page_put_content(out, m);
     page_put_reactions(out, page->items, m->message_seq);
@@ -146,11 +189,34 @@ static void page_put_removals(struct wk_buf *out, const struct im_page *page)
         wk_buf_printf(out, ",\"deleted_to_seq\":\"%" PRIu64 "\"", through);
 }
 
+static void page_put_receipts(struct wk_buf *out, const struct im_page *page)
+{
+    struct wk_cursor items = wk_cursor(page->items);
+    const char *comma = "";
+
+    wk_buf_printf(out, ",\"reads\":[");
+    for (struct page_item item; page_item_next(&item, &items);) {
+        if (item.kind != IM_ITEM_RECEIPT)
+            continue;
+        wk_buf_printf(out, "%s{\"message_seq\":\"%" PRIu64 "\"", comma, item.seq);
+        page_put_text(out, "uid", item.text);
+        wk_buf_u8(out, '}');
+        comma = ",";
+    }
+    wk_buf_u8(out, ']');
+}
+
+void im_page_put_range(struct wk_buf *out, uint64_t from, uint64_t to)
+{
+    wk_buf_printf(out, ",\"from\":\"%016" PRIx64 "\",\"to\":\"%016" PRIx64 "\"", from, to);
+}
+
 bool im_page_put_json(struct wk_buf *out, const struct im_page *page, size_t max)
 {
     struct wk_cursor records = wk_cursor(page->records);
     bool any = false;
 
+    im_page_put_range(out, page->from, page->revision);
     wk_buf_printf(out, ",\"updates\":[");
     for (struct wk_record m; out->n <= max && page_next_message(&m, &records);) {
         if (m.message_seq < page->first_seq)
@@ -162,6 +228,8 @@ bool im_page_put_json(struct wk_buf *out, const struct im_page *page, size_t max
     }
     wk_buf_u8(out, ']');
     page_put_removals(out, page);
+    if (page->with_receipts)
+        page_put_receipts(out, page);
     if (page->pins_changed)
         wk_buf_printf(out, ",\"pins_changed\":true");
     return out->n <= max;

@@ -11,6 +11,7 @@
 
 #define PAGE_BYTES (8u << 20)
 #define SCAN_ROWS_MAX 10000u
+#define REACTORS_BYTES (64u << 10) /* more than an event can carry */
 
 struct reading {
     struct im_slot *is;
@@ -98,23 +99,26 @@ static int read_scan(struct reading *r, uint8_t table, wkim_slice prefix, wkim_s
     return rc < 0 ? rc : WKIM_OK;
 }
 
-/* Counts several spellings of an emoji under the first.  1: done; 0: it has only one. */
+/* Counts several spellings of an emoji under the first.  1: done; 0: its stored count will do. */
 static int read_spellings(struct reading *r, uint64_t seq, wkim_slice counts, wkim_slice emoji)
 {
     struct wk_cursor c = wk_cursor(counts);
     struct im_reactors all = { .per_spelling = SIZE_MAX };
+    const bool lists_users = r->u.include & IM_INCLUDE_REACTORS;
     bool mine = false;
 
     if (im_level(r->is->im) < WK_LEVEL_3)
         return 0;
     if (im_spelling_next(&c, emoji).p != emoji.p)
         return 1;
-    if (!im_spelling_next(&c, emoji).n)
+    if (!im_spelling_next(&c, emoji).n && !lists_users)
         return 0;
     const int rc = im_reactors_load(&all, r->is, &r->u.key, seq, counts, emoji);
     for (size_t i = 0; i < all.n; i++)
         mine |= wk_slice_eq(all.uids[i], r->u.uid);
     im_row_a(&r->items, emoji, IM_ITEM_REACTION, seq, (uint64_t)all.n << 1 | mine);
+    for (size_t i = 0; lists_users && i < all.n; i++)
+        im_row_a(&r->items, all.uids[i], IM_ITEM_USER, seq, 0);
     im_reactors_fini(&all);
     return rc == WKIM_OK ? 1 : rc;
 }
@@ -274,6 +278,8 @@ static int read_change(struct reading *r, wkim_slice key, wkim_slice entry)
 
     if (r->found >= r->u.page_size || bytes >= PAGE_BYTES || bytes >= im_page_room(r->call) ||
         bytes >= im_page_bytes(r->u.flags & IM_UPDATE_AS_USER))
+        return 1;
+    if (r->u.include & IM_INCLUDE_REACTORS && r->items.n >= REACTORS_BYTES)
         return 1;
     if (entry.n > 8)
         return r->u.flags & IM_UPDATE_WITH_RECEIPTS

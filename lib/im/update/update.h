@@ -36,6 +36,8 @@ IM_REQUEST(im_update, IM_UPDATE_FIELDS)
 /* In `include`, from feature level 6: the leader reads the update cursor for all viewers of a live
  * channel.  Only the cursor's revision counts, and stream messages come without their lanes. */
 #define IM_INCLUDE_FOR_VIEWERS (UINT64_C(1) << 32)
+/* With that one, for a chat: each IM_ITEM_REACTION is followed by an IM_ITEM_USER for each user. */
+#define IM_INCLUDE_REACTORS (UINT64_C(1) << 33)
 
 /* A row of IM_TABLE_UPDATE. */
 struct im_update_row {
@@ -68,7 +70,7 @@ enum im_update_item {
     IM_ITEM_PAGE,     /* cursor; b: epoch, c: more | reset << 1 | pins_changed << 2 */
     IM_ITEM_REACTION, /* emoji; b: seq, c: count << 1 | mine */
     IM_ITEM_RECEIPT,  /* uid; b: seq */
-    IM_ITEM_USER,     /* uid */
+    IM_ITEM_USER,     /* uid; b: seq, with IM_INCLUDE_REACTORS */
     IM_ITEM_DELETED,  /* b: seq */
     IM_ITEM_TRIMMED,  /* b: the last seq that is gone */
     IM_ITEM_THREAD,   /* one for each message of a view; b: last_seq, c: count */

@@ -1,4 +1,5 @@
 // wkim-client and an SDK in one of two runtimes: Node.js, or "bare", a context like a mini-program's.
+// LOSE=0.3 drops that share of the pushed pages of changes.
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import path from 'node:path';
@@ -91,7 +92,8 @@ export class App extends JsClient {
   }
 
   // Signs in, without waiting. `page` stands in for a browser's document, which the adapter looks up at this moment only.
-  install(uid, { deviceFlag = 1, page, ...options } = {}) {
+  // An app that `listens` to `update` shows every chat that it has loaded.
+  install(uid, { deviceFlag = 1, page, listens = true, ...options } = {}) {
     if (page) this.scope.document = page;
     Object.assign(this, { uid, updates: [], errors: [], links: [], syncs: 0 });
     this.chat = this.adapter.install(this.names, { url: `http://${this.node.options.clientApi.addr}`, uid, deviceFlag,
@@ -102,11 +104,20 @@ export class App extends JsClient {
       },
       ...options });
     delete this.scope.document;
-    this.chat.on('update', (update) => this.updates.push(update));
+    if (listens) this.chat.on('update', (update) => this.updates.push(update));
+    if (process.env.LOSE) this.lose((event) => event.dataJson?.updates && Math.random() < Number(process.env.LOSE));
     this.chat.on('error', (error) => this.errors.push(error.code ?? error));
     this.chat.on('connection', ({ state }) => this.links.push(state));
     this.chat.on('synced', () => this.syncs++);
     return this;
+  }
+
+  // Drops the events for which `lost` is true. Returns a function that ends this.
+  lose(lost) {
+    const { eventManager } = this.sdk;
+    const notify = eventManager.notifyEventListeners;
+    eventManager.notifyEventListeners = (event) => lost(event) || notify(event);
+    return () => { eventManager.notifyEventListeners = notify; };
   }
 
   async synced() {

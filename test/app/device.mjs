@@ -172,7 +172,7 @@ export class Device {
       return !link || link(wait, onReceived) ? whole : never();
     };
     this.tabs.push(tab);
-    return tab.install(this.uid, { token: this.token ? () => this.token(token) : token, page: tab.page, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined, ...options });
+    return tab.install(this.uid, { listens: false, token: this.token ? () => this.token(token) : token, page: tab.page, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined, ...options });
   }
 
   close(tab) {

@@ -34,7 +34,7 @@ async function open(uid, id, run = RUNS[1]) {
     const held = gate = Object.assign([], { pattern, release() { gate = undefined; held.splice(0).forEach((go) => go()); } });
     return held;
   };
-  return c.install(uid, { async fetch(url, init) {
+  return c.install(uid, { listens: false, async fetch(url, init) {
     c.paths.push(new URL(url).pathname);
     const response = await fetch(url, init);
     const body = await response.text();
@@ -45,7 +45,7 @@ async function open(uid, id, run = RUNS[1]) {
 
 async function shown(c, options) {
   const timeline = c.chat.timeline(c.room, { pageSize: PAGE, maxMessages: MAX, ...options });
-  timeline.subscribe(() => {});
+  timeline.close = timeline.subscribe(() => {});
   await eventually('it opens', () => !timeline.getSnapshot().loading);
   return timeline;
 }
@@ -162,10 +162,11 @@ async function walk(seed, threads) {
   const [timeline] = timelines;
   const changes = changesOf(c, timeline, random, threads);
   const faults = [];
-  timeline.subscribe(() => {
+  const watch = () => timeline.subscribe(() => {
     const { messages } = timeline.getSnapshot();
     if (messages.length > MAX + 1 || new Set(messages.map((m) => m.key)).size < messages.length) faults.push(texts(timeline));
   });
+  let closers = [watch(), ...timelines.map((one) => one.close)];
   const moves = { older: timeline.older, newer: timeline.newer, newest: () => timeline.jump('newest'), unread: () => timeline.jump('unread'),
     anywhere: () => timeline.jump(1 + random(100) + 1000 * (seed - random(2))) };
   const steps = {
@@ -182,6 +183,18 @@ async function walk(seed, threads) {
     ...threads && {
       reply: changes.reply,
       ownReply: async () => c.acked(await c.chat.replyInThread({ channel: c.room, messageSeq: FOLLOWED }, new c.names.MessageText('own'))),
+    },
+    async lost() { // a page and its hints; the next page reveals that
+      let lost = false;
+      const stop = c.lose(({ type, dataJson }) => (dataJson?.updates ? !lost && (lost = true) : /^(message|channel)_updated$/.test(type)));
+      await any({ edit: changes.edit, recall: changes.recall, remove: changes.remove });
+      await eventually('a page is lost', () => lost).finally(stop);
+      await changes.edit();
+    },
+    async closed() {
+      closers.forEach((close) => close());
+      for (let i = 0; i < 2; i++) await any(changes);
+      closers = [watch(), ...timelines.map((one) => one.subscribe(() => {}))];
     },
     async slowPage() {
       const [held, moved] = [c.hold(/messagesync/), any(moves)];
@@ -260,6 +273,7 @@ async function reading() {
     const timeline = await shown(c, { at: 'newest' });
     const [before, held, paged] = [timeline.getSnapshot(), c.hold(/messagesync/), timeline.older()];
     await eventually('the page is read', () => held.length);
+    c.chat.show(c.room, (update) => c.updates.push(update));
     await server.post('/message/delete', { ...group('slow'), message_seqs: [2] });
     await eventually('the deletion', () => c.updates.some((update) => update.deletedSeqs.length));
     held.release();

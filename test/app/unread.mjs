@@ -31,7 +31,7 @@ async function say(from, id, content, { root, to, ...payload } = {}) {
 function open(uid, id, options = {}) {
   const c = Object.assign(new App(RUNS[1], server), { requests: 0, paths: [], online: true });
   apps.push(Object.assign(c, { room: c.channel(id, 2), listed: () => c.sdk.conversationManager.findConversation(c.room) }));
-  return c.install(uid, { ...options, async fetch(url, init) {
+  return c.install(uid, { listens: false, ...options, async fetch(url, init) {
     c.requests++;
     c.paths.push(new URL(url).pathname);
     try {

@@ -18,12 +18,13 @@ export function shownInThreads(message) {
 export class Watcher extends App {
   static async of(server, uid, options = {}) {
     const w = Object.assign(new Watcher(RUNS.find(({ bare }) => !bare), server), { requests: [], pages: [], open: 0 });
-    w.install(uid, { ...options, async fetch(url, init) {
+    w.install(uid, { listens: false, ...options, async fetch(url, init) {
       w.requests.push(new URL(url).pathname);
       w.open++;
       return fetch(url, init).finally(() => w.open--);
     } });
     w.sdk.eventManager.addEventListener(({ type, dataJson }) => type === 'messages_changed' && dataJson.to && w.pages.push(dataJson));
+    w.sdk.eventManager.addEventListener(({ type, dataJson }) => { if (type === 'message_updates.shown') w.shownCount = dataJson.count; });
     await w.synced();
     Object.defineProperty(w.chat.sync, 'listedAt', { get: () => Date.now(), set() {} });
     return w;
@@ -36,14 +37,17 @@ export class Watcher extends App {
     return timeline;
   }
 
+  isIdle() {
+    return !this.open && ['staleHistory', 'staleMessages', 'staleRows', 'staleRowsOnly', 'pausedRows'].every((pending) => !this.chat.sync[pending].size);
+  }
+
   // Waits until no request is under way or planned, and then forgets the earlier ones.
   async idle() {
-    const { sync } = this.chat;
-    await eventually(`${this.uid} is idle`, async () => await sync.queue === undefined && !this.open && !sync.staleHistory.size && !sync.staleRows.size);
+    await eventually(`${this.uid} is idle`, async () => await this.chat.sync.queue === undefined && this.isIdle());
     this.requests.length = 0;
   }
 
-  // Waits for the empty page that follows a room's last change.
+  // Waits for the empty page that follows a channel's last change.
   quiet() {
     return eventually(`${this.uid} gets the empty page`, () => this.pages.length && this.pages.at(-1).from === this.pages.at(-1).to);
   }

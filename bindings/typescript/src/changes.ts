@@ -1,11 +1,12 @@
-// Applies the event messages_changed, which carries a page of a room's update cursor, so that a viewer makes no
-// request. A page that does not begin at the viewer's cursor shows that one was lost, and then the cursor is read.
+// Applies the event messages_changed, which carries a page of the update cursor of a room or of a shown chat, so that
+// no request is needed. A page that does not begin at the cursor shows that one was lost, and then the cursor is read.
 //
-// Pages are the same for all viewers. They say nothing of whose reactions they count, and leave out long and streamed
-// content that has not changed, so both are remembered here.
+// A room's pages say nothing of whose reactions they count, and leave out long and streamed content that has not changed,
+// so both are remembered here. Nothing is remembered of a chat: its reactions list their users, and a page that lacks
+// content is replaced by a read.
 import type * as wk from 'wukongimjssdk';
 import { type ChannelFields, type Context, LIVE, type Update, channelFields } from './context.js';
-import { type MessageRow, type ReactionRow, detailsOf, toMessage, toReactions } from './messages.js';
+import { type MessageRow, type ReactionRow, type ReadRow, detailsOf, readPositions, toMessage, toReactions } from './messages.js';
 
 const REVISION_LENGTH = 16; // A cursor begins with its revision.
 const WAITING_MAX = 100;
@@ -16,7 +17,7 @@ const REACTED_MAX = 10_000;
 
 interface ChangedRow extends Partial<Omit<MessageRow, 'reactions'>> {
   message_seq: string;
-  reactions: Omit<ReactionRow, 'mine'>[];
+  reactions: (Omit<ReactionRow, 'mine'> & { uids?: string[] })[];
 }
 
 export interface ChangesEvent extends Partial<ChannelFields> {
@@ -26,12 +27,17 @@ export interface ChangesEvent extends Partial<ChannelFields> {
   deleted?: string[];
   deleted_to_seq?: string;
   pins_changed?: boolean;
+  /** Only in the form for those who want receipts. */
+  reads?: ReadRow[];
   own_reaction?: { message_seq: string | number; emoji: string; on: boolean };
 }
 
 export interface Follower {
   /** Undefined unless the app has loaded the channel's history. */
   cursor(channel: wk.Channel): string | undefined;
+  wantsReads(channel: wk.Channel): boolean;
+  /** Turns the rows of a chat into messages for the app. */
+  messagesOf(channel: wk.Channel, rows: MessageRow[]): wk.Message[];
   advance(channel: wk.Channel, cursor: string, update: Partial<Update>): void;
   /** The cursor must be read. */
   missed(channel: wk.Channel): void;
@@ -48,7 +54,7 @@ function withReactions(message: wk.Message, reactions: wk.Reaction[]): wk.Messag
 }
 
 export class RoomChanges {
-  /** Events wait for the reads of their room, whose responses may be older. */
+  /** Events wait for the reads of their channel, whose responses may be older. */
   private readonly reading = new Map<string, { reads: number; waiting: ChangesEvent[] }>();
   /** The long and streamed messages that the app was given, oldest first. */
   private readonly kept = new Map<string, { message: wk.Message; bytes: number }>();
@@ -63,13 +69,12 @@ export class RoomChanges {
 
   /** Holds the channel's events back until the caller of `read` has used its result. */
   during<T>(channel: wk.Channel, read: Promise<T>): Promise<T> {
-    if (channel.channelType !== LIVE) return read;
-    const state = this.reading.get(channel.channelID) ?? { reads: 0, waiting: [] };
-    this.reading.set(channel.channelID, state);
+    const state = this.reading.get(channel.getChannelKey()) ?? { reads: 0, waiting: [] };
+    this.reading.set(channel.getChannelKey(), state);
     state.reads++;
     return read.finally(() => setTimeout(() => {
       if (--state.reads) return;
-      this.reading.delete(channel.channelID);
+      this.reading.delete(channel.getChannelKey());
       this.latest = this.latest.filter((message) => !channel.isEqual(message.channel));
       state.waiting.forEach((event) => this.context.closed || this.receive(channel, event));
     }, 0));
@@ -85,7 +90,7 @@ export class RoomChanges {
   }
 
   receive(channel: wk.Channel, event: ChangesEvent): void {
-    const waiting = this.reading.get(channel.channelID)?.waiting;
+    const waiting = this.reading.get(channel.getChannelKey())?.waiting;
     const cursor = this.follower.cursor(channel);
     if (event.pins_changed && !waiting) this.follower.pinsChanged(channel);
     if (waiting) {
@@ -98,18 +103,34 @@ export class RoomChanges {
   }
 
   /** Returns false if the page cannot take the place of a read. */
-  private apply(channel: wk.Channel, cursor: string, { from, to, updates = [], deleted = [], deleted_to_seq }: ChangesEvent): boolean {
+  private apply(channel: wk.Channel, cursor: string, page: ChangesEvent): boolean {
+    const { from, to, deleted = [], deleted_to_seq, reads } = page;
     const revision = cursor.slice(0, REVISION_LENGTH);
     if (!from || !to || revision < from) return false;
     if (to <= revision) return true;
-    if (updates.some((row) => row.payload === undefined && this.lacksContent(channel, row))) return false;
+    const messages = channel.channelType === LIVE ? this.messagesOfRoom(channel, page) : this.messagesOfChat(channel, page);
+    if (!messages) return false;
+    this.follower.advance(channel, to + cursor.slice(REVISION_LENGTH),
+      { messages, deletedSeqs: deleted.map(Number), deletedToSeq: Number(deleted_to_seq ?? 0), reads: readPositions(reads) });
+    return true;
+  }
+
+  /** Undefined if the page lacks something. It may have left before the server knew that receipts are wanted. */
+  private messagesOfChat(channel: wk.Channel, { updates = [], reads }: ChangesEvent): wk.Message[] | undefined {
+    if (updates.some(({ payload }) => payload === undefined) || (!reads && this.follower.wantsReads(channel))) return undefined;
+    const uid = this.context.im.config.uid as string;
+    return this.follower.messagesOf(channel, updates.map((row) => ({ ...channelFields(channel), ...row,
+      reactions: row.reactions.map(({ emoji, count, uids = [] }) => ({ emoji, count, mine: uids.includes(uid) })) }) as MessageRow));
+  }
+
+  /** Undefined if the page lacks something. */
+  private messagesOfRoom(channel: wk.Channel, { updates = [], deleted = [] }: ChangesEvent): wk.Message[] | undefined {
+    if (updates.some((row) => row.payload === undefined && this.lacksContent(channel, row))) return undefined;
     const messages = updates.map((row) => this.messageOf(channel, row)).filter((message) => message) as wk.Message[];
     messages.forEach((message) => this.keep(message));
     deleted.forEach((seq) => this.release(keyOf(channel, seq)));
     this.latest = messages;
-    this.follower.advance(channel, to + cursor.slice(REVISION_LENGTH),
-      { messages, deletedSeqs: deleted.map(Number), deletedToSeq: Number(deleted_to_seq ?? 0) });
-    return true;
+    return messages;
   }
 
   /** Whether the app may hold the message, although its current content is not kept. */

@@ -2,10 +2,11 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { RoomChanges } from './changes.js';
-import type { Context, Update } from './context.js';
+import { type Context, LIVE, type Update } from './context.js';
 import { type ConversationRow, lastSeq } from './conversations.js';
 import { Expiry } from './expiry.js';
 import { type MessageRow, type ReadRow, detailsOf, readPositions, timestampOf, toMessage } from './messages.js';
+import { Shown } from './shown.js';
 import { type Page, isStored } from './window.js';
 
 const GAP_MAX = 1000; // A longer gap is not replayed; the app reloads the channel.
@@ -40,6 +41,8 @@ export class History {
   started = false;
   readonly expiry: Expiry;
   readonly changes: RoomChanges;
+  /** Only these chats' changes are followed. The cursor of any other waits until it is shown again. */
+  readonly shown: Shown;
   private readonly positions = new Map<string, Position>();
   private readonly seen = new Set<string>();
   /** Apart, so that a busy room does not push out the chats' messages. */
@@ -51,8 +54,11 @@ export class History {
   constructor(private readonly context: Context, missed: (channel: wk.Channel) => void) {
     const { chatManager, config } = context.im;
     const positionOf = (channel: wk.Channel): Position | undefined => this.positions.get(channel.getChannelKey());
+    this.shown = new Shown(context, (channel) => this.loaded(channel) && missed(channel));
     this.changes = new RoomChanges(context, {
       cursor: (channel) => positionOf(channel)?.cursor,
+      wantsReads: (channel) => this.shown.hasReads(channel),
+      messagesOf: (channel, rows) => this.messagesOf(channel, rows),
       advance: (channel, cursor, update) => this.advance(positionOf(channel) as Position, cursor, update),
       missed,
       pinsChanged: (channel) => this.pinsChanged(channel),
@@ -84,9 +90,11 @@ export class History {
     return true;
   }
 
-  listed(channel: wk.Channel, row: ConversationRow): void {
+  /** Returns whether the user may now see another part of the channel than before. */
+  listed(channel: wk.Channel, row: ConversationRow): boolean {
     const position = this.position(channel, this.started ? row.read_seq ?? 0 : lastSeq(row));
     const { last_message: last, deleted_to_seq: deletedToSeq = 0 } = row;
+    const moved = !last || position.newest === undefined || deletedToSeq !== position.deletedTo;
     if (last) {
       this.expiry.watch(channel,
         { messageID: last.message_idstr, messageSeq: lastSeq(row), fromUID: last.from_uid, timestamp: timestampOf(last) }, last.expire);
@@ -97,6 +105,7 @@ export class History {
     position.through = Math.max(position.through, deletedToSeq);
     if (deletedToSeq > position.deletedTo) this.announce(position, { deletedToSeq });
     position.deletedTo = deletedToSeq;
+    return moved;
   }
 
   /** After a restore, new messages reuse the sequence numbers of lost ones. */
@@ -110,12 +119,13 @@ export class History {
       .map((p) => p.channel).filter((channel) => !this.context.isRoom(channel));
   }
 
-  async catchUp(channel: wk.Channel): Promise<void> {
+  /** Delivers the missed messages and, if the channel is shown, the changes. */
+  async catchUp(channel: wk.Channel, withChanges: boolean = true): Promise<void> {
     const position = this.positions.get(channel.getChannelKey());
     if (!position) return;
     try {
       if (!this.context.isRoom(channel)) await this.fillGap(position); // A room's timeline reads only what it can show.
-      while (position.cursor !== undefined && await this.follow(position));
+      while (withChanges && position.cursor !== undefined && this.shown.has(channel) && await this.follow(position));
     } catch (error) {
       if (!(error instanceof ApiError && error.code === 'channel_not_accessible')) throw error;
       if (this.context.keepsTranscript(channel)) return;
@@ -126,8 +136,10 @@ export class History {
 
   async page(channel: wk.Channel, range: object): Promise<Page> {
     this.context.checkOpen();
-    const page = await this.changes.during(channel, this.context.post<{ messages: MessageRow[]; more: number; through_seq?: number }>(
-      '/channel/messagesync', channel, { include: ['reactions'], ...range }));
+    const read = this.context.post<{ messages: MessageRow[]; more: number; through_seq?: number }>(
+      '/channel/messagesync', channel, { include: ['reactions'], ...range });
+    // A chat's changes wait only until there is a cursor to compare them with.
+    const page = await (channel.channelType === LIVE || !this.loaded(channel) ? this.changes.during(channel, read) : read);
     // An older server ignores the view, and would pass its whole history off as the pins.
     if ('view' in range && page.through_seq === undefined) {
       throw new ApiError(400, 'invalid_request', 'pins and threads need a server of version 0.6.0 or later');
@@ -156,6 +168,7 @@ export class History {
   /** Follows a listed channel's changes from an earlier cursor. A change that is told twice does no harm. */
   resume(channel: wk.Channel, cursor: string): void {
     const position = this.positions.get(channel.getChannelKey());
+    this.shown.load(channel);
     if (position) position.cursor = cursor;
   }
 
@@ -191,6 +204,7 @@ export class History {
   }
 
   private async cursor(channel: wk.Channel): Promise<string> {
+    this.shown.load(channel);
     return this.positions.get(channel.getChannelKey())?.cursor || (this.context.device && await this.context.device.cursor(channel))
       || this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => '');
   }
@@ -216,7 +230,7 @@ export class History {
 
   private updates(channel: wk.Channel, cursor: string | undefined, tries?: number, more: string[] = []): Promise<UpdatePage> {
     return this.changes.during(channel, this.context.post('/channel/messageupdates', channel,
-      { update_cursor: cursor, include: ['reactions', 'reads', 'deletions', 'streams', ...more] }, tries));
+      { update_cursor: cursor, include: ['reactions', 'deletions', 'streams', ...more] }, tries));
   }
 
   // The cursor comes first, so that no change falls between the two. Without one, following starts with a reset.
@@ -254,9 +268,11 @@ export class History {
   /** Reads one page of the update cursor, and returns whether there are more. */
   private async follow(position: Position): Promise<boolean> {
     const { channel, cursor } = position;
-    const withoutPins = (): Promise<UpdatePage> => this.updates(channel, cursor, cursor ? undefined : 1);
+    const reads = this.shown.hasReads(channel) ? ['reads'] : [];
+    const withoutPins = (): Promise<UpdatePage> => this.updates(channel, cursor, cursor ? undefined : 1, reads);
     // A server without pins refuses to be asked about them, and the chat's other changes must still arrive.
-    const page = await (this.pinListeners.has(channel.getChannelKey()) ? this.updates(channel, cursor, 1, ['pins']).catch(withoutPins) : withoutPins());
+    const page = await (this.pinListeners.has(channel.getChannelKey()) ? this.updates(channel, cursor, 1, [...reads, 'pins']).catch(withoutPins) : withoutPins());
+    if (!reads.length && this.shown.hasReads(channel)) return true; // They have been asked for meanwhile.
     if (page.pins_changed ?? true) this.pinsChanged(channel); // If the page does not say, they may have.
     this.advance(position, page.next_update_cursor, {
       messages: this.messagesOf(position.channel, page.updates),

@@ -5,7 +5,7 @@ import { toBase64 } from './bytes.js';
 import { Channels, type Member, type Profile } from './channels.js';
 import { Connection } from './connection.js';
 import { type MessageFileClass, fileClass } from './content.js';
-import { type ChannelFields, Context, type Events, type Sdk } from './context.js';
+import { type ChannelFields, Context, type Events, type Sdk, type Update } from './context.js';
 import type { Settings } from './conversations.js';
 import type { Cache, Unread } from './device.js';
 import { fileUrl, upload } from './files.js';
@@ -158,9 +158,18 @@ class Chat {
     void Promise.resolve().then(() => this.context.closed || this.im.connect()); // after the caller has added its listeners
   }
 
-  /** Returns a function that removes the listener. */
+  /** Returns a function that removes the listener. One for `update` keeps every loaded chat current, so prefer `show`. */
   on<K extends keyof Events>(name: K, listener: (detail: Events[K]) => void): () => void {
-    return this.context.on(name, listener);
+    const stops = [this.context.on(name, listener), ...name === 'update' ? [this.sync.history.shown.addAll()] : []];
+    return () => stops.forEach((stop) => stop());
+  }
+
+  /** Gives the listener the `update` events of one loaded chat, with receipts if `reads` is set. Returns a function that stops it. */
+  show(channel: wk.Channel, listener: (update: Update) => void, { reads = false }: { reads?: boolean } = {}): () => void {
+    if (typeof channel?.getChannelKey !== 'function' || typeof listener !== 'function') throw new TypeError("show takes the SDK's Channel and a function");
+    const stops = [this.context.on('update', (update) => channel.isEqual(update.channel) && listener(update)),
+      this.sync.history.shown.add(channel, Boolean(reads))];
+    return () => stops.forEach((stop) => stop());
   }
 
   /** Disconnects, and removes the user's data from the SDK. Waiting messages stay in the store, or are sent or reported. */
@@ -385,11 +394,15 @@ class Chat {
 
   private installEditing(): void {
     const manager = this.im.chatManager as Editing;
-    const listeners = new Set<(messages: wk.Message[]) => void>();
+    const listeners = new Map<(messages: wk.Message[]) => void, () => void>();
     this.context.replace(manager, 'updateMessage', (message, content) => this.edit(message, content));
-    this.context.replace(manager, 'addMessageUpdateListener', (listener) => listeners.add(listener));
-    this.context.replace(manager, 'removeMessageUpdateListener', (listener) => listeners.delete(listener));
-    this.on('update', ({ messages }) => messages.length && this.context.notify([...listeners], messages));
+    this.context.replace(manager, 'addMessageUpdateListener', (listener) => {
+      if (!listeners.has(listener)) listeners.set(listener, this.on('update', ({ messages }) => messages.length && listener(messages)));
+    });
+    this.context.replace(manager, 'removeMessageUpdateListener', (listener) => {
+      listeners.get(listener)?.();
+      listeners.delete(listener);
+    });
   }
 }
 

@@ -42,6 +42,14 @@ export function frameOrReason(context: Context, packet: wk.SendPacket): Uint8Arr
   }
 }
 
+/** The SDK 1.3 cannot encode an EVENT: type and length, an empty id, the name, a zero timestamp and the data, both in ASCII. */
+export function eventFrame(name: string, data: string): Uint8Array {
+  const body = `\0\0\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}${data}`;
+  const head = [0xc0];
+  for (let rest = body.length; rest; rest >>= 7) head.push(rest > 127 ? rest & 127 | 128 : rest);
+  return concat(head, fromLatin1(body));
+}
+
 export function transferMs(bytes: number): number {
   return bytes / BYTES_PER_MS;
 }

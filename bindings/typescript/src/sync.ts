@@ -12,6 +12,8 @@ const POLL_MS = 60_000;
 const CHANGES_MAX = 1000; // With more, the member list is read again.
 const RETRY_MS = 3000;
 const HINT_MS = 200; // Gathers the hints of a busy group, which keeps within the user's rate limit.
+// When messages keep changing, the list follows three times at once, and then at this interval.
+const [LIST_PAUSE_MS, LIST_BURST] = [3000, 3];
 
 type Hint = ChannelFields & Pick<GroupChange, 'members'> & ChangesEvent & { member_count?: number; removed?: boolean; history?: string };
 
@@ -19,6 +21,12 @@ type Hint = ChannelFields & Pick<GroupChange, 'members'> & ChangesEvent & { memb
 class Pending extends Map<string, wk.Channel> {
   add(channel: wk.Channel): void {
     this.set(channel.getChannelKey(), channel);
+  }
+
+  take(): wk.Channel[] {
+    const all = [...this.values()];
+    this.clear();
+    return all;
   }
 
   /** Channels that are added meanwhile, or whose work fails, are pending again. */
@@ -44,6 +52,17 @@ export class Sync {
   readonly lastSteps: (() => Promise<void>)[] = [];
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
+  /** Their rows have changed for a reason that needs no read of the cursor. */
+  private readonly staleRowsOnly = new Pending();
+  /** They become such rows when the list's pause is over. */
+  private readonly pausedRows = new Pending();
+  /** They may lack messages, but no changes. */
+  private readonly staleMessages = new Pending();
+  /** Those of `staleRowsOnly` that are being read. */
+  private readingRowsOnly = new Set<string>();
+  private pauseTimer?: ReturnType<typeof setTimeout>;
+  /** When the burst is available in full again. */
+  private burstAt = 0;
   private readonly staleGroups = new Map<string, GroupChange>();
   /** Groups that the app has read since it was last told to read them again. */
   private readonly readGroups = new Pending();
@@ -60,21 +79,21 @@ export class Sync {
 
   constructor(private readonly context: Context, profiles: Profiles, private readonly commands: boolean) {
     const { config, eventManager } = context.im;
-    const hinted = (event: wk.WKEvent): void => this.hinted(event.type, event.dataJson);
+    const hinted = (event: wk.WKEvent): void => this.hinted(event, event.dataJson);
     this.history = new History(context, (channel) => this.catchUp(channel));
     this.history.expiry.listeners.push(({ channel, messages }) => { // The preview and the unread count may have changed.
       if (!context.isRoom(channel) && messages.some(({ messageSeq }) => messageSeq)) this.touch(channel);
     });
     this.conversations = new Conversations(context, profiles, {
       changed: (channel, row) => {
-        this.history.listed(channel, row);
-        this.staleHistory.add(channel);
+        const moved = this.history.listed(channel, row);
+        (this.readingRowsOnly.has(channel.getChannelKey()) && !moved ? this.staleMessages : this.staleHistory).add(channel);
       },
       unresolved: (channel) => {
         this.unresolved = true;
         this.staleRows.add(channel);
       },
-      outdated: (channel) => this.touch(channel),
+      outdated: (channel) => this.touchRow(channel),
       reset: () => this.history.rewind(),
     });
     context.replace(config.provider, 'syncConversationsCallback', async () => {
@@ -93,6 +112,7 @@ export class Sync {
     context.onClose(() => {
       eventManager.removeEventListener(hinted);
       clearTimeout(this.timer);
+      clearTimeout(this.pauseTimer);
     });
   }
 
@@ -111,6 +131,13 @@ export class Sync {
     this.schedule(HINT_MS);
   }
 
+  /** Reads only the conversation again soon. */
+  touchRow(channel: wk.Channel, ms: number = HINT_MS): void {
+    if (this.context.isRoom(channel)) return;
+    this.staleRowsOnly.add(channel);
+    this.schedule(ms);
+  }
+
   /** Moves the read position. With a cache, that waits for the connection. */
   read(channel: wk.Channel, seq: number): Promise<void> {
     return this.context.device?.read(channel, seq) ?? this.postRead(channel, seq);
@@ -118,7 +145,7 @@ export class Sync {
 
   async postRead(channel: wk.Channel, seq: number): Promise<void> {
     await this.context.post('/conversations/read', channel, { message_seq: seq });
-    this.touch(channel);
+    this.touchRow(channel);
   }
 
   /** Follows the user's own change of a message. In a room, the server's event brings it. */
@@ -160,15 +187,34 @@ export class Sync {
     if (this.readGroups.has(channel.getChannelKey())) this.touchGroup({ channel, members: [], settings: true });
   }
 
-  private hinted(type: string, data: Hint): void {
+  private hinted({ type, id }: wk.WKEvent, data: Hint): void {
     if (!/^((message|channel|conversation|group)_updated|messages_changed)$/.test(type) || !data?.channel_id) return;
     const { members, member_count: count } = data;
     const channel = new this.context.sdk.Channel(data.channel_id, data.channel_type);
     if (type === 'group_updated' && data.history) this.historyIs(channel, data.history, true);
     if (type === 'group_updated') return this.touchGroup({ channel, members, count, settings: !members?.length });
     if (type === 'messages_changed') return this.history.changes.receive(channel, data);
-    if (type !== 'channel_updated' || data.removed) this.touch(channel);
-    if (type === 'channel_updated') this.catchUp(channel);
+    if (type === 'conversation_updated') return this.touchRow(channel);
+    if (type === 'message_updated' || data.removed) this.pauseRow(channel);
+    if (id !== 'carried' && this.history.shown.has(channel)) this.catchUp(channel);
+  }
+
+  private pauseRow(channel: wk.Channel): void {
+    this.pausedRows.add(channel);
+    if (this.pauseTimer !== undefined) return;
+    const owedMs = Math.min(Math.max(this.burstAt - Date.now(), 0), LIST_BURST * LIST_PAUSE_MS); // The clock may have been set.
+    this.burstAt = Date.now() + owedMs + LIST_PAUSE_MS;
+    this.pauseTimer = setTimeout(() => {
+      this.pauseTimer = undefined;
+      this.pausedRows.take().forEach((one) => this.touchRow(one, 0));
+    }, Math.max(HINT_MS, owedMs - (LIST_BURST - 1) * LIST_PAUSE_MS));
+  }
+
+  private async refreshRows(stale: wk.Channel[]): Promise<void> {
+    const rowsOnly = this.staleRowsOnly.take().filter((channel) => !this.staleRows.has(channel.getChannelKey()));
+    const rows = [...stale, ...rowsOnly];
+    this.readingRowsOnly = new Set(rowsOnly.map((channel) => channel.getChannelKey()));
+    await this.staleRows.process(rows, () => this.conversations.refresh(rows)).finally(() => this.readingRowsOnly.clear());
   }
 
   private catchUp(channel: wk.Channel): void {
@@ -219,11 +265,14 @@ export class Sync {
       context.notify(this.pollListeners);
     }
     if (reconnected || polls) await this.list();
-    if (!context.visitor) await this.staleRows.process(rows, () => this.conversations.refresh(rows));
+    if (!context.visitor) await this.refreshRows(rows);
     if (reconnected) this.history.unlisted().forEach((channel) => this.staleHistory.add(channel));
     // A channel that fails goes to the end, so that it cannot hold up the others.
     for (const channel of [...this.staleHistory.values()]) {
       await this.staleHistory.process([channel], () => this.history.catchUp(channel));
+    }
+    for (const channel of [...this.staleMessages.values()]) {
+      await this.staleMessages.process([channel], () => this.history.catchUp(channel, false));
     }
     for (const step of this.unresolved ? [] : this.lastSteps) await step();
     if (reconnected && this.commands) await this.fetchCommands();

@@ -254,6 +254,7 @@ export class Timeline {
       () => this.sync.pollListeners.splice(this.sync.pollListeners.indexOf(polled), 1),
       () => context.outbox.splice(context.outbox.indexOf(received), 1),
       () => expiring.splice(expiring.indexOf(expired), 1),
+      this.sync.history.shown.add(this.channel, false),
       context.on('update', here((update) => this.updated(update))),
       context.on('answer', here(() => undefined)), // The message has its new text already.
       context.on('upload', here(() => undefined)),

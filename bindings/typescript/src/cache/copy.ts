@@ -152,7 +152,7 @@ export class Copy {
     const left = Math.min((row.unread ?? 0) - this.pages.countReceived(channel, row.read_seq ?? 0, seq), lastSeq(row) - seq);
     this.sync.conversations.restore({ ...row, read_seq: Math.min(seq, lastSeq(row)), unread: Math.max(0, left),
       mention_seq: all ? undefined : row.mention_seq }, lastMessage);
-    this.sync.touch(channel);
+    this.sync.touchRow(channel);
   }
 
   /** What was taken away leaves the storage at once, and the rest is gathered for a while. */

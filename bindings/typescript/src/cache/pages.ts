@@ -52,6 +52,7 @@ interface Chat {
   unchecked?: boolean;
   pages: Map<string, Page>;
   stopPins?: () => void;
+  stopShowing?: () => void;
 }
 
 const lookOf = ({ view, rootSeq, hideBlocked, respectVisibles }: Look): Look =>
@@ -181,8 +182,8 @@ export class Pages {
     const { history } = this.sync;
     for (const [key, chat] of [...this.chats]) {
       if (chat.cursor === undefined || this.chats.get(key) !== chat) continue;
+      this.follow(chat); // first, because showing a chat that has a cursor reads it
       history.resume(chat.channel, chat.cursor);
-      this.follow(chat);
       if (chat.unchecked || changed.has(key)) await history.catchUp(chat.channel);
       chat.cursor = chat.unchecked = undefined;
     }
@@ -281,10 +282,11 @@ export class Pages {
     [...this.chats.values()].slice(0, -CHATS_MAX).forEach(({ channel }) => this.drop(channel));
   }
 
-  /** The server is asked about pins and blocks only for those who listen. */
+  /** The server tells of changes, and is asked about pins and blocks, only for those who listen. */
   private follow(chat: Chat): void {
     const { listeners } = this.context.blocks;
     const looks = [...chat.pages.values()].map(({ look }) => look);
+    chat.stopShowing ??= this.sync.history.shown.add(chat.channel, false);
     if (looks.some((look) => look.hideBlocked) && !listeners.includes(this.blocked)) listeners.push(this.blocked);
     if (looks.some((look) => look.view === 'pinned')) chat.stopPins ??= this.sync.history.followPins(chat.channel, () => this.dropPins(chat));
   }
@@ -297,6 +299,7 @@ export class Pages {
 
   private drop(channel: wk.Channel): void {
     this.chats.get(channel.getChannelKey())?.stopPins?.();
+    this.chats.get(channel.getChannelKey())?.stopShowing?.();
     if (this.chats.delete(channel.getChannelKey())) this.tell(channel, true);
   }
 

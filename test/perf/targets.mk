@@ -23,8 +23,9 @@ perf-features: server ## what each optional feature adds to the cost of a messag
 	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/features.py $(ARGS)
 
 .PHONY: perf-growth
-# Only the row `room` needs the release.
-perf-growth: $(if $(filter room --%,$(or $(ARGS),room)),$(PERF_BASELINE))
+# Only the rows `room` and `sends` need the release, and only the rows `shown*` the adapter.
+perf-growth: $(if $(filter room sends --%,$(or $(ARGS),room)),$(PERF_BASELINE))
+perf-growth: $(if $(filter shown% --%,$(or $(ARGS),shown)),web app-packages)
 perf-growth: server load ## one node with 100,000 and 1 million channels, and with 1 and 10 million messages (ARGS)
 	@WKIM_BUILD=$(B) WKIM_BASELINE=$(PERF_BASELINE) python3 test/perf/growth.py $(ARGS)
 

@@ -1,22 +1,15 @@
 // Keeps the SDK connected. On its own, it gives up on a busy node and never renews its token.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, backoffMs, followSocket } from './api.js';
-import { fromLatin1 } from './bytes.js';
 import type { ConnectionState, Context } from './context.js';
 import type { Liveness } from './liveness.js';
+import { eventFrame } from './packets.js';
 import { Silence, seconds } from './silence.js';
 
 const CONNECT_MS = 25_000;
 const [AUTH_FAIL, BANNED] = [2, 19];
 // After AUTH_FAIL, the request to /route renews the token, or ends the attempts.
 const RETRIED_REASONS = [0, AUTH_FAIL, 14, 15, 17, 18, 22];
-
-// SDK 1.3 cannot encode an EVENT: type and length, an empty id, the name, a zero timestamp and the data.
-function enableHintsFrame(): Uint8Array {
-  const name = 'message_updates.enable';
-  const body = `\0\0\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}{"enabled":true,"changes":true}`;
-  return Uint8Array.of(0xc0, body.length, ...fromLatin1(body));
-}
 
 export class Connection {
   private readonly manager: wk.ConnectManager;
@@ -142,7 +135,7 @@ export class Connection {
     if (status === Connected) {
       this.failures = 0;
       this.tokenRefused = false;
-      this.manager.send(enableHintsFrame());
+      this.manager.send(eventFrame('message_updates.enable', '{"enabled":true,"changes":true}'));
       this.enter({ state: 'online' });
     } else if (status === ConnectFail || status === ConnectKick) {
       this.manager.needReconnect = RETRIED_REASONS.includes(reason) && !(reason === AUTH_FAIL && this.tokenRefused);

@@ -1,12 +1,15 @@
 """message_updates.show: changes go to the connections that show their chat.  visibility.py checks who may get them."""
 import json
+import time
 import unittest
 
+import access
 import client_api
 import server as srv
 import wkproto
+from client_api import Caller
 from shown import Chat, Listener, check_audiences
-from updates import show
+from updates import ROOM, User, edit, show
 
 QUICK = {"search": {"on": False}, "storage": {"sync": False}}
 
@@ -55,6 +58,21 @@ class Shown(srv.Running, unittest.TestCase):
         chat.ann.ok("/message/delete", message_seqs=[1, 2])
         first = one.await_page("to")
         self.assertEqual((first.get("deleted"), first["from"] > cursor[:16]), (None, True))
+
+    def test_a_page_needs_a_fresh_answer_of_the_data_source(self) -> None:
+        for expiry, pushes in ("1h", True), ("1ms", False):
+            source, lists = access.data_source(self)
+            server = client_api.serve(self, {**QUICK, "datasource": {**source, "cacheExpire": expiry}})
+            ann = User(server, "ann")
+            lists["getSubscribers", "room"] = ["ann", "ben"]
+            message, ben = ann.send("first"), Caller(server, "ben")
+            one = Listener(self, server, ben, [ROOM])
+            ben.ok("/channel/messagesync", **ROOM)
+            lists["getSubscribers", "room"] = ["ann"]
+            time.sleep(0.002)   # the shorter expiry
+            ann.ok("/message/update", **edit(message, "secret"))
+            self.assertEqual("updates" in one.await_page("room"), pushes)
+            self.assertEqual(ben.call("/channel/messagesync", ROOM)[0], 200 if pushes else 403)
 
     def test_without_the_client_api_nothing_is_pushed(self) -> None:
         server = self.serve({**QUICK, "tokenAuthOn": True})

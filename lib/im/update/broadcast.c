@@ -209,7 +209,9 @@ static void broadcast_page(struct broadcast *b, struct im_page *page)
         b->pause_ms = 0;
     if (!page->more || data.n < PAGE_BYTES / 2)
         b->entries = page->more && b->entries < PAGE_ENTRIES ? 2 * b->entries : PAGE_ENTRIES;
-    if (fits && !(page->reset && page->of_chat)) {
+    const bool withheld =
+        page->of_chat && (page->reset || !im_chat_readers_are_known(b->is, &b->key));
+    if (fits && !withheld) {
         broadcast_deliver(b, page, &data);
     } else {
         wk_buf_fini(&data);

@@ -8,6 +8,7 @@
  * their last one ended, so that they find no gap. */
 #include "im/update/chat_page.h"
 #include "base/json_write.h"
+#include "im/deliver/deliver.h"
 #include "im/message/tell.h"
 #include "proto/hints.h"
 
@@ -16,6 +17,19 @@ struct telling {
     enum wk_audience audience;
     wkim_slice fields;
 };
+
+bool im_chat_readers_are_known(struct im_slot *is, const struct wk_channel_key *key)
+{
+    static const int questions[] = { IM_SOURCE_SUBSCRIBERS, IM_SOURCE_DENY, IM_SOURCE_INFO };
+    const struct im_options *o = &is->im->opt;
+    const size_t n = o->source.info ? 3 : 2;
+
+    for (size_t i = 0; i < n && im_source_owns(is->im, key->type); i++) {
+        if (!o->source.knows(o->user, wk_slot_id(is->slot), questions[i], key->type, key->id))
+            return false;
+    }
+    return true;
+}
 
 static void chat_tell_as(struct im_slot *is, const struct telling *t, wkim_slice name,
                          wkim_slice only)

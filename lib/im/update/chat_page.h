@@ -4,6 +4,8 @@
 #define WK_IM_UPDATE_CHAT_PAGE_H
 #include "im/update/page_json.h"
 
+/* False: the data source would be asked again before a read, so nobody knows who may get a page. */
+bool im_chat_readers_are_known(struct im_slot *is, const struct wk_channel_key *key);
 /* messages_from: where the last page for connections without receipts ended.  Returns whether this
  * one was for them too. */
 bool im_chat_page_send(struct im_slot *is, const struct wk_channel_key *key,

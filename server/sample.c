@@ -90,6 +90,13 @@ static bool sample_do(const wkim_config *cfg, const char *path, json_t *body)
     return ok;
 }
 
+static size_t sample_discard(const char *data, size_t size, size_t count, void *user)
+{
+    (void)data;
+    (void)user;
+    return size * count;
+}
+
 /* Uploads to this node, even if files.publicUrl gives clients another address for it. */
 static bool sample_put_picture(const wkim_config *cfg, const char *signed_url)
 {
@@ -105,6 +112,7 @@ static bool sample_put_picture(const wkim_config *cfg, const char *signed_url)
         (void)curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, "PUT");
         (void)curl_easy_setopt(e, CURLOPT_HTTPHEADER, &headers);
         (void)curl_easy_setopt(e, CURLOPT_POSTFIELDS, sample_picture);
+        (void)curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, sample_discard);
         (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
         (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
         (void)curl_easy_setopt(e, CURLOPT_FAILONERROR, 1L);

@@ -86,7 +86,7 @@ class Running(unittest.TestCase):
     def test_greeting_is_short_and_its_curl_leaves_a_badge(self) -> None:
         greeting = self.dev.output.read_text()
         self.assertLess(greeting.count("\n"), 20)
-        self.assertNotIn("warning", greeting)
+        self.assertRegex(greeting, r"\Alibwkim \S+ development server\n")
         self.assertIn("Not for production", greeting)
         self.assertIn(f"http://127.0.0.1:{self.dev.ports['demo.addr']}/", greeting)
         (curl,) = re.findall(r"(?s)curl http.*?\n\n", greeting)

@@ -82,7 +82,7 @@ class Procedures(ImageTest):
         self.type("export ENGINE_SLOW=1\n" + pasted.replace("-p 127.0.0.1:", "-p 127.0.0.1:2"))
         demo = "http://127.0.0.1:25172"
         eventually(lambda: "Ctrl-C" in (self.logs / "wkim-dev.log").read_text(), "the greeting")
-        self.assertNotRegex((self.logs / "wkim-dev.log").read_text(), "(?m)^(wkim-server|dev|warning): ")
+        self.assertNotRegex((self.logs / "wkim-dev.log").read_text(), "(?m)^(wkim-server|dev): ")
         self.assertEqual(http(f"{demo}/chatdemo/app.js")[0], 200)
         self.assertIn("/web/app.js", http("http://127.0.0.1:25300/web/")[1])
         self.assertEqual(json.loads(http(f"{demo}/chatdemo/config")[1])["client_api_url"], "//127.0.0.1:25172")

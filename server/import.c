@@ -24,6 +24,7 @@ struct import {
     char report_path[4200]; /* empty: there is no file */
     uint64_t began_ms, line_ms;
     uint64_t left_out, passes;
+    wkim_import_changes changes; /* of --continue */
     int terminal;
 };
 
@@ -112,17 +113,34 @@ static void import_on_progress(void *user, const wkim_import_counts *c)
             import_ull(c->messages * 1000 / (ms ? ms : 1)), left, i->terminal ? "" : "\n");
 }
 
-static void import_print_counts(const struct import *i, const wkim_import_counts *c)
+static void import_print_changes(const wkim_import_changes *c, uint64_t ms)
 {
-    const uint64_t ms = import_now_ms() - i->began_ms;
+    printf("read: %llu messages in %llu.%llu s\n"
+           "messages: %llu added, %llu edited, %llu deleted\n"
+           "members: %llu added, %llu removed\nfiles: %llu added\nchats: %llu refused\n",
+           import_ull(c->messages), import_ull(ms / 1000), import_ull(ms % 1000 / 100),
+           import_ull(c->added), import_ull(c->edited), import_ull(c->deleted),
+           import_ull(c->members_added), import_ull(c->members_removed), import_ull(c->files),
+           import_ull(c->refused_chats));
+}
 
-    import_clear_line(i);
+static void import_print_read(const wkim_import_counts *c, uint64_t ms)
+{
     printf("read: %llu users, %llu tokens, %llu channels, %llu members, %llu messages in %llu "
            "logs, %llu conversations, %llu events, %llu others; %llu MB in %llu.%llu s\n",
            import_ull(c->users), import_ull(c->devices), import_ull(c->channels),
            import_ull(c->members), import_ull(c->messages), import_ull(c->logs),
            import_ull(c->conversations), import_ull(c->events), import_ull(c->others),
            import_ull(c->bytes >> 20), import_ull(ms / 1000), import_ull(ms % 1000 / 100));
+}
+
+static void import_print_counts(const struct import *i, const wkim_import_counts *c)
+{
+    import_clear_line(i);
+    if (i->options->continues)
+        import_print_changes(&i->changes, import_now_ms() - i->began_ms);
+    else
+        import_print_read(c, import_now_ms() - i->began_ms);
     if (c->present)
         printf("%llu messages were here already\n", import_ull(c->present));
     if (c->expired)
@@ -135,6 +153,8 @@ static void import_print_counts(const struct import *i, const wkim_import_counts
         printf("all of them, and why: %s\n", i->report_path);
     if (i->options->dry_run)
         printf("nothing was written: this was a dry run\n");
+    if (i->options->dry_run && i->options->merge && !i->options->continues)
+        printf("it has not looked for conflicts; only a dry run with --continue does\n");
 }
 
 /* ---- the import ------------------------------------------------------------------------------ */
@@ -156,13 +176,15 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
                                      .n_dirs = o->n_bundles + o->n_from_v2,
                                      .lossy = o->lossy,
                                      .follow = o->follow,
-                                     .fresh = !o->merge,
+                                     .fresh = !o->merge && !o->continues,
                                      .left_out = import_on_left_out,
                                      .progress = import_on_progress,
                                      .user = i,
                                      .skip_seq = o->skip_seq ? strtoull(o->skip_seq, NULL, 10) : 0};
-    const int rc = (o->n_bundles ? wkim_import_bundle : wkim_import_v2)(n, &opt, c);
+    const int rc = o->continues ? wkim_import_continue(n, &opt, o->dry_run, &i->changes)
+                                : (o->n_bundles ? wkim_import_bundle : wkim_import_v2)(n, &opt, c);
 
+    c->left_out += i->changes.left_out;
     if (rc == WKIM_OK)
         return 0;
     import_clear_line(i);
@@ -170,8 +192,9 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
     if (rc == WKIM_EEXIST)
         fprintf(stderr, "import: name an empty folder with --set rootDir=..., or give --merge, "
                         "which adds what is missing, replaces flags, tokens and positions, and "
-                        "reports every conflict\n");
-    else if (n && rc != WKIM_EUNSUPPORTED && rc != WKIM_EINVAL)
+                        "reports every conflict; for a newer export of imported chats, give "
+                        "--continue\n");
+    else if (n && !o->dry_run && rc != WKIM_ECONFIG && rc != WKIM_EUNSUPPORTED && rc != WKIM_EINVAL)
         fprintf(stderr, "import: not finished; the same command goes on with it\n");
     return 2;
 }
@@ -211,8 +234,9 @@ static int import_write(struct import *i, wkim_config *cfg, wkim_import_counts *
         fprintf(stderr, "import: %s\n", err.text);
         return 2;
     }
-    (void)snprintf(i->report_path, sizeof(i->report_path), "%s/import-left-out.jsonl",
-                   wkim_config_get(cfg, "rootDir"));
+    if (!i->options->dry_run)
+        (void)snprintf(i->report_path, sizeof(i->report_path), "%s/import-left-out.jsonl",
+                       wkim_config_get(cfg, "rootDir"));
     if (wkim_node_new(&n, cfg) == WKIM_OK) {
         wkim_node_set_log(n, WKIM_LOG_ERROR, import_on_log, NULL);
         rc = import_read(i, n, c);
@@ -230,6 +254,7 @@ static int import_write(struct import *i, wkim_config *cfg, wkim_import_counts *
 static void import_init(struct import *i, const char *name, const struct wk_options *o)
 {
     *i = (struct import){.options = o, .name = name, .report = -1,
+                         .changes.size = sizeof(i->changes),
                          .terminal = isatty(STDERR_FILENO)};
     i->began_ms = i->line_ms = import_now_ms();
 }
@@ -245,7 +270,7 @@ int wk_import(wkim_config *cfg, const struct wk_options *o)
         return 64;
     }
     import_init(&i, "import", o);
-    if (o->dry_run ? import_read(&i, NULL, &c) : import_write(&i, cfg, &c))
+    if (o->dry_run && !o->continues ? import_read(&i, NULL, &c) : import_write(&i, cfg, &c))
         return 2;
     import_print_counts(&i, &c);
     if (!i.left_out && i.report_path[0] && access(i.report_path, F_OK) == 0)

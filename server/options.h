@@ -55,7 +55,7 @@ struct wk_options {
     const char *nodes[WK_OPTION_FOLDERS_MAX]; /* init */
     size_t n_nodes;
     const char *out, *since;                      /* export; NULL: not given */
-    int dry_run, follow, lossy, merge;            /* import */
+    int dry_run, follow, lossy, merge, continues; /* import */
     int partial, dedup;                           /* backup */
     int yes;                                      /* proceed */
     int online;                                   /* restore */

@@ -79,8 +79,8 @@ private:
     std::exception_ptr thrown_;
 };
 
-inline Result<wkim_import_counts> import_with(decltype(wkim_import_bundle) *function,
-                                              const Options &node, const ImportOptions &from)
+template <class F>
+Result<wkim_import_counts> import_with(F function, const Options &node, const ImportOptions &from)
 {
     if (std::ranges::any_of(from.dirs, has_nul))
         return nul();
@@ -123,6 +123,22 @@ inline Result<wkim_import_counts> import_bundle(const Options &node, const Impor
 inline Result<wkim_import_counts> import_v2(const Options &node, const ImportOptions &from)
 {
     return detail::import_with(wkim_import_v2, node, from);
+}
+// The same for one bundle from wkim-convert with a newer export of chats that were imported before.
+// Each chat gets the export's messages, members and reactions, and loses those that the export
+// lacks. One that has been used on this node is refused whole. `merge` is implied. A dry run opens
+// the node and reports what the import would, but stores nothing.
+inline Result<wkim_import_changes> import_continue(const Options &node, ImportOptions from)
+{
+    wkim_import_changes changes = WKIM_INIT(wkim_import_changes);
+    const bool dry_run = from.dry_run;
+    from.merge = true;
+    from.dry_run = false;
+    const auto function = [&](wkim_node *n, const wkim_import_options *o, wkim_import_counts *) {
+        return wkim_import_continue(n, o, dry_run, &changes);
+    };
+    const Result<wkim_import_counts> r = detail::import_with(function, node, from);
+    return r ? Result<wkim_import_changes>(changes) : r.error();
 }
 
 // Check left_out in the result: a member of a cluster may have only some of the slots.

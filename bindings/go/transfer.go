@@ -74,6 +74,32 @@ func ImportV2[O Options | ServiceOptions](ctx context.Context, into O, o ImportO
 	})
 }
 
+// ImportChanges says what ImportContinue has changed, or in a dry run would change.
+type ImportChanges struct {
+	_                            struct{} // fields may be added
+	Messages                     uint64   // in the bundle
+	Added, Edited, Deleted       uint64   // messages; one that had to move counts as deleted and as added
+	MembersAdded, MembersRemoved uint64
+	Files                        uint64 // attachments that the node did not have
+	RefusedChats                 uint64 // OnLeftOut gets the "log" record of each, with the reason
+	LeftOut                      uint64 // records, including all those of refused chats
+}
+
+// ImportContinue is ImportBundle for one bundle from wkim-convert with a newer export of chats that were imported
+// before. Each chat gets the export's messages, members and reactions, and loses those that the export lacks. One
+// that has been used on this node is refused whole. Merge is implied. With DryRun, it opens the node and reports
+// what the import would, but stores nothing.
+func ImportContinue[O Options | ServiceOptions](ctx context.Context, into O, o ImportOptions) (ImportChanges, error) {
+	c, dryRun := C.wkim_import_changes{size: C.sizeof_wkim_import_changes}, flag(o.DryRun)
+	o.Merge, o.DryRun = true, false
+	_, err := runImport(ctx, into, o, func(n *C.wkim_node, options *C.wkim_import_options, _ *C.wkim_import_counts) C.int {
+		return C.wkim_import_continue(n, options, dryRun, &c)
+	})
+	return ImportChanges{Messages: uint64(c.messages), Added: uint64(c.added), Edited: uint64(c.edited),
+		Deleted: uint64(c.deleted), MembersAdded: uint64(c.members_added), MembersRemoved: uint64(c.members_removed),
+		Files: uint64(c.files), RefusedChats: uint64(c.refused_chats), LeftOut: uint64(c.left_out)}, err
+}
+
 type importer func(*C.wkim_node, *C.wkim_import_options, *C.wkim_import_counts) C.int
 
 func runImport(ctx context.Context, into any, o ImportOptions, do importer) (counts TransferCounts, err error) {

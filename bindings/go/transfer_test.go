@@ -3,6 +3,7 @@ package wkim_test
 import (
 	"context"
 	"encoding/json"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -43,6 +44,20 @@ func TestABundleMovesDataToAService(t *testing.T) {
 
 	is(t, errorOf(wkim.ImportBundle(ctx, source, wkim.ImportOptions{Dirs: []string{bundle}})), wkim.ErrExists)
 	same(t, ok(wkim.ImportBundle(ctx, source, wkim.ImportOptions{Dirs: []string{bundle}, Merge: true})).Present, 2)
+}
+
+func TestANewerExportContinuesAChat(t *testing.T) {
+	ctx, target, rows := context.Background(), smallNode(t), "time,from,to,text\n"
+	for n, row := range []string{"1700000000,ann,bob,first\n", "1700000001,ann,bob,second\n"} {
+		rows += row
+		table, from := t.TempDir()+"/table.csv", wkim.ImportOptions{Dirs: []string{t.TempDir()}, DryRun: true}
+		must(t, os.WriteFile(table, []byte(rows), 0o600))
+		must(t, exec.Command("python3", "../../server/convert.py", "table", table, "--out", from.Dirs[0]).Run())
+		planned := ok(wkim.ImportContinue(ctx, target, from))
+		from.DryRun = false
+		same(t, ok(wkim.ImportContinue(ctx, target, from)), planned)
+		same(t, []uint64{planned.Messages, planned.Added}, []int{n + 1, 1})
+	}
 }
 
 func TestDataOfVersion2IsImportedAndWhatIsLeftOutIsTold(t *testing.T) {

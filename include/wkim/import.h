@@ -62,9 +62,33 @@ typedef struct wkim_import_options {
  * folder has no such data; WKIM_EEXIST: see `fresh`; WKIM_EUNSUPPORTED: the node is not alone;
  * WKIM_EVERSION, WKIM_ECORRUPT, WKIM_EIO, WKIM_ENOMEM. */
 WKIM_API int wkim_import_v2(wkim_node *n, const wkim_import_options *opt, wkim_import_counts *out);
-/* The same for bundles, in their order; all checksums are verified before anything is written. */
+/* The same for bundles, in their order; the checksums of all records are verified before anything
+ * is written.  Attachments go to files.dir or the bucket; WKIM_ECONFIG if the node has neither. */
 WKIM_API int wkim_import_bundle(wkim_node *n, const wkim_import_options *opt,
                                 wkim_import_counts *out);
+
+/* What wkim_import_continue has changed, or in a dry run would change. */
+typedef struct wkim_import_changes {
+    size_t size;
+    uint64_t messages; /* in the bundle */
+    /* Messages.  One that had to move behind a new one counts as deleted and as added. */
+    uint64_t added, edited, deleted;
+    uint64_t members_added, members_removed;
+    uint64_t files;         /* attachments that the node did not have */
+    uint64_t refused_chats; /* left_out() gets the "log" record of each, with the reason */
+    uint64_t left_out;      /* records, including all those of refused chats */
+} wkim_import_changes;
+
+/* As wkim_import_bundle without `fresh`, for one bundle from wkim-convert with a newer export.
+ * Each of its chats that is empty here, or holds only what imports have brought, gets the export's
+ * messages, members and reactions, and loses those that the export lacks.  A chat that has been
+ * used on this node is refused whole.  Needs feature level 7.
+ *
+ * A dry run needs the node too.  It reports what the import would, and stores nothing.
+ * WKIM_EINVAL, before anything is written: the bundle is of another kind, or it would delete
+ * messages from before its first or after its last one and was converted without --since. */
+WKIM_API int wkim_import_continue(wkim_node *n, const wkim_import_options *opt, int dry_run,
+                                  wkim_import_changes *out);
 
 typedef struct wkim_export_options {
     size_t size;

@@ -58,11 +58,18 @@ uint32_t wk_bundle_slot_count(const struct wk_bundle *b);
 bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like, bool *have);
 /* Sets in `stale` the slots of b of which `other`, of the same cluster, has a later state. */
 void wk_bundle_find_stale(const struct wk_bundle *b, const struct wk_bundle *other, bool *stale);
+/* False: it does not say from which time on it has every message of its chats. */
+bool wk_bundle_since(const struct wk_bundle *b, uint64_t *ms);
+bool wk_bundle_has_files(const struct wk_bundle *b); /* it has the folder of attachments */
+/* The descriptor of a "file" record's content, after checking it.  WKIM_ENOTFOUND, WKIM_ECORRUPT;
+ * WKIM_EIO with errno. */
+int wk_bundle_open_file(const struct wk_bundle *b, const struct wk_item *file);
 uint64_t wk_bundle_bytes(const struct wk_bundle *b);
 uint64_t wk_bundle_permille(const struct wk_bundle *b); /* of the records are read */
 
 /* ---- file.c: for this room and its tests ----------------------------------------------------- */
 #define WK_BUNDLE_MANIFEST "manifest.json"
+#define WK_BUNDLE_FILES "files"
 #define WK_BUNDLE_FORMAT "wkim-bundle"
 #define WK_BUNDLE_VERSION 1
 struct wk_bundle_sum {

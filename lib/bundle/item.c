@@ -28,7 +28,7 @@ enum form {
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
      K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED) | K(PROFILE) | \
-     K(REPORT) | K(PIN))
+     K(REPORT) | K(PIN) | K(FILE))
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
      K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE) | K(REPORT))
@@ -99,6 +99,11 @@ static const struct field {
     FIELD("timestamp_ms", K(REPORT), U64, timestamp_ms),
     FIELD("payload", K(REPORT), BASE64, payload),
     FIELD("truncated", K(REPORT), BOOL, truncated),
+    FIELD("seq", K(FILE), U64, seq),
+    FIELD("file_id", K(FILE), TEXT, file_id),
+    FIELD("content_type", K(FILE), TEXT, content_type),
+    FIELD("bytes", K(FILE), U64, bytes),
+    FIELD("sha256", K(FILE), TEXT, sha256),
     OPTIONAL(flags, K(SENT), U8),
     OPTIONAL(stream_data, K(REPORT), BASE64),
     OPTIONAL(version, MESSAGES, U64),
@@ -155,7 +160,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
     "record", "revocation", "reaction", "receipt", "erasure", "push_device", "profile", "report",
-    "group", "skipped", "pin"
+    "group", "skipped", "pin", "file"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

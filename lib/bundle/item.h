@@ -37,6 +37,7 @@ enum wk_item_kind {
     WK_ITEM_GROUP,         /* channel, value: its settings, roles and mutes; after its members */
     WK_ITEM_SKIPPED,       /* channel, seq, skipped; with seq 0, what every channel has to skip */
     WK_ITEM_PIN,           /* channel, seq, updated_ms; after its message */
+    WK_ITEM_FILE,         /* channel, seq, file_id, content_type, bytes, sha256: an attachment */
     WK_ITEM_KINDS
 };
 
@@ -77,6 +78,8 @@ struct wk_item {
     wkim_slice key, value; /* of a stored row; key: what follows the channel */
     wkim_slice partition, emoji, revoker, original_digest;
     wkim_slice name, avatar, reason, stream_data;
+    wkim_slice file_id, content_type, sha256;
+    uint64_t bytes;
     bool truncated;
     uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */

@@ -14,7 +14,7 @@
 
 struct wk_bundle {
     char path[120]; /* for errors */
-    int dir;
+    int dir, attachments; /* attachments: -1 without that folder */
     json_t *manifest, *files;
     unsigned scope;
     uint64_t bytes, rows, rows_read;
@@ -109,6 +109,16 @@ static int read_check_file(struct wk_bundle *b, size_t i, wkim_error *err)
     return WKIM_OK;
 }
 
+/* A bundle of an earlier release may have a file of records with this name. */
+static int read_open_attachments(struct wk_bundle *b, wkim_error *err)
+{
+    b->attachments =
+        openat(b->dir, WK_BUNDLE_FILES, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+    if (b->attachments >= 0 || errno == ENOENT || errno == ENOTDIR || errno == ELOOP)
+        return WKIM_OK;
+    return wk_fail(err, WKIM_EIO, "%s/" WK_BUNDLE_FILES ": %s", b->path, strerror(errno));
+}
+
 int wk_bundle_open(struct wk_bundle **out, const char *dir, wkim_error *err)
 {
     struct wk_bundle *b = wk_calloc(1, sizeof(*b));
@@ -117,6 +127,7 @@ int wk_bundle_open(struct wk_bundle **out, const char *dir, wkim_error *err)
     if (!b)
         return wk_fail(err, WKIM_ENOMEM, "out of memory");
     snprintf(b->path, sizeof(b->path), "%.119s", dir);
+    b->attachments = -1;
     b->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (b->dir < 0)
         rc = wk_fail(err, errno == ENOENT ? WKIM_ENOTFOUND : WKIM_EIO, "%s: %s", b->path,
@@ -128,6 +139,8 @@ int wk_bundle_open(struct wk_bundle **out, const char *dir, wkim_error *err)
         rc = read_manifest(b, err);
     for (size_t i = 0; rc == WKIM_OK && i < json_array_size(b->files); i++)
         rc = read_check_file(b, i, err);
+    if (rc == WKIM_OK)
+        rc = read_open_attachments(b, err);
     if (rc == WKIM_OK)
         *out = b;
     else
@@ -141,6 +154,8 @@ void wk_bundle_close(struct wk_bundle *b)
         return;
     if (b->dir >= 0)
         close(b->dir);
+    if (b->attachments >= 0)
+        close(b->attachments);
     json_decref(b->manifest);
     wk_free(b);
 }
@@ -207,6 +222,44 @@ bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like
             have[json_integer_value(slot)] = true;
     }
     return true;
+}
+
+bool wk_bundle_since(const struct wk_bundle *b, uint64_t *ms)
+{
+    const json_t *since = json_object_get(b->manifest, "since_ms");
+    const bool says = json_is_integer(since) && json_integer_value(since) >= 0;
+
+    *ms = says ? (uint64_t)json_integer_value(since) : 0;
+    return says;
+}
+
+bool wk_bundle_has_files(const struct wk_bundle *b)
+{
+    return b->attachments >= 0;
+}
+
+int wk_bundle_open_file(const struct wk_bundle *b, const struct wk_item *file)
+{
+    struct wk_bundle_sum sum;
+    char name[sizeof(sum.sha256)] = "";
+    struct stat st;
+
+    if (file->sha256.n == sizeof(name) - 1)
+        memcpy(name, file->sha256.p, file->sha256.n);
+    if (strspn(name, "0123456789abcdef") != sizeof(name) - 1)
+        return WKIM_ENOTFOUND;
+    const int fd = openat(b->attachments, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0)
+        return errno == ENOENT || errno == ELOOP ? WKIM_ENOTFOUND : WKIM_EIO;
+    int rc = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && (uint64_t)st.st_size == file->bytes
+                 ? wk_bundle_sum(fd, &sum)
+                 : WKIM_ECORRUPT;
+    if (rc == WKIM_OK && strcmp(sum.sha256, name) != 0)
+        rc = WKIM_ECORRUPT;
+    if (rc == WKIM_OK)
+        return fd;
+    close(fd);
+    return rc;
 }
 
 uint64_t wk_bundle_bytes(const struct wk_bundle *b)

@@ -1,5 +1,7 @@
 // Held nodes, import and export, and the streams that close() waits for. Runs in an empty folder,
 // in a network of its own. test/bindings/operators.py tests a whole cluster.
+#include <filesystem>
+#include <fstream>
 #include <wkim/wkim.hpp>
 
 #define CHECK(...)                                                                                 \
@@ -108,6 +110,12 @@ static void import_takes_the_programs_options_and_reports_conflicts()
     const Options own{.data_dir = "new", .config = {{"push.inProcess", "true"}}};
     CHECK(import_bundle(own, {.dirs = {"bundle"}, .skip_seq = 100})->left_out == 0);
     CHECK(Node::start(own)->send(hello).get().seq == 102);
+
+    std::filesystem::create_directory("chats");
+    std::ofstream("chats/manifest.json")
+        << R"({"format": "wkim-bundle", "version": 1, "scope": "chats", "files": []})";
+    CHECK(import_continue(own, {.dirs = {"chats"}, .dry_run = true})->refused_chats == 0);
+    CHECK(import_continue(own, {.dirs = {"bundle"}}).error().code == WKIM_EINVAL);
 
     ImportOptions merge{.dirs = {"bundle"}};
     CHECK(import_bundle({"used"}, merge).error().code == WKIM_EEXIST);

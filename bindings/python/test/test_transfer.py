@@ -6,6 +6,8 @@ import os
 import pathlib
 import signal
 import struct
+import subprocess
+import sys
 import tarfile
 import threading
 
@@ -56,6 +58,19 @@ class Transfer(Folder):
             self.assertEqual(service.send("bob", "later", from_uid="ann").message_seq, 102)
             self.assertRaisesRegex(wkim.Error, "EBUSY.*the node runs", service.import_bundle, bundle)
         self.assertEqual([service.export_bundle(None, since_ms=since).messages for since in (0, 2**50)], [2, 0])
+
+    def test_a_newer_export_continues_a_chat(self):
+        node, rows = self.node("staged"), "time,from,to,text\n"
+        for n, text in enumerate(("first", "second")):
+            rows += f"{1700000000 + n},ann,bob,{text}\n"
+            (self.root / "table.csv").write_text(rows)
+            subprocess.run([sys.executable, f"{TESTS}/../server/convert.py", "table", self.root / "table.csv", "--out",
+                            self.root / text], check=True, capture_output=True)
+            changes = node.import_continue(self.root / text, dry_run=True)
+            self.assertEqual((changes.messages, changes.added), (n + 1, 1))
+            self.assertEqual(node.import_continue(self.root / text), changes)
+        self.assertEqual(self.texts(node), ["first", "second"])
+        self.assertRaisesRegex(wkim.Error, "EINVAL.*wkim-convert", node.import_continue, self.bundle("old", "hello"))
 
     def test_what_is_left_out_is_told_or_logged(self):
         bundle, other, told = self.bundle("old", "hello"), self.node("other"), []

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from typing import Any, Optional
 
-from ._abi import Err, ImportCounts
+from ._abi import Err, ImportChanges, ImportCounts
 from ._aio import Caller, uninterrupted
 from ._library import LIB, Error, Path, terminated
 from ._transfer import Folders, OnLeftOut, OnProgress, Transfer, folder_list
@@ -35,6 +35,16 @@ class TransferCalls(Caller):
         members = {**folder_list(folders), "fresh": int(not merge), "skip_seq": skip_seq}
         counts: ImportCounts = await uninterrupted(self._aside(transfer.read, LIB.wkim_import_bundle, dry_run, members))
         return counts
+
+    async def import_continue(self, folder: Path, *, dry_run: bool = False, on_progress: Optional[OnProgress] = None,
+                              on_left_out: Optional[OnLeftOut] = None) -> ImportChanges:
+        """As import_bundle, for a bundle from wkim-convert with a newer export of chats that were imported before.
+
+        Each chat gets the export's messages, members and reactions, and loses those that the export lacks.  One that has been
+        used on this node is refused whole.  A dry run reports what the import would, and stores nothing."""
+        transfer = self.__transfer(on_progress, on_left_out)
+        changes: ImportChanges = await uninterrupted(self._aside(transfer.continue_chats, dry_run, folder_list(folder)))
+        return changes
 
     async def import_v2(self, folders: Folders, *, merge: bool = False, skip_seq: int = 0, dry_run: bool = False,
                         lossy: bool = False, follow: bool = False, on_progress: Optional[OnProgress] = None,

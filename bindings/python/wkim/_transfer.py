@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Iterable, Mapping, Optional, Union
 
 from . import _abi
-from ._abi import ImportCounts
+from ._abi import ImportChanges, ImportCounts
 from ._library import LIB, Path, call, struct, terminated
 from ._native import LOGGER, Native, Value, configuration
 
@@ -82,12 +82,24 @@ class Transfer:
         if self._on_progress is not None:
             _tell(self._on_progress, _abi.read_import_counts(counts))
 
-    def _run(self, perform: Callable[[Any, Any], object], kind: Any, members: Mapping[str, Any]) -> ImportCounts:
+    def _fill(self, out: Any, perform: Callable[[Any, Any], object], kind: Any, members: Mapping[str, Any]) -> int:
         callbacks = {name: ctypes.cast(callback, ctypes.c_void_p) for name, callback in self._callbacks.items()}
         Native.ever = True  # RocksDB has threads from now on
         options = struct(kind, **members, **callbacks)
-        _away_from_signals(lambda: perform(ctypes.byref(options), ctypes.byref(self._counts)))
-        return _abi.read_import_counts(ctypes.addressof(self._counts))
+        _away_from_signals(lambda: perform(ctypes.byref(options), ctypes.byref(out)))
+        return ctypes.addressof(out)
+
+    def _run(self, perform: Callable[[Any, Any], object], kind: Any, members: Mapping[str, Any]) -> ImportCounts:
+        return _abi.read_import_counts(self._fill(self._counts, perform, kind, members))
+
+    def continue_chats(self, dry_run: bool, members: Mapping[str, Any]) -> ImportChanges:
+        node, changes = NativeImport(self, self._values, self._load), struct(_abi.ImportChangesC)
+        try:
+            return _abi.read_import_changes(self._fill(
+                changes, lambda options, out: node.call(LIB.wkim_import_continue, options, int(dry_run), out),
+                _abi.ImportOptionsC, members))
+        finally:
+            node.close()
 
     def read(self, function: Any, dry_run: bool, members: Mapping[str, Any]) -> ImportCounts:
         if dry_run:

@@ -261,7 +261,7 @@ static void file_fill_upload(struct wk_api_call *a, struct wkim_reply *r)
 }
 
 /* It becomes a signed header, in which S3 would collapse blanks. */
-static bool file_is_content_type(wkim_slice type)
+bool wk_file_is_content_type(wkim_slice type)
 {
     if (!type.p || !type.n || type.n > WK_FILE_TYPE_BYTES_MAX || !memchr(type.p, '/', type.n))
         return false;
@@ -300,7 +300,7 @@ static int file_upload(wkim_node *n, wkim_slice login_uid, const struct wk_chann
                          bytes, max);
     if (!bytes)
         return wk_refuse(WKIM_EINVAL, "size must be at least 1 byte");
-    if (!file_is_content_type(content_type))
+    if (!wk_file_is_content_type(content_type))
         return wk_refuse(WKIM_EINVAL, "content_type must be a media type, such as image/png");
     if (!channel && !file_is_picture(content_type))
         return wk_refuse(WKIM_EINVAL, "content_type of an avatar must be an image type, not SVG");
@@ -445,6 +445,20 @@ void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8
         wk_buf_bytes(out, url.p, url.n);
         out->oom |= s.url.oom;
     }
+    file_signing_fini(&s);
+}
+
+void wk_file_sign_for_import(struct wk_buf *out, wkim_node *n, wkim_slice id, uint64_t bytes,
+                             wkim_slice content_type)
+{
+    struct signing s;
+
+    WK_ASSERT(!n->file_dir);
+    out->oom |= !file_signing_init(&s, n);
+    if (!out->oom && bytes)
+        wk_sigv4_put(out, &s.s3, id, bytes, content_type);
+    else if (!out->oom)
+        wk_sigv4_get(out, &s.s3, id, WK_LIT(""));
     file_signing_fini(&s);
 }
 

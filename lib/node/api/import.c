@@ -13,6 +13,7 @@
 #include "im/changes.h"
 #include "im/channel/roles.h"
 #include "im/restored.h"
+#include "node/api/import_plan.h"
 #include "node/data.h"
 #include "node/discovery.h"
 #include "node/hook.h"
@@ -41,16 +42,23 @@ static int import_mark(const struct importing *i, wkim_error *err)
 {
     const uint64_t sources = import_sources(i->opt);
 
-    return i->node ? wk_mark_write(i->node->data_dir, WK_MARK_IMPORT, &sources, err) : WKIM_OK;
+    if (!i->node || i->dry_run)
+        return WKIM_OK;
+    return wk_mark_write(i->node->data_dir, WK_MARK_IMPORT, &sources, err);
+}
+
+static bool import_is_new(const struct wkim_node *n)
+{
+    char state[PATH_MAX];
+
+    (void)snprintf(state, sizeof(state), "%s/state", n->data_dir);
+    return !n->started && !wk_node_has_peers(n) && wk_folder_has(state) == 0;
 }
 
 /* A new folder is marked before it has a store: no kill leaves one that starts empty. */
 static int import_mark_new(const struct importing *i, wkim_error *err)
 {
-    char state[PATH_MAX];
-
-    (void)snprintf(state, sizeof(state), "%s/state", i->node->data_dir);
-    if (i->node->started || wk_node_has_peers(i->node) || wk_folder_has(state) != 0)
+    if (!import_is_new(i->node))
         return WKIM_OK;
     const int rc = wk_node_make_dirs(i->node->data_dir, err);
     return rc == WKIM_OK ? import_mark(i, err) : rc;
@@ -176,7 +184,9 @@ static int import_take(void *user, const struct wk_item *item)
     struct importing *i = user;
 
     import_tell_progress(i);
-    return i->rc != WKIM_OK || import_is_stale(i, item) ? i->rc : import_item(i, item);
+    if (i->rc != WKIM_OK || import_is_stale(i, item))
+        return i->rc;
+    return i->plan ? import_continue_item(i->plan, item) : import_item(i, item);
 }
 
 static int import_flush(struct importing *i)
@@ -359,15 +369,79 @@ static int import_tell_missing(struct importing *i, struct wk_bundle **all, size
     return rc;
 }
 
-static int import_bundles(struct importing *i, wkim_error *err)
+static int import_read_bundle(struct importing *i, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_take, import_on_unknown, i };
+    const int rc = wk_bundle_read(i->bundle, &reader, err);
+
+    if (i->file_error.code)
+        *err = i->file_error;
+    return rc;
+}
+
+static int import_take_for_plan(void *user, const struct wk_item *item)
+{
+    struct importing *i = user;
+
+    import_tell_progress(i);
+    return import_plan_item(i->plan, item);
+}
+
+/* The node is marked only when the plan is made, so a bundle that is refused leaves it usable. */
+static int import_by_plan(struct importing *i, wkim_error *err)
+{
+    const struct wk_bundle_reader planner = { import_take_for_plan, import_ignore_line, i };
+    struct import_plan plan;
+    int rc = import_plan_init(i->plan = &plan, i);
+
+    if (rc == WKIM_OK)
+        rc = wk_bundle_read(i->bundle, &planner, err);
+    if (rc == WKIM_OK)
+        rc = import_plan_judge(&plan, err);
+    if (rc == WKIM_OK)
+        rc = import_mark(i, err);
+    if (rc == WKIM_OK)
+        rc = import_continue_remove(&plan);
+    if (rc == WKIM_OK)
+        rc = import_read_bundle(i, err);
+    if (rc == WKIM_OK)
+        rc = import_continue_finish(&plan);
+    import_plan_fini(&plan);
+    i->plan = NULL;
+    return rc;
+}
+
+static int import_continue(struct importing *i, wkim_error *err)
+{
+    int rc = wk_bundle_open(&i->bundle, i->opt->dirs[0], err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    i->only_adds = true;
+    if (wk_bundle_scope(i->bundle) != WK_BUNDLE_CHATS)
+        rc = wk_fail(err, WKIM_EINVAL, "only a bundle from wkim-convert can continue chats, and "
+                                       "this one is an export: merge it instead");
+    else if (wk_bundle_has_files(i->bundle))
+        rc = import_files_begin(i, err);
+    if (rc == WKIM_OK)
+        rc = import_by_plan(i, err);
+    if (rc == WKIM_OK)
+        rc = import_start_erasures(i);
+    wk_buf_fini(&i->erasures);
+    wk_bundle_close(i->bundle);
+    return rc == WKIM_OK ? import_flush(i) : rc;
+}
+
+static int import_bundles(struct importing *i, wkim_error *err)
+{
     const size_t n = i->opt->n_dirs;
     struct wk_bundle **all = wk_calloc(n, sizeof(*all));
     int rc = all ? WKIM_OK : WKIM_ENOMEM;
 
     for (size_t k = 0; rc == WKIM_OK && k < n; k++)
         rc = wk_bundle_open(&all[k], i->opt->dirs[k], err);
+    for (size_t k = 0; rc == WKIM_OK && k < n; k++)
+        rc = wk_bundle_has_files(all[k]) ? import_files_begin(i, err) : WKIM_OK;
     if (rc == WKIM_OK) {
         import_put_last(all, n, WK_BUNDLE_DELTA); /* messages can only be appended */
         import_put_last(all, n, WK_BUNDLE_CHATS); /* they yield to all other data */
@@ -385,7 +459,7 @@ static int import_bundles(struct importing *i, wkim_error *err)
         i->counts.bytes += wk_bundle_bytes(all[k]);
         rc = import_tell_missing(i, all, k);
         if (rc == WKIM_OK)
-            rc = wk_bundle_read(all[k], &reader, err);
+            rc = import_read_bundle(i, err);
         if (rc == WKIM_OK)
             rc = import_flush(i);
         i->fresh = false;
@@ -523,36 +597,47 @@ static int import_all(struct importing *i, wkim_error *err)
         return wk_fail(err, WKIM_EINVAL, "no folder is named");
     if (i->bundles && (i->opt->follow || i->opt->lossy))
         return wk_fail(err, WKIM_EINVAL, "follow and lossy are for data of version 2, not bundles");
-    const bool skips = i->node && i->opt->skip_seq;
+    if (i->continues && (i->opt->n_dirs > 1 || i->opt->fresh))
+        return wk_fail(err, WKIM_EINVAL, "chats are continued from one bundle, and without fresh");
+    if (i->dry_run && import_is_new(i->node)) /* it must not leave an empty store behind */
+        i->node = NULL;
+    const bool writes = i->node && !i->dry_run, skips = writes && i->opt->skip_seq;
     int rc = import_check_skip(i, 0, err);
+    if (rc == WKIM_OK && i->node && i->bundles)
+        rc = import_files_prepare(i, err);
     if (rc == WKIM_OK && i->node)
         rc = import_begin(i, err);
     if (rc == WKIM_OK && skips)
         rc = wk_api_require_level(i->node, WK_LEVEL_4, "skip_seq");
+    if (rc == WKIM_OK && i->node && i->continues)
+        rc = wk_api_require_level(i->node, WK_LEVEL_7, "continuing an import");
     if (rc != WKIM_OK)
         return rc;
-    rc = import_lanes_init(&i->lanes, i->node ? i->node->cluster : NULL);
-    if (rc == WKIM_OK)
+    rc = import_lanes_init(&i->lanes, writes ? i->node->cluster : NULL);
+    if (rc == WKIM_OK && i->continues)
+        rc = import_continue(i, err);
+    else if (rc == WKIM_OK)
         rc = i->bundles ? import_bundles(i, err) : import_run(i, err);
     if (rc == WKIM_OK && skips)
         rc = import_add_skip(i, err);
-    if (rc == WKIM_OK && i->node && wkim_node_level(i->node) >= WK_LEVEL_4)
+    if (rc == WKIM_OK && writes && wkim_node_level(i->node) >= WK_LEVEL_4)
         rc = import_new_epoch(i);
+    import_files_end(i);
     import_lanes_fini(&i->lanes);
     import_seen_fini(&i->seen);
     import_seen_fini(&i->forked);
     wk_buf_fini(&i->row);
     wk_buf_fini(&i->text);
     wk_buf_fini(&i->log_id);
-    return rc == WKIM_OK && i->node ? import_finish(i, err) : rc;
+    return rc == WKIM_OK && writes ? import_finish(i, err) : rc;
 }
 
-static int import_call(wkim_node *n, const wkim_import_options *given, bool bundles,
-                       wkim_import_counts *out)
+/* `i` has the node and the kind of import.  At most one of counts and changes is given. */
+static int import_call(struct importing i, const wkim_import_options *given,
+                       wkim_import_counts *counts, wkim_import_changes *changes)
 {
+    wkim_node *n = i.target = i.node;
     wkim_import_options opt;
-    struct importing i = { .node = n, .opt = &opt, .bundles = bundles, .now_ms = wk_wall_ms(),
-                           .counts.size = sizeof(i.counts) };
     int rc = WK_SIZED_IN(&opt, given, "wkim_import_options");
 
     if (rc != WKIM_OK)
@@ -561,17 +646,36 @@ static int import_call(wkim_node *n, const wkim_import_options *given, bool bund
         return wk_node_refuse_remote();
     if (n && n->world)
         return wk_node_refuse_simulated("import");
+    i.opt = &opt;
+    i.now_ms = wk_wall_ms();
+    i.counts.size = sizeof(i.counts);
     rc = (int)wk_error_end(import_all(&i, wk_error_begin()));
-    const int filled = out ? WK_SIZED_OUT(out, &i.counts, "wkim_import_counts") : WKIM_OK;
+    i.changes.size = sizeof(i.changes);
+    i.changes.messages = i.counts.messages;
+    i.changes.left_out = i.counts.left_out;
+    int filled = counts ? WK_SIZED_OUT(counts, &i.counts, "wkim_import_counts") : WKIM_OK;
+    if (changes)
+        filled = WK_SIZED_OUT(changes, &i.changes, "wkim_import_changes");
     return rc == WKIM_OK ? filled : rc;
 }
 
 int wkim_import_v2(wkim_node *n, const wkim_import_options *opt, wkim_import_counts *out)
 {
-    return import_call(n, opt, false, out);
+    return import_call((struct importing){ .node = n }, opt, out, NULL);
 }
 
 int wkim_import_bundle(wkim_node *n, const wkim_import_options *opt, wkim_import_counts *out)
 {
-    return import_call(n, opt, true, out);
+    return import_call((struct importing){ .node = n, .bundles = true }, opt, out, NULL);
+}
+
+int wkim_import_continue(wkim_node *n, const wkim_import_options *opt, int dry_run,
+                         wkim_import_changes *out)
+{
+    const struct importing i = { .node = n, .bundles = true, .continues = true,
+                                 .dry_run = dry_run };
+
+    if (!n)
+        return wk_refuse(WKIM_EINVAL, "the node is NULL, but even a dry run compares with it");
+    return import_call(i, opt, NULL, out);
 }

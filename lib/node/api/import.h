@@ -70,7 +70,14 @@ void import_event_key(struct wk_buf *out, const struct wk_item *item); /* of a s
 /* ---- import_rows.c: records -> rows ---------------------------------------------------------- */
 struct importing {
     struct wkim_node *node; /* NULL: nothing is written */
+    struct wkim_node *target; /* the same, but also in a dry run for a node without data */
     const wkim_import_options *opt;
+    bool continues, dry_run;  /* wkim_import_continue */
+    struct import_plan *plan; /* of that call, once it is made */
+    wkim_import_changes changes;
+    struct wk_s3_client *bucket;
+    bool opens_folder;        /* files.dir has yet to be looked at */
+    wkim_error file_error;    /* of import_file */
     bool bundles;
     bool fresh;             /* the node was empty: nothing has to be compared */
     bool resumed;           /* an earlier run has stored a part of the same sources */
@@ -99,8 +106,25 @@ static inline bool import_has_settings(const struct wk_item *item)
            wk_conversation_has_settings(item->mute_until, item->pinned, item->extra.n);
 }
 int import_item(struct importing *i, const struct wk_item *item);
+/* The record's rows, whatever the node has. */
+int import_write(struct importing *i, const struct wk_item *item);
+int import_put(struct importing *i, const struct wk_item *item, enum im_import what); /* i->row */
+int import_update(struct importing *i, const struct wk_item *item);
+int import_range(struct importing *i, const struct wk_item *log, uint64_t last, uint64_t first);
+int import_report(struct importing *i, const struct wk_item *item, const char *why);
+int import_leave_out(struct importing *i, const struct wk_item *item, const char *why);
 int import_start_erasures(struct importing *i);
 int import_end_log(struct importing *i);
 const char *import_judge(const struct wk_item *item); /* NULL, or why no row has room for it */
 void import_count(wkim_import_counts *c, uint8_t kind);
+
+/* ---- import_files.c: attachments ------------------------------------------------------------- */
+int import_files_prepare(struct importing *i, wkim_error *err); /* before the node is started */
+int import_files_begin(struct importing *i, wkim_error *err); /* for a bundle that has files */
+void import_files_end(struct importing *i);
+int import_file(struct importing *i, const struct wk_item *item);
+/* `text`, with the file ids of item's message changed for the number seq.  It may borrow from *out,
+ * which must be empty. */
+wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,
+                             uint64_t seq);
 #endif

@@ -20,7 +20,7 @@
 
 /* ---- what is left out ------------------------------------------------------------------------ */
 
-static int import_report(struct importing *i, const struct wk_item *item, const char *why)
+int import_report(struct importing *i, const struct wk_item *item, const char *why)
 {
     struct wk_item shown = *item;
 
@@ -39,7 +39,7 @@ static int import_report(struct importing *i, const struct wk_item *item, const 
     return WKIM_OK;
 }
 
-static int import_leave_out(struct importing *i, const struct wk_item *item, const char *why)
+int import_leave_out(struct importing *i, const struct wk_item *item, const char *why)
 {
     i->counts.left_out++;
     return import_report(i, item, why);
@@ -116,7 +116,7 @@ const char *import_judge(const struct wk_item *item)
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-static int import_put(struct importing *i, const struct wk_item *item, enum im_import what)
+int import_put(struct importing *i, const struct wk_item *item, enum im_import what)
 {
     return i->row.oom ? WKIM_ENOMEM
                       : import_lane_put(&i->lanes, import_slot(i->node, item), what,
@@ -219,7 +219,7 @@ static int import_message_again(struct importing *i, const struct wk_item *item,
 }
 
 /* A reaction, a receipt, or the index entry of an edited message. */
-static int import_update(struct importing *i, const struct wk_item *item)
+int import_update(struct importing *i, const struct wk_item *item)
 {
     /* The members of a large group of a data source have receipts, but are not stored. */
     const bool member =
@@ -275,8 +275,7 @@ static int import_message(struct importing *i, const struct wk_item *item)
     return rc == WKIM_OK && item->version ? import_update(i, item) : rc;
 }
 
-static int import_range(struct importing *i, const struct wk_item *log, uint64_t last,
-                        uint64_t first)
+int import_range(struct importing *i, const struct wk_item *log, uint64_t last, uint64_t first)
 {
     wk_buf_clear(&i->row);
     im_channel_key_encode(&i->row, log->channel_type, log->channel_id);
@@ -619,17 +618,24 @@ void import_count(wkim_import_counts *c, uint8_t kind)
     }
 }
 
-int import_item(struct importing *i, const struct wk_item *item)
-{
-    static const struct {
-        int (*write)(struct importing *i, const struct wk_item *item);
-        bool of_history;
-    } kinds[WK_ITEM_KINDS] = {
+static const struct {
+    int (*write)(struct importing *i, const struct wk_item *item);
+    bool of_history;
+} kinds[WK_ITEM_KINDS] = {
 #define ITEM(kind, fn) [WK_ITEM_##kind] = { fn, false },
 #define HISTORY(kind, fn) [WK_ITEM_##kind] = { fn, true },
 #define RULES(table, export, import, erasure, deletion, feed, end) COLUMN import
 #include "im/tables.def"
-    };
+};
+
+int import_write(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_clear(&i->row);
+    return kinds[item->kind].write(i, item);
+}
+
+int import_item(struct importing *i, const struct wk_item *item)
+{
     const char *why = import_judge(item);
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);
 
@@ -652,6 +658,5 @@ int import_item(struct importing *i, const struct wk_item *item)
         i->counts.replaced++;
         rc = import_report(i, item, "conflict: it replaced other values");
     }
-    wk_buf_clear(&i->row);
-    return rc < 0 ? rc : kinds[item->kind].write(i, item);
+    return rc < 0 ? rc : import_write(i, item);
 }

@@ -27,6 +27,10 @@ int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
 void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r);
 /* The reply to an edit, event or reaction that came too soon or is too long.  False: it did not. */
 bool wk_api_fill_gate_refusal(struct wk_api_call *a, struct wkim_reply *r);
+/* file.c: appends the bucket's URL for an upload, or without bytes for a download. */
+void wk_file_sign_for_import(struct wk_buf *out, wkim_node *n, wkim_slice id, uint64_t bytes,
+                             wkim_slice content_type);
+bool wk_file_is_content_type(wkim_slice type);
 /* conversation_state.c: a mute_until in seconds, whichever unit it was given in. */
 int64_t wk_api_seconds(int64_t time);
 int wk_api_check_mute(const wkim_node *n, int64_t until);

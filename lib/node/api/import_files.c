@@ -1,0 +1,254 @@
+/* The files of a bundle become attachments.  Nothing is stored about a file but its bytes and its
+ * type, under its id.  The id names the chat and the last message before its own, which is all that
+ * the access rule needs (im/message/files.c).  So the id must agree with its record.
+ *
+ * A file is never replaced, and one that is there is not read again.  Repeating is therefore safe.
+ */
+#include "node/api/import.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/folder.h"
+#include "base/hex.h"
+#include "bundle/bundle.h"
+#include "crypto/crypto.h"
+#include "node/api/target.h"
+#include "node/files/bucket.h"
+#include "node/files/dir.h"
+
+/* These references must not pull libcurl into a program that has no service. */
+#pragma weak wk_s3_client_new
+#pragma weak wk_s3_client_has
+#pragma weak wk_s3_client_put
+#pragma weak wk_s3_client_free
+
+#define FIRST_LOOK_S 30
+#define PLACE_BYTES (IM_FILE_PART + 1 + IM_FILE_SEQ_DIGITS)
+
+/* ---- ids ------------------------------------------------------------------------------------- */
+
+/* The part of a file's id that says which message has it.  It begins at IM_FILE_CHANNEL_AT. */
+static void files_place(char out[PLACE_BYTES + 1], const struct wk_item *item, uint64_t seq)
+{
+    uint8_t digest[32];
+
+    wk_sha256(digest, (wkim_slice[]){ wk_slice(&item->channel_type, 1), item->channel_id }, 2);
+    wk_hex_lower(out, digest, IM_FILE_PART / 2);
+    (void)snprintf(out + IM_FILE_PART, IM_FILE_SEQ_DIGITS + 2, "/%0*" PRIx64, IM_FILE_SEQ_DIGITS,
+                   (seq - 1) % (UINT64_C(1) << 4 * IM_FILE_SEQ_DIGITS));
+}
+
+wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,
+                             uint64_t seq)
+{
+    char from[PLACE_BYTES + 1], to[PLACE_BYTES + 1];
+
+    if (text.n < IM_FILE_ID_BYTES || !memchr(text.p, '/', text.n))
+        return text;
+    files_place(from, item, item->seq);
+    files_place(to, item, seq);
+    WK_ASSERT(out->n == 0);
+    wk_buf_bytes(out, text.p, text.n);
+    for (uint8_t *at = out->p;
+         !out->oom && (at = memmem(at, out->n - (size_t)(at - out->p), from, PLACE_BYTES));
+         at += PLACE_BYTES)
+        memcpy(at, to, PLACE_BYTES);
+    return wk_buf_slice(out);
+}
+
+/* ---- the folder ------------------------------------------------------------------------------ */
+
+static int files_fail(struct importing *i, int error)
+{
+    const char *cause = strerror(error);
+
+    if (error == WK_FILE_NOT_MOUNTED)
+        cause = "it has no subfolder meta, so its volume may be missing";
+    return wk_fail(&i->file_error, error == ENOSPC ? WKIM_ENOSPC : WKIM_EIO, "files.dir %.120s: %s",
+                   wk_file_dir_path(i->target), cause);
+}
+
+/* 1, 0 or an error.  A killed run may have left the file's name unsynced. */
+static int files_folder_has(struct importing *i, const struct wk_file_grant *g)
+{
+    const char *root = wk_file_dir_path(i->target);
+    struct wk_file_opened file;
+
+    int error = wk_layout_open(root, g->id, &file);
+    if (error == ENOENT || (error == WK_FILE_NOT_MOUNTED && i->dry_run)) /* it creates no folder */
+        return 0;
+    if (error)
+        return files_fail(i, error);
+    close(file.fd);
+    error = i->resumed && !i->dry_run ? wk_layout_vacant(root, g) : EEXIST;
+    return error == EEXIST ? 1 : files_fail(i, error);
+}
+
+static int files_copy(int from, int to, uint64_t bytes)
+{
+    uint8_t block[65536];
+
+    for (uint64_t at = 0; at < bytes;) {
+        const ssize_t n = pread(from, block, sizeof(block), (off_t)at);
+
+        if (n <= 0)
+            return n < 0 ? errno : EIO;
+        errno = ENOSPC; /* of a short write */
+        if (write(to, block, (size_t)n) != n)
+            return errno;
+        at += (uint64_t)n;
+    }
+    return 0;
+}
+
+static int files_folder_put(struct importing *i, const struct wk_file_grant *g, int fd,
+                            uint64_t bytes)
+{
+    struct wk_file_dir *dir = i->target->file_dir;
+    struct wk_file_writer *writer = wk_file_dir_writer(dir);
+    struct wk_file_draft draft;
+    int error = wk_file_dir_reserve(dir, bytes);
+
+    if (error)
+        return files_fail(i, error);
+    error = wk_layout_draft(writer, &draft);
+    if (!error)
+        error = files_copy(fd, draft.fd, bytes);
+    if (!error)
+        error = wk_layout_commit(writer, &draft, g);
+    wk_layout_discard(writer->root, &draft);
+    wk_file_dir_release(dir, bytes);
+    return error && error != EEXIST ? files_fail(i, error) : WKIM_OK;
+}
+
+/* ---- the bucket ------------------------------------------------------------------------------ */
+
+/* Without bytes, asks whether the file is there: 1, 0 or an error. */
+static int files_bucket_call(struct importing *i, const struct wk_file_grant *g, int fd,
+                             uint64_t bytes)
+{
+    struct wk_buf url = WK_BUF_INIT;
+    int rc = WKIM_ENOMEM;
+
+    wk_file_sign_for_import(&url, i->target, wk_str(g->id), bytes, g->type);
+    wk_buf_u8(&url, 0);
+    if (!url.oom && bytes)
+        rc = wk_s3_client_put(i->bucket, (const char *)url.p, g->type, fd, bytes, &i->file_error);
+    else if (!url.oom)
+        rc = wk_s3_client_has(i->bucket, (const char *)url.p, &i->file_error);
+    wk_buf_fini(&url);
+    return rc;
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+int import_files_prepare(struct importing *i, wkim_error *err)
+{
+    char path[PATH_MAX];
+    bool has_files = false;
+
+    for (size_t k = 0; k < i->opt->n_dirs; k++) {
+        (void)snprintf(path, sizeof(path), "%s/" WK_BUNDLE_FILES, i->opt->dirs[k]);
+        has_files |= wk_folder_has(path) > 0;
+    }
+    if (!has_files || i->node->started)
+        return WKIM_OK;
+    i->opens_folder = !i->dry_run;
+    return wk_file_dir_new(i->node, err);
+}
+
+/* The node's first look at the folder creates it, unless it is a mount that is missing. */
+static int files_open_folder(struct importing *i, wkim_error *err)
+{
+    struct wk_file_dir *dir = i->node->file_dir;
+    char key[WK_FILE_KEY_CHARS + 1];
+    const int rc = wk_file_dir_start(i->node, err);
+
+    i->opens_folder = false;
+    for (int s = 0; rc == WKIM_OK && wk_file_dir_key(dir, key) != WKIM_OK; s++) {
+        const struct wk_file_state state = wk_file_dir_state(dir);
+
+        if (s == FIRST_LOOK_S || state.trouble > WK_FILES_HUNG)
+            return wk_fail(err, WKIM_EIO, "files.dir %.100s cannot be used: %s",
+                           wk_file_dir_path(i->node), state.cause);
+        sleep(1);
+    }
+    return rc;
+}
+
+int import_files_begin(struct importing *i, wkim_error *err)
+{
+    if (!i->target || i->bucket)
+        return WKIM_OK;
+    const bool has_bucket = *wkim_config_get(i->target->cfg, "files.s3.publicUrl");
+
+    if (i->target->file_dir)
+        return i->opens_folder ? files_open_folder(i, err) : WKIM_OK;
+    if (!has_bucket && !i->node && *wkim_config_get(i->target->cfg, "files.dir"))
+        return WKIM_OK;
+    if (!has_bucket)
+        return wk_fail(err, WKIM_ECONFIG,
+                       "the bundle has files, and the node has no place for them: set files.dir or "
+                       "a bucket, or convert without --files");
+    if (!wk_s3_client_new)
+        return wk_fail(err, WKIM_ECONFIG,
+                       "storing files in a bucket needs the HTTP client, which this program lacks: "
+                       "link wkim instead of wkim-node (libwkim.a: add -u wkim_service_new)");
+    return wk_s3_client_new(&i->bucket, i->target, err);
+}
+
+void import_files_end(struct importing *i)
+{
+    if (i->bucket)
+        wk_s3_client_free(i->bucket);
+    i->bucket = NULL;
+}
+
+/* NULL, or why the record is left out. */
+static const char *files_judge(const struct importing *i, const struct wk_item *item)
+{
+    char place[PLACE_BYTES + 1];
+
+    files_place(place, item, item->seq);
+    if (!item->seq || !im_is_file_id(item->file_id) ||
+        memcmp(item->file_id.p + IM_FILE_CHANNEL_AT, place, PLACE_BYTES) != 0)
+        return "its file_id is not that of a file in this message";
+    if (!item->bytes || !wk_file_is_content_type(item->content_type))
+        return "it is empty, or its content_type is no media type";
+    if (!wk_bundle_has_files(i->bundle))
+        return "the bundle has no folder " WK_BUNDLE_FILES;
+    if (i->target && item->bytes > (uint64_t)wkim_config_int(i->target->cfg, "files.maxSize"))
+        return "it is larger than files.maxSize";
+    return NULL;
+}
+
+int import_file(struct importing *i, const struct wk_item *item)
+{
+    struct wk_file_grant g = { .type = item->content_type, .signed_s = wk_wall_ms() / 1000 };
+    const char *why = files_judge(i, item);
+    int rc = 0;
+
+    if (why)
+        return import_leave_out(i, item, why);
+    memcpy(g.id, item->file_id.p, IM_FILE_ID_BYTES);
+    if (i->node && !i->fresh)
+        rc = i->bucket ? files_bucket_call(i, &g, -1, 0) : files_folder_has(i, &g);
+    if (rc != 0)
+        return rc < 0 ? rc : WKIM_OK;
+    const int fd = wk_bundle_open_file(i->bundle, item);
+    if (fd == WKIM_ENOTFOUND || fd == WKIM_ECORRUPT)
+        return import_leave_out(i, item, "the bundle has no file of this size and checksum");
+    if (fd < 0)
+        return wk_fail(&i->file_error, fd, "the bundle's file %.64s cannot be read: %s",
+                       (const char *)item->sha256.p, strerror(errno));
+    if (i->lanes.cluster)
+        rc = i->bucket ? files_bucket_call(i, &g, fd, item->bytes)
+                       : files_folder_put(i, &g, fd, item->bytes);
+    close(fd);
+    i->changes.files += rc == WKIM_OK;
+    return rc;
+}

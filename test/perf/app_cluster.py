@@ -23,7 +23,8 @@ sys.path.append(str(ROOT / "test" / "fulltext"))
 from bench import words
 
 PEERS = 40  # a user's direct chats
-GROUP_SIZES = [10] * 9 + [100]  # of a user's groups
+ACTIVE = 200  # the members of the group that a user opens in every session
+GROUP_SIZES = [10] * 9 + [100, ACTIVE]  # of a user's groups
 DIRECT_MESSAGES, GROUP_MESSAGES = 10, 20
 OVERLAP_S = 31  # for so long, incremental lists repeat a change
 CONNECTIONS = 16

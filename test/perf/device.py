@@ -84,7 +84,6 @@ class Device:
     def __init__(self, uid: str, token: str, times: Times) -> None:
         self.uid, self.token, self.times = uid, token, times
         self.coverage = 0
-        self.conversations: dict[str, Json] = {}  # rows of /conversation/list
         self.received: set[str] = set()  # the client_msg_no of each message, live or from history
         self.news = asyncio.Event()  # a message has come, or the connection has ended
         self.answers: asyncio.Queue[Json] = asyncio.Queue()
@@ -103,6 +102,7 @@ class Device:
             self.listener = asyncio.create_task(self.listen())
             self.connack = await self.ask(wkproto.connect_frame(self.uid, VERSION, 0, "phone", self.token,
                                                                 key=PUBLIC_KEY))
+        self.turn = asyncio.Lock()  # one request at a time
         self.keys: wkproto.Keys | None = None  # derived at the first send: that takes longer than the login
         self.api = await asyncio.open_connection("127.0.0.1", node.client_api)
         self.writers.append(self.api[1])
@@ -125,8 +125,12 @@ class Device:
                         self.news.set()
                     elif packet["type"] in ("CONNACK", "SENDACK"):
                         self.answers.put_nowait(packet)
+                    self.heard(packet)
         self.answers.put_nowait({"type": "the end of the connection"})
         self.news.set()
+
+    def heard(self, packet: Json) -> None:
+        """For subclasses: each packet of the server."""
 
     async def ask(self, packet: bytes) -> Json:
         self.link.write(packet)
@@ -135,7 +139,7 @@ class Device:
             raise Unavailable(f"{self.uid} got {answer}")
         return answer
 
-    async def send(self, channel: Json, payload: bytes) -> None:
+    async def send(self, channel: Json, payload: bytes) -> Json:
         number, name, kind = os.urandom(16).hex(), channel["channel_id"], channel["channel_type"]
         self.keys = self.keys or wkproto.Keys(KEY, self.connack["serverKey"], self.connack["salt"])
         sealed = self.keys.seal(payload)
@@ -143,20 +147,22 @@ class Device:
         body = (struct.pack(">BI", 0, 1) + wkproto.text(number) + wkproto.text(name) + struct.pack(">BI", kind, 0) +
                 wkproto.text(signature) + sealed)
         with self.times.of("send" if kind == 1 else "group_send"):
-            await self.ask(wkproto.frame(wkproto.SEND, wkproto.RED_DOT, body))
+            return await self.ask(wkproto.frame(wkproto.SEND, wkproto.RED_DOT, body))
 
-    async def post(self, kind: str, path: str, body: Json) -> Any:
+    async def post(self, kind: str, path: str, body: Json | None) -> Any:
+        """Without a body, it is a GET."""
         reader, writer = self.api
-        text = json.dumps(body)
-        with self.times.of(kind):
-            writer.write(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {self.token}\r\n"
-                         f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"
-                         f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
-            head = await reader.readuntil(b"\r\n\r\n")
-            answer = await reader.readexactly(int(head.lower().partition(b"content-length:")[2].split()[0]))
-            status = int(head.split()[1])
-            if status != 200:
-                raise (Unavailable if status in (429, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
+        method, text = ("GET", "") if body is None else ("POST", json.dumps(body))
+        async with self.turn:
+            with self.times.of(kind):
+                writer.write(f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {self.token}\r\n"
+                             f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"
+                             f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
+                head = await reader.readuntil(b"\r\n\r\n")
+                answer = await reader.readexactly(int(head.lower().partition(b"content-length:")[2].split()[0]))
+                status = int(head.split()[1])
+                if status != 200:
+                    raise (Unavailable if status in (429, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
         return json.loads(answer)
 
     async def call(self, kind: str, path: str, body: Json) -> Json:
@@ -174,7 +180,6 @@ class Device:
                 raise Unavailable(f"{len(page['unresolved'])} conversations of {self.uid} are unresolved")
             changed += page["conversations"]
         self.coverage = page["coverage"]
-        self.conversations |= {row["channel_id"]: row for row in changed}
         return changed
 
     async def total(self) -> int:
@@ -182,15 +187,3 @@ class Device:
         if answer["partial"]:
             raise Unavailable(f"the total of {self.uid} is partial")
         return int(answer["total"])
-
-    async def history(self, channel: Json) -> list[Json]:
-        """The newest page."""
-        page = await self.call("history", "/channel/messagesync", {**channel, "limit": 20, "include": ["reactions"]})
-        if not page["messages"]:
-            raise Failed(f"{self.uid} gets no history of {channel}")
-        self.received.update(message["client_msg_no"] for message in page["messages"])
-        return list(page["messages"])
-
-
-def channel_of(row: Json) -> Json:
-    return {"channel_id": row["channel_id"], "channel_type": row["channel_type"]}

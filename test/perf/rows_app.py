@@ -14,10 +14,11 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from app_cluster import (GROUP_SIZES, OVERLAP_S, PEERS, SEARCH, AppCluster, T, in_parallel, message, payload, post_all,
+from app_cluster import (ACTIVE, GROUP_SIZES, OVERLAP_S, PEERS, SEARCH, AppCluster, T, in_parallel, message, payload, post_all,
                          registration, words)
+from app_user import AppUser, Key
 from counts import Counts
-from device import Device, Times, Unavailable, channel_of
+from device import Device, Times, Unavailable
 from growth import settle
 from loads import servers
 from paired import Figures, Row, Run
@@ -28,8 +29,12 @@ from receiver import Endpoint  # programs.py has put test/api on the path
 USERS = 2000
 SESSIONS, SESSIONS_PER_S = 1000, 20
 SESSION_EVERY_S = 600  # how often a user opens the app, for users_per_core
-OPENED = 3  # conversations in a session
-SEARCH_EVERY = 5  # sessions
+POLL_S = 60  # how often the adapter asks for changes
+OPENED = 3  # conversations in a session, beside the active group
+STAY_S = 1  # in a chat, before and after writing
+SEARCH_EVERY = WRITE_EVERY = 5  # sessions for one that searches, and for one that writes in the active group
+WATCH_EVERY = 5  # users who stay online for one who has the active group open
+NO_REQUESTS = {"login", "send", "group_send"}
 LIMIT_S = 300  # of each step, beyond its schedule
 AFTER_KILL = "after-kill"
 WARM_UP_PASSES = 8  # of reconnects, during which the server indexes the accounts, one at a time
@@ -57,7 +62,7 @@ async def finish(what: str, work: Iterable[Awaitable[T]], seconds: float = 0) ->
         raise Failed(f"{what}: a node has closed a connection") from None
 
 
-async def for_each(what: str, devices: Sequence[Device], step: Callable[[Device], Coroutine[Any, Any, None]]) -> None:
+async def for_each(what: str, devices: Sequence[T], step: Callable[[T], Coroutine[Any, Any, None]]) -> None:
     """A few at a time."""
     async def part(first: int) -> None:
         for device in devices[first::8]:
@@ -69,34 +74,53 @@ async def for_each(what: str, devices: Sequence[Device], step: Callable[[Device]
 class App:
     def __init__(self, cluster: AppCluster) -> None:
         self.cluster, self.times, self.random = cluster, Times(), random.Random(1)
-        self.devices = [Device(uid, cluster.jwts[uid], self.times) for uid in cluster.uids]
+        self.devices = [AppUser(uid, cluster.jwts[uid], self.times) for uid in cluster.uids]
         self.random.shuffle(self.devices)
         self.home = {device: cluster.nodes[i % len(cluster.nodes)] for i, device in enumerate(self.devices)}
+        self.active_groups = [name for name, members in cluster.groups.items() if len(members) == ACTIVE]
+        self.active = {uid: (name, 2) for name in self.active_groups for uid in cluster.groups[name]}
 
-    async def open(self, device: Device) -> None:
-        await device.connect(self.home[device])
-        await device.list_changes()
-        await device.total()
-        if len(device.conversations) != PEERS + len(GROUP_SIZES):
-            raise Failed(f"{device.uid} has {len(device.conversations)} conversations")
+    async def sign_in(self, device: AppUser) -> None:
+        await device.sign_in(self.home[device])
+        if len(device.rows) != PEERS + len(GROUP_SIZES):
+            raise Failed(f"{device.uid} has {len(device.rows)} conversations")
 
-    async def session(self, device: Device, number: int) -> None:
-        choice = random.Random(number)
-        await self.open(device)
-        for name in choice.sample(sorted(device.conversations), OPENED):
-            channel = channel_of(device.conversations[name])
-            newest = max(found["message_seq"] for found in await device.history(channel))
-            await device.call("read", "/conversations/read", {**channel, "message_seq": newest})
-            await device.call("receipts", "/channel/reads", channel)
-            await device.send(channel, payload())
+    async def watch(self, device: AppUser) -> None:
+        await device.open(self.active[device.uid])
+
+    def chats(self, device: AppUser, number: int) -> dict[Key, bool]:
+        """Those that a session opens, and whether it writes there."""
+        active = self.active[device.uid]
+        others = random.Random(number).sample(sorted(device.rows.keys() - {active}), OPENED)
+        return {active: number % WRITE_EVERY == 1} | dict.fromkeys(others, True)
+
+    async def pass_time(self, online: Sequence[AppUser], sessions: int) -> None:
+        """Posts the messages of earlier sessions, so that the average user has missed ten minutes of them."""
+        earlier = enumerate(self.devices[:max(0, len(self.devices) - sessions // 2)], sessions)
+        bodies = [message(device.uid, name, channel_type=kind)
+                  for number, device in earlier for (name, kind), writes in self.chats(device, number).items() if writes]
+        await asyncio.to_thread(post_all, self.cluster.nodes[0], "/message/send", bodies, self.cluster.token)
+        await asyncio.sleep(OVERLAP_S)
+        await for_each("polls", online, AppUser.poll)
+
+    async def session(self, device: AppUser, number: int) -> None:
+        await self.sign_in(device)
+        for chat, writes in self.chats(device, number).items():
+            await device.open(chat)
+            await asyncio.sleep(STAY_S)
+            if writes:
+                await device.write(payload())
+                await asyncio.sleep(STAY_S)
+        device.leave()
         if number % SEARCH_EVERY == 0:
             await device.call("search", SEARCH, {"text": words(2)})
+        await device.rest()
         device.disconnect()
 
-    async def sessions(self, devices: Sequence[Device], count: int) -> None:
+    async def sessions(self, online: Sequence[AppUser], away: Sequence[AppUser], count: int) -> None:
         """On a schedule, so that slow answers do not lower the load."""
-        idle: asyncio.Queue[Device] = asyncio.Queue()
-        for device in devices:
+        idle: asyncio.Queue[AppUser] = asyncio.Queue()
+        for device in away:
             idle.put_nowait(device)
 
         async def one(number: int) -> None:
@@ -105,9 +129,20 @@ class App:
             await self.session(device, number)
             idle.put_nowait(device)
 
-        await finish("sessions", map(one, range(count)), count / SESSIONS_PER_S)
+        # The sessions come faster than these users would make them, so the polls do too.
+        polls = round(count * len(online) / len(self.devices) * SESSION_EVERY_S / POLL_S)
 
-    async def catch_up(self, device: Device, survivors: Sequence[Node]) -> None:
+        async def poll(number: int) -> None:
+            await asyncio.sleep(number / polls * count / SESSIONS_PER_S)
+            await online[number % len(online)].poll()
+
+        await finish("sessions", [*map(one, range(count)), *map(poll, range(polls))], count / SESSIONS_PER_S)
+        await finish("the last reads", (device.rest() for device in online))
+        for device in self.devices:
+            if device.failure:
+                raise Failed(f"{device.uid}: {device.failure!r}")
+
+    async def catch_up(self, device: AppUser, survivors: Sequence[Node]) -> None:
         """Until it has the message that follows the kill, live or from history."""
         coverage = device.coverage
         while not device.online or AFTER_KILL not in device.received:
@@ -117,11 +152,7 @@ class App:
                 continue
             try:
                 device.coverage = coverage
-                await device.connect(self.random.choice(survivors))
-                for row in await device.list_changes():
-                    if row["last_message"]["client_msg_no"] not in device.received:
-                        await device.history(channel_of(row))
-                await device.total()
+                await device.sign_in(self.random.choice(survivors))
             except (Unavailable, EOFError, OSError):
                 device.disconnect()
                 await asyncio.sleep(0.25)
@@ -137,17 +168,14 @@ class App:
             raise Failed(f"{group} takes no message after the kill")
 
         body = message("announcer", "", client_msg_no=AFTER_KILL)
-        largest = [name for name, members in self.cluster.groups.items() if len(members) == max(GROUP_SIZES)]
-        in_parallel(node, largest, send, self.cluster.token)
+        in_parallel(node, self.active_groups, send, self.cluster.token)
 
     async def failover(self) -> Figures:
         """The controller's node is killed while all users are online."""
-        await for_each("logins", [device for device in self.devices if not device.online], self.open)
+        await for_each("logins", [device for device in self.devices if not device.online], self.sign_in)
         nodes = self.cluster.nodes
         victim = nodes[json.loads(self.cluster.api(nodes[0]).request("GET", "/cluster/status"))["controller"] - 1]
         survivors = [node for node in nodes if node is not victim]
-        for device in self.devices:
-            device.received.update(row["last_message"]["client_msg_no"] for row in device.conversations.values())
         began, cpu = time.monotonic(), sum(node.cpu_s() for node in survivors)
         victim.stop(signal.SIGKILL)
         await finish("catching up", [asyncio.to_thread(self.announce, survivors[0]),
@@ -161,19 +189,23 @@ class App:
     async def measure(self, sessions: int) -> Figures:
         server, online = self.cluster.server, len(self.devices) // 4
         cpu = server.cpu_s()
-        await for_each("first lists", self.devices, self.open)
+        await for_each("first lists", self.devices, self.sign_in)
         figures = {"first_open_us": 1e6 * (server.cpu_s() - cpu) / len(self.devices)}
         for device in self.devices[online:]:
             device.disconnect()
+        await self.pass_time(self.devices[:online], sessions)
+        await for_each("open chats", self.devices[:online:WATCH_EVERY], self.watch)
+        await finish("first reads", (device.rest() for device in self.devices))
         await self.settle()
         self.times.clear()
         counts = Counts(self.cluster.nodes, self.cluster.token)
         began, cpu, own = time.monotonic(), server.cpu_s(), time.process_time()
-        await self.sessions(self.devices[online:], sessions)
+        await self.sessions(self.devices[:online], self.devices[online:], sessions)
         figures["client_cores"] = (time.process_time() - own) / (time.monotonic() - began)
         await asyncio.to_thread(settle, self.cluster.nodes[0])  # the last webhooks and notifications
         each_s = (server.cpu_s() - cpu) / sessions
-        figures = {"us_each": 1e6 * each_s, "users_per_core": SESSION_EVERY_S / each_s, **counts.per(sessions), **figures}
+        figures = {"us_each": 1e6 * each_s, "users_per_core": SESSION_EVERY_S / each_s, **counts.per(sessions),
+                   "requests_each": sum(len(self.times[kind]) for kind in self.times.keys() - NO_REQUESTS) / sessions, **figures}
         figures |= {f"{kind}_p99_ms": sorted(ms)[math.ceil(0.99 * len(ms)) - 1] for kind, ms in sorted(self.times.items())}
         return figures | await self.failover()
 
@@ -199,7 +231,7 @@ def whole_app(run: Run) -> Figures:
     cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)))
     with back_end(take) as url:
         try:
-            cluster.start({"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true"})
+            cluster.start({"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m"})
             figures = asyncio.run(main())
             cluster.server.check()
         finally:

@@ -1,0 +1,258 @@
+"""A simulated user of an app that is built on the JavaScript adapter.
+
+Most of an app's cost is what the adapter does after an event, so this makes the adapter's requests, with its delays.
+Thousands fit into one process, which real adapters do not. test_app_user.py compares the two.
+
+The app stays in memory between connections and has no cache. It shows one chat at a time, with its read receipts, and
+marks each message there as seen.
+"""
+
+import asyncio
+import json
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from device import Device, Json, Times, Unavailable
+from programs import Failed, Node
+
+import wkproto  # programs.py has put test/api on the path
+
+HINT_S, READ_S = 0.2, 0.5  # so long the adapter gathers hints, and read positions
+PAGE, GAP_PAGE, LIST_PAGE = 60, 200, 200
+REVISION = 16  # the characters of an update cursor that pushed pages compare with
+Key = tuple[str, int]
+
+
+def key_of(fields: Json) -> Key:
+    return fields["channel_id"], fields["channel_type"]
+
+
+def fields_of(key: Key) -> Json:
+    return {"channel_id": key[0], "channel_type": key[1]}
+
+
+def last_seq(row: Json) -> int:
+    return int((row.get("last_message") or {}).get("message_seq", row.get("deleted_to_seq", 0)))
+
+
+class AppUser(Device):
+    def __init__(self, uid: str, token: str, times: Times) -> None:
+        super().__init__(uid, token, times)
+        self.rows: dict[Key, Json] = {}
+        self.through: dict[Key, int] = {}  # the app has been given the messages up to this one
+        self.cursors: dict[Key, str] = {}  # of the chats that were ever open
+        self.held: dict[Key, list[Json]] = {}  # pushed pages that wait for a read of their chat's cursor
+        self.stale_rows: set[Key] = set()
+        self.stale_history: set[Key] = set()
+        self.shown: Key | None = None
+        self.seen = 0  # in the shown chat, if the server does not know it yet
+        self.timers: dict[str, asyncio.TimerHandle] = {}
+        self.tasks: set[asyncio.Task[None]] = set()
+        self.serial = asyncio.Lock()
+        self.failure: BaseException | None = None  # of background work, which then ends the connection
+
+    # ---- what the user does
+
+    async def sign_in(self, node: Node) -> None:
+        await self.connect(node)
+        await self.post("route", "/route", None)
+        self.tell("message_updates.enable", {"enabled": True, "changes": True})
+        self.show(self.shown)
+        await self.catch_up(lists=True)
+        await self.total()
+
+    async def open(self, key: Key) -> None:
+        self.close()
+        self.show(key)
+        known = key in self.cursors
+        await self.call("receipts", "/channel/reads", fields_of(key))
+        row = (await self.call("row", "/conversation/retry", {"channels": [fields_of(key)], "preview_bytes": 1024}))["conversations"][0]
+        if known:
+            self.stale_history.add(key)
+            self.soon("sync", HINT_S, self.catch_up)
+        else:
+            await self.follow(key)
+        start = max(1, row["read_seq"] + 1 - PAGE // 2) if row["unread"] else 0
+        page = await self.page(key, {"start_message_seq": start, "pull_mode": int(start > 0), "limit": PAGE})
+        if not page["messages"]:
+            raise Failed(f"{self.uid} gets no history of {key}")
+        while start and page["more"]:  # the user scrolls to the end
+            page = await self.page(key, {"start_message_seq": page["messages"][-1]["message_seq"] + 1, "pull_mode": 1, "limit": PAGE})
+        self.see(page["messages"][-1]["message_seq"])
+
+    def close(self) -> None:
+        if self.shown and self.seen:
+            self.start(self.mark_read(self.shown, self.seen))
+        if timer := self.timers.pop("read", None):
+            timer.cancel()
+        self.shown, self.seen = None, 0
+
+    def leave(self) -> None:
+        """Goes back to the list."""
+        self.close()
+        self.show(None)
+
+    async def write(self, payload: bytes) -> None:
+        assert self.shown
+        key = self.shown
+        acknowledgement = await self.send(fields_of(key), payload)
+        if self.rows[key]["unread"]:  # the message has marked the chat as read, for which there is no hint
+            self.touch(key)
+        self.arrived(key, acknowledgement["messageSeq"])
+
+    async def poll(self) -> None:
+        """What the adapter does once a minute."""
+        self.link.write(bytes([wkproto.PING << 4]))
+        await self.catch_up(lists=True)
+
+    async def rest(self) -> None:
+        """Waits until the adapter has nothing left to do."""
+        while self.timers or self.tasks:
+            await asyncio.sleep(HINT_S / 2)
+
+    def disconnect(self) -> None:
+        while self.timers:
+            self.timers.popitem()[1].cancel()
+        for task in self.tasks:
+            task.cancel()
+        self.held.clear()
+        super().disconnect()
+
+    # ---- what the server says
+
+    def heard(self, packet: Json) -> None:
+        if packet["type"] == "EVENT":
+            self.hinted(packet["event"], packet["id"], json.loads(packet["data"]))
+        elif packet["type"] == "RECV" and (key := (packet["channelId"], packet["channelType"])) in self.rows:
+            self.rows[key]["unread"] += packet["messageSeq"] > last_seq(self.rows[key])
+            self.arrived(key, packet["messageSeq"])
+
+    def arrived(self, key: Key, seq: int) -> None:
+        if seq == self.through[key] + 1:
+            self.through[key] = seq
+        if key == self.shown and key in self.cursors:
+            self.see(seq)
+
+    def hinted(self, name: str, event_id: str, data: Json) -> None:
+        if name == "messages_changed":
+            self.take_page(key_of(data), data)
+        elif name in ("message_updated", "channel_updated", "conversation_updated"):
+            key = key_of(data)
+            if name != "channel_updated" or data.get("removed"):
+                self.touch(key)
+            if name != "conversation_updated" and event_id != "carried" and key == self.shown:
+                self.stale_history.add(key)
+                self.soon("sync", HINT_S, self.catch_up)
+
+    def take_page(self, key: Key, page: Json) -> None:
+        if key in self.held:
+            self.held[key].append(page)
+        if key in self.held or key not in self.cursors:
+            return
+        revision = self.cursors[key][:REVISION]
+        if "from" not in page or revision < page["from"] or (revision < page["to"] and "reads" not in page):
+            self.stale_history.add(key)
+            self.soon("sync", HINT_S, self.catch_up)
+        elif revision < page["to"]:
+            self.cursors[key] = page["to"] + self.cursors[key][REVISION:]
+
+    # ---- what the adapter does about it
+
+    def tell(self, name: str, data: Json) -> None:
+        self.link.write(wkproto.frame(wkproto.EVENT, 0, wkproto.text("") + wkproto.text(name) + bytes(8) + json.dumps(data).encode()))
+
+    def show(self, key: Key | None) -> None:
+        self.shown = key
+        self.tell("message_updates.show", {"channels": [fields_of(key) | {"reads": True}] if key else []})
+
+    def start(self, work: Coroutine[Any, Any, None]) -> None:
+        def ended(task: asyncio.Task[None]) -> None:
+            self.tasks.discard(task)
+            if not task.cancelled() and task.exception():
+                self.failure = task.exception()
+                self.disconnect()
+                self.news.set()
+
+        task = asyncio.create_task(work)
+        self.tasks.add(task)
+        task.add_done_callback(ended)
+
+    def soon(self, name: str, seconds: float, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        def fire() -> None:
+            del self.timers[name]
+            self.start(work())
+
+        if name not in self.timers:
+            self.timers[name] = asyncio.get_running_loop().call_later(seconds, fire)
+
+    def touch(self, key: Key) -> None:
+        self.stale_rows.add(key)
+        self.soon("sync", HINT_S, self.catch_up)
+
+    def see(self, seq: int) -> None:
+        async def report() -> None:
+            seen, self.seen = self.seen, 0
+            if self.shown and seen:
+                await self.mark_read(self.shown, seen)
+
+        self.seen = max(self.seen, seq)
+        self.soon("read", READ_S, report)
+
+    async def mark_read(self, key: Key, seq: int) -> None:
+        await self.call("read", "/conversations/read", fields_of(key) | {"message_seq": seq})
+        self.touch(key)
+
+    async def catch_up(self, lists: bool = False) -> None:
+        async with self.serial:
+            rows, self.stale_rows = self.stale_rows, set()
+            changed = await self.list_rows() if lists else []
+            if rows:
+                changed += await self.read_rows("row", "/conversation/retry", {"channels": list(map(fields_of, rows))})
+            stale, self.stale_history = self.stale_history, set()
+            for key in dict.fromkeys([*changed, *stale]):
+                await self.fill_gap(key)
+                if key == self.shown and key in self.cursors and (key in stale or lists):
+                    await self.follow(key)
+
+    async def list_rows(self) -> list[Key]:
+        changed: list[Key] = []
+        cursor: Json = {}
+        while True:
+            changed += await self.read_rows("list", "/conversation/list",
+                                            {"limit": LIST_PAGE, "completed_coverage": self.coverage, "preview_bytes": 4096, **cursor})
+            if not self.listed.get("next_cursor"):
+                self.coverage = self.listed["coverage"]
+                return changed
+            cursor = {"cursor": self.listed["next_cursor"]}
+
+    async def read_rows(self, kind: str, path: str, body: Json) -> list[Key]:
+        self.listed = await self.call(kind, path, body | {"include_profiles": True})
+        if self.listed["unresolved"]:
+            raise Unavailable(f"{len(self.listed['unresolved'])} conversations of {self.uid} are unresolved")
+        for row in self.listed["conversations"]:
+            self.rows[key_of(row)] = row
+            self.through.setdefault(key_of(row), row["read_seq"] if self.coverage else last_seq(row))  # the first list is not "missed"
+        return list(map(key_of, self.listed["conversations"]))
+
+    async def page(self, key: Key, part: Json) -> Json:
+        page = await self.call("history", "/channel/messagesync", {**fields_of(key), "include": ["reactions"], **part})
+        self.received.update(message["client_msg_no"] for message in page["messages"])
+        return page
+
+    async def fill_gap(self, key: Key) -> None:
+        """The app's listeners get the messages that came while it was away."""
+        while self.through[key] < last_seq(self.rows[key]):
+            page = await self.page(key, {"start_message_seq": self.through[key] + 1, "limit": GAP_PAGE, "pull_mode": 1})
+            self.through[key] = max([self.through[key], *(message["message_seq"] for message in page["messages"])])
+            if not page["more"]:
+                return
+
+    async def follow(self, key: Key) -> None:
+        more, self.held[key] = True, []
+        while more:
+            known = key in self.cursors
+            page = await self.call("updates", "/channel/messageupdates", fields_of(key) | {
+                "update_cursor": self.cursors.get(key, ""), "include": ["reactions", "deletions", "streams", *["reads"] * known]})
+            more, self.cursors[key] = page["more"], page["next_update_cursor"]
+        for pushed in self.held.pop(key, []):
+            self.take_page(key, pushed)

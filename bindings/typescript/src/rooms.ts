@@ -4,6 +4,7 @@ import { ApiError } from './api.js';
 import { type ConnectionState, type Context, LIVE } from './context.js';
 import { SUCCESS, answerMs, isTemporary, retryMs } from './packets.js';
 import type { RoomStatus, RoomStatuses } from './status.js';
+import { Silence } from './silence.js';
 import type { Sync } from './sync.js';
 
 const [JOIN, LEAVE] = [0, 1];
@@ -57,7 +58,7 @@ export class Rooms {
   private readonly rooms = new Map<string, Room>();
   private numbers = 0;
   /** Runs while a join is unanswered. The server answers one SUB after another, so each SUBACK restarts it. */
-  private watchdog?: ReturnType<typeof setTimeout>;
+  private watchdog?: Silence;
   /** A server has answered before, so silence is first blamed on the connection. */
   private supported = false;
   /** The unanswered SUBs behind which a PING was sent. Its PONG proves that the server has ignored them. */
@@ -149,8 +150,8 @@ export class Rooms {
   }
 
   private restartWatchdog(): void {
-    clearTimeout(this.watchdog);
-    this.watchdog = this.unanswered().length ? setTimeout(() => this.silent(), answerMs(0)) : undefined;
+    this.watchdog?.stop();
+    this.watchdog = this.unanswered().length ? new Silence(() => this.silent()).allow(answerMs(0)) : undefined;
   }
 
   private silent(): void {

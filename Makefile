@@ -253,7 +253,8 @@ api: all examples test-deps ## one real server, over its sockets (ONLY="test_wir
 
 references: server ## the bindings and the manual cover the whole API, and the generated pages are current
 	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
-	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py"
+	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py" \
+	  "python3 docs/reference/compatibility.py"
 
 sim-short: $(SIMS) ## simulator: named scenarios, seeds that once failed, and seeds 1 to 200
 	@sh test/sim/run.sh $(B) 1 200 200

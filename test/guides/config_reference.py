@@ -56,21 +56,16 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
   you set them, and so do the node's internal caches. The annotated wk.yaml sets some of them.
 """
 DEFAULTS = """\
-`defaults: 0.7` selects the limits and safe behaviours that this release recommends for a public app. It includes those of 0.6.
-`wkim-server init`, the public Compose file and the Helm chart set it. Without it, a node keeps the built-in defaults
-above, so an upgrade does not change how it treats users. What a released value of `defaults` selects never changes.
-The values end at 0.7: later releases offer new behaviour through options or new names.
+`defaults: 0.7` selects the limits and safe behaviours that this manual describes. `wkim-server init`, `wkim-server dev`, the public
+Compose file and the Helm chart set it. Add it to a file that you write yourself, and to the configuration of an embedded node.
+Give all nodes the same value.
 
-A key that you set wins, even if you set it to 0 or to an empty list. To turn off one of the switches, list it in
-[`compat`](#compatibility) with a `-` before its name. Give all nodes the same value.
+It gives the following keys these values. A key that you set wins, even if you set it to 0 or to an empty list.
 """
 COMPATIBILITY = """\
-`compat` selects behaviours that cannot hold together with the default ones. It lists presets and switches. A `-` before
-a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_COMPAT=0.3,-plainSync`. Give all nodes the
-same list: the [verdict](../operations/health.md#check-the-cluster) has the notice `behaviour_differs` for a node whose switches or `defaults`
-differ from the others'. Nodes of 0.5.0 and earlier are not compared. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
-
-`0.6` is the last preset. The presets of earlier releases do not include it, so list it beside them if you need it, as in `compat: [0.5, 0.6]`.
+A new server needs the key `compat` only for [some EasySDKs](../features/sdks.md), or for a back-end that was
+[written for WuKongIM 3](../operations/migration.md). [Compatibility](compatibility.md) lists its presets and switches, and what
+differs with an older configuration.
 """
 
 
@@ -109,39 +104,21 @@ def compat_rows(macro: str) -> list[list[str]]:
     return [arguments(row) for row in re.findall(rf"(?ms)^{macro}\((.*?)\)$", table)]
 
 
-def table_of(head: str, rows: list[str]) -> list[str]:
-    return [head, "|---" * (head.count("|") - 1) + "|", *rows, ""] if rows else []
+def key_rows() -> list[list[str]]:
+    table = (ROOT / "lib/config/config.def").read_text()
+    return [arguments(row) for row in re.findall(r"(?ms)^X\((.*?)\)$", table)]
 
 
-def effects(selector: str) -> list[str]:
-    return [f"| {text} |" for name, text in compat_rows("WK_EFFECT") if name == selector]
+def recommended_values() -> dict[str, str]:
+    """The values that the newest `defaults` gives to keys, which include those of the earlier ones."""
+    versions = [version for _, _, version in compat_rows("WK_DEFAULTS")]
+    return {key: text for version in versions for selector, key, text in compat_rows("WK_VALUE") if selector == version}
 
 
-def recommended() -> str:
-    lines = [DEFAULTS]
-    for release, _, version in reversed(compat_rows("WK_DEFAULTS")):
-        values = [f"| `{key}` | `{text}` |" for selector, key, text in compat_rows("WK_VALUE") if selector == version]
-        switches = [f"| `{name}` | {text} |" for _, name, among, text in compat_rows("WK_SWITCH") if f"D{release}" in among]
-        is_preset = any(name == version for _, name, _ in compat_rows("WK_PRESET"))  # then the effects are those of the preset
-        lines += table_of(f"| Effect with `defaults: {version}` |", [] if is_preset else effects(version))
-        lines += table_of(f"| Key | Value with `defaults: {version}` |", values)
-        lines += table_of(f"| Switch | Effect with `defaults: {version}` |", switches)
-    return "\n".join(lines)
-
-
-def compatibility() -> str:
-    presets, switches = compat_rows("WK_PRESET"), compat_rows("WK_SWITCH")
-    lines = [COMPATIBILITY, "| Preset | For |", "|---|---|"]
-    lines += [f"| `{name}` | {text} |" for _, name, text in presets]
-    lines.append("")
-    for _, name, _ in presets:
-        lines += table_of(f"| Effect with `compat: [{name}]` |", effects(name))
-    lines += ["| Switch | In presets | Effect |", "|---|---|---|"]
-    for _, name, among, text in switches:
-        names = ", ".join(f"`{preset}`" for key, preset, _ in presets if key in re.findall(r"\w+", among))
-        if names or among == "0":
-            lines.append(f"| `{name}` | {names} | {text} |")
-    return "\n".join(lines) + "\n"
+def describe_default(built_in: str, recommended: str | None) -> str:
+    if recommended is None:
+        return f"`{built_in}`" if built_in else ""
+    return f"`{recommended}` [after `init`](#recommended-defaults); built in: " + (f"`{built_in}`" if built_in else "empty")
 
 
 def render() -> str:
@@ -151,6 +128,7 @@ def render() -> str:
     table = table.replace("WKIM_HOOK_EVENT_NAMES", f'" {events}"')
     sections: dict[str, str] = {}
     ignored, title = "", ""
+    recommended = recommended_values()
     for heading, row in re.findall(r"(?ms)^/\* ([^\n]*)\. \*/$|^X\((.*?)\)$", table):
         if heading:
             title = heading
@@ -161,13 +139,14 @@ def render() -> str:
             continue
         cells = [
             f"`{key}`",
-            f"`{default}`" if default else "",
+            describe_default(default, recommended.get(key)),
             describe_type(kind, low, high, extra),
             re.sub(r"([<|*])", r"\\\1", text),
         ]
         sections[title] = sections.get(title, TABLE_HEAD) + f"| {' | '.join(cells)} |\n"
-    sections["Recommended defaults"] = recommended()
-    sections["Compatibility"] = compatibility()
+    values = "".join(f"| `{key}` | `{text}` |\n" for key, text in recommended.items())
+    sections["Recommended defaults"] = f"{DEFAULTS}\n| Key | Value |\n|---|---|\n{values}"
+    sections["Compatibility"] = COMPATIBILITY
     sections["Keys without effect"] = (
         "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored
     )

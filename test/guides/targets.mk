@@ -3,6 +3,7 @@ config-docs:
 	@python3 test/guides/config_reference.py
 	@python3 docs/reference/bundle.py --write
 	@python3 docs/reference/calls.py --write
+	@python3 docs/reference/compatibility.py --write
 
 # The routes come from the server's own description. config-docs is the part that needs no build.
 reference-docs: config-docs server ## regenerate the pages in docs/reference

@@ -10,6 +10,7 @@ import json
 import re
 import sys
 import urllib.parse
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
@@ -25,6 +26,10 @@ NOTATION = """
 In the tables, `a.b` is the field `b` of the object `a`, and `a[].b` is that field in each item of the array `a`.
 Fields that are marked as optional can be absent from a response.
 """
+# routes.md explains these fields once.  Where a field has its usual description, a table has only these words, as a link.
+COMMON_FIELDS = {"channel_id": "The channel", "channel_type": "The type of channel", "uid": "The user",
+                 "cursor": "Where to continue", "status": "The status"}
+SET_BY_CLIENT_PORT = {"uid", "login_uid", "items[].login_uid", "enforce"}
 API = """
 # HTTP API reference
 
@@ -51,9 +56,15 @@ An app calls these routes on `clientApi.addr`, with the token of its user. Bodie
 | `X-WK-Uid` | The user's id, percent-encoded |
 | `X-WK-Device-Flag` | The kind of device: 0 for an app, 1 for the web, 2 for a desktop |
 
-The descriptions are shared with the [HTTP API](routes.md), and two things differ here. The server sets `uid`, `login_uid`
-and `enforce` itself, so every call acts as the user and is checked. A page has at most 200 items, even where a description
-names a higher limit. [The client API](../features/client-api.md) explains the port, its limits and its errors.
+Most routes have the same request and response as on the [HTTP API](routes.md), so their names below link to that page.
+Read it with these differences in mind:
+
+- Leave out `uid`, `login_uid` and `enforce`, also where they are marked as required. The server sets them, so every call acts
+  as the user, and whatever a description says about `enforce` always applies.
+- A page has at most 200 items, even where a description names a higher limit.
+- The errors that any route can give are [those of the client API](../features/client-api.md#errors).
+
+[The client API](../features/client-api.md) explains the port and its limits.
 """
 MANAGER = """
 # Manager API reference
@@ -100,12 +111,33 @@ def json_block(value: Any) -> str:
     return f"```json\n{laid_out(value, '')}\n```"
 
 
+def descriptions_of(name: str, part: Any) -> Iterator[str]:
+    """The description of each field called `name`, anywhere in a part of an OpenAPI description."""
+    if isinstance(part, dict):
+        if "description" in part.get("properties", {}).get(name, {}):
+            yield part["properties"][name]["description"]
+        part = list(part.values())
+    if isinstance(part, list):
+        for inner in part:
+            yield from descriptions_of(name, inner)
+
+
 class Reference:
     """The parts of one page.  It notes the shared objects that they link to, so that the page can end with those."""
 
-    def __init__(self, spec: Json) -> None:
+    def __init__(self, spec: Json, api: Json, common_link: str = "routes.md#common-fields") -> None:
         self.spec = spec
         self.linked: set[str] = set()
+        self.usual = {name: Counter(descriptions_of(name, api)).most_common(1)[0][0] for name in COMMON_FIELDS}
+        self.common_link = common_link
+
+    def describe(self, name: str, field: Json) -> str:
+        text = field.get("description", "")
+        return f"[{COMMON_FIELDS[name]}]({self.common_link})." if text == self.usual.get(name) else prose(text)
+
+    def common_fields(self) -> Iterator[str]:
+        yield "## Common fields\n\nThese fields mean the same in every table that links here."
+        yield table(["Field", "Description"], ([f"`{name}`", prose(text)] for name, text in self.usual.items()))
 
     def type_of(self, schema: Json) -> str:
         if "$ref" in schema:
@@ -127,7 +159,7 @@ class Reference:
         for key, field in schema.get("properties", {}).items():
             name, required = f"{prefix}.{key}" if prefix else key, key in schema.get("required", [])
             mark = ", required" if request and required else "" if request or required else ", optional"
-            yield [f"`{name}`", self.type_of(field) + mark, prose(field.get("description", ""))]
+            yield [f"`{name}`", self.type_of(field) + mark, self.describe(key, field)]
             yield from self.rows(field, name, request)
 
     def body(self, label: str, content: Json, request: bool, other_form: str = "") -> Iterator[str]:
@@ -158,7 +190,7 @@ class Reference:
             return
         yield table(["Parameter", "Type", "Description"],
                     ([f"`{one['name']}`", one["schema"]["type"] + (", required" if one.get("required") else ""),
-                      prose(one.get("description", ""))] for one in given))
+                      self.describe(one["name"], one)] for one in given))
         query = {one["name"]: one["example"] for one in given if one["in"] == "query" and "example" in one}
         if query:
             yield f"Example: `{path}?{urllib.parse.urlencode(query)}`"
@@ -201,17 +233,27 @@ def operations(spec: Json) -> Iterator[tuple[str, str, Json]]:
             yield f"{method.upper()} {path}", path, operation
 
 
-def routes_page(introduction: str, spec: Json, shown_elsewhere: "Json | None" = None) -> str:
-    """A route that the description `shown_elsewhere` has too gets only a link to routes.md.  Such a page lists no common errors."""
-    reference = Reference(spec)
-    same = {(title, operation["description"]) for title, _, operation in operations(shown_elsewhere or {"paths": {}})}
+def sections_of(spec: Json) -> dict[str, list[tuple[str, str, Json]]]:
     sections: dict[str, list[tuple[str, str, Json]]] = {}
     for title, path, operation in operations(spec):
         sections.setdefault(operation["tags"][0], []).append((title, path, operation))
-    parts = [introduction, NOTATION, "\n".join(f"- [{name}](#{anchor(name)})" for name in sections)]
-    if not shown_elsewhere:
-        parts += reference.common_errors()
-    for name, routes in sections.items():
+    return sections
+
+
+def contents(spec: Json) -> str:
+    return "\n".join(f"- [{name}](#{anchor(name)})" for name in sections_of(spec))
+
+
+def routes_page(introduction: str, spec: Json, api: Json) -> str:
+    """The page of the HTTP API, or that of the manager API, which only links to the routes that both have."""
+    reference = Reference(spec, api, "#common-fields") if spec is api else Reference(spec, api)
+    parts = [introduction, NOTATION, contents(spec)]
+    same = set()
+    if spec is api:
+        parts += [*reference.common_fields(), *reference.common_errors()]
+    else:
+        same = {(title, operation["description"]) for title, _, operation in operations(api)}
+    for name, routes in sections_of(spec).items():
         parts += [f"## {name}", table(["Route", "Purpose"], ([f"[`{title}`](#{anchor(title)})", prose(operation["summary"])]
                                                              for title, _, operation in routes))]
         for title, path, operation in routes:
@@ -225,8 +267,50 @@ def routes_page(introduction: str, spec: Json, shown_elsewhere: "Json | None" = 
     return page(SOURCE, [*parts, *reference.objects()])
 
 
+def request_fields(operation: Json, reference: Reference) -> dict[str, list[str]]:
+    schema = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {})
+    return {name.strip("`"): rest for name, *rest in reference.rows(schema, "", True)}
+
+
+def fields_left_out(operation: Json, twin: "Json | None", api: Json) -> "list[str] | None":
+    """The request fields that a client route lacks beside its twin on the HTTP API.  None if it differs in any other way."""
+    def own_responses(route: Json) -> Json:
+        return {code: response for code, response in route["responses"].items() if code != "default" and "$ref" not in response}
+
+    if not twin or operation["description"] != twin["description"] or own_responses(operation) != own_responses(twin):
+        return None
+    if any(one not in twin["parameters"] for one in operation["parameters"]):
+        return None
+    ours, theirs = (request_fields(route, Reference(api, api)) for route in (operation, twin))
+    if any(theirs.get(name) != row for name, row in ours.items()):
+        return None
+    names = [*(name for name in theirs if name not in ours),
+             *(one["name"] for one in twin["parameters"] if one not in operation["parameters"])]
+    return [name for name in names if name not in SET_BY_CLIENT_PORT]
+
+
+def client_page(spec: Json, api: Json) -> str:
+    """A route that routes.md describes gets one row, which carries its anchor.  Any other is described in full."""
+    reference = Reference(spec, api)
+    twins = {title: operation for title, _, operation in operations(api)}
+    parts = [CLIENT, NOTATION, contents(spec)]
+    for name, routes in sections_of(spec).items():
+        rows, in_full = [], []
+        for title, path, operation in routes:
+            left_out, purpose = fields_left_out(operation, twins.get(title), api), prose(operation["summary"])
+            if left_out is None:
+                rows.append([f"[`{title}`](#{anchor(title)})", purpose])
+                in_full += [f"### {title}", prose(operation["description"]), *reference.route(path, operation)]
+                continue
+            if left_out:
+                purpose += " **Apps also leave out " + " and ".join(f"`{field}`" for field in left_out) + ".**"
+            rows.append([f'<a id="{anchor(title)}"></a>[`{title}`](routes.md#{anchor(title)})', purpose])
+        parts += [f"## {name}", table(["Route", "Purpose"], rows), *in_full]
+    return page(SOURCE, [*parts, *reference.objects()])
+
+
 def webhooks_page(spec: Json) -> str:
-    reference = Reference(spec)
+    reference = Reference(spec, api=spec)
     events = {name: methods["post"] for name, methods in spec["webhooks"].items()}
     parts = [WEBHOOKS, NOTATION.replace("a response", "a body"),
              table(["Event", "When"], ([f"[`{name}`](#{anchor(name)})", prose(event["description"].partition(". ")[0].rstrip("."))]
@@ -240,7 +324,7 @@ def webhooks_page(spec: Json) -> str:
 
 def main() -> bool:
     api, client, manager = descriptions()
-    return write_or_check({"routes.md": routes_page(API, api), "client-routes.md": routes_page(CLIENT, client),
+    return write_or_check({"routes.md": routes_page(API, api, api), "client-routes.md": client_page(client, api),
                            "manager-routes.md": routes_page(MANAGER, manager, api), "webhooks.md": webhooks_page(api)})
 
 

@@ -15,7 +15,6 @@
 #define STOP_MS 60000
 #define LINE_MS 5000 /* between lines about the progress when nobody sits at a terminal */
 #define SHOWN 20     /* records that are left out, on the terminal */
-#define DISCOVERY "cluster.discovery."
 
 struct import {
     const struct wk_options *options;
@@ -194,32 +193,10 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
                         "which adds what is missing, replaces flags, tokens and positions, and "
                         "reports every conflict; for a newer export of imported chats, give "
                         "--continue\n");
-    else if (n && !o->dry_run && rc != WKIM_ECONFIG && rc != WKIM_EUNSUPPORTED && rc != WKIM_EINVAL)
+    else if (n && !o->dry_run && rc != WKIM_ECONFIG && rc != WKIM_EUNSUPPORTED &&
+             rc != WKIM_EINVAL && rc != WKIM_ENOTFOUND)
         fprintf(stderr, "import: not finished; the same command goes on with it\n");
     return 2;
-}
-
-/* The node of an import serves nobody, so it looks for no other node. */
-static int import_isolate(wkim_config *cfg)
-{
-    static const char *const off[][2] = {
-        {DISCOVERY "dns", ""}, {DISCOVERY "etcd.endpoints", ""},
-        {DISCOVERY "kubernetes.service", ""}, {DISCOVERY "zookeeper.servers", ""},
-    };
-
-    for (size_t k = 0; k < sizeof(off) / sizeof(off[0]); k++) {
-        if (*wkim_config_get(cfg, off[k][0]) &&
-            !wkim_config_list(cfg, "cluster.initNodes", 0, NULL)) {
-            fprintf(stderr, "import: with %s, the node joins a cluster and cannot bring data: put "
-                            "this node alone into cluster.initNodes\n", off[k][0]);
-            return -1;
-        }
-        if (wkim_config_set(cfg, off[k][0], off[k][1], WKIM_SOURCE_FLAG, NULL) != WKIM_OK) {
-            fprintf(stderr, "import: %s\n", wkim_last_error()->text);
-            return -1;
-        }
-    }
-    return 0;
 }
 
 static int import_write(struct import *i, wkim_config *cfg, wkim_import_counts *c)
@@ -228,8 +205,6 @@ static int import_write(struct import *i, wkim_config *cfg, wkim_import_counts *
     wkim_node *n = NULL;
     int lock = -1, rc = 2;
 
-    if (import_isolate(cfg) != 0)
-        return 2;
     if (wk_process_folders(cfg, &err) != WKIM_OK || wk_process_lock(cfg, &lock, &err) != WKIM_OK) {
         fprintf(stderr, "import: %s\n", err.text);
         return 2;

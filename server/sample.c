@@ -8,65 +8,19 @@
 #include <string.h>
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define JSON(...) #__VA_ARGS__
-#define TEAM "sample-team", 2 /* the demo adds everybody who signs in to this group */
-#define ROOM "sample-live", 9
 #define PICTURE NULL
 #define PICTURE_TYPE "image/svg+xml"
 #define UPLOAD_S 15L
 
-/* clang-format off */
-static const char *const sample_setup[][2] = {
-    { "/profile/set", JSON({"uid": "anna", "name": "Anna Berg"}) },
-    { "/profile/set", JSON({"uid": "ben", "name": "Ben Okafor"}) },
-    { "/profile/set", JSON({"uid": "chen", "name": "Chen Wei"}) },
-    { "/profile/set", JSON({"uid": "dana", "name": "Dana Ruiz"}) },
-    { "/channel", JSON({"channel_id": "sample-team", "channel_type": 2, "history": "all",
-                        "subscribers": ["anna", "ben", "chen", "dana"]}) },
-    { "/group/member", JSON({"channel_id": "sample-team", "member": "anna", "role": "owner"}) },
-    { "/profile/set", JSON({"channel_id": "sample-team", "channel_type": 2,
-                            "name": "Sample team"}) },
-    { "/channel", JSON({"channel_id": "sample-live", "channel_type": 9, "open": 1}) },
-    { "/group/member", JSON({"channel_id": "sample-live", "channel_type": 9, "member": "anna",
-                             "role": "admin"}) },
-    { "/profile/set", JSON({"channel_id": "sample-live", "channel_type": 9,
-                            "name": "Sample live room"}) },
-};
-
-static const struct sample_message {
+struct sample_message {
     const char *from, *channel;
     int type;
     const char *text;
     bool pinned, in_thread;      /* of the last message that is in none */
     const char *reactions[3][2]; /* who, and the emoji */
-} sample_messages[] = {
-    { "anna", ROOM, .text = "This is a sample live room. Whoever opens it can watch and write." },
-    { "chen", ROOM, .text = "Sound and picture are fine here 👋" },
-    { "dana", ROOM, .text = "Will there be a recording?" },
-    { "chen", "ben", 1, .text = "Lunch at half past twelve?" },
-    { "ben", "chen", 1, .text = "Yes, see you downstairs." },
-    { "dana", "ben", 1, .text = "Could you read my draft before Thursday?" },
-    { "anna", TEAM, .text = "Welcome! This team is a **sample**, and its people are made up.",
-      .pinned = true },
-    { "chen", TEAM, .text = "The release candidate is ready. Shall we launch on Thursday?",
-      .reactions = { { "anna", "👍" }, { "ben", "👍" }, { "dana", "🎉" } } },
-    { "dana", TEAM, .text = "Thursday works. The announcement is nearly done.", .in_thread = true },
-    { "ben", TEAM, .text = "I will tag `v1.0` on Wednesday evening.", .in_thread = true },
-    { "anna", TEAM, .text = "Then it is settled: **Thursday at ten**.", .in_thread = true },
-    { "dana", TEAM, .text = PICTURE, .reactions = { { "anna", "❤️" }, { "chen", "❤️" } } },
-    { "ben", TEAM, .text = "That is our cover picture. Thank you, Dana!" },
 };
 
-static const char sample_picture[] =
-    "<svg xmlns='http://www.w3.org/2000/svg' width='640' height='320' viewBox='0 0 640 320'>"
-    "<linearGradient id='sky' x2='0' y2='1'><stop stop-color='#3b4a9e'/>"
-    "<stop offset='.45' stop-color='#e8799a'/><stop offset='.75' stop-color='#ffd08a'/>"
-    "</linearGradient><path fill='url(#sky)' d='M0 0h640v320H0z'/>"
-    "<circle cx='420' cy='175' r='52' fill='#fff3d1'/>"
-    "<path fill='#9a6aa6' d='M0 210l90-80 70 55 85-85 125 115 60-25 100-60 110 85v105H0z'/>"
-    "<path fill='#5d4a8f' d='M0 250l130-65 110 60 90-35 120 50 110-55 80 40v75H0z'/>"
-    "<path fill='#2c2a5e' d='M0 285q150-50 320-5t320-10v50H0z'/></svg>";
-/* clang-format on */
+#include "sample.def"
 
 /* Takes body.  The answer is owned; NULL: it has failed. */
 static json_t *sample_post(const wkim_config *cfg, const char *path, json_t *body)

@@ -282,6 +282,23 @@ json_t *wk_node_waits(wkim_node *n)
     return waits;
 }
 
+void wk_node_describe_waits(wkim_node *n, char *out, size_t cap)
+{
+    json_t *all = wk_node_waits(n), *item;
+    size_t i, used = 0;
+
+    *out = '\0';
+    json_array_foreach(all, i, item)
+    {
+        const char *wait = json_string_value(json_object_get(item, "text"));
+
+        if (i > 0 && used + strlen(wait) + 3 > cap)
+            break;
+        used += (size_t)snprintf(out + used, cap - used, "%s%s", i ? "; " : "", wait);
+    }
+    json_decref(all);
+}
+
 int wkim_node_cluster(wkim_node *n, char **out)
 {
     if (n && n->remote)

@@ -16,4 +16,6 @@ int wk_node_status(wkim_node *n, struct wk_status **out);
 /* The array `waits` of wkim_node_cluster; owned, NULL after a failure.  It stays JSON because the
  * controller, which may run another release, sends most of it as such. */
 json_t *wk_node_waits(wkim_node *n);
+/* The same as one line; empty if the node knows of nothing. */
+void wk_node_describe_waits(wkim_node *n, char *out, size_t cap);
 #endif

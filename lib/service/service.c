@@ -258,29 +258,11 @@ static void service_free_node(wkim_service *s)
     s->log = NULL;
 }
 
-/* What the node waits for, as one line; empty if it knows of nothing. */
-static void service_describe_waits(wkim_node *n, char *out, size_t cap)
-{
-    json_t *all = wk_node_waits(n), *item;
-    size_t i, used = 0;
-
-    *out = '\0';
-    json_array_foreach(all, i, item)
-    {
-        const char *wait = json_string_value(json_object_get(item, "text"));
-
-        if (i > 0 && used + strlen(wait) + 3 > cap)
-            break;
-        used += (size_t)snprintf(out + used, cap - used, "%s%s", i ? "; " : "", wait);
-    }
-    json_decref(all);
-}
-
 static int service_refuse_with_waits(wkim_service *s, int code, const char *prefix)
 {
     char text[sizeof(s->ended.text)];
 
-    service_describe_waits(s->node, text, sizeof(text) - strlen(prefix));
+    wk_node_describe_waits(s->node, text, sizeof(text) - strlen(prefix));
     return wk_refuse(code, "%s%s", prefix, *text ? text : "the slots are starting");
 }
 
@@ -297,7 +279,7 @@ static void service_log_waiting(wkim_service *s)
         return;
     s->reported_s = next;
     const uint32_t ready = wkim_node_slots_ready(s->node, &total);
-    service_describe_waits(s->node, text, sizeof(text));
+    wk_node_describe_waits(s->node, text, sizeof(text));
     wk_service_logf(s->log, waited < 5 ? WKIM_LOG_INFO : WKIM_LOG_WARN, "not_ready",
                     "seconds=%llu slots=%u/%u text=%s", (unsigned long long)waited, ready, total,
                     wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));

@@ -167,6 +167,13 @@ class Export(srv.Running, unittest.TestCase):
         self.assertEqual([m["payload"] for c in ("g", "theirs") for m in calls.history(c)], [b64("ours"), b64("theirs")])
         self.assertEqual(calls.send("next", "g", wait=1)["message_seq"], 2)
 
+    def test_a_wrong_path_leaves_no_unfinished_node(self):
+        server = self.serve(start=False)
+        for words in ("nowhere",), (server.root,), ("--continue", "nowhere"), ("--from-v2", "nowhere"), ("--from-v2", server.root):
+            self.assertNotIn("not finished", run(server, "import", *words, code=2))
+        self.assertFalse((server.root / "data" / "data" / "state").exists())
+        server.start()
+
     def test_an_import_that_failed_goes_on(self):
         server, g = self.serve(start=False), {"channel_id": "g", "channel_type": 2}
         lines = [dict(g, t="log", last_seq=9)] + [dict(g, t="message", seq=n, message_id=str(n), payload=b64("x" * 100000))

@@ -56,6 +56,23 @@ class Shared(three.Running, unittest.TestCase):
         self.assertTrue(survivor.call("GET", "/readyz")[1]["faults"])
         self.assertEqual(survivor.call("GET", "/health")[0], 500)
 
+    def test_an_import_names_the_empty_nodes_that_hold_it_back(self) -> None:
+        survivor, *others = self.serve(OPTIONS).settle().nodes
+        srv.eventually(lambda: self.assertEqual(survivor.post("/message/send", {**f.MESSAGE, "wait": 1})[0], 200))
+        srv.wait_for(lambda: len({str([slot["applied"] for slot in get(node, "/cluster/status")["slots"]])
+                                  for node in (survivor, *others)}) == 1)
+        survivor.stop()
+        self.assertIn("everything is in", f.command(survivor, "export", "--out", survivor.root / "bundle").stdout)
+        for node in others:
+            node.kill()
+            shutil.rmtree(node.root / "data")
+            node.launch()
+        f.configure(survivor, {"rootDir": str(survivor.root / "new"), "cluster": {"initNodes": []}})
+        self.assertIn("stop the other nodes", f.command(survivor, "import", survivor.root / "bundle").stdout)
+        for node in others:
+            node.stop()
+        self.assertEqual(f.command(survivor, "import", survivor.root / "bundle").returncode, 0)
+
     def test_an_emptied_proxy_joins_while_a_slot_is_down(self) -> None:
         cluster = self.serve(srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}})).settle()
         proxy = srv.Server(srv.merged(OPTIONS, {"cluster": {"nodeId": 9, "role": "proxy", "seed": cluster.listed()[:2]}}))

@@ -130,6 +130,5 @@ class Transfer(Folder):
         self.assertRaisesRegex(wkim.Error, "EINVAL.*no folder", node.import_bundle, [])
         for function in node.import_bundle, node.import_v2:
             self.assertRaisesRegex(wkim.Error, "ENOTFOUND.*nowhere", function, self.root / "nowhere")
-        self.assertRaisesRegex(wkim.Error, "EDENIED.*import.*not finished", node.__enter__)
         node.import_bundle(self.bundle("old", "hello"))
         self.assertEqual(self.texts(node), ["hello"])

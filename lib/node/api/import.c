@@ -14,6 +14,7 @@
 #include "im/channel/roles.h"
 #include "im/restored.h"
 #include "node/api/import_plan.h"
+#include "node/cluster.h"
 #include "node/data.h"
 #include "node/discovery.h"
 #include "node/hook.h"
@@ -22,6 +23,7 @@
 #define PROGRESS_RECORDS 1024 /* between two looks at the clock */
 #define PROGRESS_MS 250
 #define READY_S 600
+#define PATIENCE_S 10 /* a new node founds its cluster sooner */
 #define LOOKS 20 /* a second, at an old server that runs or stops */
 
 /* ---- the node -------------------------------------------------------------------------------- */
@@ -64,8 +66,22 @@ static int import_mark_new(const struct importing *i, wkim_error *err)
     return rc == WKIM_OK ? import_mark(i, err) : rc;
 }
 
+static const char *const discovery[] = { "cluster.discovery.dns",
+                                         "cluster.discovery.etcd.endpoints",
+                                         "cluster.discovery.kubernetes.service",
+                                         "cluster.discovery.zookeeper.servers" };
+
+static bool import_would_join(const struct wkim_node *n)
+{
+    bool discovers = wk_discovery_is_dynamic(n);
+
+    for (size_t k = 0; k < sizeof(discovery) / sizeof(discovery[0]); k++)
+        discovers |= *wkim_config_get(n->cfg, discovery[k]) != '\0';
+    return discovers && !n->started && !wkim_config_list(n->cfg, "cluster.initNodes", 0, NULL);
+}
+
 /* A program imports with the configuration that it runs with later.  The import serves nobody, so
- * the node does without those back-ends for which the program has given it no queue. */
+ * the node looks for no others, and does without the back-ends for which it was given no queue. */
 static int import_start_alone(struct wkim_node *n, wkim_error *err)
 {
     const bool hooks = n->hook_queue, source = n->source_queue, push = wk_node_has_push_queue(n);
@@ -77,6 +93,8 @@ static int import_start_alone(struct wkim_node *n, wkim_error *err)
         { hooks, "webhook.httpAddr", "" },       { hooks, "webhook.grpcAddr", "" },
         { hooks, "webhook.inProcess", "false" }, { hooks, "webhook.inProcessEvents", "" },
         { push, "push.httpAddr", "" },           { push, "push.inProcess", "false" },
+        { false, discovery[0], "" },             { false, discovery[1], "" },
+        { false, discovery[2], "" },             { false, discovery[3], "" },
     };
 
     for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
@@ -92,6 +110,23 @@ static int import_start_alone(struct wkim_node *n, wkim_error *err)
     return wk_node_start_for_import(n, err);
 }
 
+/* Emptied nodes of the former cluster may still dial this one.  While they wait for their data, it
+ * does not found a cluster. */
+static int import_explain_wait(struct wkim_node *n, wkim_error *err)
+{
+    char text[500], quoted[700];
+
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++)
+        if (wk_cluster_linked(n->cluster, node))
+            return wk_fail(err, WKIM_EBUSY, "node %u is running, and expects this node in its "
+                           "cluster: stop the other nodes until the import has ended", node);
+    wk_node_describe_waits(n, text, sizeof(text));
+    wk_log(&n->log, WK_LOG_ERROR, "node", "import_waits", "slots=%u/%u text=%s",
+           wkim_node_slots_ready(n, NULL), wk_cluster_slot_count(n->cluster),
+           wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));
+    return WKIM_ETIMEOUT;
+}
+
 static int import_start_node(struct wkim_node *n, wkim_error *err)
 {
     int rc = n->started || wk_node_has_peers(n) ? WKIM_OK : import_start_alone(n, err);
@@ -99,8 +134,11 @@ static int import_start_node(struct wkim_node *n, wkim_error *err)
     if (rc != WKIM_OK)
         return rc;
     rc = WKIM_ETIMEOUT;
-    for (int s = 0; rc == WKIM_ETIMEOUT && s < READY_S && !wk_node_has_peers(n); s++)
+    for (int s = 1; rc == WKIM_ETIMEOUT && s <= READY_S && !wk_node_has_peers(n); s++) {
         rc = wkim_node_wait_ready(n, 1000);
+        if (rc == WKIM_ETIMEOUT && s % PATIENCE_S == 0)
+            rc = import_explain_wait(n, err);
+    }
     if (wk_node_has_peers(n))
         return wk_fail(err, WKIM_EUNSUPPORTED, "the node is one of several: import into a new node "
                        "without cluster.initNodes and cluster.seed, then let the others join it");
@@ -112,11 +150,9 @@ static int import_start_node(struct wkim_node *n, wkim_error *err)
 static int import_begin(struct importing *i, wkim_error *err)
 {
     const char *dir = i->node->data_dir;
-    const bool will_join = !i->node->started && wk_discovery_is_dynamic(i->node) &&
-                           !wkim_config_list(i->node->cfg, "cluster.initNodes", 0, NULL);
     uint64_t sources;
 
-    if (will_join)
+    if (import_would_join(i->node))
         return wk_fail(err, WKIM_EUNSUPPORTED, "with discovery, the node joins a cluster and "
                        "cannot bring data: put this node alone into cluster.initNodes");
     int rc = import_mark_new(i, err);
@@ -413,10 +449,9 @@ static int import_by_plan(struct importing *i, wkim_error *err)
 
 static int import_continue(struct importing *i, wkim_error *err)
 {
-    int rc = wk_bundle_open(&i->bundle, i->opt->dirs[0], err);
+    int rc = WKIM_OK;
 
-    if (rc != WKIM_OK)
-        return rc;
+    i->bundle = i->all[0];
     i->only_adds = true;
     if (wk_bundle_scope(i->bundle) != WK_BUNDLE_CHATS)
         rc = wk_fail(err, WKIM_EINVAL, "only a bundle from wkim-convert can continue chats, and "
@@ -428,18 +463,15 @@ static int import_continue(struct importing *i, wkim_error *err)
     if (rc == WKIM_OK)
         rc = import_start_erasures(i);
     wk_buf_fini(&i->erasures);
-    wk_bundle_close(i->bundle);
     return rc == WKIM_OK ? import_flush(i) : rc;
 }
 
 static int import_bundles(struct importing *i, wkim_error *err)
 {
     const size_t n = i->opt->n_dirs;
-    struct wk_bundle **all = wk_calloc(n, sizeof(*all));
-    int rc = all ? WKIM_OK : WKIM_ENOMEM;
+    struct wk_bundle **all = i->all;
+    int rc = WKIM_OK;
 
-    for (size_t k = 0; rc == WKIM_OK && k < n; k++)
-        rc = wk_bundle_open(&all[k], i->opt->dirs[k], err);
     for (size_t k = 0; rc == WKIM_OK && k < n; k++)
         rc = wk_bundle_has_files(all[k]) ? import_files_begin(i, err) : WKIM_OK;
     if (rc == WKIM_OK) {
@@ -470,9 +502,6 @@ static int import_bundles(struct importing *i, wkim_error *err)
     if (rc == WKIM_OK)
         rc = import_flush(i);
     wk_buf_fini(&i->erasures);
-    for (size_t k = 0; all && k < n; k++)
-        wk_bundle_close(all[k]);
-    wk_free(all);
     if (rc == WKIM_OK)
         i->counts.permille = 1000;
     return rc;
@@ -591,6 +620,31 @@ static int import_run(struct importing *i, wkim_error *err)
 
 /* ---- the calls ------------------------------------------------------------------------------- */
 
+/* Before the node is touched, so that a mistyped path leaves no unfinished import.  Data of version
+ * 2 are opened again for each pass, which reports what else is wrong with them. */
+static int import_open(struct importing *i, wkim_error *err)
+{
+    const wkim_import_options *opt = i->opt;
+    int rc = WKIM_OK;
+
+    if (!i->bundles) {
+        const struct wk_foreign_options trial = { .lost = import_on_lost, .served = true };
+        struct wk_foreign *source = NULL;
+
+        if (i->node && import_is_new(i->node))
+            rc = wk_foreign_open(&source, opt->dirs, opt->n_dirs, &trial, err);
+        wk_foreign_close(source);
+        if (rc == WKIM_ENOTFOUND)
+            return rc;
+        *err = (wkim_error){ 0 };
+        return WKIM_OK;
+    }
+    i->all = wk_calloc(opt->n_dirs, sizeof(*i->all));
+    for (size_t k = 0; i->all && rc == WKIM_OK && k < opt->n_dirs; k++)
+        rc = wk_bundle_open(&i->all[k], opt->dirs[k], err);
+    return i->all ? rc : WKIM_ENOMEM;
+}
+
 static int import_all(struct importing *i, wkim_error *err)
 {
     if (i->opt->n_dirs == 0 || !i->opt->dirs)
@@ -603,6 +657,8 @@ static int import_all(struct importing *i, wkim_error *err)
         i->node = NULL;
     const bool writes = i->node && !i->dry_run, skips = writes && i->opt->skip_seq;
     int rc = import_check_skip(i, 0, err);
+    if (rc == WKIM_OK)
+        rc = import_open(i, err);
     if (rc == WKIM_OK && i->node && i->bundles)
         rc = import_files_prepare(i, err);
     if (rc == WKIM_OK && i->node)
@@ -650,6 +706,9 @@ static int import_call(struct importing i, const wkim_import_options *given,
     i.now_ms = wk_wall_ms();
     i.counts.size = sizeof(i.counts);
     rc = (int)wk_error_end(import_all(&i, wk_error_begin()));
+    for (size_t k = 0; i.all && k < opt.n_dirs; k++)
+        wk_bundle_close(i.all[k]);
+    wk_free(i.all);
     i.changes.size = sizeof(i.changes);
     i.changes.messages = i.counts.messages;
     i.changes.left_out = i.counts.left_out;

@@ -83,7 +83,7 @@ struct importing {
     bool resumed;           /* an earlier run has stored a part of the same sources */
     bool only_adds;         /* WK_BUNDLE_CHATS: the node's chats and profiles stay as they are */
     struct wk_foreign *source;
-    struct wk_bundle *bundle;
+    struct wk_bundle **all, *bundle; /* one for each folder, and the one that is being read */
     uint32_t bundle_slots;         /* of its cluster; 0: it does not say */
     bool stale[WK_SLOT_COUNT_MAX]; /* by such a slot: another bundle has a later state of it */
     struct import_lanes lanes;

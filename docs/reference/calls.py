@@ -14,6 +14,8 @@ import sys
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from generated import closing_line
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/reference/calls.md"
 HEADERS = {path.name: re.sub(r"/\*.*?\*/", "", path.read_text(), flags=re.S)
@@ -36,12 +38,9 @@ INTRODUCTION = ("Each call below answers once through its queue. Check `wkim_rep
 OUTCOME_TEXT = ("`wkim_err_outcome` gives one of these for a reply's code and reason, or `WKIM_OUTCOME_DONE`. "
                 "An outage is never `REFUSED`.")
 LIMITS_TEXT = ("Some limits differ from the table's advice. Beyond `clients.newChatsPerHour`, a first message, a join or a new group is "
-               "`REFUSED` with reason 11, although it succeeds once the budget has refilled. Without `defaults: 0.6`, two calls are "
-               "`RETRY` with reason 22 although waiting does not help: one that exceeds a whole budget by itself (the switch "
-               "`finalOverBudget`), and a send that alone exceeds `limits.roomCopiesPerSecond` (`shortRoomMessages`). "
-               "So limit your retries.")
+               "`REFUSED` with reason 11, although it succeeds once the budget has refilled.")
 COMMON_TEXT = ("Every call can fail with the codes of `RETRY` and `UNKNOWN`. It can also fail with `EINVAL` or `ETOOBIG` for an "
-               "argument, and with `EUNSUPPORTED` below its feature level. The last column lists its other errors, "
+               "argument, and with `EUNSUPPORTED` if the cluster has to be upgraded first. The last column lists its other errors, "
                "with the names that `wkim_reply_refusal` gives. A local call does not work on a remote node.")
 Table = list[list[str]]
 
@@ -114,7 +113,7 @@ def markdown(calls: dict[str, Call]) -> str:
     for title, paragraphs, (head, *rows) in sections(calls):
         table = [f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(row)} |" for row in rows)]
         parts += [f"## [{title}](../../include/wkim/{title})" if title in HEADERS else f"## {title}", *paragraphs, "\n".join(table)]
-    return "\n\n".join(parts) + "\n"
+    return "\n\n".join([*parts, closing_line("embedding")]) + "\n"
 
 
 def doxygen(calls: dict[str, Call]) -> str:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the manual's links, addresses, index and translations, and the page on the configuration.  Needs no build.
+"""Checks the manual's links, addresses, index and translations, and that it describes a new server.  Needs no build.
 
 usage: pages.py                          all checks
        pages.py --english                the same without the translations
@@ -11,6 +11,7 @@ import hashlib
 import os
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -22,6 +23,18 @@ BLOCK = re.compile(r"^```.*?^```$", re.M | re.S)
 SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs", ".java", ".sh", ".mk", ".yaml", ".yml", ".tpl",
            ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
 ENGLISH_ONLY = "--english" in sys.argv
+ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/reference/compatibility.md", "docs/operations/upgrade.md", "docs/operations/migration.md"}
+ON_OLDER_SERVERS |= {"docs/features/embedding.md", "docs/operations/cluster.md", "docs/operations/performance.md",
+                     "docs/operations/recovery.md", "docs/operations/repair.md"}  # these are being rewritten
+# The wordings that tell of an older server.  A page may set `defaults` or a switch, and explain what a feature level is.
+OLDER_SERVER = re.compile("|".join([
+    r"\b(with|without|needs?|unless you set|part of) (the server's )?(`defaults|defaults 0)",
+    r"(没有|未设置|需要|属于) ?`defaults|`defaults[^`]*` ?时",
+    r"(\bcompat[:=]|WK_COMPAT[:=]) ?(\[[^]]*|\S*)0\.\d|\bpresets? (of|`?0\.\d)",
+    r"\b(feature|below|from) level \d|(功能|特性)级别(不?低于)? ?\d",
+    r"\b(before|older than|written for)( release)? 0\.\d+\.0|\b0\.\d+\.0 (or|and) (earlier|later)|低于 0\.\d+\.0",
+]), re.I)
+DEFAULTS_VALUE = re.compile(r"""defaults["'`]?[ :=,|]+["'`]?(0\.\d+)""", re.I)
 
 
 def files(*endings):
@@ -109,6 +122,32 @@ def stamp(translation):
     translation.write_text(stamp_of(original_of(translation)) + text)
 
 
+def on_a_new_server(*endings: str) -> Iterator[Path]:
+    """What users read and copy, apart from the pages on older servers and their translations."""
+    for path in files(*endings):
+        name = original_of(path).relative_to(ROOT)
+        if str(name) not in ON_OLDER_SERVERS and (path.suffix == ".md" or name.parts[0] == "examples" or path.name == "wk.yaml"):
+            yield path
+
+
+def pages_describe_a_new_server() -> Iterator[str]:
+    for page in on_a_new_server(".md"):
+        text = re.sub(r"\[((?:[^][]|\[[^]]*\])*)\]\([^)\s]*\)", r"\1", page.read_text())  # a link becomes its text
+        for found in OLDER_SERVER.finditer(" ".join(text.split())):
+            yield (f"{page.relative_to(ROOT)}: \"{found[0]}\" tells of an older server. "
+                   "Describe a new one, and move the difference to docs/reference/compatibility.toml")
+
+
+def recommended_defaults_are_those_of_init() -> Iterator[str]:
+    [written] = DEFAULTS_VALUE.findall((ROOT / "server/init.c").read_text())
+    for path in on_a_new_server(".md", ".cpp", ".properties", *SOURCES):
+        for line in path.read_text(errors="replace").splitlines():
+            if path == config_reference.PAGE and line.startswith("| `defaults` |"):
+                continue  # the row lists every value of the key
+            for value in set(DEFAULTS_VALUE.findall(line)) - {written}:
+                yield f"{path.relative_to(ROOT)} has defaults {value}, but init writes {written}"
+
+
 def configuration_reference_is_current():
     if config_reference.PAGE.read_text() != config_reference.render():
         yield "docs/reference/configuration.md is out of date: run make config-docs"
@@ -130,6 +169,8 @@ def main():
         addresses_in_the_source_exist,
         index_lists_every_page,
         translations_are_current,
+        pages_describe_a_new_server,
+        recommended_defaults_are_those_of_init,
         configuration_reference_is_current,
     ]
     failed = 0

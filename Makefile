@@ -185,7 +185,7 @@ $(B)/test/sim/nodes/nodes: $(NODES_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a
 $(B)/test/perf/%: $(B)/test/perf/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
 
-$(B)/wkload: $(patsubst %.c,$(B)/%.o,$(sort $(wildcard test/perf/wkload/*.c))) $(B)/libwkim.a
+$(B)/wkload: $(patsubst %.c,$(B)/%.o,$(sort $(wildcard server/tools/wkload/*.c))) $(B)/libwkim.a
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS) -lm
 
 test: $(TEST_BIN) ## unit, property, scenario and allocation-failure tests (no installation)
@@ -311,16 +311,16 @@ install-server: server load
 	install -m 755 $(B)/wkim-server $(B)/wkload $(AT)/bin/
 	for page in chatdemo console; do [ ! -d build/web/$$page ] || { rm -rf $(AT)/share/wkim/$$page && cp -R build/web/$$page $(AT)/share/wkim/; } || exit 1; done
 	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 644 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
-	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' server/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
-	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' server/wkim-backup.service.in > $(AT)/lib/systemd/system/wkim-backup.service
-	install -m 755 server/wkim-backup $(AT)/bin/
-	install -m 755 server/from_v3.py $(AT)/bin/wkim-from-v3
-	install -m 755 server/compare.py $(AT)/bin/wkim-compare
-	install -m 755 server/capacity.py $(AT)/bin/wkim-capacity
-	install -m 755 server/convert.py $(AT)/bin/wkim-convert
-	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/wkim_convert/*.py
-	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/wkim_from_v3/*.py server/wkim_from_v3/v3_keys.def
-	install -m 644 server/wkim-user.service server/wkim-backup.timer $(AT)/lib/systemd/system/
+	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
+	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/wkim-backup.service.in > $(AT)/lib/systemd/system/wkim-backup.service
+	install -m 755 server/tools/wkim-backup $(AT)/bin/
+	install -m 755 server/tools/from_v3.py $(AT)/bin/wkim-from-v3
+	install -m 755 server/tools/compare.py $(AT)/bin/wkim-compare
+	install -m 755 server/tools/capacity.py $(AT)/bin/wkim-capacity
+	install -m 755 server/tools/convert.py $(AT)/bin/wkim-convert
+	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/tools/wkim_convert/*.py
+	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
+	install -m 644 pkgconfig/systemd/wkim-user.service pkgconfig/systemd/wkim-backup.timer $(AT)/lib/systemd/system/
 
 uninstall: ## remove what install put there, but the configuration
 	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim
@@ -490,7 +490,7 @@ soak: all ## mixed traffic for MINUTES (20): no error, no gap, nothing lost, fla
 # Targets that live beside the code that they build or test.
 include $(sort $(wildcard bindings/*/targets.mk pkgconfig/targets.mk test/*/targets.mk))
 
--include $(patsubst %.c,$(B)/%.d,$(wildcard test/perf/wkload/*.c)) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d
+-include $(patsubst %.c,$(B)/%.d,$(wildcard server/tools/wkload/*.c)) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d
 
 clean: ## remove build/
 	rm -rf build

@@ -37,12 +37,12 @@ sh pkgconfig/licences.sh "$tree/licenses" "$tree"/lib/*
 mv "$tree"/lib/ld-linux* "$tree/libexec/wkim-server"
 $STRIP -o "$tree/lib/wkim-server" "$build/wkim-server"
 $STRIP -o "$tree/bin/wkim-server" "$build/launcher"
-cp server/wkim-backup "$tree/bin/"
-cp server/from_v3.py "$tree/bin/wkim-from-v3"
-cp server/compare.py "$tree/bin/wkim-compare"
-install -m 755 server/convert.py "$tree/bin/wkim-convert"
-install -D -m 644 -t "$tree/share/wkim/wkim_convert" server/wkim_convert/*.py
-install -D -m 644 -t "$tree/share/wkim/wkim_from_v3" server/wkim_from_v3/*.py server/wkim_from_v3/v3_keys.def
+cp server/tools/wkim-backup "$tree/bin/"
+cp server/tools/from_v3.py "$tree/bin/wkim-from-v3"
+cp server/tools/compare.py "$tree/bin/wkim-compare"
+install -m 755 server/tools/convert.py "$tree/bin/wkim-convert"
+install -D -m 644 -t "$tree/share/wkim/wkim_convert" server/tools/wkim_convert/*.py
+install -D -m 644 -t "$tree/share/wkim/wkim_from_v3" server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
 cp -R build/web/console build/web/chatdemo server/wk.yaml "$tree/share/wkim/"
 cp CHANGELOG.md "$tree/"
 tar -C "$build/archive" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX,g-s \

@@ -52,7 +52,7 @@ func TestANewerExportContinuesAChat(t *testing.T) {
 		rows += row
 		table, from := t.TempDir()+"/table.csv", wkim.ImportOptions{Dirs: []string{t.TempDir()}, DryRun: true}
 		must(t, os.WriteFile(table, []byte(rows), 0o600))
-		must(t, exec.Command("python3", "../../server/convert.py", "table", table, "--out", from.Dirs[0]).Run())
+		must(t, exec.Command("python3", "../../server/tools/convert.py", "table", table, "--out", from.Dirs[0]).Run())
 		planned := ok(wkim.ImportContinue(ctx, target, from))
 		from.DryRun = false
 		same(t, ok(wkim.ImportContinue(ctx, target, from)), planned)

@@ -84,7 +84,7 @@ services:
     logging: *logging
     volumes:
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
-      - ../../server/alerts.yml:/etc/prometheus/alerts.yml:ro
+      - ../monitoring/alerts.yml:/etc/prometheus/alerts.yml:ro
       - prometheus:/prometheus
     ports: ["127.0.0.1:9090:9090"]
     networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.3"}}

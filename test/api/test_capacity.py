@@ -13,7 +13,7 @@ import unittest
 import server as srv
 from test_metrics import scrape
 
-sys.path.append(str(srv.ROOT / "server"))
+sys.path.append(str(srv.ROOT / "server/tools"))
 import capacity
 
 TOKEN = "made-up-token"
@@ -48,7 +48,7 @@ class Forgetful(http.server.BaseHTTPRequestHandler):
 class Capacity(srv.Running, unittest.TestCase):
     def measure(self, node, *more, token=TOKEN, api=None, manager=None):
         at = {name: f"{node.host}:{port}" for name, port in node.ports.items()}
-        done = subprocess.run([sys.executable, srv.ROOT / "server" / "capacity.py", manager or at["manager"], "--api", api or at["http"],
+        done = subprocess.run([sys.executable, srv.ROOT / "server/tools/capacity.py", manager or at["manager"], "--api", api or at["http"],
                                "--tcp", at["tcp"], *SMALL, *more], capture_output=True, text=True, timeout=280,
                               env={**os.environ, "WKIM_TOKEN": token})
         return done.returncode, done.stdout + done.stderr

@@ -18,7 +18,7 @@ from typing import Any
 import server as srv
 import test_from_v3
 
-TOOL = sys.executable, str(srv.ROOT / "server" / "compare.py")
+TOOL = sys.executable, str(srv.ROOT / "server/tools/compare.py")
 RECORDED = srv.VECTORS / "import-v2"
 ABSENT = {2: "/conversation/list", 3: "/cluster/"}
 READING = {"/conversation/list", "/conversation/sync", "/channel/messagesync", "/cluster/users", "/cluster/conversations",

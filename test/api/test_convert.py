@@ -18,7 +18,7 @@ from unittest import mock
 
 import server as srv
 
-sys.path.insert(0, str(srv.ROOT / "server"))
+sys.path.insert(0, str(srv.ROOT / "server/tools"))
 import convert
 
 NOON = 1704196800  # 2024-01-02 12:00 UTC

@@ -29,7 +29,7 @@ class InFolder(srv.Running, unittest.TestCase):
         self.server, self.ann, self.bob = start(self, {**self.files(), **files}, options)
 
     def shell(self, script: str, code: int = 0) -> str:
-        path = f"{pathlib.Path(srv.PROGRAM).parent}:{srv.ROOT}/server:{os.environ['PATH']}"
+        path = f"{pathlib.Path(srv.PROGRAM).parent}:{srv.ROOT}/server/tools:{os.environ['PATH']}"
         done = subprocess.run(["bash", "-ec", script], cwd=self.dir, env={"PATH": path, "HOME": str(self.dir)}, text=True,
                               timeout=120, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(done.returncode, code, done.stdout)

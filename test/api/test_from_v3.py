@@ -18,7 +18,7 @@ import server as srv
 import test_version3
 
 ROOM = test_version3.ROOM
-TOOL = sys.executable, str(srv.ROOT / "server" / "from_v3.py")
+TOOL = sys.executable, str(srv.ROOT / "server/tools/from_v3.py")
 ADMIN = {"username": "root", "password": "a long, long one", "permissions": [{"resource": "*", "actions": ["*"]}]}
 SETTINGS = {
     "node.id": 2,

@@ -189,7 +189,7 @@ class RandomHistories(Staged):
         words: list[object] = ["slack", self.zipped(old.as_slack())] if form == "slack" else [
             "table", self.file("messages.csv", old.as_table(form == "table")), "--members", self.file("members.csv", old.members_table())]
         shutil.rmtree(self.bundle, ignore_errors=True)
-        done = subprocess.run([srv.ROOT / "server" / "convert.py", *map(str, words), "--files", self.dir / "downloads", "--out", self.bundle],
+        done = subprocess.run([srv.ROOT / "server/tools/convert.py", *map(str, words), "--files", self.dir / "downloads", "--out", self.bundle],
                               capture_output=True, text=True, check=False)
         self.assertIn(done.returncode, (0, 1), done.stderr)  # a reply may have lost its root
 

@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each gauge is healthy, spikes once at minute 10, and is bad from minute 13.
-rule_files: [../../server/alerts.yml]
+rule_files: [../../examples/monitoring/alerts.yml]
 tests:
   - interval: 1m
     input_series:

@@ -30,7 +30,7 @@ def recipe(tools: str) -> list[str]:
 class Backups(three.Running):
     def setUp(self):
         self.acknowledged, self.numbers = [], itertools.count()
-        self.environment = {"PATH": f"{pathlib.Path(srv.PROGRAM).parent}:{three.ROOT}/server:{os.environ['PATH']}"}
+        self.environment = {"PATH": f"{pathlib.Path(srv.PROGRAM).parent}:{three.ROOT}/server/tools:{os.environ['PATH']}"}
 
     def shell(self, node, script, code=0):
         """Runs in the node's folder, where `wk` is wkim-server with its configuration. Returns all output."""

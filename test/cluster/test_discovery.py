@@ -168,7 +168,7 @@ class Told(three.Running, unittest.TestCase):
             self.assertGreater(total(dials), failed)
             self.assertGreater(total("wkim_presence_reregister_total"), 0)
         srv.eventually(check, 60)
-        named = set(re.findall(r"wkim_\w+", (three.ROOT / "server" / "alerts.yml").read_text()))
+        named = set(re.findall(r"wkim_\w+", (three.ROOT / "examples/monitoring/alerts.yml").read_text()))
         self.assertEqual(named - set(re.findall(r"# TYPE (\w+)", left[0].call("GET", "/metrics")[1])), set())
 
 

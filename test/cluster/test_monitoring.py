@@ -18,7 +18,7 @@ from three import srv
 SLOTS = 6
 SMALL = {"cluster": {"slotCount": SLOTS}}
 VERDICTS = ("healthy", "degraded", "critical")
-RULES = three.ROOT / "server/alerts.yml"
+RULES = three.ROOT / "examples/monitoring/alerts.yml"
 
 
 def run(*argv):
@@ -174,7 +174,7 @@ class Monitoring(three.Running, unittest.TestCase):
         nodes = self.serve(dict(SMALL, webhook=webhook)).nodes
         query, ann = self.prometheus(nodes), self.client(nodes[0], "ann")
         panels = {panel["title"]: [target["expr"] for target in panel["targets"]]
-                  for panel in json.loads((three.ROOT / "server/grafana.json").read_text())["panels"]
+                  for panel in json.loads((three.ROOT / "examples/monitoring/grafana.json").read_text())["panels"]
                   if panel["type"] != "row"}
 
         def tiles():

@@ -151,7 +151,7 @@ class Chart(HostsTest):
         self.assertEqual(send("http://10.245.0.10:5001", token=token), 200)
 
         command = [word.replace("/backups", f"{self.dir}/backups") for word in job["command"]]
-        env = {"PATH": f"{PATH}:{ROOT}/server", **self.environment(job, "saved-backup-1")}
+        env = {"PATH": f"{PATH}:{ROOT}/server/tools", **self.environment(job, "saved-backup-1")}
         for _ in range(2):
             first.execute(*command, env=env)
         with self.assertRaisesRegex(RuntimeError, "401"):

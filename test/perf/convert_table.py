@@ -11,7 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
-TOOL = Path(__file__).resolve().parents[2] / "server" / "convert.py"
+TOOL = Path(__file__).resolve().parents[2] / "server/tools/convert.py"
 MEMORY_MIB_MAX, GROWTH_MAX = 512, 12
 WORDS = "the plan for today is to ship it and then we see what our users say about that über 你好".split()
 

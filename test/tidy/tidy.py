@@ -22,6 +22,7 @@ SKIP_DIRS = {".git", "build", "node_modules", "__pycache__", ".pytest_cache"}
 TEXT_ENDINGS = (".c", ".h", ".cpp", ".hpp", ".def", ".py", ".sh", ".js", ".mjs", ".css", ".html", ".md", ".mk", ".go",
                 ".yaml", ".yml", ".in", ".map", ".txt", ".json", ".mod", ".svg")
 TEXT_NAMES = {"README", "Makefile", "LICENSE", "Dockerfile", ".editorconfig", ".clang-format", ".gitignore"}
+LOAD_CLIENT = "server/tools/wkload/"
 GENERATED = {"test/vectors", "server/web/package-lock.json"}
 
 # Functions that no file of lib/ or server/ calls, with what to use.
@@ -80,7 +81,8 @@ def lines(f):
 
 
 def c_files(*tops, ends=(".c", ".h")):
-    return [f for f in FILES if f.endswith(ends) and f.split("/")[0] in tops]
+    """The C files below some top-level folders. The load client is a program of its own, with the rules for tests."""
+    return [f for f in FILES if f.endswith(ends) and ("test" if f.startswith(LOAD_CLIENT) else f.split("/")[0]) in tops]
 
 
 def code_of(f):
@@ -180,7 +182,7 @@ def server_includes():
 
 @check("examples and the load client use the public API only")
 def example_includes():
-    for f in c_files("examples") + [f for f in FILES if f.startswith("test/perf/wkload/") and f.endswith((".c", ".h"))]:
+    for f in c_files("examples") + [f for f in FILES if f.startswith(LOAD_CLIENT) and f.endswith((".c", ".h"))]:
         for n, kind, what in includes(f):
             if kind == '"' and os.path.normpath(os.path.join(os.path.dirname(f), what)) not in FILES:
                 yield f, n, "%s is not public" % what

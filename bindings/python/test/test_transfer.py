@@ -64,7 +64,7 @@ class Transfer(Folder):
         for n, text in enumerate(("first", "second")):
             rows += f"{1700000000 + n},ann,bob,{text}\n"
             (self.root / "table.csv").write_text(rows)
-            subprocess.run([sys.executable, f"{TESTS}/../server/convert.py", "table", self.root / "table.csv", "--out",
+            subprocess.run([sys.executable, f"{TESTS}/../server/tools/convert.py", "table", self.root / "table.csv", "--out",
                             self.root / text], check=True, capture_output=True)
             changes = node.import_continue(self.root / text, dry_run=True)
             self.assertEqual((changes.messages, changes.added), (n + 1, 1))

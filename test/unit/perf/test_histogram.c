@@ -1,6 +1,6 @@
 /* The load client's histogram and message_seq check: figures nobody can trust are worth nothing. */
-#include "../../perf/wkload/histogram.h"
-#include "../../perf/wkload/sequence.h"
+#include "../../../server/tools/wkload/histogram.h"
+#include "../../../server/tools/wkload/sequence.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

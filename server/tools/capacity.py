@@ -463,7 +463,7 @@ def parse_arguments() -> argparse.Namespace:
 def find_load() -> str:
     """wkload lies beside this program once installed, and in build/ of a checkout."""
     here = Path(__file__).resolve().parent
-    if found := shutil.which("wkload", path=os.pathsep.join([str(here), str(here.parent / "build"), os.environ.get("PATH", "")])):
+    if found := shutil.which("wkload", path=os.pathsep.join([str(here), str(here.parent.parent / "build"), os.environ.get("PATH", "")])):
         return found
     raise Failure("wkload is missing. It comes with the server's package, and `make load` builds it")
 

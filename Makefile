@@ -86,7 +86,7 @@ DEPS_FUZZ := clang libclang-rt-dev
 DEPS_BROWSER := $(if $(CHROMIUM),,chromium) iproute2 fonts-noto-color-emoji
 DEPS_PERF := redis-server redis-tools wrk python3
 
-.PHONY: all lib server load run check test sanitized integration browser bare sim asan ubsan tsan abi perf flood fault nemesis large-group soak install install-lib install-server uninstall dist wheel web deps lint clean help tidy examples
+.PHONY: all lib server load run check test perf install install-lib install-server uninstall dist wheel web deps lint clean help examples
 .DEFAULT_GOAL := all
 
 all: lib server load ## library, server, load client
@@ -247,37 +247,6 @@ check: test-deps ## install what is missing, build, pass the tests
 	@$(MAKE) --no-print-directory check-build
 	@KEEP_GOING=1 python3 test/runner/steps.py check
 
-.PHONY: api references sim-short examples-test
-api: all examples test-deps ## one real server, over its sockets (ONLY="test_wire ...")
-	@sh test/network.sh --if-root python3 test/api/run.py --quick $(ONLY)
-
-references: server ## the bindings and the manual cover the whole API, and the generated pages are current
-	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
-	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py" \
-	  "python3 docs/reference/compatibility.py"
-
-sim-short: $(SIMS) ## simulator: named scenarios, seeds that once failed, and seeds 1 to 200
-	@sh test/sim/run.sh $(B) 1 200 200
-
-examples-test: examples ## the C examples run against an installed copy
-	@sh test/examples.sh $(B)
-
-abi: lib ## exported names, headers alone, abidiff against frozen versions, old programs
-	$(call install_deps,$(DEPS_TEST))
-	@sh test/suites.sh "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)"
-
-.PHONY: abi-freeze
-abi-freeze: ## record the interface of this version in test/abi
-	$(call install_deps,$(DEPS_TEST))
-	@sh test/abi/run.sh --update && python3 test/abi/frozen.py --freeze
-
-tidy: ## layers, sizes, banned calls, the feature table
-	@python3 test/tidy/tidy.py
-
-.PHONY: layers
-layers: $(filter $(B)/lib/%,$(LIB_OBJ)) ## the library's objects use symbols of lower layers only
-	@python3 test/tidy/layers.py $^
-
 examples: lib ## build examples/ against an installed copy
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
 	@mkdir -p $(B)/examples
@@ -334,7 +303,7 @@ wheel: deps ## Python package with all libraries in it (build/wheels)
 	@$(MAKE) --no-print-directory web
 	@sh bindings/python/wheel.sh
 
-.PHONY: deb release reproducible bare-packages
+.PHONY: deb release reproducible
 deb: deps ## Debian packages of library, headers and server (build/deb; CROSS=arm64)
 	$(call install_deps,dpkg-dev)
 	@$(MAKE) -j$(JOBS) --no-print-directory all web
@@ -347,147 +316,12 @@ release: ## all packages of HEAD with signed checksums (build/release; KEY=id of
 reproducible: ## two builds of HEAD give the same packages
 	@sh pkgconfig/release.sh compare
 
-bare-packages: $(if $(PACKAGES),,deb wheel) ## people chat through the packages in a fresh Debian (root; PACKAGES=folder)
-	$(call install_deps,$(DEPS_WEB) debootstrap iproute2 gcc pkg-config)
-	@sh test/bare/packages.sh $(or $(PACKAGES),build/deb build/wheels)
-
 dist: ## source archive
 	@mkdir -p build
 	git archive --prefix=libwkim-$(VERSION)/ -o build/libwkim-$(VERSION).tar.gz HEAD
 
-# ---- longer suites -------------------------------------------------------------------------------------
-INTEGRATION := cluster sdk bindings readme-commands faults-short api-long
-.PHONY: $(INTEGRATION)
-integration: test-deps ## the steps of CI with clusters, SDKs, bindings and faults
-	@$(MAKE) --no-print-directory check-build
-	@KEEP_GOING=1 python3 test/runner/steps.py ci $(INTEGRATION)
-
-cluster: all web $(B)/test/fault/shim.so ## several real servers as one cluster (ONLY="test_join ...", SUITE_JOBS)
-	$(call install_deps,$(DEPS_TEST) nginx prometheus)
-	@sh test/suites.sh --parallel \
-	  $(foreach t,$(or $(ONLY),$(sort $(basename $(notdir $(wildcard test/cluster/test_*.py))))),"python3 test/cluster/cluster.py $(t)")
-
-sdk: all web ## published client SDKs against a real server
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_RUST) nginx)
-	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults"
-
-bindings: all examples ## the Python, Go and C++ bindings
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
-	@cd test/bindings/writers/go && go mod download
-	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" \
-	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
-	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py"
-
-readme-commands: all examples web ## the commands of the README and of the examples, in a container (root)
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES) nginx prometheus)
-	@$(APT_LOCK) sh test/suites.sh "sh test/guides/run.sh"
-
-flood-short: all test-deps $(B)/test/flood/strangers ## make flood in one minute
-	@sh test/suites.sh "python3 test/flood/flood.py --short"
-
-faults-short: all test-deps $(B)/test/fault/shim.so ## short forms of make fault and make nemesis (root)
-	@sh test/suites.sh --parallel "python3 test/fault/fault.py --short" \
-	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 --seed 1 kill stop freeze cut_off mute bridge" \
-	  "sh test/network.sh python3 test/nemesis/random_operator.py --seeds 2,15 --nodes 3 tables_damaged restore_online"
-
-KILLS ?= 100
-OUTAGE ?= 60
-api-long: all test-deps ## the API suites that make check shortens or leaves out (KILLS=100 rounds of kill -9, OUTAGE=60 seconds without webhooks)
-	@sh test/network.sh python3 test/api/run.py --long --kills $(KILLS) --outage $(OUTAGE)
-
-.PHONY: nodes
-nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios
-	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK))
-	@sh test/suites.sh "python3 test/cluster/cluster.py killed" $(foreach s,js rpc easy easyjs go versions,"WKIM_NODES=3 sh test/sdk/run.sh $(s)")
-
-browser: all web ## the demo page in a real browser
-	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB))
-	@sh test/suites.sh "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" "sh test/network.sh sh test/browser/dev.sh"
-
-RELEASE ?= trixie
-bare: ## the README's lines in a fresh Debian (root, debootstrap; RELEASE=bookworm|trixie)
-	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB) debootstrap curl)
-	@sh test/bare/run.sh $(RELEASE)
-
+# The suites' targets live beside the suites. Those that draw cases at random take SEED.
 SEED ?= fresh
-sim: $(SIMS) $(B)/test/unit/wal/test_crash_points ## simulator: SEED=first (drawn and printed without) SEEDS=how many (2000); SCRIPTS of log crashes (6)
-	@sh test/sim/run.sh $(B) $(SEED) $(or $(SEEDS),2000) $(or $(SEEDS),2000)
-	@WK_SCRIPTS=$(or $(SCRIPTS),6) $(B)/test/unit/wal/test_crash_points
-
-.PHONY: oracle
-oracle: $(B)/test/scenario/raft_core ## the Raft core does what that of etcd does (Go; SEED=first, SEEDS=how many)
-	$(call install_deps,$(DEPS_SDK))
-	@cd test/oracle && go run . -seed $(if $(filter fresh,$(SEED)),1,$(SEED)) -seeds $(or $(SEEDS),3334) $(abspath $<)
-
-.PHONY: model linear
-model: $(B)/test/sim/sim ## TLC checks the TLA+ model of a slot, and traces of the simulator against it (SEED, SEEDS, PARTS)
-	$(call install_deps,$(DEPS_TEST) python3-pip $(if $(shell command -v java),,default-jre-headless))
-	@CC="$(CC)" CFLAGS='$(filter-out -MMD -MP,$(CFLAGS_ALL))' LIBS="$(LDFLAGS_ALL) $(LIB_LIBS)" \
-	  python3 test/model/model.py $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) $(B) $(PARTS)
-
-linear: ROUNDS = 10
-linear: server $(B)/test/fault/shim.so ## porcupine checks what clients of failing servers see (root, Go; ROUNDS, SEED, FAULTS, NODES, REPLICAS)
-	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK) iproute2)
-	@cd test/linear && go test -vet=off . && go build -o $(abspath $(B))/linear/check .
-	@sh test/network.sh python3 test/linear/linear.py --rounds $(ROUNDS) --nodes $(or $(NODES),3) --replicas $(or $(REPLICAS),3) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(B)/linear/check $(FAULTS)
-
-.PHONY: mutants
-mutants: $(SIMS) $(B)/test/scenario/test_raft_scenario $(B)/test/unit/im/holder/test_delivery $(B)/test/prop/test_members_found ## planted faults are found (SEEDS, MUTANTS="name ...")
-	@CC="$(CC)" CFLAGS='$(filter-out -MMD -MP,$(CFLAGS_ALL))' LIBS="$(LDFLAGS_ALL) $(LIB_LIBS)" \
-	  SEEDS=$(SEEDS) python3 test/sim/mutants.py $(B) $(MUTANTS)
-
-asan ubsan tsan: examples load web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## every suite but the browser under a sanitizer (asan and ubsan are one run)
-	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx prometheus)
-	@$(MAKE) -j$(JOBS) --no-print-directory SAN=$(if $(filter tsan,$@),thread,address) sanitized
-sanitized: $(TEST_BIN) $(SIMS) $(B)/wkim-server
-	@JOBS=$(JOBS) sh test/sanitized.sh $(B) $(TEST_BIN)
-
-$(B)/test/flood/strangers: $(B)/test/flood/strangers.o
-	$(Q)$(CC) -o $@ $< $(LDFLAGS_ALL)
-flood: all $(B)/test/flood/strangers ## thousands of strangers on each port beside two pairs that chat
-	@python3 test/flood/flood.py
-
-# Preloaded into servers: it has to be found before libc and nothing else.
-# With the tail calls of -O2, TSan still recognizes the calls from RocksDB, which it has to ignore.
-$(B)/test/fault/%.so: test/fault/%.c
-	@mkdir -p $(@D)
-	$(Q)$(CC) -std=gnu11 -O2 -g $(WARN) -D_GNU_SOURCE -fPIC -shared -pthread -o $@ $< -ldl
-FAULT ?=
-fault: all $(B)/test/fault/shim.so ## full disk, failing storage, damaged files, clocks (FAULT="--long", or names)
-	@python3 test/fault/fault.py $(FAULT)
-
-ROUNDS ?= 100
-FAULTS ?=
-nemesis: all $(B)/test/fault/shim.so ## people chat over three servers while nodes and cables fail (root; ROUNDS, SEED, FAULTS="kill ...")
-	$(call install_deps,nftables)
-	@sh test/suites.sh "python3 test/nemesis/orders.py" "python3 test/nemesis/orders.py --pause 70" \
-	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds $(ROUNDS) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(FAULTS)"
-
-.PHONY: overhead
-CALLS ?= 10000000
-ASAN_CALLS ?= $(CALLS)
-overhead: all ## sends through each binding beside the C API: rate, memory, leaks (CALLS, ASAN_CALLS, ONLY="Go ...")
-	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK))
-	@[ $(ASAN_CALLS) = 0 ] || $(MAKE) -j$(JOBS) --no-print-directory SAN=address build/address/libwkim.so
-	@CC="$(CC)" CXX="$(CXX)" python3 test/perf/overhead/overhead.py $(CALLS) $(ASAN_CALLS) $(ONLY)
-
-large-group: all ## a group of 100,000 members beside small channels
-	@python3 test/perf/large_group.py
-
-.PHONY: move-in
-MESSAGES ?= 10000000
-move-in: all $(B)/test/perf/old_data $(B)/test/perf/data_sum ## import of 10 million messages of version 2 (MESSAGES): rate, memory, kills, pause
-	@python3 test/perf/move_in.py --messages $(MESSAGES)
-
-MINUTES ?= 20
-soak: all ## mixed traffic for MINUTES (20): no error, no gap, nothing lost, flat memory
-	$(call install_deps,$(DEPS_TEST))
-	@python3 test/soak/soak.py --minutes $(MINUTES)
-
-# Targets that live beside the code that they build or test.
 include $(sort $(wildcard bindings/*/targets.mk pkgconfig/targets.mk test/*/targets.mk))
 
 -include $(patsubst %.c,$(B)/%.d,$(wildcard server/tools/wkload/*.c)) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d

@@ -1,3 +1,14 @@
+.PHONY: bindings
+bindings: all examples ## the Python, Go and C++ bindings
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
+	@cd test/bindings/writers/go && go mod download
+	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" \
+	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py" \
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
+	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py" \
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py"
+
 .PHONY: bot-restarts
 bot-restarts: lib server ## a bot in each language answers every question through 20 rolling restarts (ONLY=Restarts.test_go)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK))

@@ -1,3 +1,14 @@
+.PHONY: cluster
+cluster: all web $(B)/test/fault/shim.so ## several real servers as one cluster (ONLY="test_join ...", SUITE_JOBS)
+	$(call install_deps,$(DEPS_TEST) nginx prometheus)
+	@sh test/suites.sh --parallel \
+	  $(foreach t,$(or $(ONLY),$(sort $(basename $(notdir $(wildcard test/cluster/test_*.py))))),"python3 test/cluster/cluster.py $(t)")
+
+.PHONY: nodes
+nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios
+	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK))
+	@sh test/suites.sh "python3 test/cluster/cluster.py killed" $(foreach s,js rpc easy easyjs go versions,"WKIM_NODES=3 sh test/sdk/run.sh $(s)")
+
 .PHONY: failures
 failures: server load $(B)/test/fault/shim.so ## causes every failure of the manual; checks verdict, status and /readyz
 	$(call install_deps,$(DEPS_TEST))

@@ -45,7 +45,8 @@ def without_elsewhere(commands):
         command = line.split("#")[0].strip()
         if command in ELSEWHERE:
             target = command.split()[1]
-            if not re.search(r"^%s:.* ## " % target, pathlib.Path("Makefile").read_text(), re.M):
+            makefiles = [pathlib.Path("Makefile"), *pathlib.Path("test").glob("*/targets.mk")]
+            if not any(re.search(r"^%s:.* ## " % target, path.read_text(), re.M) for path in makefiles):
                 raise Wrong("make knows no " + target)
             print("        %s: %s" % (command, ELSEWHERE[command]))
         else:

@@ -1,3 +1,14 @@
+.PHONY: references
+references: server ## the bindings and the manual cover the whole API, and the generated pages are current
+	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
+	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py" \
+	  "python3 docs/reference/compatibility.py"
+
+.PHONY: readme-commands
+readme-commands: all examples web ## the commands of the README and of the examples, in a container (root)
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES) nginx prometheus)
+	@$(APT_LOCK) sh test/suites.sh "sh test/guides/run.sh"
+
 .PHONY: docs config-docs reference-docs docs-test guides
 config-docs:
 	@python3 test/guides/config_reference.py

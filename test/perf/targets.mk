@@ -1,3 +1,20 @@
+.PHONY: overhead
+CALLS ?= 10000000
+ASAN_CALLS ?= $(CALLS)
+overhead: all ## sends through each binding beside the C API: rate, memory, leaks (CALLS, ASAN_CALLS, ONLY="Go ...")
+	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK))
+	@[ $(ASAN_CALLS) = 0 ] || $(MAKE) -j$(JOBS) --no-print-directory SAN=address build/address/libwkim.so
+	@CC="$(CC)" CXX="$(CXX)" python3 test/perf/overhead/overhead.py $(CALLS) $(ASAN_CALLS) $(ONLY)
+
+.PHONY: large-group
+large-group: all ## a group of 100,000 members beside small channels
+	@python3 test/perf/large_group.py
+
+.PHONY: move-in
+MESSAGES ?= 10000000
+move-in: all $(B)/test/perf/old_data $(B)/test/perf/data_sum ## import of 10 million messages of version 2 (MESSAGES): rate, memory, kills, pause
+	@python3 test/perf/move_in.py --messages $(MESSAGES)
+
 .PHONY: manager-bench
 manager-bench: server ## the first page of each manager list, with a million messages
 	@sh test/network.sh python3 test/perf/manager_lists.py

@@ -54,3 +54,20 @@ server-tsan: KIND = thread
 server-asan server-tsan: test-deps load ## a short pass of API, plugin and search tests against a sanitized server
 	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=$(KIND) build/$(KIND)/wkim-server
 	@sh test/network.sh sh test/sanitized.sh --short build/$(KIND)
+
+.PHONY: examples-test
+examples-test: examples ## the C examples run against an installed copy
+	@sh test/examples.sh $(B)
+
+.PHONY: integration
+INTEGRATION := cluster sdk bindings readme-commands faults-short api-long
+integration: test-deps ## the steps of CI with clusters, SDKs, bindings and faults
+	@$(MAKE) --no-print-directory check-build
+	@KEEP_GOING=1 python3 test/runner/steps.py ci $(INTEGRATION)
+
+.PHONY: asan ubsan tsan sanitized
+asan ubsan tsan: examples load web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## every suite but the browser under a sanitizer (asan and ubsan are one run)
+	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx prometheus)
+	@$(MAKE) -j$(JOBS) --no-print-directory SAN=$(if $(filter tsan,$@),thread,address) sanitized
+sanitized: $(TEST_BIN) $(SIMS) $(B)/wkim-server
+	@JOBS=$(JOBS) sh test/sanitized.sh $(B) $(TEST_BIN)

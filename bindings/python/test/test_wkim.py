@@ -752,7 +752,8 @@ class Pages(Folder):
 
     def test_the_other_programs_of_the_readme(self):
         with open(os.path.join(HERE, "..", "README.md"), encoding="utf-8") as f:
-            _, group, *others = re.findall(r"```python\n(.*?)```", f.read(), flags=re.S)
+            programs = f.read().partition("### In FastAPI and Django")[0]  # that section has only parts of programs
+        _, group, *others = re.findall(r"```python\n(.*?)```", programs, flags=re.S)
         quiet = group.replace(", flags=Flag.RED_DOT", "")
         shown = ["anna Hello\n0\n", "anna Hello\nanna Hello\n1\n", "may stop: False\n0 differences\n", "2 2\n", "You said: hello\n"]
         for program, text in zip([quiet, group, *others], shown):  # they share the data

@@ -81,7 +81,7 @@ def render(whole: Table, kinds: dict[str, Members], lists: list[str]) -> str:
         for kind in section.get("kind", []):
             parts += [f"### {kind['name']}", kind["text"]]
             if "like" not in kind:
-                parts.append(table(["Member", "Type", "Description"], ([f"`{name}`", types[kinds[kind["name"]][name]][0], text]
+                parts.append(table(["Field", "Type", "Description"], ([f"`{name}`", types[kinds[kind["name"]][name]][0], text]
                                                                        for name, text in descriptions(kind, whole).items())))
     text = page("lib/bundle/item.c and docs/reference/bundle.toml", [*parts, closing_line("imports")])
     for mark, insert in inserts.items():

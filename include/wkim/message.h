@@ -30,7 +30,7 @@ typedef struct wkim_message {
     wkim_slice client_msg_no;
     wkim_slice topic;
     wkim_slice payload;
-    wkim_slice events; /* JSON members event_meta, event_sync_hint, stream_data, end ... without
+    wkim_slice events; /* JSON keys event_meta, event_sync_hint, stream_data, end ... without
                           braces, when events came for it; messagesync and conversation sync only */
     uint64_t version;    /* rises with each edit and with a recall (update.h); 0: unchanged */
     uint64_t updated_ms; /* Unix time of that change */

@@ -92,7 +92,7 @@ WKIM_API int wkim_node_check_ready(wkim_node *n);
  *   WKIM_EDENIED   Its data belongs to another cluster than the nodes of cluster.seed do.
  *                  wkim_node_cluster names both clusters. */
 WKIM_API int wkim_node_wait_ready(wkim_node *n, int timeout_ms);
-/* Slots that take reads and writes. */
+/* Returns how many slots take reads and writes, and sets *total to the number of all slots. */
 WKIM_API uint32_t wkim_node_slots_ready(const wkim_node *n, uint32_t *total);
 
 enum wkim_slot_state {
@@ -101,24 +101,24 @@ enum wkim_slot_state {
     WKIM_SLOT_READ_ONLY = 2 /* writes are refused with the code */
 };
 /* A slot holds a share of the users and channels.  Faults of the storage end by themselves when the
- * disk works again.  `entry`: the one kind that does not, see wkim_node_slot_skip. */
+ * disk works again.  A fault that has an `entry` does not, so see wkim_node_slot_skip. */
 typedef struct wkim_slot_info {
     size_t size;
     int32_t state;          /* enum wkim_slot_state */
-    int32_t code;           /* WKIM_OK, or what writes are answered */
+    int32_t code;           /* WKIM_OK, or the error that writes get */
     uint64_t since_unix_ms; /* 0: not known */
-    uint64_t entry;         /* 0, or the entry of the log in front of which the slot stands */
-    uint32_t operation;     /* that cannot be applied there; 0: the bytes make no sense */
+    uint64_t entry;         /* 0, or the log entry that the slot cannot apply */
+    uint32_t operation;     /* the operation in that entry; 0 if it cannot be decoded */
     uint32_t reserved;
     const char *path;       /* where the data lies; valid until the node is freed */
-    uint64_t free_bytes;    /* there */
+    uint64_t free_bytes;    /* the free space at that path */
     char reason[200];
 } wkim_slot_info;
 /* Slots are numbered from 0 to `total` of wkim_node_slots_ready; WKIM_EINVAL beyond. */
 WKIM_API int wkim_node_slot(const wkim_node *n, uint32_t slot, wkim_slot_info *out);
 /* Leave out the commands of `operation` in `entry` (of wkim_node_slot), for good and on every
  * replica.  What they were to change is lost; a version that knows the operation would apply them.
- * WKIM_ENOTFOUND: the slot does not stand in front of it. */
+ * Returns WKIM_ENOTFOUND if the slot is not stopped at that entry. */
 WKIM_API int wkim_node_slot_skip(wkim_node *n, uint32_t slot, uint64_t entry, uint32_t operation,
                                  wkim_queue *q, uint64_t tag);
 /* Closes the clients (a plain close, so that SDKs reconnect elsewhere), hands over leadership, lets

@@ -1,5 +1,9 @@
 #!/usr/bin/env python3
-"""Converts an unsorted table and a tenth of it with wkim-convert, and checks the memory and the growth of the time."""
+"""Converts an unsorted table and a tenth of it with wkim-convert, and checks the memory and the growth of the time.
+
+With --switch, it instead times the last stage of a move (docs/operations/import-history.md#move-in-stages).  That starts a server on the
+default ports, so run it through test/network.sh.
+"""
 
 import argparse
 import contextlib
@@ -65,10 +69,40 @@ def measure(count):
         return cpu, memory
 
 
+def time_switch(server: Path, count: int) -> None:
+    """Imports the oldest 99% of a table in bulk, and then goes through the switch with all of it."""
+    with tempfile.TemporaryDirectory(dir="build") as folder:
+        def step(name: str, *command: str | Path) -> None:
+            began, before = time.monotonic(), os.times()
+            done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+            if done.returncode:
+                sys.exit(f"{name} failed: {(done.stdout + done.stderr)[-2000:]}")
+            cpu = sum(os.times()[2:4]) - sum(before[2:4])
+            print(f"{name}: {time.monotonic() - began:.1f} s elapsed, {cpu:.1f} s of CPU\n{done.stdout[-600:]}", flush=True)
+
+        write_table(Path(folder, "last.csv"), count)
+        with Path(folder, "last.csv").open() as last, Path(folder, "bulk.csv").open("w") as bulk:
+            bulk.write(next(last))
+            bulk.writelines(row for row in last if int(row.partition(",")[0]) < count * 99 // 100)
+        step("init", server, "init")
+        step("bulk conversion", sys.executable, TOOL, "table", "bulk.csv", "--out", "bulk")
+        step("bulk import", server, "import", "-c", "wk.yaml", "bulk")
+        step("last conversion", sys.executable, TOOL, "table", "last.csv", "--out", "last")
+        step("dry run", server, "import", "-c", "wk.yaml", "--continue", "--dry-run", "last")
+        step("last import", server, "import", "-c", "wk.yaml", "--continue", "last")
+        step("start", server, "-d", "-c", "wk.yaml")
+        step("stop", server, "stop", "-c", "wk.yaml")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", type=int, default=10_000_000)
-    rows = parser.parse_args().rows
+    parser.add_argument("--switch", type=Path, metavar="SERVER", help="the wkim-server that imports")
+    args = parser.parse_args()
+    rows = args.rows
+    if args.switch:
+        time_switch(args.switch.resolve(), rows)
+        return 0
     (small, _), (large, memory) = measure(rows // 10), measure(rows)
     print(f"ten times the rows take {large / small:.1f} times the CPU time (limit {GROWTH_MAX}), "
           f"and {memory} MiB (limit {MEMORY_MIB_MAX})")

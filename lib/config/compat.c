@@ -86,7 +86,7 @@ const char *wk_compat_item_problem(const char *item)
 {
     if (compat_find(presets, item)->name || compat_find(switches, item + (item[0] == '-'))->name)
         return NULL;
-    return "must be a switch of docs/reference/configuration.md#compatibility, "
+    return "must be a switch of docs/reference/compatibility.md, "
            "or one of the presets"
 #define WK_PRESET(id, name, text) " " name
 #include "config/compat.def"

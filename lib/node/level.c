@@ -19,7 +19,7 @@ static void level_name_release(struct wkim_node *n)
                "text=\"the data folder is from release 0.3.0%s\"",
                chosen ? ""
                       : "; set compat: [0.3] to keep its behaviour, see "
-                        "docs/reference/configuration.md#compatibility");
+                        "docs/reference/compatibility.md");
 }
 
 int wk_node_level_open(struct wkim_node *n, struct wkim_error *err)

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { withBrowser } from '../browser/browser.mjs';
 
-const SITE = 'http://127.0.0.1:3000';
+const SITE = process.env.SITE ?? 'http://127.0.0.1:3000';
 const PASSWORDS = { anna: 'apple', ben: 'banana', chen: 'cherry' };
 const SCREENSHOTS = fileURLToPath(new URL('../../build/test/guides/', import.meta.url));
 const PHONE = { width: 390, height: 844 };
@@ -335,7 +335,23 @@ async function supportDesk(open) {
   while (String(await stored()) !== '0,0') await sleep(100); // manual.py limits the time.
 }
 
-const steps = { 'first-page': firstPage, tutorial, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
+// One visit to the public app of go-live.md. It finds the messages of all earlier visits, and adds its own.
+async function goLive(open) {
+  const visit = Number(process.env.VISIT);
+  const backend = readFileSync('/srv/chat-app/backend.mjs', 'utf8');
+  for (const [uid, password] of Object.entries(PASSWORDS)) assert.equal(await status('/login', { uid, password }), 401);
+  const [anna, ben] = [await open(''), await open('')];
+  for (const [tab, uid] of [[anna, 'anna'], [ben, 'ben']]) await tab.signIn(uid, backend.match(`'${uid}', '(\\w+)'`)[1]);
+  await anna.submit('#new', { uid: 'ben' });
+  await anna.send(`Question ${visit}`);
+  await ben.click('nav button', /^anna \(\d\)/);
+  await ben.send(`Answer ${visit}`);
+  for (const tab of [anna, ben]) {
+    for (let n = 1; n <= visit; n++) await Promise.all([tab.sees('li', `anna Question ${n}`), tab.sees('li', `ben Answer ${n}`)]);
+  }
+}
+
+const steps = { 'first-page': firstPage, tutorial, 'go-live': goLive, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
 
 await withBrowser(async (context) => {
   const errors = [];

@@ -152,3 +152,69 @@ receive_webhook() {
     trap 'kill $!' EXIT
     until grep -s 'anna.*Hello' received.txt; do sleep 0.2; done
 }
+
+# ---- start/go-live.md. All but the first run on the machines of machines.py.
+
+# Adds what the tutorial's setup leaves out. The services cannot follow links into the checkout, so it copies the packages.
+finish_tutorial() {
+    sed -n '/save: public\/index.html/,/^```$/p' "$REPOSITORY/docs/start/tutorial.md" |
+        sed '1,2d; $d; s/await signIn(.*)/await signIn()/' >public/index.html
+    rm node_modules
+    tar -ch -C "$REPOSITORY/examples/app" --exclude wkim-client/node_modules node_modules | tar -x
+}
+
+# Debian starts nginx when it is installed.
+prepare_first_machine() {
+    echo '10.0.0.1 chat.example.com mail.example.com' >>/etc/hosts
+    mkdir /srv/backups
+    ln -s "$(command -v node)" /usr/local/sbin/node
+    systemctl start nginx
+}
+
+install_server() {
+    ln -s "$REPOSITORY" ~/libwkim
+    rm -rf /usr/local/etc/wkim
+    make -s -C ~/libwkim -o server -o load install-server B="$BUILD"
+}
+
+# Stands in for certbot. curl trusts the certificate as the machine's only authority, and Chromium by its key.
+make_certificate() {
+    local folder=/etc/letsencrypt/live/chat.example.com key
+    mkdir -p $folder /var/www/html/.well-known/acme-challenge
+    echo proof >/var/www/html/.well-known/acme-challenge/test
+    curl -fsS http://chat.example.com/.well-known/acme-challenge/test | grep proof
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=chat.example.com \
+        -addext subjectAltName=DNS:chat.example.com -keyout $folder/privkey.pem -out $folder/fullchain.pem
+    cp $folder/fullchain.pem /etc/ssl/certs/ca-certificates.crt
+    key=$(openssl pkey -in $folder/privkey.pem -pubout -outform der | openssl dgst -sha256 -binary | base64)
+    printf '#!/bin/sh\nexec %s --ignore-certificate-errors-spki-list=%s "$@"\n' "${CHROMIUM:-/usr/bin/chromium}" "$key" >~/chromium
+    chmod +x ~/chromium
+}
+
+drive_public() { # VISIT
+    until curl -fsS -o /dev/null https://chat.example.com/; do sleep 0.2; done
+    SITE=https://chat.example.com VISIT=$1 CHROMIUM=~/chromium NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt drive go-live
+}
+
+only_nginx_is_public() {
+    [ "$(ss -Hltn | awk '$4 !~ /^127\./ { sub(/.*:/, "", $4); print $4 }' | sort -nu | xargs)" = '80 443' ]
+    curl -fsS http://chat.example.com/.well-known/acme-challenge/test | grep proof
+    curl -fsS https://chat.example.com/im/readyz
+}
+
+prometheus_reads() { # NODES
+    until promtool query instant http://127.0.0.1:9090 'count(wkim_ready{instance=~"10.*"} == 1)' | grep "=> $1 "; do sleep 1; done
+}
+
+alerts_are_wired() {
+    curl -fsS 127.0.0.1:9090/api/v1/rules | grep -o WkimBackupOld
+    curl -fsS 127.0.0.1:9090/api/v1/alertmanagers | jq -e '.data.activeAlertmanagers[0]'
+    amtool alert query --alertmanager.url=http://127.0.0.1:9093 | grep Rehearsal
+    only_nginx_is_public
+}
+
+# These two stand in for scp.
+send_settings() { cp -p /usr/local/etc/wkim/{app.key,node[23].yaml} ~/chat-app/machines; }
+receive_settings() {
+    cp -p ~/chat-app/machines/{app.key,"node$(ip -4 -o address show host0 | sed 's|.*10.0.0.\(.\)/.*|\1|').yaml"} /usr/local/etc/wkim
+}

@@ -14,9 +14,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import guides
+import machines
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
+    "start/go-live",
     "start/tutorial",
     "start/development",
     "guides/community",
@@ -43,7 +45,7 @@ PAGES = [
     "features/people",
     "features/rooms",
 ]
-STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
+STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt|on): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 240
 
 
@@ -57,7 +59,7 @@ def run_fixture(reader, commands):
 
 
 def follow_steps(reader, page, text):
-    """The directives are described in README.  All but `test`, `setup` and `interrupt` apply to the next block."""
+    """The directives are described in README.  All but `test`, `setup`, `interrupt` and `on` apply to the next block."""
     pending, value = None, ""
     for step in STEP.finditer(text):
         directive, argument, language, block = step.groups()
@@ -70,6 +72,8 @@ def follow_steps(reader, page, text):
                 follow_steps(reader, other, re.sub(r"(?s)<!-- pause setup -->.*?<!-- resume setup -->", "", setup))
             elif directive == "interrupt":
                 reader.leave()
+            elif directive == "on":
+                reader.go_to([int(number) for number in argument.split()])
             elif directive:
                 pending, value = directive, argument
                 continue
@@ -121,7 +125,7 @@ def run_cluster(reader):
 
 
 def passes(name):
-    reader, started = guides.Reader(ROOT / name), time.monotonic()
+    reader, started = machines.Operator(ROOT / name), time.monotonic()
     with tempfile.TemporaryDirectory(prefix="wkim-guide-") as directory:
         os.chdir(directory)
         Path("examples").symlink_to(ROOT / "examples")
@@ -130,12 +134,13 @@ def passes(name):
             print(f"ok      {name} ({time.monotonic() - started:.0f} s)", flush=True)
             return True
         except guides.Wrong as error:
-            print(f"FAILED  {name}: {error}\n{reader.output()[-3000:]}", flush=True)
+            print(f"FAILED  {name}: {error}\n{reader.output()[-3000:]}{reader.journals()}", flush=True)
             return False
         finally:
             try:
                 reader.leave()
             finally:
+                reader.close()
                 cleanup = '. "$REPOSITORY/test/guides/fixtures.sh"; stop_all'
                 subprocess.run(["bash", "-c", cleanup], capture_output=True, check=True)
                 os.chdir(ROOT)
@@ -158,16 +163,21 @@ def main():
         PATH=f"{build}:{ROOT}/test/guides/bin:{os.environ['PATH']}",
         PYTHONPATH=str(build / "python"),
         REPOSITORY=str(ROOT),
+        BUILD=sys.argv[1],
         no_proxy="*",
         npm_config_offline="true",
     )
     names = sys.argv[2:] or ["server/run-cluster.sh", "examples/app/README.md", *(f"docs/{page}.md" for page in PAGES)]
+    skipped = [name for name in names if "<!-- on: " in (ROOT / name).read_text() and not machines.can_start()]
+    for name in skipped:
+        print(f"skipped: {name} needs root and systemd-nspawn")
+        names.remove(name)
     if len(names) == 1:
         passed = int(passes(names[0]))
     else:
         with ThreadPoolExecutor(2) as pool:
             passed = sum(pool.map(passes_in_own_network, names))
-    print(f"{passed} passed, {len(names) - passed} failed")
+    print(f"{passed} passed, {len(names) - passed} failed" + (f", {len(skipped)} skipped" if skipped else ""))
     return int(passed != len(names))
 
 

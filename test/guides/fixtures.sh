@@ -14,7 +14,7 @@ stop_all() {
 crash() {
     for n; do kill -KILL "$(cat "node$n/run/wukongim.pid")"; done
     for n; do
-        while curl -s -o /dev/null "127.0.0.1:501$n/livez"; do sleep 0.1; done
+        while curl -s -o /dev/null "127.0.0.1:500$n/livez"; do sleep 0.1; done
     done
 }
 
@@ -33,29 +33,35 @@ await_applied() {
     wkim-server backup barrier -c "node$1.yaml"
 }
 
-send() { # PORT CHANNEL
-    curl -fsS "127.0.0.1:$1/message/send" -d '{"from_uid": "anna", "channel_id": "'"$2"'",
+# Calls the HTTP API of the node that has this configuration.
+api() { # FILE PATH [CURL_OPTION...]
+    curl -fsS "127.0.0.1:$(sed -n 's/^httpAddr: .*:\([0-9]*\).*/\1/p' "$1")$2" \
+        -H "token: $(sed -n 's/^managerToken: //p' "$1")" "${@:3}"
+}
+
+send() { # FILE CHANNEL
+    api "$1" /message/send -d '{"from_uid": "anna", "channel_id": "'"$2"'",
         "channel_type": 2, "client_msg_no": "hello-1", "payload": "aGk="}'
 }
 
 write_messages() {
-    for channel in "${CHANNELS[@]}"; do send 5011 "$channel"; done
+    for channel in "${CHANNELS[@]}"; do send node1.yaml "$channel"; done
 }
 
 # The node serves the messages of write_messages and accepts a new one.
 has_messages() {
     for channel in "${CHANNELS[@]}"; do
-        curl -fsS --retry 10 --retry-delay 1 \
-            "127.0.0.1:501$1/channel/last_message?channel_id=$channel&channel_type=2" |
+        api "node$1.yaml" "/channel/last_message?channel_id=$channel&channel_type=2" --retry 10 --retry-delay 1 |
             grep -F '"payload":"aGk="'
     done
-    send "501$1" "new$RANDOM"
+    send "node$1.yaml" "new$RANDOM"
 }
 
+# The three nodes of operations/cluster.md#start-three-nodes.
 fresh_cluster() {
     stop_all
-    rm -rf node[123]
-    cp examples/three-nodes/node?.yaml .
+    rm -rf node[123] node[123].yaml
+    wkim-server init 127.0.0.1 127.0.0.1 127.0.0.1
     for n in 1 2 3; do wkim-server -d -c "node$n.yaml" & done
     wait
     write_messages
@@ -64,20 +70,20 @@ fresh_cluster() {
 
 single_node() { # [OPTION...]
     stop_all
-    echo 'rootDir: single' >wk.yaml
+    wkim-server init --set rootDir=single
     wkim-server -d -c wk.yaml "$@"
-    send 5001 team
+    send wk.yaml team
 }
 
 wukongim_data() {
     mkdir old
     tar xzf "$REPOSITORY/test/vectors/import-v2/single.tar.gz" -C old --strip-components=1
-    echo 'rootDir: new' >wk.yaml
+    echo 'rootDir: new' >wk.yaml # The page starts from a copy of WuKongIM's file, not from init.
 }
 
 # Runs the page's query on a small database.
 old_chat_database() {
-    echo 'rootDir: new' >wk.yaml
+    wkim-server init --set rootDir=new
     python3 - >messages.csv <<'END'
 import csv, sqlite3, sys
 db = sqlite3.connect(":memory:")

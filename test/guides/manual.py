@@ -108,6 +108,7 @@ def follow_page(reader):
 def run_cluster(reader):
     """The launcher prints working links, stops on Ctrl-C and keeps the data."""
     launch = f'bash "{reader.page}" wkim-server "local cluster"'
+    run(reader, "cp examples/three-nodes/node?.yaml .")  # The fixtures read the ports there.
     for fixture in ("write_messages", "has_messages 3"):
         reader.start("exec " + launch)
         reader.expect("cluster ready")

@@ -65,6 +65,20 @@ async function readReceipts(ann, ben) {
   await eventually(() => states(ann), ['read', 'read']);
 }
 
+async function receiptsOfAClosedChat(ann, ben, server) {
+  const [team, readBy] = ['.chat-row[data-key="2:team"]', { login_uid: 'ann', channel_id: 'team', channel_type: 2 }];
+  await ben.click('.chat-row[data-key="1:ann"]');
+  await ann.click(team);
+  await say(ann, 'read later');
+  await eventually(async () => (await states(ann)).at(-1), 'sent');
+  await ann.click('.chat-row[data-key="1:ben"]');
+  await ben.click(team);
+  const newest = (await server.history('ann', 'team', 2)).messages.at(-1).message_seq;
+  await eventually(async () => Number((await server.post('/channel/reads', readBy)).reads.find(({ uid }) => uid === 'ben').message_seq), newest);
+  await ann.click(team);
+  await eventually(async () => (await states(ann)).at(-1), 'read');
+}
+
 async function editsOnlineAndOffline(ann, ben) {
   await edit(ann, 'draft', 'second draft');
   await eventually(() => texts(ben), ['second draft', 'secret']);
@@ -162,8 +176,10 @@ export const updates = {
     }),
 
   two_tabs_use_receipts_edits_reactions_recall_and_search: (world) =>
-    withTabs(world, { search: { on: true } }, async ({ ann, ben }) => {
+    withTabs(world, { search: { on: true } }, async ({ ann, ben }, server) => {
       await readReceipts(ann, ben);
+      await receiptsOfAClosedChat(ann, ben, server);
+      for (const [page, peer] of [[ann, 'ben'], [ben, 'ann']]) await page.click(`.chat-row[data-key="1:${peer}"]`);
       await editsOnlineAndOffline(ann, ben);
       await reactions(ann, ben);
       await recall(ann, ben);

@@ -114,8 +114,6 @@ export class Link {
     chat.on('members', ({ channel, ...change }) => tell.onGroup(chatOf(channel), change));
     chat.on('room', ({ channel, reason }) => tell.onRoom(chatOf(channel), reason));
     chat.on('typing', ({ channel, uids }) => tell.onTyping(chatOf(channel), uids));
-    chat.on('update', ({ channel, messages, ...rest }) =>
-      tell.onUpdate({ id: channel.channelID, type: channel.channelType, messages: messages.map(plain), ...rest }));
     this.listen(chat.im.chatManager, 'Message', (m) => tell.onMessage(plain(m)));
   }
 
@@ -177,6 +175,11 @@ export class Link {
   async search(text, page) {
     const found = await this.chat.search(text, { payload_types: [TEXT], page });
     return { ...found, messages: found.messages.map(plain) };
+  }
+
+  // Returns a function that stops the updates.
+  show(c, onUpdate, reads) {
+    return this.chat.show(channelOf(c), (update) => onUpdate({ ...update, messages: update.messages.map(plain) }), { reads });
   }
 
   reads(c) {

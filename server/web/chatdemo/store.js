@@ -43,11 +43,6 @@ export class Store extends EventTarget {
       onConversation: (row) => this.listed(row),
       onFailed: (chats) => this.markFailed(chats),
       onMessage: (m) => this.received(m),
-      onUpdate: (update) => {
-        const c = this.conversations.get(keyOf(update.id, update.type));
-        if (c) this.updates.apply(c, update);
-        if (c?.openThread) this.updates.applyToQuotes(c.openThread, update);
-      },
       onProfile: ({ id, type }, profile) => this.directory.received(id, type, profile),
       onGroup: ({ id, type }, change) => this.open?.key === keyOf(id, type) && this.directory.refresh(this.open, change),
       onRoom: ({ id, type }, reason) => this.live.changed(this.conversation(id, type), reason),
@@ -174,9 +169,8 @@ export class Store extends EventTarget {
       old.timeline.stop();
       Object.assign(old, { timeline: undefined, messages: [], view: {}, loaded: false });
     }
-    if (c.timeline) return;
-    this.load(c, this.communities ? { view: 'main' } : {});
-    this.updates.load(c);
+    if (!c.timeline) this.load(c, this.communities ? { view: 'main' } : {});
+    this.updates.follow(c);
   }
 
   load(c, options) {
@@ -275,6 +269,7 @@ export class Store extends EventTarget {
   }
 
   close() {
+    this.updates.stop();
     if (this.open?.type === ROOM) this.live.leave(this.open);
     if (this.open) this.open.target = undefined;
     if (this.open?.removed && !this.open.failed) this.conversations.delete(this.open.key);

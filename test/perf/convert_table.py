@@ -72,9 +72,12 @@ def measure(count):
 def time_switch(server: Path, count: int) -> None:
     """Imports the oldest 99% of a table in bulk, and then goes through the switch with all of it."""
     with tempfile.TemporaryDirectory(dir="build") as folder:
+        env = {name: value for name, value in os.environ.items() if not name.startswith("WK_")}
+        env["WK_ROOTDIR"] = str(Path(folder, "node").resolve())  # the default is in the user's home
+
         def step(name: str, *command: str | Path) -> None:
             began, before = time.monotonic(), os.times()
-            done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+            done = subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True, check=False)
             if done.returncode:
                 sys.exit(f"{name} failed: {(done.stdout + done.stderr)[-2000:]}")
             cpu = sum(os.times()[2:4]) - sum(before[2:4])

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Converts an unsorted table and a tenth of it with wkim-convert, and checks the memory and the growth of the time.
 
-With --switch, it instead times the last stage of a move (docs/operations/import-history.md#move-in-stages).  That starts a server on the
+With --switch, it instead times the last stage of a move (docs/operations/import-history.md#downtime).  That starts a server on the
 default ports, so run it through test/network.sh.
 """
 

@@ -386,10 +386,10 @@ class Bucket(http.server.BaseHTTPRequestHandler):
 
 
 class Files(Staged):
-    def export(self, *messages: dict[str, Any]) -> None:
+    def export(self, *messages: dict[str, Any], code: int = 0) -> None:
         for name in "F1", "F2", "F3":
             self.file(f"downloads/__uploads/{name}/a.png", PNG + name.encode() * int(name[1]))
-        self.convert(0, "slack", self.zipped(workspace(**{"mpdm-anna--ben--cat-1/2024-01-02.json": messages})),
+        self.convert(code, "slack", self.zipped(workspace(**{"mpdm-anna--ben--cat-1/2024-01-02.json": messages})),
                      "--files", self.dir / "downloads")
 
     @staticmethod
@@ -412,6 +412,17 @@ class Files(Staged):
             self.assertEqual([self.download(uid, chat, 2, message["url"])
                               for uid, chat in (("U3", "G2"), ("late", "G2"), ("stranger", "G2"), ("U3", "C1"))],
                              [(content, "image/png"), 403, 403, 403])
+
+    def test_a_conversion_without_files_deletes_no_attachment(self) -> None:
+        self.new_node()
+        for message in self.picture(1), {**self.picture(1), "text": "see"}:  # a link would replace the first, and drop the second
+            self.export(said(6), message, said(20))
+            self.take(0, "--continue")
+            self.convert(0, "slack", self.zipped(workspace(**{"mpdm-anna--ben--cat-1/2024-01-02.json": [said(6), message, said(20)]})))
+            for dry_run in ["--dry-run"], []:
+                self.assertIn("convert with --files", self.take(2, "--continue", *dry_run))
+        self.export(said(6), said(20), code=1)  # the only file was really deleted
+        self.assertIn("0 added, 0 edited, 2 deleted", self.take(0, "--continue"))
 
     def test_what_cannot_be_stored_is_told(self) -> None:
         self.export(self.picture(1), self.picture(2), self.picture(3))

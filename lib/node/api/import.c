@@ -652,7 +652,8 @@ static int import_all(struct importing *i, wkim_error *err)
     if (i->bundles && (i->opt->follow || i->opt->lossy))
         return wk_fail(err, WKIM_EINVAL, "follow and lossy are for data of version 2, not bundles");
     if (i->continues && (i->opt->n_dirs > 1 || i->opt->fresh))
-        return wk_fail(err, WKIM_EINVAL, "chats are continued from one bundle, and without fresh");
+        return wk_fail(err, WKIM_EINVAL, "chats are continued from one bundle, and without fresh: "
+                                         "import any other bundles first");
     if (i->dry_run && import_is_new(i->node)) /* it must not leave an empty store behind */
         i->node = NULL;
     const bool writes = i->node && !i->dry_run, skips = writes && i->opt->skip_seq;

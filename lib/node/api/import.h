@@ -123,6 +123,7 @@ int import_files_prepare(struct importing *i, wkim_error *err); /* before the no
 int import_files_begin(struct importing *i, wkim_error *err); /* for a bundle that has files */
 void import_files_end(struct importing *i);
 int import_file(struct importing *i, const struct wk_item *item);
+bool import_names_file(const struct wk_item *item, wkim_slice text); /* one of item's message */
 /* `text`, with the file ids of item's message changed for the number seq.  It may borrow from *out,
  * which must be empty. */
 wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,

@@ -42,6 +42,16 @@ static void files_place(char out[PLACE_BYTES + 1], const struct wk_item *item, u
                    (seq - 1) % (UINT64_C(1) << 4 * IM_FILE_SEQ_DIGITS));
 }
 
+bool import_names_file(const struct wk_item *item, wkim_slice text)
+{
+    char place[PLACE_BYTES + 1];
+
+    if (text.n < IM_FILE_ID_BYTES)
+        return false;
+    files_place(place, item, item->seq);
+    return memmem(text.p, text.n, place, PLACE_BYTES) != NULL;
+}
+
 wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,
                              uint64_t seq)
 {

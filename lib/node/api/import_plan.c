@@ -206,6 +206,14 @@ static int plan_peek(struct import_plan *p, struct wk_record *r)
     return 1;
 }
 
+static void plan_note_loss(struct import_chat *c, const struct wk_record *r)
+{
+    struct wk_item message = import_chat_item(c, WK_ITEM_MESSAGE);
+
+    message.seq = r->message_seq;
+    c->loses_file = c->loses_file || import_names_file(&message, r->payload);
+}
+
 /* The export does not have r, the message that plan_peek has shown, in this place. */
 static int plan_pass_over(struct import_plan *p, const struct wk_record *r)
 {
@@ -216,6 +224,7 @@ static int plan_pass_over(struct import_plan *p, const struct wk_record *r)
         c->kept_to = r->message_seq;
         return WKIM_OK;
     }
+    plan_note_loss(c, r);
     if (!c->drops.n)
         c->first_dropped_ms = r->timestamp_ms;
     c->last_dropped_ms = r->timestamp_ms;
@@ -250,6 +259,7 @@ static int plan_keep(struct import_plan *p, const struct wk_record *r, struct wk
     if (!wk_slice_eq(r->payload, message.payload) || !wk_slice_eq(r->from_uid, message.from_uid) ||
         r->version != message.version || (r->version && r->updated_ms != message.updated_ms)) {
         c->edited++;
+        plan_note_loss(c, r);
         rc = plan_want(p, import_fact(c, IMPORT_EDITED, r->message_seq, WK_LIT(""), WK_LIT("")));
     }
     if (rc == WKIM_OK)
@@ -394,6 +404,17 @@ static int plan_check_range(const struct import_plan *p, const struct import_cha
     return WKIM_OK;
 }
 
+/* With --files, wkim-convert makes the folder even if no message has a file. */
+static int plan_check_files(const struct import_plan *p, const struct import_chat *c,
+                            wkim_error *err)
+{
+    if (c->refusal || !c->loses_file || wk_bundle_has_files(p->i->bundle))
+        return WKIM_OK;
+    return wk_fail(err, WKIM_EINVAL,
+                   "the bundle has no folder " WK_BUNDLE_FILES ", so it would delete the "
+                   "attachments of an earlier import: convert with --files again");
+}
+
 int import_plan_init(struct import_plan *p, struct importing *i)
 {
     uint64_t random = 0;
@@ -416,6 +437,8 @@ int import_plan_judge(struct import_plan *p, wkim_error *err)
         rc = c->refusal || !p->i->node ? WKIM_OK : import_chat_judge(p, c);
         if (rc == WKIM_OK)
             rc = plan_check_range(p, c, err);
+        if (rc == WKIM_OK)
+            rc = plan_check_files(p, c, err);
     }
     return rc;
 }

@@ -23,6 +23,7 @@ struct import_chat {
     uint32_t slot;
     char *refusal;      /* NULL: the chat is continued */
     bool has_messages;  /* on the node */
+    bool loses_file;    /* a stored message with a file is dropped or overwritten */
     uint32_t pins;      /* how many it has after what was written so far */
     uint64_t read;      /* messages of the bundle */
     uint64_t last, end; /* the node's last number, before and after the import */

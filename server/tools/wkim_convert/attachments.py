@@ -38,7 +38,6 @@ def file_id(file: Attachment, sender: str, channel: bytes, seq: int, old_id: str
 
 def put(file: Attachment, bundle: Path) -> None:
     target = bundle / FOLDER / file.sha256
-    target.parent.mkdir(exist_ok=True)
     if not target.exists():
         try:
             os.link(file.path, target)

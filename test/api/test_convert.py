@@ -365,6 +365,17 @@ class Slack(Converting):
         self.assertEqual([reaction["seq"] for reaction in self.records("reaction")], [4])
         self.assertRegex(self.convert(0, "slack", self.dir / "export"), r"not carried: the content of a file.*\(4 in all\)")
 
+    def test_a_comment_on_a_file_does_not_repeat_it(self) -> None:
+        picture = {"id": "F1", "name": "cat.png", "permalink": "https://example.com/F1"}
+        files = {name: content for name, content in workspace().items() if "/" not in name}
+        comment = {"text": "on <https://example.com/F1|cat.png>: nice", "subtype": "file_comment", "file": picture}
+        files["D1/2024-01-02.json"] = [said(1, text="", subtype="file_share", file=picture), said(2, **comment)]
+        files["mpdm-anna--ben--cat-1/2024-01-02.json"] = [said(3, **comment)]  # the only trace of the file in this chat
+        self.file("downloads/__uploads/F1/cat.png", PNG)
+        self.convert(0, "slack", self.zipped(files), "--files", self.dir / "downloads")
+        self.assertCountEqual([payload.get("content") or payload["name"] for payload in self.payloads()],
+                              ["cat.png", "on cat.png (https://example.com/F1): nice"] * 2)
+
     def test_admins_stand_in_for_a_deactivated_owner(self):
         files = workspace(**{"users.json": [{**PEOPLE[0], "deleted": True}, *PEOPLE[1:]], "canvases.json": [{"title": "Plan"}]})
         files["channels.json"].append({"id": "C3", "name": "left", "creator": "U1", "members": ["U1", "U3"], "topic": {"value": "x"}})

@@ -68,6 +68,7 @@ class Workspace:
     def __init__(self, files: slack_export.Files, history: History, uids: ids.Uids, downloads: Downloads | None) -> None:
         self.files, self.history, self.uids, self.account = files, history, uids, history.account
         self.downloads, self.downloaded = downloads, downloads.by_slack_id() if downloads else {}
+        self.shown: set[tuple[str, str]] = set()  # each chat's attached files
         self.deactivated: set[str] = set()
         self.first_lists: dict[str, tuple[PurePosixPath, frozenset[str]]] = {}  # each group's export and members
         self.texts = Texts()
@@ -210,15 +211,18 @@ class Workspace:
                                   count - len(users))
         return found
 
-    def attached(self, message: Object, place: str) -> tuple[dict[str, tuple[bytes, Attachment]], list[Object]]:
+    def attached(self, chat: Chat, message: Object, place: str) -> tuple[dict[str, tuple[bytes, Attachment]], list[Object]]:
         """Returns the files that were downloaded, by their ids, and the other ones."""
         found, linked = {}, []
         for file in files_in(message):
             slack_id, case = text_in(file.get("id")), f"{quoted(name_of(file))} in {place}"
+            if message.get("subtype") == "file_comment" and (chat.id, slack_id) in self.shown:
+                continue  # older exports repeat a file in each comment on it
             path = self.downloaded.get(slack_id)
             if self.downloads and path and (
                     read := self.downloads.read(path, name_of(file) or slack_id, text_in(file.get("mimetype")))):
                 found[slack_id] = read
+                self.shown.add((chat.id, slack_id))
                 continue
             linked.append(file)
             if self.downloads and file.get("mode") in ("hosted", "snippet", None) and not file.get("is_external"):
@@ -237,7 +241,7 @@ class Workspace:
         uid, alias = self.sender(message)
         if chat.lacks_members and message.get("user"):
             self.history.add_member(chat.id, uid, MEMBER)
-        files, linked = self.attached(message, place)
+        files, linked = self.attached(chat, message, place)
         text = self.texts.message(message, linked)
         if not text and not files and message.get("reply_count"):
             text = "(a message without text)"  # it holds a thread together

@@ -12,9 +12,9 @@ const words = (all) => all.map((el) => el.textContent);
 const keptUsers = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('wkim.kept')).map((key) => key.split(':').pop()).sort());
 
 async function markdown({ server, ann, world }) {
-  const write = async (content, more) => {
+  const write = async (content, more, fields) => {
     const before = (await texts(ann)).length;
-    await server.send('ben', GROUP, 2, { type: 1, content, ...more });
+    await server.send('ben', GROUP, 2, { type: 1, content, ...more }, fields);
     await eventually(async () => (await texts(ann)).length, before + 1);
   };
   await write('**Ready**, @ann? Not `@ann`.\n- one\n- ~~two~~', { mention: { uids: ['ann'] } });
@@ -26,10 +26,14 @@ async function markdown({ server, ann, world }) {
   assert.deepEqual(await last(ann, '.text :is(a, img)', (all) => all.map((el) => [el.href, getComputedStyle(el, '::after').content])),
     [['https://example.org/a', 'none'], ['https://example.org.example.net/', '" (example.org.example.net)"']]);
   await picture(world, 'ann', 'markdown');
-  for (const typed of ['¯\\_(ツ)_/¯', 'a  b\n\n\n    c &amp; snake_case_name', '[note]: https://example.org', 'Title\n---', '#', '>', `**${'long '.repeat(2001)}text**`]) {
+  for (const typed of ['¯\\_(ツ)_/¯', 'a  b\n\n\n    c &amp; snake_case_name', '[note]: https://example.org', 'Title\n---', '#', '>', '2*3*4, 2**3**4', `**${'long '.repeat(2001)}text**`]) {
     await write(typed);
     assert.equal((await texts(ann)).at(-1), typed);
   }
+  const code = '# from Slack: obj.__init__(a*b*c)';
+  await write(code, {}, { client_msg_no: 'import-1-2' });
+  assert.equal((await texts(ann)).at(-1), code);
+  await eventually(() => ann.textContent(`${ROW} .digest`), `ben: ${code}`);
 }
 
 async function emoji({ ann, world }) {
@@ -37,6 +41,7 @@ async function emoji({ ann, world }) {
     await ann.waitForSelector('emoji-picker #search:focus');
     await ann.keyboard.type(query);
     await ann.locator('emoji-picker #search-results').getByText(character, { exact: true }).click();
+    await ann.waitForSelector('emoji-picker', { state: 'hidden' }); // It reads its database before it reports the choice.
   };
   await ann.fill('#compose', 'Go !');
   await ann.press('#compose', 'ArrowLeft');

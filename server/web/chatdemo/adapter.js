@@ -31,6 +31,7 @@ function plain(m) {
     id: m.messageID,
     seq: unstored ? 0 : m.messageSeq ?? 0,
     unstored,
+    imported: /^import-\d/.test(m.clientMsgNo),
     from: m.fromUID,
     channelId: m.channel.channelID,
     channelType: m.channel.channelType,

@@ -22,6 +22,13 @@ function makeParser(without: string[]) {
 const forAnswers = makeParser([]);
 // People trigger these rules by accident, and lose a part of their text. A few bytes of a table can make thousands of cells.
 const forMessages = makeParser(['code', 'entity', 'hr', 'lheading', 'reference', 'table']);
+forMessages.inline.ruler.before('emphasis', 'times', (state, silent) => { // 2*3*4 is not 234.
+  const stars = state.src[state.pos] === '*' && /^\d(\*\*?)\d/.exec(state.src.slice(state.pos - 1, state.pos + 3))?.[1];
+  if (!stars) return false;
+  if (!silent) state.pending += stars;
+  state.pos += stars.length;
+  return true;
+});
 
 function sanitized(html: string): DocumentFragment {
   const fragment = DOMPurify.sanitize(html.trimEnd(), {
@@ -63,7 +70,7 @@ export function formatted(text: string, mark: (text: string) => (string | Node)[
 }
 
 /** The text without the signs of its formatting, for previews. */
-export function unformatted(text: string): string {
-  const tokens = parse(text);
+export function unformatted(text: string, imported?: boolean): string {
+  const tokens = !imported && parse(text);
   return tokens ? wordsOf(tokens) : text;
 }

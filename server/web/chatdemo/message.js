@@ -22,7 +22,7 @@ function bodyOf(store, m) {
   if (text === null) return [m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type })];
   if (m.kind === 'system') return [text];
   const mark = (words) => marked(store, words, m.mention);
-  const fragment = formatted(text, mark);
+  const fragment = !m.imported && formatted(text, mark);
   return fragment ? [h('div', { class: 'markdown' }, fragment)] : mark(text);
 }
 

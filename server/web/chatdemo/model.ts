@@ -73,6 +73,8 @@ export interface Message {
   text: string;
   stream: Stream | undefined;
   recalled: boolean;
+  /** It comes from another chat system, so its text is plain and not Markdown. */
+  imported?: boolean;
   /** The SDK's message. */
   source: unknown;
   version?: number;

@@ -13,7 +13,7 @@ export function summary(m: Message): string {
   if (m.recalled) return t('quoteRecalled');
   if (m.attachment) return `${t('file')} ${m.attachment.name}`;
   const text: string | null = textOf(m);
-  if (text !== null) return unformatted(text.slice(0, SUMMARY_MAX)).replace(/\s+/g, ' ');
+  if (text !== null) return unformatted(text.slice(0, SUMMARY_MAX), m.imported).replace(/\s+/g, ' ');
   return m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type });
 }
 

@@ -17,7 +17,7 @@ function hitRow(store: Store, m: Message, query: string, onclick: () => void): H
     h('span', { class: 'chat-text' },
       h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
-      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(unformatted(textOf(m) ?? ''), query)))));
+      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(unformatted(textOf(m) ?? '', m.imported), query)))));
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {

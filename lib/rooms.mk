@@ -73,7 +73,7 @@ LAYER_service  := 19
 # all parts of the node send requests through api.c, and these two are clients of the API.
 PART_OF_node/api/api := node
 PART_OF_node/eraser  := node/api
-PART_OF_node/recover := node/api
+PART_OF_node/merge   := node/api
 # The only upward calls: these files create, stop and free these modules.
 OWNED_BY_node/plain := outbound
 OWNED_BY_node/api/import_files := outbound

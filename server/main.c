@@ -98,6 +98,7 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_LEAD:
     case WK_COMMAND_MOVE: return wk_change(s->config, o);
     case WK_COMMAND_PROCEED: return wk_proceed(s->config, o->yes);
+    case WK_COMMAND_RECOVER: return wk_recover(s->config, o);
     case WK_COMMAND_REPLICAS: return wk_replicas(s->config, o->numbers[0]);
     case WK_COMMAND_UPGRADE: return wk_upgrade(s->config);
     case WK_COMMAND_VERIFY: return wk_verify_command(s->config, o->merge);

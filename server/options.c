@@ -6,8 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define EXIT_USAGE_BAD 64
-
 /* Most options only set a member of wk_options.  The others have an id of their own. */
 enum option_id { O_MEMBER, O_SET, O_TIMEOUT, O_FROM_V2, O_SKIP_SEQ, O_CHECK, O_HELP, O_VERSION };
 #define TEXT(member) 1, O_MEMBER, offsetof(struct wk_options, member)
@@ -44,7 +42,7 @@ static const struct {
     {"from-v2", 0, 1, O_FROM_V2, 0, "DIR        import: data of a WuKongIM 2 node; once for each"},
     {"out", 0, TEXT(out), "DIR        export: the new bundle; init: where the files go"},
     {"since", 0, TEXT(since), "WHEN       export: only messages since \"import\" or a Unix second"},
-    {"dry-run", 0, SWITCH(dry_run), "           import, export: read and count, write nothing"},
+    {"dry-run", 0, SWITCH(dry_run), "           import, export, recover: change nothing"},
     {"follow", 0, SWITCH(follow),
      "           import: copy while the old server runs, the rest once it has stopped"},
     {"merge", 0, SWITCH(merge),
@@ -52,12 +50,12 @@ static const struct {
     {"continue", 0, SWITCH(continues),
      "           import: bring chats from wkim-convert up to date with a newer export"},
     {"lossy", 0, SWITCH(lossy),
-     "           import: skip missing data; repair-data: allow a cluster member"},
+     "           import, recover: do without missing data; repair-data: allow a member"},
     {"partial", 0, SWITCH(partial),
      "           backup: below feature level 3, accept this node's slots alone"},
     {"dedup", 0, SWITCH(dedup),
      "           backup -: an order in which restic stores only what is new"},
-    {"yes", 0, SWITCH(yes), "           proceed: do not ask for confirmation"},
+    {"yes", 0, SWITCH(yes), "           proceed, recover: do not ask for confirmation"},
     {"ok-to-stop", 0, SWITCH(ok_to_stop),
      "           status: exit 0 only if every slot keeps serving when this node stops now"},
     {"help", 'h', 0, O_HELP, 0, "           this text"},
@@ -84,6 +82,8 @@ static const struct {
     {"discard NODE", WK_COMMAND_DISCARD, "remove a permanently lost node from the cluster"},
     {"proceed", WK_COMMAND_PROCEED,
      "end the wait of an empty node or a second cluster; first says what is given up"},
+    {"recover NODE...", WK_COMMAND_RECOVER,
+     "continue after a majority is lost for good; first says what can be lost"},
     {"lead SLOT NODE", WK_COMMAND_LEAD, "set the leader of a slot; node 0: automatic"},
     {"move SLOT FROM TO", WK_COMMAND_MOVE, "move a slot's replica or leadership to another node"},
     {"replicas COUNT", WK_COMMAND_REPLICAS,
@@ -244,7 +244,7 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
 {
     if (o->command == WK_COMMAND_IMPORT)
         return options_take_folder(o->bundles, &o->n_bundles, argv[*a]);
-    if (o->command == WK_COMMAND_INIT)
+    if (o->command == WK_COMMAND_INIT || o->command == WK_COMMAND_RECOVER)
         return options_take_folder(o->nodes, &o->n_nodes, argv[*a]);
     for (size_t i = 0; i < N_COMMANDS; i++) {
         const size_t n = strcspn(commands[i].name, " ");
@@ -252,7 +252,7 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
         if (strlen(argv[*a]) != n || strncmp(argv[*a], commands[i].name, n) != 0)
             continue;
         o->command = commands[i].command;
-        if (o->command == WK_COMMAND_INIT)
+        if (o->command == WK_COMMAND_INIT || o->command == WK_COMMAND_RECOVER)
             return 0;
         if (!strcmp(commands[i].name + n, " NAME") || !strcmp(commands[i].name + n, " DIR")) {
             o->word = *a + 1 < argc ? argv[++*a] : "--";
@@ -269,6 +269,7 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
 static int options_check_command(const struct wk_options *o)
 {
     const int imports = o->command == WK_COMMAND_IMPORT, exports = o->command == WK_COMMAND_EXPORT;
+    const int recovers = o->command == WK_COMMAND_RECOVER;
     const int on_folder = exports || o->command == WK_COMMAND_RESTORE ||
                           o->command == WK_COMMAND_CHECK_DATA ||
                           o->command == WK_COMMAND_REPAIR_DATA;
@@ -276,21 +277,21 @@ static int options_check_command(const struct wk_options *o)
     const struct {
         const char *name;
         int given, taken;
-    } all[] = {{"--dry-run", o->dry_run, imports || exports},
+    } all[] = {{"--dry-run", o->dry_run, imports || exports || recovers},
                {"--data", o->data != NULL, on_folder && !o->online},
                {"--online", o->online, o->command == WK_COMMAND_RESTORE},
                {"--skip-seq", o->skip_seq != NULL, imports || o->command == WK_COMMAND_RESTORE},
                {"--from-v2", o->n_from_v2 > 0, imports},
                {"--follow", o->follow, imports},
                {"--continue", o->continues, imports && !o->n_from_v2},
-               {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},
+               {"--lossy", o->lossy, imports || recovers || o->command == WK_COMMAND_REPAIR_DATA},
                {"--daemon", o->daemon, o->command != WK_COMMAND_INIT},
                {"--listen", o->listen != NULL, develops || o->command == WK_COMMAND_INIT},
                {"--config", o->config != NULL, !develops},
                {"--join", o->join != NULL, !develops},
                {"--partial", o->partial, o->command == WK_COMMAND_BACKUP && *o->word != '-'},
                {"--dedup", o->dedup, o->command == WK_COMMAND_BACKUP && *o->word == '-'},
-               {"--yes", o->yes, o->command == WK_COMMAND_PROCEED},
+               {"--yes", o->yes, recovers || o->command == WK_COMMAND_PROCEED},
                {"--merge", o->merge, imports || o->command == WK_COMMAND_VERIFY},
                {"--ok-to-stop", o->ok_to_stop, o->command == WK_COMMAND_STATUS},
                {"--out", o->out != NULL, exports || o->command == WK_COMMAND_INIT},

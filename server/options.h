@@ -16,6 +16,7 @@ enum wk_command {
     WK_COMMAND_REMOVE,
     WK_COMMAND_DISCARD,
     WK_COMMAND_PROCEED,
+    WK_COMMAND_RECOVER,
     WK_COMMAND_LEAD,
     WK_COMMAND_MOVE,
     WK_COMMAND_REPLICAS,
@@ -33,6 +34,7 @@ enum wk_command {
     WK_COMMAND_HELP
 };
 
+#define EXIT_USAGE_BAD 64
 #define WK_OPTION_SETS_MAX 64
 #define WK_OPTION_FOLDERS_MAX 64
 
@@ -52,12 +54,12 @@ struct wk_options {
     size_t n_from_v2;
     const char *bundles[WK_OPTION_FOLDERS_MAX]; /* import */
     size_t n_bundles;
-    const char *nodes[WK_OPTION_FOLDERS_MAX]; /* init */
+    const char *nodes[WK_OPTION_FOLDERS_MAX]; /* init, recover */
     size_t n_nodes;
     const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge, continues; /* import */
     int partial, dedup;                           /* backup */
-    int yes;                                      /* proceed */
+    int yes;                                      /* proceed, recover */
     int online;                                   /* restore */
     const char *skip_seq;                         /* restore: digits; NULL: not given */
     int ignore_missing, daemon, no_stdout, strict, verbose, ok_to_stop;

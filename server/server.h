@@ -43,6 +43,7 @@ int wk_change(const wkim_config *cfg, const struct wk_options *o);
 /* upgrade.c: the same exit codes. */
 int wk_upgrade(const wkim_config *cfg);
 int wk_verify_command(const wkim_config *cfg, int merge); /* verify.c: likewise */
+int wk_recover(const wkim_config *cfg, const struct wk_options *o); /* proceed.c */
 int wk_proceed(const wkim_config *cfg, int confirmed);     /* proceed.c: likewise */
 /* ask.c: POST with a body, else GET.  0 with *out, owned; 1: refused, -1: no answer; the reason
  * was printed. */

@@ -280,6 +280,27 @@ enum wkim_cluster_change {
 };
 WKIM_API int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slot,
                                       uint32_t to, wkim_queue *q, uint64_t tag);
+enum wkim_recover_flags {
+    WKIM_RECOVER_DRY_RUN = 1, /* only makes the plan */
+    WKIM_RECOVER_LOSSY = 2    /* slots that have no surviving replica start empty */
+};
+/* Continues a cluster that has lost a majority for good, as `wkim-server recover` does
+ * (docs/operations/recovery.md).  `nodes` are the ids of all members whose data is lost, and n is
+ * any member that has its data; it need not be ready.  Writes that have reached no survivor are
+ * lost, and the directories of those nodes are refused from then on, so let a person decide.
+ *
+ * The answer comes once the result is on disk.  It is the plan, as an object in wkim_reply_json:
+ *   nodes       the named nodes
+ *   controller  the node that continues the cluster metadata
+ *   slots       those without a majority, each with `slot`, the `node` that continues it, and that
+ *               node's `replica`: "intact", "lossy", "partial" or "empty"
+ *   text        the same in English, with what can be lost
+ *
+ * wkim_reply_error says why it fails.  WKIM_EDENIED: it is not needed or not safe.  WKIM_ECONFLICT:
+ * another recovery has taken over.  WKIM_EINVAL: a node is unknown.  WKIM_EUNSUPPORTED: n is
+ * remote, simulated, or without a cluster.  After an interruption, repeat it at any survivor. */
+WKIM_API int wkim_node_recover(wkim_node *n, const uint32_t *nodes, size_t count, unsigned flags,
+                               wkim_queue *q, uint64_t tag);
 /* Prometheus text of all metrics; owned: wkim_text_free. */
 WKIM_API int wkim_node_metrics(wkim_node *n, char **out);
 WKIM_API void wkim_text_free(char *text);

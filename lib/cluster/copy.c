@@ -17,9 +17,8 @@ static void copy_mark_name(char room[16], uint32_t slot)
     snprintf(room, 16, "seed %u", slot);
 }
 
-/* Commits it with what is in the transaction. */
-static int copy_put_mark(struct wk_txn *txn, uint32_t slot, enum wk_mark what,
-                         const struct wk_raft_snapshot_req *req)
+int wk_seed_mark_put(struct wk_txn *txn, uint32_t slot, enum wk_mark what,
+                     const struct wk_raft_snapshot_req *req)
 {
     struct wk_buf b = WK_BUF_INIT;
     char name[16];
@@ -38,7 +37,7 @@ static int copy_put_mark(struct wk_txn *txn, uint32_t slot, enum wk_mark what,
 
 static int copy_mark(struct wk_seed *x, enum wk_mark what)
 {
-    return copy_put_mark(x->txn, x->slot->id, what, &x->req);
+    return wk_seed_mark_put(x->txn, x->slot->id, what, &x->req);
 }
 
 int wk_seed_mark_invalid(struct wk_slot *s, const struct wk_raft_snapshot_req *req)
@@ -47,7 +46,7 @@ int wk_seed_mark_invalid(struct wk_slot *s, const struct wk_raft_snapshot_req *r
     int rc = wk_txn_new(&txn, s->cluster->opt.store);
 
     if (rc == WKIM_OK)
-        rc = copy_put_mark(txn, s->id, req->index ? WK_MARK_PULLS : WK_MARK_FORGETS, req);
+        rc = wk_seed_mark_put(txn, s->id, req->index ? WK_MARK_PULLS : WK_MARK_FORGETS, req);
     wk_txn_free(txn);
     s->standing.invalid |= rc == WKIM_OK && req->index;
     return rc;

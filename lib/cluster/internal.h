@@ -114,6 +114,7 @@ struct wk_slot {
     uint64_t member;            /* this node in the group: generation << 16 | node */
     struct wk_raft_conf first;  /* members and term of a slot that does not exist yet */
     uint64_t first_term;
+    uint64_t left_at;           /* as its core was told (wk_raft_options) */
     uint64_t declined_ms;       /* when it last had no space for an append */
     uint64_t declined_commit, needed_ms; /* the leader's commit index then; it is stuck from */
     bool open;                  /* this node has a replica, or is about to */
@@ -359,6 +360,7 @@ int wk_replica_try(struct wk_slot *s, const struct wk_raft_event *ev);
 void wk_replica_step(struct wk_slot *s, const struct wk_raft_event *ev, const char *what);
 bool wk_replica_begins(const struct wk_slot *s);   /* is to stand first while nobody leads */
 void wk_replica_requeue(struct wk_slot *s);        /* committed entries are applied in this round */
+int wk_replica_persist(struct wk_slot *s, const struct wk_raft_ready *rd); /* its batch; ENOMEM */
 void wk_replica_free_persists(struct wk_slot_runner *r);
 /* Commits what it likes, and nobody else can lead. */
 static inline bool wk_replica_sole(const struct wk_slot *s)

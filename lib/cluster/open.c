@@ -5,6 +5,9 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "cluster/rank.h"
+#include "raft/survivor.h"
+
+#define RECOVERY_ENTRIES 64 /* at the end of the log, in which those of a recovery are looked for */
 
 static int open_reader_term(void *user, uint64_t index, uint64_t *term)
 {
@@ -130,6 +133,26 @@ bool wk_slot_lost(const struct wk_wal_group_state *g, uint64_t applied, uint64_t
     return *from <= *to;
 }
 
+/* Whether the log shows that a recovery has made this replica the only member (force.c). */
+static bool open_was_left_alone(const struct wk_slot *s)
+{
+    struct wk_wal_group_state g = { 0 };
+    struct wk_raft_conf conf = { 0 };
+    struct wk_wal_entry e = { .type = WK_RAFT_ENTRY_NORMAL };
+
+    (void)wk_wal_writer_group_find(s->cluster->writer, s->id, &g);
+    for (uint64_t i = g.last_index; i > 0 && i + RECOVERY_ENTRIES > g.last_index; i--) {
+        if (wk_wal_writer_entries(s->cluster->writer, s->id, i, i + 1, UINT64_MAX, &e, 1) != 1)
+            return false;
+        if (e.type == WK_RAFT_ENTRY_CONF)
+            (void)wk_raft_conf_decode(&conf, wk_blob_slice(e.data));
+        wk_blob_unref(e.data);
+        if (e.type == WK_RAFT_ENTRY_CONF)
+            break;
+    }
+    return wk_era(e.term) && conf.n_voters == 1 && conf.voters[0] == s->member;
+}
+
 /* As of the applied index.  A slot that was stored without a configuration has this node alone. */
 static int open_conf(struct wk_slot *s, bool exists)
 {
@@ -147,7 +170,7 @@ static int open_conf(struct wk_slot *s, bool exists)
     }
     /* A lossy replica may have lost that row or its newer versions, and must not lead alone. */
     if (s->standing.lossy.is && wk_replica_sole(s) && !s->conf.n_learners &&
-        s->first.n_voters + s->first.n_learners > 1) {
+        s->first.n_voters + s->first.n_learners > 1 && !open_was_left_alone(s)) {
         s->conf = s->first;
         s->conf_unstored = true;
     }
@@ -196,6 +219,7 @@ static int open_core(struct wk_slot *s, const struct wk_wal_group_state *g,
         .installing = m->what == WK_MARK_PULLS ? &m->req : NULL
     };
     s->hard_term = g->hard_term;
+    s->left_at = ro.left_at;
     wk_slot_begin_at(s, a->index);
     s->applied_term = a->term;
     s->mark = s->opened_mark = a->mark;

@@ -8,7 +8,9 @@
 #include "base/cursor.h"
 #include "base/level.h"
 #include "cluster/rank.h"
+#include "cluster/seed.h"
 #include "cluster/wire.h"
+#include "raft/survivor.h"
 
 #define TICK_MS 100
 #define ALL_HAVE_TICKS 10
@@ -185,6 +187,25 @@ static void peers_note_commit(struct wk_slot *s, const struct wk_raft_msg *m)
         wk_quiet_wake(s); /* its ticks find out whether it stays behind */
 }
 
+/* A replica that copies a snapshot, or has left its group once, accepts no leader that is behind
+ * that point (R9, R12).  After a recovery the leader may be, and has all that is left.  True: the
+ * replica must not take this message.  It is emptied, and the sender fills it again. */
+static bool peers_empties_replica(struct wk_slot *s, const struct wk_raft_msg *m)
+{
+    const bool beat = m->type == WK_RAFT_MSG_HEARTBEAT;
+    const uint64_t commit = beat ? m->hint : m->commit;
+    struct wk_raft_status st;
+
+    if (wk_era(m->term) <= wk_era(s->hard_term) || !wk_slot_status(s, &st) ||
+        wk_era(m->term) <= wk_era(st.term) || (s->left_at <= commit && st.install_index <= commit))
+        return false;
+    const bool from_leader = beat || m->type == WK_RAFT_MSG_APPEND;
+
+    if (from_leader && commit && !s->newest_persist && !s->log_moves)
+        (void)wk_slot_forget(s, commit);
+    return true;
+}
+
 static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
@@ -196,7 +217,8 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
     int rc = wk_raft_msg_decode(&m, bytes);
     if (rc == WKIM_OK && wk_member_node(m.from) != node)
         rc = WKIM_EDENIED;
-    if (rc == WKIM_OK && m.to == s->member) { /* else for who this node was before */
+    /* One to another member is for who this node was before. */
+    if (rc == WKIM_OK && m.to == s->member && !peers_empties_replica(s, &m)) {
         const struct wk_raft_event ev = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
         wk_retire_void(s);
         peers_note_commit(s, &m);

@@ -106,7 +106,7 @@ static struct wk_persist *replica_persist_new(struct wk_slot_runner *r, uint32_t
     return p;
 }
 
-static int replica_persist(struct wk_slot *s, const struct wk_raft_ready *rd)
+int wk_replica_persist(struct wk_slot *s, const struct wk_raft_ready *rd)
 {
     struct wk_persist *p = replica_persist_new(wk_slot_runner(s), rd->n_entries);
     if (!p)
@@ -196,7 +196,7 @@ static int replica_take(struct wk_slot *s, const struct wk_raft_ready *rd)
             wk_peers_send(s, &rd->msgs[i]);
     }
     if (rd->must_persist)
-        rc = replica_persist(s, rd);
+        rc = wk_replica_persist(s, rd);
     if (rd->install && rc == WKIM_OK)
         rc = wk_seed_begin(s, rd->install);
     if (rd->apply_to != 0) {

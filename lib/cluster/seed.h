@@ -101,6 +101,9 @@ struct wk_seed {
 /* copy.c: the next step with the rows; its result in x->rc.  On a reader. */
 void wk_copy_run(struct wk_read_job *j);
 int wk_seed_mark_get(struct wk_store *s, uint32_t slot, struct wk_seed_mark *out);
+/* Commits the mark with what is in the transaction. */
+int wk_seed_mark_put(struct wk_txn *txn, uint32_t slot, enum wk_mark what,
+                     const struct wk_raft_snapshot_req *req);
 
 /* @shard */
 /* Marks the rows as waiting for this state, or with index 0 for their removal. */

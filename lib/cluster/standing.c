@@ -135,6 +135,8 @@ static void standing_follow(struct wk_slot *s)
     const uint64_t announced = atomic_load_explicit(&s->announced, memory_order_relaxed);
     const bool late = t->awaited_ms && now_ms >= t->awaited_ms + BEHIND_MS;
 
+    if (t->awaited > announced) /* a recovery has lost the entries that it waited for */
+        t->awaited = announced;
     if (last < t->awaited) {
         t->keeps_up &= !late;
         return;

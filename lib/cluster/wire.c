@@ -2,6 +2,7 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "cluster/clocks.h"
+#include "cluster/force.h"
 #include "cluster/path.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
@@ -208,15 +209,19 @@ enum wk_standing wk_cluster_standing(const struct wk_cluster *cl, uint16_t node)
     return cl->wire ? atomic_load(&cl->wire->standing[node]) : WK_STANDING_MEMBER;
 }
 
-static void wire_end_links(struct wk_cluster *cl)
+void wk_cluster_end_link(struct wk_cluster *cl, uint16_t node)
 {
     const struct wk_transport *t = cl->wire->transport;
+    const uint32_t link = atomic_load(&cl->wire->links[node]);
 
-    for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
-        const uint32_t link = atomic_load(&cl->wire->links[node]);
-        if (link)
-            t->lost(t->user, node, link, WK_LINK_CALL);
-    }
+    if (link)
+        t->lost(t->user, node, link, WK_LINK_CALL);
+}
+
+static void wire_end_links(struct wk_cluster *cl)
+{
+    for (uint16_t node = 0; node < WK_NODES_MAX; node++)
+        wk_cluster_end_link(cl, node);
 }
 
 void wk_cluster_belong(struct wk_cluster *cl)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include "base/mem.h"
 #include "control/internal.h"
+#include "control/survivor.h"
 #include "control/tolerance.h"
 
 #define CONTROL_SOON_MS 200u /* between two beats of a node that belongs to no cluster */
@@ -122,6 +123,7 @@ static void control_beat(struct wk_timer *t)
         return;
     wk_control_position(k);
     control_take_location(k);
+    wk_recovery_beat(k);
     if (!k->belongs) {
         wk_founding_beat(k);
         control_pulse_all(k);
@@ -153,6 +155,7 @@ static void control_begin(struct wk_shard *sh, struct wk_post *p)
     if (k->belongs)
         wk_cluster_belong(k->cluster);
     wk_control_stand_aside(k);
+    wk_control_meet_again(k);
     if (k->newest)
         wk_control_document_tell(k);
     control_beat(&k->beat);
@@ -170,6 +173,7 @@ int wk_control_new(struct wk_control **out, const struct wk_control_options *opt
     k->own = (struct wk_members_claim){ .id = opt->self.id, .level = opt->self.level };
     pthread_mutex_init(&k->lock, NULL);
     wk_control_machine_init(k);
+    wk_list_init(&k->runs);
     k->beat.fire = control_beat;
     k->start.run = control_begin;
     k->met = wk_calloc(WK_NODES_MAX, sizeof(*k->met));
@@ -228,6 +232,8 @@ void wk_control_stop(struct wk_control *k)
 {
     if (!k)
         return;
+    k->stopped = true;
+    wk_recovery_stop(k);
     if (k->home)
         wk_timer_disarm(&k->home->timers, &k->beat);
     for (uint32_t i = 0; k->shards && i < k->opt.n_shards; i++)

@@ -17,7 +17,8 @@ enum wk_control_op {
     /* A command on the document, for the controller's leader; the answer to who is refused is the
      * reason. */
     WK_CONTROL_CHANGE = 2,
-    WK_CONTROL_ASK = 3     /* the same for any node, which passes it on */
+    WK_CONTROL_ASK = 3,    /* the same for any node, which passes it on */
+    WK_CONTROL_RECOVER = 4 /* a step of a recovery, for a node (survivor.h) */
 };
 
 
@@ -45,6 +46,11 @@ struct wk_control_options {
     /* Appends the addresses of a node of the list, each after a blank.  May be NULL.  @a shard */
     void (*addresses)(void *user, uint16_t id, struct wk_buf *out);
     void *user;
+    /* Appends the command of operation mark_op that gives a slot this content epoch, and makes its
+     * channels skip so many more sequence numbers; or nothing, if the slot needs none.  May be
+     * NULL.  @shard of the slot */
+    int (*mark)(struct wk_slot *s, uint64_t epoch, uint64_t skip, struct wk_buf *out);
+    uint16_t mark_op;
 };
 
 /* Whether a node with this store has belonged to a cluster, as far as others could join it. */

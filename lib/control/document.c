@@ -49,7 +49,7 @@ void wk_control_stand_aside(struct wk_control *k)
     if (atomic_exchange(&k->is_out, true))
         return;
     wk_control_note(k, &(struct wk_notes){ 0 }); /* nobody tells it any more */
-    if (n && memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0)
+    if (n && memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0 && !wk_members_is_lost(n))
         wk_log(k->opt.log, WK_LOG_ERROR, "control", "node_removed",
                "text=\"this node was removed from its cluster: to join again it has to begin with "
                "empty data\"");
@@ -57,6 +57,9 @@ void wk_control_stand_aside(struct wk_control *k)
         return;
     else if (wk_control_check_id(k, &wrong_id) != WKIM_OK)
         wk_log(k->opt.log, WK_LOG_ERROR, "control", "data_outdated", "text=\"%s\"", wrong_id.text);
+    else if (!n || wk_members_is_lost(n))
+        wk_log(k->opt.log, WK_LOG_ERROR, "control", "data_outdated",
+               "text=\"the cluster was recovered without this data of node %u\"", k->own.id);
     else
         wk_log(k->opt.log, WK_LOG_ERROR, "control", "data_outdated",
                "text=\"node %u has run with another folder since; " WK_CLUSTER_OUTDATED "\"",
@@ -133,6 +136,13 @@ static bool document_begins_slots(const struct wk_members *old, const struct wk_
     return false;
 }
 
+/* The steps of a recovery count on every survivor to refuse the lost nodes. */
+static bool document_needs_flush(const struct wk_control *k, const struct wk_members *m)
+{
+    return !k->belongs || wk_era(m->version) > wk_era(wk_control_m(k)->version) ||
+           document_begins_slots(wk_control_m(k), m);
+}
+
 /* Owned by the caller, like *m when it fails. */
 static struct wk_control_document *document_new(struct wk_control *k, struct wk_members *m,
                                                 struct wkim_error *err)
@@ -148,8 +158,7 @@ static struct wk_control_document *document_new(struct wk_control *k, struct wk_
     }
     d->member = document_member(k, m);
     if (k->cluster && (d->member || k->belongs) &&
-        document_store(k, m, !k->belongs || document_begins_slots(wk_control_m(k), m), err) !=
-            WKIM_OK) {
+        document_store(k, m, document_needs_flush(k, m), err) != WKIM_OK) {
         wk_free(d);
         return NULL;
     }

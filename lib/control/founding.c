@@ -220,6 +220,11 @@ static void founding_note(struct wk_control *k)
         notes[list.n++] = wait.awaited;
     else if (!k->holds)
         wk_found_waits(k->found, &list);
+    /* Where a group lacks its majority, the replacement would leave it down. */
+    if (wait.kind == WK_CONTROL_WAITS_FOR_OLD_DATA &&
+        wk_control_outlook(k).verdict == WK_RECOVERY_NEEDLESS)
+        notes[list.n++] =
+            (struct wk_note){ .kind = WK_NOTE_REPLACEMENT_POSSIBLE, .node = k->own.id };
     pthread_mutex_lock(&k->lock);
     k->wait = wait;
     pthread_mutex_unlock(&k->lock);

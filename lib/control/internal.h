@@ -3,6 +3,7 @@
 #define WK_CONTROL_INTERNAL_H
 #include <pthread.h>
 #include "control/control.h"
+#include "control/recovery.h"
 #include "members/found.h"
 #include "members/note.h"
 #include "members/plan.h"
@@ -94,6 +95,7 @@ struct wk_control {
     struct wk_buf waits;          /* notes as JSON */
     struct wk_control_changes changes;
     struct wk_control_wait wait;
+    struct wk_recovery_outlook outlook;
 
     struct wk_control_peer *peers[WK_NODES_MAX];
     struct wk_control_shard *shards;
@@ -102,6 +104,16 @@ struct wk_control {
 
     struct wk_read_back *read_backs; /* by slot */
     uint32_t n_read_backs;
+
+    /* Of recoveries. */
+    struct wk_list runs; /* those that this node runs */
+    bool surveys;        /* one of them is for the outlook */
+    bool stopped;
+    uint64_t outlook_due_ms, last_ballot;
+    struct {
+        uint64_t ballot, until_ms;
+        uint64_t era; /* of the controller's state then */
+    } claim;          /* of the run whose steps this node takes */
 
     /* As a controller. */
     struct wk_members state; /* what the group's log makes */

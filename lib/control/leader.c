@@ -3,6 +3,7 @@
 #include "control/internal.h"
 #include "base/mem.h"
 #include "cluster/standing.h"
+#include "control/survivor.h"
 
 /* By then a leader without a majority has stepped down, and its last report has expired. */
 #define JUST_LEFT_MS (3 * (uint64_t)WK_CONTROL_SILENT_MS)
@@ -169,6 +170,8 @@ int wk_control_permit(struct wk_control *k, wkim_slice command, struct wkim_erro
 
     if (!wk_control_m(k))
         return WKIM_OK;
+    if (wk_survivor_is_claimed(k))
+        return wk_fail(err, WKIM_EBUSY, "a recovery is under way");
     int rc = leader_view(k, &v);
     if (rc == WKIM_OK) {
         v.v.changing += k->planning; /* a plan in the log is applied before this command */
@@ -179,6 +182,36 @@ int wk_control_permit(struct wk_control *k, wkim_slice command, struct wkim_erro
     }
     leader_view_fini(&v);
     return rc;
+}
+
+/* Links and routes stand in for the pulses, which only the leader gets. */
+bool wk_control_may_discard(struct wk_control *k, const struct wk_members *m, uint16_t node)
+{
+    const struct wk_members_command c = { .op = WK_MEMBERS_REMOVE, .force = true, .node = node };
+    struct view v = { .nodes = wk_calloc(m->n_nodes, sizeof(*v.nodes)),
+                      .slots = wk_calloc(m->n_slots, sizeof(*v.slots)) };
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_members after = { 0 };
+    bool may = v.nodes && v.slots && wk_members_copy(&after, m) == WKIM_OK;
+
+    v.v = (struct wk_plan_view){ .nodes = v.nodes, .slots = v.slots };
+    for (uint32_t i = 0; may && i < m->n_nodes; i++)
+        v.nodes[i].answers =
+            m->nodes[i].id == k->own.id || wk_cluster_member_link(k->cluster, m->nodes[i].id);
+    for (uint32_t i = 0; may && i <= m->n_slots; i++) {
+        const uint16_t leader = wk_cluster_leader(k->cluster, i < m->n_slots ? i : WK_SLOT_CONTROL);
+
+        may = leader == k->own.id || wk_cluster_member_link(k->cluster, leader);
+        if (i < m->n_slots)
+            v.slots[i].leads = !wk_standing_lacks_whole(k->cluster, i);
+    }
+    wk_members_command(&b, &c);
+    may = may && !b.oom && wk_members_permit(m, &v.v, wk_buf_slice(&b), NULL) == WKIM_OK &&
+          wk_members_apply(&after, wk_buf_slice(&b), NULL) == WKIM_OK;
+    wk_members_fini(&after);
+    wk_buf_fini(&b);
+    leader_view_fini(&v);
+    return may;
 }
 
 void wk_control_lead_beat(struct wk_control *k)

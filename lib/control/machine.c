@@ -1,5 +1,6 @@
 /* The controller's group: commands of its log change the document.  @home */
 #include "control/internal.h"
+#include "control/survivor.h"
 
 /* A controller's own state, stored with what is applied.  Others get copies (document.c). */
 static int machine_read(struct wk_control *k)
@@ -75,6 +76,8 @@ static enum wk_call_result machine_node_handle(void *user, struct wk_slot *slot,
         return wk_control_pulsed(user, c);
     if (c->op == WK_CONTROL_ASK || c->op == WK_CONTROL_CHANGE)
         return wk_control_asked(user, c);
+    if (c->op == WK_CONTROL_RECOVER)
+        return wk_survivor_handle(user, c);
     c->code = WKIM_EUNSUPPORTED;
     return WK_CALL_DONE;
 }

@@ -1,5 +1,6 @@
 /* Who may have a link to this node, and what counts of what it says. */
 #include "control/internal.h"
+#include "cluster/force.h"
 #include "members/repaired.h"
 
 static enum wk_standing meet_standing(const struct wk_members *m, const struct wk_members_claim *c)
@@ -26,6 +27,25 @@ void wk_control_meet_again(struct wk_control *k)
         if (k->met[i].id)
             wk_cluster_set_standing(k->cluster, i, meet_standing(m, &k->met[i]));
     pthread_mutex_unlock(&k->lock);
+    for (uint32_t i = 0; k->belongs && i < m->n_nodes; i++) {
+        const struct wk_members_node *n = &m->nodes[i];
+
+        if (!wk_members_is_lost(n))
+            continue;
+        /* No merge waits for it.  If its old data is back, it hears why at its next dial. */
+        wk_cluster_set_standing(k->cluster, n->id, WK_STANDING_REMOVED);
+        if (!wk_control_has_new_data(k, n))
+            wk_cluster_end_link(k->cluster, n->id);
+    }
+}
+
+bool wk_control_gave_up(struct wk_control *k, const struct wk_members_claim *c)
+{
+    pthread_mutex_lock(&k->lock);
+    const bool gave_up = k->belongs && wk_members_gave_up(&k->newest->m, c);
+
+    pthread_mutex_unlock(&k->lock);
+    return gave_up;
 }
 
 /* Restored data is older than what the node has told before. */
@@ -103,5 +123,6 @@ void wk_control_self(struct wk_control *k, struct wk_members_claim *out)
 {
     pthread_mutex_lock(&k->lock);
     *out = k->own;
+    out->generation = (uint32_t)(wk_control_member(k) >> 16);
     pthread_mutex_unlock(&k->lock);
 }

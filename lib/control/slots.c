@@ -2,8 +2,10 @@
  * leader of a slot moves its members towards it, one step at a time (members/step.h).  @shard */
 #include "control/internal.h"
 #include "base/cores.h"
+#include "cluster/force.h"
 #include "cluster/quiet.h"
 #include "cluster/standing.h"
+#include "control/survivor.h"
 #include "members/step.h"
 
 #define SLOTS_LOOK_MS 1000u
@@ -133,7 +135,14 @@ static bool slots_look_at(struct wk_control_shard *p, uint32_t slot, _Atomic uin
     /* It voted as a founder and has joined as another member, to which its group speaks now. */
     if (slot == WK_SLOT_CONTROL && wk_slot_member(s) != p->doc->member)
         return !wk_slot_drop(s);
-    return slots_step(p, s, slot, ms, told);
+    /* The document, which is on disk, is all that a recovery has kept of that group. */
+    if (slot == WK_SLOT_CONTROL && wk_slot_precedes_era(s, wk_era(p->doc->m.version))) {
+        atomic_store_explicit(told, 0, memory_order_relaxed);
+        return !wk_slot_drop(s);
+    }
+    const bool marks = slot != WK_SLOT_CONTROL && wk_slot_term(s) && wk_survivor_mark(p, s);
+
+    return slots_step(p, s, slot, ms, told) || marks;
 }
 
 /* Nothing has happened to the replica since a look found it as the document wants it. */

@@ -3,6 +3,7 @@
 #include "store/txn.h"
 
 #define KEY WK_LIT("s")
+#define SKIP_PER_SERIAL 1000
 
 int im_restored_get(struct wk_store *store, uint32_t slot, struct im_restore_state *out)
 {
@@ -87,6 +88,26 @@ int im_restored_admit(struct im_slot *is, uint16_t op)
     if (rc != WKIM_OK || is->restored.state.phase == IM_RESTORE_OPEN)
         return rc;
     return im_op_bits(op) & IM_IN_RESTORE ? WKIM_OK : WKIM_EAGAIN;
+}
+
+/* Only the mark of an earlier recovery can be among those entries, and it skips less.  So the
+ * serial grows with the skip, and this mark comes out on top. */
+int im_restored_mark(struct wk_slot *slot, uint64_t epoch, uint64_t skip, struct wk_buf *out)
+{
+    const struct im_slot *is = im_slot_of(slot);
+    struct im_restore_state s;
+
+    if (is && is->restored.loaded && !skip && is->restored.state.epoch >= epoch)
+        return WKIM_OK;
+    const int rc = im_restored_get(wk_slot_store(slot), wk_slot_id(slot), &s);
+
+    if (rc != WKIM_OK || s.phase != IM_RESTORE_OPEN || (!skip && s.epoch >= epoch))
+        return rc;
+    s.serial += 1 + skip / SKIP_PER_SERIAL;
+    s.epoch = epoch > s.epoch ? epoch : s.epoch;
+    s.skip = skip < IM_SKIP_MAX - s.skip ? s.skip + skip : IM_SKIP_MAX;
+    im_restore_state_encode(out, &s);
+    return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 /* ---- the node -------------------------------------------------------------------------------- */

@@ -53,6 +53,11 @@ void im_restored_save(struct im_slot *is, struct wk_txn *txn, const struct im_re
 /* WKIM_EAGAIN if the slot is closed to this operation. */
 int im_restored_admit(struct im_slot *is, uint16_t op);
 
+/* Appends the request of RESTORE_SET that marks the slot after a recovery: it gets this content
+ * epoch, and its channels skip so many more numbers.  Appends nothing if that would change nothing,
+ * or if the slot is closed.  With a skip, the slot may have entries left to apply. */
+int im_restored_mark(struct wk_slot *slot, uint64_t epoch, uint64_t skip, struct wk_buf *out);
+
 /* Any thread. */
 int im_restored_get(struct wk_store *store, uint32_t slot, struct im_restore_state *out);
 void im_restored_put(struct wk_txn *txn, uint32_t slot, const struct im_restore_state *s);

@@ -349,7 +349,7 @@ static void conn_tell_outdated(const struct wk_link_conn *c)
         return;
     wk_peer_theirs(c->peer, &h);
     if (h.token || c->dials)
-        l->events->outdated(l->user, h.node);
+        l->events->outdated(l->user, &h);
 }
 
 static void conn_tell_claimed(const struct wk_link_conn *c)

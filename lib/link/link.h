@@ -21,7 +21,7 @@ struct wk_link_events {
      * NULL: those that wk_links_peer has named. */
     int (*meet)(void *user, const struct wk_peer_hello *hello, bool proved, struct wkim_error *why);
     /* A proved node says that this one's data is an old copy.  Any shard; may be NULL */
-    void (*outdated)(void *user, uint16_t by);
+    void (*outdated)(void *user, const struct wk_peer_hello *by);
     /* wk_link_status.foreign of a node is set, again or anew, by this unproved hello.  Without one
      * it is so no more.  May be NULL */
     void (*foreign)(void *user, uint16_t node, const struct wk_peer_hello *hello);

@@ -406,6 +406,9 @@ static bool node_meets(struct wk_link_node *n, const struct wk_link_conn *c,
 
     if (!h->token && !node_at_home(n, c))
         node_refuse_source(n, c);
+    else if (node_is_another(n, h) && l->events->meet &&
+             l->events->meet(l->user, h, false, &why) == WKIM_ECORRUPT)
+        wk_peer_refuse_outdated(c->peer, why.text); /* or it would go on serving its old data */
     else if (node_is_another(n, h))
         node_refuse_twin(n, c);
     else if (l->events->meet && (rc = l->events->meet(l->user, h, proved, &why)) == WKIM_ECORRUPT)

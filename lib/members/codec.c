@@ -2,6 +2,7 @@
  * again, so that an older node may hold and pass on what a newer one wrote. */
 #include "members/internal.h"
 #include "base/mem.h"
+#include "raft/survivor.h"
 
 #define CODEC_VERSION 1
 #define CODEC_NODES_MAX (WK_NODE_ID_MAX + 1u)
@@ -15,7 +16,8 @@ enum {
     DOCUMENT_SLOTS = 6, /* how many */
     DOCUMENT_SINCE = 7, /* what follows changed after it */
     DOCUMENT_NODE = 8,
-    DOCUMENT_SLOT = 9 /* the controller's, too */
+    DOCUMENT_SLOT = 9, /* the controller's, too */
+    DOCUMENT_EPOCH = 10
 };
 enum { SLOT_PLACED = 1, SLOT_LED = 2 };
 
@@ -247,6 +249,7 @@ void wk_members_encode(const struct wk_members *m, uint64_t since, struct wk_buf
     wk_tlv_put_number(out, DOCUMENT_REPLICAS, m->replicas);
     wk_tlv_put_number(out, DOCUMENT_SLOTS, m->n_slots);
     wk_tlv_put_number(out, DOCUMENT_SINCE, since);
+    wk_tlv_put_number(out, DOCUMENT_EPOCH, m->epoch);
     codec_more_put(out, m->more);
     for (uint32_t i = 0; i < m->n_nodes; i++) {
         if (since && m->nodes[i].changed <= since)
@@ -273,7 +276,7 @@ static int codec_head(struct wk_members *m, struct wk_cursor c, uint64_t *since)
     struct wk_tlv f;
 
     memset(m->cluster, 0, sizeof(m->cluster));
-    m->version = m->origin = 0;
+    m->version = m->origin = m->epoch = 0;
     m->level = m->n_slots = m->replicas = 0;
     while (wk_tlv_next(&c, &f)) {
         switch (f.tag) {
@@ -284,6 +287,7 @@ static int codec_head(struct wk_members *m, struct wk_cursor c, uint64_t *since)
             break;
         case DOCUMENT_VERSION: m->version = wk_tlv_number(&c, &f, UINT64_MAX); break;
         case DOCUMENT_ORIGIN: m->origin = wk_tlv_number(&c, &f, UINT64_MAX); break;
+        case DOCUMENT_EPOCH: m->epoch = wk_tlv_number(&c, &f, INT64_MAX); break;
         case DOCUMENT_LEVEL: m->level = (uint32_t)wk_tlv_number(&c, &f, UINT32_MAX); break;
         case DOCUMENT_REPLICAS:
             m->replicas = (uint8_t)wk_tlv_number(&c, &f, WK_MEMBERS_REPLICAS_MAX);
@@ -344,6 +348,15 @@ static int codec_records(struct wk_members *m, struct wk_cursor c)
     return rc;
 }
 
+/* A recovery has changed every record that still counts, so all of them follow. */
+static void codec_forget_records(struct wk_members *m)
+{
+    while (m->n_nodes > 0)
+        wk_members_node_fini(&m->nodes[--m->n_nodes]);
+    for (uint32_t i = 0; i < m->n_slots; i++)
+        m->slots[i].place = (struct wk_members_place){ 0 };
+}
+
 int wk_members_decode(struct wk_members *out, const struct wk_members *base, wkim_slice in,
                       struct wkim_error *err)
 {
@@ -377,6 +390,8 @@ int wk_members_decode(struct wk_members *out, const struct wk_members *base, wki
         m.n_slots = m.slots ? told : 0;
         rc = m.slots ? WKIM_OK : WKIM_ENOMEM;
     }
+    if (rc == WKIM_OK && wk_era(m.version) > wk_era(version))
+        codec_forget_records(&m);
     if (rc == WKIM_OK)
         rc = codec_records(&m, c);
     if (rc == WKIM_OK) {

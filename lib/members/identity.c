@@ -1,5 +1,6 @@
 /* Node ids are typed by people, data is copied, restored and lost: who may speak under an id? */
 #include "members/internal.h"
+#include "members/recovery.h"
 #include "members/repaired.h"
 
 static bool identity_same(const uint8_t *a, const uint8_t *b)
@@ -66,6 +67,13 @@ enum wk_members_verdict wk_members_identify(const struct wk_members *m,
                 "cluster.seed; to move it here, begin with empty data",
                 c->id);
         return WK_MEMBERS_FOREIGN;
+    }
+    if (wk_members_gave_up(m, c)) {
+        wk_fail(err, WKIM_EDENIED,
+                "`wkim-server recover` has given up this data of node %u: keep it, and let the "
+                "node begin with an empty data directory",
+                c->id);
+        return WK_MEMBERS_ROLLED_BACK;
     }
     if (known->answers && (!identity_same(last->uuid, c->uuid) || last->boot != c->boot)) {
         wk_fail(err, WKIM_EEXIST,

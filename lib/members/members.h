@@ -80,8 +80,9 @@ struct wk_members_slot {
 
 struct wk_members {
     uint8_t cluster[WK_MEMBERS_UUID_BYTES]; /* zeros: not founded */
-    uint64_t version; /* grows by one with each command that changes something */
+    uint64_t version; /* grows by one with each change; a recovery begins a new era (wk_era) */
     uint64_t origin;  /* wk_found_origin() of the list that it was founded from */
+    uint64_t epoch;   /* the content epoch that the last recovery gave all slots; 0: none */
     uint32_t level;   /* feature level: nothing above it is written by anybody */
     uint8_t replicas; /* of a slot, as far as there are nodes; odd */
     uint32_t n_nodes, n_slots;
@@ -192,7 +193,7 @@ struct wk_members_claim {
     uint64_t boot;                          /* grows with each start; as a rule its Unix time, ms */
     uint64_t earlier[WK_MEMBERS_EARLIER_BOOTS]; /* boots in its data, newest first; then 0 */
     uint64_t log_position; /* what is durable of its log; grows while the data lives */
-    uint32_t level, release; /* as in its hello */
+    uint32_t level, release, generation; /* as in its hello */
 };
 struct wk_members_known {         /* what the asked node has heard under that id before */
     bool answers;                 /* on another connection, within the last 3 s */
@@ -203,7 +204,7 @@ enum wk_members_verdict {
     WK_MEMBERS_NEW,         /* may join */
     WK_MEMBERS_REPLACES,    /* may join: the id has new data, the old one counts as removed */
     WK_MEMBERS_TWICE,       /* another node answers under the id: refuse */
-    WK_MEMBERS_ROLLED_BACK, /* its data is older than what it has told: it has to begin anew */
+    WK_MEMBERS_ROLLED_BACK, /* its data is older than it has told, or than a recovery: refuse */
     WK_MEMBERS_GONE,        /* was removed: refuse */
     WK_MEMBERS_RENAMED,     /* its data belongs to another node id: refuse */
     WK_MEMBERS_FOREIGN,     /* of another cluster: refuse */

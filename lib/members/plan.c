@@ -1,6 +1,7 @@
 #include "members/plan.h"
 #include "base/mem.h"
 #include "members/planner.h"
+#include "members/recovery.h"
 
 static uint16_t plan_index(const struct wk_members *m, uint16_t id)
 {
@@ -43,6 +44,16 @@ static bool plan_lacks_majority(const struct wk_planner *p, const struct wk_plan
     return lost > wk_members_voters(s->n) / 2;
 }
 
+/* A recovered group has one voter, which takes no second one without a third.  So it may wait for a
+ * lost node although the one that it names as arriving is there. */
+static bool plan_names_lost_node(const struct wk_planner *p, const struct wk_planner_slot *s)
+{
+    for (uint32_t i = 0; i < s->n; i++)
+        if (wk_members_is_lost(&p->m->nodes[s->wanted[i]]))
+            return true;
+    return false;
+}
+
 static void plan_slot(struct wk_planner *p, const struct wk_members_slot *s,
                       const struct wk_plan_slot *v, struct wk_planner_slot *to)
 {
@@ -60,7 +71,9 @@ static void plan_slot(struct wk_planner *p, const struct wk_members_slot *s,
     const bool hopeless = arriving != WK_PLANNER_NONE
                               ? p->nodes[arriving].goes || p->nodes[arriving].lost
                               : v->leads && plan_lacks_majority(p, to);
-    to->fixed = !to->fresh && !hopeless && (v->busy || !v->leads);
+    const bool recovers = v->leads && plan_names_lost_node(p, to);
+
+    to->fixed = !to->fresh && !hopeless && !recovers && (v->busy || !v->leads);
     if (v->busy && arriving != WK_PLANNER_NONE)
         p->nodes[arriving].arriving++;
 }

@@ -10,6 +10,7 @@
 #include "node/level.h"
 #include "node/links.h"
 #include "node/proceed.h"
+#include "node/recovery_advice.h"
 #include "node/relay.h"
 #include "node/refusals.h"
 #include "node/replication.h"
@@ -256,6 +257,8 @@ static void cluster_waits(wkim_node *n, const struct wk_members *m, struct wk_bu
     wk_buf_u8(out, '[');
     if (n->control && !out->oom) {
         cluster_control(n, out);
+        if (!out->oom)
+            wk_node_recovery_wait(n, cluster_comma(out), out);
         cluster_pending(n, m, out);
         cluster_listed(n, m, out);
         cluster_unreachable(n, m, out);

@@ -1,6 +1,7 @@
 /* The first seconds of a member, in which missing peers and leaders prove nothing. */
 #include "node/contact.h"
 
+#include "control/control.h"
 #include "link/link.h"
 #include "node/node.h"
 
@@ -26,8 +27,11 @@ bool wk_node_awaits_election(void *node, const struct wk_members_place *place)
     const uint32_t voters = wk_members_voters(place->n_wanted);
     uint32_t possible = 0;
 
+    /* An empty node under a voter's id has no vote. */
+    if (n->control && wk_control_wait(n->control).kind != WK_CONTROL_WAITS_NOT)
+        return false;
     for (const uint16_t *id = place->wanted; id < place->wanted + voters; id++)
-        possible += *id == n->set.node_id || wk_cluster_linked(n->cluster, *id) ||
+        possible += *id == n->set.node_id || wk_cluster_member_link(n->cluster, *id) ||
                     wk_node_is_untried(n, *id);
     return wk_node_has_just_started(n) && 2 * possible > voters;
 }

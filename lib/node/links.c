@@ -7,6 +7,8 @@
 #include "cluster/standing.h"
 #include "config/compat.h"
 #include "control/control.h"
+#include "control/recovery.h"
+#include "im/restored.h"
 #include "members/repaired.h"
 #include "link/link.h"
 #include "node/clock.h"
@@ -129,14 +131,25 @@ static int links_frame(void *user, uint16_t node, struct wk_blob *frame)
     return wk_cluster_receive(n->cluster, node, frame);
 }
 
+static struct wk_members_claim links_claim(const struct wk_peer_hello *h)
+{
+    struct wk_members_claim claim = {
+        .id = h->node, .boot = h->boot, .log_position = h->log_position, .level = h->level,
+        .release = h->release, .generation = h->generation
+    };
+
+    _Static_assert(sizeof(claim.earlier) == sizeof(h->earlier), "a hello carries a claim");
+    memcpy(claim.earlier, h->earlier, sizeof(claim.earlier));
+    memcpy(claim.uuid, h->uuid, sizeof(claim.uuid));
+    memcpy(claim.cluster, h->cluster, sizeof(claim.cluster));
+    return claim;
+}
+
 static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
                       struct wkim_error *why)
 {
     const struct wkim_node *n = user;
-    struct wk_members_claim claim = {
-        .id = h->node, .boot = h->boot, .log_position = h->log_position, .level = h->level,
-        .release = h->release
-    };
+    const struct wk_members_claim claim = links_claim(h);
 
     if (n->lacks_id)
         return wk_fail(why, WKIM_EAGAIN, "the node has no id yet");
@@ -147,10 +160,6 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
     if (wk_cluster_is_outdated(n->cluster))
         return wk_fail(why, WKIM_EDENIED, "on node %u " WK_CLUSTER_OUTDATED,
                        (unsigned)n->set.node_id);
-    _Static_assert(sizeof(claim.earlier) == sizeof(h->earlier), "a hello carries a claim");
-    memcpy(claim.earlier, h->earlier, sizeof(claim.earlier));
-    memcpy(claim.uuid, h->uuid, sizeof(claim.uuid));
-    memcpy(claim.cluster, h->cluster, sizeof(claim.cluster));
     const enum wk_members_verdict v = wk_control_meet(n->control, &claim, proved, why);
     if (v != WK_MEMBERS_KNOWN && v != WK_MEMBERS_NEW && v != WK_MEMBERS_REPLACES)
         return v == WK_MEMBERS_ROLLED_BACK ? WKIM_ECORRUPT : WKIM_EDENIED;
@@ -161,14 +170,16 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
     return WKIM_OK;
 }
 
-/* One node that knows is enough: with the others this one could elect a leader who lacks data. */
-static void links_outdated(void *user, uint16_t by)
+/* One node that knows is enough: with the others this one could elect a leader who lacks data.
+ * But a directory that a recovery has given up must not stop the recovered cluster. */
+static void links_outdated(void *user, const struct wk_peer_hello *by)
 {
     const struct wkim_node *n = user;
+    const struct wk_members_claim claim = links_claim(by);
 
-    if (wk_cluster_outdate(n->cluster))
+    if (!wk_control_gave_up(n->control, &claim) && wk_cluster_outdate(n->cluster))
         wk_log(&n->log, WK_LOG_ERROR, "node", "data_outdated",
-               "by=%u text=\"" WK_CLUSTER_OUTDATED "\"", by);
+               "by=%u text=\"" WK_CLUSTER_OUTDATED "\"", by->node);
 }
 
 bool wk_node_has_new_data(const struct wkim_node *n, const struct wk_members_node *member)
@@ -397,7 +408,9 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
         .changed = links_changed,
         .awaits_election = wk_node_awaits_election,
         .addresses = links_listed_addresses,
-        .user = n
+        .user = n,
+        .mark = im_restored_mark,
+        .mark_op = IM_RESTORE_SET
     };
 
     wk_node_links_self(n, &o.self);

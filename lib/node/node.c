@@ -2,7 +2,7 @@
 #include "node/node.h"
 #include "node/replication.h"
 #include "cluster/verify.h"
-#include "node/recover.h"
+#include "node/merge.h"
 #include "im/restored.h"
 #include "node/cluster.h"
 #include <errno.h>
@@ -460,7 +460,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
     if (rc == WKIM_OK && !n->world &&
         wk_verify_new(n->cluster, node_number(n->cfg, "storage.verifyInterval"),
                       node_number(n->cfg, "storage.verifyRate"),
-                      &(struct wk_verify_hooks){ n, wk_recover_settle, wk_recover_put_back }) !=
+                      &(struct wk_verify_hooks){ n, wk_merge_settle, wk_merge_put_back }) !=
             WKIM_OK)
         rc = wk_fail(err, WKIM_ENOMEM, "verification: out of memory");
     return rc;

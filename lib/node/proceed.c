@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "control/control.h"
+#include "control/recovery.h"
 #include "node/refusals.h"
 #include "node/reply.h"
 #include "node/second_cluster.h"
@@ -20,6 +20,18 @@ static void proceed_name_nodes(const struct wk_note *note, char *out, size_t cap
 
     for (uint32_t i = 0; i < note->n_nodes && used < cap; i++)
         used += (size_t)snprintf(out + used, cap - used, "%s %u", i ? "," : "", note->nodes[i]);
+}
+
+/* A slot of one or two replicas has a single voter. */
+static const char *proceed_warn_of_single_voter(const wkim_node *n)
+{
+    uint32_t nodes = 1;
+
+    for (uint16_t id = 1; id < WK_NODES_MAX; id++)
+        nodes += wk_cluster_linked(n->cluster, id);
+    return nodes >= 3 ? ""
+                      : " Until the cluster has three nodes, a single node acknowledges all "
+                        "writes, and they can be lost with its disk.";
 }
 
 static void proceed_describe_empty(const wkim_node *n, const struct wk_control_wait *wait,
@@ -39,22 +51,24 @@ static void proceed_describe_empty(const wkim_node *n, const struct wk_control_w
         (void)snprintf(out->text, sizeof(out->text),
                        "This node will create a new, empty cluster, and the empty nodes that reach "
                        "it will join. That gives up all data on %s and on any disk that is not "
-                       "mounted: those nodes can join only with an empty data directory.",
-                       nodes);
+                       "mounted: those nodes can join only with an empty data directory.%s",
+                       nodes, proceed_warn_of_single_voter(n));
     } else if (wait->kind == WK_CONTROL_WAITS_FOR_OLD_DATA) {
         out->action = REPLACE;
-        (void)snprintf(out->text, sizeof(out->text),
-                       "This node will join with no data, and its old data directory will be "
-                       "refused for good. Messages that only that directory has are lost. Slots "
-                       "that need it for their majority stay down until you recover from a "
-                       "survivor or a backup. The cluster waits for %s.",
-                       nodes);
+        (void)snprintf(
+            out->text, sizeof(out->text),
+            "This node will join with no data, and its old data directory will be "
+            "refused for good. Messages that only that directory has are lost. Slots "
+            "that need it for their majority stay down until you run "
+            "`wkim-server recover` on a survivor, or restore a backup. The cluster waits for %s.",
+            nodes);
     } else {
-        (void)snprintf(out->text, sizeof(out->text),
-                       "the cluster has no majority, so it cannot admit this node: start %s with "
-                       "their data. If that is lost for good, recover from a survivor or a backup. "
-                       "See docs/operations/recovery.md#a-node-is-empty",
-                       nodes);
+        (void)snprintf(
+            out->text, sizeof(out->text),
+            "the cluster has no majority, so it cannot admit this node: start %s with "
+            "their data. If that is lost for good, run `wkim-server recover` on a survivor. "
+            "See docs/operations/recovery.md#a-node-is-empty",
+            nodes);
     }
 }
 
@@ -73,8 +87,8 @@ static void proceed_describe_second(wkim_node *n, struct wk_proceeding *out)
     (void)snprintf(out->text, sizeof(out->text),
                    "This node's cluster will serve again. That gives up the data on %s, which "
                    "belongs to another cluster. Stop that cluster first, so that no user reaches "
-                   "it. Its nodes can join only with an empty data directory.",
-                   nodes);
+                   "it. Its nodes can join only with an empty data directory.%s",
+                   nodes, proceed_warn_of_single_voter(n));
 }
 
 void wk_node_proceed(wkim_node *n, wkim_slice confirmed, struct wk_proceeding *out)
@@ -92,7 +106,7 @@ void wk_node_proceed(wkim_node *n, wkim_slice confirmed, struct wk_proceeding *o
         return;
     wk_log(&n->log, WK_LOG_WARN, "node", "proceeds", "action=%s text=\"%s\"", out->action,
            out->text);
-    wk_second_cluster_keep(n);
+    wk_second_cluster_keep(n, wait.kind == WK_CONTROL_WAITS_NOT);
     if (wait.kind == WK_CONTROL_WAITS_NOT)
         wk_control_discard_awaited(n->control);
     else

@@ -31,6 +31,7 @@ struct wk_second_cluster {
     pthread_mutex_t deciding;
     _Atomic uint16_t marked; /* the node in the mark; 0: there is none */
     _Atomic bool kept;       /* by the operator, since the start */
+    _Atomic bool chosen;     /* and that in view of the other cluster, not of silent nodes */
     _Atomic uint16_t older;  /* a node of an older cluster that has this one as a member */
     _Atomic bool unaware[WK_NODES_MAX]; /* it has another cluster, which does not know this node */
     _Atomic uint64_t claimed_ms[WK_NODES_MAX];
@@ -76,14 +77,14 @@ static uint16_t second_find_mark(const struct wkim_node *n, const struct wk_memb
 {
     const struct wk_second_cluster *s = n->second_cluster;
     const struct wk_members_node *marked = wk_members_node(m, s->marked);
-    const bool still_applies = marked ? wk_members_awaits(marked) : s->marked && !s->kept;
+    const bool still_applies = marked ? wk_members_awaits(marked) : s->marked && !s->chosen;
 
     if (still_applies)
         return s->marked;
     for (const struct wk_members_node *x = m->nodes; x < m->nodes + m->n_nodes; x++)
         if (wk_members_awaits(x) && wk_node_is_foreign(n, m, x->id))
             return x->id;
-    return m->n_nodes == 1 && s->older && !s->kept && !second_is_restored(n) ? s->older : 0;
+    return m->n_nodes == 1 && s->older && !s->chosen && !second_is_restored(n) ? s->older : 0;
 }
 
 static bool second_has_rival(const struct wkim_node *n, const struct wk_members *m)
@@ -299,8 +300,9 @@ struct wk_note wk_second_cluster_note(const struct wkim_node *n, const struct wk
     return note;
 }
 
-void wk_second_cluster_keep(struct wkim_node *n)
+void wk_second_cluster_keep(struct wkim_node *n, bool has_met)
 {
+    n->second_cluster->chosen |= has_met;
     n->second_cluster->kept = true;
     second_ask(n);
 }

@@ -21,6 +21,7 @@ struct wk_note wk_second_cluster_note(const struct wkim_node *n, const struct wk
 /* That note as an element of `waits`. */
 void wk_second_cluster_json(struct wk_buf *out, const struct wkim_node *n,
                             const struct wk_members *m, const struct wk_note *note);
-/* The operator has chosen this node's cluster. */
-void wk_second_cluster_keep(struct wkim_node *n);
+/* The operator has chosen this node's cluster.  Unless it `has_met` the other one, that was a
+ * choice against silent nodes, and a node that stays alone still gives way to its old cluster. */
+void wk_second_cluster_keep(struct wkim_node *n, bool has_met);
 #endif

@@ -17,7 +17,7 @@ TABLE = ROOT / "lib/remote/interface.def"
 LOCAL = [
     # Operators have routes for these, with grants and an audit log.
     "wkim_node_backup", "wkim_backup_stream_*", "wkim_reply_backup*", "wkim_node_cluster_change", "wkim_node_slot_skip",
-    "wkim_node_report", "wkim_node_scrub", "wkim_node_verify", "wkim_search", "wkim_channel_tags",
+    "wkim_node_recover", "wkim_node_report", "wkim_node_scrub", "wkim_node_verify", "wkim_search", "wkim_channel_tags",
     "wkim_*_plugin*",
     # Events and connections stay in the node's process.
     "wkim_session_*", "wkim_reply_log", "wkim_reply_offer", "wkim_reply_hook", "wkim_reply_presence",

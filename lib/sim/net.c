@@ -229,7 +229,14 @@ static void net_pair_dial(struct wk_timer *t)
 
     if (!net_pair_can(p) || p->link)
         return;
+    const struct wk_sim_net_options *o = &p->net->opt;
+
     if (p->ways[0].mute || p->ways[1].mute) {
+        net_pair_dial_soon(p);
+        return;
+    }
+    if (o->admits && !o->admits(o->user, p->ways[0].from->id, p->ways[1].from->id)) {
+        net_pair_tell_soon(p, NOTICE_US); /* the refusal may be for the sake of the last link */
         net_pair_dial_soon(p);
         return;
     }

@@ -11,6 +11,7 @@ struct wk_sim_net_options {
     unsigned count;
     struct wk_rng rng;
     /* Each may be NULL.  `from` hears of a link, or 0 for none; `to` cannot take a frame. */
+    bool (*admits)(void *user, uint16_t a, uint16_t b); /* a link; else they dial again later */
     void (*linked)(void *user, uint16_t from, uint16_t to, uint32_t link);
     void (*refused)(void *user, uint16_t from, uint16_t to, int code);
     void *user;

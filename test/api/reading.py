@@ -42,7 +42,7 @@ WRITES = """
 /channel/subscriber_remove_all /channel/whitelist_add /channel/whitelist_remove /channel/whitelist_remove_all /channel/whitelist_set
 /cluster/* /cluster/backup /cluster/backup/stream /cluster/backup/stream/close /cluster/backup/stream/read /cluster/backup/stream/renew
 /cluster/channels/:id/:type/migrate /cluster/channels/:id/:type/start /cluster/channels/:id/:type/stop /cluster/nodes/:id/leave
-/cluster/nodes/:id/remove /cluster/nodes/:id/stay /cluster/proceed /cluster/replicas /cluster/slots/:id/election
+/cluster/nodes/:id/remove /cluster/nodes/:id/stay /cluster/proceed /cluster/recover /cluster/replicas /cluster/slots/:id/election
 /cluster/slots/:id/leader /cluster/slots/:id/migrate /cluster/upgrade /cluster/verify /cluster/verify/merge /conn/kick /conn/remove
 /conversations/activate /conversations/clear /conversations/clearUnread /conversations/delete /conversations/read
 /conversations/setUnread /conversations/settings /feed/ack /file/upload /group/add /group/create /group/disband /group/invite

@@ -41,6 +41,7 @@ KEEPS_NOTHING = {
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it
     "/cluster/verify/merge",                        # a single node has nothing to merge
     "/cluster/verify",                              # only its progress: test/cluster/test_repair.py
+    "/cluster/recover",                             # refused by a node without a cluster
     "/cluster/proceed",                             # refused by a node that waits for nothing
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone

@@ -81,14 +81,10 @@ class Advice(three.Running, unittest.TestCase):
             node.launch()
         for node in older:
             self.assertNotIn("replace", self.says(node, 1, "on a node that does not report this"))
-        self.says(newest, 1, "recover from this one as the survivor")
-
-        newest.stop()
-        self.assertEqual(f.command(newest, "export", "--out", newest.root / "bundle").returncode, 0)
-        new = srv.Server(OPTIONS)
-        self.addCleanup(srv.Running.end, self, new)
-        self.assertEqual(f.command(new, "import", newest.root / "bundle").returncode, 0)
-        trimming.await_lengths(new.start(three.READY_S), 2)
+        self.assertIn("Empty no node yet", self.says(newest, 1, "run `wkim-server recover 1001 1002` on node 1003"))
+        self.assertIn("its data is outdated", f.command(older[0], "recover", "1002", "1003", "--yes").stdout)
+        self.assertEqual(f.command(newest, "recover", "1001", "1002", "--yes").returncode, 0)
+        trimming.await_lengths(newest, 2)
 
     def test_a_node_whose_log_contradicts_the_others_promises_no_repair(self) -> None:
         cluster = self.serve(OPTIONS).settle()

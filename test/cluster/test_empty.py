@@ -40,10 +40,12 @@ class Case(three.Running, unittest.TestCase):
 
         srv.eventually(check, 90)
 
-    def await_wait(self, node: srv.Server, words: str) -> None:
+    def await_wait(self, node: srv.Server, words: str, way_out: str = "proceed") -> None:
         """/readyz and `status` name the nodes and both ways out."""
-        srv.eventually(lambda: self.assertRegex(str(get(node, "/readyz").get("waits")), f"{words}.*wkim-server proceed"), 60)
-        self.assertRegex(command(node, "status").stdout, f"{words}.*wkim-server proceed")
+        srv.eventually(lambda: self.assertRegex(str(get(node, "/readyz").get("waits")), f"{words}.*wkim-server {way_out}"), 60)
+        said = command(node, "status").stdout
+        self.assertRegex(said, words)
+        self.assertRegex(said, f"wkim-server {way_out}")
 
     def await_problem(self, node: srv.Server, key: str) -> None:
         def check() -> None:
@@ -71,7 +73,7 @@ class Empty(Case):
             self.await_wait(node, "nodes 1001 of its last cluster.*mount its disk")
         srv.wait_for(lambda: "wkim-server proceed" in others[0].tail(200))
         first.launch()
-        self.await_wait(others[0], "waits for the nodes 1002, 1003.*Mount")
+        self.await_wait(others[0], "waits for the nodes 1002, 1003.*Mount", "recover 1002 1003")
         self.assertIn("has no majority", self.proceed(others[0], "yes\n").stderr)
         mount(others[0])
         self.assert_messages(others[1], 1)
@@ -85,7 +87,7 @@ class Empty(Case):
             holder.stop()
             unmount(holder)
             holder.launch()
-            self.await_wait(holder, "Mount this node's disk")
+            self.await_wait(holder, "Mount this node's disk", r"recover \d+ --lossy")
             self.await_problem(other, "node_empty")
             if not told:
                 self.assertIn("no majority", command(other, "leave", str(other.options["cluster"]["nodeId"])).stdout)

@@ -1,4 +1,4 @@
-"""Nodes are lost for good: a minority is discarded, a majority is left by export and import."""
+"""Nodes are lost for good: a minority is discarded, and the export of a survivor has all its data."""
 import base64
 import signal
 import subprocess
@@ -48,7 +48,7 @@ class Majority(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertTrue(all(applied(node) == applied(one) for one in others)), 30)
 
     def leave_behind(self, survivor):
-        """As docs/operations/recovery.md says; returns a node that has joined the new cluster."""
+        """Moves its data to a new cluster, and returns a node that has joined that."""
         if survivor.alive():
             srv.eventually(lambda: self.says(1, WAY_OUT, survivor, "status"), 30)
             self.assertEqual(survivor.stop(), 0)

@@ -35,5 +35,6 @@ run "$nodes" --seed "$first" --seeds $(($4 / 10 + 4)) --nodes 3 --gray 2
 run "$nodes" --seed "$first" --seeds $(($4 / 20 + 4)) --nodes 5 --moves 2 --gray 2
 run "$nodes" --seed "$first" --seeds $(($4 / 20 + 4)) --viewers 12 --clients 1 --length 25000
 run "$nodes" --seed "$first" --seeds $(($4 / 10 + 4)) --merge 2
+run "$nodes" --seed "$first" --seeds $(($4 / 5 + 4)) --recover 2
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -428,6 +428,10 @@ struct replicas_body {
 struct proceed_body {
     wkim_slice confirm;
 };
+struct recover_body {
+    struct wk_numbers nodes;
+    const json_t *confirm, *lossy;
+};
 struct migrate_body {
     uint64_t migrate_from, migrate_to;
 };
@@ -437,6 +441,8 @@ static const struct wk_field remove_fields[] = {F(remove_body, force, U64)};
 static const struct wk_field lead_fields[] = {F(lead_body, node_id, U64)};
 static const struct wk_field replicas_fields[] = {F(replicas_body, count, U64)};
 static const struct wk_field proceed_fields[] = {F(proceed_body, confirm, STR)};
+static const struct wk_field recover_fields[] = {
+    F(recover_body, nodes, U32S), F(recover_body, confirm, BOOL), F(recover_body, lossy, BOOL)};
 static const struct wk_field migrate_fields[] = {F(migrate_body, migrate_from, U64),
                                                  F(migrate_body, migrate_to, U64)};
 #undef F
@@ -444,6 +450,7 @@ WK_BODY(cluster_remove, "clusterRemoveReq", remove_fields);
 WK_BODY(cluster_lead, "clusterLeadReq", lead_fields);
 WK_BODY(cluster_replicas, "clusterReplicasReq", replicas_fields);
 WK_BODY(cluster_proceed, "clusterProceedReq", proceed_fields);
+WK_BODY(cluster_recover, "clusterRecoverReq", recover_fields);
 WK_BODY(cluster_migrate, "clusterMigrateReq", migrate_fields);
 
 void wk_api_cluster_remove(struct wk_req *r)
@@ -477,6 +484,41 @@ void wk_api_cluster_proceed(struct wk_req *r)
     else
         cluster_answer(r, json_pack("{s:i, s:s, s:s}", "status", 200, "action", p.action,
                                     "gives_up", p.text));
+}
+
+static void cluster_recovered(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (wkim_reply_code(reply) != WKIM_OK) {
+        wk_answer_error(c->req, wkim_reply_error(reply));
+        return;
+    }
+    const wkim_slice plan = wkim_reply_json(reply);
+
+    cluster_answer(c->req, json_loadb((const char *)plan.p, plan.n, 0, NULL));
+}
+
+void wk_api_cluster_recover(struct wk_req *r)
+{
+    struct recover_body b = {0};
+    uint32_t nodes[WK_MEMBERS_NODES_MAX];
+
+    if (wk_decode_object(r, &wk_body_cluster_recover, &b) != WKIM_OK)
+        return;
+    if (b.nodes.n > WK_MEMBERS_NODES_MAX) {
+        wk_answer_error(r, "nodes: no cluster has so many");
+        return;
+    }
+    for (size_t i = 0; i < b.nodes.n; i++)
+        nodes[i] = (uint32_t)b.nodes.u.u64[i];
+    const unsigned flags = (json_is_true(b.confirm) ? 0U : WKIM_RECOVER_DRY_RUN) |
+                           (json_is_true(b.lossy) ? WKIM_RECOVER_LOSSY : 0U);
+    const int rc = wkim_node_recover(wk_req_node(r), nodes, b.nodes.n, flags, wk_req_queue(r),
+                                     WKIM_TAG(&r->call));
+
+    if (rc == WKIM_EINVAL || rc == WKIM_EDENIED || rc == WKIM_EUNSUPPORTED)
+        wk_answer_error(r, wkim_last_error()->text);
+    else
+        wk_req_call(&r->call, cluster_recovered, rc);
 }
 
 void wk_api_cluster_lead(struct wk_req *r)

@@ -137,10 +137,12 @@ static void status_put_warnings(struct wk_jsonbuf *b, wkim_node *n)
         wk_jsonbuf_char(b, ']');
 }
 
-/* ,"waits":[...] of a node that is in no cluster or in a second one: for whom, and the ways out. */
+/* ,"waits":[...] of a node that is in no cluster, in a second one, or without a majority: for whom,
+ * and the ways out. */
 static void status_put_waits(struct wk_jsonbuf *b, wkim_node *n)
 {
-    static const char *const keys[] = { "founding_", "joining_", "replacement_", "second_cluster" };
+    static const char *const keys[] = { "founding_", "joining_", "replacement_", "recovery_",
+                                        "second_cluster" };
     json_t *waits = wk_node_waits(n);
     int rows = 0;
 

@@ -1,6 +1,6 @@
 /* Remembers deletions that found no message, so that a repair cannot undo them.
  *
- * Most replicas may have lost a message that one still has, or has set aside (node/recover.c).  Its
+ * Most replicas may have lost a message that one still has, or has set aside (node/merge.c).  Its
  * deletion then finds nothing and leaves no hole.  So in a cluster, each number, id or
  * client_msg_no that was named in vain gets a tombstone without a sequence number, whose message_id
  * is a hash of that name and whose digest is the time.

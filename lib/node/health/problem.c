@@ -32,13 +32,24 @@ bool wk_problem_is(const json_t *problem, const char *key)
     return strcmp(wk_doc_str(problem, "key"), key) == 0;
 }
 
+static json_t *problem_advice(const char *advice, const json_t *problem)
+{
+    const char *gap = strstr(advice, "{node}");
+
+    if (!gap)
+        return json_string(advice);
+    return json_sprintf("%.*s%lld%s", (int)(gap - advice), advice,
+                        (long long)wk_doc_int(problem, "node"), gap + strlen("{node}"));
+}
+
 static json_t *problem_append(json_t *list, const struct kind *kind, json_t *take)
 {
     wk_problem_set_severity(take, kind ? kind->severity : WK_SEVERITY_NOTICE);
     if (kind)
-        json_object_update_new(take,
-                               json_pack("{s:s, s:s, s:s}", "advice", kind->advice, "advice_zh",
-                                         kind->advice_zh, "manual", kind->manual));
+        json_object_update_new(take, json_pack("{s:o, s:o, s:s}", "advice",
+                                               problem_advice(kind->advice, take), "advice_zh",
+                                               problem_advice(kind->advice_zh, take), "manual",
+                                               kind->manual));
     return json_array_append_new(list, take) == 0 ? take : NULL;
 }
 

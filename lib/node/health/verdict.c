@@ -4,10 +4,13 @@
 #include <string.h>
 
 #include "base/doc.h"
+#include "control/recovery.h"
 #include "node/contact.h"
 #include "node/links.h"
 #include "node/node.h"
 #include "node/replication.h"
+
+#define SILENT_MS 4000 /* by then the controller counts a node without a link as silent */
 
 static void verdict_links(const struct wk_survey_faults *f, json_t *list)
 {
@@ -74,19 +77,54 @@ static bool verdict_misses_only_old_copies(const struct wk_status *s, const json
     return missing && old == missing;
 }
 
-/* An empty node replaces a missing one only while every slot is served without it. */
-static enum wk_problem_kind verdict_absence(const struct wk_status *s, const json_t *waits,
-                                            uint16_t node, const json_t *list)
+/* The others dial this node at the address in the metadata, and it dials them at theirs. */
+static bool verdict_has_moved_unseen(const wkim_node *own, const struct wk_status *s)
+{
+    const struct wk_status_node *self = wk_status_node(s, s->node);
+    struct wk_members_node now;
+
+    for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
+        if (n != self && n->linked)
+            return false;
+    wk_node_links_self(own, &now);
+    return self && *now.addresses && strcmp(now.addresses, self->member->addresses) != 0;
+}
+
+/* An empty node replaces a missing one under the same condition on which that can be discarded. */
+static enum wk_problem_kind verdict_absence_while_served(const wkim_node *own,
+                                                         const struct wk_status *s, uint16_t node)
+{
+    const uint64_t silent_from_ms = wk_cluster_link_lost_ms(own->cluster, node) + SILENT_MS;
+
+    if (!own->control || wk_status_linked(s, node) || wk_clock_wall_ms(own->clock) < silent_from_ms)
+        return WK_PROBLEM_NODE_OFFLINE;
+    return wk_control_may_discard(own->control, &s->members, node) ? WK_PROBLEM_NODE_GONE
+                                                                   : WK_PROBLEM_NODE_IRREPLACEABLE;
+}
+
+static enum wk_problem_kind verdict_absence(const wkim_node *own, const struct wk_status *s,
+                                            const json_t *waits, uint16_t node, const json_t *list)
 {
     bool knows_all_leaders = s->n_slots > 0;
 
+    if (verdict_has_moved_unseen(own, s))
+        return WK_PROBLEM_NODE_MOVED;
     for (uint32_t i = 0; i < s->n_slots; i++)
         knows_all_leaders &= s->slots[i].leader != 0;
     if (wk_problem_find(list, "slots_without_leader", 0))
         return WK_PROBLEM_NODE_NEEDED;
     if (!knows_all_leaders)
         return WK_PROBLEM_NODE_UNJUDGED;
-    return verdict_is_old_copy(waits, node) ? WK_PROBLEM_NODE_OUTDATED : WK_PROBLEM_NODE_OFFLINE;
+    return verdict_is_old_copy(waits, node) ? WK_PROBLEM_NODE_OUTDATED
+                                            : verdict_absence_while_served(own, s, node);
+}
+
+/* `proceed` leads to a serving cluster only if every group has a majority without the old data. */
+static enum wk_problem_kind verdict_emptiness(const wkim_node *own)
+{
+    return wk_control_outlook(own->control).verdict == WK_RECOVERY_NEEDLESS
+               ? WK_PROBLEM_NODE_REPLACEABLE
+               : WK_PROBLEM_NODE_EMPTY;
 }
 
 /* It answers for another cluster, which is a problem of its own. */
@@ -100,10 +138,9 @@ static void verdict_nodes(const wkim_node *own, const struct wk_status *s, const
 {
     for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
         const json_t *dial = wk_problem_find(waits, "node_unreachable", n->id);
-        const enum wk_problem_kind kind = verdict_absence(s, waits, n->id, list);
 
         if (n->linked && wk_node_has_new_data(own, n->member)) {
-            wk_problem_add(list, WK_PROBLEM_NODE_EMPTY, n->id, 0,
+            wk_problem_add(list, verdict_emptiness(own), n->id, 0,
                            "node %u has started without its data, and has not been replaced",
                            n->id);
             continue;
@@ -112,6 +149,8 @@ static void verdict_nodes(const wkim_node *own, const struct wk_status *s, const
             (n->id == s->node && wk_node_has_just_started(own)) || wk_node_is_untried(own, n->id) ||
             verdict_is_foreign(own, s, n->id) || verdict_is_link_end(faults, n->id))
             continue;
+        const enum wk_problem_kind kind = verdict_absence(own, s, waits, n->id, list);
+
         if (dial)
             wk_problem_add(list, kind, n->id, 0, "node %u does not answer at %s: %s", n->id,
                            wk_doc_str(dial, "address"), wk_doc_str(dial, "reason"));

@@ -1,5 +1,6 @@
 #include "clock.h"
 #include "merge.h"
+#include "recovery.h"
 #include <stdlib.h>
 
 #define DAY_MS 86400000LL
@@ -15,7 +16,8 @@ struct clock_fault {
 
 bool clock_goes_wrong(const struct world *w)
 {
-    return w->plan.seed % 4 == 2 && w->plan.merge != MERGE_ON; /* retention would delete its rows */
+    /* Retention would delete the rows of a merge, or of a recovery. */
+    return w->plan.seed % 4 == 2 && w->plan.merge != MERGE_ON && w->plan.recover != RECOVER_ON;
 }
 
 struct im_retention clock_retention(const struct world *w)

@@ -11,9 +11,11 @@
 #include "live.h"
 #include "merge.h"
 #include "planner.h"
+#include "recovery.h"
 #include "trial.h"
 
 #define U(x) ((unsigned long long)(x))
+#define RECOVERY_SEEDS 200 /* so many runs are sure to meet every kind of recovery */
 #define QUIET_SEEDS 100 /* so many runs are sure to have quiet groups */
 
 /* Of a plan by name, as they are given and printed. */
@@ -36,6 +38,7 @@ static const struct number {
     { "--gray", offsetof(struct plan, gray), GRAY_ON },
     { "--viewers", offsetof(struct plan, viewers), VIEWERS_MAX },
     { "--merge", offsetof(struct plan, merge), MERGE_ON },
+    { "--recover", offsetof(struct plan, recover), RECOVER_ON },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))
 
@@ -125,6 +128,23 @@ static bool run_seed(const struct options *o, uint64_t seed, struct tally *sum)
     return t.hash == again.hash;
 }
 
+/* False: the runs have missed a kind of recovery. */
+static bool tell_recoveries(const struct tally *c, uint64_t seeds)
+{
+    const char *missed = seeds >= RECOVERY_SEEDS ? recovery_missed(c) : NULL;
+    const uint64_t *at = c->interrupted;
+
+    printf("%llu recoveries gave up %llu writes; lossy replicas %llu, with --lossy %llu, two at "
+           "once %llu, returns %llu (%llu with a majority), interrupted by step %llu %llu %llu "
+           "%llu %llu\n",
+           U(c->recoveries), U(c->given_up), U(c->lossy), U(c->emptied), U(c->rivals),
+           U(c->returned), U(c->returned_together), U(at[0]), U(at[1]), U(at[2]), U(at[3]),
+           U(at[4]));
+    if (missed)
+        printf("FAILED: the runs lack %s\n", missed);
+    return !missed;
+}
+
 int main(int argc, char **argv)
 {
     struct options o = { .plan.seed = 1, .seeds = 1 };
@@ -152,6 +172,8 @@ int main(int argc, char **argv)
         printf("FAILED: hardly any fault met a quiet group\n");
         failed = 1;
     }
+    if (o.plan.recover == RECOVER_ON && !tell_recoveries(&c, n) && !failed)
+        failed = 1;
     if (o.plan.viewers)
         printf("viewers joined %llu times, got %llu messages and were expelled %llu times\n",
                U(c.joined), U(c.viewed), U(c.expelled));

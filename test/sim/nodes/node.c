@@ -1,11 +1,13 @@
 #include "node.h"
 #include "clock.h"
+#include "controller.h"
 #include "feed.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include "live.h"
 #include "places.h"
 #include "quiet.h"
+#include "recovery.h"
 #include "replicas.h"
 #include "rows.h"
 #include "verifier.h"
@@ -139,6 +141,30 @@ void node_renew(struct node *n)
     n->generation++;
 }
 
+void node_swap_disk(struct node *n)
+{
+    const struct wk_sim_host old = n->host;
+
+    world_trace(n->world, "n%u gets %s disk", n->id, n->spare.disk ? "its other" : "an empty");
+    n->host.disk = n->spare.disk;
+    n->host.fs = n->spare.fs;
+    n->host.store = n->spare.store;
+    n->spare.disk = old.disk;
+    n->spare.fs = old.fs;
+    n->spare.store = old.store;
+    if (!n->host.disk)
+        node_new_disk(n);
+    memset(n->hash, 0, sizeof(n->hash));
+    wk_sim_store_crash(n->host.store); /* which sums up its rows */
+}
+
+void node_drop_spare_disk(struct node *n)
+{
+    wk_sim_host_fini(&(struct wk_sim_host){ .disk = n->spare.disk, .store = n->spare.store });
+    n->spare.disk = NULL;
+    n->spare.store = NULL;
+}
+
 struct node *node_new(struct world *w, uint16_t id)
 {
     struct node *n = wk_sim_must(calloc(1, sizeof(*n)));
@@ -198,7 +224,7 @@ static int make_im(struct node *n)
 /* Who was away for longer is seeded anew. */
 static void shorten_log(struct node *n, struct wk_cluster_options *o)
 {
-    if (n->world->plan.moves == 1) {
+    if (n->world->plan.moves == 1 && n->world->plan.recover != RECOVER_ON) {
         o->log_bytes_max = UINT64_MAX;
         return;
     }
@@ -245,8 +271,10 @@ static int make_cluster(struct node *n)
     n->control = o.machine;
     if (places_move(n->world))
         o.control = &n->control;
-    const int rc = wk_cluster_new(&n->host.cluster, &o, &err);
+    int rc = p->recover == RECOVER_ON ? controller_new(n, &o) : WKIM_OK;
 
+    if (rc == WKIM_OK)
+        rc = wk_cluster_new(&n->host.cluster, &o, &err);
     if (rc != WKIM_OK)
         world_trace(n->world, "n%u does not start: %s", n->id, err.text);
     return rc;
@@ -276,9 +304,12 @@ static void tear_down(struct node *n, enum node_end how)
     drain(n);
     if (how == NODE_STOPS)
         (void)wk_store_flush(wk_sim_store_of(n->host.store), NULL);
+    wk_control_stop(n->controller);
     wk_cluster_free(n->host.cluster);
     n->host.cluster = NULL;
     drain(n);
+    wk_control_free(n->controller);
+    n->controller = NULL;
     im_free(n->im);
     n->im = NULL;
     wk_readers_free(n->host.readers);
@@ -321,6 +352,8 @@ void node_start(struct node *n)
     n->takes_calls = true;
     wk_sim_host_run(&n->host);
     wk_cluster_start(n->host.cluster);
+    if (n->controller && wk_control_start(n->controller, n->host.cluster, NULL) != WKIM_OK)
+        abort();
     places_start(n);
     live_node_starts(n);
     wk_sim_net_up(n->world->net, &n->host);
@@ -361,6 +394,7 @@ void node_end(struct node *n, enum node_end how, enum wk_sim_cut cut)
 
 void node_free(struct node *n)
 {
+    node_drop_spare_disk(n);
     wk_sim_host_fini(&n->host);
     free(n);
 }

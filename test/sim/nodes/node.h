@@ -34,6 +34,12 @@ struct node {
     struct wk_clocks *clocks;
     struct wk_clocks_state last_time; /* on its disk */
     struct wk_slot_machine control; /* nobody opens its slot */
+    struct wk_control *controller;  /* the real one, in its place (controller.h); NULL */
+    struct {
+        struct wk_sim_disk *disk; /* NULL: there is none */
+        struct wk_fs fs;
+        struct wk_sim_store *store;
+    } spare;
     struct wk_timer start, stop;
     uint64_t hash[SLOTS_MAX + 1]; /* sums over the rows of each slot, and over those of the node */
     uint32_t changed;             /* bits of the slots that the present batch changes */
@@ -52,5 +58,8 @@ void node_stop(struct node *n);  /* calls under way are answered first */
 void node_end(struct node *n, enum node_end how, enum wk_sim_cut cut);
 void node_start_later(struct node *n, uint64_t max_us);
 void node_renew(struct node *n); /* it is down; its disk is empty from now on */
+/* It is down; its disk and its spare one change places.  Without a spare, it gets an empty one. */
+void node_swap_disk(struct node *n);
+void node_drop_spare_disk(struct node *n);
 void node_disk_speed(struct node *n, uint64_t sync_us); /* 0: its own */
 #endif

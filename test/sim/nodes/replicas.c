@@ -2,6 +2,9 @@
 #include "base/cores.h"
 #include <stdlib.h>
 #include "places.h"
+#include "raft/survivor.h"
+
+#define TERMS_OF_ERA 65536 /* no run has more */
 
 struct state { /* at an applied index */
     uint64_t hash;
@@ -64,8 +67,8 @@ void replicas_look(struct node *n, const struct wk_shard *sh)
         const struct wk_slot *s = wk_cluster_slot(n->host.cluster, i);
         if (!s->leading)
             continue;
-        uint16_t *leader =
-            list_at(&n->world->replicas->leaders[i], s->hard_term, sizeof(*leader));
+        const size_t term = wk_era(s->hard_term) * TERMS_OF_ERA + (uint32_t)s->hard_term;
+        uint16_t *leader = list_at(&n->world->replicas->leaders[i], term, sizeof(*leader));
         n->world->count.leaders += !*leader;
         if (*leader && *leader != n->id)
             world_fail(n->world, "one leader", "slot %u, term %llu: n%u and n%u lead it", i,

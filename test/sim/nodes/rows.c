@@ -2,16 +2,18 @@
 #include <stdlib.h>
 #include "base/hash.h"
 #include "cluster/seed.h"
+#include "control/internal.h"
 #include "replicas.h"
 #include "store/key.h"
 
 static uint32_t key_slot(wkim_slice key)
 {
     const uint32_t slot = (uint32_t)(key.p[0] << 8 | key.p[1]);
+    const bool of_node = slot == WK_NODE_ROWS || slot == WK_SLOT_CONTROL || slot == WK_CONTROL_OWN;
 
-    if (slot >= SLOTS_MAX && slot != WK_NODE_ROWS)
+    if (slot >= SLOTS_MAX && !of_node)
         abort();
-    return slot == WK_NODE_ROWS ? SLOTS_MAX : slot;
+    return of_node ? SLOTS_MAX : slot;
 }
 
 /* Sums do not depend on the order in which rows came. */

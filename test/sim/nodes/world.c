@@ -7,12 +7,15 @@
 #include "book.h"
 #include "client.h"
 #include "clock.h"
+#include "controller.h"
 #include "fault.h"
 #include "gray.h"
+#include "ledger.h"
 #include "live.h"
 #include "merge.h"
 #include "planner.h"
 #include "quiet.h"
+#include "recovery.h"
 #include "refusals.h"
 #include "replicas.h"
 
@@ -44,6 +47,14 @@ void plan_draw(struct plan *p)
     struct wk_rng r;
 
     world_rng(&w, &r, 'p', 0);
+    if (p->recover == RECOVER_ON) {
+        plan_number(&p->nodes, (uint64_t[]){ 2, 3, 5, 5 }[p->seed % 4]);
+        plan_number(&p->shards, 1 + draw(&r, 2));
+        plan_number(&p->slots, 2 + draw(&r, 4));
+        p->moves = 1;
+        p->level = WK_LEVEL_NEWEST;
+        return;
+    }
     if (p->merge == MERGE_ON) {
         plan_number(&p->nodes, p->seed % 8 == 7 ? 5 : 3);
         plan_number(&p->slots, 1 + p->seed % 3);
@@ -134,7 +145,9 @@ static void world_refused(void *user, uint16_t from, uint16_t to, int code)
 
 static struct wk_sim_net *world_net(struct world *w)
 {
-    struct wk_sim_net_options o = { .linked = world_linked, .refused = world_refused, .user = w };
+    struct wk_sim_net_options o = {
+        .admits = controller_admits, .linked = world_linked, .refused = world_refused, .user = w
+    };
 
     for (; o.count < w->plan.nodes; o.count++)
         o.hosts[o.count] = &w->nodes[o.count]->host;
@@ -175,6 +188,7 @@ void world_free(struct world *w)
         node_free(w->nodes[i]);
     for (unsigned i = 0; i < w->plan.clients; i++)
         client_free(w->clients[i]);
+    ledger_free(w->ledger);
     planner_free(w->planner);
     faults_free(w->faults);
     free(w->clock_fault);
@@ -210,6 +224,10 @@ static void world_tell_unrest(struct world *w)
 
 bool world_play(struct world *w)
 {
+    if (w->plan.recover == RECOVER_ON) {
+        recovery_play(w);
+        return !w->rule;
+    }
     for (unsigned i = 0; i < w->plan.nodes; i++)
         node_start(w->nodes[i]);
     gray_begin(w);

@@ -24,6 +24,7 @@ struct plan {
     uint64_t gray;    /* 2: lasting faults of links and disks follow (gray.h) */
     uint64_t viewers; /* of live channels (live.h); never drawn */
     uint64_t merge;   /* 2: in the end, replicas lose rows and are merged (merge.h) */
+    uint64_t recover; /* 2: a majority is lost and recovered, instead of all that (recovery.h) */
 };
 /* Numbers of *p that are not 0 stay. */
 void plan_draw(struct plan *p);
@@ -33,6 +34,7 @@ struct client;
 struct book;
 struct clock_fault;
 struct fault;
+struct ledger;
 struct live;
 struct planner;
 struct quiet;
@@ -48,6 +50,7 @@ struct world {
     struct quiet *quiet;
     struct planner *planner;
     struct live *live;
+    struct ledger *ledger;
     struct wk_sim_net *net;
     struct fault *faults;
     struct clock_fault *clock_fault;
@@ -68,6 +71,8 @@ struct world {
         uint64_t grown, shrunk; /* slots that reached another number of voters before the healing */
         uint64_t joined, viewed, expelled;
         uint64_t merged, deletions_kept;
+        uint64_t recoveries, given_up, lossy, emptied, rivals, returned, returned_together;
+        uint64_t interrupted[5]; /* by step */
     } count;
 };
 

@@ -13,6 +13,8 @@ export interface Reason {
   address?: string;
   reason?: string;
   subject?: string;
+  survivor?: number;
+  lossy?: boolean;
   since_ms?: number;
   advice?: string;
   advice_zh?: string;
@@ -68,7 +70,11 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   founding_waits_with_node: (r) =>
     `本节点没有数据，与节点 ${r.node} 等待相同的节点，详见该节点的状态。如果本节点原有数据，请挂载其磁盘并重启。如果要在它们缺席时创建新集群，请运行 wkim-server proceed`,
   replacement_waits: (r) =>
-    `本节点没有数据，集群正在等待节点 ${r.nodes?.join('、')} 带着原有数据运行。请挂载本节点的磁盘并重启。如果其数据已永久丢失，请启动其他节点，或运行 wkim-server proceed`,
+    `本节点没有数据，集群正在等待节点 ${r.nodes?.join('、')} 带着原有数据运行。请挂载本节点的磁盘并重启，并启动其他节点`,
+  replacement_possible: (r) => `如果节点 ${r.node} 的数据已永久丢失，请在该节点运行 wkim-server proceed`,
+  recovery_possible: (r) =>
+    `如果节点 ${r.nodes?.join('、')} 的数据已永久丢失，${r.lossy ? '有些槽已没有副本：请恢复备份，或' : '请'}在节点 ${r.survivor} 运行 wkim-server recover ${r.nodes?.join(' ')}${r.lossy ? ' --lossy' : ''}`,
+  recovery_blocked: (r) => `即使缺失的节点已永久丢失，目前也无法恢复：${r.reason}`,
   founding_listens: () => '本节点没有数据：如果几秒内没有集群来连接，就创建新的集群',
   founding_elects: (r) => `节点 ${r.nodes?.join('、')} 正在商定由谁创建集群`,
   founding_clusters_differ: (r) => `节点 ${r.nodes?.join('、')} 属于不同的集群：请改正 cluster.initNodes`,

@@ -9,7 +9,7 @@
  * The removal of a member leaves no such proof, but every change of a list stamps and recounts the
  * channel's row.  So a member returns if that row shows that it was lost.  Other rows that were set
  * aside, such as tokens, are only listed for review. */
-#include "node/recover.h"
+#include "node/merge.h"
 
 #include <stdlib.h>
 
@@ -39,7 +39,7 @@ struct sweep {
     struct wk_channel_key channel;
 };
 
-static int recover_delete(void *arg, uint64_t seq, wkim_slice record)
+static int merge_delete(void *arg, uint64_t seq, wkim_slice record)
 {
     struct sweep *s = arg;
 
@@ -48,7 +48,7 @@ static int recover_delete(void *arg, uint64_t seq, wkim_slice record)
     return wk_txn_bytes(s->txn) < BATCH_BYTES ? WKIM_OK : wk_txn_commit(s->txn, NULL);
 }
 
-static int recover_sweep_hole(void *arg, const struct wk_browse_row *row)
+static int merge_sweep_hole(void *arg, const struct wk_browse_row *row)
 {
     struct wk_cursor key = wk_cursor(row->key);
     struct sweep *s = arg;
@@ -58,28 +58,29 @@ static int recover_sweep_hole(void *arg, const struct wk_browse_row *row)
 
     if (key.bad)
         return WKIM_OK;
-    return wk_message_scan(s->store, s->slot, &s->channel, seq, seq, false, recover_delete, s);
+    return wk_message_scan(s->store, s->slot, &s->channel, seq, seq, false, merge_delete, s);
 }
 
 /* Readers do not see these messages, but nothing would ever delete them again. */
-static int recover_sweep_floor(void *arg, const struct wk_browse_row *row)
+static int merge_sweep_floor(void *arg, const struct wk_browse_row *row)
 {
     struct sweep *s = arg;
 
     s->channel = row->channel;
     return wk_message_scan(s->store, s->slot, &s->channel, 1, row->u.channel.erased_to, false,
-                           recover_delete, s);
+                           merge_delete, s);
 }
 
-int wk_recover_settle(void *node, uint32_t slot)
+int wk_merge_settle(void *node, uint32_t slot)
 {
     struct sweep s = { .store = ((struct wkim_node *)node)->store, .slot = slot };
     int rc = wk_txn_new(&s.txn, s.store);
 
+    WK_ASSERT(slot < wk_cluster_slot_count(((struct wkim_node *)node)->cluster));
     if (rc == WKIM_OK)
-        rc = wk_browse_table(s.store, slot, IM_TABLE_HOLE, recover_sweep_hole, &s);
+        rc = wk_browse_table(s.store, slot, IM_TABLE_HOLE, merge_sweep_hole, &s);
     if (rc == WKIM_OK)
-        rc = wk_browse_table(s.store, slot, WK_TABLE_CHANNEL, recover_sweep_floor, &s);
+        rc = wk_browse_table(s.store, slot, WK_TABLE_CHANNEL, merge_sweep_floor, &s);
     if (rc == WKIM_OK)
         rc = wk_numbers_trim_fingerprints(s.store, s.txn, slot);
     if (rc == WKIM_OK) {
@@ -114,16 +115,17 @@ struct put_back {
     struct wk_review review;
 };
 
-static int recover_send(struct put_back *p)
+static int merge_send(struct put_back *p)
 {
     if (!p->batch.n && !p->batch.oom)
         return WKIM_OK;
+    WK_ASSERT(!p->task.pending); /* batches reach the log in their order */
     wk_task_send(&p->task, IM_IMPORT, p->slot, &p->batch);
     p->batch = (struct wk_buf)WK_BUF_INIT;
     return wk_task_wait(&p->task, NULL);
 }
 
-static int recover_note_id(void *arg, uint64_t seq, wkim_slice bytes)
+static int merge_note_id(void *arg, uint64_t seq, wkim_slice bytes)
 {
     struct wk_buf *ids = arg;
     struct wk_record record;
@@ -134,7 +136,7 @@ static int recover_note_id(void *arg, uint64_t seq, wkim_slice bytes)
     return ids->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static int recover_note_tombstone(void *arg, wkim_slice key, wkim_slice value)
+static int merge_note_tombstone(void *arg, wkim_slice key, wkim_slice value)
 {
     struct wk_buf *ids = arg;
     struct im_tombstone t;
@@ -145,54 +147,55 @@ static int recover_note_tombstone(void *arg, wkim_slice key, wkim_slice value)
     return ids->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static int recover_compare_ids(const void *a, const void *b)
+static int merge_compare_ids(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(int64_t));
 }
 
-static int recover_read_channel(struct put_back *p, const struct wk_channel_key *channel)
+static int merge_read_channel(struct put_back *p, const struct wk_channel_key *channel)
 {
     struct wk_key k;
 
     wk_buf_clear(&p->known);
     wk_buf_clear(&p->appended);
-    int rc = wk_message_scan(p->rows, p->slot, channel, 1, UINT64_MAX, false, recover_note_id,
-                             &p->known);
+    int rc =
+        wk_message_scan(p->rows, p->slot, channel, 1, UINT64_MAX, false, merge_note_id, &p->known);
 
     if (rc == WKIM_OK)
         rc = wk_row_scan(p->rows, p->slot, IM_TABLE_TOMBSTONE,
                          im_key_with_name(&k, channel, WK_LIT("")), WK_LIT(""),
-                         recover_note_tombstone, &p->known);
+                         merge_note_tombstone, &p->known);
     if (p->known.n)
-        qsort(p->known.p, p->known.n / sizeof(int64_t), sizeof(int64_t), recover_compare_ids);
+        qsort(p->known.p, p->known.n / sizeof(int64_t), sizeof(int64_t), merge_compare_ids);
     return rc;
 }
 
 /* Whether the channel has or had the message: 1, 0 or an error.  Replicas that differed may have
  * given it different numbers. */
-static int recover_is_known(struct put_back *p, const struct wk_channel_key *channel, int64_t id)
+static int merge_is_known(struct put_back *p, const struct wk_channel_key *channel, int64_t id)
 {
     struct wk_buf name = WK_BUF_INIT;
     int rc = WKIM_OK;
 
     im_channel_key_encode(&name, channel->type, channel->id);
     if (!wk_slice_eq(wk_buf_slice(&name), wk_buf_slice(&p->channel)))
-        rc = recover_read_channel(p, channel);
+        rc = merge_read_channel(p, channel);
     wk_buf_fini(&p->channel);
     p->channel = name;
     if (name.oom || p->appended.oom)
         return WKIM_ENOMEM;
     if (rc != WKIM_OK)
         return rc;
+    WK_ASSERT(p->known.n % sizeof(id) == 0 && p->appended.n % sizeof(id) == 0);
     for (size_t at = 0; at < p->appended.n; at += sizeof(id))
-        if (recover_compare_ids(p->appended.p + at, &id) == 0)
+        if (merge_compare_ids(p->appended.p + at, &id) == 0)
             return 1;
     return p->known.n &&
-           bsearch(&id, p->known.p, p->known.n / sizeof(id), sizeof(id), recover_compare_ids);
+           bsearch(&id, p->known.p, p->known.n / sizeof(id), sizeof(id), merge_compare_ids);
 }
 
 /* Whether the user has been erased since that time: 1, 0 or an error. */
-static int recover_is_erased(struct put_back *p, wkim_slice uid, uint64_t since_ms)
+static int merge_is_erased(struct put_back *p, wkim_slice uid, uint64_t since_ms)
 {
     struct wk_buf in = WK_BUF_INIT, answer = WK_BUF_INIT;
     struct im_erasure erasure = { 0 };
@@ -215,8 +218,8 @@ static int recover_is_erased(struct put_back *p, wkim_slice uid, uint64_t since_
 enum place { PLACE_DELETED, PLACE_UNCLEAR, PLACE_TAKEN, PLACE_FREE, PLACE_AHEAD };
 
 /* A deleted number may have been another message's.  If a tombstone names the deleted one,
- * recover_is_known tells them apart. */
-static int recover_place_in_hole(const struct put_back *p, const struct wk_browse_row *row)
+ * merge_is_known tells them apart. */
+static int merge_place_in_hole(const struct put_back *p, const struct wk_browse_row *row)
 {
     struct wk_buf value = WK_BUF_INIT;
     struct im_tombstone t;
@@ -234,7 +237,7 @@ static int recover_place_in_hole(const struct put_back *p, const struct wk_brows
 }
 
 /* Returns an enum place, or an error. */
-static int recover_find_place(const struct put_back *p, const struct wk_browse_row *row)
+static int merge_find_place(const struct put_back *p, const struct wk_browse_row *row)
 {
     struct wk_row_channel channel = { 0 };
     struct wk_buf key = WK_BUF_INIT, value = WK_BUF_INIT;
@@ -262,13 +265,13 @@ static int recover_find_place(const struct put_back *p, const struct wk_browse_r
     wk_buf_fini(&key);
     wk_buf_fini(&value);
     if (rc != WKIM_ENOTFOUND)
-        return rc == WKIM_OK ? recover_place_in_hole(p, row) : rc;
+        return rc == WKIM_OK ? merge_place_in_hole(p, row) : rc;
     if (message == WKIM_OK)
         return PLACE_TAKEN;
     return message == WKIM_ENOTFOUND ? PLACE_FREE : message;
 }
 
-static int recover_store(struct put_back *p, const struct wk_browse_row *row, enum place place)
+static int merge_store(struct put_back *p, const struct wk_browse_row *row, enum place place)
 {
     static const uint8_t how[] = { [PLACE_TAKEN] = IM_RECOVERED_APPEND,
                                    [PLACE_FREE] = IM_RECOVERED_FILL,
@@ -276,12 +279,15 @@ static int recover_store(struct put_back *p, const struct wk_browse_row *row, en
     struct wk_record record;
     int left_out = wk_record_decode(&record, row->u.record) != WKIM_OK;
 
+    /* No deleted message returns, and none gets a new number while its own may still be free. */
+    WK_ASSERT(place == PLACE_TAKEN || place == PLACE_FREE || place == PLACE_AHEAD);
+    WK_ASSERT(place != PLACE_TAKEN || p->pass == PASS_NEW_NUMBERS);
     if (!left_out)
-        left_out = recover_is_known(p, &row->channel, record.message_id);
+        left_out = merge_is_known(p, &row->channel, record.message_id);
     if (!left_out)
         left_out = im_unfound_covers(p->rows, p->slot, &record);
     if (!left_out)
-        left_out = recover_is_erased(p, record.from_uid, record.timestamp_ms);
+        left_out = merge_is_erased(p, record.from_uid, record.timestamp_ms);
     if (left_out)
         return left_out < 0 ? left_out : WKIM_OK;
     if (place == PLACE_TAKEN) /* two files may have it */
@@ -290,18 +296,19 @@ static int recover_store(struct put_back *p, const struct wk_browse_row *row, en
     wk_buf_varint(&p->batch, 1 + row->u.record.n);
     wk_buf_u8(&p->batch, how[place]);
     wk_buf_bytes(&p->batch, row->u.record.p, row->u.record.n);
-    return p->batch.n < BATCH_BYTES ? WKIM_OK : recover_send(p);
+    return p->batch.n < BATCH_BYTES ? WKIM_OK : merge_send(p);
 }
 
 /* ---- channels and members that were set aside ------------------------------------------------ */
 
 /* Takes a row of IM_IMPORT, which counts only if the channel still has this updated_ms. */
-static int recover_put_if_unchanged(struct put_back *p, const struct wk_channel_key *channel,
-                                    uint64_t updated_ms, enum im_import what,
-                                    struct wk_buf *fields_take)
+static int merge_put_if_unchanged(struct put_back *p, const struct wk_channel_key *channel,
+                                  uint64_t updated_ms, enum im_import what,
+                                  struct wk_buf *fields_take)
 {
     struct wk_buf row = WK_BUF_INIT;
 
+    WK_ASSERT(p->pass == PASS_OWN_NUMBERS); /* later, the first pass has changed the channel */
     im_channel_key_encode(&row, channel->type, channel->id);
     wk_buf_u64(&row, updated_ms);
     wk_buf_u8(&row, (uint8_t)what);
@@ -312,10 +319,10 @@ static int recover_put_if_unchanged(struct put_back *p, const struct wk_channel_
     p->batch.oom |= row.oom || fields_take->oom;
     wk_buf_fini(&row);
     wk_buf_fini(fields_take);
-    return p->batch.n < BATCH_BYTES ? WKIM_OK : recover_send(p);
+    return p->batch.n < BATCH_BYTES ? WKIM_OK : merge_send(p);
 }
 
-static int recover_count_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
+static int merge_count_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
 {
     (void)uid, (void)row;
     ++*(uint64_t *)arg;
@@ -323,8 +330,8 @@ static int recover_count_member(void *arg, wkim_slice uid, const struct wk_row_m
 }
 
 /* It is judged once for each list, because the first member that returns recounts it. */
-static int recover_judge_list(struct put_back *p, const struct wk_browse_row *row,
-                              const struct wk_row_channel *channel)
+static int merge_judge_list(struct put_back *p, const struct wk_browse_row *row,
+                            const struct wk_row_channel *channel)
 {
     const uint64_t counted[WK_LIST_KINDS] = { [WK_LIST_SUBSCRIBER] = channel->n_subscribers,
                                               [WK_LIST_ALLOW] = channel->n_allow,
@@ -333,11 +340,12 @@ static int recover_judge_list(struct put_back *p, const struct wk_browse_row *ro
     uint64_t rows = 0;
     int rc = WKIM_OK;
 
+    WK_ASSERT(row->list < WK_LIST_KINDS);
     im_channel_key_encode(&name, row->channel.type, row->channel.id);
     wk_buf_u8(&name, row->list);
     if (!wk_slice_eq(wk_buf_slice(&name), wk_buf_slice(&p->list))) {
         rc = wk_member_scan(p->rows, p->slot, &row->channel, row->list, WK_LIT(""),
-                            recover_count_member, &rows);
+                            merge_count_member, &rows);
         p->list_is_short = rows < counted[row->list];
         p->list_updated_ms = channel->updated_ms;
     }
@@ -347,7 +355,7 @@ static int recover_judge_list(struct put_back *p, const struct wk_browse_row *ro
 }
 
 /* A removal would have left the channel's row newer than the member, and with the right count. */
-static int recover_member(struct put_back *p, const struct wk_browse_row *row)
+static int merge_member(struct put_back *p, const struct wk_browse_row *row)
 {
     const struct wk_row_member *member = &row->u.member;
     struct wk_row_channel channel = { 0 };
@@ -359,7 +367,7 @@ static int recover_member(struct put_back *p, const struct wk_browse_row *row)
     int rc = wk_channel_get(p->rows, p->slot, &row->channel, &channel);
 
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
-        rc = recover_judge_list(p, row, &channel);
+        rc = merge_judge_list(p, row, &channel);
     const bool was_lost = p->list_is_short || p->list_updated_ms < member->updated_ms;
 
     if (rc != WKIM_OK || !was_lost || channel.disband)
@@ -367,7 +375,7 @@ static int recover_member(struct put_back *p, const struct wk_browse_row *row)
     rc = wk_member_get(p->rows, p->slot, &row->channel, row->list, row->uid, &present);
     if (rc != WKIM_ENOTFOUND)
         return rc;
-    rc = recover_is_erased(p, row->uid, member->created_ms);
+    rc = merge_is_erased(p, row->uid, member->created_ms);
     if (rc != 0)
         return rc < 0 ? rc : WKIM_OK;
     wk_buf_u8(&fields, row->list);
@@ -376,13 +384,13 @@ static int recover_member(struct put_back *p, const struct wk_browse_row *row)
     wk_buf_u64(&fields, member->updated_ms);
     wk_buf_u64(&fields, member->join_seq);
     wk_buf_u64(&fields, member->id);
-    return recover_put_if_unchanged(p, &row->channel, p->list_updated_ms, IM_IMPORT_MEMBER_ID,
-                                    &fields);
+    return merge_put_if_unchanged(p, &row->channel, p->list_updated_ms, IM_IMPORT_MEMBER_ID,
+                                  &fields);
 }
 
 /* Its flags return, unless it has been given any since.  They come before its members, and so keep
  * an updated_ms of 0. */
-static int recover_channel(struct put_back *p, const struct wk_browse_row *row)
+static int merge_channel(struct put_back *p, const struct wk_browse_row *row)
 {
     struct wk_buf fields = WK_BUF_INIT;
 
@@ -391,12 +399,12 @@ static int recover_channel(struct put_back *p, const struct wk_browse_row *row)
     wk_buf_u64(&fields, im_channel_flags(&row->u.channel));
     wk_buf_u64(&fields, row->u.channel.created_ms);
     wk_buf_u64(&fields, 0);
-    return recover_put_if_unchanged(p, &row->channel, 0, IM_IMPORT_CHANNEL, &fields);
+    return merge_put_if_unchanged(p, &row->channel, 0, IM_IMPORT_CHANNEL, &fields);
 }
 
 /* ---- the passes ------------------------------------------------------------------------------ */
 
-static int recover_row(void *user, const struct wk_aside_row *aside)
+static int merge_row(void *user, const struct wk_aside_row *aside)
 {
     struct put_back *p = user;
     struct wk_browse_row row = { .table = aside->key.p[0],
@@ -411,12 +419,12 @@ static int recover_row(void *user, const struct wk_aside_row *aside)
     if (row.table >= WK_TABLE_ROW_FIRST || wk_browse_decode(&row) != WKIM_OK)
         return WKIM_OK;
     if (row.table == WK_TABLE_CHANNEL && p->pass == PASS_OWN_NUMBERS)
-        return recover_channel(p, &row);
+        return merge_channel(p, &row);
     if (row.table == WK_TABLE_MEMBER && p->pass == PASS_OWN_NUMBERS)
-        return recover_member(p, &row);
+        return merge_member(p, &row);
     if (row.table != WK_TABLE_MESSAGE || !aside->reported)
         return WKIM_OK;
-    const int place = recover_find_place(p, &row);
+    const int place = merge_find_place(p, &row);
 
     if (place == PLACE_UNCLEAR && last_pass)
         wk_review_add(&p->review, aside->key, aside->value);
@@ -424,20 +432,21 @@ static int recover_row(void *user, const struct wk_aside_row *aside)
         return place < 0 ? place : WKIM_OK;
     if (place == PLACE_TAKEN && !last_pass)
         return WKIM_OK;
-    return recover_store(p, &row, (enum place)place);
+    return merge_store(p, &row, (enum place)place);
 }
 
-static int recover_pass(struct put_back *p, struct wk_aside_files *files)
+static int merge_pass(struct put_back *p, struct wk_aside_files *files)
 {
     int rc = wk_verify_catch_up(p->task.node->cluster, p->slot);
 
+    WK_ASSERT(!p->batch.n); /* this pass judges by rows that have all of the last one */
     wk_buf_clear(&p->channel);
     if (rc == WKIM_OK)
-        rc = wk_aside_read(files, recover_row, p);
-    return rc == WKIM_OK ? recover_send(p) : rc;
+        rc = wk_aside_read(files, merge_row, p);
+    return rc == WKIM_OK ? merge_send(p) : rc;
 }
 
-int wk_recover_put_back(void *node, uint32_t slot)
+int wk_merge_put_back(void *node, uint32_t slot)
 {
     struct put_back p = { .task.node = node, .slot = slot, .rows = ((wkim_node *)node)->store };
     struct wk_aside_files files;
@@ -446,8 +455,10 @@ int wk_recover_put_back(void *node, uint32_t slot)
     if (rc == WKIM_OK)
         rc = wkim_queue_new(&p.task.queue);
     for (; rc == WKIM_OK && p.pass < PASSES; p.pass++)
-        rc = recover_pass(&p, &files);
+        rc = merge_pass(&p, &files);
     if (rc == WKIM_OK) {
+        /* The files go only when the slot has answered for every row in them. */
+        WK_ASSERT(p.pass == PASSES && !p.batch.n && !p.task.pending);
         wk_review_save(&p.review, p.task.node->cluster, slot);
         rc = wk_aside_retire(&files);
     }

@@ -88,6 +88,31 @@ struct Verification : detail::Growing {
     }
 };
 
+// What a recovery does.
+struct RecoveryPlan : detail::Growing {
+    // A slot without a majority, and the survivor that continues it.
+    struct Slot : detail::Growing {
+        uint32_t slot = 0, node = 0;
+        std::string replica; // "intact", "lossy", "partial" or "empty"
+    };
+    uint32_t controller = 0;       // the node that continues the cluster metadata
+    std::string text;              // the plan in English, with what can be lost
+    std::vector<uint32_t> nodes{}; // whose data is given up
+    std::vector<Slot> slots{};
+
+    static RecoveryPlan from_reply(const wkim_reply *r)
+    {
+        const detail::Json json(view(wkim_reply_json(r)));
+        const auto number = [](detail::Json value) { return value.number<uint32_t>(); };
+        RecoveryPlan plan{{}, number(json["controller"]), json["text"].text()};
+        for (const detail::Json &node : json["nodes"].items())
+            plan.nodes.push_back(number(node));
+        for (const detail::Json &s : json["slots"].items())
+            plan.slots.push_back({{}, number(s["slot"]), number(s["node"]), s["replica"].text()});
+        return plan;
+    }
+};
+
 class Cluster {
 public:
     explicit Cluster(Caller &caller) : caller_(caller) {}
@@ -150,6 +175,14 @@ public:
     Call<> set_replicas(uint32_t count) { return change(WKIM_CLUSTER_REPLICAS, 0, 0, count); }
     Call<> proceed() { return change(WKIM_CLUSTER_PROCEED, 0); }
     Call<> upgrade() { return change(WKIM_CLUSTER_UPGRADE, 0); }
+
+    // Continues a cluster that has lost a majority for good, as `wkim-server recover` does. Name
+    // all nodes whose data is lost. Writes that have reached no survivor are lost, so first show a
+    // person the text of a call with WKIM_RECOVER_DRY_RUN. See enum wkim_recover_flags.
+    Call<RecoveryPlan> recover(const std::vector<uint32_t> &lost, unsigned flags = 0)
+    {
+        return caller_.call<RecoveryPlan>(wkim_node_recover, lost.data(), lost.size(), flags);
+    }
 
     // Whether this node may be stopped now. It reserves nothing, so ask one node at a time.
     Call<StopAnswer> may_stop() { return caller_.call<StopAnswer>(wkim_node_may_stop); }

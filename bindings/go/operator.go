@@ -64,3 +64,46 @@ func (n *Node) verifier(ctx context.Context, action C.int) (Verification, error)
 		return C.wkim_node_verify(n.c, action, a.queue, a.tag)
 	}), replyJSON))
 }
+
+// RecoverOptions are the flags of `wkim-server recover`.
+type RecoverOptions struct {
+	_      struct{} // fields may be added
+	DryRun bool     // only make the plan
+	Lossy  bool     // slots that have no surviving replica start empty
+}
+
+// RecoveryPlan is what a recovery does.
+type RecoveryPlan struct {
+	_          struct{}       // fields may be added
+	Nodes      []NodeID       `json:"nodes"`      // whose data is given up
+	Controller NodeID         `json:"controller"` // the node that continues the cluster metadata
+	Slots      []RecoverySlot `json:"slots"`
+	Text       string         `json:"text"` // the same in English, with what can be lost
+}
+
+// RecoverySlot is a slot without a majority, and the survivor that continues it.
+type RecoverySlot struct {
+	_       struct{} // fields may be added
+	Slot    uint32   `json:"slot"`
+	Node    NodeID   `json:"node"`
+	Replica string   `json:"replica"` // "intact", "lossy", "partial" or "empty"
+}
+
+// Recover continues a cluster that has lost a majority for good, as `wkim-server recover` does. Name all nodes
+// whose data is lost. Writes that have reached no survivor are lost, so first show the Text of a dry run to a person.
+func (n *Node) Recover(ctx context.Context, lost []NodeID, options RecoverOptions) (RecoveryPlan, error) {
+	var flags C.uint
+	if options.DryRun {
+		flags |= C.WKIM_RECOVER_DRY_RUN
+	}
+	if options.Lossy {
+		flags |= C.WKIM_RECOVER_LOSSY
+	}
+	ids := make([]C.uint32_t, len(lost))
+	for i, id := range lost {
+		ids[i] = C.uint32_t(id)
+	}
+	return decoded[RecoveryPlan](call(ctx, n, request(func(a *arguments) C.int {
+		return C.wkim_node_recover(n.c, array(a, ids), C.size_t(len(ids)), flags, a.queue, a.tag)
+	}), replyJSON))
+}

@@ -94,7 +94,7 @@ func TestRemoteNodeBehavesAsEmbeddedOrTheMethodIsListed(t *testing.T) {
 		}
 	}
 	same(t, refused, strings.Fields(`Attach Backup BackupDedupTo BackupStatus BackupTo CancelDrain Changes CloseListeners Configure
-		DiscardNode DiscoveryProviders DrainNode Events Listen MergeReplicas Messages MoveReplica Proceed RefreshDiscovery
+		DiscardNode DiscoveryProviders DrainNode Events Listen MergeReplicas Messages MoveReplica Proceed Recover RefreshDiscovery
 		ReloadCertificates RemoveNode Restore Scrub Serve SetLogLevel SetReplicas SetSlotLeader SlotHealth UpgradeCluster
 		Verification Verify`))
 	same(t, []any{remote.Ready(), len(ok(remote.Cluster(ctx)).Slots), ok(remote.Stats(ctx)).NodeID},

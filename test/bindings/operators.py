@@ -5,6 +5,8 @@ command a line from its standard input, and prints one line for each, or "error:
 
   wait        waits up to a second for the node: "ready", or "waiting: " and the texts of its waits, joined by "; "
   proceed     ends that wait: "proceeded"
+  plan NODE...     makes the plan of a recovery without these nodes: "plan: N slots without N nodes"
+  recover NODE...  carries it out: "recover: N slots without N nodes"
   may-stop    "yes", or "no: REASON"
   stop        asks until the answer is yes, closes the node, prints "stopped", and exits with 0
   verify      starts a verification and awaits its end: "verified: N slots, N differences"
@@ -98,6 +100,14 @@ class Operators(unittest.TestCase):
             copies[node] = self.launch(node, member(node))
             self.until(copies[node], "wait", "^ready$")
 
+    def recover_without_two(self, copies):
+        self.assertRegex(copies[1].ask("recover 2 3"), "^error: node 2 answers with its data")
+        for node in NODES[1:]:
+            self.leave(copies[node])
+        self.until(copies[1], "plan 2 3", "^plan: 4 slots without 2 nodes$")
+        self.assertEqual(copies[1].ask("recover 2 3"), "recover: 4 slots without 2 nodes")
+        self.until(copies[1], "wait", "^ready$")
+
     def move(self, *arguments):
         done = subprocess.run([*self.command, *arguments], stdout=subprocess.PIPE, text=True, env=ENVIRONMENT, timeout=LIMIT, check=False)
         self.assertEqual(done.returncode != 0, done.stdout.startswith("error: "), done.stdout)
@@ -114,8 +124,9 @@ class Operators(unittest.TestCase):
         self.assertEqual(copies[3].ask("history"), history)
         self.assertRegex(copies[1].ask("verify"), r"^verified: [1-9]\d* slots, 0 differences$")
         self.assertRegex(self.move("--export", bundle, self.folder / "1"), "^error: .")  # it runs
-        for copy in copies.values():
-            self.leave(copy)
+        self.recover_without_two(copies)
+        self.assertEqual(copies[1].ask("history"), history)
+        self.leave(copies[1])
 
         self.assertEqual(self.move("--export", bundle, self.folder / "1"), "4 messages")
         self.assertRegex(self.move("--import", bundle, self.folder / "member", *member(1)), "^error: .*one of several")

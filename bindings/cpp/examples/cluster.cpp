@@ -2,12 +2,13 @@
 // test/bindings/operators.py does:
 //
 //   cluster DATA_DIR [KEY=VALUE...]                   then commands on the standard input:
-//       wait, proceed, may-stop, stop, verify, send TEXT, history
+//       wait, proceed, plan NODE..., recover NODE..., may-stop, stop, verify, send TEXT, history
 //   cluster --export BUNDLE DATA_DIR
 //   cluster --import BUNDLE DATA_DIR [KEY=VALUE...]
 #include <wkim/wkim.hpp>
 
 #include <iostream>
+#include <sstream>
 
 using namespace std::chrono_literals;
 using Arguments = std::span<const std::string>;
@@ -56,6 +57,20 @@ static std::string verify(wkim::Node &node)
            std::to_string(pass.differences) + " differences";
 }
 
+// A person reads the plan before the data of these nodes is given up.
+static std::string recover(wkim::Node &node, std::istringstream words)
+{
+    std::string command;
+    std::vector<uint32_t> lost;
+    words >> command;
+    for (uint32_t id = 0; words >> id;)
+        lost.push_back(id);
+    const wkim::RecoveryPlan plan =
+        wkim::Cluster(node).recover(lost, command == "plan" ? WKIM_RECOVER_DRY_RUN : 0).get();
+    return command + ": " + std::to_string(plan.slots.size()) + " slots without " +
+           std::to_string(plan.nodes.size()) + " nodes";
+}
+
 static std::string run(wkim::Node &node, const std::string &command)
 {
     if (command == "wait")
@@ -68,6 +83,8 @@ static std::string run(wkim::Node &node, const std::string &command)
         wkim::Cluster(node).proceed().get();
         return "proceeded";
     }
+    if (command.starts_with("plan ") || command.starts_with("recover "))
+        return recover(node, std::istringstream(command));
     if (command == "may-stop") {
         const wkim::StopAnswer answer = wkim::Cluster(node).may_stop().get();
         return answer.may_stop ? "yes" : "no: " + answer.reason;

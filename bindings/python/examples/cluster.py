@@ -4,7 +4,7 @@ usage: cluster.py DATA_DIR [KEY=VALUE...]                    runs a node, and re
        cluster.py --export BUNDLE DATA_DIR
        cluster.py --import BUNDLE DATA_DIR [KEY=VALUE...]
 
-The commands are: wait, proceed, may-stop, stop, verify, send TEXT, history.
+The commands are: wait, proceed, plan NODE..., recover NODE..., may-stop, stop, verify, send TEXT, history.
 """
 import asyncio
 import sys
@@ -41,6 +41,9 @@ async def perform(node: wkim.Node, command: str, text: str) -> str:
     if command == "proceed":  # gives up the data that `wait` has named
         await node.cluster.proceed()
         return "proceeded"
+    if command in ("plan", "recover"):  # a person reads the plan before the data of these nodes is given up
+        plan = await node.cluster.recover([int(word) for word in text.split()], dry_run=command == "plan")
+        return f"{command}: {len(plan.slots)} slots without {len(plan.nodes)} nodes"
     if command == "may-stop":
         answer = await node.cluster.may_stop()
         return "yes" if answer.may_stop else "no: " + answer.reason

@@ -30,7 +30,7 @@ LOCAL = {"messages", "events", "changes", "listen", "stop_listening", "reload_ce
          "hold", "wait_ready", "import_bundle", "import_v2", "export_bundle",
          *("cluster." + name for name in "slots_ready slot drain cancel_drain remove discard set_leader move_replica "
                                          "set_replicas proceed upgrade discovery refresh_discovery verify verification "
-                                         "merge_replicas".split())}
+                                         "merge_replicas recover".split())}
 
 
 class Served(Folder):

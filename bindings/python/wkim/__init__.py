@@ -14,7 +14,7 @@ from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, StreamEn
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._library import version as _version
-from ._operations import Erasure, Health, HealthProblem, StopAnswer, Verification
+from ._operations import Erasure, Health, HealthProblem, RecoveryPlan, RecoverySlot, StopAnswer, Verification
 from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
@@ -44,4 +44,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "CatchUpPage", "PinsCatchUpPage", "Change", "ChangeKind", "Thread", "View", "ViewPage",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
            "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome",
-           "ImportChanges", "ImportCounts", "StopAnswer", "Verification"]
+           "ImportChanges", "ImportCounts", "StopAnswer", "Verification", "RecoveryPlan", "RecoverySlot"]

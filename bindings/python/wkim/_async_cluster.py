@@ -3,14 +3,15 @@ from __future__ import annotations
 
 import ctypes
 import json
+from collections.abc import Sequence
 from typing import Optional
 
 from . import _abi
-from ._abi import ClusterChange, DiscoveryInfo, Err, SlotInfo, VerifyAction
+from ._abi import ClusterChange, DiscoveryInfo, Err, RecoverFlags, SlotInfo, VerifyAction
 from ._aio import Caller
 from ._calls import _json, _nothing, _owned_text
 from ._library import LIB, Error, struct
-from ._operations import StopAnswer, Verification
+from ._operations import RecoveryPlan, StopAnswer, Verification
 from ._results import ClusterStatus, Replication, from_json
 
 
@@ -79,6 +80,16 @@ class Cluster:
     async def proceed(self) -> None:
         """Ends the wait of this empty node or second cluster, and gives up the data that `waits` in status() names."""
         await self._change(ClusterChange.PROCEED, 0)
+
+    async def recover(self, node_ids: Sequence[int], *, dry_run: bool = False, lossy: bool = False) -> RecoveryPlan:
+        """Continues a cluster that has lost a majority for good, as `wkim-server recover` does.  Name all nodes whose data is lost.
+        Writes that have reached no survivor are lost, so first show the `text` of a dry run to a person.  With `lossy`, slots that
+        have no surviving replica start empty."""
+        nodes = (ctypes.c_uint32 * len(node_ids))(*node_ids)
+        if list(nodes) != list(node_ids):  # ctypes would wrap around to another node
+            raise ValueError(f"{list(node_ids)} are not ids of nodes")
+        flags = (RecoverFlags.DRY_RUN if dry_run else 0) | (RecoverFlags.LOSSY if lossy else 0)
+        return from_json(RecoveryPlan, await self._node._call(_json, LIB.wkim_node_recover, nodes, len(nodes), flags))
 
     async def upgrade(self) -> None:
         """Raises the feature level.  After that no node can go back to an earlier release."""

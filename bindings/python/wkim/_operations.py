@@ -1,4 +1,4 @@
-"""Results of erasure, of the health check and of verification."""
+"""Results of erasure, of the health check, of verification and of recovery."""
 from __future__ import annotations
 
 from ._compat import growing
@@ -69,3 +69,20 @@ class Verification:
     @property
     def done(self) -> bool:
         return self.state == "done"
+
+
+@growing(frozen=True)
+class RecoverySlot:
+    """A slot without a majority, and the survivor that continues it."""
+    slot: int
+    node: int
+    replica: str  # intact, lossy, partial or empty
+
+
+@growing(frozen=True)
+class RecoveryPlan:
+    """What a recovery does (docs/operations/recovery.md)."""
+    nodes: list[int]  # whose data is given up
+    controller: int  # the node that continues the cluster metadata
+    slots: list[RecoverySlot]
+    text: str  # the same in English, with what can be lost

@@ -4,7 +4,8 @@
 //	cluster --export BUNDLE DATA_DIR
 //	cluster --import BUNDLE DATA_DIR [KEY=VALUE...]
 //
-// The first form reads these commands from its standard input: wait, proceed, may-stop, stop, verify, send TEXT, history.
+// The first form reads these commands from its standard input: wait, proceed, plan NODE..., recover NODE...,
+// may-stop, stop, verify, send TEXT, history.
 package main
 
 import (
@@ -15,6 +16,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -78,6 +80,19 @@ func verify(ctx context.Context, node *wkim.Node) (string, error) {
 	return fmt.Sprintf("verified: %d slots, %d differences", pass.SlotsCompared, pass.Differences), err
 }
 
+func recoverWithout(ctx context.Context, node *wkim.Node, command, ids string) (string, error) {
+	var lost []wkim.NodeID
+	for _, word := range strings.Fields(ids) {
+		id, err := strconv.ParseUint(word, 10, 32)
+		if err != nil {
+			return "", err
+		}
+		lost = append(lost, wkim.NodeID(id))
+	}
+	plan, err := node.Recover(ctx, lost, wkim.RecoverOptions{DryRun: command == "plan"})
+	return fmt.Sprintf("%s: %d slots without %d nodes", command, len(plan.Slots), len(plan.Nodes)), err
+}
+
 func run(ctx context.Context, starting *wkim.Starting[*wkim.Node], line string) (string, error) {
 	node, err := starting.Node(ctx)
 	if err != nil {
@@ -88,6 +103,8 @@ func run(ctx context.Context, starting *wkim.Starting[*wkim.Node], line string) 
 		return awaitReady(ctx, starting)
 	case "proceed": // This gives up what the node waits for, so a person decides.
 		return "proceeded", node.Proceed(ctx)
+	case "plan", "recover": // A person reads the plan before the data of these nodes is given up.
+		return recoverWithout(ctx, node, command, text)
 	case "may-stop":
 		answer, err := node.MayStop(ctx)
 		if answer.MayStop {

@@ -110,7 +110,7 @@ def start_unmounted(site: Installation, nodes: list[Node]):
         node.configure(nodeId=node.id)
         node.data.rename(node.disk / "unmounted")
         node.launch()
-    site.within(3 * NOTICE_S, lambda: all(node.is_ready() or "proceed" in str(node.ask("/readyz")[1]) for node in nodes))
+    site.within(3 * NOTICE_S, lambda: all(node.is_ready() or "wkim-server" in str(node.ask("/readyz")[1]) for node in nodes))
 
 
 def mount(site: Installation, nodes: list[Node]):

@@ -1,10 +1,13 @@
 """The operator waits for the cluster, reads what the nodes print, and does as they say."""
+import re
 import time
+from collections.abc import Callable
 
 import rules
 from installation import PATIENCE_S, Installation, Node, Violation, each
 
 ADVICE_AFTER_S = 4  # a person does not act on what is gone a moment later
+RECOVERY_S = 60
 
 
 def problems(site: Installation) -> list[dict]:
@@ -75,6 +78,48 @@ def settle(site: Installation, may_name_founder: bool = False, seconds: float = 
         waits = {node: [wait["text"] for wait in view.get("waits", [])][:3] for node, view in views.items()}
         raise Violation(f"stuck: the cluster does not settle: {waits}")
     return False
+
+
+def advised_commands(site: Installation) -> set[tuple[str, int]]:
+    """The commands that `status` names for data which is lost for good, each with the node to run it on."""
+    said = "".join(each(lambda node: node.run("status").stdout, [node for node in site.nodes if node.alive()]))
+    found = re.findall(r"run `wkim-server (recover [^`]*)` on node (\d+)", said)
+    found += [("proceed", node) for node in re.findall(r"node (\d+) is lost for good, run `wkim-server proceed`", said)]
+    found += [("start", node) for node in re.findall(r"node (\d+) does not answer.*\n.*start it with an empty data directory", said)]
+    return {(command, int(node)) for command, node in found}
+
+
+def follow_status(site: Installation, book: rules.Book, lost: list[Node], start_empty: Callable[[Node], None]):
+    """Does what `status` says twice in a row, until all slots serve and all nodes run. Such advice must work."""
+    earlier: set[tuple[str, int]] = set()
+
+    def carry_out(command: str, node: Node):
+        site.say(f"  advice: {command} on {node}")
+        if command == "start":
+            if not node.alive():
+                start_empty(node)
+            return
+        done = node.run(*command.split(), "--yes")
+        if done.returncode:
+            raise Violation(f"advice: `{command}` fails on {node}: {done.stdout}")
+        if command != "proceed" and not site.within(RECOVERY_S, lambda: book.serves(node, 3)):
+            raise Violation(f"advice: not all slots serve {RECOVERY_S} s after `{command}`")
+        for stopped in lost:    # as the last line of `recover` says
+            if command != "proceed" and not stopped.alive():
+                start_empty(stopped)
+
+    def is_done():
+        nonlocal earlier
+        if all(node.alive() and node.is_ready() for node in site.nodes) and book.serves(lost[0], 3):
+            return True
+        now = advised_commands(site)
+        lasting, earlier = now & earlier, now
+        for command, number in sorted(lasting)[:1]:
+            if node := next((node for node in site.nodes if node.id == number), None):
+                carry_out(command, node)
+            earlier = set()
+        return time.sleep(ADVICE_AFTER_S / 2)
+    site.until(is_done, "`status` to lead to a serving cluster")
 
 
 def give_seeds(site: Installation):

@@ -293,12 +293,49 @@ def restore_offline(site: Installation, book: Book):
     begin_anew(site, site.any(), "restore", backup)
 
 
-@step(1, lambda site: 1 < len(site.nodes) == site.per_slot())
-def recover_from_survivor(site: Installation, book: Book):
-    """operations/recovery.md#recover-from-one-survivor"""
+def start_empty(site: Installation, node: Node):
+    """A node whose file lists the others keeps that file, as under a supervisor."""
+    if len(node.options["cluster"].get("initNodes", ())) > 1:
+        node.launch()
+    else:
+        replace(site, node)
+
+
+@step(3)
+def lose_majority(site: Installation, book: Book):
+    """operations/recovery.md#the-majority-is-lost. The operator knows only which disks are gone, and does what `status` says."""
+    if len(site.nodes) == 1:
+        add_node(site, book)
+        advice.settle(site)
+    count = len(site.nodes)
+    lost = site.rng.sample(site.nodes, site.rng.randrange(min(2, count - 1), count))
+    survivors, holders, applied = site.others(*lost), book.holders(), book.copy()
+    lagging = site.rng.sample(survivors, site.rng.choice((0, 1)))
+    site.say(f"  {lost} are lost, and {lagging} lag")
+    for node in lagging:
+        node.kill()
+    for slot in list(range(site.slots)) * 2:
+        book.send(lost[0], slot, timeout=3)
+    for node in lost + survivors * (site.rng.random() < 0.3):
+        node.kill()
+    book.keep_those_of(survivors, holders, applied)
+    for node in lost:
+        node.lose_disk()
+    for node in survivors:
+        if not node.alive():
+            node.launch()
+    site.until(lambda: all(node.view() for node in survivors), "the survivors to start")
+    for node in site.rng.choice(([], lost[:1], lost)):
+        site.say(f"  {node} starts empty")
+        start_empty(site, node)
+    advice.follow_status(site, book, lost, lambda node: start_empty(site, node))
+
+
+@step(0.5, lambda site: 1 < len(site.nodes) == site.per_slot())
+def export_survivor(site: Installation, book: Book):
+    """operations/recovery.md#read-a-data-directory"""
     survivor, bundle = site.any(), site.folder / f"bundle{next(site.numbers)}"
-    book.holders()
-    applied = book.copy()
+    holders, applied = book.holders(), book.copy()
     book.write()
     if site.rng.random() < 0.7:
         site.say("  the power fails")
@@ -306,8 +343,7 @@ def recover_from_survivor(site: Installation, book: Book):
     for node in site.others(survivor):
         node.kill()
         node.lose_disk()
-    log = b"".join(path.read_bytes() for path in (survivor.data / "log").iterdir())
-    book.owed = [old | {name for name in now if name.encode() in log} for old, now in zip(applied, book.owed, strict=True)]
+    book.keep_those_of([survivor], holders, applied)
     site.stop(survivor)
     site.must(survivor, "export", "--out", bundle, codes=(0, 1))    # 1: conversation updates were pending
     survivor.lose_disk()

@@ -97,6 +97,13 @@ class Book:
                 before, self.owed[slot] = len(self.owed[slot]), {name for name in self.owed[slot] if name.encode() in kept}
                 self.site.say(f"  slot {slot} has no whole copy: {len(self.owed[slot])} of {before} messages are left")
 
+    def keep_those_of(self, survivors: list[Node], holders: list[list[Node]], applied: list[set[str]]):
+        """Only these nodes are left. They have what all holders had applied earlier, and what is in their logs."""
+        log = b"".join(path.read_bytes() for node in survivors for path in (node.data / "log").iterdir())
+        for slot, nodes in enumerate(holders):
+            kept = applied[slot] | {name for name in self.owed[slot] if name.encode() in log}
+            self.owed[slot] = kept if set(nodes) & set(survivors) else set()
+
     def read(self, node: Node, slot: int) -> set[str] | None:
         status, page = node.ask("/channel/messagesync", {"login_uid": "ann", "channel_id": self.rooms[slot], "channel_type": 2,
                                                          "start_message_seq": 1, "pull_mode": 1, "limit": 10000}, 20)

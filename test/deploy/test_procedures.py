@@ -149,6 +149,12 @@ class Procedures(ImageTest):
             self.assert_three_replicas()
             for name in NODES:
                 self.assertEqual(len(history(f"http://{self.addresses[name]}:5001", "team", uid="anna")), 1, heading)
+        self.type("docker compose stop node2 node3")
+        for name in NODES[1:]:
+            shutil.rmtree(self.dir / f"volumes/wkim_{name}/_data/wukongim")
+        self.type(*blocks("Recover a lost majority"))
+        self.assert_three_replicas()
+        self.assertEqual(len(history(PROXY, "team", uid="anna")), 1)
 
 
 if __name__ == "__main__":

@@ -87,7 +87,7 @@ typedef struct wkim_import_changes {
  * A dry run needs the node too.  It reports what the import would, and stores nothing.
  * WKIM_EINVAL, before anything is written: the bundle is of another kind, or it would delete
  * messages from before its first or after its last one and was converted without --since, or it
- * would delete attachments and was converted without --files. */
+ * would delete attachments and may lack some files. */
 WKIM_API int wkim_import_continue(wkim_node *n, const wkim_import_options *opt, int dry_run,
                                   wkim_import_changes *out);
 

@@ -61,6 +61,7 @@ void wk_bundle_find_stale(const struct wk_bundle *b, const struct wk_bundle *oth
 /* False: it does not say from which time on it has every message of its chats. */
 bool wk_bundle_since(const struct wk_bundle *b, uint64_t *ms);
 bool wk_bundle_has_files(const struct wk_bundle *b); /* it has the folder of attachments */
+bool wk_bundle_has_all_files(const struct wk_bundle *b); /* it says that it lacks no attachment */
 /* The descriptor of a "file" record's content, after checking it.  WKIM_ENOTFOUND, WKIM_ECORRUPT;
  * WKIM_EIO with errno. */
 int wk_bundle_open_file(const struct wk_bundle *b, const struct wk_item *file);

@@ -238,6 +238,11 @@ bool wk_bundle_has_files(const struct wk_bundle *b)
     return b->attachments >= 0;
 }
 
+bool wk_bundle_has_all_files(const struct wk_bundle *b)
+{
+    return json_is_true(json_object_get(b->manifest, "all_files"));
+}
+
 int wk_bundle_open_file(const struct wk_bundle *b, const struct wk_item *file)
 {
     struct wk_bundle_sum sum;

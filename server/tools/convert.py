@@ -70,12 +70,10 @@ def since_ms(args: argparse.Namespace) -> int | None:
         raise ValueError(f"--since: {error}") from None
 
 
-def write(history: History, out: Path, product: str, since: int | None, with_files: bool) -> Counter[str]:
+def write(history: History, out: Path, product: str, since: int | None, all_files: bool) -> Counter[str]:
     try:
-        if with_files:  # even an empty folder tells an import that the option was not forgotten
-            (out / attachments.FOLDER).mkdir()
         written = bundle.write_records(all_records(history, out), out)
-        bundle.write_manifest(out, sum(written.values()), "chats", {"product": product}, since)
+        bundle.write_manifest(out, sum(written.values()), "chats", {"product": product}, since, all_files)
     except BaseException:
         shutil.rmtree(out / attachments.FOLDER, ignore_errors=True)  # `out` had no such folder before
         raise
@@ -102,7 +100,7 @@ def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
         if args.dry_run:
             written = Counter(item["t"] for item in all_records(history, None))
         else:
-            written = write(history, out, args.command, since, bool(downloads))
+            written = write(history, out, args.command, since, downloads is not None and (downloads.complete or args.lossy))
         if downloads and not written["file"]:
             account.warn("no message has a file in the folder of --files", args.files)
     account.print_counts(written)

@@ -424,6 +424,19 @@ class Files(Staged):
         self.export(said(6), said(20), code=1)  # the only file was really deleted
         self.assertIn("0 added, 0 edited, 2 deleted", self.take(0, "--continue"))
 
+    def test_a_file_that_is_missing_later_deletes_no_attachment(self) -> None:
+        self.new_node()
+        self.export(said(6), self.picture(1), self.picture(2), said(20))
+        self.take(0)
+        (self.dir / "downloads/__uploads/F1/a.png").unlink()
+        hidden = said(11, text="", files=[{"id": "F1", "mode": "hidden_by_limit"}])  # by Slack's free plan
+        for message, code in (hidden, 0), (self.picture(1), 1):
+            export = self.zipped(workspace(**{"mpdm-anna--ben--cat-1/2024-01-02.json": [said(6), message, self.picture(2), said(20)]}))
+            self.convert(code, "slack", export, "--files", self.dir / "downloads")
+            self.assertIn("add --lossy", self.take(2, "--continue"))
+        self.convert(1, "slack", export, "--files", self.dir / "downloads", "--lossy")
+        self.assertIn("0 added, 1 edited, 0 deleted", self.take(0, "--continue"))
+
     def test_what_cannot_be_stored_is_told(self) -> None:
         self.export(self.picture(1), self.picture(2), self.picture(3))
         self.new_node({})

@@ -404,15 +404,15 @@ static int plan_check_range(const struct import_plan *p, const struct import_cha
     return WKIM_OK;
 }
 
-/* With --files, wkim-convert makes the folder even if no message has a file. */
+/* Unless the bundle has all files, a missing one is no sign that somebody has deleted it. */
 static int plan_check_files(const struct import_plan *p, const struct import_chat *c,
                             wkim_error *err)
 {
-    if (c->refusal || !c->loses_file || wk_bundle_has_files(p->i->bundle))
+    if (c->refusal || !c->loses_file || wk_bundle_has_all_files(p->i->bundle))
         return WKIM_OK;
     return wk_fail(err, WKIM_EINVAL,
-                   "the bundle has no folder " WK_BUNDLE_FILES ", so it would delete the "
-                   "attachments of an earlier import: convert with --files again");
+                   "the bundle lacks some files, so it may delete attachments of an earlier import "
+                   "by mistake: convert with --files and all of them, or add --lossy to accept it");
 }
 
 int import_plan_init(struct import_plan *p, struct importing *i)

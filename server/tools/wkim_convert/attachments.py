@@ -38,6 +38,7 @@ def file_id(file: Attachment, sender: str, channel: bytes, seq: int, old_id: str
 
 def put(file: Attachment, bundle: Path) -> None:
     target = bundle / FOLDER / file.sha256
+    target.parent.mkdir(exist_ok=True)
     if not target.exists():
         try:
             os.link(file.path, target)
@@ -52,6 +53,7 @@ class Downloads:
         if not folder.is_dir():
             raise ValueError(f"--files {folder} is not a folder; unpack an archive first")
         self.named, self.folder = folder, folder.resolve()
+        self.complete = True  # no message so far has a file that exists and is not here
 
     def read(self, relative: str, name: str, content_type: str = "") -> tuple[bytes, Attachment] | None:
         """Returns the payload and the file, or None if there is no such file or it is empty."""

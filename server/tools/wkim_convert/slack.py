@@ -225,7 +225,10 @@ class Workspace:
                 self.shown.add((chat.id, slack_id))
                 continue
             linked.append(file)
-            if self.downloads and file.get("mode") in ("hosted", "snippet", None) and not file.get("is_external"):
+            can_be_downloaded = file.get("mode") in ("hosted", "snippet", None) and not file.get("is_external")
+            if self.downloads and (can_be_downloaded or file.get("mode") == "hidden_by_limit"):
+                self.downloads.complete = False
+            if self.downloads and can_be_downloaded:
                 self.account.warn(f"a file is not in {self.downloads.named} or is empty, so only its name and link are "
                                   "carried", case)
             else:

@@ -148,6 +148,7 @@ class Table:
         name = value(row, "file_name") or re.split(r"[/\\]", path)[-1]
         if found := self.downloads.read(path, name) or self.downloads.read(path.replace("\\", "/"), name):
             return [found]
+        self.downloads.complete = False
         self.account.warn(f"a file is not in {self.downloads.named} or is empty, so only its name is carried",
                           f"{quoted(path)} in line {line}")
         return [(text_payload(name or path), None)]

@@ -179,7 +179,7 @@ public:
     // Continues a cluster that has lost a majority for good, as `wkim-server recover` does. Name
     // all nodes whose data is lost. Writes that have reached no survivor are lost, so first show a
     // person the text of a call with WKIM_RECOVER_DRY_RUN. See enum wkim_recover_flags.
-    Call<RecoveryPlan> recover(const std::vector<uint32_t> &lost, unsigned flags = 0)
+    Call<RecoveryPlan> recover(const std::vector<uint32_t> &lost, uint32_t flags = 0)
     {
         return caller_.call<RecoveryPlan>(wkim_node_recover, lost.data(), lost.size(), flags);
     }

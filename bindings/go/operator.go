@@ -92,7 +92,7 @@ type RecoverySlot struct {
 // Recover continues a cluster that has lost a majority for good, as `wkim-server recover` does. Name all nodes
 // whose data is lost. Writes that have reached no survivor are lost, so first show the Text of a dry run to a person.
 func (n *Node) Recover(ctx context.Context, lost []NodeID, options RecoverOptions) (RecoveryPlan, error) {
-	var flags C.uint
+	var flags C.uint32_t
 	if options.DryRun {
 		flags |= C.WKIM_RECOVER_DRY_RUN
 	}

@@ -299,7 +299,7 @@ enum wkim_recover_flags {
  * wkim_reply_error says why it fails.  WKIM_EDENIED: it is not needed or not safe.  WKIM_ECONFLICT:
  * another recovery has taken over.  WKIM_EINVAL: a node is unknown.  WKIM_EUNSUPPORTED: n is
  * remote, simulated, or without a cluster.  After an interruption, repeat it at any survivor. */
-WKIM_API int wkim_node_recover(wkim_node *n, const uint32_t *nodes, size_t count, unsigned flags,
+WKIM_API int wkim_node_recover(wkim_node *n, const uint32_t *nodes, size_t count, uint32_t flags,
                                wkim_queue *q, uint64_t tag);
 /* Prometheus text of all metrics; owned: wkim_text_free. */
 WKIM_API int wkim_node_metrics(wkim_node *n, char **out);

@@ -47,7 +47,7 @@ static uint64_t recovery_epoch(const wkim_node *n)
     return now_ms > latest ? now_ms : latest + 1;
 }
 
-static int recovery_check(wkim_node *n, const uint32_t *nodes, size_t count, unsigned flags,
+static int recovery_check(wkim_node *n, const uint32_t *nodes, size_t count, uint32_t flags,
                           struct wk_node_set *named)
 {
     if (!nodes || !count)
@@ -70,7 +70,7 @@ static int recovery_check(wkim_node *n, const uint32_t *nodes, size_t count, uns
     return WKIM_OK;
 }
 
-int wkim_node_recover(wkim_node *n, const uint32_t *nodes, size_t count, unsigned flags,
+int wkim_node_recover(wkim_node *n, const uint32_t *nodes, size_t count, uint32_t flags,
                       wkim_queue *q, uint64_t tag)
 {
     struct wk_recovery_request request = { .lossy = flags & WKIM_RECOVER_LOSSY,

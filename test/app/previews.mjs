@@ -111,6 +111,22 @@ try {
     assert.equal((await shown(c)).getSnapshot().messages.length, texts.length);
   });
 
+  await check('with pageBytes an open chat stays at its end when it has missed long messages', async () => {
+    await say('bot', 'fay', 'first');
+    const c = await open('fay').synced();
+    const timeline = await shown(c, { pageBytes: 4096 });
+    const detached = [];
+    timeline.subscribe(() => detached.push(timeline.getSnapshot().hasNewer));
+    timeline.seen(1);
+    await c.away(async () => {
+      for (const text of [LONG, LONG, 'last']) await say('bot', 'fay', text);
+    });
+    await c.sdk.chatManager.send(new c.names.MessageText('mine'), timeline.channel);
+    await eventually('it has caught up', () => detached.includes(true) || timeline.getSnapshot().messages[4]?.messageSeq);
+    same(timeline.getSnapshot().messages.map(({ content }) => content.text.slice(0, 5)), ['first', '好 wor', '好 wor', 'last', 'mine']);
+    assert.ok(!detached.includes(true));
+  });
+
   await check('a subscriber gets the list before the connect, and misses nothing that comes in between', async () => {
     await say('ben', 'eve', 'early');
     const c = open('eve', {}, /route/);

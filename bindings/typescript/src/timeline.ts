@@ -489,10 +489,14 @@ export class Timeline {
   private async fill(): Promise<() => void> {
     const { window, doubts } = this;
     const covered = this.arrived.filter(isStored);
-    const page = await this.view.page(window.high + 1, 1, Math.min(this.size, PAGE_MAX));
+    const limit = Math.min(this.size, PAGE_MAX);
+    const page = await this.view.page(window.high + 1, 1, limit);
     return () => {
+      // One long message must not cut the reader off from the live ones, so a page that `pageBytes` has ended is continued.
+      const goesOn = this.options.pageBytes && this.anchor !== undefined && page.more && page.messages.length > 0 && page.messages.length < limit;
       page.messages.forEach((message) => this.counts?.note(message));
-      window.append(page, this.anchor);
+      window.append(goesOn ? { ...page, more: false } : page, this.anchor);
+      if (goesOn && !window.hasNewer) return void this.doubts++;
       // A thread's page ends with its last reply, but it also answers for the chat's other messages.
       if (!this.marksRead && !window.hasNewer) window.high = Math.max(window.high, ...covered.map(({ messageSeq }) => messageSeq));
       this.arrived = this.arrived.filter((message) => !covered.includes(message));

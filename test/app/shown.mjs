@@ -74,6 +74,25 @@ const CASES = {
     assert.deepEqual(new Set(w.requests), new Set(['/conversations/read', LIST]));
     assert.throws(() => w.chat.show('team', () => {}), /Channel and a function/);
   },
+  async 'no receipt is lost while a chat opens'(uid) {
+    const chat = await chatOf(uid, ['a', 'b']);
+    const [w, reads] = [await Watcher.of(server, uid), new Map()];
+    const draw = (changed) => changed.forEach((seq, reader) => reads.set(reader, seq));
+    const post = w.chat.context.post.bind(w.chat.context);
+    let receipts;
+    // The request for the cursor is slow, and Ann reads just before it arrives.
+    w.chat.context.post = async (path, ...rest) => {
+      if (path === CURSOR && !rest[1].update_cursor) await Promise.resolve().then(() => receipts).then(() => chat.read(2));
+      const response = post(path, ...rest);
+      if (path === '/channel/reads') receipts = response;
+      return response;
+    };
+    await chat.read(1);
+    await w.idle();
+    w.chat.show(chat.of(w), (update) => draw(update.reads), { reads: true });
+    await Promise.all([w.chat.reads(chat.of(w)).then(draw), open(w, chat)]);
+    await eventually('the receipt', () => reads.get('ann') === 2);
+  },
   async 'a closed chat costs a few requests for the list, and catches up when it is shown'(uid) {
     const chat = await chatOf(uid, range(30).map((i) => `m${i}`));
     const [w, updates] = [await Watcher.of(server, uid), []];

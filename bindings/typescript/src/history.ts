@@ -44,6 +44,7 @@ export class History {
   /** Only these chats' changes are followed. The cursor of any other waits until it is shown again. */
   readonly shown: Shown;
   private readonly positions = new Map<string, Position>();
+  private readonly firstCursors = new Map<string, Promise<string>>();
   private readonly seen = new Set<string>();
   /** Apart, so that a busy room does not push out the chats' messages. */
   private readonly seenInRooms = new Set<string>();
@@ -130,6 +131,7 @@ export class History {
       if (!(error instanceof ApiError && error.code === 'channel_not_accessible')) throw error;
       if (this.context.keepsTranscript(channel)) return;
       this.positions.delete(channel.getChannelKey());
+      this.firstCursors.delete(channel.getChannelKey());
       if (position.cursor) this.announce(position, { reset: true });
     }
   }
@@ -189,6 +191,12 @@ export class History {
     this.position(channel, through).cursor ||= cursor;
   }
 
+  /** If their changes are wanted, the cursor comes first, so that none falls between the two. */
+  async reads(channel: wk.Channel): Promise<Map<string, number>> {
+    if (this.shown.hasReads(channel)) await this.cursor(channel);
+    return readPositions((await this.context.post<{ reads: ReadRow[] }>('/channel/reads', channel)).reads);
+  }
+
   /** Takes each message that the app gets. */
   private given(message: wk.Message): void {
     const { channel, messageID, messageSeq, fromUID, timestamp } = message;
@@ -206,7 +214,18 @@ export class History {
   private async cursor(channel: wk.Channel): Promise<string> {
     this.shown.load(channel);
     return this.positions.get(channel.getChannelKey())?.cursor || (this.context.device && await this.context.device.cursor(channel))
-      || this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => '');
+      || this.firstCursor(channel);
+  }
+
+  /** All reads of a chat share it, because following must begin before the earliest of them. Empty if it cannot be had. */
+  private firstCursor(channel: wk.Channel): Promise<string> {
+    const key = channel.getChannelKey();
+    const cursor = this.firstCursors.get(key) ?? this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => {
+      this.firstCursors.delete(key);
+      return '';
+    });
+    this.firstCursors.set(key, cursor);
+    return cursor;
   }
 
   private position(channel: wk.Channel, through: number): Position {

@@ -11,7 +11,7 @@ import type { Cache, Unread } from './device.js';
 import { fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
-import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
+import { type MessageRow, toMessage } from './messages.js';
 import { Observe } from './observe.js';
 import { People } from './people.js';
 import type { FileData } from './platform.js';
@@ -296,8 +296,8 @@ class Chat {
   }
 
   /** The read position of each member. */
-  async reads(channel: wk.Channel): Promise<Map<string, number>> {
-    return readPositions((await this.context.post<{ reads: ReadRow[] }>('/channel/reads', channel)).reads);
+  reads(channel: wk.Channel): Promise<Map<string, number>> {
+    return this.sync.history.reads(channel);
   }
 
   /** `filters` are further fields of the search route, such as page or from_uid. */

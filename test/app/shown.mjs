@@ -106,6 +106,28 @@ const CASES = {
     w.chat.show(chat.of(w), (update) => updates.push(update));
     await heard(updates, 'm0♥1');
   },
+  async 'show begins with a reset if the chat has changed while nobody listened'(uid) {
+    const chat = await chatOf(uid, ['a', 'b']);
+    const w = await Watcher.of(server, uid);
+    const resets = async () => {
+      const updates = [];
+      w.chat.show(chat.of(w), (update) => updates.push(update))(); // as React's strict mode does
+      const stop = w.chat.show(chat.of(w), (update) => updates.push(update));
+      await w.idle();
+      stop();
+      return updates.map(({ reset }) => reset);
+    };
+    await load(w, chat);
+    assert.deepEqual(await resets(), []);
+    const view = await open(w, chat); // It moves the cursor, as do the cache and a page that is already on its way.
+    await chat.recall(1);
+    await view.shows('a recalled');
+    view.close();
+    assert.deepEqual([await resets(), await resets()], [[true], []]);
+    await server.post('/channel/subscriber_remove', { channel_id: chat.of(w).channelID, channel_type: 2, subscribers: [uid] });
+    await eventually('the chat is gone', () => !w.chat.sync.history.loaded(chat.of(w)));
+    assert.deepEqual(await resets(), [true]);
+  },
   async 'an app that listens to update hears of every loaded chat, also beyond the limit of the list'(uid) {
     const all = await Promise.all(range(129).map(() => chatOf(uid, ['a', 'b'])));
     const [w, [first], last] = [await Watcher.of(server, uid, { listens: true }), all, all.pop()];

@@ -254,6 +254,7 @@ export class History {
 
   // The cursor comes first, so that no change falls between the two. Without one, following starts with a reset.
   private async load(channel: wk.Channel, options: wk.SyncOptions): Promise<wk.Message[]> {
+    this.shown.copyOf(channel);
     const cursor = await this.cursor(channel);
     const { messages } = await this.page(channel, { start_message_seq: options.startMessageSeq,
       end_message_seq: options.endMessageSeq, limit: options.limit, pull_mode: options.pullMode });

@@ -167,9 +167,7 @@ class Chat {
   /** Gives the listener the `update` events of one loaded chat, with receipts if `reads` is set. Returns a function that stops it. */
   show(channel: wk.Channel, listener: (update: Update) => void, { reads = false }: { reads?: boolean } = {}): () => void {
     if (typeof channel?.getChannelKey !== 'function' || typeof listener !== 'function') throw new TypeError("show takes the SDK's Channel and a function");
-    const stops = [this.context.on('update', (update) => channel.isEqual(update.channel) && listener(update)),
-      this.sync.history.shown.add(channel, Boolean(reads))];
-    return () => stops.forEach((stop) => stop());
+    return this.sync.history.shown.listen(channel, listener, Boolean(reads));
   }
 
   /** Disconnects, and removes the user's data from the SDK. Waiting messages stay in the store, or are sent or reported. */

@@ -2,7 +2,7 @@
 //
 // An older server ignores the list and hints at everything, so nothing here depends on its answer.
 import type * as wk from 'wukongimjssdk';
-import { type Context, LIVE, channelFields } from './context.js';
+import { type Context, LIVE, type Update, channelFields } from './context.js';
 import { eventFrame } from './packets.js';
 
 const [CHATS_MAX, BYTES_MAX] = [128, 32 << 10]; // of the server. Beyond them, the connection goes back to hints.
@@ -12,7 +12,15 @@ interface Chat {
   reads: boolean;
 }
 
+/** What the app keeps of a chat's messages by itself. */
+interface Copy {
+  listeners: number;
+  /** An update has passed while it had no listener. The cursor has moved on, so that will not come again. */
+  outdated: boolean;
+}
+
 export class Shown {
+  private readonly copies = new Map<string, Copy>();
   private readonly claims = new Set<Chat>();
   private readonly loaded = new Map<string, wk.Channel>();
   /** Each stands for a listener that hears of every loaded chat, with its receipts. */
@@ -28,6 +36,32 @@ export class Shown {
       this.told = undefined;
       if (state === 'online') this.tell();
     });
+    context.on('update', ({ channel, messages, deletedSeqs, deletedToSeq, reset }) => {
+      const copy = this.copies.get(channel.getChannelKey());
+      if (copy && !copy.listeners && (reset || messages.length || deletedSeqs.length || deletedToSeq)) copy.outdated = true;
+    });
+  }
+
+  /** From this call on, the app may have messages of the chat outside a timeline. */
+  copyOf(channel: wk.Channel): Copy {
+    const copy = this.copies.get(channel.getChannelKey()) ?? { listeners: 0, outdated: false };
+    this.copies.set(channel.getChannelKey(), copy);
+    return copy;
+  }
+
+  /** Shows the chat for a listener of the app, which first gets a reset if it has missed an update. Returns a function that stops it. */
+  listen(channel: wk.Channel, listener: (update: Update) => void, reads: boolean): () => void {
+    const copy = this.copyOf(channel);
+    const { outdated } = copy;
+    const stops = [this.context.on('update', (update) => channel.isEqual(update.channel) && listener(update)),
+      this.add(channel, reads), () => copy.listeners--];
+    copy.listeners++;
+    void Promise.resolve().then(() => {
+      if (!outdated || !stops.length) return;
+      copy.outdated = false;
+      this.context.notify([listener], { channel, messages: [], deletedSeqs: [], deletedToSeq: 0, reads: new Map(), reset: true });
+    });
+    return () => stops.splice(0).forEach((stop) => stop());
   }
 
   /** Returns a function that takes it back. */

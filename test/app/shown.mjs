@@ -128,6 +128,20 @@ const CASES = {
     await eventually('the chat is gone', () => !w.chat.sync.history.loaded(chat.of(w)));
     assert.deepEqual(await resets(), [true]);
   },
+  async 'open pins come back with the chat when the user is let in again'(uid) {
+    const chat = await chatOf(uid, ['a']);
+    const w = await Watcher.of(server, uid);
+    const pins = w.chat.timeline(chat.of(w), { view: 'pinned' });
+    const deny = (action) => server.post(`/channel/blacklist_${action}`, { channel_id: chat.of(w).channelID, channel_type: 2, uids: [uid] });
+    pins.subscribe(() => {});
+    await eventually('they open', () => !pins.getSnapshot().loading);
+    await deny('add');
+    await eventually('they are refused', () => pins.getSnapshot().error);
+    await w.idle();
+    await deny('remove');
+    await w.sdk.conversationManager.sync();
+    await eventually('they are back', () => !pins.getSnapshot().error && !pins.getSnapshot().loading);
+  },
   async 'an app that listens to update hears of every loaded chat, also beyond the limit of the list'(uid) {
     const all = await Promise.all(range(129).map(() => chatOf(uid, ['a', 'b'])));
     const [w, [first], last] = [await Watcher.of(server, uid, { listens: true }), all, all.pop()];

@@ -235,7 +235,7 @@ export class Timeline {
       this.schedule();
     };
     const received = here((message: wk.Message) => this.received(message));
-    const listed = here(({ extra }: wk.Conversation) => !this.pinned && lastSeq(extra) > this.window.high && this.doubt());
+    const listed = here(({ extra }: wk.Conversation) => (this.pinned ? this.error : lastSeq(extra) > this.window.high) && this.doubt());
     // A room delivers at most once, and in a quiet one no later message reveals that the last was lost.
     const polled = (): void => {
       if (!this.pinned && this.sync.rooms.has(this.channel.getChannelKey()) && Math.abs(Date.now() - this.arrivedAt) > QUIET_MS) this.doubt();

@@ -200,6 +200,7 @@ cmd:
   legacyChannelId: true           # ids of command channels as v2 stored them
 proto:
   maxVersion: 5                   # 6: 64-bit message_seq for clients that ask for it
+  #namedSystemSender: false       # true: in JSON-RPC, the system account's fromUid is not empty
 event:
   allowOrphan: false              # true: events for an unknown client_msg_no are accepted
   pushPrivate: true               # false: private events go to their from_uid only

@@ -86,6 +86,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->suspends_when_full = wk_defaults(cfg) >= WK_DEFAULTS_0_7;
     s->room_updates = wk_compat(cfg, WK_COMPAT_ROOM_UPDATES);
     s->retry_on = node_number(cfg, "messageRetry.on");
+    s->named_system_sender = node_number(cfg, "proto.namedSystemSender");
     s->easy_sdk = wk_compat(cfg, WK_COMPAT_EASY_SDK);
     s->camel_case_only = wk_preset(cfg, WK_PRESET_V0_6) && !s->easy_sdk;
     s->easy_sdk_binary = s->easy_sdk || wk_defaults(cfg) >= WK_DEFAULTS_0_7;

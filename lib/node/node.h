@@ -227,6 +227,7 @@ struct wk_node_settings {
     bool reads_only_seen;          /* `defaults: 0.7`: see wk_send_read_flag */
     bool room_updates;             /* the switch roomUpdates */
     bool retry_on;                 /* messageRetry.on */
+    bool named_system_sender;      /* proto.namedSystemSender */
     bool easy_sdk;                 /* the switch easySdk */
     bool camel_case_only;          /* JSON-RPC ignores names in snake_case, as 0.6.0 did */
     bool easy_sdk_binary;          /* the same for JSON-RPC in binary frames */

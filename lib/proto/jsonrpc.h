@@ -11,13 +11,14 @@ enum wk_json_dialect {
      * redDot also when it is false, since Android's EasySDK takes an absent one for true. */
     WK_JSON_SNAKE_TWINS = 1,
     /* As in WuKongIM 3: a payload that is a JSON object is sent as one, a refused send is an error,
-     * the system account is named in fromUid and channelId, and connect returns serverKey and
-     * salt. */
+     * the system account's chat has a channelId, and connect returns serverKey and salt. */
     WK_JSON_VERSION_3 = 2,
     /* `setting` has `stream` also when it is false. */
     WK_JSON_ALWAYS_STREAM = 4,
     /* For one RECV: wk_json_is_payload_object has passed its payload. */
-    WK_JSON_OBJECT_PAYLOAD = 8
+    WK_JSON_OBJECT_PAYLOAD = 8,
+    /* The system account's fromUid is its uid, and not empty. */
+    WK_JSON_NAMED_SYSTEM_SENDER = 16
 };
 
 enum wk_json_kind {

@@ -150,7 +150,7 @@ static void encode_recv_params(struct wk_buf *out, const struct wk_recv *r, uint
 {
     const bool names_system = dialect & WK_JSON_VERSION_3 && r->channel_id.n == 0 &&
                               r->channel_type == WKIM_CHANNEL_PERSON;
-    const bool from_system = dialect & WK_JSON_VERSION_3 && r->from_uid.n == 0;
+    const bool from_system = dialect & WK_JSON_NAMED_SYSTEM_SENDER && r->from_uid.n == 0;
 
     encode_member_header(out, flags, true, dialect);
     encode_member_setting(out, r->setting, dialect);

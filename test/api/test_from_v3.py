@@ -112,7 +112,7 @@ class Settings(Folder):
         convert = *TOOL, "config", "old.toml", "--out", "wk.yaml"
         self.assertIn("not carried: [presence] route_ttl", self.command(0, *convert))
         self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old/wkim", "cluster.seed": "127.0.0.1:7011",
-                                                            "messageRetry.on": "false"})
+                                                            "messageRetry.on": "false", "proto.namedSystemSender": "true"})
         self.assertIn("exists", self.command(2, *convert))
 
     def convert(self, code: int, text: str) -> tuple[str, str]:

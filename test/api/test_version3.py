@@ -185,6 +185,24 @@ class Everybody(Node):
         self.assertEqual(self.refused(path, **ROOM, send_ban=0), (409, "channel_disbanded"))
 
 
+class SystemSender(Node):
+    def senders(self, *compat: str, **options: Any) -> list[str]:
+        """What a client in camelCase and one in snake_case get as the sender of the system account's message."""
+        self.start(*compat, cluster={"slotCount": 1}, storage={"sync": False}, **options)
+        clients = [wkproto.JsonClient(self.node.tcp, "ann"), wkproto.JsonClient(self.node.tcp, "bob", device_flag=0)]
+        for client, uid in zip(clients, ("ann", "bob")):
+            self.addCleanup(client.close)
+            self.send("", uid, 1)
+        return [client.next()["params"]["fromUid"] for client in clients]
+
+    def test_it_is_empty_in_both_forms(self) -> None:
+        self.assertEqual(self.senders(), ["", ""])
+        self.assertEqual(self.senders("easySdk"), ["", ""])
+
+    def test_a_key_names_it(self) -> None:
+        self.assertEqual(self.senders(proto={"namedSystemSender": True}), ["____system", "____system"])
+
+
 class Repeats(Node):
     def test_without_repeats_a_message_comes_once_and_a_client_that_falls_behind_is_closed(self) -> None:
         self.start(messageRetry={"on": False, "interval": "200ms", "scanInterval": "50ms"}, api={"metrics": True})

@@ -79,7 +79,7 @@ func TestTheFramesOfEasySdkGiveTheSameMessages(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	s := server{t, t.TempDir(), "ws://" + freeAddress(), freeAddress(), freeAddress()}
-	s.start("WK_COMPAT=easySdk")
+	s.start("WK_COMPAT=easySdk", "WK_PROTO_NAMEDSYSTEMSENDER=true")
 	s.await("POST", "/user/token", `{"uid": "bob", "token": "t"}`, "")
 	bob := ok(client.Dial(ctx, client.Options{URLs: []string{s.ws}, UID: "bob", Token: "t"}))
 	defer bob.Close()

@@ -101,7 +101,7 @@ class Clients(Served):
 
     def test_both_forms_of_json_rpc_give_the_same_messages(self):
         payloads = [b'{"a": 1.0,\n "\\u597d": "\xe5\xa5\xbd", "payload":{}}', b'{"n":%s}' % (b"9" * 30), b"[1]", b"\xff"]
-        service = self.serve({"compat": "easySdk"}, on_send=lambda offer: offer.text != "spam")
+        service = self.serve({"compat": "easySdk", "proto.namedSystemSender": True}, on_send=lambda offer: offer.text != "spam")
         bob = self.enter(SyncClient(service.address("wsAddr"), "bob"))
         for payload in payloads:
             service.send("bob", payload)

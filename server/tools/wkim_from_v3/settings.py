@@ -75,6 +75,7 @@ class Settings:
             "compat": ["wukongim3", "easySdk"],
             "tokenAuthOn": True,
             "messageRetry.on": False,  # version 3 never repeats a message on an open connection
+            "proto.namedSystemSender": True,
             "httpAddr": "127.0.0.1:5001",
             "demo.on": False,
             "manager.on": bool(old.get("manager.listen_addr")),

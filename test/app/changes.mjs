@@ -147,7 +147,7 @@ const UNCHANGING = `
   /manager/login /manager/logout /manager/v1/backups /manager/v1/cluster/* /manager/v1/connections/* /manager/v1/nodes/*
   /manager/v1/slots/* /manager/v1/storage/scrub /manager/v1/webhooks/* /manager/v1/reports/dismiss /manager/v1/profile*
   /manager/v1/channel/flags /manager/v1/channel/members/* /manager/v1/message/reveal /manager/v1/user/ban
-  /manager/v1/user/kick /manager/v1/user/token/reveal
+  /manager/v1/user/kick /manager/v1/user/token/reveal /chatdemo/login
   /channel /channel/batch /channel/info /channel/send_ban /channel/blacklist_* /channel/whitelist_* /channel/subscriber_*
   /channel/messagesync /channel/messagesyncbatch /channel/messageupdates /channel/read /channel/reads
   /conversations/activate /conversations/clearUnread /conversations/read /conversations/setUnread /conversations/settings

@@ -54,7 +54,7 @@ def send_us(folder: pathlib.Path, name: str, program: pathlib.Path) -> float:
     [port] = srv.free_ports(1)
     server = Wkim(folder, name, 1, program, settings={"storage.sync": "false", "tokenAuthOn": "true", "clientApi.addr": f"127.0.0.1:{port}"})
     try:
-        report = server.load("pairs", SEND_SECONDS, "--pairs", 20, "--window", 16, "--drain", 60)
+        report = server.load("pairs", SEND_SECONDS, "--pairs", 20, "--window", 16, "--drain", 60, "--token", "t")
     finally:
         server.nodes[0].stop(signal.SIGKILL)
     return float(1e6 * report["server_cores"] / report["acks_per_s"])

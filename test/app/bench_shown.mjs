@@ -90,7 +90,8 @@ try {
   await server.start();
   const few = await cpuOfReads(FEW);
   figure('reads_cpu_ratio', await cpuOfReads(10 * FEW) / few, 12);
-  await Promise.all([requestsOfReads('reads_requests', false), requestsOfReads('receipts_requests', true), requestsOfRecalls()]);
+  await Promise.all([requestsOfReads('reads_requests', false), requestsOfReads('receipts_requests', true)]);
+  await requestsOfRecalls(); // Alone, because the list is refreshed by the clock, and other work would stretch the recalls.
 } finally {
   await server.end();
 }

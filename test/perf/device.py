@@ -104,7 +104,11 @@ class Device:
                                                                 key=PUBLIC_KEY))
         self.turn = asyncio.Lock()  # one request at a time
         self.keys: wkproto.Keys | None = None  # derived at the first send: that takes longer than the login
-        self.api = await asyncio.open_connection("127.0.0.1", node.client_api)
+        self.api_port = node.client_api
+        await self.connect_api()
+
+    async def connect_api(self) -> None:
+        self.api = await asyncio.open_connection("127.0.0.1", self.api_port)
         self.writers.append(self.api[1])
 
     def disconnect(self) -> None:
@@ -151,9 +155,11 @@ class Device:
 
     async def post(self, kind: str, path: str, body: Json | None) -> Any:
         """Without a body, it is a GET."""
-        reader, writer = self.api
         method, text = ("GET", "") if body is None else ("POST", json.dumps(body))
         async with self.turn:
+            if self.api[0].at_eof():  # a node closes an HTTP connection that has been silent for two minutes
+                await self.connect_api()
+            reader, writer = self.api
             with self.times.of(kind):
                 writer.write(f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {self.token}\r\n"
                              f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"

@@ -5,7 +5,7 @@
 
 #define LATE_US 5000000 /* an overloaded shard leaves out what has waited so long */
 #define GATHER_MS_MAX 160u
-#define VIEWERS_PER_MS 10u
+#define VIEWERS_PER_MS 8u
 #define RECENT_MAX 4 /* messages in the bucket, so that a burst is forgotten within 2 s */
 
 /* A write to a socket costs many times as much as a further message in it, so a message of a large

@@ -5,7 +5,7 @@
 
 #include "../im_nodes.h"
 
-#define VIEWERS 300
+#define VIEWERS 240
 #define WAIT_MS 30 /* of so many viewers */
 
 static struct cl_conn viewers[VIEWERS];

@@ -19,7 +19,7 @@ from viewer import HEAP, NatsViewer, Viewer, open_room
 VIEWERS = 5000
 ROOMS = [f"room{i}" for i in range(11)]
 AT_ONCE = 64
-PAGES, PAGE_ROUNDS, PAGE_SECONDS = 1000, 3, 8
+PAGES, PAGE_ROUNDS, PAGE_SECONDS = 1000, 3, 12
 RELEASE = pathlib.Path(os.environ.get("WKIM_BASELINE", BUILD / "baseline-38844edc/build/wkim-server"))
 
 
@@ -101,6 +101,7 @@ def watched_pages(folder: pathlib.Path, name: str, program: pathlib.Path, messag
     server = Wkim(folder, name, 1, program, settings={"wssConfig.certFile": certificate, "wssConfig.keyFile": key})
     try:
         report = server.load("live", PAGE_SECONDS, "--members", PAGES, "--size", PAYLOAD_BYTES, "--rate", messages_per_s,
+                             "--login-window", 8,  # so that no login times out on a busy machine
                              *(() if program == RELEASE else ("--no-recvack",)), listener="wss")
     finally:
         server.nodes[0].stop(signal.SIGKILL)

@@ -24,7 +24,6 @@ SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs
            ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
 ENGLISH_ONLY = "--english" in sys.argv
 ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/reference/compatibility.md", "docs/operations/upgrade.md", "docs/operations/migration.md"}
-ON_OLDER_SERVERS |= {"docs/operations/performance.md"}  # it is being rewritten
 # The wordings that tell of an older server.  A page may set `defaults` or a switch, and explain what a feature level is.
 OLDER_SERVER = re.compile("|".join([
     r"\b(with|without|needs?|unless you set|part of) (the server's )?(`defaults|defaults 0)",

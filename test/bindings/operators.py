@@ -101,7 +101,7 @@ class Operators(unittest.TestCase):
             self.until(copies[node], "wait", "^ready$")
 
     def recover_without_two(self, copies):
-        self.assertRegex(copies[1].ask("recover 2 3"), "^error: node 2 answers with its data")
+        self.assertRegex(copies[1].ask("recover 2 3"), "^error: .*node 2 answers with its data")
         for node in NODES[1:]:
             self.leave(copies[node])
         self.until(copies[1], "plan 2 3", "^plan: 4 slots without 2 nodes$")

@@ -3,6 +3,7 @@
 #include "base/level.h"
 #include "cluster/standing.h"
 #include "im/restored.h"
+#include "store/damage.h"
 
 static void controller_introduce(void *node, struct wk_buf *out)
 {
@@ -42,6 +43,7 @@ int controller_new(struct node *n, struct wk_cluster_options *o)
     };
     const int rc = wk_control_new(&n->controller, &options, NULL);
 
+    wk_store_set_damaged(o->store, false); /* the simulated store outlives its process */
     o->identity = (struct wk_identity){ controller_introduce, controller_admits_tunnel, n };
     if (rc == WKIM_OK)
         o->control = wk_control_machine(n->controller);

@@ -315,8 +315,8 @@ static bool recovery_loss_is_noticed(struct world *w)
 
     EACH(n, ~d.lost)
     {
-        for (uint16_t id = 1; id <= w->plan.nodes; id++)
-            noticed &= w->nodes[id - 1]->host.up || !wk_cluster_linked(n->host.cluster, id);
+        for (struct node *const *other = w->nodes; other < w->nodes + w->plan.nodes; other++)
+            noticed &= (*other)->host.up || !wk_cluster_linked(n->host.cluster, (*other)->id);
     }
     return noticed;
 }

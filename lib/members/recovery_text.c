@@ -66,8 +66,8 @@ static void text_plan(struct wk_buf *out, const struct wk_members *m,
     wk_node_set_print(out, &p->named, ", ");
     wk_buf_printf(out, ".\nNode %u continues the cluster metadata.\n", p->controller);
     for (uint32_t i = 0; i < m->n_nodes; i++)
-        for (uint8_t kind = 0; kind < WK_RECOVERY_ROWS; kind++)
-            text_slots(out, p, m->nodes[i].id, kind);
+        for (int kind = 0; kind < WK_RECOVERY_ROWS; kind++)
+            text_slots(out, p, m->nodes[i].id, (uint8_t)kind);
     if (p->n_slots < m->n_slots)
         wk_buf_printf(out, "%u of %u slots have a majority, keep serving, and lose nothing.\n",
                       m->n_slots - p->n_slots, m->n_slots);

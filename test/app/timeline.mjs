@@ -363,6 +363,12 @@ try {
   await reading();
   await others();
   // Last, because their skipped numbers also apply to new channels.
+  await check('it shows what precedes the first message after a restore that skips numbers', async () => {
+    const c = await member('skipped', 5);
+    await c.away(() => restore('skipping', '1000').then(() => say('skipped', 'new')));
+    const timeline = await shown(c, { at: (await history('skipped')).at(-1).message_seq });
+    same([texts(timeline), timeline.getSnapshot().hasOlder], [['m3', 'm4', 'm5', 'new'], true]);
+  });
   for (let seed = 1; seed <= SEEDS; seed++) {
     await check(`a random walk agrees with the history, seed ${seed}`, () => walk(seed));
     await check(`the main view and its threads agree with the history, seed ${seed}`, () => walk(seed, true));

@@ -567,8 +567,13 @@ export class Timeline {
   private async around(view: View, seq: number, before: number = this.pageSize >> 1): Promise<MessageWindow | undefined> {
     const window = new MessageWindow(this.size, Math.max(1, seq - before), this.filterOf(view));
     window.append(await view.page(window.low, 1, this.pageSize));
-    if (window.high >= seq) return window;
-    return window.hasNewer ? this.around(view, seq, 0) : undefined; // Large messages cut a page short.
+    if (window.high < seq) return window.hasNewer ? this.around(view, seq, 0) : undefined; // Large messages cut a page short.
+    // A restore may have skipped the numbers before `seq`, so that the messages which precede it are much further back.
+    const lacking = before - window.entries.filter(({ at }) => at < seq).length;
+    if (this.context.api.epoch !== '0' && !this.options.view && window.low > 1 && lacking > 0) {
+      window.prepend(await view.page(window.low - 1, 0, lacking));
+    }
+    return window;
   }
 
   private async newest(view: View): Promise<MessageWindow> {

@@ -27,7 +27,7 @@ SERVICE = {"cluster.slotCount": 4, "addr": "tcp://127.0.0.1:0", "wsAddr": "ws://
            "manager.on": False, "managerToken": "secret", "mode": "release"}
 LOCAL = {"messages", "events", "changes", "listen", "stop_listening", "reload_certificates", "attach", "configure",
          "set_log_level", "backup", "backup_stream", "backup_status", "scrub",
-         "hold", "wait_ready", "import_bundle", "import_v2", "export_bundle",
+         "hold", "wait_ready", "import_bundle", "import_continue", "import_v2", "export_bundle",
          *("cluster." + name for name in "slots_ready slot drain cancel_drain remove discard set_leader move_replica "
                                          "set_replicas proceed upgrade discovery refresh_discovery verify verification "
                                          "merge_replicas recover".split())}

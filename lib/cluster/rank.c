@@ -13,6 +13,7 @@
 #include "cluster/rank.h"
 
 #include "cluster/repair.h"
+#include "raft/survivor.h"
 
 #define ABSTAIN_MS 10000 /* covers the start of the other nodes, and several elections */
 
@@ -200,6 +201,33 @@ static uint64_t rank_find_whole(const struct wk_slot *s)
     return 0;
 }
 
+/* A recovery can leave a lossy voter beside a whole learner that is not wanted.  That learner may
+ * not go, and no wanted node can get its rows, so it first takes the vote over. */
+static bool rank_rescues(const struct wk_slot *s, uint64_t whole, struct wk_raft_conf *wanted)
+{
+    const struct wk_raft_conf *now = &s->conf;
+    struct wk_raft_conf next = { .voters = { whole }, .n_voters = 1 };
+    const bool stays = rank_find(wanted->voters, wanted->n_voters, whole) >= 0 ||
+                       rank_find(wanted->learners, wanted->n_learners, whole) >= 0;
+
+    if (!wk_era(s->hard_term) || !whole || stays)
+        return false;
+    for (uint8_t i = 0; i < now->n_voters; i++) {
+        if (now->voters[i] == whole)
+            continue;
+        if (next.n_learners || !wk_record_is_bad(wk_standing_of(s, now->voters[i])))
+            return false;
+        next.learners[next.n_learners++] = now->voters[i];
+    }
+    if (!next.n_learners)
+        return false;
+    for (uint8_t i = 0; i < now->n_learners; i++)
+        if (now->learners[i] != whole)
+            next.learners[next.n_learners++] = now->learners[i];
+    *wanted = next;
+    return true;
+}
+
 bool wk_standing_steer(const struct wk_slot *s, struct wk_raft_status *now,
                        struct wk_raft_conf *wanted)
 {
@@ -211,6 +239,8 @@ bool wk_standing_steer(const struct wk_slot *s, struct wk_raft_status *now,
         if (now->peers[i].learner && (wk_record_is_bad(r) || r.standing == WK_REPLICA_COPYING))
             now->peers[i].match = 0;
     }
+    if (rank_rescues(s, whole, wanted))
+        return true;
     for (uint8_t i = 0; i < wanted->n_voters; i++)
         if (!wk_record_is_bad(wk_standing_of(s, wanted->voters[i])))
             return false;

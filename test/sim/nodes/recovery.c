@@ -497,6 +497,8 @@ static void recovery_play_once(void)
     const bool recovered = recovery_has_begun_era();
 
     w->count.recoveries += recovered;
+    if (!recovered) /* an interrupted command has only made its plan */
+        d.recovered = 0;
     if (recovered && d.lost != d.empty && !recovery_chance(3))
         recovery_return_old_ones();
     recovery_swap(d.lost & ~d.empty);

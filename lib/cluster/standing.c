@@ -321,6 +321,17 @@ struct wk_lagging wk_standing_lagging(const struct wk_cluster *c)
     return out;
 }
 
+bool wk_standing_learner_lags(const struct wk_cluster *c, uint32_t slot)
+{
+    if (!wk_slot_is(c, slot))
+        return false;
+    const struct wk_slot *s = wk_slot_at(c, slot);
+    const struct wk_replica_record r = standing_decode(standing_own_byte(s));
+
+    return r.learner && (r.standing == WK_REPLICA_BEHIND ||
+                         (r.standing == WK_REPLICA_COPYING && !s->standing.no_space));
+}
+
 /* ---- reports --------------------------------------------------------------------------------- */
 
 bool wk_standing_collect(struct wk_cluster *c)

@@ -33,6 +33,8 @@ struct wk_lagging {
     bool no_space; /* a snapshot or the log does not fit on the disk */
 };
 struct wk_lagging wk_standing_lagging(const struct wk_cluster *c);
+/* The same of this node's learner in one slot, unless that call counts it for its lack of space. */
+bool wk_standing_learner_lags(const struct wk_cluster *c, uint32_t slot);
 
 /* ---- on the slot's shard --------------------------------------------------------------------- */
 

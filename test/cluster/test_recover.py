@@ -122,6 +122,15 @@ class Recover(three.Running, unittest.TestCase):
         self.says(nodes[0], "3 of 3", 0)
         trimming.await_lengths(nodes[0], 2)
 
+    def test_a_pair_has_not_settled_while_its_second_replicas_are_copied(self) -> None:
+        nodes = self.serve(srv.merged(OPTIONS, {"cluster": {"slotCount": 16}}), count=2).settle().nodes
+        survivor, lost = nodes
+        lose_disk(lost)
+        self.follow_advice(survivor)
+        lost.launch()
+        srv.wait_for(lambda: command(lost, "status").returncode == 0, 90)
+        self.assertEqual([slot["id"] for slot in get(lost, "/cluster/status")["slots"] if not slot.get("applied")], [])
+
     def test_a_slot_without_a_replica_needs_lossy(self) -> None:
         survivor, _, lost = self.filled(3, srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}}))
         kept = [2 * (slot["replicas"] != [1003]) for slot in get(survivor, "/cluster/status")["slots"]]

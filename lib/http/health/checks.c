@@ -89,11 +89,23 @@ static enum wk_problem_kind checks_damage(const wkim_node *n, const struct wk_st
     return stalls ? WK_PROBLEM_DAMAGED_STALLED : kinds[outlook];
 }
 
+/* The second replica of a pair never gets a vote, but it is all that a recovery would have. */
+static struct wk_lagging checks_lagging(const wkim_node *n, const struct wk_status *s)
+{
+    struct wk_lagging out = wk_standing_lagging(n->cluster);
+
+    for (const struct wk_status_slot *slot = s->slots; slot < s->slots + s->n_slots; slot++)
+        if (slot->place->n_wanted == 2 && slot->place->wanted[1] == s->node &&
+            wk_standing_learner_lags(n->cluster, slot->id) && out.slots++ == 0)
+            out.first = slot->id;
+    return out;
+}
+
 static void checks_replicas(wkim_node *n, const struct wk_status *s,
                             const struct wk_verify_status *found, enum wk_problem_kind damaged,
                             json_t *list)
 {
-    const struct wk_lagging lagging = wk_standing_lagging(n->cluster);
+    const struct wk_lagging lagging = checks_lagging(n, s);
     const time_t until = (time_t)(found->aside_until_ms / 1000);
     char date[32] = "";
     struct tm tm;

@@ -77,7 +77,9 @@ static void text_plan(struct wk_buf *out, const struct wk_members *m,
                   "In %u slots, acknowledged writes that have reached no survivor are lost. "
                   "Their channels skip sequence numbers, and clients drop their caches.\n"
                   "Until these slots have three replicas again, a single node acknowledges "
-                  "their writes.\n",
+                  "their writes.\n"
+                  "A node that is only out of reach looks the same as a lost one, and may still "
+                  "be serving clients. Those writes would be lost too, so check first.\n",
                   p->n_slots);
     if (m->level < WK_LEVEL_4)
         wk_buf_printf(out, "The feature level rises to 4, so no release before 0.4 can join.\n");

@@ -94,7 +94,7 @@ class Recover(three.Running, unittest.TestCase):
         survivor, *lost = self.filled(3)
         for node in lost:
             node.kill()
-        self.follow_advice(survivor)
+        self.assertIn("only out of reach", self.follow_advice(survivor))
         survivor.stop()
         for node in lost:
             node.launch()

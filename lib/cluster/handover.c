@@ -445,7 +445,8 @@ void wk_handover_tick(struct wk_slot_runner *r)
         struct wk_slot *s = &c->slots[i];
         if (c->quiet[i] >= WK_QUIET_YES)
             continue;
-        if (handover_is_sick(s) && health != WK_HEALTH_FAILING)
+        const bool is_recovered = s->trouble.code == WKIM_EAGAIN; /* no fault of the disk */
+        if (handover_is_sick(s) && !is_recovered && health != WK_HEALTH_FAILING)
             health = s->trouble.code == WKIM_ECORRUPT ? WK_HEALTH_DAMAGED : WK_HEALTH_FAILING;
         if (!s->leading || wk_replica_sole(s))
             continue;

@@ -131,6 +131,19 @@ class Recover(three.Running, unittest.TestCase):
         srv.wait_for(lambda: command(lost, "status").returncode == 0, 90)
         self.assertEqual([slot["id"] for slot in get(lost, "/cluster/status")["slots"] if not slot.get("applied")], [])
 
+    def test_a_recovery_is_no_fault_of_the_storage(self) -> None:
+        *survivors, lost = self.serve(srv.merged(OPTIONS, {"cluster": {"slotCount": 12, "slotReplicaCount": 1}})).settle().nodes
+        lose_disk(lost)
+        self.follow_advice(survivors[0])
+        seen: set[str] = set()
+
+        def has_settled() -> bool:
+            waits = [wait["key"] for node in survivors for wait in get(node, "/cluster/status")["waits"]]
+            seen.update(waits)
+            return not waits
+        srv.wait_for(has_settled, 90)
+        self.assertNotIn("node_sick", seen)
+
     def test_a_slot_without_a_replica_needs_lossy(self) -> None:
         survivor, _, lost = self.filled(3, srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}}))
         kept = [2 * (slot["replicas"] != [1003]) for slot in get(survivor, "/cluster/status")["slots"]]

@@ -505,14 +505,35 @@ void wk_recovery_stop(struct wk_control *k)
                       "the node stops");
 }
 
+/* A sole voter that was promoting a second one keeps leading without it, but applies nothing more
+ * (R9).  So leaders prove nothing on a node that has lost all other members. */
+static bool recovery_is_left_alone(const struct wk_control *k, const struct wk_members *m)
+{
+    bool misses = false;
+
+    for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++) {
+        if (n->id == k->own.id || n->state == WK_MEMBERS_REMOVED)
+            continue;
+        if (wk_cluster_member_link(k->cluster, n->id))
+            return false;
+        misses = true;
+    }
+    return misses;
+}
+
+static bool recovery_may_be_needed(struct wk_control *k, const struct wk_members *m)
+{
+    if (!k->belongs)
+        return m && wk_members_node(m, k->own.id);
+    return wk_control_member(k) && (!recovery_has_all_leaders(k) || recovery_is_left_alone(k, m));
+}
+
 /* An election takes less than the pause before the first dry run. */
 void wk_recovery_beat(struct wk_control *k)
 {
     const struct wk_members *m = wk_control_m(k);
-    const bool in_trouble = k->belongs ? wk_control_member(k) && !recovery_has_all_leaders(k)
-                                       : m && wk_members_node(m, k->own.id);
 
-    if (!in_trouble) {
+    if (!recovery_may_be_needed(k, m)) {
         pthread_mutex_lock(&k->lock);
         k->outlook.verdict = WK_RECOVERY_UNKNOWN;
         pthread_mutex_unlock(&k->lock);

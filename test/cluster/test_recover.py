@@ -111,7 +111,7 @@ class Recover(three.Running, unittest.TestCase):
         trimming.await_lengths(lost[0], 3)
 
     def test_one_of_two_is_lost(self) -> None:
-        nodes = self.filled(2)
+        nodes = list(self.filled(2))
         survivor = nodes.pop(get(nodes[0], "/cluster/status")["controller"] - three.FIRST_ID)
         lose_disk(nodes[0])
         nodes[0].launch()

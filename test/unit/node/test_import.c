@@ -2,6 +2,9 @@
 #include "node_test.h"
 #include "bundle/bundle.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 /* key NULL: none. */
 static wkim_node *node_with(const char *data, const char *key, const char *value)
 {
@@ -35,13 +38,11 @@ static void write_bundle(const char *dir)
     wk_bundle_writer_free(w);
 }
 
-static void only_the_import_starts_a_node_that_it_left_unfinished(void **state)
+static void a_wrong_path_leaves_a_node_that_starts(void **state)
 {
     char data[600], bundle[600];
     const char *dirs[] = { bundle };
     const wkim_import_options in = { .size = sizeof(in), .dirs = dirs, .n_dirs = 1, .fresh = 1 };
-    const wkim_export_options out = { .size = sizeof(out), .data_dir = data };
-    wkim_import_counts counts = { .size = sizeof(counts) };
     struct tmpdir d;
     (void)state;
 
@@ -52,8 +53,32 @@ static void only_the_import_starts_a_node_that_it_left_unfinished(void **state)
     wkim_node_free(n);
 
     n = node_in(data);
+    assert_int_equal(wkim_node_start(n), WKIM_OK);
+    wkim_node_free(n);
+    tmpdir_remove(&d);
+}
+
+static void only_the_import_starts_a_node_that_it_left_unfinished(void **state)
+{
+    char data[600], bundle[600], files[600];
+    const char *dirs[] = { bundle };
+    const wkim_import_options in = { .size = sizeof(in), .dirs = dirs, .n_dirs = 1, .fresh = 1 };
+    const wkim_export_options out = { .size = sizeof(out), .data_dir = data };
+    wkim_import_counts counts = { .size = sizeof(counts) };
+    struct tmpdir d;
+    (void)state;
+
+    tmpdir_new(&d);
+    write_bundle(tmpdir_path(&d, bundle, sizeof(bundle), "bundle"));
+    /* The import fails after it has begun, because the node has no place for files. */
+    assert_int_equal(mkdir(tmpdir_path(&d, files, sizeof(files), "bundle/files"), 0700), 0);
+    wkim_node *n = node_in(tmpdir_path(&d, data, sizeof(data), "data"));
+    assert_int_equal(wkim_import_bundle(n, &in, NULL), WKIM_ECONFIG);
+    wkim_node_free(n);
+
+    n = node_in(data);
     assert_int_equal(wkim_node_start(n), WKIM_EDENIED);
-    write_bundle(bundle);
+    assert_int_equal(rmdir(files), 0);
     assert_int_equal(wkim_import_bundle(n, &in, NULL), WKIM_OK);
     wkim_node_free(n);
 
@@ -108,6 +133,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_program_imports_with_the_configuration_that_it_runs_with),
+        cmocka_unit_test(a_wrong_path_leaves_a_node_that_starts),
         cmocka_unit_test(only_the_import_starts_a_node_that_it_left_unfinished),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,8 +14,8 @@ fi
 rm -f "$out/.sources"
 for package in . console; do (
     cd $package
-    # The packages are as the lock file says, by their checksums; fetched once.
-    if [ ! -d node_modules/esbuild ] || [ package-lock.json -nt node_modules/.package-lock.json ]; then
+    # The packages are as the lock file says, by their checksums. npm writes its own lock file last.
+    if ! [ node_modules/.package-lock.json -nt package-lock.json ]; then
         npm ci --include=dev --loglevel=error
     fi
     WEB_OUT=$out npm run --silent build

@@ -40,6 +40,20 @@ class Packages(unittest.TestCase):
         self.assertIn("(by their names in Debian): libyaml-dev\nRun make deps", output)
         self.assertEqual(list(self.folder.glob("build/lib/**/*.o")), [])
 
+    def test_an_interrupted_download_of_the_pages_packages_is_repeated(self):
+        web = self.folder / "server/web"
+        for package in web, web / "console":
+            (package / "node_modules/esbuild").mkdir(parents=True)
+            (package / "package-lock.json").touch()
+        (self.folder / "bindings/typescript/src").mkdir(parents=True)
+        npm = self.bin / "npm"
+        npm.unlink(missing_ok=True)
+        npm.write_text('#!/bin/sh\necho "$1"\n')
+        npm.chmod(0o755)
+        output = subprocess.check_output(["sh", shutil.copy(ROOT / "server/web/build.sh", web), self.folder],
+                                         env={"PATH": str(self.bin)}, text=True, timeout=60)
+        self.assertEqual(output.split(), ["ci", "run", "ci", "run"])
+
     def test_apt_gets_only_what_is_missing(self):
         self.hide("jansson.h")
         self.assertIn("there is no apt-get: install what Debian calls libjansson-dev\n", self.make("deps")[1])

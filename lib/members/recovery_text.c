@@ -76,7 +76,7 @@ static void text_plan(struct wk_buf *out, const struct wk_members *m,
     wk_buf_printf(out,
                   "In %u slots, acknowledged writes that have reached no survivor are lost. "
                   "Their channels skip sequence numbers, and clients drop their caches.\n"
-                  "Until these slots have three replicas again, a single node acknowledges "
+                  "Until other nodes have copied these slots, a single node acknowledges "
                   "their writes.\n"
                   "A node that is only out of reach looks the same as a lost one, and may still "
                   "be serving clients. Those writes would be lost too, so check first.\n",

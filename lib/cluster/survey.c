@@ -615,10 +615,14 @@ static uint32_t survey_steady_us(const struct wk_survey *s, const struct wk_repo
 static void survey_find_best(struct wk_survey *s)
 {
     uint32_t wait_us = UINT32_MAX, path_us = UINT32_MAX;
+    bool has_peers = false;
 
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const struct wk_report *r = survey_report(s, node);
 
+        if (!s->reports[node] || wk_cluster_standing(s->cluster, node) == WK_STANDING_REMOVED)
+            continue;
+        has_peers = true;
         if (!r)
             continue;
         const uint32_t latest_us = MAX(r->us[WK_RESOURCE_SHARDS], r->us[WK_RESOURCE_READ]);
@@ -627,6 +631,8 @@ static void survey_find_best(struct wk_survey *s)
         path_us =
             MIN(path_us, r->hung & ~(1U << WK_RESOURCE_SYNC) ? LOST_US : survey_steady_us(s, r));
     }
+    if (!has_peers) /* clients have no better node to go to than the last one */
+        s->best.wait_us = s->best.path_us = 0;
     if (path_us == UINT32_MAX)
         return;
     s->best.wait_us = wait_us;

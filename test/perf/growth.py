@@ -5,7 +5,7 @@ Two series, each on a node that is filled to a tenth, measured, filled to the fu
   messages   messages in a fixed number of person channels
 Every user has 100 conversations at both sizes. A third series gives one group 1,000 replies, and then the full number:
   replies    pages of a thread and of the main view, by the number of replies in the channel
-The rows of audience.py, bounds.py, storms.py, rows_recover.py and rows_shown.py, and the row `room` of rows_rooms.py, fail above a limit.
+The rows of audience.py, bounds.py, storms.py, lost_majority.py and shown_chats.py, and the row `room` of rows_rooms.py, fail above a limit.
 CPU times stay comparable on a busy machine; wall times do not.
 """
 
@@ -26,10 +26,10 @@ from collections.abc import Sequence
 
 import audience
 import bounds
+import lost_majority
 import machine
-import rows_recover
 import rows_rooms
-import rows_shown
+import shown_chats
 import storms
 from programs import BUILD, Api, Failed, Node, Wkim, read, stop_all
 
@@ -41,7 +41,7 @@ READS = 300
 FEW_REPLIES = 1000
 THREAD = 50  # replies to each root
 SERIES = ("channels", "messages", "replies")
-LIMITED = {**audience.ROWS, **bounds.ROWS, **storms.ROWS, **rows_shown.ROWS, **rows_recover.ROWS, "room": rows_rooms.against_release}
+LIMITED = {**audience.ROWS, **bounds.ROWS, **storms.ROWS, **shown_chats.ROWS, **lost_majority.ROWS, "room": rows_rooms.against_release}
 
 Figures = dict[str, float]
 

@@ -1,4 +1,4 @@
-"""The rule for skips, checked with the real test frameworks, and parallel suites."""
+"""The rule for skips, checked with the real test frameworks, parallel suites, and the start of the benchmarks."""
 import os
 import subprocess
 import tempfile
@@ -80,6 +80,13 @@ class Runner(unittest.TestCase):
         suites = [f"""timeout 60 python3 -c 'import socket; s = socket.create_server(("127.0.0.1", 27999)); """
                   f"""open("meet", "{mode}")' && {PASS}""" for mode in "rw"]
         self.assertEqual(self.suites("--parallel", *suites, SUITE_JOBS="2"), (0, "2 passed, 0 failed"))
+
+
+class Benchmarks(unittest.TestCase):
+    def test_their_tables_of_rows_load(self):
+        """Nothing else in CI starts these programs."""
+        for program, row in ("perf.py", "window16"), ("growth.py", "recover"):
+            self.assertIn(row, subprocess.check_output(["python3", TEST / "perf" / program, "--help"], text=True, timeout=60))
 
 
 if __name__ == "__main__":

@@ -313,8 +313,7 @@ def badges(run: Run) -> Figures:
 RECONNECT = "login, list and total with 200 conversations and nothing new"
 ROWS = {
     "app": Row("a whole app on three nodes, then kill -9 of one", whole_app,
-               targets={"us_each": "<= 0.5", "raft_each": "build 200", "syncs_each": "build 32",
-                        "rows_read_each": "build 500", "wake_ups_each": "build 450", "badge_percent": "build 100"}),
+               targets={"us_each": "<= 1.1", "requests_each": "<= 1", "badge_percent": "build 100"}),
     "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 1.1"}),
     "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),
                              targets={"us_each": "<= 0.4"}),

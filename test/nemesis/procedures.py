@@ -2,6 +2,7 @@
 
 To add one, write a function and mark it with @step. Its first line names the section of the manual.
 """
+import json
 import shutil
 import time
 from collections.abc import Callable
@@ -274,11 +275,11 @@ def restore_online(site: Installation, book: Book):
     restore(site, book, backup, held, disks_lost=site.rng.random() < 0.25)
 
 
-def begin_anew(site: Installation, first: Node, *command):
+def begin_anew(site: Installation, first: Node, *command, codes=(0,)):
     """Fills one empty node by this command, and lets the others join it."""
     first.find_others_by()
     first.configure(nodeId=first.id)
-    site.must(first, *command, "--skip-seq", SKIP)
+    site.must(first, *command, "--skip-seq", SKIP, codes=codes)
     first.launch()
     grow_from(site, first)
 
@@ -347,7 +348,8 @@ def export_survivor(site: Installation, book: Book):
     site.stop(survivor)
     site.must(survivor, "export", "--out", bundle, codes=(0, 1))    # 1: conversation updates were pending
     survivor.lose_disk()
-    begin_anew(site, survivor, "import", bundle)
+    is_whole = json.loads((bundle / "manifest.json").read_text())["scope"] == "full"
+    begin_anew(site, survivor, "import", bundle, codes=(0,) if is_whole else (0, 1))    # 1 repeats what the export has said
 
 
 # ---- damage --------------------------------------------------------------------------------------------

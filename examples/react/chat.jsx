@@ -110,7 +110,7 @@ function Chats({ chat, uid, peer, onSignOut }) {
 function Session({ token, ...props }) {
   const [chat, setChat] = useState(null);
   useEffect(() => {
-    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE, previewBytes: 1024 });
+    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE, store: localStorage, previewBytes: 1024 });
     setChat(installed);
     return () => installed.close();
   }, [props.uid, token]);

@@ -306,6 +306,38 @@ async function sending() {
     await device.open({ store });
     await becomes(async () => [(await storedBy('plain', 'plain')).at(-1), [...items.keys()].some((key) => key.includes('unsent'))], ['moved', false]);
   });
+  await check('an outbox that cannot be read at the start is shown when the storage works again', async () => {
+    const device = await deviceOf('stalled');
+    device.disconnect();
+    const first = await device.open();
+    await first.send('stalled', 2, 'saved');
+    await becomes(() => device.holds('saved'), true);
+    device.kill(first);
+    let failures = 0;
+    device.fault = (name, key) => {
+      if (name === 'update' && key.endsWith('outbox-spare')) failures++;
+      throw new Error('busy');
+    };
+    const next = await device.open();
+    await becomes(() => failures >= 2, true, 'it tries again');
+    device.fault = undefined;
+    await becomes(() => unsentOf(next), ['saved']);
+  });
+  await check("the store's messages are shown, discarded and sent although the cache's storage is forbidden", async () => {
+    const device = await deviceOf('storeonly');
+    const items = new Map();
+    const store = { getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) };
+    device.disconnect();
+    const first = await device.open({ limits: null, store });
+    for (const words of ['one', 'discarded', 'two']) await first.send('storeonly', 2, words);
+    device.close(first);
+    device.fault = () => { throw new Error('forbidden'); };
+    const next = await device.open({ store });
+    await becomes(() => unsentOf(next), ['one', 'discarded', 'two']);
+    next.chat.discard(next.chat.unsent()[1]);
+    await device.connect();
+    await becomes(async () => [await storedBy('storeonly', 'storeonly'), items.size], [['one', 'two'], 0]);
+  });
   await check('with earlier defaults and no cache, a file fails without the network, and can be sent again', async () => {
     const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, files: bucket.files, clientApi: { addr: '127.0.0.1:5401' } });
     const device = new Device(earlier, 'early');

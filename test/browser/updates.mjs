@@ -1,7 +1,7 @@
 // Edit, recall, reactions, read receipts and search between two tabs of the demo.
 import assert from 'node:assert/strict';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
-import { eventually, online, picture, say, signIn, startChat, states, texts } from './chatdemo.mjs';
+import { eventually, online, picture, say, signIn, startChat, states, storedItems, texts } from './chatdemo.mjs';
 import { demoServer } from './server.mjs';
 
 const EDITED = '已添加为好友 <b>lunch</b>';
@@ -168,12 +168,54 @@ async function unsentMessagesSurviveAReload(ann, ben, server) {
   await eventually(() => texts(ben), ['one', 'two']);
 }
 
+// Keeps the cache's database busy, as a slow disk would, until the returned function is called.
+async function holdDatabase(page) {
+  await page.evaluate(() => new Promise((held) => {
+    const opening = indexedDB.open('wkim');
+    opening.onsuccess = () => {
+      const items = opening.result.transaction('items', 'readwrite').objectStore('items');
+      const again = () => { if (!window.released) items.count().onsuccess = () => held(again()); };
+      again();
+    };
+  }));
+  return () => page.evaluate(() => { window.released = true; });
+}
+
+async function reloadBeforeTheDatabaseHasThem(ann, ben, server) {
+  await startChat(ann, 'person', 'ben');
+  await say(ann, 'zero');
+  await eventually(() => states(ann), ['sent']);
+  const blacklist = (change) => server.post(`/channel/blacklist_${change}`, { channel_id: 'ben', channel_type: 1, uids: ['ann'] });
+  await blacklist('add');
+  await say(ann, 'discarded');
+  await eventually(async () => (await storedItems(ann)).includes('"reason":'), true);
+  await blacklist('remove');
+  let offline = true;
+  await ann.routeWebSocket(/./, (ws) => (offline ? ws.close() : ws.connectToServer()));
+  await ann.reload();
+  await eventually(() => states(ann), ['sent', 'failed']);
+  const release = await holdDatabase(ben);
+  await ann.getByRole('button', { name: TEXTS.en.discard }).click();
+  for (const text of ['one', 'two']) await say(ann, text);
+  await eventually(() => states(ann), ['sent', 'sending', 'sending']);
+  offline = false;
+  await ann.reload();
+  await release();
+  await eventually(() => states(ann), ['sent', 'sent', 'sent']);
+  await eventually(() => ann.evaluate(() => Object.keys(sessionStorage).filter((key) => key.startsWith('wkim.unsent'))), []);
+  await ben.click('.chat-row[data-key="1:ann"]');
+  await eventually(() => texts(ben), ['zero', 'one', 'two']);
+}
+
 export const updates = {
   messages_keep_their_sender_and_unsent_ones_survive_a_reload: (world) =>
     withTabs(world, {}, async ({ ann, ben }, server) => {
       await forgeries(ben, server);
       await unsentMessagesSurviveAReload(ann, ben, server);
     }),
+
+  a_reload_keeps_the_messages_and_discards_that_a_slow_database_lacks: (world) =>
+    withTabs(world, {}, ({ ann, ben }, server) => reloadBeforeTheDatabaseHasThem(ann, ben, server)),
 
   two_tabs_use_receipts_edits_reactions_recall_and_search: (world) =>
     withTabs(world, { search: { on: true } }, async ({ ann, ben }, server) => {

@@ -134,7 +134,11 @@ export class Saved implements Keeper {
   }
 
   put(unsent: Unsent): void {
-    if (this.holds(unsent)) this.change(unsent.packet.clientMsgNo, toRow(unsent));
+    if (this.holds(unsent)) this.putRow(toRow(unsent));
+  }
+
+  putRow(row: Row): void {
+    this.change(row.clientMsgNo, row);
   }
 
   remove({ clientMsgNo }: Pick<wk.SendPacket, 'clientMsgNo'>, outcome?: Outcome): void {

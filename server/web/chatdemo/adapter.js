@@ -105,7 +105,7 @@ export class Link {
   start() {
     const { tell } = this;
     const chat = this.chat = install(sdk, { ...this.options, previewBytes: PREVIEW_BYTES, fetch: (url, init) => this.fetch(url, init),
-      ...!this.options.visitor && { cache: CACHE, store: sessionStorage } }); // An earlier version left its unsent messages there.
+      ...!this.options.visitor && { cache: CACHE, store: sessionStorage } }); // The store covers a reload before the cache has saved a message.
     this.follow(chat.observe.connection(), (link) => this.changed(link));
     this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
     this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));

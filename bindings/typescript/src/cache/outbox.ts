@@ -7,6 +7,9 @@
 //
 // A row is written at once, and its tab holds the lease until the file is saved too. The other tabs show the message when
 // they have read the file, and send nothing of that chat past it. A row whose file cannot be saved is taken out again.
+//
+// A browser aborts the updates of a page that unloads. The page then leaves its unwritten texts and discards in the app's
+// `store`, where the next start finds them.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, requestId } from '../api.js';
 import { fromBase64, toBase64, toLatin1 } from '../bytes.js';
@@ -80,6 +83,9 @@ export class Outbox implements Keeper {
   private readonly authored = new Set<string>();
   /** Those that there was no room for. They stay with this tab. */
   private readonly unsaved = new Map<string, Row>();
+  /** The rows of `puts` that the app's store has too, and the discards that it had at the start. */
+  private readonly inStore = new Set<string>();
+  private discardedInStore: string[] = [];
   /** The rows that the listener has been given. The others wait for a file. */
   private told = new Set<string>();
   private readonly files: Files;
@@ -95,7 +101,7 @@ export class Outbox implements Keeper {
 
   /** The first exchange waits for `after`. */
   constructor(private readonly context: Context, private readonly items: Items, private readonly maxBytes: number,
-    after: Promise<void>, saved?: Saved, private readonly maxItemBytes: number = Infinity) {
+    after: Promise<void>, private readonly saved?: Saved, private readonly maxItemBytes: number = Infinity) {
     this.last = after;
     this.endedMax = Math.min(ENDED_MAX, Math.ceil(maxItemBytes / 4 / ENDED_BYTES));
     this.files = new Files(new FileStore(items, maxItemBytes), (written) => void this.refresh().then(() => written && items.tell('outbox')));
@@ -111,6 +117,7 @@ export class Outbox implements Keeper {
       this.wanted.clear();
     });
     if (saved) this.takeOver(saved);
+    if (saved) this.saveAtUnload(saved);
     this.refresh().then(() => this.removeOrphans()).catch((error) => items.failed(error));
   }
 
@@ -123,9 +130,11 @@ export class Outbox implements Keeper {
         this.items.failed(error);
         return false;
       });
-      // Another tab may end without a word, and a write that has failed is repeated.
+      this.trimStore();
+      // Another tab may end without a word, and an exchange that has failed is repeated.
       const sends = this.context.im.connectManager.connected() && this.journal?.rows.some(({ reason }) => reason === undefined);
-      const waits = sends || this.rows().some((row) => !this.isKnown(row)) || (!this.working && this.puts.size + this.ends.size > 0);
+      const repeats = !this.working && (!this.journal || this.puts.size + this.ends.size > 0);
+      const waits = sends || repeats || this.rows().some((row) => !this.isKnown(row));
       clearTimeout(this.timer);
       if (this.files.busy || (waits && !this.context.closed)) this.timer = setTimeout(() => this.refresh(), RENEW_MS);
     });
@@ -152,6 +161,7 @@ export class Outbox implements Keeper {
     if (this.rowOf(no) || this.isShared(no)) this.ends.set(no, outcome);
     for (const all of [this.puts, this.authored, this.unsaved, this.wanted]) all.delete(no);
     this.files.forget(no);
+    this.trimStore();
     if (this.ends.size > ENDED_MAX) this.ends.delete(this.ends.keys().next().value as string);
     if (this.ends.has(no)) void this.refresh();
   }
@@ -325,6 +335,7 @@ export class Outbox implements Keeper {
       if (queuedAgain) rows.delete(no);
       rows.set(no, { ...row, url: old?.url ?? row.url });
     });
+    for (const no of this.discardedInStore) if (rows.has(no) && !ended.has(no)) ended.set(no, {});
     for (const no of [...ended.keys(), ...this.unsaved.keys()]) rows.delete(no);
     const now = Date.now();
     const leases: Journal['leases'] = {};
@@ -345,14 +356,41 @@ export class Outbox implements Keeper {
     await this.files.removeOrphans((no) => over.has(no), this.whole);
   }
 
-  /** Moves the messages that the app has kept in its `store` so far. */
+  /** Moves the messages of the app's `store` into the journal. If that fails, this tab sends them alone. */
   private takeOver(saved: Saved): void {
-    saved.listener = async ({ rows }) => {
-      rows.forEach((row) => this.puts.set(row.clientMsgNo, row));
+    saved.listener = async ({ rows, ended }) => {
+      this.discardedInStore = [...ended.keys()];
+      for (const row of rows) {
+        this.puts.set(row.clientMsgNo, row);
+        this.inStore.add(row.clientMsgNo);
+      }
       await this.refresh();
-      if (this.working) rows.forEach((row) => saved.remove(row));
+      if (!this.working) this.listener?.({ rows: rows.filter(({ clientMsgNo }) => this.puts.has(clientMsgNo)), ended });
     };
     void saved.refresh();
+  }
+
+  private saveAtUnload(saved: Saved): void {
+    if (typeof addEventListener !== 'function') return;
+    const save = (): void => {
+      if (this.items.cleared) return;
+      this.ends.forEach((outcome, clientMsgNo) => outcome.messageID || saved.remove({ clientMsgNo }, outcome));
+      for (const row of this.puts.values()) {
+        if (row.file) continue;
+        saved.putRow(row);
+        this.inStore.add(row.clientMsgNo);
+      }
+    };
+    addEventListener('pagehide', save);
+    // An app may close its chat because the page unloads, so the listener stays until the last exchange is over.
+    this.context.onClose(() => void this.last.then(() => removeEventListener('pagehide', save)));
+  }
+
+  /** Removes the rows from the app's store that the journal has taken, or that have ended. */
+  private trimStore(): void {
+    for (const clientMsgNo of this.inStore) {
+      if (!this.puts.has(clientMsgNo) && this.inStore.delete(clientMsgNo)) this.saved?.remove({ clientMsgNo });
+    }
   }
 
   /** Another tab has signed out. This one goes on with the messages that were written in it. */
@@ -360,6 +398,7 @@ export class Outbox implements Keeper {
     const others = this.rows().map(({ clientMsgNo }) => clientMsgNo).filter((no) => !this.authored.has(no));
     this.journal = undefined;
     this.puts.clear();
+    this.trimStore();
     this.listener?.({ rows: [], ended: new Map(others.map((no) => [no, {}])) });
   }
 }

@@ -153,11 +153,13 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
 
 async function slowAnswers({ server, newPage, signIn }) {
   const page = await newPage(server.demo);
+  // Chromium often reports a request as aborted if the page has read the whole response as a stream, which the adapter does.
+  const ended = (request) => Promise.race(['requestfinished', 'requestfailed'].map((name) => page.waitForEvent(name, (one) => one === request)));
   // Lets the server answer the next request to the route. Resolves with a function that gives the page that answer.
   const hold = (route) => new Promise((held) => {
     page.route(`**${route}`, async (request) => {
       const response = await request.fetch();
-      held(() => Promise.all([page.waitForEvent('requestfinished', (one) => one === request.request()), request.fulfill({ response })]));
+      held(() => Promise.all([ended(request.request()), request.fulfill({ response })]));
     }, { times: 1 });
   });
   await test('an open menu gains the choices of a role that arrives later', async () => {

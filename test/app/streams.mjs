@@ -207,14 +207,16 @@ async function finishesInRooms(run) {
   const shows = await timelineOf(app, await app.chat.rooms.join(id));
   const { api, im: { chatManager } } = app.chat;
   const [{ onPacket }, post] = [chatManager, api.post.bind(api)];
-  let [reads, lost, finish] = [0];
+  let [reads, lost, finish, ended] = [0];
   // Five seconds of silence cause a read too, and a stall must not pass for the effect of an event.
   const { streams: followed } = app.chat.context;
   const readLater = followed.readLater.bind(followed);
   followed.readLater = (stream, ms) => readLater(stream, ms < 5000 ? ms : Infinity);
   api.post = (path, body, ...rest) => {
-    reads += path === '/channel/messagesync' && body.limit === 1;
-    return post(path, body, ...rest);
+    const isRead = path === '/channel/messagesync' && body.limit === 1;
+    reads += isRead;
+    // The changes that an earlier answer's hint asks for may include this answer's end, so they must not overtake its events.
+    return post(path, body, ...rest).finally(() => isRead || ended);
   };
   chatManager.onPacket = (packet) => (lost && packet.id === lost ? undefined : onPacket(packet));
   app.sdk.eventManager.addEventListener(({ type, dataJson }) => { if (type === 'stream.finish') finish = dataJson; });
@@ -230,8 +232,8 @@ async function finishesInRooms(run) {
         await bot.write('你好🙂');
         await shows('你好🙂', 'open');
         [reads, lost] = [0, loses && eventId];
-        await bot.post(kind, payload, { ...more, event_id: eventId });
-        await finished(bot, ...ending.finish ?? []);
+        ended = bot.post(kind, payload, { ...more, event_id: eventId }).then(() => finished(bot, ...ending.finish ?? []));
+        await ended;
         await eventually('the other lane', async () => (await shows(ending.texts[0], ending.state ?? 'finished')).streamLanes.aside === ending.texts[1]);
         same(reads, Number(loses));
       });

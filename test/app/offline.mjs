@@ -332,8 +332,12 @@ async function sending() {
     for (const words of ['one', 'discarded', 'two']) await first.send('storeonly', 2, words);
     device.close(first);
     device.fault = () => { throw new Error('forbidden'); };
+    const closed = await device.open({ store });
+    await becomes(() => unsentOf(closed), ['one', 'discarded', 'two']);
+    device.close(closed);
     const next = await device.open({ store });
     await becomes(() => unsentOf(next), ['one', 'discarded', 'two']);
+    same(closed.errors.includes('not_sent'), false);
     next.chat.discard(next.chat.unsent()[1]);
     await device.connect();
     await becomes(async () => [await storedBy('storeonly', 'storeonly'), items.size], [['one', 'two'], 0]);

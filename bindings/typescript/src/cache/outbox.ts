@@ -83,8 +83,9 @@ export class Outbox implements Keeper {
   private readonly authored = new Set<string>();
   /** Those that there was no room for. They stay with this tab. */
   private readonly unsaved = new Map<string, Row>();
-  /** The rows of `puts` that the app's store has too, and the discards that it had at the start. */
+  /** The rows of `puts` that the app's store has too. */
   private readonly inStore = new Set<string>();
+  /** The discards that the app's store had at the start. */
   private discardedInStore: string[] = [];
   /** The rows that the listener has been given. The others wait for a file. */
   private told = new Set<string>();
@@ -167,7 +168,7 @@ export class Outbox implements Keeper {
   }
 
   holds({ packet: { clientMsgNo: no } }: Unsent): boolean {
-    return !this.items.cleared && !this.unsaved.has(no) && (this.isShared(no) || (this.working && this.puts.has(no)));
+    return !this.items.cleared && !this.unsaved.has(no) && (this.isShared(no) || this.inStore.has(no) || (this.working && this.puts.has(no)));
   }
 
   private rows(): Row[] {

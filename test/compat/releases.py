@@ -44,9 +44,10 @@ NUMBERED = [
     Release("e7f753c0", "0.4.0", 4, "server examples mirror"),
     Release("1200d9ea", "0.5.0", 5, "server examples mirror"),
     Release("06dae310", "0.6.0", 6, "server examples mirror"),
-    Release("38844edc", "0.7.0", 7),
+    Release("38844edc", "0.7.0", 7, "server examples mirror"),
+    Release("107f96da", "0.8.0", 7),
 ]
-V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7 = NUMBERED
+V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8 = NUMBERED
 PREVIOUS = NUMBERED[-1]
 LONG = bool(os.environ.get("LONG"))
 

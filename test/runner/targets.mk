@@ -6,7 +6,7 @@ test-deps: deps
 check-build:
 	@$(MAKE) -j$(JOBS) --no-print-directory all $(B)/libwkim-internal.a
 unit-build:
-	@$(MAKE) -s -j$(JOBS) --no-print-directory $(SIMS) $(TEST_BIN)
+	@$(MAKE) -s -j$(JOBS) --no-print-directory $(SIMS) $(TEST_BIN) $(LAYOUT_PROBE)
 
 ci-deps:
 	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_PUSH) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) $(DEPS_FUZZ) $(DEPS_BROWSER) \
@@ -21,8 +21,9 @@ ci-build:
 QUICK_BIN := $(filter $(addprefix $(B)/test/,unit/proto/% unit/session/% unit/raft/% unit/config/% unit/im/message/% scenario/%),$(TEST_BIN))
 QUICK_API := test_http_v2 test_scenarios test_client_api test_websocket
 quick: test-deps ## a first answer in about a minute on a built tree; make check is the full one
-	@$(MAKE) -s -j$(JOBS) --no-print-directory server $(SIMS) $(QUICK_BIN)
-	@WKIM_TEST_TAGS= JOBS=$(JOBS) sh test/suites.sh "python3 test/tidy/tidy.py" "sh test/run.sh $(QUICK_BIN)" "sh test/sim/run.sh $(B) 1 10 10" \
+	@$(MAKE) -s -j$(JOBS) --no-print-directory server $(SIMS) $(QUICK_BIN) $(LAYOUT_PROBE)
+	@WKIM_TEST_TAGS= JOBS=$(JOBS) sh test/suites.sh "python3 test/tidy/tidy.py" "python3 test/layouts/layouts.py check $(LAYOUT_PROBE)" \
+	  "sh test/run.sh $(QUICK_BIN)" "sh test/sim/run.sh $(B) 1 10 10" \
 	  "sh test/network.sh --if-root python3 test/api/run.py --quick test_docs $(QUICK_API)"
 
 .PHONY: release-check test-tools

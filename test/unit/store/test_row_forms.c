@@ -1,7 +1,5 @@
-/* Rows as every release wrote them: the bytes of each format are recorded here, and must be read
- * for ever.  What a format lacks is 0 in the row.
- *
- * When a row gets a field, `the_present_format_is_recorded` fails and says what to add here. */
+/* Rows in the first formats of each table, some of which no release writes any more, must be read
+ * for ever.  What a format lacks is 0 in the row.  test/layouts records what is written today. */
 #include "store/txn.h"
 #include "fixture.h"
 
@@ -219,8 +217,6 @@ static void rows_of_every_format_are_read(void **state)
         const struct table *t = &tables[i];
         for (size_t form = 0; form < t->n; form++) {
             assert_true(t->row_bytes <= sizeof(got));
-            if (!*t->bytes[form])
-                continue; /* `the_present_format_is_recorded` says what they should be */
             memset(got, 0xa5, sizeof(got)); /* what the format lacks must be written, too */
             store_bytes(f, t, form);
             assert_int_equal(t->get(f->store, got), WKIM_OK);
@@ -231,29 +227,10 @@ static void rows_of_every_format_are_read(void **state)
     }
 }
 
-static void the_present_format_is_recorded(void **state)
-{
-    struct fixture *f = *state;
-    char is[512];
-    unsigned format;
-
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
-        const struct table *t = &tables[i];
-        write_row(f, t, row_of(t, t->n - 1), is, sizeof(is));
-        assert_int_equal(sscanf(is, "%2x", &format), 1);
-        if (format != t->n)
-            fail_msg("%s has format %u: add a row with all its fields to %s_rows, \"\" to %s_bytes",
-                     t->name, format, t->name, t->name);
-        if (strcmp(is, t->bytes[t->n - 1]) != 0)
-            fail_msg("the last of %s_bytes should be \"%s\"", t->name, is);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH(rows_of_every_format_are_read),
-        BOTH(the_present_format_is_recorded),
     };
     return cmocka_run_group_tests_name("row forms", tests, NULL, NULL);
 }

@@ -116,6 +116,9 @@ class Build:
         assert len(answers) == len(keys)
         for (name, key), answer in zip(keys, answers):
             data, shortest, *lost = answer.split()
+            # A member that came later may decode to a default other than 0.
+            sampled = {"everything", *(field.names[0] for field in fields_of(layouts[name]))}
+            lost = [field for field in lost if field in sampled]
             notes = [f"shortest={shortest}"] if key == "all" else []
             notes += [f"lost={','.join(lost)}"] if lost else []
             records[name][key] = " ".join([data[1:] or "-", *notes])

@@ -8,7 +8,10 @@ from pathlib import Path
 # The modules whose bytes can reach a row, a log, a backup or a peer.
 WRITING = ("backup", "cluster", "control", "fulltext", "hook", "im", "link", "members", "node", "peer", "plugin",
            "proto/record.c", "raft", "store", "wal")
-FIELD_CALL = r"wk_buf_(?:u8|u16|u32|u64|varint|str|str16)|wk_key_(?:u8|u32|u64|id|tail|channel)|wk_tlv_put\w*|im_row_a"
+# These store a number at an offset, so all their arguments count. The first argument of the others is the buffer.
+AT_OFFSET = r"wk_wal_put(?:32|64)|wk_put_be64|hto[bl]e(?:16|32|64)"
+FIELD_CALL = (r"wk_buf_(?:u8|u16|u32|u64|varint|str|str16)|wk_key_(?:u8|u32|u64|id|tail|channel)|wk_tlv_put\w*|"
+              rf"im_row_a|{AT_OFFSET}")
 COMMENT_OR_LITERAL = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.S)
 # By house style, the braces of a function stand alone in the first column.
 FUNCTION = re.compile(r"^[A-Za-z_][^\n(;{}]*?\b(\w+)\([^;{}]*\)\n\{\n(.*?)^\}", re.S | re.M)
@@ -48,7 +51,7 @@ def probe_source(root: Path) -> str:
 
 
 def calls_in(body: str, names: re.Pattern[str]) -> Iterator[tuple[str, str]]:
-    """Each call of these functions, with its arguments after the first."""
+    """Each call of these functions, with the arguments that decide on its bytes."""
     for call in re.finditer(r"\b(\w+)\(", body):
         if not names.fullmatch(call[1]):
             continue
@@ -56,7 +59,8 @@ def calls_in(body: str, names: re.Pattern[str]) -> Iterator[tuple[str, str]]:
         while depth and end < len(body):
             depth += {"(": 1, ")": -1}.get(body[end], 0)
             end += 1
-        yield call[1], body[call.end():end - 1].partition(",")[2]
+        arguments = body[call.end():end - 1]
+        yield call[1], arguments if re.fullmatch(AT_OFFSET, call[1]) else arguments.partition(",")[2]
 
 
 def operands(expression: str, body: str) -> list[str]:

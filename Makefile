@@ -97,7 +97,7 @@ load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
 HELP_EVERYDAY := all deps dev run run-cluster quick check lint format install uninstall clean
-HELP_BUILDING := help help-all web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze layouts-record layouts-freeze release-check release
+HELP_BUILDING := help help-all install-lib web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze layouts-record layouts-freeze release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
 	@awk -v goal=$@ -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
@@ -214,18 +214,20 @@ else
 endif
 
 # The pages are optional: without Node.js the server starts without them and says so.
+# Whatever needs them runs make web. It leaves pages of the present sources or none, and needs Node.js only to build.
+WEB_PAGES := chatdemo console
+WEB_IS_CURRENT := sh server/web/build.sh --check build/web
 web: ## build the demo page and the console into build/web
-	-$(call install_deps,$(DEPS_WEB))
-	@if command -v npm >/dev/null 2>&1; then sh server/web/build.sh build/web; else echo "web: Node.js cannot be had, going on without the demo page and the console"; fi
+	-@$(WEB_IS_CURRENT) || $(PROBE) install $(DEPS_WEB)
+	@if command -v npm >/dev/null 2>&1; then sh server/web/build.sh build/web; \
+	elif ! $(WEB_IS_CURRENT); then rm -rf build/web; echo "web: Node.js cannot be had, going on without the demo page and the console"; fi
 
-# The pages are built beside the server, and again when one of their sources is newer.
+# The pages are built beside the server.
 .PHONY: dev
 DEV_DIR ?= build/dev$(if $(filter-out 1,$(NODES)),-$(NODES)-nodes)
-STALE_WEB = $(shell find server/web bindings/typescript/src -name node_modules -prune -o \
-	-type f -newer build/web/console/index.html -print -quit 2>&1)
 dev: deps ## build and start a development server with the demo (NODES=3: a cluster; data in build/dev)
 	@echo "building wkim-server"
-	@$(MAKE) -j$(JOBS) --no-print-directory $(if $(STALE_WEB),web) server
+	@$(MAKE) -j$(JOBS) --no-print-directory web server
 	@exec $(if $(filter-out 1,$(NODES)),bash server/dev-cluster.sh $(B)/wkim-server "$(DEV_DIR)" "$(NODES)",$(B)/wkim-server dev --set "rootDir=$(DEV_DIR)")
 
 # The page comes while the server runs already; the server finds it by itself.
@@ -240,7 +242,7 @@ run: deps ## build and start one node with WuKongIM's open defaults (data in bui
 CLUSTER_DIR ?= build/cluster
 run-cluster: deps ## the same as three local nodes; Ctrl-C stops them (data in build/cluster)
 	@$(MAKE) -j$(JOBS) --no-print-directory server
-	@[ -f build/web/console/index.html ] || $(MAKE) --no-print-directory web || echo "starting without the demo page and the console"
+	@$(MAKE) --no-print-directory web || echo "starting without the demo page and the console"
 	@exec bash server/run-cluster.sh $(B)/wkim-server "$(CLUSTER_DIR)"
 
 check: test-deps ## install what is missing, build, pass the tests
@@ -255,12 +257,16 @@ examples: lib ## build examples/ against an installed copy
 	  sh -c "$(CC) -std=c11 -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
 
 AT := $(DESTDIR)$(PREFIX)
+# The pages and wkim-mirror need packages beyond those of make deps. Without them, the last lines say what was left out.
 install: deps ## install what is missing, build, install all of it (PREFIX, SYSCONFDIR, DESTDIR)
+	$(call install_deps,libpq-dev) || true
 	@$(MAKE) -j$(JOBS) --no-print-directory all
-	@[ -f build/web/console/index.html ] || $(MAKE) --no-print-directory web || echo "installing without the demo page and the console; make web install tries again"
+	@$(MAKE) --no-print-directory web || true
 	@$(MAKE) --no-print-directory install-lib install-server
+	@if $(PROBE) check libpq-dev 2>/dev/null; then $(MAKE) -s -j$(JOBS) --no-print-directory install-mirror; \
+	else echo "left out: wkim-mirror, which needs PostgreSQL's headers (libpq-dev in Debian). An installed copy stays as it is."; fi
 
-install-lib: lib
+install-lib: lib ## install only the libraries and their headers (PREFIX, DESTDIR)
 	install -d $(AT)/include/wkim/sys $(AT)/lib/pkgconfig
 	install -m 644 include/wkim/*.h bindings/cpp/*.hpp $(AT)/include/wkim/
 	install -m 644 include/wkim/sys/*.h $(AT)/include/wkim/sys/
@@ -278,7 +284,6 @@ install-lib: lib
 install-server: server load
 	install -d $(AT)/bin $(AT)/share/wkim $(AT)/lib/systemd/system $(DESTDIR)$(SYSCONFDIR)/wkim
 	install -m 755 $(B)/wkim-server $(B)/wkload $(AT)/bin/
-	for page in chatdemo console; do [ ! -d build/web/$$page ] || { rm -rf $(AT)/share/wkim/$$page && cp -R build/web/$$page $(AT)/share/wkim/; } || exit 1; done
 	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 644 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
 	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
 	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/wkim-backup.service.in > $(AT)/lib/systemd/system/wkim-backup.service
@@ -290,6 +295,8 @@ install-server: server load
 	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/tools/wkim_convert/*.py
 	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
 	install -m 644 pkgconfig/systemd/wkim-user.service pkgconfig/systemd/wkim-backup.timer $(AT)/lib/systemd/system/
+	@if $(WEB_IS_CURRENT); then rm -rf $(WEB_PAGES:%=$(AT)/share/wkim/%) && cp -R $(WEB_PAGES:%=build/web/%) $(AT)/share/wkim/; \
+	else echo "left out: the demo page and the console, which make web builds with Node.js 18 or later. Installed copies stay as they are."; fi
 
 uninstall: ## remove what install put there, but the configuration
 	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim

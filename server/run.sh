@@ -1,6 +1,6 @@
 #!/bin/sh
-# Starts the server that was built and, when the demo page is missing, builds it beside it: the server
-# finds it without a restart.  usage: server/run.sh BUILD_DIR RUN_DIR [wk.yaml]     (make run)
+# Starts the server that was built and, when the pages are missing or stale, builds them beside it: the server
+# finds them without a restart.  usage: server/run.sh BUILD_DIR RUN_DIR [wk.yaml]     (make run)
 set -u
 build=$1 run=$2
 mkdir -p "$run"
@@ -17,6 +17,6 @@ web() {
     fi
 }
 
-{ [ -f build/web/chatdemo/index.html ] && [ -f build/web/console/index.html ]; } || web &
+sh server/web/build.sh --check build/web || web &
 [ -n "${3:-}" ] && [ "$3" != server/wk.yaml ] || export WK_SEARCH_ON="${WK_SEARCH_ON:-true}"
 WK_ROOTDIR=$run exec "$build/wkim-server" --config "${3:-server/wk.yaml}"

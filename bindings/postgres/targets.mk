@@ -12,7 +12,6 @@ $(B)/wkim-mirror: $(MIRROR_OBJ)
 mirror: $(B)/wkim-mirror ## wkim-mirror, which copies the change feed into PostgreSQL
 mirror-deps: deps
 	$(call install_deps,libpq-dev)
-install: install-mirror
 uninstall: uninstall-mirror
 
 install-mirror: mirror

@@ -1,5 +1,6 @@
-"""The build finds its packages by probing, and names the missing ones."""
+"""The build finds its packages by probing, and names the missing ones. make install does without the optional ones."""
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -9,7 +10,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 
 
-class Packages(unittest.TestCase):
+class WithoutApt(unittest.TestCase):
+    root = ROOT
+
     def setUp(self):
         """A PATH without apt and dpkg, and a folder of headers that goes before the system's."""
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -22,13 +25,15 @@ class Packages(unittest.TestCase):
 
     def make(self, *goals):
         done = subprocess.run([shutil.which("make"), "-j4", f"B={self.folder}/build", f"CFLAGS=-I{self.folder}", "SUDO=",
-                               *goals], cwd=ROOT, env={"PATH": str(self.bin)}, text=True, timeout=300,
+                               *goals], cwd=self.root, env={"PATH": str(self.bin)}, text=True, timeout=300,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return done.returncode, done.stdout
 
     def hide(self, header):
         (self.folder / header).write_text("#error not installed\n")
 
+
+class Packages(WithoutApt):
     def test_installed_libraries_need_no_package_manager(self):
         self.hide("libpq-fe.h")
         self.assertEqual(self.make("deps", "test-deps"), (0, ""))
@@ -63,6 +68,83 @@ class Packages(unittest.TestCase):
         code, output = self.make("deps")
         self.assertEqual((code, output.splitlines()[-1]),
                          (0, "apt-get install -y -q --no-install-recommends libjansson-dev"))
+
+
+class Install(WithoutApt):
+    """The real Makefile in a tree of links. Empty files stand for what is compiled, and npm copies one source file."""
+
+    def setUp(self):
+        super().setUp()
+        self.root = self.folder / "checkout"
+        (self.root / "server/web/console").mkdir(parents=True)
+        for path in *ROOT.iterdir(), *(ROOT / "server").iterdir():
+            link = self.root / path.relative_to(ROOT)
+            if not link.exists() and path.name != "build":
+                link.symlink_to(path)
+        shutil.copy(ROOT / "server/web/build.sh", self.root / "server/web")
+        self.source = self.root / "server/web/page"
+        self.source.write_text("first")
+        self.npm('for page in chatdemo console; do mkdir -p "$WEB_OUT/$page"; '
+                 f'cp {self.source} "$WEB_OUT/$page/index.html"; done')
+        version = self.make("--eval", "version: ; @echo $(VERSION)", "version")[1].strip()
+        libraries = [f"libwkim{name}{end}" for name in ("", "-node", "-codec") for end in (".a", f".so.{version}")]
+        (self.folder / "build").mkdir()
+        for name in *libraries, "libwkim-legacy.a", "wkim-server", "wkload", "wkim-mirror":
+            (self.folder / "build" / name).touch()
+        self.prefix = self.folder / "stage/opt/wkim"
+
+    def npm(self, build):
+        """Without a command for the build, there is no npm."""
+        npm = self.bin / "npm"
+        npm.unlink(missing_ok=True)
+        if build:
+            npm.write_text(f'#!/bin/sh\n[ "$1" = run ] || exit 0\n{build}\n')
+            npm.chmod(0o755)
+
+    def install(self):
+        """Returns what it says that it left out."""
+        built = ("all", "lib", "server", "load", "mirror", self.folder / "build/libwkim-legacy.a")
+        code, output = self.make("install", "PREFIX=/opt/wkim", f"DESTDIR={self.folder}/stage",
+                                 "MAKE=make " + " ".join(f"-o {target}" for target in built))
+        self.assertEqual(code, 0, output)
+        for name in "lib/pkgconfig/wkim.pc", "bin/wkim-server":
+            self.assertTrue((self.prefix / name).exists(), name)
+        return re.findall(r"^left out: (.*?),", output, re.M)
+
+    def pages(self, folder=None):
+        return [page.read_text() for page in (folder or self.prefix / "share/wkim").glob("*/index.html")]
+
+    def test_a_second_install_has_the_pages_of_the_new_sources(self):
+        self.assertEqual((self.install(), self.pages()), ([], ["first"] * 2))
+        self.source.write_text("second")
+        os.utime(self.source, (0, 0))
+        self.assertEqual((self.install(), self.pages()), ([], ["second"] * 2))
+
+    def test_pages_that_are_built_need_no_npm(self):
+        self.assertEqual(self.make("web")[0], 0)
+        self.npm(None)
+        self.assertEqual(self.make("web"), (0, ""))
+        self.assertEqual((self.install(), self.pages()), ([], ["first"] * 2))
+
+    def test_stale_pages_are_left_out_when_npm_is_missing(self):
+        self.install_with_stale_pages(None)
+
+    def test_stale_pages_are_left_out_when_their_build_fails(self):
+        self.install_with_stale_pages("false")
+
+    def install_with_stale_pages(self, build):
+        self.assertEqual(self.make("web")[0], 0)
+        self.source.write_text("second")
+        self.npm(build)
+        self.assertEqual((self.install(), self.pages()), (["the demo page and the console"], []))
+        self.assertEqual(self.pages(self.root / "build/web"), [])
+
+    def test_only_the_mirror_needs_the_headers_of_postgresql(self):
+        mirror = self.prefix / "bin/wkim-mirror"
+        self.hide("libpq-fe.h")
+        self.assertEqual((self.install(), self.pages(), mirror.exists()), (["wkim-mirror"], ["first"] * 2, False))
+        (self.folder / "libpq-fe.h").unlink()
+        self.assertEqual((self.install(), mirror.exists()), ([], True))
 
 
 if __name__ == "__main__":

@@ -229,23 +229,6 @@ class Limits(Limited, unittest.TestCase):
                     heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
                 sock.close()
 
-    def test_a_burst_closes_only_who_is_late_with_its_oldest_message(self):
-        server = self.serve()
-        ann, bob = wkproto.login(server.tcp, "ann"), wkproto.login(server.tcp, "bob", ack=False)
-        self.addCleanup(ann.close)
-        self.addCleanup(bob.close)
-        for _ in range(1500):
-            ann.send("bob", 1, "x")
-        whole = all(bob.wait("RECV") for _ in range(1500))
-        time.sleep(3)
-        ann.say("bob", 1, "x")
-        whole = whole and bob.wait("RECV") and not bob.closed.wait(0.5)
-        if srv.TIMED:                               # after 10 s it is no burst any more
-            self.assertTrue(whole)
-        time.sleep(7)
-        ann.say("bob", 1, "x")
-        self.assertTrue(bob.closed.wait(20))
-
     def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):
         for timeout, status in (("1500ms", "closed"), (None, "open")):
             server = self.serve({"streamCache": {"chunkInactivityTimeout": timeout}} if timeout else {})

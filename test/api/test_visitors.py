@@ -8,6 +8,7 @@ import json
 import select
 import signal
 import socket
+import struct
 import time
 import unittest
 
@@ -18,6 +19,12 @@ from limited import AUTH_FAIL, NOT_ALLOW_SEND, RATE_LIMIT, TEXT, WS_CLOSE, Limit
 from test_websocket import PING, UPGRADE, frame
 
 LONG = {"visitorsMaxPayload": "1MiB"}       # one message spends the budget of many seconds
+
+
+def data_segments_in(sock):
+    """How many TCP segments with data have arrived. Unlike the number of reads, it does not depend on when we read."""
+    offset = 152                            # of tcpi_data_segs_in in struct tcp_info
+    return struct.unpack_from("I", sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, offset + 4), offset)[0]
 
 
 class Visitors(Limited, unittest.TestCase):
@@ -165,12 +172,16 @@ class Visitors(Limited, unittest.TestCase):
     def test_frames_for_an_old_visitor_leave_one_by_one(self):
         server = self.serve({"tokenAuthOn": True})
         sock = self.opened(server.tcp, wkproto.connect_frame("eve___vstr", version=3), True)[0]
-        sock.sendall(b"\x70" * 20)
-        reads = []
-        while sum(reads) < 20:
-            reads.append(len(sock.recv(100)) or self.fail("it was closed"))
-        if srv.TIMED:
-            self.assertGreater(len(reads), 1)
+
+        def segments_of_20_pongs():
+            before, pongs = data_segments_in(sock), b""
+            sock.sendall(b"\x70" * 20)
+            while len(pongs) < 20:
+                pongs += sock.recv(100) or self.fail("it was closed")
+            return data_segments_in(sock) - before
+
+        # A shard that has used up the visitors' time slice writes all that waits at once, so not every burst is paced.
+        srv.eventually(lambda: self.assertGreaterEqual(segments_of_20_pongs(), 10))
 
     def test_visitors_that_acknowledge_nothing_are_sent_little_again(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
@@ -576,16 +587,18 @@ class Visitors(Limited, unittest.TestCase):
         self.assertLess(heard.count(b"#"), 32 * 125)
 
     def test_nothing_is_kept_for_a_visitor_that_ended_and_does_not_read(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1, "wsThreads": 1}})
         sock, heard = self.stuffed_visitor(server), b""
         sock.sendall(frame(TEXT, request("disconnect")))
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
-        time.sleep(1)
+        # Another login passes through the same shard and listener thread, so both have dealt with that end by its answer.
+        other, answer = self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="fay___vstr")), True)
+        while b"reasonCode" not in answer:
+            answer += other.recv(4096) or self.fail("it was closed after %r" % answer)
         with contextlib.suppress(ConnectionError):
             while more := sock.recv(1 << 20):
                 heard += more
-        if srv.TIMED:
-            self.assertLess(heard.count(b'"result"'), 50)
+        self.assertLess(heard.count(b'"result"'), 50)
 
     def test_pings_of_visitors_count_for_their_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},

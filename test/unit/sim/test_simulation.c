@@ -321,6 +321,44 @@ static void a_client_receives_and_idles_out_in_virtual_time(void **state)
     end();
 }
 
+/* Sends one more message at that time, and returns how many frames the client then gets. */
+static unsigned frames_at(uint64_t ms, wkim_session *client, unsigned number)
+{
+    wkim_slice frame;
+    unsigned frames = 0;
+
+    assert_true(wkim_sim_now_ms(sim) <= ms);
+    wkim_sim_run(sim, (uint32_t)(ms - wkim_sim_now_ms(sim)));
+    store(1, number);
+    wkim_sim_run(sim, 100);
+    while (wkim_session_drain(client, &frame, NULL) == 1)
+        frames++;
+    return frames;
+}
+
+/* A client may owe more RECVACKs than its quota until its oldest message is ten seconds old. */
+static void a_burst_closes_only_who_is_late_with_its_oldest_message(void **state)
+{
+    const unsigned burst = 1500;
+
+    (void)state;
+    begin(1, 1, "false");
+    wkim_session *ben = login(1, NULL);
+    wkim_sim_run(sim, 1000);
+    const uint64_t began = wkim_sim_now_ms(sim);
+    for (unsigned i = 1; i <= burst; i++)
+        post(1, i);
+    for (unsigned i = 1; i <= burst; i++)
+        assert_int_not_equal(answer().message_seq, 0);
+
+    assert_int_equal(frames_at(began + 9000, ben, burst + 1), 1 + burst + 1); /* and a CONNACK */
+    assert_false(wkim_session_ended(ben));
+    frames_at(began + 11000, ben, burst + 2);
+    assert_true(wkim_session_ended(ben));
+    wkim_session_close(ben);
+    end();
+}
+
 static void what_cannot_be_done_is_refused(void **state)
 {
     wkim_node *n;
@@ -355,6 +393,7 @@ int main(void)
         cmocka_unit_test(only_a_power_cut_without_sync_loses_messages),
         cmocka_unit_test(each_fault_of_a_majority_holds_up_sends),
         cmocka_unit_test(a_client_receives_and_idles_out_in_virtual_time),
+        cmocka_unit_test(a_burst_closes_only_who_is_late_with_its_oldest_message),
         cmocka_unit_test(what_cannot_be_done_is_refused),
     };
 

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Everything that can run under a sanitizer: test programs, simulator, suites against the sanitized
 # server, published SDKs.  Whatever process says something, it fails the run: reports go to a folder.
-# usage: test/sanitized.sh [--programs-only | --short] BUILD_DIR PROGRAM...      (JOBS=n)
+# usage: test/sanitized.sh [--programs-only] BUILD_DIR PROGRAM...      (JOBS=n)
+#        test/sanitized.sh --short BUILD_DIR SUITE...      these, such as api/test_jwt, and some plugin and search tests
 set -u
 cd "$(dirname "$0")/.." || exit 1
 form=
@@ -25,8 +26,15 @@ if [ "$form" = --programs-only ]; then
 fi
 unittest="PYTHONPATH=test/api:test/cluster:test/plugin:test/fulltext sh test/network.sh python3 -m unittest"
 if [ "$form" = --short ]; then
-    api="test_http_v2 test_before_send test_websocket_options test_updates test_jwt test_manager_v2 test_webhook_grpc"
-    sh test/suites.sh "python3 test/api/run.py --quick --slow --jobs 2 $api" \
+    api=
+    for suite; do
+        shift
+        case $suite in
+        api/*) api="$api ${suite#api/}" ;;
+        *) set -- "$@" "python3 test/cluster/cluster.py ${suite#cluster/}" ;;
+        esac
+    done
+    sh test/suites.sh ${api:+"python3 test/api/run.py --slow --jobs 2$api"} "$@" \
         "$unittest test_features.OneNode test_replay" "$unittest test_search" "sh test/reports.sh $reports"
     exit
 fi

@@ -50,11 +50,15 @@ unit-asan: test-deps ## unit tests under ASan and UBSan (ONLY="base wal/test_cra
 sanitized-unit: $(UNIT_BIN)
 	@JOBS=$(JOBS) sh test/sanitized.sh --programs-only $(B) $^
 
+# Suites are named as in without_asan.txt: api/test_shown.
+ASAN_SUITES = $(filter-out $(shell sed '/^\#/d' test/runner/without_asan.txt), \
+  $(patsubst test/%.py,%,$(sort $(wildcard test/api/test_*.py test/cluster/test_*.py))))
+TSAN_SUITES := $(addprefix api/test_,http_v2 before_send websocket_options updates jwt manager_v2 webhook_grpc)
 server-asan: KIND = address
 server-tsan: KIND = thread
-server-asan server-tsan: test-deps load ## a short pass of API, plugin and search tests against a sanitized server
+server-asan server-tsan: all test-deps $(B)/test/fault/shim.so $(B)/test/fault/slow_disk.so ## some API, cluster, plugin and search tests against a sanitized server
 	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=$(KIND) build/$(KIND)/wkim-server
-	@sh test/network.sh sh test/sanitized.sh --short build/$(KIND)
+	@sh test/network.sh sh test/sanitized.sh --short build/$(KIND) $(if $(filter thread,$(KIND)),$(TSAN_SUITES),$(ASAN_SUITES))
 
 .PHONY: examples-test
 examples-test: examples ## the C examples run against an installed copy

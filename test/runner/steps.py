@@ -2,7 +2,7 @@
 
 KEEP_GOING=1 goes on after a failed step. STEP_JOBS (4 in CI, otherwise 2) limits the steps that run at a time,
 besides one idle step. The output of a running step is in build/logs. A step fails after STEP_SECONDS (one hour, or four
-in a release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
+in a weekly or release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
 
 A failed run ends with each failed test, its seed and the command that runs it again. Nothing is retried.
 Each step has a mount namespace of its own, so its mounts end with it, even if it is killed.
@@ -44,10 +44,6 @@ def clean_commit() -> str:
         return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True, stderr=subprocess.DEVNULL).strip()
     except (OSError, subprocess.CalledProcessError):
         return ""
-
-
-def prepares(step: Step) -> bool:
-    return bool(re.search(r"-(builds?|deps)$", step.target))
 
 
 def file_name(step: Step) -> str:
@@ -154,7 +150,7 @@ class Run:
         job.process.returncode = os.waitstatus_to_exitcode(status)
         output = job.log.read_text(errors="replace")
         reports = re.search(r"^\d+ passed, \d+ failed", output, re.M)
-        counts = count(output, status) if status or reports else Counts(passed=0 if prepares(job.step) else 1)
+        counts = count(output, status) if status or reports else Counts(passed=0 if job.step.prepares else 1)
         line = (f"{counts.label} {time.monotonic() - job.began:5.0f} s {usage.ru_utime + usage.ru_stime:5.0f} s CPU  "
                 f"{job.step}" + (f" ({counts})" if reports else ""))
         self.ended[job.step] = counts
@@ -193,17 +189,27 @@ def positive_setting(name: str, default: int) -> int:
     return int(value)
 
 
+def part_of(text: str) -> tuple[int, int]:
+    number, _, parts = text.partition("/")
+    if not (number.isdecimal() and parts.isdecimal() and 1 <= int(number) <= int(parts)):
+        raise argparse.ArgumentTypeError(f"expected a part and the number of parts, such as 2/4, not {text}")
+    return int(number), int(parts)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("run", choices=table.RUNS)
     parser.add_argument("target", nargs="*", help="run only these steps, one at a time")
-    arguments = parser.parse_args()
+    parser.add_argument("--part", type=part_of, metavar="K/N", help="run the share of machine K, of N machines")
+    arguments = parser.parse_intermixed_args()
     try:
         steps = [step for step in table.read(Path()) if step.run == arguments.run]
         limit = positive_setting("STEP_JOBS", 4 if arguments.run == "ci" else 2)
-        seconds = positive_setting("STEP_SECONDS", 4 * 3600 if arguments.run == "release" else 3600)
+        seconds = positive_setting("STEP_SECONDS", 4 * 3600 if arguments.run in ("weekly", "release") else 3600)
     except ValueError as error:
         parser.error(str(error))
+    if arguments.part:
+        steps = table.part(steps, *arguments.part)
     known = [step.target for step in steps]
     for target in arguments.target:
         if target not in known:

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 TABLE = "test/suites.txt"
-RUNS = ("check", "ci", "release", "manual")
+RUNS = ("check", "ci", "weekly", "release", "manual")
 MODES = ("host", "own", "busy", "idle", "alone")
 DATA_FOLDERS = {"vectors", "__pycache__"}
 
@@ -19,6 +19,11 @@ class Step:
 
     def __str__(self) -> str:
         return " ".join(("make", self.target, *self.arguments))
+
+    @property
+    def prepares(self) -> bool:
+        """It installs or builds, and runs no test."""
+        return bool(re.search(r"-(builds?|deps)$", self.target))
 
 
 def read(root: Path) -> list[Step]:
@@ -37,6 +42,24 @@ def read(root: Path) -> list[Step]:
                 raise ValueError(f"{TABLE}:{number}: {target} is not an earlier step of {step.run}")
         steps.append(step)
     return steps
+
+
+def part(steps: list[Step], number: int, count: int) -> list[Step]:
+    """The steps for machine `number` of `count`, which together run every step.
+
+    Each machine gets the preparations that hold back all other steps. Steps that AFTER connects stay on one machine.
+    """
+    shared = [step for step in steps if step.prepares and step.mode == "alone"]
+    groups: list[list[Step]] = []
+    for step in steps:
+        if step not in shared:
+            earlier = [group for group in groups if any(other.target in step.after for other in group)]
+            groups = [group for group in groups if group not in earlier]
+            groups.append([*(other for group in earlier for other in group), step])
+    parts: list[list[Step]] = [[] for _ in range(count)]
+    for group in sorted(groups, key=len, reverse=True):
+        min(parts, key=len).extend(group)
+    return [step for step in steps if step in shared or step in parts[number - 1]]
 
 
 def problems(root: Path) -> list[str]:

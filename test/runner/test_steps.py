@@ -1,6 +1,7 @@
 """The suite table and the runner of its steps, on small makefiles."""
 import contextlib
 import os
+import re
 import select
 import subprocess
 import sys
@@ -138,6 +139,24 @@ class Steps(unittest.TestCase):
         self.assertEqual([run()[2], run()[2]], [5, 5])
         (self.root / "build/mended").unlink()
         self.assertEqual([run(AGAIN="1")[0], run()[0]], [1, 1])
+
+    def test_a_part_has_the_preparations_and_what_its_steps_wait_for(self):
+        (self.root / "Makefile").write_text("%:\n\t@true\n")
+        rows = ["alone - ci-deps", "idle - old-builds", "alone - check", "alone - ci-build", "own - a", "own - b",
+                "own a c", "own old-builds,c d", "own - e"]
+        ran = []
+        for part in "1/3", "2/3", "3/3":
+            self.assertEqual(self.run_rows(rows, "--part", part)[0], 0)
+            ran.append(" ".join(re.findall(r"CPU  make (\S+)", self.output.split("==== summary")[1])))
+        self.assertEqual(ran, ["ci-deps old-builds ci-build a c d", "ci-deps check ci-build e", "ci-deps ci-build b"])
+        for part in "0/3", "4/3", "3", "a/b":
+            self.assertIn("such as 2/4", self.run_rows(rows, "--part", part)[1])
+
+    def test_the_jobs_of_the_workflow_run_every_step_of_ci(self):
+        root = STEPS.parents[2]
+        steps = [step for step in table.read(root) if step.run == "ci"]
+        jobs = re.findall(r"--part (\d+)/(\d+)", (root / ".github/workflows/ci.yml").read_text())
+        self.assertEqual({step for number, count in jobs for step in table.part(steps, int(number), int(count))}, set(steps))
 
     def test_a_malformed_row_is_named(self):
         for row in ("fast - good", "own good", "own later good"):

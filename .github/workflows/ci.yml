@@ -1,0 +1,60 @@
+# Runs .ci/run on GitHub Actions. test/suites.txt decides what runs, so a new step needs no change here.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  run:
+    name: .ci/run ${{ matrix.arguments }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        # A change gets all steps of CI, in four parts. The schedule and a start by hand get the weekly steps.
+        arguments: >-
+          ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
+          && '["--part 1/4", "--part 2/4", "--part 3/4", "--part 4/4"]' || '["--weekly"]') }}
+    # The suites install Debian 12's packages, and need root for namespaces, mounts and loop devices.
+    # This image has Node.js, and git, without which the checkout would have no history.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --shm-size=2g
+      volumes:
+        - /var/tmp # systemd-nspawn writes its overlays here, which Docker's own overlay does not allow
+    env:
+      KEEP_GOING: "1"
+    steps:
+      # Earlier releases are built from the history, and make lint compares with one of them.
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let root use the runner's checkout
+        run: git config --system --add safe.directory '*'
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - name: Put Go on the root file system, which the tests of the manual copy
+        run: cp -aL "$(go env GOROOT)" /usr/local/go && echo /usr/local/go/bin >>"$GITHUB_PATH"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      - run: .ci/run ${{ matrix.arguments }}

@@ -2,7 +2,7 @@
 cluster: all web $(B)/test/fault/shim.so ## several real servers as one cluster (ONLY="test_join ...", SUITE_JOBS)
 	$(call install_deps,$(DEPS_TEST) nginx prometheus)
 	@sh test/suites.sh --parallel \
-	  $(foreach t,$(or $(ONLY),$(sort $(basename $(notdir $(wildcard test/cluster/test_*.py))))),"python3 test/cluster/cluster.py $(t)")
+	  $(foreach t,$(or $(ONLY),$(call suites_of,cluster)),"python3 test/cluster/cluster.py $(t)")
 
 .PHONY: nodes
 nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios

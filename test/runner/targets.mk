@@ -51,8 +51,10 @@ sanitized-unit: $(UNIT_BIN)
 	@JOBS=$(JOBS) sh test/sanitized.sh --programs-only $(B) $^
 
 # Suites are named as in without_asan.txt: api/test_shown.
-ASAN_SUITES = $(filter-out $(shell sed '/^\#/d' test/runner/without_asan.txt), \
-  $(patsubst test/%.py,%,$(sort $(wildcard test/api/test_*.py test/cluster/test_*.py))))
+SERVER_SUITES = $(patsubst test/%.py,%,$(sort $(wildcard test/api/test_*.py test/cluster/test_*.py)))
+ASAN_SUITES = $(filter-out $(shell grep '^[a-z]' test/runner/without_asan.txt),$(SERVER_SUITES))
+# .ci/run sets SKIP_ASAN_SUITES, so that make api-long and make cluster do not repeat these. make check stays whole.
+suites_of = $(notdir $(filter-out $(if $(SKIP_ASAN_SUITES),$(ASAN_SUITES)),$(filter $(1)/%,$(SERVER_SUITES))))
 TSAN_SUITES := $(addprefix api/test_,http_v2 before_send websocket_options updates jwt manager_v2 webhook_grpc)
 server-asan: KIND = address
 server-tsan: KIND = thread

@@ -158,6 +158,18 @@ class Steps(unittest.TestCase):
         jobs = re.findall(r"--part (\d+)/(\d+)", (root / ".github/workflows/ci.yml").read_text())
         self.assertEqual({step for number, count in jobs for step in table.part(steps, int(number), int(count))}, set(steps))
 
+    def test_asan_gets_every_suite_that_is_not_excluded_and_ci_does_not_repeat_those(self):
+        def suites(expression, *settings):
+            return set(subprocess.check_output(["make", "-s", "--eval", f"show: ; @echo {expression}", "show", *settings],
+                                               cwd=test.parent, env={"PATH": os.environ["PATH"]}, text=True).split())
+        test = STEPS.parents[1]
+        excluded = {line for line in (test / "runner/without_asan.txt").read_text().splitlines() if line[:1] not in "#"}
+        found = {f"{folder}/{path.stem}" for folder in ("api", "cluster") for path in (test / folder).glob("test_*.py")}
+        self.assertEqual(excluded - found, set(), "without_asan.txt names suites that do not exist")
+        self.assertEqual(suites("$(ASAN_SUITES)"), found - excluded)
+        plain = "$(foreach folder,api cluster,$(addprefix $(folder)/,$(call suites_of,$(folder))))"
+        self.assertEqual((suites(plain), suites(plain, "SKIP_ASAN_SUITES=1")), (found, excluded))
+
     def test_a_malformed_row_is_named(self):
         for row in ("fast - good", "own good", "own later good"):
             self.assertIn("suites.txt:1: ", self.run_rows([row])[1])

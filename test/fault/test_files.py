@@ -132,6 +132,34 @@ class Files(srv.Running, unittest.TestCase):
         (disk.path / "other").unlink()
         self.assertEqual((put(large, data).status, put(small, b"ab").status), (200, 200))
 
+    def test_the_verdict_says_full_for_as_long_as_a_photo_does_not_fit(self) -> None:
+        self.enterContext(disks.Disk(self.folder, 40 * MIB))
+        self.start()
+        photo = os.urandom(3 * MIB)
+        while (answer := self.ann.call("/file/upload", {**ROOM, "size": len(photo), "content_type": "a/b"}))[0] == 200:
+            with begin_put(answer[1], photo, 0) as connection, contextlib.suppress(OSError):
+                connection.sendall(photo)
+                response_on(connection)
+        self.server.stop()   # the new process knows of no refusal
+        self.server.start()
+        self.assertEqual(list(troubles(self.server)), ["attachments_full"])
+        self.ann.store(b"a small file still fits")
+        for name in stored(self.folder):
+            (self.folder / name).unlink()
+        srv.wait_for(lambda: not troubles(self.server))
+
+    def test_the_verdict_says_full_until_a_quota_is_raised(self) -> None:
+        faults = self.start_with_faults()
+        target = self.ann.ask(2)
+        faults.set("share", "write", errno.EDQUOT)
+        self.assertEqual(put(target, b"ab").status, 507)
+        failed = faults.met("share", "write")
+        srv.wait_for(lambda: faults.met("share", "write") >= failed + 2)   # the node tries by itself
+        self.assertEqual(list(troubles(self.server)), ["attachments_full"])
+        faults.end()
+        srv.wait_for(lambda: not troubles(self.server))
+        self.assertEqual(drafts(self.folder), [])
+
     def test_no_200_unless_every_step_has_succeeded(self) -> None:
         faults = self.start_with_faults()
         for operation in "write", "sync", "folder sync", "rename", "link":

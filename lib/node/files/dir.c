@@ -24,6 +24,7 @@
 #define FAILURE_SHOWN_MS 60000
 #define HEADROOM_BYTES (UINT64_C(1) << 30)
 #define INODES_KEPT 10000
+#define PHOTO_BYTES (UINT64_C(8) << 20)
 #define USED_FOLDER "FILES" /* in the data directory */
 
 struct wk_file_dir {
@@ -45,10 +46,13 @@ struct wk_file_dir {
     uint64_t beacons;
     struct wk_file_stranger stranger;
     uint64_t room, reserved; /* bytes that files may still take; those that uploads will write */
+    /* The size of the latest upload that found no space, until one like it would fit; or 0. */
+    uint64_t refused_bytes;
+    /* The latest other failure of a request. */
     struct {
         int error;
-        uint64_t at_ms, bytes;
-    } failure; /* the latest of a request */
+        uint64_t at_ms;
+    } failure;
     struct {
         char uploader[IM_FILE_PART + 1];
         uint64_t until_ms;
@@ -86,6 +90,19 @@ static bool dir_fits(const struct wk_file_dir *d, uint64_t bytes)
     return d->room >= d->reserved && d->room - d->reserved >= bytes;
 }
 
+static bool dir_is_no_space(int error)
+{
+    return error == ENOSPC || error == EDQUOT;
+}
+
+/* The folder counts as full as soon as a photo from a phone does not fit. */
+static uint64_t dir_photo_bytes(const struct wk_file_dir *d)
+{
+    const uint64_t largest = (uint64_t)wkim_config_int(d->node->cfg, "files.maxSize");
+
+    return largest < PHOTO_BYTES ? largest : PHOTO_BYTES;
+}
+
 int wk_file_dir_reserve(struct wk_file_dir *d, uint64_t bytes)
 {
     uint64_t room;
@@ -117,7 +134,7 @@ static struct wk_file_state dir_state_of_error(int error)
 {
     struct wk_file_state s = { .trouble = WK_FILES_FAILING };
 
-    if (error == ENOSPC || error == EDQUOT)
+    if (dir_is_no_space(error))
         return (struct wk_file_state){ WK_FILES_FULL, "files.dir has too little free space", 0 };
     if (error == WK_FILE_NOT_MOUNTED)
         return (struct wk_file_state){ WK_FILES_MISSING,
@@ -155,12 +172,11 @@ struct wk_file_state wk_file_dir_state(struct wk_file_dir *d)
     struct wk_file_state s = dir_state_of_look(d);
     const bool failed_lately =
         d->failure.error && wk_now_ms() < d->failure.at_ms + FAILURE_SHOWN_MS;
-    const bool would_fit_now = d->failure.error == ENOSPC && dir_fits(d, d->failure.bytes);
     const bool is_mounted_now = d->failure.error == WK_FILE_NOT_MOUNTED;
 
-    if (!s.trouble && !d->room)
+    if (!s.trouble && (d->refused_bytes || d->room < dir_photo_bytes(d)))
         s = dir_state_of_error(ENOSPC);
-    else if (!s.trouble && failed_lately && !would_fit_now && !is_mounted_now)
+    else if (!s.trouble && failed_lately && !is_mounted_now)
         s = dir_state_of_error(d->failure.error);
     pthread_mutex_unlock(&d->lock);
     return s;
@@ -178,9 +194,12 @@ int wk_file_dir_failed(struct wk_file_dir *d, int error, uint64_t upload_bytes)
     const struct wk_file_state s = dir_state_of_error(error);
 
     pthread_mutex_lock(&d->lock);
-    d->failure.error = error;
-    d->failure.at_ms = wk_now_ms();
-    d->failure.bytes = upload_bytes;
+    if (dir_is_no_space(error)) {
+        d->refused_bytes = upload_bytes ? upload_bytes : 1;
+    } else {
+        d->failure.error = error;
+        d->failure.at_ms = wk_now_ms();
+    }
     pthread_mutex_unlock(&d->lock);
     return dir_refuse(&s, upload_bytes ? "the upload is refused" : "the file cannot be read");
 }
@@ -362,6 +381,27 @@ static void dir_look(struct wk_file_dir *d, bool has_peers)
     pthread_mutex_unlock(&d->lock);
 }
 
+/* Forgets a refused upload once there is space again.  A quota, or a share without a size, does not
+ * show in the free space, so only a write can prove that. */
+static void dir_review_refusal(struct wk_file_dir *d)
+{
+    pthread_mutex_lock(&d->lock);
+    const uint64_t bytes = d->refused_bytes;
+    const bool may_fit = bytes && !d->error && dir_fits(d, bytes) && d->room >= dir_photo_bytes(d);
+
+    pthread_mutex_unlock(&d->lock);
+    if (!may_fit)
+        return;
+    d->waiting_ms = wk_now_ms();
+    const int error = wk_layout_probe(&d->writer, dir_photo_bytes(d));
+
+    d->waiting_ms = 0;
+    pthread_mutex_lock(&d->lock);
+    if (!error && d->refused_bytes == bytes)
+        d->refused_bytes = 0;
+    pthread_mutex_unlock(&d->lock);
+}
+
 /* Returns whether the node has peers.  Sets *ready if it was ready before it asked them. */
 static bool dir_compare(struct wk_file_dir *d, bool *ready)
 {
@@ -415,6 +455,7 @@ static void *dir_run(void *arg)
         if (wk_now_ms() < look_ms)
             continue;
         dir_look(d, has_peers);
+        dir_review_refusal(d);
         has_peers = dir_compare(d, &ready);
         dir_log(d);
         look_ms = wk_now_ms() + (ready ? LOOK_MS : STARTING_LOOK_MS);

@@ -190,6 +190,23 @@ static int layout_put(struct wk_file_writer *w, wkim_slice bytes, layout_move *m
     return error;
 }
 
+int wk_layout_probe(struct wk_file_writer *w, uint64_t bytes)
+{
+    uint8_t block[16384];
+    struct wk_file_draft d;
+    int error = wk_layout_draft(w, &d);
+
+    /* A file system that compresses would store zeros in no space. */
+    if (!error && wk_random_bytes(block, sizeof(block)) != WKIM_OK)
+        error = EIO;
+    for (uint64_t written = 0; !error && written < bytes; written += sizeof(block))
+        error = layout_write(d.fd, wk_slice(block, sizeof(block)));
+    if (!error)
+        error = layout_seal(&d);
+    wk_layout_discard(w->root, &d);
+    return error;
+}
+
 int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1])
 {
     uint8_t random[WK_FILE_KEY_CHARS / 2];

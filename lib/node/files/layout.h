@@ -45,6 +45,8 @@ int wk_layout_draft(struct wk_file_writer *w, struct wk_file_draft *out);
 int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
                      const struct wk_file_grant *g);
 void wk_layout_discard(const char *root, struct wk_file_draft *d);
+/* Finds out whether a file of this size can be written, and leaves nothing behind. */
+int wk_layout_probe(struct wk_file_writer *w, uint64_t bytes);
 /* 0 if the id is free.  EEXIST: a file has it, and is durable.  Also WK_FILE_ERASED. */
 int wk_layout_vacant(const char *root, const struct wk_file_grant *g);
 /* ENOENT only if the folder is there and the file is not. */

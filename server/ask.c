@@ -88,6 +88,17 @@ static void ask_say_refused(const char *url, long status, const char *text, size
     json_decref(j);
 }
 
+/* The advice of `status` and of the alerts names commands without their configuration file. */
+static void ask_explain_failure(const wkim_config *cfg, long status)
+{
+    if (status == 401 && *wkim_config_get(cfg, "managerToken"))
+        fprintf(stderr, "hint: the server has another managerToken: pass its own file with -c FILE\n");
+    else if (status == 401)
+        wk_settings_hint(cfg, "managerToken");
+    else if (status == 0)
+        wk_settings_hint(cfg, "httpAddr");
+}
+
 int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a)
 {
     char url[400];
@@ -106,6 +117,8 @@ int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, str
         if (rc && !a->quiet)
             ask_say_refused(url, status, a->text, a->n);
     }
+    if (rc && !a->quiet)
+        ask_explain_failure(cfg, status);
     if (f)
         (void)fclose(f);
     curl_easy_cleanup(e);

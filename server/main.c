@@ -80,6 +80,14 @@ static int main_daemon(const struct server *s, int argc, char **argv)
     return rc;
 }
 
+/* Without its configuration, a command for a stopped node looks for the data in the wrong place. */
+static int main_with_hint(const struct server *s, int rc, int failure)
+{
+    if (rc == failure && !s->options->config && !wkim_config_is_set(s->config, "dataDir"))
+        wk_settings_hint(s->config, "rootDir");
+    return rc;
+}
+
 static int main_run(struct server *s, int argc, char **argv)
 {
     const struct wk_options *o = s->options;
@@ -105,10 +113,10 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_BACKUP: return wk_backup_command(s->config, o);
     case WK_COMMAND_RESTORE: return main_restore(s);
     case WK_COMMAND_CHECK_DATA:
-    case WK_COMMAND_REPAIR_DATA: return main_data_command(o, data);
+    case WK_COMMAND_REPAIR_DATA: return main_with_hint(s, main_data_command(o, data), 2);
     case WK_COMMAND_IMPORT: return wk_import(s->config, o);
-    case WK_COMMAND_EXPORT: return wk_export(data, o);
-    case WK_COMMAND_STOP: return wk_process_stop(s->config, o->stop_timeout_s);
+    case WK_COMMAND_EXPORT: return main_with_hint(s, wk_export(data, o), 2);
+    case WK_COMMAND_STOP: return main_with_hint(s, wk_process_stop(s->config, o->stop_timeout_s), 1);
     default: return o->daemon ? main_daemon(s, argc, argv) : wk_serve(s);
     }
 }

@@ -222,47 +222,58 @@ static size_t options_find(const char *arg, const char **value)
     return N_OPTIONS;
 }
 
-/* `name`: of the command, a blank in front of each number. */
-static int options_take_numbers(struct wk_options *o, const char *name, int *a, int argc,
-                                char **argv)
+/* Options may stand between a command and its arguments. */
+struct arguments {
+    const char *command; /* its name in `commands` */
+    const char *wanted;  /* the rest of that name, with a blank before each missing argument */
+    unsigned numbers;    /* how many have been taken */
+};
+
+static int options_wants_word(const struct arguments *a)
 {
-    unsigned i = 0;
+    return !strcmp(a->wanted, " NAME") || !strcmp(a->wanted, " DIR");
+}
 
-    for (const char *p = name; (p = strchr(p, ' ')); p++) {
-        const char *arg = *a + 1 < argc ? argv[++*a] : "";
-        char *end;
-        const unsigned long value = strtoul(arg, &end, 10);
+static int options_report_missing(const struct arguments *a)
+{
+    return options_bad(options_wants_word(a) ? "an argument is missing:" : "numbers are missing:",
+                       a->command);
+}
 
-        if (*arg < '0' || *arg > '9' || *end || value > UINT16_MAX)
-            return options_bad("numbers are missing:", name);
-        o->numbers[i++] = (unsigned)value;
-    }
+static int options_take_argument(struct wk_options *o, struct arguments *a, const char *arg)
+{
+    char *end;
+    const unsigned long value = strtoul(arg, &end, 10);
+
+    if (options_wants_word(a))
+        o->word = arg;
+    else if (*arg >= '0' && *arg <= '9' && !*end && value <= UINT16_MAX)
+        o->numbers[a->numbers++] = (unsigned)value;
+    else
+        return options_report_missing(a);
+    a->wanted += 1 + strcspn(a->wanted + 1, " ");
     return 0;
 }
 
-static int options_take_command(struct wk_options *o, int *a, int argc, char **argv)
+static int options_take_word(struct wk_options *o, struct arguments *a, const char *arg)
 {
+    if (*a->wanted)
+        return options_take_argument(o, a, arg);
     if (o->command == WK_COMMAND_IMPORT)
-        return options_take_folder(o->bundles, &o->n_bundles, argv[*a]);
+        return options_take_folder(o->bundles, &o->n_bundles, arg);
     if (o->command == WK_COMMAND_INIT || o->command == WK_COMMAND_RECOVER)
-        return options_take_folder(o->nodes, &o->n_nodes, argv[*a]);
+        return options_take_folder(o->nodes, &o->n_nodes, arg);
     for (size_t i = 0; i < N_COMMANDS; i++) {
-        const size_t n = strcspn(commands[i].name, " ");
+        const char *name = commands[i].name;
+        const size_t n = strcspn(name, " ");
 
-        if (strlen(argv[*a]) != n || strncmp(argv[*a], commands[i].name, n) != 0)
+        if (strlen(arg) != n || strncmp(arg, name, n) != 0)
             continue;
         o->command = commands[i].command;
-        if (o->command == WK_COMMAND_INIT || o->command == WK_COMMAND_RECOVER)
-            return 0;
-        if (!strcmp(commands[i].name + n, " NAME") || !strcmp(commands[i].name + n, " DIR")) {
-            o->word = *a + 1 < argc ? argv[++*a] : "--";
-            return *o->word == '-' && o->word[1]
-                       ? options_bad("an argument is missing:", commands[i].name)
-                       : 0;
-        }
-        return options_take_numbers(o, commands[i].name, a, argc, argv);
+        *a = (struct arguments){name, strstr(name, "...") ? "" : name + n, 0};
+        return 0;
     }
-    return options_bad("unknown command", argv[*a]);
+    return options_bad("unknown command", arg);
 }
 
 /* An option that is ignored does harm: a "dry run" would write, or in another folder. */
@@ -308,6 +319,8 @@ static int options_check_command(const struct wk_options *o)
 
 int wk_options_parse(struct wk_options *o, int argc, char **argv)
 {
+    struct arguments arguments = {.wanted = ""};
+
     memset(o, 0, sizeof(*o));
     o->stop_timeout_s = 30;
     for (int a = 1; a < argc; a++) {
@@ -316,7 +329,7 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
         int rc;
 
         if (arg[0] != '-' || arg[1] == '\0') {
-            rc = options_take_command(o, &a, argc, argv);
+            rc = options_take_word(o, &arguments, arg);
             if (rc)
                 return rc;
             continue;
@@ -337,5 +350,7 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
         if (rc)
             return rc;
     }
+    if (*arguments.wanted && o->command != WK_COMMAND_HELP)
+        return options_report_missing(&arguments);
     return options_check_command(o);
 }

@@ -27,6 +27,8 @@ wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settin
 void wk_settings_report(void *user, int level, const char *text);
 /* No errors, and with --strict no warnings either, except advice. */
 bool wk_settings_usable(const struct wk_options *o, const struct wk_settings_problems *p);
+/* After a failure: if this key is not set, says that the command lacks its configuration file. */
+void wk_settings_hint(const wkim_config *cfg, const char *key);
 /* Every key with its value on standard output, secrets masked. */
 void wk_settings_print(const wkim_config *cfg);
 void wk_settings_problems_print(const struct wk_settings_problems *p); /* on standard error */

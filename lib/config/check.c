@@ -360,6 +360,16 @@ static bool check_loopback(const char *address)
            strncmp(address, "[::1]:", 6) == 0;
 }
 
+bool wk_config_exposes_sign_in(const wkim_config *c)
+{
+    const char *address = wkim_config_get(c, "demo.addr");
+
+    if (strstr(address, "://"))
+        address = strstr(address, "://") + 3;
+    return wkim_config_int(c, "demo.on") && wkim_config_int(c, "demo.openSignIn") && *address &&
+           !check_loopback(address);
+}
+
 static void check_client_jwt(struct report *r)
 {
     const char *jwks = wkim_config_get(r->c, "clientJwt.jwks");
@@ -453,6 +463,9 @@ static void check_exposure(struct report *r)
         check_say(r, 0, "managerToken",
                   "is empty: the HTTP API on %s is open to everybody who reaches it",
                   wkim_config_get(r->c, "httpAddr"));
+    if (wk_config_exposes_sign_in(r->c))
+        check_say(r, 0, "demo.openSignIn", "whoever reaches %s can sign in as any user",
+                  wkim_config_get(r->c, "demo.addr"));
     if (!check_filled(r, "proxyProtocol.trusted"))
         check_say(
             r, 0, "proxyProtocol.trusted",

@@ -85,6 +85,8 @@ const char *wk_config_where(const wkim_config *c, int i);
 int wk_config_note_blank(wkim_config *c, int i, int source, const char *where);
 /* False when key i is never read, or belongs to a feature that c switches off. */
 bool wk_config_has_effect(const wkim_config *c, int i);
+/* Whether demo.openSignIn lets people on other machines sign in as any user. */
+bool wk_config_exposes_sign_in(const wkim_config *c);
 /* Full copy; owned: wkim_config_free.  WKIM_OK or WKIM_ENOMEM. */
 int wk_config_clone(wkim_config **out, const wkim_config *c);
 

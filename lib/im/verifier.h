@@ -4,6 +4,8 @@
 #define WK_IM_VERIFIER_H
 #include "im/refusal.h"
 
+struct json_t;
+
 struct im_credentials {
     wkim_slice uid, token;
     uint64_t now_ms; /* Unix time */
@@ -24,6 +26,9 @@ struct im_verifier {
                              struct im_grant *out);
     /* Describes why the keys cannot be refreshed, or returns false.  Any thread. */
     bool (*problem)(const struct im_verifier *v, char *text, size_t cap);
+    /* What it accepts, for a comparison with other nodes (http/health/sign_in.c).  Any thread.
+     * Owned; NULL: no memory. */
+    struct json_t *(*report)(const struct im_verifier *v, uint64_t now_ms);
     void (*destroy)(struct im_verifier *v);
 };
 

@@ -26,7 +26,7 @@ struct clients {
     struct im_verifier base;
     json_t *issuers, *audiences; /* arrays of the accepted values; empty: not checked */
     char *uid_claim, *audience_claim;
-    bool profile_claims;
+    bool profile_claims, fetches;
     struct wk_jwt_keyset set;
     struct wk_jwt_provider *provider; /* borrowed, or NULL */
     struct verified *verified;
@@ -214,6 +214,36 @@ static bool clients_problem(const struct im_verifier *v, char *text, size_t cap)
     return c->provider && wk_jwt_provider_problem(c->provider, text, cap);
 }
 
+/* The digests of these values, as the keys of an object.  It takes the array. */
+static json_t *clients_report_values(json_t *values)
+{
+    json_t *report = json_object();
+
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        const wkim_slice value = wk_str(json_string_value(json_array_get(values, i)));
+        char digest[WK_JWT_DIGEST_CHARS + 1];
+
+        wk_jwt_digest(digest, &value, 1);
+        json_object_set_new(report, digest, json_false());
+    }
+    json_decref(values);
+    return report;
+}
+
+static json_t *clients_report(const struct im_verifier *v, uint64_t now_ms)
+{
+    const struct clients *c = (const struct clients *)v;
+
+    return json_pack("{s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "fetches", c->fetches, "clientJwt.keys",
+                     wk_jwt_keyset_report(&c->set, now_ms), "clientJwt.jwks",
+                     c->provider ? wk_jwt_provider_report(c->provider, now_ms) : json_object(),
+                     "clientJwt.issuer", clients_report_values(json_deep_copy(c->issuers)),
+                     "clientJwt.audience", clients_report_values(json_deep_copy(c->audiences)),
+                     "clientJwt.uidClaim", clients_report_values(json_pack("[s]", c->uid_claim)),
+                     "clientJwt.audienceClaim",
+                     clients_report_values(json_pack("[s]", c->audience_claim)));
+}
+
 static void clients_destroy(struct im_verifier *v)
 {
     struct clients *c = (struct clients *)v;
@@ -262,6 +292,7 @@ static int clients_read(struct clients *c, const wkim_config *cfg, size_t n_item
 
     c->uid_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.uidClaim"));
     c->profile_claims = wkim_config_int(cfg, "clientJwt.profileClaims");
+    c->fetches = wk_jwt_is_url(wkim_config_get(cfg, "clientJwt.jwks"));
     c->audience_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.audienceClaim"));
     c->verified = wk_calloc(1, sizeof(*c->verified));
     if (!c->uid_claim || !c->audience_claim || !c->verified ||
@@ -294,7 +325,8 @@ int wk_jwt_clients_load(struct im_verifier **out, const wkim_config *cfg)
     struct clients *c = wk_calloc(1, sizeof(*c));
     if (!c)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
-    c->base = (struct im_verifier){ clients_check, clients_problem, clients_destroy };
+    c->base =
+        (struct im_verifier){ clients_check, clients_problem, clients_report, clients_destroy };
     const int rc = clients_read(c, cfg, n);
     if (rc == WKIM_OK)
         *out = &c->base;

@@ -8,7 +8,9 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
+#include "base/hex.h"
 #include "base/mem.h"
+#include "crypto/crypto.h"
 
 #define RSA_BYTES_MIN 256
 #define RSA_BYTES_MAX 1024
@@ -47,6 +49,37 @@ void wk_jwt_key_fini(struct wk_jwt_key *key)
     (void)cjose_jwk_release(key->jwk);
     EVP_PKEY_free(key->edwards);
     wk_free(key->id);
+}
+
+void wk_jwt_digest(char out[WK_JWT_DIGEST_CHARS + 1], const wkim_slice *parts, size_t n)
+{
+    uint8_t digest[32];
+
+    wk_hmac_sha256(digest, WK_LIT("wkim sign-in digest"), parts, n);
+    wk_hex_lower(out, digest, WK_JWT_DIGEST_CHARS / 2);
+    out[WK_JWT_DIGEST_CHARS] = '\0';
+}
+
+bool wk_jwt_key_digest(char out[WK_JWT_DIGEST_CHARS + 1], const struct wk_jwt_key *key)
+{
+    const uint8_t algorithms[] = { (uint8_t)(key->algorithms >> 8), (uint8_t)key->algorithms };
+    uint8_t point[64];
+    size_t point_bytes = sizeof(point);
+    cjose_err err;
+    char *jwk = key->jwk ? cjose_jwk_to_json(key->jwk, true, &err) : NULL;
+
+    if (!jwk && !(key->edwards && EVP_PKEY_get_raw_public_key(key->edwards, point, &point_bytes)))
+        return false;
+    const wkim_slice parts[] = { wk_slice(algorithms, sizeof(algorithms)), wk_str(key->id),
+                                 wk_slice("", 1),
+                                 jwk ? wk_str(jwk) : wk_slice(point, point_bytes) };
+
+    wk_jwt_digest(out, parts, COUNT(parts));
+    if (jwk) {
+        explicit_bzero(jwk, strlen(jwk));
+        cjose_get_dealloc()(jwk);
+    }
+    return true;
 }
 
 static struct wk_jwt_key key_of(cjose_jwk_t *jwk, unsigned algorithms)

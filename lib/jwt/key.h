@@ -29,6 +29,8 @@ struct wk_jwt_key {
     unsigned algorithms; /* 0: the key is unusable */
     cjose_jwk_t *jwk;
     EVP_PKEY *edwards; /* in place of jwk: cjose has no EdDSA */
+    /* The latest expiry, in Unix seconds, of the tokens that it has verified. */
+    _Atomic uint64_t needed_until_s;
 };
 
 /* The results have no id, and fit every algorithm of their type.  Owned: wk_jwt_key_fini. */
@@ -37,5 +39,11 @@ struct wk_jwt_key wk_jwt_key_of_jwk(const json_t *jwk);
 /* A public key or a certificate as PEM, bare base64 or DER.  False: it is none of those. */
 bool wk_jwt_key_parse(struct wk_jwt_key *key, wkim_slice text);
 void wk_jwt_key_fini(struct wk_jwt_key *key);
+
+#define WK_JWT_DIGEST_CHARS 32
+/* A digest that nodes can compare without disclosing what it is made from. */
+void wk_jwt_digest(char out[WK_JWT_DIGEST_CHARS + 1], const wkim_slice *parts, size_t n);
+/* Equal for keys that verify the same tokens, whatever form their files have.  False: no memory. */
+bool wk_jwt_key_digest(char out[WK_JWT_DIGEST_CHARS + 1], const struct wk_jwt_key *key);
 
 #endif

@@ -16,6 +16,24 @@ void wk_jwt_keyset_fini(struct wk_jwt_keyset *set)
     *set = (struct wk_jwt_keyset){ 0 };
 }
 
+json_t *wk_jwt_keyset_report(const struct wk_jwt_keyset *set, uint64_t now_ms)
+{
+    json_t *report = json_object();
+
+    for (size_t i = 0; i < set->n; i++) {
+        char digest[WK_JWT_DIGEST_CHARS + 1];
+        const bool in_use = set->keys[i].needed_until_s > now_ms / 1000;
+
+        if (!wk_jwt_key_digest(digest, &set->keys[i]) ||
+            (!json_is_true(json_object_get(report, digest)) &&
+             json_object_set_new(report, digest, json_boolean(in_use)) != 0)) {
+            json_decref(report);
+            return NULL;
+        }
+    }
+    return report;
+}
+
 /* Takes the key, and drops it unless it fits one of the algorithms.  False: no memory. */
 static bool keyset_add(struct wk_jwt_keyset *set, struct wk_jwt_key key, unsigned algorithms,
                        const char *id)

@@ -18,6 +18,9 @@ const char *wk_jwt_keyset_add_json_file(struct wk_jwt_keyset *set, const char *p
 /* An item of clientJwt.keys.  A secret must differ from the two console secrets. */
 const char *wk_jwt_keyset_add_item(struct wk_jwt_keyset *set, const char *item,
                                    const char *const console_secrets[2]);
+/* An object that says for the digest of each key whether it has verified a token that is still
+ * valid.  Owned; NULL: no memory. */
+json_t *wk_jwt_keyset_report(const struct wk_jwt_keyset *set, uint64_t now_ms);
 void wk_jwt_keyset_fini(struct wk_jwt_keyset *set);
 
 #endif

@@ -85,6 +85,14 @@ uint64_t wk_jwt_provider_generation(struct wk_jwt_provider *p)
     return generation;
 }
 
+json_t *wk_jwt_provider_report(struct wk_jwt_provider *p, uint64_t now_ms)
+{
+    pthread_rwlock_rdlock(&p->keys_lock);
+    json_t *report = wk_jwt_keyset_report(&p->set, now_ms);
+    pthread_rwlock_unlock(&p->keys_lock);
+    return report;
+}
+
 static void provider_fetch_by(struct wk_jwt_provider *p, uint64_t at_ms)
 {
     if (at_ms < p->due_ms) {

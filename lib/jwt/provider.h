@@ -18,6 +18,7 @@ void wk_jwt_provider_free(struct wk_jwt_provider *p);
 /* Any thread. */
 int wk_jwt_provider_verify(struct wk_jwt_provider *p, const struct wk_jwt *token);
 uint64_t wk_jwt_provider_generation(struct wk_jwt_provider *p); /* changes with the keys */
+json_t *wk_jwt_provider_report(struct wk_jwt_provider *p, uint64_t now_ms); /* of its key set */
 /* Asks for a fetch on behalf of a token that no key has verified.  Returns JWT_PENDING or
  * JWT_PROVIDER, or IM_PERMITTED if the keys are recent enough to judge it: verify it again. */
 enum im_refusal wk_jwt_provider_miss(struct wk_jwt_provider *p, const struct wk_jwt *token,

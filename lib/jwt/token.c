@@ -115,12 +115,21 @@ static bool token_verify_jwk(wkim_slice text, const cjose_jwk_t *key)
     return valid;
 }
 
-int wk_jwt_verify(const struct wk_jwt *token, const struct wk_jwt_key *keys, size_t n)
+static void token_note_use(const struct wk_jwt *token, struct wk_jwt_key *key)
+{
+    const double end_s = json_number_value(json_object_get(token->claims, "exp"));
+
+    /* Of two threads that get here at once, either may win: both tokens are valid. */
+    if (end_s > (double)key->needed_until_s && end_s < (double)INT64_MAX)
+        key->needed_until_s = (uint64_t)end_s;
+}
+
+int wk_jwt_verify(const struct wk_jwt *token, struct wk_jwt_key *keys, size_t n)
 {
     int rc = WKIM_ENOTFOUND;
 
     for (size_t i = 0; i < n && rc != WKIM_OK; i++) {
-        const struct wk_jwt_key *key = &keys[i];
+        struct wk_jwt_key *key = &keys[i];
 
         if (!(token->algorithm & key->algorithms) ||
             (token->id && key->id && strcmp(token->id, key->id) != 0))
@@ -128,6 +137,8 @@ int wk_jwt_verify(const struct wk_jwt *token, const struct wk_jwt_key *keys, siz
         const bool valid = key->edwards ? token_verify_edwards(token->text, key->edwards)
                                         : token_verify_jwk(token->text, key->jwk);
         rc = valid ? WKIM_OK : WKIM_ECRYPTO;
+        if (valid)
+            token_note_use(token, key);
     }
     ERR_clear_error(); /* or TLS on this thread would take the error for its own */
     return rc;

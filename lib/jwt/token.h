@@ -24,6 +24,6 @@ bool wk_jwt_parse(struct wk_jwt *token, wkim_slice text);
 void wk_jwt_fini(struct wk_jwt *token);
 /* Tries the keys that match the token's alg and, if it has one, its kid.  The caller checks the
  * claims.  WKIM_ENOTFOUND: no key matches.  WKIM_ECRYPTO: the signature is wrong. */
-int wk_jwt_verify(const struct wk_jwt *token, const struct wk_jwt_key *keys, size_t n);
+int wk_jwt_verify(const struct wk_jwt *token, struct wk_jwt_key *keys, size_t n);
 
 #endif

@@ -77,14 +77,15 @@ static int plain_moderate(wkim_node *n, wkim_error *err)
     return rc;
 }
 
-/* Answers the HTTP requests that services pass on.  The verdict reads `behaviour` from it. */
+/* Answers the HTTP requests that services pass on.  The verdict reads `behaviour` from it, and that
+ * this node accepts no JWT. */
 static int plain_answer_http(void *user, wkim_slice request, struct wk_relayed *handle)
 {
     const wkim_node *n = user;
     json_t *body =
-        json_pack("{s:{s:s, s:o}, s:o}", "error", "code", "node_unreachable", "message",
+        json_pack("{s:{s:s, s:o}, s:o, s:{}}", "error", "code", "node_unreachable", "message",
                   json_sprintf("node %u is embedded without a service", (unsigned)n->set.node_id),
-                  "behaviour", wk_report_behaviour(n->cfg));
+                  "behaviour", wk_report_behaviour(n->cfg), "sign_in");
     struct wk_buf out = WK_BUF_INIT;
     char text[ANSWER_BYTES];
     const size_t bytes = json_dumpb(body, text, sizeof(text), JSON_COMPACT);

@@ -1,4 +1,7 @@
 #include "node/verifier.h"
+
+#include <jansson.h>
+
 #include "node/level.h"
 
 static enum im_refusal verifier_check(const struct im_verifier *front,
@@ -34,4 +37,13 @@ bool wk_node_verifier_problem(struct wkim_node *n, char *text, size_t cap)
     const bool found = v && v->problem(v, text, cap);
     pthread_rwlock_unlock(&n->verifier.lock);
     return found;
+}
+
+json_t *wk_node_verifier_report(struct wkim_node *n)
+{
+    pthread_rwlock_rdlock(&n->verifier.lock);
+    const struct im_verifier *v = n->verifier.current;
+    json_t *report = v ? v->report(v, wk_clock_wall_ms(n->clock)) : json_object();
+    pthread_rwlock_unlock(&n->verifier.lock);
+    return report;
 }

@@ -17,4 +17,6 @@ void wk_node_verifier_init(struct wkim_node *n);
 void wk_node_verifier_set(struct wkim_node *n, struct im_verifier *v);
 /* As im_verifier.problem. */
 bool wk_node_verifier_problem(struct wkim_node *n, char *text, size_t cap);
+/* As im_verifier.report.  Without a verifier it is an empty object. */
+struct json_t *wk_node_verifier_report(struct wkim_node *n);
 #endif

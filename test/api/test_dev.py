@@ -28,9 +28,10 @@ APP = "http://127.0.0.1:3000"
 class Dev:
     """One `wkim-server dev` in `home`. With own_network it has the default ports, and otherwise free ones."""
 
-    def __init__(self, home: Path, *arguments: str, own_network: bool = False) -> None:
+    def __init__(self, home: Path, *arguments: str, own_network: bool = False, demo_host: str = "127.0.0.1") -> None:
         self.ports = dict(zip(LISTENERS, srv.free_ports(len(LISTENERS))))
         moved = [f"--set={key}={LISTENERS[key]}127.0.0.1:{port}" for key, port in self.ports.items()]
+        moved.append(f"--set=demo.addr={demo_host}:{self.ports['demo.addr']}")
         command = [PROGRAM, "dev", "--set=cluster.slotCount=4", *arguments]
         command = ["sh", str(srv.ROOT / "test/network.sh"), *command] if own_network else command + moved
         self.output = home / "output"
@@ -209,6 +210,22 @@ class Starts(unittest.TestCase):
             self.assertEqual(dev.call("httpAddr", "/group/disband", TEAM)[0], 200)
             session = dev.sign_in("zoe")
             self.assertEqual((session["group"], session["room"]), ("", ""))
+
+    def test_an_open_sign_in_on_a_public_address_fails_the_strict_check(self) -> None:
+        for address, code in ("0.0.0.0:5172", 78), (":5172", 78), ("[::]:5172", 78), ("127.0.0.1:5172", 0), ("[::1]:5172", 0):
+            with self.subTest(address), tempfile.TemporaryDirectory() as folder:
+                run = {"cwd": folder, "env": ENVIRONMENT, "capture_output": True, "text": True}
+                subprocess.run([PROGRAM, "init", "-c", "wk.yaml"], check=True, **run)
+                done = subprocess.run([PROGRAM, "check-config", "-c", "wk.yaml", "--strict-config", "--set=demo.on=true",
+                                       "--set=demo.openSignIn=true", f"--set=demo.addr={address}"], check=False, **run)
+                self.assertEqual((done.returncode, "demo.openSignIn" in done.stderr), (code, bool(code)), done.stderr)
+
+    def test_the_verdict_reports_an_open_sign_in_on_a_public_address(self) -> None:
+        for host, mode, expected in ("127.0.0.1", "release", []), ("0.0.0.0", "release", ["degraded"]), ("0.0.0.0", "test", ["notice"]):
+            dev = Dev(self.home, f"--set=mode={mode}", demo_host=host)
+            with self.subTest(host=host, mode=mode), dev:
+                reasons = dev.call("httpAddr", "/cluster/health")[1]["reasons"]
+                self.assertEqual([reason["severity"] for reason in reasons if reason["key"] == "sign_in_open"], expected)
 
     def test_other_servers_sign_nobody_in(self) -> None:
         with Dev(self.home, "--set=demo.openSignIn=false") as dev:

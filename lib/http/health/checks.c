@@ -250,15 +250,6 @@ static void checks_certificates(struct wk_certificates *all, long long id, json_
     }
 }
 
-static void checks_identity_provider(wkim_node *n, long long id, json_t *list)
-{
-    char cause[200];
-
-    if (wk_node_verifier_problem(n, cause, sizeof(cause)))
-        wk_problem_add(list, WK_PROBLEM_JWKS_UNAVAILABLE, id, 0,
-                       "node %lld cannot refresh clientJwt.jwks: %s", id, cause);
-}
-
 static void checks_refusals(struct wk_monitor *m, long long id, json_t *list)
 {
     static const struct {
@@ -458,7 +449,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_certificates(&m->certificates, s->node, list);
     checks_settings(m->http->node, s, list);
     checks_secrets(m->http->node, s->node, list);
-    checks_identity_provider(m->http->node, s->node, list);
+    wk_check_sign_in(m->http->node, s->node, list);
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);

@@ -136,6 +136,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
     }
     wk_check_tokens(answers, all);
     wk_check_behaviour(answers, all);
+    wk_check_sign_in_keys(s, answers, all);
     return all;
 }
 
@@ -361,6 +362,7 @@ void wk_operator_overview_node(struct wk_req *r)
     if (r->relayed) {
         json_object_set_new(report, "link_digests", wk_report_tokens(wk_req_node(r), r->cluster));
         json_object_set_new(report, "behaviour", wk_report_behaviour(wk_req_node(r)->cfg));
+        json_object_set_new(report, "sign_in", wk_node_verifier_report(wk_req_node(r)));
     }
     wk_respond(r, 200, report);
 }

@@ -92,7 +92,7 @@ static void ask_say_refused(const char *url, long status, const char *text, size
 static void ask_explain_failure(const wkim_config *cfg, long status)
 {
     if (status == 401 && *wkim_config_get(cfg, "managerToken"))
-        fprintf(stderr, "hint: the server has another managerToken: pass its own file with -c FILE\n");
+        fprintf(stderr, "hint: the server has another managerToken: pass its file with -c FILE\n");
     else if (status == 401)
         wk_settings_hint(cfg, "managerToken");
     else if (status == 0)

@@ -148,8 +148,10 @@ bool wk_settings_usable(const struct wk_options *o, const struct wk_settings_pro
 void wk_settings_hint(const wkim_config *cfg, const char *key)
 {
     if (!wkim_config_is_set(cfg, key))
-        fprintf(stderr, "hint: this command was given no %s: pass the server's configuration "
-                        "with -c FILE (--config)\n", key);
+        fprintf(stderr,
+                "hint: this command was given no %s: pass the server's configuration "
+                "with -c FILE (--config)\n",
+                key);
 }
 
 void wk_settings_print(const wkim_config *cfg)

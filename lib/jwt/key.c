@@ -60,38 +60,52 @@ void wk_jwt_digest(char out[WK_JWT_DIGEST_CHARS + 1], const wkim_slice *parts, s
     out[WK_JWT_DIGEST_CHARS] = '\0';
 }
 
-bool wk_jwt_key_digest(char out[WK_JWT_DIGEST_CHARS + 1], const struct wk_jwt_key *key)
+void wk_jwt_key_digest(char out[WK_JWT_DIGEST_CHARS + 1], const struct wk_jwt_key *key)
 {
     const uint8_t algorithms[] = { (uint8_t)(key->algorithms >> 8), (uint8_t)key->algorithms };
-    uint8_t point[64];
-    size_t point_bytes = sizeof(point);
-    cjose_err err;
-    char *jwk = key->jwk ? cjose_jwk_to_json(key->jwk, true, &err) : NULL;
-
-    if (!jwk && !(key->edwards && EVP_PKEY_get_raw_public_key(key->edwards, point, &point_bytes)))
-        return false;
-    const wkim_slice parts[] = { wk_slice(algorithms, sizeof(algorithms)), wk_str(key->id),
-                                 wk_slice("", 1),
-                                 jwk ? wk_str(jwk) : wk_slice(point, point_bytes) };
+    const wkim_slice parts[] = { wk_slice(algorithms, sizeof(algorithms)), wk_str(key->material),
+                                 wk_str(key->id) };
 
     wk_jwt_digest(out, parts, COUNT(parts));
-    if (jwk) {
-        explicit_bzero(jwk, strlen(jwk));
-        cjose_get_dealloc()(jwk);
-    }
-    return true;
 }
 
-static struct wk_jwt_key key_of(cjose_jwk_t *jwk, unsigned algorithms)
+/* a and b are the key's secret or its public numbers. */
+static struct wk_jwt_key key_of(cjose_jwk_t *jwk, unsigned algorithms, wkim_slice a, wkim_slice b)
 {
-    return (struct wk_jwt_key){ .algorithms = jwk ? algorithms : 0, .jwk = jwk };
+    struct wk_jwt_key key = { .algorithms = jwk ? algorithms : 0, .jwk = jwk };
+
+    wk_jwt_digest(key.material, (wkim_slice[]){ a, b }, 2);
+    return key;
+}
+
+/* Formats differ in whether they pad a number. */
+static wkim_slice key_without_padding(const struct wk_buf *number)
+{
+    wkim_slice digits = wk_buf_slice(number);
+
+    while (digits.n && !*digits.p)
+        digits = wk_slice(digits.p + 1, digits.n - 1);
+    return digits;
+}
+
+static struct wk_jwt_key key_of_edwards(EVP_PKEY *from)
+{
+    struct wk_jwt_key key = { .algorithms = WK_JWT_EDDSA, .edwards = from };
+    uint8_t point[64];
+    size_t n = sizeof(point);
+
+    if (!EVP_PKEY_get_raw_public_key(from, point, &n))
+        n = 0;
+    wk_jwt_digest(key.material, (wkim_slice[]){ wk_slice(point, n) }, 1);
+    return key;
 }
 
 struct wk_jwt_key wk_jwt_key_of_secret(wkim_slice secret)
 {
     cjose_err err;
 
-    return key_of(cjose_jwk_create_oct_spec(secret.p, secret.n, &err), WK_JWT_HMAC);
+    return key_of(cjose_jwk_create_oct_spec(secret.p, secret.n, &err), WK_JWT_HMAC, secret,
+                  WK_LIT(""));
 }
 
 static struct wk_jwt_key key_of_rsa(const struct wk_buf *n, const struct wk_buf *e)
@@ -103,8 +117,9 @@ static struct wk_jwt_key key_of_rsa(const struct wk_buf *n, const struct wk_buf 
         spec.n++;
     if (spec.nlen < RSA_BYTES_MIN || spec.nlen > RSA_BYTES_MAX || !e->n ||
         e->n > EXPONENT_BYTES_MAX)
-        return key_of(NULL, 0);
-    return key_of(cjose_jwk_create_RSA_spec(&spec, &err), WK_JWT_RSA);
+        return (struct wk_jwt_key){ 0 };
+    return key_of(cjose_jwk_create_RSA_spec(&spec, &err), WK_JWT_RSA, key_without_padding(n),
+                  key_without_padding(e));
 }
 
 static struct wk_jwt_key key_of_point(const char *curve, const struct wk_buf *x,
@@ -125,9 +140,10 @@ static struct wk_jwt_key key_of_point(const char *curve, const struct wk_buf *x,
         };
 
         if (strcmp(curve, curves[i].name) == 0 || strcmp(curve, curves[i].openssl_name) == 0)
-            return key_of(cjose_jwk_create_EC_spec(&spec, &err), curves[i].algorithm);
+            return key_of(cjose_jwk_create_EC_spec(&spec, &err), curves[i].algorithm,
+                          key_without_padding(x), key_without_padding(y));
     }
-    return key_of(NULL, 0);
+    return (struct wk_jwt_key){ 0 };
 }
 
 /* A parameter as a big-endian number; empty if the key lacks it. */
@@ -152,7 +168,7 @@ static struct wk_jwt_key key_of_openssl(EVP_PKEY *from)
     if (!from)
         return key;
     if (EVP_PKEY_is_a(from, "ED25519") || EVP_PKEY_is_a(from, "ED448"))
-        return (struct wk_jwt_key){ .algorithms = WK_JWT_EDDSA, .edwards = from };
+        return key_of_edwards(from);
     if (EVP_PKEY_get_group_name(from, curve, sizeof(curve), NULL))
         key = key_of_point(curve, key_number(&a, from, OSSL_PKEY_PARAM_EC_PUB_X),
                            key_number(&b, from, OSSL_PKEY_PARAM_EC_PUB_Y));

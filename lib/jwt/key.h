@@ -23,12 +23,15 @@ unsigned wk_jwt_algorithm(const char *name);      /* 0: unknown, or NULL */
 const char *wk_jwt_key_needs(unsigned algorithm); /* the requirement, as an error text */
 
 #define WK_JWT_SECRET_BYTES_MIN 32
+#define WK_JWT_DIGEST_CHARS 32
 
 struct wk_jwt_key {
     char *id;            /* NULL: matches any kid */
     unsigned algorithms; /* 0: the key is unusable */
     cjose_jwk_t *jwk;
     EVP_PKEY *edwards; /* in place of jwk: cjose has no EdDSA */
+    /* A digest of its secret or its public numbers. */
+    char material[WK_JWT_DIGEST_CHARS + 1];
     /* The latest expiry, in Unix seconds, of the tokens that it has verified. */
     _Atomic uint64_t needed_until_s;
 };
@@ -40,10 +43,9 @@ struct wk_jwt_key wk_jwt_key_of_jwk(const json_t *jwk);
 bool wk_jwt_key_parse(struct wk_jwt_key *key, wkim_slice text);
 void wk_jwt_key_fini(struct wk_jwt_key *key);
 
-#define WK_JWT_DIGEST_CHARS 32
 /* A digest that nodes can compare without disclosing what it is made from. */
 void wk_jwt_digest(char out[WK_JWT_DIGEST_CHARS + 1], const wkim_slice *parts, size_t n);
-/* Equal for keys that verify the same tokens, whatever form their files have.  False: no memory. */
-bool wk_jwt_key_digest(char out[WK_JWT_DIGEST_CHARS + 1], const struct wk_jwt_key *key);
+/* Equal for keys that verify the same tokens, whatever form their files have. */
+void wk_jwt_key_digest(char out[WK_JWT_DIGEST_CHARS + 1], const struct wk_jwt_key *key);
 
 #endif

@@ -24,9 +24,9 @@ json_t *wk_jwt_keyset_report(const struct wk_jwt_keyset *set, uint64_t now_ms)
         char digest[WK_JWT_DIGEST_CHARS + 1];
         const bool in_use = set->keys[i].needed_until_s > now_ms / 1000;
 
-        if (!wk_jwt_key_digest(digest, &set->keys[i]) ||
-            (!json_is_true(json_object_get(report, digest)) &&
-             json_object_set_new(report, digest, json_boolean(in_use)) != 0)) {
+        wk_jwt_key_digest(digest, &set->keys[i]);
+        if (!json_is_true(json_object_get(report, digest)) &&
+            json_object_set_new(report, digest, json_boolean(in_use)) != 0) {
             json_decref(report);
             return NULL;
         }

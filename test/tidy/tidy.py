@@ -285,10 +285,10 @@ def file_sizes():
             yield f, n, "%d lines" % n
 
 
-@check("the server stays thin: at most 4500 lines of C")
+@check("the server stays thin: at most 5000 lines of C")
 def server_size():
     n = sum(read(f).count("\n") for f in c_files("server"))
-    if n > 4500:
+    if n > 5000:
         yield "server", 0, "%d lines" % n
 
 

@@ -23,8 +23,21 @@
 
 #define INTERVAL_MS 1000
 #define BATCH_BYTES (1u << 20)
-#define OF_GROUP UINT64_MAX /* as the version of a hint */
-#define PAGED 1             /* as its flags: a chat's page carries the change */
+/* A stored hint is an im_update, and that of a group has this version.  Only hint_of_row and
+ * im_group_hint_put know that. */
+#define STORED_GROUP_VERSION UINT64_MAX
+
+enum hint_kind { HINT_CHANNEL, HINT_MESSAGE, HINT_GROUP };
+
+struct hint {
+    enum hint_kind kind;
+    struct wk_channel_key key;
+    /* These name the changed message, if there is one.  Only HINT_MESSAGE tells them to clients. */
+    uint64_t message_id, seq, version;
+    bool paged;              /* A chat's page carries the change. */
+    bool removed;            /* HINT_CHANNEL: messages have been removed. */
+    wkim_slice group_fields; /* HINT_GROUP: as in im_group_hint. */
+};
 
 struct im_hints {
     struct wk_timer timer;
@@ -49,50 +62,54 @@ static void hint_begin(struct wk_buf *data, wkim_slice channel_id, uint8_t chann
     wk_buf_printf(data, ",\"channel_type\":%u", channel_type);
 }
 
-static const char *hint_type(const struct im_update *u)
-{
-    if (u->version == OF_GROUP)
-        return "group_updated";
-    return u->version ? "message_updated" : "channel_updated";
-}
-
 /* A connection that has said what it shows needs a chat's hint only for its conversation list, so
  * only if a message has changed or gone. */
-static void hint_put_id(struct wk_buf *id, struct im_slot *is, const struct im_update *u,
+static void hint_put_id(struct wk_buf *id, struct im_slot *is, const struct hint *u,
                         wkim_slice name)
 {
-    const bool changes_list = u->version || u->payload.n;
+    const bool changes_list = u->kind == HINT_MESSAGE || u->removed;
 
-    if (u->flags & PAGED)
+    if (u->paged)
         wk_target_put(id, changes_list ? WK_TO_ALL : WK_TO_UNDECLARED, u->key.type, name);
-    else if (u->version != OF_GROUP && im_broadcast_to_room(is, &u->key))
+    else if (u->kind != HINT_GROUP && im_broadcast_to_room(is, &u->key))
         wk_buf_printf(id, WK_HINT_CARRIED);
 }
 
-/* Returns whether members were left out, because the hint names a message that they cannot read. */
-static bool hint_push(struct im_slot *is, const struct im_update *u, wkim_slice name, wkim_slice to)
+static void hint_put_data(struct wk_buf *data, const struct hint *u, wkim_slice name)
 {
+    hint_begin(data, name, u->key.type);
+    if (u->kind == HINT_GROUP)
+        wk_buf_bytes(data, u->group_fields.p, u->group_fields.n);
+    else if (u->kind == HINT_MESSAGE)
+        wk_buf_printf(data,
+                      ",\"message_id\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64
+                      "\",\"version\":\"%" PRIu64 "\"",
+                      (int64_t)u->message_id, u->seq, u->version);
+    else if (u->removed)
+        wk_buf_printf(data, ",\"removed\":true");
+    wk_buf_u8(data, '}');
+}
+
+/* Returns whether members were left out, because the hint names a message that they cannot read. */
+static bool hint_push(struct im_slot *is, const struct hint *u, wkim_slice name, wkim_slice to)
+{
+    static const char *const types[] = { [HINT_CHANNEL] = "channel_updated",
+                                         [HINT_MESSAGE] = "message_updated",
+                                         [HINT_GROUP] = "group_updated" };
     const struct im_subject about = { .key = u->key, .seq = u->seq };
     struct wk_buf id = WK_BUF_INIT, data = WK_BUF_INIT;
     bool left_out = false;
 
-    hint_begin(&data, name, u->key.type);
-    wk_buf_bytes(&data, u->payload.p, u->payload.n); /* further members */
-    if (u->version && u->version != OF_GROUP)
-        wk_buf_printf(&data,
-                      ",\"message_id\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64
-                      "\",\"version\":\"%" PRIu64 "\"",
-                      (int64_t)u->message_id, u->seq, u->version);
-    wk_buf_u8(&data, '}');
+    hint_put_data(&data, u, name);
     hint_put_id(&id, is, u, name);
     data.oom |= id.oom;
     const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
                                     .id = wk_buf_slice(&id),
-                                    .type = wk_str(hint_type(u)),
+                                    .type = wk_str(types[u->kind]),
                                     .data = wk_buf_slice(&data) };
-    if (!data.oom && u->version == OF_GROUP)
+    if (!data.oom && u->kind == HINT_GROUP)
         im_fanout_event(is, u->key.type, u->key.id, to, &event);
-    else if (!data.oom && u->version)
+    else if (!data.oom && u->kind == HINT_MESSAGE)
         left_out = im_tell_readers(is, &about, to, &event);
     else if (!data.oom) /* at most one a second, and it stands in for those beyond the budget */
         im_fanout_paced_event(is, u->key.type, u->key.id, to, &event);
@@ -101,7 +118,7 @@ static bool hint_push(struct im_slot *is, const struct im_update *u, wkim_slice 
     return left_out;
 }
 
-static bool hint_send(struct im_slot *is, const struct im_update *u)
+static bool hint_send(struct im_slot *is, const struct hint *u)
 {
     const wkim_channel_id id = im_key_id(&u->key);
 
@@ -117,8 +134,7 @@ static void hint_drain(struct im_hints *h, bool send)
     for (struct wk_map_entry *e = wk_map_next(&h->delayed, NULL); e;) {
         struct delayed *d = WK_CONTAINER(e, struct delayed, entry);
         struct wk_cursor c = wk_cursor(wk_slice(d->key, d->n));
-        struct im_update u = { .flags = d->paged ? PAGED : 0,
-                               .payload = wk_str(d->removed ? ",\"removed\":true" : "") };
+        struct hint u = { .kind = HINT_CHANNEL, .paged = d->paged, .removed = d->removed };
         e = wk_map_next(&h->delayed, e);
         wk_map_remove(&h->delayed, &d->entry);
         im_channel_key_decode(&c, &u.key);
@@ -151,7 +167,7 @@ static void hint_arm(struct im_hints *h)
         (void)wk_timer_arm(&s->timers, &h->timer, s->now_ms + INTERVAL_MS);
 }
 
-static void hint_delay(struct im_hints *h, const struct im_update *u, bool removed)
+static void hint_delay(struct im_hints *h, const struct hint *u, bool removed)
 {
     struct wk_key k;
     const wkim_slice key = im_key_with_name(&k, &u->key, WK_LIT(""));
@@ -160,13 +176,13 @@ static void hint_delay(struct im_hints *h, const struct im_update *u, bool remov
 
     if (waiting) {
         WK_CONTAINER(waiting, struct delayed, entry)->removed |= removed;
-        WK_CONTAINER(waiting, struct delayed, entry)->paged &= u->flags & PAGED;
+        WK_CONTAINER(waiting, struct delayed, entry)->paged &= u->paged;
     }
     if (!d)
         return;
     d->n = key.n;
     d->removed = removed;
-    d->paged = u->flags & PAGED;
+    d->paged = u->paged;
     memcpy(d->key, key.p, key.n);
     if (wk_map_put(&h->delayed, &d->entry, wk_slice(d->key, d->n)) != WKIM_OK)
         wk_free(d);
@@ -174,7 +190,7 @@ static void hint_delay(struct im_hints *h, const struct im_update *u, bool remov
 
 /* A newcomer gets no hint that names an earlier message, but sees that message while it is pinned.
  * So a change of the pins is also told without a name.  unpins: the change may have ended a pin. */
-static void hint_send_change(struct im_hints *h, const struct im_update *u, bool unpins)
+static void hint_send_change(struct im_hints *h, const struct hint *u, bool unpins)
 {
     struct im_pins pins;
 
@@ -183,15 +199,27 @@ static void hint_send_change(struct im_hints *h, const struct im_update *u, bool
         hint_delay(h, u, false);
 }
 
-/* The earlier leader may have died before it sent the hint of this row. */
-static void hint_repeat(struct im_hints *h, const struct im_update *u)
+static struct hint hint_of_row(const struct im_update *row)
 {
-    const struct im_announcement a = { .key = u->key,
+    if (row->version == STORED_GROUP_VERSION)
+        return (struct hint){ .kind = HINT_GROUP, .key = row->key };
+    return (struct hint){ .kind = row->version ? HINT_MESSAGE : HINT_CHANNEL,
+                          .key = row->key,
+                          .message_id = row->message_id,
+                          .seq = row->seq,
+                          .version = row->version };
+}
+
+/* The earlier leader may have died before it sent the hint of this row. */
+static void hint_repeat(struct im_hints *h, const struct im_update *row)
+{
+    const struct hint u = hint_of_row(row);
+    const struct im_announcement a = { .key = u.key,
                                        .kind = WKIM_CHANGE_EDITED,
                                        .revision_before = IM_REVISION_UNKNOWN };
 
-    hint_send_change(h, u, true);
-    if (u->version != OF_GROUP && im_broadcast_to_room(h->is, &u->key))
+    hint_send_change(h, &u, true);
+    if (u.kind != HINT_GROUP && im_broadcast_to_room(h->is, &u.key))
         (void)im_broadcast_change(h->is, &h->broadcasts, &a);
 }
 
@@ -239,9 +267,11 @@ static void hint_announce(struct im_slot *is, const struct im_announcement *a)
 {
     const bool removed = a->kind == WKIM_CHANGE_DELETED || a->kind == WKIM_CHANGE_EXPIRED ||
                          a->kind == WKIM_CHANGE_TRIMMED;
-    struct im_update u = {
-        .key = a->key, .message_id = a->message_id, .seq = a->seq, .version = a->version
-    };
+    struct hint u = { .kind = a->version ? HINT_MESSAGE : HINT_CHANNEL,
+                      .key = a->key,
+                      .message_id = a->message_id,
+                      .seq = a->seq,
+                      .version = a->version };
 
     /* The cursor has nothing of commands, and no removals below level 3. */
     if (im_key_id(&a->key).command || (removed && im_level(is->im) < WK_LEVEL_3))
@@ -251,12 +281,12 @@ static void hint_announce(struct im_slot *is, const struct im_announcement *a)
     const bool hinted = a->kind != WKIM_CHANGE_STREAM; /* the end of a lane is an event itself */
     struct im_hints *h = broadcast || hinted ? hint_state(is) : NULL;
     if (h && broadcast && im_broadcast_change(is, &h->broadcasts, a) && to_chat)
-        u.flags = PAGED;
+        u.paged = true;
     if (!h || !hinted)
         return;
     if (u.key.type == WKIM_CHANNEL_LIVE && !im_live_has_budget(is, u.key.id, IM_LIVE_EVENTS))
-        u.version = 0;
-    if (u.version || (!h->timer.pos && !removed))
+        u.kind = HINT_CHANNEL;
+    if (u.kind == HINT_MESSAGE || (!h->timer.pos && !removed))
         hint_send_change(h, &u, a->kind != WKIM_CHANGE_EDITED);
     else
         hint_delay(h, &u, removed);
@@ -282,7 +312,9 @@ void im_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id, wkim_slice
 int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                       const struct wk_channel_key *key)
 {
-    const struct im_update u = { .key = *key, .uid = WK_LIT(WKIM_SYSTEM_UID), .version = OF_GROUP };
+    const struct im_update u = { .key = *key,
+                                 .uid = WK_LIT(WKIM_SYSTEM_UID),
+                                 .version = STORED_GROUP_VERSION };
     struct wk_buf row = WK_BUF_INIT;
 
     im_update_encode(&row, &u);
@@ -301,7 +333,7 @@ void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key 
         return;
     if (!h->first_own)
         h->first_own = id;
-    hint_send(is, &(struct im_update){ .key = *key, .version = OF_GROUP, .payload = fields });
+    hint_send(is, &(struct hint){ .kind = HINT_GROUP, .key = *key, .group_fields = fields });
     hint_arm(h);
 }
 

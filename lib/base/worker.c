@@ -1,7 +1,7 @@
 #include "base/worker.h"
 #include "base/thread.h"
 
-bool wk_worker_start(struct wk_worker *w, void *(*run)(void *), void *user)
+bool wk_worker_start(struct wk_worker_thread *w, void *(*run)(void *), void *user)
 {
     if (w->running)
         return true;
@@ -10,7 +10,7 @@ bool wk_worker_start(struct wk_worker *w, void *(*run)(void *), void *user)
     return w->running;
 }
 
-void wk_worker_join(struct wk_worker *w)
+void wk_worker_join(struct wk_worker_thread *w)
 {
     if (w->joinable)
         pthread_join(w->thread, NULL);

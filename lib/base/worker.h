@@ -14,15 +14,15 @@ extern "C" {
 #endif
 #define WK_WORKER_IDLE_MS 10000 /* how long a thread of a pool waits for more work */
 
-struct wk_worker {
+struct wk_worker_thread {
     pthread_t thread;
     bool running, joinable;
 };
 
 /* Starts the thread unless it runs.  False: the system has no thread to give. */
-bool wk_worker_start(struct wk_worker *w, void *(*run)(void *), void *user);
+bool wk_worker_start(struct wk_worker_thread *w, void *(*run)(void *), void *user);
 /* Call without the lock, once the thread was told to end and nobody can start it again. */
-void wk_worker_join(struct wk_worker *w);
+void wk_worker_join(struct wk_worker_thread *w);
 #ifdef __cplusplus
 }
 #endif

@@ -5,12 +5,12 @@
  * until the socket has taken the last byte.  That happens where replies are dispatched and where
  * responses are sent, so it covers every route.  A read first runs without a reservation.  If it
  * does not fit, here or in a slot, it is set aside: all that it has read is freed, and it waits.
- * When there is room, it gets a turn and runs again from the start, credentials included.
+ * When there is room, it gets a permit and runs again from the start, credentials included.
  *
  * What always holds:
- *   - A waiting request holds no read memory and no turn, and a running one never waits for memory.
- *     So requests cannot block each other for good, however many calls they make.
- *   - A request in its turn is never refused.  The few turns bound what that can add.
+ *   - A waiting request holds no read memory and no permit, and a running one never waits for
+ *     memory.  So requests cannot block each other for good, however many calls they make.
+ *   - A request with a permit is never refused.  The few permits bound what that can add.
  *   - Only routes that change nothing are repeated (wk_route_is_read).
  *   - A request is refused only before its response begins. */
 #include "http/reading.h"
@@ -20,17 +20,24 @@
 #include "http/request.h"
 #include "node/reply.h"
 
-#define OWNER_VISITORS 1 /* anybody can be any number of visitors, so they count as one user */
-#define OWNER_SHARE 8    /* of the limit, for the reads of one user */
-#define COPIES 3         /* of a reply's bytes: itself, its text in base64, and a growing buffer */
-#define USER_TURN_BYTES (40 << 20) /* a thread has a turn for users for so much of its limit */
-#define USER_TURNS_MAX 4
-#define NEED_SHARE 8    /* of the limit: a read that needs more waits for only this much room */
-#define WAITING_SHARE 4 /* of limits.maxHttpRequests may wait; likewise for parsed bodies */
-#define WAIT_TIMEOUTS 3 /* of limits.httpRequestTimeout, to outlast a client that has stopped */
+/* Anybody can be any number of visitors, so all of them count as this one user. */
+#define OWNER_VISITORS 1
+/* One user's reads may hold an eighth of limits.maxHttpMemory. */
+#define OWNER_DIVISOR 8
+/* A reply counts three times: as itself, as its text in base64, and as a growing buffer. */
+#define COPIES 3
+/* A thread has one permit for users for each 40 MiB of its part of the limit, and at most four. */
+#define USER_PERMIT_BYTES (40 << 20)
+#define USER_PERMITS_MAX 4
+/* A read that needs more than an eighth of the limit waits for only that much room. */
+#define NEED_DIVISOR 8
+/* Waiting requests may take a quarter of limits.maxHttpRequests, and of the memory for bodies. */
+#define WAITING_DIVISOR 4
+/* A request waits for three times limits.httpRequestTimeout, so it outlasts a stalled client. */
+#define WAIT_TIMEOUTS 3
 
 /* Other threads and the slots free memory without telling this thread. */
-static const struct timeval look_again = { 0, 10000 }, at_once = { 0, 0 };
+static const struct timeval poll_interval = { 0, 10000 }, at_once = { 0, 0 };
 
 static struct wk_read_memory *reading_memory(const struct wk_http *h)
 {
@@ -58,9 +65,9 @@ static bool reading_fits(const struct wk_req *r, size_t bytes)
         return wk_read_memory_fits(reading_memory(h), WK_CLASS_BACKEND, own->bytes, bytes);
     const size_t others =
         atomic_load_explicit(&h->owned[own->owner], memory_order_relaxed) - own->bytes;
-    const bool over_share = others && others + bytes > (size_t)h->opt.memory_max / OWNER_SHARE;
+    const bool over_quota = others && others + bytes > (size_t)h->opt.memory_max / OWNER_DIVISOR;
 
-    return !over_share && wk_read_memory_fits(reading_memory(h), WK_CLASS_USER, own->bytes, bytes);
+    return !over_quota && wk_read_memory_fits(reading_memory(h), WK_CLASS_USER, own->bytes, bytes);
 }
 
 static uint16_t reading_owner(const struct wk_req *r)
@@ -114,10 +121,10 @@ bool wk_reading_take_reply(struct wk_req *r, const wkim_reply *reply)
 
     if (g->state == WK_READING_ASIDE)
         return false;
-    if (r->answered) /* its handler drops the reply */
+    if (r->answered) /* Its handler drops the reply. */
         return true;
     if (g->state == WK_READING_TRYING && wkim_reply_code(reply) == WKIM_EBUSY)
-        g->needed += wk_quotas[WK_CLASS_USER].page_bytes; /* a slot does not say how much */
+        g->needed += wk_quotas[WK_CLASS_USER].page_bytes; /* A slot does not say how much. */
     else if (wk_reading_hold(r, g->needed + COPIES * reading_reply_bytes(reply)))
         return true;
     wk_reading_set_aside(r);
@@ -136,31 +143,31 @@ bool wk_reading_take_response(struct wk_req *r, size_t bytes)
     return true;
 }
 
-/* ---- waiting and turns ----------------------------------------------------------------------- */
+/* ---- waiting and permits --------------------------------------------------------------------- */
 
-static unsigned *reading_turns(const struct wk_req *r)
+static unsigned *reading_permits(const struct wk_req *r)
 {
-    return &r->thread->readings.turns[r->reading.holding.owner != 0];
+    return &r->thread->readings.permits[r->reading.holding.owner != 0];
 }
 
-static bool reading_has_free_turn(const struct wk_req *r)
+static bool reading_has_free_permit(const struct wk_req *r)
 {
     const struct wk_http_options *o = &r->thread->http->opt;
-    const unsigned turns = *reading_turns(r);
+    const unsigned permits = *reading_permits(r);
 
-    if (!turns)
+    if (!permits)
         return true;
-    return r->reading.holding.owner && turns < USER_TURNS_MAX &&
-           turns < o->memory_max / o->threads / USER_TURN_BYTES;
+    return r->reading.holding.owner && permits < USER_PERMITS_MAX &&
+           permits < o->memory_max / o->threads / USER_PERMIT_BYTES;
 }
 
 static void reading_release(struct wk_req *r)
 {
     wk_holding_set(r->thread->http, &r->reading.holding, 0);
-    if (r->reading.state != WK_READING_IN_TURN)
+    if (r->reading.state != WK_READING_PERMITTED)
         return;
-    WK_ASSERT(*reading_turns(r) > 0);
-    --*reading_turns(r);
+    WK_ASSERT(*reading_permits(r) > 0);
+    --*reading_permits(r);
     r->reading.state = WK_READING_TRYING;
     if (r->thread->readings.n_waiting)
         (void)evtimer_add(r->thread->readings.event, &at_once);
@@ -188,21 +195,22 @@ void wk_reading_end(struct wk_req *r)
     reading_release(r);
 }
 
-/* Waiting requests keep their places and their parsed bodies, which writes need too. */
+/* Waiting requests still count against limits.maxHttpRequests and keep their parsed bodies.  Writes
+ * need both too. */
 static bool reading_may_wait(const struct wk_req *r)
 {
     const struct wk_http_thread *t = r->thread;
     const struct wk_http_options *o = &t->http->opt;
-    const bool too_many = t->readings.n_waiting > (size_t)o->requests_max / WAITING_SHARE;
+    const bool too_many = t->readings.n_waiting > (size_t)o->requests_max / WAITING_DIVISOR;
     const bool bodies_too_long = atomic_load_explicit(&t->http->memory, memory_order_relaxed) >
-                                 o->memory_max / WAITING_SHARE;
+                                 o->memory_max / WAITING_DIVISOR;
 
     return !t->stopping && !too_many && !(bodies_too_long && t->readings.n_waiting);
 }
 
-static bool reading_look_again(struct wk_readings *all)
+static bool reading_poll_later(struct wk_readings *all)
 {
-    return evtimer_pending(all->event, NULL) || evtimer_add(all->event, &look_again) == 0;
+    return evtimer_pending(all->event, NULL) || evtimer_add(all->event, &poll_interval) == 0;
 }
 
 bool wk_reading_wait(struct wk_req *r)
@@ -212,7 +220,7 @@ bool wk_reading_wait(struct wk_req *r)
 
     WK_ASSERT(g->state == WK_READING_ASIDE && !r->calls);
     reading_release(r);
-    if (!reading_may_wait(r) || !reading_look_again(all)) {
+    if (!reading_may_wait(r) || !reading_poll_later(all)) {
         g->state = WK_READING_FIXED;
         return false;
     }
@@ -225,24 +233,24 @@ bool wk_reading_wait(struct wk_req *r)
     return true;
 }
 
-/* True: its wait is over. */
+/* Returns true if the request's wait is over. */
 static bool reading_consider(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
     struct wk_reading *g = &r->reading;
-    const size_t most = (size_t)t->http->opt.memory_max / NEED_SHARE;
+    const size_t most = (size_t)t->http->opt.memory_max / NEED_DIVISOR;
     const size_t needed = g->needed < most ? g->needed : most;
     const bool is_gone = !r->conn && !r->relayed;
     const bool is_late = t->now_s - g->since_s > WAIT_TIMEOUTS * t->http->opt.request_s;
-    const bool gets_turn = !is_gone && reading_has_free_turn(r) && reading_fits(r, needed);
+    const bool gets_permit = !is_gone && reading_has_free_permit(r) && reading_fits(r, needed);
 
-    if (!gets_turn && !is_gone && !is_late && !t->stopping)
+    if (!gets_permit && !is_gone && !is_late && !t->stopping)
         return false;
     reading_leave_queue(r);
-    if (gets_turn) {
-        g->state = WK_READING_IN_TURN;
+    if (gets_permit) {
+        g->state = WK_READING_PERMITTED;
         g->needed = 0;
-        ++*reading_turns(r);
+        ++*reading_permits(r);
         wk_holding_set(t->http, &g->holding, needed);
     }
     return true;
@@ -264,5 +272,5 @@ void wk_reading_admit(struct wk_http_thread *t, void (*resume)(struct wk_req *r)
             resume(r);
     }
     if (t->readings.n_waiting)
-        (void)reading_look_again(&t->readings);
+        (void)reading_poll_later(&t->readings);
 }

@@ -9,7 +9,8 @@
 
 #include "base/list.h"
 
-#define WK_READING_OWNERS 4096 /* users are counted by a hash of their uid */
+/* Users are counted in this many buckets, by a hash of their uid. */
+#define WK_READING_OWNERS 4096
 
 struct event;
 struct wk_http;
@@ -23,32 +24,34 @@ struct wk_holding {
 };
 
 enum wk_reading_state {
-    WK_READING_FIXED,   /* it cannot be repeated, so its bytes are counted but never refused */
-    WK_READING_TRYING,  /* it runs, and may be set aside */
-    WK_READING_ASIDE,   /* it did not fit; its calls are ending, and their replies are dropped */
-    WK_READING_WAITING, /* it holds nothing and waits for a turn */
-    WK_READING_IN_TURN  /* it runs again, and is not refused */
+    WK_READING_FIXED,    /* It cannot be repeated, so its bytes are counted but never refused. */
+    WK_READING_TRYING,   /* It runs, and may be set aside. */
+    WK_READING_ASIDE,    /* It did not fit.  Its calls are ending, and their replies are dropped. */
+    WK_READING_WAITING,  /* It holds nothing, and waits for a permit. */
+    WK_READING_PERMITTED /* It runs again, and is not refused. */
 };
 
-struct wk_reading {      /* of a request */
-    struct wk_list link; /* while it waits */
+/* The state of one request. */
+struct wk_reading {
+    struct wk_list link; /* It is in the thread's queue while it waits. */
     struct wk_holding holding;
-    size_t needed;    /* at least, by what it has read so far */
-    size_t fields;    /* bytes of r->fields before it ran */
-    uint32_t since_s; /* when it began to wait */
+    size_t needed;    /* It needs at least this much, to judge by what it has read. */
+    size_t fields;    /* r->fields had this many bytes before it ran. */
+    uint32_t since_s; /* It began to wait at this time. */
     uint8_t state;    /* enum wk_reading_state */
 };
 
-struct wk_readings {        /* of a thread */
-    struct wk_list waiting; /* oldest first */
+/* The state of one HTTP thread. */
+struct wk_readings {
+    struct wk_list waiting; /* The oldest request is first. */
     size_t n_waiting;
-    unsigned turns[2]; /* under way: of the back-end, and of users */
+    unsigned permits[2]; /* The back-end holds [0] permits, and users hold [1]. */
     struct event *event;
-    wkim_queue *queue; /* for the calls of requests that may be set aside */
+    wkim_queue *queue; /* Requests that may be set aside make their calls with it. */
     struct event *queue_event;
 };
 
-/* Changes what is counted to `bytes`, whether or not they fit.  Any thread */
+/* Changes what is counted to `bytes`, whether or not they fit.  Any thread may call it. */
 void wk_holding_set(struct wk_http *h, struct wk_holding *holding, size_t bytes);
 
 /* Call before a request runs for the first time. */
@@ -67,8 +70,9 @@ bool wk_reading_take_response(struct wk_req *r, size_t bytes);
 void wk_reading_pause(struct wk_req *r);
 /* For a request that is set aside and has been reset.  False: it cannot wait; refuse it. */
 bool wk_reading_wait(struct wk_req *r);
-void wk_reading_end(struct wk_req *r); /* when it is freed */
-/* Resumes the requests whose wait is over; those that fit now are in their turn.  On `event`. */
+/* Call when the request is freed. */
+void wk_reading_end(struct wk_req *r);
+/* Resumes the requests whose wait is over; those that fit now get a permit.  `event` calls it. */
 void wk_reading_admit(struct wk_http_thread *t, void (*resume)(struct wk_req *r));
 
 #endif

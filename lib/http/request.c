@@ -445,7 +445,7 @@ static void request_run(struct wk_req *r)
 
 void wk_req_resume(struct wk_req *r)
 {
-    if (r->reading.state == WK_READING_IN_TURN)
+    if (r->reading.state == WK_READING_PERMITTED)
         request_run(r);
     else if (r->conn || r->relayed)
         request_refuse_read(r);

@@ -28,7 +28,7 @@ struct line {
 enum { SLOW, QUICK, QUICK_OWNED, LINES };
 
 struct reader {
-    struct wk_worker worker;
+    struct wk_worker_thread worker;
     struct wk_readers *pool;
 };
 

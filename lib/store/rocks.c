@@ -46,7 +46,7 @@ struct rocks {
     _Atomic uint64_t unflushed; /* estimated bytes in memtables since the last flush began */
     _Atomic uint64_t flushing;  /* those that the running flush writes */
     /* The thread that flushes when they are many.  It exists only meanwhile. */
-    struct wk_worker flusher;
+    struct wk_worker_thread flusher;
     pthread_mutex_t turn_lock;
     pthread_cond_t turn;
     uint64_t turns; /* flushes that ended, well or not */

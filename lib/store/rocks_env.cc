@@ -80,7 +80,7 @@ class Pool
     std::mutex lock_; // for what follows
     std::condition_variable changed_;
     std::deque<Job> jobs_;
-    wk_worker worker_{};
+    wk_worker_thread worker_{};
     bool closing_ = false;
 };
 

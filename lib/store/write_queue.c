@@ -33,7 +33,7 @@ struct lane {
     struct wk_buf filling; /* the batch with the number `newest`, unless it is empty */
     struct wk_buf taken;   /* the batch after `written`; changed under both locks */
     bool wanted, stop;
-    struct wk_worker worker;
+    struct wk_worker_thread worker;
 
     /* Batch numbers. */
     _Atomic uint64_t newest, written;

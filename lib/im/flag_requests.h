@@ -10,9 +10,24 @@
 #define IM_KEEP_DIRECT_BAN 0x10000u /* in `keep`: send_ban, if it is direct */
 #define IM_SLOW_MODE_MAX_S 3600
 
+/* A change to a room's `open` or `slow_mode` is the new value or IM_SETTING_KEPT.  The log holds it
+ * plus one, so that a command without the field keeps the setting. */
+#define IM_SETTING_KEPT (-1)
+
+static inline uint64_t im_setting_to_log(int64_t change)
+{
+    return (uint64_t)(change + 1);
+}
+
+/* The setting's value after a change from the log. */
+static inline uint32_t im_setting_after(uint32_t before, uint64_t logged)
+{
+    return logged == im_setting_to_log(IM_SETTING_KEPT) ? before : (uint32_t)(logged - 1);
+}
+
 /* clang-format off */
 /* From level 5 `versioned` is set, and `keep` names the flags that are not cleared.  open and
- * slow_mode are one more than the new value; 0 keeps the old one. */
+ * slow_mode come from im_setting_to_log. */
 #define IM_FLAGS_SET_FIELDS(X) \
     X(key, key) X(u32, flags) X(u64, now_ms) X(opt_flag, versioned) X(opt_u64, keep) \
     X(opt_u64, open) X(opt_u64, slow_mode)

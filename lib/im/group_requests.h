@@ -8,7 +8,7 @@
 /* actor: empty for the back-end.  uids and admitted are (str uid)*; ROLE, MUTE and LEAVE have one
  * uid.  request and content are digests of a CREATE, and profile is the im_profile_change with its
  * name.  The leader sets the fields from now_ms to admitted, and from level 5 the im_group_rules of
- * any other action.  slow_mode is one more than the new value, and 0 keeps the old one.  A CLEAR
+ * any other action.  slow_mode comes from im_setting_to_log.  A CLEAR
  * enters the log as IM_TRIM.
  * strangers_plus_1, for a CREATE from level 6 and never in the log: the entry node has found the
  * actor unbanned and has set `admitted`, without the actor.  It is one more than the number of
@@ -126,7 +126,7 @@ static inline bool im_group_type_fits(const struct im_group_change *r)
     case WKIM_GROUP_REMOVE: return r->uids.n && r->ban;
     case WKIM_GROUP_SETTINGS:
         return !r->who_adds && !r->max_members && !r->history &&
-               r->slow_mode <= IM_SLOW_MODE_MAX_S + 1;
+               r->slow_mode <= im_setting_to_log(IM_SLOW_MODE_MAX_S);
     default: return r->action == WKIM_GROUP_CLEAR;
     }
 }

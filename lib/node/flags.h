@@ -10,6 +10,15 @@
 int wk_send_ban(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, const bool *on,
                 const uint64_t *expected, wkim_queue *q, uint64_t tag);
 bool wk_reply_send_ban(const wkim_reply *r, uint64_t *version);
+/* In wkim_group_request, whose unset members are zero, a slow_mode of 0 keeps the setting and -1
+ * ends it.  Everywhere else it is the other way round.  This converts in either direction. */
+static inline int64_t wk_group_slow_mode_swap(int64_t slow_mode)
+{
+    if (slow_mode == 0)
+        return -1;
+    return slow_mode == -1 ? 0 : slow_mode;
+}
+
 int wk_room_check(const wkim_node *n, int open, int slow_mode); /* as wkim_room_set does */
 wkim_room wk_reply_room_settings(const wkim_reply *r);          /* of wkim_channel_get */
 #endif

@@ -9,6 +9,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/client.h"
+#include "node/flags.h"
 #include "node/rooms.h"
 
 #include <wkim/group.h>
@@ -192,9 +193,7 @@ void wk_api_group_change(struct wk_req *r)
         .who_sends = wk_text_choice(whos, b.who_sends),
         .max_members = limits ? (uint32_t)b.max_members : 0,
         .ban = json_is_true(b.ban) || json_is_true(b.stay_out),
-        .slow_mode = !slows        ? 0
-                     : b.slow_mode ? b.slow_mode
-                                   : -1,
+        .slow_mode = wk_group_slow_mode_swap(slows ? b.slow_mode : -1),
         .history = wk_text_choice(histories, b.history),
     };
 

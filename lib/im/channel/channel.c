@@ -402,10 +402,10 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     struct wk_row_channel row = ch->row;
     im_channel_set_flags(&row, q.flags | (im_channel_flags(&row) & q.keep));
     row.send_bans_lifted += q.versioned && ch->row.send_ban && !row.send_ban;
-    if (q.open && ch->type == WKIM_CHANNEL_LIVE)
-        row.open = q.open > 1;
-    if (q.slow_mode && ch->type == WKIM_CHANNEL_LIVE)
-        row.slow_mode_s = (uint32_t)(q.slow_mode - 1);
+    if (ch->type == WKIM_CHANNEL_LIVE) {
+        row.open = im_setting_after(row.open, q.open) != 0;
+        row.slow_mode_s = im_setting_after(row.slow_mode_s, q.slow_mode);
+    }
     if (row.open && row.history == WK_HISTORY_JOINED) /* nothing records when a viewer joined */
         return WKIM_EPROTO;
     ch->row = row;

@@ -174,7 +174,7 @@ static int apply_settings(struct change *x)
     if (x->r.max_members)
         roles.max_members = x->r.max_members;
     if (x->r.slow_mode && x->r.key.type == WKIM_CHANNEL_LIVE) {
-        x->e.ch->row.slow_mode_s = (uint32_t)(x->r.slow_mode - 1);
+        x->e.ch->row.slow_mode_s = im_setting_after(x->e.ch->row.slow_mode_s, x->r.slow_mode);
         x->e.ch->row.updated_ms = x->r.now_ms;
         im_channel_save(x->e.is, x->e.txn, x->e.ch);
     }

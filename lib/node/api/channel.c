@@ -76,8 +76,8 @@ int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel
     if (wkim_node_level(n) >= WK_LEVEL_5) {
         wk_buf_u8(&in, true);
         wk_buf_u64(&in, keep);
-        wk_buf_u64(&in, (uint64_t)open + 1);
-        wk_buf_u64(&in, (uint64_t)slow_mode + 1);
+        wk_buf_u64(&in, im_setting_to_log(open));
+        wk_buf_u64(&in, im_setting_to_log(slow_mode));
     }
     return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, channel_fill_set,
                        wk_slice(NULL, 0), q, tag);

@@ -9,6 +9,7 @@
 #include "im/channel/roles.h"
 #include "im/profile.h"
 #include "node/client.h"
+#include "node/flags.h"
 #include "node/level.h"
 #include "node/people.h"
 #include "node/rooms.h"
@@ -356,7 +357,7 @@ static int group_take_settings(struct im_group_change *r, const wkim_group_reque
     r->who_sends = (uint8_t)g->who_sends;
     r->history = (uint8_t)g->history;
     r->max_members = g->max_members;
-    r->slow_mode = g->slow_mode > 0 ? (uint64_t)g->slow_mode + 1 : g->slow_mode < 0;
+    r->slow_mode = im_setting_to_log(wk_group_slow_mode_swap(g->slow_mode));
     return g->who_adds || g->who_sends || g->max_members || g->slow_mode || g->history
                ? WKIM_OK
                : wk_refuse(WKIM_EINVAL,

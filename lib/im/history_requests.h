@@ -49,6 +49,11 @@ IM_REQUEST(im_unread_item, IM_UNREAD_ITEM_FIELDS)
     X(key, key) X(u64, through) X(u64, sized_after) X(u64, sized_to) X(u64, sized_bytes)
 IM_REQUEST(im_trim, IM_TRIM_FIELDS)
 
+/* bytes: 0 if the message has gone before.  event_no: its client_msg_no, if it may have events. */
+#define IM_OVER_ITEM_FIELDS(X) \
+    X(u64, over_ms) X(key, key) X(u64, seq) X(u32, bytes) X(str, event_no)
+IM_REQUEST(im_over_item, IM_OVER_ITEM_FIELDS)
+
 #define IM_LIMITS_FIELDS(X) X(key, key) X(u8, set) X(u64, age_s) X(u64, messages) X(u64, bytes)
 IM_REQUEST(im_limits, IM_LIMITS_FIELDS)
 

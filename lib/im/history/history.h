@@ -41,7 +41,7 @@ enum wk_call_result im_limits_get_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_delete_handle(struct im_slot *is, struct wk_call *c);
 /* What holds for a channel: its own limits before the node's. */
 struct wk_keep im_limits_of(const struct wk_keep *general, const struct wk_keep *own);
-/* The part of IM_DROP and IM_OVER that comes from the record: size, client_msg_no if it may have
+/* The part of IM_DROP that comes from the record: size, client_msg_no if it may have
  * events. */
 void im_drop_encode(const struct im *im, struct wk_buf *out, const struct wk_record *r,
                     size_t bytes);

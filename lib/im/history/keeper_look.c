@@ -272,17 +272,16 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
                          im_hidden(l->im, &r, UINT64_MAX);
     const bool stamped_early = expires && !im_hidden(l->im, &r, l->age_ms);
     if ((rc == WKIM_OK && !stamped_early) || rc == WKIM_ENOTFOUND) {
-        wk_buf_u64(b, time);
-        im_channel_key_encode(b, key.type, key.id);
-        wk_buf_u64(b, seq);
-        if (expires) {
-            im_drop_encode(l->im, b, &r, row.n);
+        struct im_over_item item = { .over_ms = time, .key = key, .seq = seq };
+
+        if (expires) { /* otherwise it was deleted before, or it stays: only the row goes */
+            item.bytes = (uint32_t)row.n;
+            item.event_no = im_events_shared_name(l->im, &r);
             im_tombstone_add(l->im, &tombstones, &r, false, l->now_ms);
             look_emit_tombstones(l, &tombstones);
             l->over++;
-        } else { /* deleted before, or it stays: only the row goes */
-            im_drop_encode(l->im, b, &(struct wk_record){ .setting = 0 }, 0);
         }
+        im_over_item_encode(b, &item);
         rc = WKIM_OK;
     }
     if (rc != WKIM_OK)

@@ -243,28 +243,22 @@ int im_drop_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
 int im_over_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_cursor c = wk_cursor(cmd->in);
+    struct im_over_item item;
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
+    while (rc == WKIM_OK && im_over_item_next(&item, &c)) {
         struct wk_buf b = WK_BUF_INIT;
-        struct wk_channel_key key;
         struct im_channel *ch;
-        uint64_t over_ms = wk_cursor_u64(&c);
-        im_channel_key_decode(&c, &key);
-        uint64_t seq = wk_cursor_u64(&c);
-        uint32_t bytes = wk_cursor_u32(&c);
-        wkim_slice no = wk_cursor_str(&c);
-        if (c.bad)
-            break;
-        im_expiry_key(&b, over_ms, &key, seq);
+        im_expiry_key(&b, item.over_ms, &item.key, item.seq);
         rc = b.oom ? WKIM_ENOMEM : WKIM_OK;
         if (rc == WKIM_OK)
             wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_EXPIRY, wk_buf_slice(&b));
         wk_buf_fini(&b);
         if (rc == WKIM_OK)
-            rc = im_channel_get(is, key.type, key.id, &ch);
-        if (rc == WKIM_OK && bytes) { /* 0: the message had gone before */
-            rc = retention_drop(is, txn, ch, seq, bytes, no, WKIM_CHANGE_EXPIRED);
+            rc = im_channel_get(is, item.key.type, item.key.id, &ch);
+        if (rc == WKIM_OK && item.bytes) {
+            rc = retention_drop(is, txn, ch, item.seq, item.bytes, item.event_no,
+                                WKIM_CHANGE_EXPIRED);
             im_channel_save(is, txn, ch);
         }
     }

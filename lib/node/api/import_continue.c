@@ -12,6 +12,7 @@
 #include "im/channel/roles.h"
 #include "im/conversation/state.h"
 #include "im/history_requests.h"
+#include "im/relation.h"
 #include "im/update/update.h"
 
 #define DROPS_AT_ONCE 256
@@ -81,11 +82,9 @@ static int continue_drop_messages(struct import_plan *p, const struct import_cha
         WK_ASSERT(drops[k].bytes && drops[k].seq <= c->last);
         if (k % DROPS_AT_ONCE == 0)
             wk_buf_clear(request);
-        wk_buf_u64(request, 0);
-        im_channel_key_encode(request, c->key.type, c->key.id);
-        wk_buf_u64(request, drops[k].seq);
-        wk_buf_u32(request, (uint32_t)drops[k].bytes);
-        wk_buf_str(request, WK_LIT(""));
+        im_over_item_encode(request, &(struct im_over_item){ .key = c->key,
+                                                             .seq = drops[k].seq,
+                                                             .bytes = (uint32_t)drops[k].bytes });
         if ((k + 1) % DROPS_AT_ONCE == 0 || k + 1 == n)
             rc = continue_send(p, c, IM_OVER);
     }
@@ -159,21 +158,25 @@ static int continue_merge_roles(struct import_plan *p, struct import_chat *c)
     return c->roles.oom ? WKIM_ENOMEM : rc;
 }
 
+/* The time of the change becomes the channel's updated_ms, so it is that of its creation. */
 static int continue_remove_members(struct import_plan *p, const struct import_chat *c,
                                    uint64_t created_ms)
 {
-    struct wk_buf *request = &p->i->row;
+    struct im_block request = { .key = c->key,
+                                .list = WK_LIST_SUBSCRIBER,
+                                .change = WKIM_LIST_OP_REMOVE,
+                                .now_ms = created_ms };
     int rc = WKIM_OK;
 
     for (struct wk_cursor uids = wk_cursor(wk_buf_slice(&c->leavers));
          rc == WKIM_OK && wk_cursor_left(&uids);) {
-        wk_buf_clear(request);
-        im_channel_key_encode(request, c->key.type, c->key.id);
-        wk_buf_u8(request, WK_LIST_SUBSCRIBER);
-        wk_buf_u8(request, WKIM_LIST_OP_REMOVE);
-        wk_buf_u64(request, created_ms); /* which becomes the channel's updated_ms */
+        const uint8_t *first = uids.p;
+
         for (int n = 0; n < DROPS_AT_ONCE && wk_cursor_left(&uids); n++)
-            wk_buf_str(request, wk_cursor_str(&uids));
+            (void)wk_cursor_str(&uids);
+        request.uids = wk_slice(first, (size_t)(uids.p - first));
+        wk_buf_clear(&p->i->row);
+        im_block_encode(&p->i->row, &request);
         rc = continue_send(p, c, IM_LIST_CHANGE);
     }
     return rc;

@@ -24,6 +24,7 @@ struct import {
     uint64_t began_ms, line_ms;
     uint64_t left_out, passes;
     wkim_import_changes changes; /* of --continue */
+    uint64_t kept, members_kept, keeping_chats;
     int terminal;
 };
 
@@ -76,6 +77,36 @@ static void import_on_left_out(void *user, const char *why, const char *record)
         fprintf(stderr, "%s: %s%s%.300s\n", i->name, why, has_record ? ": " : "",
                 has_record ? record : "");
     }
+}
+
+/* In quotes, because it is a user's text.  The caller frees it; NULL if it is no UTF-8. */
+static char *import_quote(wkim_slice s)
+{
+    json_t *text = json_stringn(s.n ? (const char *)s.p : "", s.n);
+    char *quoted = json_dumps(text, JSON_ENCODE_ANY);
+
+    json_decref(text);
+    return quoted;
+}
+
+static void import_on_missing(void *user, const wkim_import_missing *m)
+{
+    struct import *i = user;
+    char *id = import_quote(m->channel_id), *name = m->name.n ? import_quote(m->name) : NULL;
+    const char *chat = id ? id : "?", *space = name ? " " : "", *title = name ? name : "";
+
+    import_clear_line(i);
+    if (m->deleted || m->members_removed)
+        printf("chat %s%s%s loses %llu of %llu messages and %llu members\n", chat, space, title,
+               import_ull(m->deleted), import_ull(m->messages), import_ull(m->members_removed));
+    if ((m->kept || m->members_kept) && i->keeping_chats++ < SHOWN)
+        printf("chat %s%s%s keeps %llu messages and %llu members that the export does not cover\n",
+               chat, space, title, import_ull(m->kept), import_ull(m->members_kept));
+    (void)fflush(stdout);
+    i->kept += m->kept;
+    i->members_kept += m->members_kept;
+    free(id);
+    free(name);
 }
 
 /* The old server runs, and everything it had is here. */
@@ -140,6 +171,10 @@ static void import_print_counts(const struct import *i, const wkim_import_counts
         import_print_changes(&i->changes, import_now_ms() - i->began_ms);
     else
         import_print_read(c, import_now_ms() - i->began_ms);
+    if (i->keeping_chats)
+        printf("kept: %llu messages and %llu members in %llu chats, which the export does not "
+               "cover\n", import_ull(i->kept), import_ull(i->members_kept),
+               import_ull(i->keeping_chats));
     if (c->present)
         printf("%llu messages were here already\n", import_ull(c->present));
     if (c->expired)
@@ -178,6 +213,8 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
                                      .fresh = !o->merge && !o->continues,
                                      .left_out = import_on_left_out,
                                      .progress = import_on_progress,
+                                     .missing = import_on_missing,
+                                     .allow_emptying = o->allow_emptying,
                                      .user = i,
                                      .skip_seq = o->skip_seq ? strtoull(o->skip_seq, NULL, 10) : 0};
     const int rc = o->continues ? wkim_import_continue(n, &opt, o->dry_run, &i->changes)

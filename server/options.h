@@ -58,6 +58,7 @@ struct wk_options {
     size_t n_nodes;
     const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge, continues; /* import */
+    int allow_emptying;                           /* import --continue */
     int partial, dedup;                           /* backup */
     int yes;                                      /* proceed, recover */
     int online;                                   /* restore */

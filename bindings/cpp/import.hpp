@@ -26,6 +26,14 @@ struct ImportOptions {
     TransferCallbacks on{};
 };
 
+// The further options of import_continue_with.
+struct ContinueOptions {
+    // A chat may lose all or most of its messages, and the export may end before the newest one.
+    bool allow_emptying = false;
+    // Gets each chat that has something which the export lacks, before anything is written.
+    std::function<void(const wkim_import_missing &chat)> missing{};
+};
+
 struct ExportOptions {
     std::string data_dir{};    // of a node that does not run
     std::string dir{};         // a new or empty folder for the bundle
@@ -60,6 +68,17 @@ public:
         return r ? Result<wkim_import_counts>(counts) : r.error();
     }
 
+    // Adds to options that run() has prepared.
+    static void connect(wkim_import_options &options, const ContinueOptions &more)
+    {
+        static_cast<Transfer *>(options.user)->more_ = &more;
+        options.allow_emptying = more.allow_emptying;
+        options.missing = [](void *user, const wkim_import_missing *chat) {
+            auto *self = static_cast<Transfer *>(user);
+            self->guarded(self->more_->missing, *chat);
+        };
+    }
+
 private:
     template <class F, class... A> void guarded(const F &f, const A &...arguments)
     {
@@ -76,6 +95,7 @@ private:
 #endif
     }
     const TransferCallbacks &on_;
+    const ContinueOptions *more_ = nullptr;
     std::exception_ptr thrown_;
 };
 
@@ -125,20 +145,29 @@ inline Result<wkim_import_counts> import_v2(const Options &node, const ImportOpt
     return detail::import_with(wkim_import_v2, node, from);
 }
 // The same for one bundle from wkim-convert with a newer export of chats that were imported before.
-// Each chat gets the export's messages, members and reactions, and loses those that the export
-// lacks. One that has been used on this node is refused whole. `merge` is implied. A dry run opens
-// the node and reports what the import would, but stores nothing.
-inline Result<wkim_import_changes> import_continue(const Options &node, ImportOptions from)
+// Each chat gets the export's messages, members and reactions. It loses those that the export
+// lacks, but only where the export is known to be complete. One that has been used on this node is
+// refused whole. `merge` is implied. A dry run opens the node and reports what the import would,
+// but stores nothing.
+inline Result<wkim_import_changes> import_continue_with(const Options &node, ImportOptions from,
+                                                        const ContinueOptions &more)
 {
     wkim_import_changes changes = WKIM_INIT(wkim_import_changes);
     const bool dry_run = from.dry_run;
     from.merge = true;
     from.dry_run = false;
     const auto function = [&](wkim_node *n, const wkim_import_options *o, wkim_import_counts *) {
-        return wkim_import_continue(n, o, dry_run, &changes);
+        wkim_import_options options = *o;
+        detail::Transfer::connect(options, more);
+        return wkim_import_continue(n, &options, dry_run, &changes);
     };
     const Result<wkim_import_counts> r = detail::import_with(function, node, from);
     return r ? Result<wkim_import_changes>(changes) : r.error();
+}
+// The same without further options.
+inline Result<wkim_import_changes> import_continue(const Options &node, ImportOptions from)
+{
+    return import_continue_with(node, std::move(from), {});
 }
 
 // Check left_out in the result: a member of a cluster may have only some of the slots.

@@ -10,6 +10,7 @@ int wkimGoDiscover(void *user, wkim_discovery_list *list);
 void wkimGoReport(void *user, int level, char *text);
 void wkimGoLeftOut(void *user, char *why, char *record);
 void wkimGoProgress(void *user, wkim_import_counts *counts);
+void wkimGoMissing(void *user, wkim_import_missing *chat);
 */
 import "C"
 
@@ -26,6 +27,7 @@ var (
 	reportCallback   = C.wkim_config_report_fn(C.wkimGoReport)
 	leftOutCallback  = (*[0]byte)(C.wkimGoLeftOut)
 	progressCallback = (*[0]byte)(C.wkimGoProgress)
+	missingCallback  = (*[0]byte)(C.wkimGoMissing)
 )
 
 // newUserData returns a pointer that C may keep and that leads back to value.
@@ -65,6 +67,11 @@ func wkimGoReport(user unsafe.Pointer, level C.int, text *C.char) {
 //export wkimGoLeftOut
 func wkimGoLeftOut(user unsafe.Pointer, why, record *C.char) {
 	userData[*transfer](user).tellLeftOut(C.GoString(why), C.GoString(record))
+}
+
+//export wkimGoMissing
+func wkimGoMissing(user unsafe.Pointer, chat *C.wkim_import_missing) {
+	userData[*transfer](user).tellMissing(readMissing(chat))
 }
 
 //export wkimGoProgress

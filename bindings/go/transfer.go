@@ -62,14 +62,14 @@ type ImportOptions struct {
 // node does not start until you have repeated the call, which goes on where it was. ErrExists: the node has data,
 // and Merge is not set. ErrNotFound: a folder has no such data. ErrUnsupported: the node is not alone.
 func ImportBundle[O Options | ServiceOptions](ctx context.Context, into O, o ImportOptions) (TransferCounts, error) {
-	return runImport(ctx, into, o, func(n *C.wkim_node, options *C.wkim_import_options, out *C.wkim_import_counts) C.int {
+	return runImport(ctx, into, o, nil, func(n *C.wkim_node, options *C.wkim_import_options, out *C.wkim_import_counts) C.int {
 		return C.wkim_import_bundle(n, options, out)
 	})
 }
 
 // ImportV2 is ImportBundle for the data folders of WuKongIM 2. ErrBusy: the old server runs, and Follow is not set.
 func ImportV2[O Options | ServiceOptions](ctx context.Context, into O, o ImportOptions) (TransferCounts, error) {
-	return runImport(ctx, into, o, func(n *C.wkim_node, options *C.wkim_import_options, out *C.wkim_import_counts) C.int {
+	return runImport(ctx, into, o, nil, func(n *C.wkim_node, options *C.wkim_import_options, out *C.wkim_import_counts) C.int {
 		return C.wkim_import_v2(n, options, out)
 	})
 }
@@ -85,14 +85,47 @@ type ImportChanges struct {
 	LeftOut                      uint64 // records, including all those of refused chats
 }
 
+// ImportMissing says what one chat has on the node, and the export lacks. That is removed where the export proves
+// a deletion, and is otherwise kept.
+type ImportMissing struct {
+	_                           struct{} // fields may be added
+	Channel                     Channel  // the id of a direct chat is both uids, joined by "@"
+	Name                        string   // of a group; may be empty
+	Messages                    uint64   // all that it has before the import
+	Deleted, Kept               uint64   // messages; those that only move do not count
+	MembersRemoved, MembersKept uint64
+}
+
+func readMissing(c *C.wkim_import_missing) ImportMissing {
+	return ImportMissing{Channel: Channel{ID: text(c.channel_id), Type: ChannelType(c.channel_type)},
+		Name: text(c.name), Messages: uint64(c.messages), Deleted: uint64(c.deleted), Kept: uint64(c.kept),
+		MembersRemoved: uint64(c.members_removed), MembersKept: uint64(c.members_kept)}
+}
+
+// ContinueOptions are the further options of ImportContinueWith.
+type ContinueOptions struct {
+	_ struct{} // fields may be added
+	// AllowEmptying lets a chat lose all or most of its messages, and the export end before the node's newest one.
+	AllowEmptying bool
+	// OnMissing gets each chat that has something which the export lacks, before anything is written.
+	OnMissing func(ImportMissing)
+}
+
 // ImportContinue is ImportBundle for one bundle from wkim-convert with a newer export of chats that were imported
-// before. Each chat gets the export's messages, members and reactions, and loses those that the export lacks. One
-// that has been used on this node is refused whole. Merge is implied. With DryRun, it opens the node and reports
-// what the import would, but stores nothing.
+// before. Each chat gets the export's messages, members and reactions. It loses those that the export lacks, but
+// only where the export is known to be complete. One that has been used on this node is refused whole. Merge is
+// implied. With DryRun, it opens the node and reports what the import would, but stores nothing.
+// ErrInvalid, before anything is written: among other causes, the import needs ContinueOptions.AllowEmptying.
 func ImportContinue[O Options | ServiceOptions](ctx context.Context, into O, o ImportOptions) (ImportChanges, error) {
+	return ImportContinueWith(ctx, into, o, ContinueOptions{})
+}
+
+// ImportContinueWith is ImportContinue that tells each chat's losses, and can allow large ones.
+func ImportContinueWith[O Options | ServiceOptions](ctx context.Context, into O, o ImportOptions, more ContinueOptions) (ImportChanges, error) {
 	c, dryRun := C.wkim_import_changes{size: C.sizeof_wkim_import_changes}, flag(o.DryRun)
 	o.Merge, o.DryRun = true, false
-	_, err := runImport(ctx, into, o, func(n *C.wkim_node, options *C.wkim_import_options, _ *C.wkim_import_counts) C.int {
+	_, err := runImport(ctx, into, o, more.OnMissing, func(n *C.wkim_node, options *C.wkim_import_options, _ *C.wkim_import_counts) C.int {
+		options.allow_emptying, options.missing = flag(more.AllowEmptying), missingCallback
 		return C.wkim_import_continue(n, options, dryRun, &c)
 	})
 	return ImportChanges{Messages: uint64(c.messages), Added: uint64(c.added), Edited: uint64(c.edited),
@@ -102,7 +135,7 @@ func ImportContinue[O Options | ServiceOptions](ctx context.Context, into O, o I
 
 type importer func(*C.wkim_node, *C.wkim_import_options, *C.wkim_import_counts) C.int
 
-func runImport(ctx context.Context, into any, o ImportOptions, do importer) (counts TransferCounts, err error) {
+func runImport(ctx context.Context, into any, o ImportOptions, onMissing func(ImportMissing), do importer) (counts TransferCounts, err error) {
 	if _, err := terminated(o.Dirs...); err != nil {
 		return counts, err
 	}
@@ -128,7 +161,7 @@ func runImport(ctx context.Context, into any, o ImportOptions, do importer) (cou
 	for i, dir := range o.Dirs {
 		dirs[i] = a.cString(dir)
 	}
-	t := transfer{onLeftOut: o.OnLeftOut, onProgress: o.OnProgress}
+	t := transfer{onLeftOut: o.OnLeftOut, onProgress: o.OnProgress, onMissing: onMissing}
 	return t.run(func(user unsafe.Pointer, out *C.wkim_import_counts) C.int {
 		return do(native, &C.wkim_import_options{size: C.sizeof_wkim_import_options, dirs: array(&a, dirs),
 			n_dirs: C.size_t(len(dirs)), lossy: flag(o.Lossy), follow: flag(o.Follow), fresh: flag(!o.Merge),
@@ -211,6 +244,7 @@ func ExportBundle(ctx context.Context, o ExportOptions) (TransferCounts, error) 
 type transfer struct {
 	onLeftOut  func(string, json.RawMessage)
 	onProgress func(TransferCounts)
+	onMissing  func(ImportMissing)
 	failed     error
 }
 
@@ -234,6 +268,12 @@ func (t *transfer) tellLeftOut(why, record string) {
 func (t *transfer) tellProgress(counts TransferCounts) {
 	if t.onProgress != nil {
 		t.call("OnProgress", func() { t.onProgress(counts) })
+	}
+}
+
+func (t *transfer) tellMissing(chat ImportMissing) {
+	if t.onMissing != nil {
+		t.call("OnMissing", func() { t.onMissing(chat) })
 	}
 }
 

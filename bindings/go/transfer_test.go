@@ -58,6 +58,15 @@ func TestANewerExportContinuesAChat(t *testing.T) {
 		same(t, ok(wkim.ImportContinue(ctx, target, from)), planned)
 		same(t, []uint64{planned.Messages, planned.Added}, []int{n + 1, 1})
 	}
+
+	table, from := t.TempDir()+"/table.csv", wkim.ImportOptions{Dirs: []string{t.TempDir()}}
+	must(t, os.WriteFile(table, []byte("time,from,to,text\n1700000002,ann,bob,third\n"), 0o600))
+	must(t, exec.Command("python3", "../../server/tools/convert.py", "table", table, "--since", "0", "--out", from.Dirs[0]).Run())
+	is(t, errorOf(wkim.ImportContinue(ctx, target, from)), wkim.ErrInvalid)
+	var told wkim.ImportMissing
+	more := wkim.ContinueOptions{AllowEmptying: true, OnMissing: func(chat wkim.ImportMissing) { told = chat }}
+	same(t, ok(wkim.ImportContinueWith(ctx, target, from, more)).Deleted, 2)
+	same(t, []int{len(told.Channel.ID), int(told.Messages), int(told.Deleted)}, []int{len("ann@bob"), 2, 2})
 }
 
 func TestDataOfVersion2IsImportedAndWhatIsLeftOutIsTold(t *testing.T) {

@@ -16,7 +16,7 @@ NUMBERS = {"int": "c_int", "uint8_t": "c_uint8", "uint16_t": "c_uint16", "uint32
 BYTES = {"payload", "json", "events", "value", "body"}
 # Structs that a call fills, which get a dataclass like those of answers.
 FILLED = ["wkim_backup_status", "wkim_slot_info", "wkim_node_stats", "wkim_discovery_info", "wkim_import_counts",
-          "wkim_import_changes"]
+          "wkim_import_changes", "wkim_import_missing"]
 # Dataclasses with methods written by hand in _extras.py.
 EXTRAS = {"Message", "Offer"}
 # Fields that 0.2.0 added to classes of 0.1.0.  Add no more: a released class keeps its fields.

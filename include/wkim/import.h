@@ -28,6 +28,18 @@ typedef struct wkim_import_counts {
     uint64_t replaced; /* rows that the node had with other values; told by left_out(), too */
 } wkim_import_counts;
 
+/* What one chat has on the node, and the bundle of wkim_import_continue lacks.  It is removed where
+ * the export proves a deletion, and is otherwise kept. */
+typedef struct wkim_import_missing {
+    size_t size;
+    wkim_slice channel_id; /* of a direct chat: both uids, joined by "@" */
+    uint8_t channel_type;
+    wkim_slice name;        /* of a group; may be empty */
+    uint64_t messages;      /* all that it has before the import */
+    uint64_t deleted, kept; /* messages; those that are only renumbered do not count */
+    uint64_t members_removed, members_kept;
+} wkim_import_missing;
+
 typedef struct wkim_import_options {
     size_t size;
     const char *const *dirs;  /* data folders, one for each node of the old cluster; or bundles */
@@ -45,6 +57,12 @@ typedef struct wkim_import_options {
     /* Afterwards every channel continues this many sequence numbers later, as after a restore
      * (wkim/backup.h).  Needs feature level 4. */
     uint64_t skip_seq;
+    /* The rest is for wkim_import_continue.  allow_emptying: a chat may lose all or most of its
+     * messages, and the export may end before the node's newest message. */
+    int allow_emptying;
+    /* Called for each chat that has something which the bundle lacks, before anything is written,
+     * and also if the import then stops.  May be NULL. */
+    void (*missing)(void *user, const wkim_import_missing *chat);
 } wkim_import_options;
 
 /* Returns when everything is stored.  The node must be alone (others join it afterwards) and serve
@@ -81,13 +99,13 @@ typedef struct wkim_import_changes {
 
 /* As wkim_import_bundle without `fresh`, for one bundle from wkim-convert with a newer export.
  * Each of its chats that is empty here, or holds only what imports have brought, gets the export's
- * messages, members and reactions, and loses those that the export lacks.  A chat that has been
- * used on this node is refused whole.  Needs feature level 7.
+ * messages, members and reactions.  It loses those that the export lacks, but only where the export
+ * is known to be complete.  A chat that has been used on this node is refused whole.  Needs feature
+ * level 7.
  *
  * A dry run needs the node too.  It reports what the import would, and stores nothing.
- * WKIM_EINVAL, before anything is written: the bundle is of another kind, or it would delete
- * messages from before its first or after its last one and was converted without --since, or it
- * would delete attachments and may lack some files. */
+ * WKIM_EINVAL, before anything is written: the bundle is of another kind, or it needs
+ * allow_emptying, or it would delete attachments and may lack some files. */
 WKIM_API int wkim_import_continue(wkim_node *n, const wkim_import_options *opt, int dry_run,
                                   wkim_import_changes *out);
 

@@ -23,6 +23,16 @@ struct wk_bundle_source {
     const uint64_t *terms;   /* of those entries; may be NULL */
 };
 
+/* Where a bundle of chats is complete, so that what it lacks was deleted at its source. */
+struct wk_bundle_coverage {
+    uint64_t since_ms;   /* it says nothing about earlier messages */
+    bool since_is_exact; /* otherwise it may begin at any later time */
+    /* Whether its source has a file for each day, any of which may be missing. */
+    enum { WK_BUNDLE_NO_DAYS, WK_BUNDLE_STATED_DAYS, WK_BUNDLE_UNSTATED_DAYS } days;
+    /* Whether groups have real lists of members, apart from those of wk_bundle_unlisted. */
+    enum { WK_BUNDLE_SOME_MEMBERS, WK_BUNDLE_ALL_MEMBERS, WK_BUNDLE_UNSTATED_MEMBERS } members;
+};
+
 /* ---- write.c --------------------------------------------------------------------------------- */
 struct wk_bundle_writer;
 /* dir is made if it is missing; the files of an unfinished bundle in it are deleted.  file_bytes:
@@ -58,8 +68,12 @@ uint32_t wk_bundle_slot_count(const struct wk_bundle *b);
 bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like, bool *have);
 /* Sets in `stale` the slots of b of which `other`, of the same cluster, has a later state. */
 void wk_bundle_find_stale(const struct wk_bundle *b, const struct wk_bundle *other, bool *stale);
-/* False: it does not say from which time on it has every message of its chats. */
-bool wk_bundle_since(const struct wk_bundle *b, uint64_t *ms);
+/* WKIM_ECORRUPT: the manifest's fields for it are malformed. */
+int wk_bundle_coverage(const struct wk_bundle *b, struct wk_bundle_coverage *out, wkim_error *err);
+/* After that call: the number of the stated day that has this time, or -1. */
+int64_t wk_bundle_day_of(const struct wk_bundle *b, uint64_t ms);
+/* The id of the n-th group whose list of members is incomplete; empty after the last. */
+wkim_slice wk_bundle_unlisted(const struct wk_bundle *b, size_t n);
 bool wk_bundle_has_files(const struct wk_bundle *b); /* it has the folder of attachments */
 bool wk_bundle_has_all_files(const struct wk_bundle *b); /* it says that it lacks no attachment */
 /* The descriptor of a "file" record's content, after checking it.  WKIM_ENOTFOUND, WKIM_ECORRUPT;

@@ -125,6 +125,8 @@ static const struct field {
     OPTIONAL(after_seq, K(LOG), U64),
     OPTIONAL(client_seq, MESSAGES, U32),
     OPTIONAL(stream_no, MESSAGES, TEXT),
+    OPTIONAL(root_id, MESSAGES, TEXT),
+    OPTIONAL(file_hidden, MESSAGES, BOOL),
     OPTIONAL(hidden, K(CONVERSATION), BOOL),
     OPTIONAL(shown, K(CONVERSATION), BOOL),
     OPTIONAL(activated, K(CONVERSATION), BOOL),

@@ -81,6 +81,8 @@ struct wk_item {
     wkim_slice file_id, content_type, sha256;
     uint64_t bytes;
     bool truncated;
+    wkim_slice root_id; /* of a reply whose root is not in the bundle: its id in the old system */
+    bool file_hidden;   /* the old system no longer describes a file of this message */
     uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */
 };

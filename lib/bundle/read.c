@@ -224,13 +224,78 @@ bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like
     return true;
 }
 
-bool wk_bundle_since(const struct wk_bundle *b, uint64_t *ms)
+/* A day is [number, first millisecond, last millisecond]. */
+static json_int_t read_of_day(const json_t *days, size_t n, size_t field)
+{
+    const json_t *value = json_array_get(json_array_get(days, n), field);
+
+    return json_is_integer(value) ? json_integer_value(value) : -1;
+}
+
+static bool read_coverage_is_valid(const json_t *days, const json_t *all, const json_t *unlisted)
+{
+    bool valid = (!days || json_is_array(days)) && (!all || json_is_boolean(all)) &&
+                 (!unlisted || json_is_array(unlisted));
+
+    for (size_t n = 0; n < json_array_size(days); n++) {
+        const json_int_t number = read_of_day(days, n, 0), first = read_of_day(days, n, 1);
+
+        valid &= number >= 0 && number <= INT32_MAX && first <= read_of_day(days, n, 2) &&
+                 first > (n ? read_of_day(days, n - 1, 2) : -1);
+    }
+    for (size_t n = 0; n < json_array_size(unlisted); n++)
+        valid &= json_string_length(json_array_get(unlisted, n)) > 0;
+    return valid;
+}
+
+int wk_bundle_coverage(const struct wk_bundle *b, struct wk_bundle_coverage *out, wkim_error *err)
 {
     const json_t *since = json_object_get(b->manifest, "since_ms");
-    const bool says = json_is_integer(since) && json_integer_value(since) >= 0;
+    const json_t *days = json_object_get(b->manifest, "days");
+    const json_t *all = json_object_get(b->manifest, "all_members");
+    const char *product = json_string_value(read_source(b, "product"));
+    const bool has_since = json_is_integer(since) && json_integer_value(since) >= 0;
+    const bool is_slack = product && strcmp(product, "slack") == 0;
+    /* The converter of 0.8.0 and earlier states no all_members, and guesses the zone of --since. */
+    const bool guesses = !all && (is_slack || (product && strcmp(product, "table") == 0));
 
-    *ms = says ? (uint64_t)json_integer_value(since) : 0;
-    return says;
+    if (!read_coverage_is_valid(days, all, json_object_get(b->manifest, "unlisted")))
+        return wk_fail(err, WKIM_ECORRUPT, "%s/" WK_BUNDLE_MANIFEST ": \"days\", \"all_members\" "
+                       "or \"unlisted\" is malformed", b->path);
+    *out = (struct wk_bundle_coverage){ .members = WK_BUNDLE_UNSTATED_MEMBERS };
+    out->since_ms = has_since ? (uint64_t)json_integer_value(since) : 0;
+    out->since_is_exact = has_since && (!out->since_ms || !guesses);
+    if (days)
+        out->days = WK_BUNDLE_STATED_DAYS;
+    else if (guesses && is_slack && !out->since_is_exact)
+        out->days = WK_BUNDLE_UNSTATED_DAYS;
+    if (!guesses)
+        out->members = json_is_false(all) ? WK_BUNDLE_SOME_MEMBERS : WK_BUNDLE_ALL_MEMBERS;
+    return WKIM_OK;
+}
+
+int64_t wk_bundle_day_of(const struct wk_bundle *b, uint64_t ms)
+{
+    const json_t *days = json_object_get(b->manifest, "days");
+
+    for (size_t low = 0, high = json_array_size(days); low < high;) {
+        const size_t middle = (low + high) / 2;
+
+        if (ms < (uint64_t)read_of_day(days, middle, 1))
+            high = middle;
+        else if (ms > (uint64_t)read_of_day(days, middle, 2))
+            low = middle + 1;
+        else
+            return read_of_day(days, middle, 0);
+    }
+    return -1;
+}
+
+wkim_slice wk_bundle_unlisted(const struct wk_bundle *b, size_t n)
+{
+    const json_t *id = json_array_get(json_object_get(b->manifest, "unlisted"), n);
+
+    return wk_slice(json_string_value(id), json_string_length(id));
 }
 
 bool wk_bundle_has_files(const struct wk_bundle *b)

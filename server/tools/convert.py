@@ -22,8 +22,8 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parent.parent / "share" / "wkim"))
 sys.dont_write_bytecode = True  # or removing the installation would leave files behind
 
-from wkim_convert import attachments, formats, slack, table, times
-from wkim_convert.account import Account, Unreadable
+from wkim_convert import attachments, coverage, formats, slack, table, times
+from wkim_convert.account import Account
 from wkim_convert.history import History
 from wkim_convert.ids import Uids
 from wkim_convert.records import all_records
@@ -49,7 +49,7 @@ def parse_arguments() -> argparse.Namespace:
         command.add_argument("--uids", type=Path, metavar="FILE", help="a table that maps each user's id to a uid")
         command.add_argument("--files", type=Path, metavar="DIR", help="the folder with the files of the messages")
         command.add_argument("--since", metavar="TIME", help="for import --continue: the source has all messages from "
-                             "this time on, or from 0; a date without a zone is in that of --zone, or else in UTC")
+                             "this time on, or from 0; a date alone is the day on which it begins")
         command.add_argument("--encoding", help="of tables that are not in Unicode, such as cp1252 or gb18030")
         command.add_argument("--format", choices=formats.WRITERS, help="of tables that can be read in several ways: "
                              + "; ".join(f"{name} is from {writers}" for name, writers in formats.WRITERS.items()))
@@ -61,19 +61,10 @@ def parse_arguments() -> argparse.Namespace:
     return args
 
 
-def since_ms(args: argparse.Namespace) -> int | None:
-    if args.since in (None, "0"):
-        return None if args.since is None else 0
-    try:
-        return times.Clock(vars(args).get("zone") or "UTC", vars(args).get("dates")).microseconds(args.since) // 1000
-    except Unreadable as error:
-        raise ValueError(f"--since: {error}") from None
-
-
-def write(history: History, out: Path, product: str, since: int | None, all_files: bool) -> Counter[str]:
+def write(history: History, out: Path, product: str, covered: dict[str, object]) -> Counter[str]:
     try:
         written = bundle.write_records(all_records(history, out), out)
-        bundle.write_manifest(out, sum(written.values()), "chats", {"product": product}, since, all_files)
+        bundle.write_manifest(out, sum(written.values()), "chats", {"product": product}, **covered)
     except BaseException:
         shutil.rmtree(out / attachments.FOLDER, ignore_errors=True)  # `out` had no such folder before
         raise
@@ -83,7 +74,8 @@ def write(history: History, out: Path, product: str, since: int | None, all_file
 def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
     reader = Reader(args.encoding, args.format, account)
     clock = times.Clock(args.zone, args.dates) if args.command == "table" else None
-    downloads, since = attachments.Downloads(args.files) if args.files else None, since_ms(args)
+    downloads = attachments.Downloads(args.files) if args.files else None
+    since = coverage.parse_since(args.since, vars(args).get("zone"), vars(args).get("dates"))
     with bundle.working_index(out) as db:
         history = History(db, out, account)
         uids = Uids(db)
@@ -100,7 +92,10 @@ def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
         if args.dry_run:
             written = Counter(item["t"] for item in all_records(history, None))
         else:
-            written = write(history, out, args.command, since, downloads is not None and (downloads.complete or args.lossy))
+            covered = history.coverage.manifest(db, since, all_read=not account.unreadable.counts)
+            if downloads and (downloads.complete or args.lossy):
+                covered["all_files"] = True
+            written = write(history, out, args.command, covered)
         if downloads and not written["file"]:
             account.warn("no message has a file in the folder of --files", args.files)
     account.print_counts(written)

@@ -5,7 +5,9 @@ SEEDS="1 2 3" chooses the random histories."""
 from __future__ import annotations
 
 import base64
+import copy
 import csv
+import gzip
 import http.server
 import io
 import itertools
@@ -50,15 +52,16 @@ class Said:
 
 
 class OldSystem:
-    """Three groups and two direct chats that keep changing. The first and the newest message are never deleted."""
+    """Three groups and two direct chats that keep changing. A chat's first message is never deleted."""
 
-    def __init__(self, rng: random.Random) -> None:
-        self.rng, self.numbers, self.now = rng, itertools.count(1), 1
+    def __init__(self, rng: random.Random, pace: int = 1) -> None:
+        self.rng, self.numbers, self.now, self.pace = rng, itertools.count(1), 1, pace
+        self.zone = 0  # of the days of its exports, in seconds
         self.members = {f"C{n}": set(rng.sample(USERS, 3)) for n in range(3)}
         self.pairs = {"D1": ["U1", "U2"], "D2": ["U2", "U3"]}
         self.chats: dict[str, list[Said]] = {name: [] for name in [*self.members, *self.pairs]}
         self.roles: dict[str, list[str]] = {}  # the owner, and an admin
-        for name in self.pairs:
+        for name in self.chats:
             self.say(name, 0)
 
     def say(self, chat: str, second: int) -> None:
@@ -84,7 +87,7 @@ class OldSystem:
             chat, what = self.rng.choice(sorted(self.chats)), self.rng.random()
             changeable = [message for message in self.chats[chat] if message.second]
             if what < 0.45:
-                self.now += self.rng.randint(0, 1)
+                self.now += self.rng.randint(0, self.pace)
                 self.say(chat, self.now)
             elif what < 0.47:  # such as one that an earlier export did not see
                 self.say(chat, self.rng.randint(1, self.now))
@@ -95,6 +98,23 @@ class OldSystem:
         self.say("C0", self.now)
         self.roles = {name: self.rng.sample(sorted(uids), min(2, len(uids))) for name, uids in self.members.items()}
 
+    def day(self, second: int) -> str:
+        return time.strftime("%Y-%m-%d", time.gmtime(NOON + second + self.zone))
+
+    def part(self, begins: str, has_day_files: bool, replies: set[str]) -> OldSystem:
+        """What an exporter might get from that day on. It omits chats, lists of members, and the files of days.
+        It may also miss those of `replies` whose roots are older."""
+        part, rng = copy.copy(self), self.rng
+        part.chats, part.members = {}, {name: uids if rng.random() < 0.6 else set() for name, uids in self.members.items()}
+        for name, messages in self.chats.items():
+            days = sorted({self.day(m.second) for m in messages if self.day(m.second) >= begins})
+            days = [day for day in days if not has_day_files or rng.random() < 0.8] if name == "C0" or rng.random() < 0.8 else []
+            finds_all_replies = not has_day_files or rng.random() < 0.5
+            part.chats[name] = [m for m in messages if self.day(m.second) in days and
+                                (finds_all_replies or not m.root or m.root not in messages or f"text {m.number}" not in replies or
+                                 self.day(m.root.second) >= begins)]
+        return part
+
     def as_slack(self) -> dict[str, Any]:
         files: dict[str, Any] = {
             "users.json": [{"id": uid, "name": uid} for uid in USERS],
@@ -102,11 +122,12 @@ class OldSystem:
                               for name, uids in self.members.items()],
             "dms.json": [{"id": name, "members": pair} for name, pair in self.pairs.items()]}
         for name, messages in self.chats.items():
-            files[f"{name}/2024-01-02.json"] = [{
-                "ts": m.ts, "user": m.sender, "text": m.text, "thread_ts": m.root and m.root.ts, "pinned_to": [name] * m.pinned,
-                "edited": {"ts": f"{NOON + m.second + len(m.text)}.0"} if m.edited else None,
-                "files": [{"id": f"F{m.number}", "name": "a.png", "mimetype": "image/png"}] if m.file else [],
-                "reactions": [{"name": emoji, "users": [uid]} for uid, emoji in sorted(m.reactions)]} for m in messages]
+            for day, of_day in itertools.groupby(sorted(messages, key=lambda m: m.second), lambda m: self.day(m.second)):
+                files[f"{name}/{day}.json"] = [{
+                    "ts": m.ts, "user": m.sender, "text": m.text, "thread_ts": m.root and m.root.ts, "pinned_to": [name] * m.pinned,
+                    "edited": {"ts": f"{NOON + m.second + len(m.text)}.0"} if m.edited else None,
+                    "files": [{"id": f"F{m.number}", "name": "a.png", "mimetype": "image/png"}] if m.file else [],
+                    "reactions": [{"name": emoji, "users": [uid]} for uid, emoji in sorted(m.reactions)]} for m in of_day]
         return files
 
     def as_table(self, with_ids: bool) -> str:
@@ -142,17 +163,24 @@ class Staged(srv.Running, test_convert.Converting):
         self.assertIn(done.returncode, (0, 1) if code is None else (code,), done.stdout + done.stderr)
         return done.stdout + done.stderr
 
-    def rehearse_and_take(self, code: int | None) -> str:
+    def rehearse_and_take(self, code: int | None, *words: str) -> str:
         """The dry run must say what the import then says."""
         report = self.node.root / "data/import-left-out.jsonl"
         report.unlink(missing_ok=True)
-        dry = self.take(code, "--continue", "--dry-run")
+        dry = self.take(code, "--continue", "--dry-run", *words)
         self.assertFalse(report.exists())
-        real = self.take(code, "--continue")
-        told = [[line for line in text.splitlines() if line.startswith(("messages:", "members:", "files:", "chats:", "import:"))
+        real = self.take(code, "--continue", *words)
+        told = [[line for line in text.splitlines() if line.startswith(("messages:", "members:", "files:", "chats:", "import:", "chat ", "kept:"))
                  and " a second" not in line] for text in (dry, real)]
         self.assertEqual(*told)
         return real
+
+    def stored(self) -> list[dict[str, Any]]:
+        """The stopped node's records."""
+        out = self.dir / "stored"
+        shutil.rmtree(out, ignore_errors=True)
+        subprocess.run([srv.PROGRAM, "export", "-c", self.node.config, "--out", out], capture_output=True, check=True)
+        return [json.loads(line) for path in sorted(out.glob("*.gz")) for line in gzip.decompress(path.read_bytes()).splitlines()]
 
     def ok(self, path: str, **body: object) -> Any:
         status, answer = self.node.post(path, body)
@@ -181,7 +209,7 @@ class Staged(srv.Running, test_convert.Converting):
 
 
 class RandomHistories(Staged):
-    def export(self, old: OldSystem, form: str) -> None:
+    def export(self, old: OldSystem, form: str, *more: str) -> None:
         for message in itertools.chain(*old.chats.values()):
             if message.file:
                 self.file(f"downloads/__uploads/F{message.number}/a.png", message.file)
@@ -189,14 +217,14 @@ class RandomHistories(Staged):
         words: list[object] = ["slack", self.zipped(old.as_slack())] if form == "slack" else [
             "table", self.file("messages.csv", old.as_table(form == "table")), "--members", self.file("members.csv", old.members_table())]
         shutil.rmtree(self.bundle, ignore_errors=True)
-        done = subprocess.run([srv.ROOT / "server/tools/convert.py", *map(str, words), "--files", self.dir / "downloads", "--out", self.bundle],
+        done = subprocess.run([srv.ROOT / "server/tools/convert.py", *map(str, words), *more, "--files", self.dir / "downloads", "--out", self.bundle],
                               capture_output=True, text=True, check=False)
         self.assertIn(done.returncode, (0, 1), done.stderr)  # a reply may have lost its root
 
     def interrupt(self, rng: random.Random) -> None:
         """Kills an import some time after it has begun to write, unless it ends first."""
         mark = next(self.node.root.rglob("state")).parent / "IMPORT"
-        with subprocess.Popen(self.command("--continue"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        with subprocess.Popen(self.command("--continue", "--allow-emptying"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
             while process.poll() is None and not mark.exists():
                 time.sleep(0.003)
             time.sleep(rng.random() ** 2 * 0.1)
@@ -240,11 +268,52 @@ class RandomHistories(Staged):
                     if stage == 2:
                         self.interrupt(rng)
                     if stage:
-                        self.assertIn("chats: 0 refused", self.rehearse_and_take(None))
+                        self.assertIn("chats: 0 refused", self.rehearse_and_take(None, "--allow-emptying"))  # the chats are small
                     else:
                         self.take(0)
                 in_turn = self.seen(old)
                 self.assertRegex(self.take(0, "--continue"), "0 added, 0 edited, 0 deleted\nmembers: 0 added, 0 removed\nfiles: 0 ")
+                self.new_node()
+                self.take(0)
+                self.assertEqual(in_turn, self.seen(old))
+
+    def held(self) -> tuple[set[tuple[str, ...]], set[str]]:
+        """The node's members, and its messages by their texts without the marks of edits. Then those that are in threads."""
+        records = self.stored()
+        messages = [(json.loads(base64.b64decode(r["payload"])).get("content", "").rstrip("!"), r["topic"]) for r in records if r["t"] == "message"]
+        texts = [text for text, _ in messages if text]
+        self.assertEqual(len(texts), len(set(texts)))
+        members: set[tuple[str, ...]] = {(r["channel_id"], r["uid"]) for r in records if r["t"] == "member"}
+        return members | {(text,) for text in texts}, {text for text, topic in messages if topic}
+
+    def test_partial_exports_lose_nothing(self) -> None:
+        def facts(system: OldSystem) -> set[tuple[str, ...]]:
+            return ({(name, uid) for name, uids in system.members.items() for uid in uids} |
+                    {(f"text {m.number}",) for m in itertools.chain(*system.chats.values())})
+
+        self.maxDiff = None
+        for seed in map(int, os.environ.get("SEEDS", "0 1").split()):
+            with self.subTest(seed=seed):
+                rng = random.Random(seed)
+                old, form = OldSystem(rng, pace=6 * 3600), ("slack", "table")[seed % 2]
+                self.new_node()
+                before: set[tuple[str, ...]] = set()
+                replies: set[str] = set()
+                for stage in range(4):
+                    old.go_on()
+                    old.zone = 900 * rng.randint(-48, 56)
+                    begins = old.day(rng.randint(0, old.now) if stage else 0)
+                    part = old.part(begins, form == "slack", replies) if stage or rng.random() < 0.5 else old
+                    self.export(part, form, *(["--since", begins] if rng.random() < 0.5 else []))
+                    output = self.take(None, "--continue", "--allow-emptying")
+                    now, replies = self.held()
+                    self.assertEqual(before & facts(old) - now, set(), output)
+                    if "chats: 0 refused" in output:
+                        self.assertEqual(facts(part) - now, set(), output)
+                    before = now
+                self.export(old, form, "--since", "0")
+                self.assertIn("chats: 0 refused", self.take(None, "--continue", "--allow-emptying"))
+                in_turn = self.seen(old)
                 self.new_node()
                 self.take(0)
                 self.assertEqual(in_turn, self.seen(old))
@@ -315,6 +384,12 @@ class Conflicts(Staged):
         self.node.start()
         self.ok("/channel/delete", channel_id="purged", channel_type=2, purge=1)
         self.ok("/message/delete", channel_id="emptied", channel_type=2, message_seqs=[1])
+        self.assertEqual(self.node.stop(), 0)
+        self.assertRegex(self.rehearse_and_take(1), r'(?s)chats: 1 refused.*a message was deleted here[^\n]*"emptied"')
+        self.node.start()
+        self.assertEqual(self.history("anna", "emptied"), [])
+        self.ok("/channel/delete", channel_id="purged", channel_type=2, purge=1)
+        self.ok("/messages/retention", login_uid="anna", channel_id="emptied", channel_type=2, through_seq=1)
         self.ok("/message/send", from_uid="ben", channel_id="anna", channel_type=1, payload="dHJpYWw=")
         self.ok("/messages/retention", login_uid="ben", channel_id="anna", channel_type=1, through_seq=2)
         self.ok("/channel", channel_id="created", channel_type=2, history="joined")
@@ -345,9 +420,11 @@ class Conflicts(Staged):
         self.assertEqual(self.node.stop(), 0)
         self.table(0, HEADER + f"1,{NOON + 1},anna,,team,root,\n")
         self.assertIn("after the export's last one", self.take(2, "--continue"))
+        self.table(0, HEADER + f"1,{NOON + 1},anna,,team,root,\n", "--since", NOON)
+        self.assertIn("after the export's last one", self.take(2, "--continue"))
         later = HEADER + f"2,{NOON + 100},anna,,team,edited,1\n4,{NOON + 102},anna,,team,new,\n"
         self.table(1, later)
-        self.assertIn("before the export's first one", self.take(2, "--continue"))
+        self.assertIn("kept: 1 messages", self.take(0, "--continue", "--dry-run"))
         self.table(1, later, "--since", NOON + 50)
         self.assertIn("1 added, 1 edited, 1 deleted", self.take(0, "--continue"))
         self.node.start()
@@ -406,7 +483,7 @@ class Files(Staged):
         self.ok("/channel/info", channel_id="G2", channel_type=2, history="joined")
         self.ok("/channel/subscriber_add", channel_id="G2", channel_type=2, subscribers=["late"])
         self.assertEqual(self.history("late", "G2"), [])
-        pictures = self.page("U3", "G2")
+        pictures = self.page("U3", "G2")[2:]
         self.assertEqual([message["message_seq"] for message in pictures], [3, 4])
         for message, content in zip(pictures, (PNG + b"F1", PNG + b"F2F2"), strict=True):
             self.assertEqual([self.download(uid, chat, 2, message["url"])
@@ -436,6 +513,39 @@ class Files(Staged):
             self.assertIn("add --lossy", self.take(2, "--continue"))
         self.convert(1, "slack", export, "--files", self.dir / "downloads", "--lossy")
         self.assertIn("0 added, 1 edited, 0 deleted", self.take(0, "--continue"))
+
+    def test_a_late_file_does_not_copy_the_others(self) -> None:
+        self.new_node()
+        late = said(6, files=[{"id": "F9", "name": "late.bin", "size": 4}])
+        self.file("downloads/__uploads/F9/late.bin", "ha")  # the download broke off
+        self.export(late, self.picture(1), self.picture(2), code=1)
+        self.take(0)
+        self.file("downloads/__uploads/F9/late.bin", "half")
+        self.export(late, self.picture(1), self.picture(2))
+        self.assertNotIn("loses", self.rehearse_and_take(0))
+        self.assertEqual(len({path.stat().st_ino for path in (self.node.root / "data/files").glob("*/*/*") if not path.suffix}), 3)
+        self.node.start()
+        self.assertEqual([self.download("U1", "G2", 2, message["url"])[0] for message in self.page("U1", "G2")[1:]],
+                         [b"half", PNG + b"F1", PNG + b"F2F2"])
+
+    def test_a_hidden_file_keeps_its_name(self) -> None:
+        def stage(*first: dict[str, Any], hidden: bool) -> None:
+            files = [{"id": "F1", "name": "Roof: 2024.png"}, {"id": "F7", "name": "Plan", "is_external": True, "permalink": "https://x.example/7"}]
+            self.export(*first, *(said(11 + n, text="", files=[{"id": file["id"], "mode": "hidden_by_limit"} if hidden else file])
+                                  for n, file in enumerate(files)))
+
+        self.new_node()
+        stage(said(6), hidden=False)
+        self.take(0)
+        stage(said(6), hidden=True)
+        self.assertEqual(json.loads(base64.b64decode(next(r for r in self.records("message") if r["seq"] == 2 and r["channel_id"] == "G2")["payload"]))["name"], "a.png")
+        self.assertIn("0 added, 0 edited, 0 deleted", self.take(0, "--continue"))
+        stage(said(6), said(7), hidden=True)  # both move
+        self.assertIn("3 added, 0 edited, 2 deleted", self.take(0, "--continue"))
+        self.node.start()
+        picture, link = self.page("U1", "G2")[2:]
+        self.assertEqual((picture["name"], self.download("U1", "G2", 2, picture["url"])[0], link["content"]),
+                         ("Roof: 2024.png", PNG + b"F1", "Plan (https://x.example/7)"))
 
     def test_what_cannot_be_stored_is_told(self) -> None:
         self.export(self.picture(1), self.picture(2), self.picture(3))

@@ -96,6 +96,39 @@ static void a_failed_or_abandoned_hold_frees_its_folder()
     CHECK(Service::start(without_http(options)).error().code == WKIM_ETIMEOUT);
 }
 
+// The bundle has the chat of ann with herself, with its only message or without.
+static void write_chat(const std::string &dir, bool has_message)
+{
+    const std::string chat = R"("channel_id": "ann@ann", "channel_type": 1)";
+    const std::string lines = R"({"t": "log", "last_seq": 1, )" + chat + "}\n" +
+                              (has_message ? R"({"t": "message", "seq": 1, "message_id": 7, )"
+                                             R"("client_msg_no": "import-7", )" +
+                                                 chat + "}\n"
+                                           : "");
+    std::filesystem::create_directory(dir);
+    std::ofstream(dir + "/r") << lines;
+    std::ofstream(dir + "/manifest.json")
+        << R"({"format": "wkim-bundle", "version": 1, "scope": "chats", "since_ms": 0, "files": [)"
+        << R"({"path": "r", "rows": )" << 1 + has_message << R"(, "bytes": )" << lines.size()
+        << R"(, "sha256": ")"
+        << (has_message ? "14d96500875c0737f38c65ad923e594e78f9fec656c579c3c183b188175642c3"
+                        : "5ca5ad65db37ef83ad49d6870c6096ada4b30c0f6b12979225aea7d72a7e07a7")
+        << "\"}]}";
+}
+
+static void emptying_a_chat_needs_an_option()
+{
+    const Options own{.data_dir = "staged"};
+    uint64_t told = 0;
+    const auto count = [&](const wkim_import_missing &chat) { told += chat.deleted; };
+
+    write_chat("whole", true);
+    write_chat("empty", false);
+    CHECK(import_continue(own, {.dirs = {"whole"}})->added == 1);
+    CHECK(import_continue(own, {.dirs = {"empty"}}).error().code == WKIM_EINVAL);
+    CHECK(import_continue_with(own, {.dirs = {"empty"}}, {true, count})->deleted == 1 && told == 1);
+}
+
 static void import_takes_the_programs_options_and_reports_conflicts()
 {
     for (const char *name : {"old", "used"})
@@ -188,6 +221,7 @@ int main()
 {
     close_waits_only_for_streams_that_can_still_be_written();
     import_takes_the_programs_options_and_reports_conflicts();
+    emptying_a_chat_needs_an_option();
     a_failed_or_abandoned_hold_frees_its_folder();
     held_nodes_and_services_join_and_keep_their_handlers();
 }

@@ -70,6 +70,14 @@ class Transfer(Folder):
             self.assertEqual((changes.messages, changes.added), (n + 1, 1))
             self.assertEqual(node.import_continue(self.root / text), changes)
         self.assertEqual(self.texts(node), ["first", "second"])
+        (self.root / "table.csv").write_text("time,from,to,text\n1700000002,ann,bob,third\n")
+        subprocess.run([sys.executable, f"{TESTS}/../server/tools/convert.py", "table", self.root / "table.csv", "--since", "0", "--out",
+                        self.root / "third"], check=True, capture_output=True)
+        told = []
+        self.assertRaisesRegex(wkim.Error, "EINVAL.*allow-emptying", node.import_continue, self.root / "third", on_missing=told.append)
+        self.assertEqual([(sorted(chat.channel_id.split("@")), chat.messages, chat.deleted) for chat in told], [(["ann", "bob"], 2, 2)])
+        with self.assertLogs("wkim"):
+            self.assertEqual(node.import_continue(self.root / "third", allow_emptying=True).deleted, 2)
         self.assertRaisesRegex(wkim.Error, "EINVAL.*wkim-convert", node.import_continue, self.bundle("old", "hello"))
 
     def test_what_is_left_out_is_told_or_logged(self):

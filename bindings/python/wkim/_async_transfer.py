@@ -6,7 +6,7 @@ from typing import Any, Optional
 from ._abi import Err, ImportChanges, ImportCounts
 from ._aio import Caller, uninterrupted
 from ._library import LIB, Error, Path, terminated
-from ._transfer import Folders, OnLeftOut, OnProgress, Transfer, folder_list
+from ._transfer import Folders, OnLeftOut, OnMissing, OnProgress, Transfer, folder_list
 
 
 class TransferCalls(Caller):
@@ -37,13 +37,20 @@ class TransferCalls(Caller):
         return counts
 
     async def import_continue(self, folder: Path, *, dry_run: bool = False, on_progress: Optional[OnProgress] = None,
-                              on_left_out: Optional[OnLeftOut] = None) -> ImportChanges:
+                              on_left_out: Optional[OnLeftOut] = None, allow_emptying: bool = False,
+                              on_missing: Optional[OnMissing] = None) -> ImportChanges:
         """As import_bundle, for a bundle from wkim-convert with a newer export of chats that were imported before.
 
-        Each chat gets the export's messages, members and reactions, and loses those that the export lacks.  One that has been
-        used on this node is refused whole.  A dry run reports what the import would, and stores nothing."""
+        Each chat gets the export's messages, members and reactions.  It loses those that the export lacks, but only where the export
+        is known to be complete.  One that has been used on this node is refused whole.  A dry run reports what the import would, and
+        stores nothing.
+
+        Before anything is written, on_missing gets each chat that has something which the export lacks; by default, losses are logged.
+        Without allow_emptying, the import then stops (EINVAL) if a chat would lose most of its messages, or if the export ends before
+        the node's newest message."""
         transfer = self.__transfer(on_progress, on_left_out)
-        changes: ImportChanges = await uninterrupted(self._aside(transfer.continue_chats, dry_run, folder_list(folder)))
+        members = {**folder_list(folder), "allow_emptying": int(allow_emptying)}
+        changes: ImportChanges = await uninterrupted(self._aside(transfer.continue_chats, dry_run, on_missing, members))
         return changes
 
     async def import_v2(self, folders: Folders, *, merge: bool = False, skip_seq: int = 0, dry_run: bool = False,

@@ -9,21 +9,28 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Iterable, Mapping, Optional, Union
 
 from . import _abi
-from ._abi import ImportChanges, ImportCounts
+from ._abi import ImportChanges, ImportCounts, ImportMissing
 from ._library import LIB, Path, call, struct, terminated
 from ._native import LOGGER, Native, Value, configuration
 
 Folders = Union[Path, Iterable[Path]]
 OnProgress = Callable[[ImportCounts], object]
 OnLeftOut = Callable[[str, str], object]
+OnMissing = Callable[[ImportMissing], object]
 Load = Callable[[Any], object]  # adds a service's file and variables to a C configuration
 LEFT_OUT = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_char_p, ctypes.c_char_p)
 PROGRESS = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
+MISSING = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
 LOGGED_CHARS = 300  # of a record that is left out
 
 
 def _log_left_out(why: str, record: str) -> None:
     LOGGER.warning("%s: %s", why, record[:LOGGED_CHARS])
+
+
+def _log_loss(chat: ImportMissing) -> None:
+    if chat.deleted or chat.members_removed:
+        LOGGER.warning("chat %r loses %d of %d messages and %d members", chat.channel_id, chat.deleted, chat.messages, chat.members_removed)
 
 
 def _tell(callback: Callable[..., object], *arguments: object) -> None:
@@ -92,7 +99,10 @@ class Transfer:
     def _run(self, perform: Callable[[Any, Any], object], kind: Any, members: Mapping[str, Any]) -> ImportCounts:
         return _abi.read_import_counts(self._fill(self._counts, perform, kind, members))
 
-    def continue_chats(self, dry_run: bool, members: Mapping[str, Any]) -> ImportChanges:
+    def continue_chats(self, dry_run: bool, on_missing: Optional[OnMissing], members: Mapping[str, Any]) -> ImportChanges:
+        if inspect.iscoroutinefunction(on_missing):
+            raise TypeError("on_missing runs on the thread of the transfer: give a plain function, not `async def`")
+        self._callbacks["missing"] = MISSING(lambda _, chat: _tell(on_missing or _log_loss, _abi.read_import_missing(chat)))
         node, changes = NativeImport(self, self._values, self._load), struct(_abi.ImportChangesC)
         try:
             return _abi.read_import_changes(self._fill(

@@ -428,12 +428,14 @@ static int import_by_plan(struct importing *i, wkim_error *err)
 {
     const struct wk_bundle_reader planner = { import_take_for_plan, import_ignore_line, i };
     struct import_plan plan;
-    int rc = import_plan_init(i->plan = &plan, i);
+    int rc = import_plan_init(i->plan = &plan, i, err);
 
     if (rc == WKIM_OK)
         rc = wk_bundle_read(i->bundle, &planner, err);
     if (rc == WKIM_OK)
-        rc = import_plan_judge(&plan, err);
+        rc = import_plan_judge(&plan);
+    if (rc == WKIM_OK)
+        rc = import_losses_judge(&plan, err);
     if (rc == WKIM_OK)
         rc = import_mark(i, err);
     if (rc == WKIM_OK)
@@ -651,6 +653,8 @@ static int import_all(struct importing *i, wkim_error *err)
         return wk_fail(err, WKIM_EINVAL, "no folder is named");
     if (i->bundles && (i->opt->follow || i->opt->lossy))
         return wk_fail(err, WKIM_EINVAL, "follow and lossy are for data of version 2, not bundles");
+    if (!i->continues && i->opt->allow_emptying)
+        return wk_fail(err, WKIM_EINVAL, "allow_emptying is for an import that continues chats");
     if (i->continues && (i->opt->n_dirs > 1 || i->opt->fresh))
         return wk_fail(err, WKIM_EINVAL, "chats are continued from one bundle, and without fresh: "
                                          "import any other bundles first");

@@ -123,7 +123,12 @@ int import_files_prepare(struct importing *i, wkim_error *err); /* before the no
 int import_files_begin(struct importing *i, wkim_error *err); /* for a bundle that has files */
 void import_files_end(struct importing *i);
 int import_file(struct importing *i, const struct wk_item *item);
-bool import_names_file(const struct wk_item *item, wkim_slice text); /* one of item's message */
+/* The same for the file of a message that had the number former_seq, unless that is 0.  In a
+ * folder, the new id shares the stored bytes of the former one. */
+int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t former_seq);
+/* If `text` names a file of item's message: the end of its id, which does not depend on the
+ * message's number.  Otherwise empty. */
+wkim_slice import_file_named(const struct wk_item *item, wkim_slice text);
 /* `text`, with the file ids of item's message changed for the number seq.  It may borrow from *out,
  * which must be empty. */
 wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,

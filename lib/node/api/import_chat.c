@@ -109,7 +109,7 @@ int import_chat_scan(const struct import_plan *p, const struct import_chat *c, u
 {
     struct wk_key k;
 
-    if (!p->i->node || !c->has_messages)
+    if (!p->i->node || !c->last)
         return WKIM_OK;
     const int rc = wk_row_scan(p->i->node->store, c->slot, table,
                                im_key_with_name(&k, &c->key, WK_LIT("")), WK_LIT(""), each, arg);
@@ -178,9 +178,12 @@ static int chat_judge_member(void *arg, wkim_slice uid, const struct wk_row_memb
         return 0;
     if (row->join_seq)
         return chat_refuse(j, "a member who was added here is not in the export", uid);
-    j->c->left++;
-    wk_buf_str(&j->c->leavers, uid);
-    return j->c->leavers.oom ? WKIM_ENOMEM : 0;
+    if (import_covers_members(j->p, j->c))
+        j->c->left++;
+    else
+        j->c->stayed++;
+    wk_buf_str(&j->c->absent, uid);
+    return j->c->absent.oom ? WKIM_ENOMEM : 0;
 }
 
 static int chat_judge_roles(const struct judging *j)
@@ -203,7 +206,7 @@ int import_chat_judge(struct import_plan *p, struct import_chat *c)
     struct judging j = { .p = p, .c = c };
     int rc = import_chat_row(p, c, &j.row);
 
-    if (rc == WKIM_OK && j.row.disband && (c->has_messages || j.row.n_subscribers))
+    if (rc == WKIM_OK && j.row.disband && (c->stored || j.row.n_subscribers))
         rc = chat_refuse(&j, "it was deleted here, but not purged", WK_LIT(""));
     if (rc == WKIM_OK && j.row.holed_to)
         rc = import_chat_scan(p, c, IM_TABLE_HOLE, chat_judge_hole, &j);
@@ -229,7 +232,7 @@ int import_chat_admit(struct import_plan *p, struct import_chat *c, wkim_slice u
         return rc;
     c->joined++;
     rc = import_chat_row(p, c, &row);
-    if (rc != WKIM_OK || !c->has_messages || row.updated_ms == row.created_ms)
+    if (rc != WKIM_OK || !c->stored || row.updated_ms == row.created_ms)
         return rc;
     return import_chat_refuse(c,
                               "its members or settings were changed here, and the export has a "

@@ -59,7 +59,7 @@ static int continue_sweep_reaction(void *arg, wkim_slice key, wkim_slice value)
     struct im_update u;
     const int rc = im_update_of_row(&u, IM_TABLE_REACTION, key, value);
 
-    if (rc != WKIM_OK || u.seq <= s->c->kept_to ||
+    if (rc != WKIM_OK || import_chat_keeps(s->c, u.seq) ||
         import_is_wanted(s->p, import_fact(s->c, IMPORT_REACTION, u.seq, u.uid, u.emoji)))
         return rc;
     u.flags = 0;
@@ -115,7 +115,7 @@ static int continue_keep_pins(struct import_plan *p, const struct import_chat *c
 
         if (continue_is_dropped(c, pin.seq))
             continue;
-        if (!import_is_wanted(p, fact) && pin.seq > c->kept_to)
+        if (!import_is_wanted(p, fact) && !import_chat_keeps(c, pin.seq))
             rc = import_leave_out(p->i, &pin, "conflict: the export lacks this pin, which stays");
         if (rc == WKIM_OK)
             rc = import_seen_put(&p->wanted, fact, IMPORT_PIN_STORED);
@@ -168,7 +168,7 @@ static int continue_remove_members(struct import_plan *p, const struct import_ch
                                 .now_ms = created_ms };
     int rc = WKIM_OK;
 
-    for (struct wk_cursor uids = wk_cursor(wk_buf_slice(&c->leavers));
+    for (struct wk_cursor uids = wk_cursor(wk_buf_slice(&c->absent));
          rc == WKIM_OK && wk_cursor_left(&uids);) {
         const uint8_t *first = uids.p;
 
@@ -190,22 +190,16 @@ static int continue_clear_chat(struct import_plan *p, struct import_chat *c)
 
     if (rc == WKIM_OK && (row.disband || row.updated_ms != row.created_ms))
         rc = import_write(p->i, &channel);
-    /* The deletions that have emptied the chat would refuse it once it has messages again. */
-    if (rc == WKIM_OK && !c->has_messages && row.holed_to && row.holed_to >= row.retained_from) {
-        wk_buf_clear(&p->i->row);
-        im_trim_encode(&p->i->row, &(struct im_trim){ .key = c->key, .through = c->last });
-        rc = continue_send(p, c, IM_TRIM);
-    }
     if (rc == WKIM_OK)
         rc = continue_keep_pins(p, c);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && (c->roles.n || import_covers_members(p, c)))
         rc = continue_merge_roles(p, c);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && c->stored)
         rc = import_chat_scan(p, c, IM_TABLE_REACTION, continue_sweep_reaction,
                               &(struct sweeping){ p, c });
     if (rc == WKIM_OK)
         rc = continue_drop_messages(p, c);
-    return rc == WKIM_OK ? continue_remove_members(p, c, row.created_ms) : rc;
+    return rc == WKIM_OK && c->left ? continue_remove_members(p, c, row.created_ms) : rc;
 }
 
 int import_continue_remove(struct import_plan *p)
@@ -257,9 +251,7 @@ static int continue_append(struct import_plan *p, struct import_chat *c, struct 
     message->message_id = (int64_t)id;
     message->client_msg_no = wk_buf_slice(&p->no);
     const int rc = import_write(p->i, message);
-    if (rc != WKIM_OK || !c->drops.n ||
-        !import_is_wanted(
-            p, import_fact(c, IMPORT_WAS_PINNED, message->timestamp_ms, old_id, message->from_uid)))
+    if (rc != WKIM_OK || !c->drops.n || !import_value(p, c, IMPORT_WAS_PINNED, message->seq))
         return rc;
     pin.seq = message->seq;
     pin.updated_ms = message->timestamp_ms;
@@ -278,6 +270,8 @@ static int continue_overwrite(struct import_plan *p, const struct import_chat *c
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     r.from_uid = message->from_uid;
     r.payload = message->payload;
+    r.topic = message->topic;
+    r.setting |= message->setting;
     r.version = message->version;
     r.updated_ms = message->updated_ms;
     wk_buf_clear(&i->row);
@@ -292,8 +286,7 @@ static int continue_message(struct import_plan *p, struct import_chat *c, struct
     const uint64_t seq = import_chat_seq(c, message.seq);
 
     WK_ASSERT(seq && seq <= c->end);
-    if (seq <= c->last &&
-        !import_is_wanted(p, import_fact(c, IMPORT_EDITED, seq, WK_LIT(""), WK_LIT("")))) {
+    if (seq <= c->last && !import_value(p, c, IMPORT_EDITED, seq)) {
         p->i->counts.present++;
         return WKIM_OK;
     }
@@ -349,7 +342,9 @@ static int continue_conversation(struct import_plan *p, const struct import_chat
     item.hidden = row.deleted;
     item.shown = !row.deleted;
     item.deleted_seq = row.deleted_seq;
-    item.activated |= row.activated;
+    item.activated = row.activated || (item.activated && !c->n_kept);
+    if (c->n_kept && row.updated_ms > item.updated_ms)
+        item.updated_ms = row.updated_ms;
     item.state_ms = row.state_ms;
     item.mute_until = row.mute_until;
     item.pinned = row.pinned;
@@ -377,6 +372,8 @@ static int continue_mark(struct import_plan *p, struct import_chat *c, struct wk
             return WKIM_ENOMEM;
     }
     item.seq = seq;
+    if (item.kind == WK_ITEM_FILE)
+        return import_moved_file(p->i, &item, import_value(p, c, IMPORT_FILE_FROM, seq));
     return item.kind == WK_ITEM_PIN ? continue_pin(p, c, &item) : import_write(p->i, &item);
 }
 
@@ -412,6 +409,22 @@ int import_continue_item(struct import_plan *p, const struct wk_item *item)
     return WKIM_OK;
 }
 
+/* The bundle has no conversation for members that it lacks, and nothing imported is unread. */
+static int continue_absent_members(struct import_plan *p, const struct import_chat *c)
+{
+    struct wk_item item = import_chat_item(c, WK_ITEM_CONVERSATION);
+    int rc = WKIM_OK;
+
+    item.read_seq = c->read;
+    item.created_ms = item.updated_ms = c->last_ms;
+    for (struct wk_cursor uids = wk_cursor(wk_buf_slice(&c->absent));
+         rc == WKIM_OK && wk_cursor_left(&uids);) {
+        item.uid = wk_cursor_str(&uids);
+        rc = continue_conversation(p, c, item);
+    }
+    return rc;
+}
+
 /* Roles come last, because only members can have one. */
 int import_continue_finish(struct import_plan *p)
 {
@@ -426,6 +439,8 @@ int import_continue_finish(struct import_plan *p)
         rc = import_range(p->i, &group, c->end, 0);
         if (rc == WKIM_OK && group.value.n)
             rc = import_write(p->i, &group);
+        if (rc == WKIM_OK && c->stayed && c->read)
+            rc = continue_absent_members(p, c);
     }
     return rc;
 }

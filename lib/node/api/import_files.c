@@ -42,14 +42,16 @@ static void files_place(char out[PLACE_BYTES + 1], const struct wk_item *item, u
                    (seq - 1) % (UINT64_C(1) << 4 * IM_FILE_SEQ_DIGITS));
 }
 
-bool import_names_file(const struct wk_item *item, wkim_slice text)
+wkim_slice import_file_named(const struct wk_item *item, wkim_slice text)
 {
+    const size_t rest = IM_FILE_PART - IM_FILE_SEQ_DIGITS;
     char place[PLACE_BYTES + 1];
 
-    if (text.n < IM_FILE_ID_BYTES)
-        return false;
+    if (text.n < IM_FILE_ID_BYTES || !memchr(text.p, '/', text.n))
+        return WK_LIT("");
     files_place(place, item, item->seq);
-    return memmem(text.p, text.n, place, PLACE_BYTES) != NULL;
+    const uint8_t *at = memmem(text.p, text.n - rest, place, PLACE_BYTES);
+    return at ? wk_slice(at + PLACE_BYTES, rest) : WK_LIT("");
 }
 
 wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,
@@ -133,6 +135,25 @@ static int files_folder_put(struct importing *i, const struct wk_file_grant *g, 
     wk_layout_discard(writer->root, &draft);
     wk_file_dir_release(dir, bytes);
     return error && error != EEXIST ? files_fail(i, error) : WKIM_OK;
+}
+
+/* The former id stays valid, because a backup from before the import names it.  False: the file is
+ * not there, or the file system has no hard links. */
+static bool files_folder_link(struct importing *i, const struct wk_file_grant *g,
+                              const struct wk_item *item, uint64_t former_seq)
+{
+    struct wk_file_writer *writer = wk_file_dir_writer(i->target->file_dir);
+    char former[IM_FILE_ID_BYTES + 1], place[PLACE_BYTES + 1];
+    struct wk_file_draft draft;
+
+    files_place(place, item, former_seq);
+    memcpy(former, g->id, sizeof(former));
+    memcpy(former + IM_FILE_CHANNEL_AT, place, PLACE_BYTES);
+    int error = wk_layout_draft_of(writer, former, &draft);
+    if (!error)
+        error = wk_layout_commit(writer, &draft, g);
+    wk_layout_discard(writer->root, &draft);
+    return !error;
 }
 
 /* ---- the bucket ------------------------------------------------------------------------------ */
@@ -236,7 +257,7 @@ static const char *files_judge(const struct importing *i, const struct wk_item *
     return NULL;
 }
 
-int import_file(struct importing *i, const struct wk_item *item)
+int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t former_seq)
 {
     struct wk_file_grant g = { .type = item->content_type, .signed_s = wk_wall_ms() / 1000 };
     const char *why = files_judge(i, item);
@@ -255,10 +276,16 @@ int import_file(struct importing *i, const struct wk_item *item)
     if (fd < 0)
         return wk_fail(&i->file_error, fd, "the bundle's file %.64s cannot be read: %s",
                        (const char *)item->sha256.p, strerror(errno));
-    if (i->lanes.cluster)
+    const bool may_link = i->lanes.cluster && former_seq && !i->bucket;
+    if (i->lanes.cluster && !(may_link && files_folder_link(i, &g, item, former_seq)))
         rc = i->bucket ? files_bucket_call(i, &g, fd, item->bytes)
                        : files_folder_put(i, &g, fd, item->bytes);
     close(fd);
     i->changes.files += rc == WKIM_OK;
     return rc;
+}
+
+int import_file(struct importing *i, const struct wk_item *item)
+{
+    return import_moved_file(i, item, 0);
 }

@@ -1,11 +1,13 @@
-/* A newer export is a whole snapshot, numbered from 1.  Its numbers differ from the node's as soon
+/* A newer export is a snapshot, numbered from 1.  Its numbers differ from the node's as soon
  * as a message was deleted in between, and the node's numbers can never be given out again.  So
  * each chat of the bundle is merged with the stored one, both in the order of time:
  *
  *   - a message that both have keeps its number, and is overwritten if its content differs;
- *   - a stored message that the export passes over is dropped;
- *   - at the first message that the node lacks, all later stored ones are dropped too, and the rest
- *     of the export is appended.  Usually there are no later ones.
+ *   - a stored message that the export passes over is dropped if that proves its deletion
+ *     (import_cover.c), and is otherwise kept;
+ *   - from the first message that the node lacks, the rest of the export is appended.  Later stored
+ *     ones move, which drops them from their places.  Usually there are none.  A kept one cannot
+ *     move, because an interruption would lose it, so its chat is refused.
  *
  * The result therefore has the export's order, whatever the node had.  The plan depends only on the
  * bundle and the store, and every state between two writes is one from which a new plan leads to
@@ -19,6 +21,7 @@
 #include "proto/topic.h"
 
 #define BATCH_BYTES (256U << 10)
+#define TIE_IS_TAKEN UINT64_MAX
 #define ID_OFFSETS (UINT64_C(1) << 22) /* the ids of one millisecond */
 
 /* ---- chats ----------------------------------------------------------------------------------- */
@@ -52,6 +55,13 @@ static int plan_want(struct import_plan *p, uint64_t fact)
     return import_seen_put(&p->wanted, fact, 1);
 }
 
+static int plan_remember(struct import_plan *p, enum import_fact kind, uint64_t number,
+                         uint64_t value)
+{
+    return import_seen_put(&p->wanted, import_fact(p->open, kind, number, WK_LIT(""), WK_LIT("")),
+                           value);
+}
+
 /* ---- numbers --------------------------------------------------------------------------------- */
 
 uint64_t import_chat_seq(const struct import_chat *c, uint64_t bundle_seq)
@@ -73,6 +83,23 @@ uint64_t import_chat_seq(const struct import_chat *c, uint64_t bundle_seq)
     return runs[low].to + (bundle_seq - runs[low].from);
 }
 
+bool import_chat_keeps(const struct import_chat *c, uint64_t seq)
+{
+    const struct import_kept *kept = (const void *)c->kept.p;
+
+    for (size_t low = 0, high = c->kept.n / sizeof(*kept); low < high;) {
+        const size_t middle = (low + high) / 2;
+
+        if (seq < kept[middle].first)
+            high = middle;
+        else if (seq > kept[middle].last)
+            low = middle + 1;
+        else
+            return true;
+    }
+    return false;
+}
+
 /* The next message of the bundle gets this number. */
 static int plan_number(struct import_chat *c, uint64_t seq)
 {
@@ -88,13 +115,17 @@ static int plan_number(struct import_chat *c, uint64_t seq)
 static int plan_renumber_as(struct import_plan *p, const struct import_chat *c, uint64_t seq,
                             struct wk_item *message)
 {
-    const uint64_t root = wk_topic_root(message->topic);
+    uint64_t root = wk_topic_root(message->topic);
 
     wk_buf_clear(&p->topic);
     wk_buf_clear(&p->payload);
-    if (root && root < message->seq) {
-        wk_buf_printf(&p->topic, WK_TOPIC_REPLY "%" PRIu64, import_chat_seq(c, root));
+    root = root < message->seq ? import_chat_seq(c, root) : 0;
+    if (!message->topic.n && c->n_kept)
+        root = import_value(p, c, IMPORT_ROOT, message->seq);
+    if (root) {
+        wk_buf_printf(&p->topic, WK_TOPIC_REPLY "%" PRIu64, root);
         message->topic = wk_buf_slice(&p->topic);
+        message->setting |= WKIM_SETTING_TOPIC;
     }
     if (seq != message->seq)
         message->payload = import_move_files(&p->payload, message, message->payload, seq);
@@ -104,7 +135,15 @@ static int plan_renumber_as(struct import_plan *p, const struct import_chat *c, 
 
 int import_renumber(struct import_plan *p, const struct import_chat *c, struct wk_item *message)
 {
-    return plan_renumber_as(p, c, import_chat_seq(c, message->seq), message);
+    const uint64_t seq = import_chat_seq(c, message->seq);
+    const uint64_t at = p->carried.n ? import_value(p, c, IMPORT_PAYLOAD, seq) : 0;
+
+    if (at) {
+        struct wk_cursor rest = wk_cursor(wk_slice(p->carried.p + at - 1, p->carried.n - at + 1));
+
+        message->payload = wk_cursor_str(&rest);
+    }
+    return plan_renumber_as(p, c, seq, message);
 }
 
 /* ---- which messages are imported, and which are the same ------------------------------------- */
@@ -136,13 +175,27 @@ static bool plan_was_changed(uint64_t version, wkim_slice original_digest)
     return version > 1 || original_digest.n;
 }
 
+/* The message's id in the old system, or nothing.  The converter of 0.8.0 left MongoDB's
+ * ObjectId(...) around it. */
+static wkim_slice plan_id(wkim_slice client_msg_no)
+{
+    const wkim_slice id = import_old_id(client_msg_no), wrap = WK_LIT("-ObjectId(");
+
+    if (id.n > wrap.n && memcmp(id.p, wrap.p, wrap.n) == 0 && id.p[id.n - 1] == ')')
+        return wk_slice(id.p + wrap.n, id.n - wrap.n - 1);
+    return id.n ? wk_slice(id.p + 1, id.n - 1) : id;
+}
+
+/* One stage may have ids and another none, as when 0.7.0 has ignored the column _id. */
 static bool plan_is_same(const struct wk_record *r, const struct wk_item *message)
 {
-    const wkim_slice old_id = import_old_id(r->client_msg_no);
+    const wkim_slice ours = plan_id(r->client_msg_no), theirs = plan_id(message->client_msg_no);
 
-    return r->timestamp_ms == message->timestamp_ms &&
-           wk_slice_eq(old_id, import_old_id(message->client_msg_no)) &&
-           (old_id.n || wk_slice_eq(r->from_uid, message->from_uid));
+    if (r->timestamp_ms != message->timestamp_ms)
+        return false;
+    if (ours.n && theirs.n)
+        return wk_slice_eq(ours, theirs);
+    return wk_slice_eq(r->from_uid, message->from_uid);
 }
 
 static wkim_slice plan_from_mentions(wkim_slice payload)
@@ -153,16 +206,12 @@ static wkim_slice plan_from_mentions(wkim_slice payload)
     return at ? wk_slice(at, payload.n - (size_t)(at - payload.p)) : WK_LIT("");
 }
 
-/* Overwriting a message removes none of its entries from the indexes of replies and mentions.  A
- * reply stays in its thread if the root is too old for the export. */
-static bool plan_can_overwrite(const struct import_chat *c, const struct wk_record *r,
-                               const struct wk_item *message)
+/* Overwriting a message adds entries to the indexes of replies and mentions, but removes none. */
+static bool plan_can_overwrite(const struct wk_record *r, const struct wk_item *message)
 {
-    const uint64_t root = wk_topic_root(r->topic);
-    const bool lacks_root = root && root <= c->kept_to && !message->topic.n;
     const wkim_slice mentions = plan_from_mentions(r->payload);
 
-    return (lacks_root || wk_slice_eq(r->topic, message->topic)) &&
+    return (!r->topic.n || wk_slice_eq(r->topic, message->topic)) &&
            (!mentions.n || wk_slice_eq(mentions, plan_from_mentions(message->payload)));
 }
 
@@ -198,7 +247,6 @@ static int plan_peek(struct import_plan *p, struct wk_record *r)
         return 0;
     if (wk_record_decode(r, wk_cursor_str(&ahead)) != WKIM_OK)
         return WKIM_ECORRUPT;
-    c->has_messages = true;
     if (!plan_is_imported(r->client_msg_no, r->message_id))
         return import_chat_refuse(c, "somebody has written in it here", r->from_uid);
     if (plan_was_changed(r->version, r->original_digest))
@@ -206,103 +254,277 @@ static int plan_peek(struct import_plan *p, struct wk_record *r)
     return 1;
 }
 
-static void plan_note_loss(struct import_chat *c, const struct wk_record *r)
+/* Passes the message that plan_peek has shown, and returns its size. */
+static size_t plan_take(struct import_plan *p)
+{
+    p->open->stored++;
+    return wk_cursor_str(&p->unmatched).n;
+}
+
+static wkim_slice plan_file_of(const struct import_chat *c, const struct wk_record *r)
 {
     struct wk_item message = import_chat_item(c, WK_ITEM_MESSAGE);
 
     message.seq = r->message_seq;
-    c->loses_file = c->loses_file || import_names_file(&message, r->payload);
+    return import_file_named(&message, r->payload);
 }
 
-/* The export does not have r, the message that plan_peek has shown, in this place. */
-static int plan_pass_over(struct import_plan *p, const struct wk_record *r)
+static int plan_drop(struct import_plan *p, const struct wk_record *r)
 {
     struct import_chat *c = p->open;
-    const struct import_drop drop = { r->message_seq, wk_cursor_str(&p->unmatched).n };
+    const struct import_drop drop = { r->message_seq, plan_take(p) };
 
-    if (r->timestamp_ms < p->since_ms) {
-        c->kept_to = r->message_seq;
-        return WKIM_OK;
-    }
-    plan_note_loss(c, r);
-    if (!c->drops.n)
-        c->first_dropped_ms = r->timestamp_ms;
-    c->last_dropped_ms = r->timestamp_ms;
+    c->pins -= im_pins_has(&p->open_pins, r->message_seq);
     wk_buf_bytes(&c->drops, &drop, sizeof(drop));
-    if (c->drops.oom)
-        return WKIM_ENOMEM;
-    if (!im_pins_has(&p->open_pins, r->message_seq))
-        return WKIM_OK;
-    c->pins--;
-    return plan_want(p, import_fact(c, IMPORT_WAS_PINNED, r->timestamp_ms,
-                                    import_old_id(r->client_msg_no), r->from_uid));
+    return c->drops.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static int plan_pass_over_rest(struct import_plan *p)
+/* ---- stored messages that the export lacks --------------------------------------------------- */
+
+static int plan_refuse_move(struct import_chat *c)
+{
+    return import_chat_refuse(c,
+                              "its messages have to be renumbered, and the export lacks later ones "
+                              "or their files: take a complete export, and convert with --since 0",
+                              WK_LIT(""));
+}
+
+static int plan_keep_absent(struct import_plan *p, const struct wk_record *r)
+{
+    struct import_chat *c = p->open;
+    const struct import_kept kept = { r->message_seq, r->message_seq };
+    struct import_kept *last = c->kept.n ? (void *)(c->kept.p + c->kept.n - sizeof(kept)) : NULL;
+    const wkim_slice id = plan_id(r->client_msg_no);
+
+    if (c->end > c->last)
+        return plan_refuse_move(c);
+    (void)plan_take(p);
+    c->n_kept++;
+    if (last && last->last + 1 == kept.first)
+        last->last = kept.last;
+    else
+        wk_buf_bytes(&c->kept, &kept, sizeof(kept));
+    if (c->kept.oom)
+        return WKIM_ENOMEM;
+    if (!id.n)
+        return WKIM_OK;
+    return import_seen_put(&p->passed, import_fact(c, IMPORT_KEPT_ID, 0, id, WK_LIT("")),
+                           r->message_seq);
+}
+
+static uint64_t plan_tie(const struct import_chat *c, uint64_t ms, wkim_slice id, wkim_slice sender)
+{
+    return import_fact(c, IMPORT_TIE, ms, id, id.n ? WK_LIT("") : sender);
+}
+
+/* The export does not have r, the message that plan_peek has shown, in this place.  `next` is the
+ * export's next message in the chat, or NULL. */
+static int plan_pass_over(struct import_plan *p, const struct wk_record *r,
+                          const struct wk_item *next)
+{
+    struct import_chat *c = p->open;
+    const uint64_t ms = r->timestamp_ms;
+    const struct import_gap gap = { .has_before = c->read > 0,
+                                    .before_ms = c->last_ms,
+                                    .has_after = next != NULL,
+                                    .after_ms = next ? next->timestamp_ms : 0 };
+    const bool has_file = plan_file_of(c, r).n > 0;
+    const bool is_hidden_file = has_file && p->previous_hides_file && ms == c->last_ms;
+    const bool is_covered =
+        import_covers(p, ms, import_chat_keeps(c, wk_topic_root(r->topic)), gap);
+
+    if (ms >= p->coverage.since_ms)
+        c->last_absent_ms = ms;
+    if (next && next->timestamp_ms == ms &&
+        import_seen_put(&p->passed, plan_tie(c, ms, plan_id(r->client_msg_no), r->from_uid),
+                        r->message_seq) != WKIM_OK)
+        return WKIM_ENOMEM;
+    c->lost_files += has_file && is_covered;
+    if (!is_covered || is_hidden_file)
+        return plan_keep_absent(p, r);
+    c->lost++;
+    return plan_drop(p, r);
+}
+
+/* ---- messages of the export ------------------------------------------------------------------ */
+
+/* A reply stays in its thread, or joins it, if the root is on the node and not in the export.  r is
+ * its stored form, or NULL. */
+static int plan_find_root(struct import_plan *p, const struct wk_item *message,
+                          const struct wk_record *r)
+{
+    const struct import_chat *c = p->open;
+    uint64_t root = r ? wk_topic_root(r->topic) : 0;
+
+    if (message->topic.n || !c->n_kept)
+        return WKIM_OK;
+    if (!root && message->root_id.n)
+        root = import_seen_last(&p->passed,
+                                import_fact(c, IMPORT_KEPT_ID, 0, message->root_id, WK_LIT("")));
+    return import_chat_keeps(c, root) ? plan_remember(p, IMPORT_ROOT, message->seq, root) : WKIM_OK;
+}
+
+/* Whether the stored payload says more about a file than the export's.  An edit or a newly
+ * attached file counts for more.  Slack bundles of 0.8.0 do not mark hidden files. */
+static bool plan_knows_more(const struct import_plan *p, const struct wk_record *r,
+                            const struct wk_item *message)
+{
+    const wkim_slice ours = plan_file_of(p->open, r);
+    const wkim_slice theirs = import_file_named(message, message->payload);
+
+    if (p->coverage.days == WK_BUNDLE_UNSTATED_DAYS && ours.n && wk_slice_eq(ours, theirs))
+        return true;
+    if (!message->file_hidden || (theirs.n && !ours.n))
+        return false;
+    return r->version == message->version && (!r->version || r->updated_ms == message->updated_ms);
+}
+
+/* Keeps r's payload for `message`, with the file id that it would have in the bundle. */
+static int plan_carry(struct import_plan *p, const struct wk_record *r,
+                      const struct wk_item *message)
+{
+    struct import_chat *c = p->open;
+    struct wk_item stored = import_chat_item(c, WK_ITEM_MESSAGE);
+    const size_t at = p->carried.n;
+
+    if (!wk_slice_eq(plan_file_of(c, r), import_file_named(message, message->payload)))
+        return plan_refuse_move(c);
+    stored.seq = r->message_seq;
+    wk_buf_clear(&p->payload);
+    wk_buf_str(&p->carried, import_move_files(&p->payload, &stored, r->payload, message->seq));
+    if (p->carried.oom || p->payload.oom)
+        return WKIM_ENOMEM;
+    return plan_remember(p, IMPORT_PAYLOAD, c->end, at + 1);
+}
+
+/* Appends the message.  r is its stored form, which has been dropped, or NULL. */
+static int plan_append(struct import_plan *p, const struct wk_item *message,
+                       const struct wk_record *r)
+{
+    struct import_chat *c = p->open;
+    int rc = plan_number(c, ++c->end);
+
+    if (rc == WKIM_OK)
+        rc = plan_find_root(p, message, r);
+    if (rc != WKIM_OK || !r)
+        return rc;
+    if (im_pins_has(&p->open_pins, r->message_seq))
+        rc = plan_remember(p, IMPORT_WAS_PINNED, c->end, 1);
+    if (rc == WKIM_OK && plan_file_of(c, r).n)
+        rc = plan_remember(p, IMPORT_FILE_FROM, c->end, r->message_seq);
+    return rc == WKIM_OK && plan_knows_more(p, r, message) ? plan_carry(p, r, message) : rc;
+}
+
+static bool plan_loses_file(const struct import_chat *c, const struct wk_record *r,
+                            const struct wk_item *message)
+{
+    return plan_file_of(c, r).n && !import_file_named(message, message->payload).n;
+}
+
+/* r, which plan_peek has shown, is the stored form of the message. */
+static int plan_match(struct import_plan *p, const struct wk_record *r,
+                      const struct wk_item *message)
+{
+    struct import_chat *c = p->open;
+    struct wk_item here = *message;
+    int rc = plan_find_root(p, message, r);
+
+    c->lost_files += plan_loses_file(c, r, message);
+    if (rc == WKIM_OK)
+        rc = plan_renumber_as(p, c, r->message_seq, &here);
+    if (rc != WKIM_OK)
+        return rc;
+    const bool knows_more = plan_knows_more(p, r, message);
+    const bool has_other_topic = !wk_slice_eq(r->topic, here.topic);
+    if (c->end > c->last || !plan_can_overwrite(r, &here) || (knows_more && has_other_topic)) {
+        rc = plan_drop(p, r);
+        return rc == WKIM_OK ? plan_append(p, message, r) : rc;
+    }
+    const bool differs = has_other_topic || !wk_slice_eq(r->payload, here.payload) ||
+                         !wk_slice_eq(r->from_uid, here.from_uid) || r->version != here.version ||
+                         (r->version && r->updated_ms != here.updated_ms);
+    if (differs && !knows_more) {
+        c->edited++;
+        rc = plan_remember(p, IMPORT_EDITED, r->message_seq, 1);
+    }
+    (void)plan_take(p);
+    return rc == WKIM_OK ? plan_number(c, r->message_seq) : rc;
+}
+
+/* No stored message is left for it.  But the order within one millisecond may have changed, so that
+ * it was passed over and has only seemed to be lost. */
+static int plan_add(struct import_plan *p, const struct wk_item *message)
+{
+    struct import_chat *c = p->open;
+    const uint64_t ms = message->timestamp_ms;
+    const uint64_t ties[] = { plan_tie(c, ms, plan_id(message->client_msg_no), message->from_uid),
+                              plan_tie(c, ms, WK_LIT(""), message->from_uid) };
+    const uint64_t tie = import_seen_last(&p->passed, ties[0]) ? ties[0] : ties[1];
+    const uint64_t seq = import_seen_last(&p->passed, tie);
+    struct wk_record r;
+
+    if (!seq || seq == TIE_IS_TAKEN)
+        return plan_append(p, message, NULL);
+    if (import_chat_keeps(c, seq))
+        return plan_refuse_move(c);
+    int rc = import_seen_put(&p->passed, tie, TIE_IS_TAKEN);
+    if (rc == WKIM_OK)
+        rc = import_chat_message(p, c, seq, &r);
+    if (rc != WKIM_OK) /* retention may have removed it meanwhile */
+        return rc == WKIM_ENOTFOUND ? plan_append(p, message, NULL) : rc;
+    WK_ASSERT(c->lost);
+    c->lost--;
+    c->lost_files -= plan_file_of(c, &r).n && !plan_loses_file(c, &r, message);
+    return plan_append(p, message, &r);
+}
+
+static int plan_merge(struct import_plan *p, const struct wk_item *message)
 {
     struct wk_record r;
     int rc;
 
-    while ((rc = plan_peek(p, &r)) == 1 && (rc = plan_pass_over(p, &r)) == WKIM_OK)
-        continue;
-    return rc;
-}
-
-/* 1: the message keeps the place of r; 0: it cannot; an error. */
-static int plan_keep(struct import_plan *p, const struct wk_record *r, struct wk_item message)
-{
-    struct import_chat *c = p->open;
-    int rc = plan_renumber_as(p, c, r->message_seq, &message);
-
-    if (rc != WKIM_OK || !plan_can_overwrite(c, r, &message))
-        return rc;
-    if (!wk_slice_eq(r->payload, message.payload) || !wk_slice_eq(r->from_uid, message.from_uid) ||
-        r->version != message.version || (r->version && r->updated_ms != message.updated_ms)) {
-        c->edited++;
-        plan_note_loss(c, r);
-        rc = plan_want(p, import_fact(c, IMPORT_EDITED, r->message_seq, WK_LIT(""), WK_LIT("")));
+    while ((rc = plan_peek(p, &r)) == 1 && r.timestamp_ms <= message->timestamp_ms) {
+        if (plan_is_same(&r, message))
+            return plan_match(p, &r, message);
+        if ((rc = plan_pass_over(p, &r, message)) != WKIM_OK)
+            return rc;
     }
-    if (rc == WKIM_OK)
-        rc = plan_number(c, r->message_seq);
-    (void)wk_cursor_str(&p->unmatched);
-    return rc == WKIM_OK ? 1 : rc;
+    if (rc < 0)
+        return rc;
+    return p->open->refusal ? WKIM_OK : plan_add(p, message);
 }
 
 static int plan_message(struct import_plan *p, const struct wk_item *message)
 {
     struct import_chat *c = p->open;
-    struct wk_record r;
-    int rc;
 
     if (import_judge(message) || message->seq != c->read + 1 || message->expire_s ||
         !plan_is_imported(message->client_msg_no, message->message_id) || message->revoker.n ||
         plan_was_changed(message->version, message->original_digest))
         return import_chat_refuse(c, "the bundle's messages are not as wkim-convert writes them",
                                   WK_LIT(""));
-    while ((rc = plan_peek(p, &r)) == 1 && r.timestamp_ms <= message->timestamp_ms) {
-        rc = plan_is_same(&r, message) ? plan_keep(p, &r, *message) : 0;
-        if (rc != 0)
-            return rc < 0 ? rc : WKIM_OK;
-        if ((rc = plan_pass_over(p, &r)) != WKIM_OK)
-            return rc;
-    }
-    if (rc == 1 && r.timestamp_ms < p->since_ms)
-        return import_chat_refuse(c,
-                                  "the export has a message from before its --since that is "
-                                  "missing here, and later ones are in its way",
-                                  WK_LIT(""));
-    if (rc >= 0)
-        rc = plan_pass_over_rest(p);
-    return rc == WKIM_OK ? plan_number(c, ++c->end) : rc;
+    const int rc = plan_merge(p, message);
+    p->previous_hides_file =
+        message->file_hidden || (p->previous_hides_file && c->last_ms == message->timestamp_ms);
+    c->last_ms = message->timestamp_ms;
+    if (rc != WKIM_OK || p->coverage.members != WK_BUNDLE_UNSTATED_MEMBERS)
+        return rc;
+    c->has_notices |= wk_slice_eq(message->from_uid, WK_LIT(WKIM_SYSTEM_UID));
+    return plan_want(p, import_fact(c, IMPORT_WRITER, 0, message->from_uid, WK_LIT("")));
 }
 
 /* ---- reading the bundle ---------------------------------------------------------------------- */
 
 static int plan_close(struct import_plan *p)
 {
-    const int rc = p->open ? plan_pass_over_rest(p) : WKIM_OK;
+    struct wk_record r;
+    int rc = WKIM_OK;
 
+    while (p->open && rc == WKIM_OK && (rc = plan_peek(p, &r)) == 1)
+        rc = plan_pass_over(p, &r, NULL);
+    import_seen_fini(&p->passed);
     p->open = NULL;
+    p->previous_hides_file = false;
     return rc;
 }
 
@@ -351,6 +573,8 @@ static int plan_note(struct import_plan *p, struct import_chat *c, const struct 
 
         if (item->list != WK_LIST_SUBSCRIBER || import_is_wanted(p, fact))
             return WKIM_OK;
+        if (!import_is_wanted(p, import_fact(c, IMPORT_WRITER, 0, item->uid, none)))
+            c->has_silent_member = true;
         const int rc = import_chat_admit(p, c, item->uid);
         return rc == WKIM_OK ? plan_want(p, fact) : rc;
     }
@@ -370,8 +594,6 @@ static int plan_note(struct import_plan *p, struct import_chat *c, const struct 
 int import_plan_item(struct import_plan *p, const struct wk_item *item)
 {
     if (item->kind == WK_ITEM_MESSAGE) {
-        if (item->timestamp_ms < p->first_ms)
-            p->first_ms = item->timestamp_ms;
         if (item->timestamp_ms > p->last_ms)
             p->last_ms = item->timestamp_ms;
         return p->open && !p->open->refusal ? plan_message(p, item) : WKIM_OK;
@@ -385,61 +607,34 @@ int import_plan_item(struct import_plan *p, const struct wk_item *item)
     return c->refusal || import_judge(item) ? WKIM_OK : plan_note(p, c, item);
 }
 
-/* An export that does not say what it covers is believed only from its first message to its last.
- * Beyond those, it is more likely partial or outdated than the record of a deletion. */
-static int plan_check_range(const struct import_plan *p, const struct import_chat *c,
-                            wkim_error *err)
-{
-    if (p->has_since || c->refusal || !c->drops.n)
-        return WKIM_OK;
-    if (c->first_dropped_ms < p->first_ms)
-        return wk_fail(err, WKIM_EINVAL,
-                       "the node has messages from before the export's first one: convert with "
-                       "--since and the day on which the export begins to keep them, or with "
-                       "--since 0 to delete them");
-    if (c->last_dropped_ms > p->last_ms)
-        return wk_fail(err, WKIM_EINVAL,
-                       "the node has messages from after the export's last one: take the newest "
-                       "export, or convert this one with --since 0 to delete them");
-    return WKIM_OK;
-}
-
-/* Unless the bundle has all files, a missing one is no sign that somebody has deleted it. */
-static int plan_check_files(const struct import_plan *p, const struct import_chat *c,
-                            wkim_error *err)
-{
-    if (c->refusal || !c->loses_file || wk_bundle_has_all_files(p->i->bundle))
-        return WKIM_OK;
-    return wk_fail(err, WKIM_EINVAL,
-                   "the bundle lacks some files, so it may delete attachments of an earlier import "
-                   "by mistake: convert with --files and all of them, or add --lossy to accept it");
-}
-
-int import_plan_init(struct import_plan *p, struct importing *i)
+int import_plan_init(struct import_plan *p, struct importing *i, wkim_error *err)
 {
     uint64_t random = 0;
     const int rc = wk_random_bytes(&random, sizeof(random));
 
     /* The converter's ids are unique within one export only.  The offset keeps them so, and makes
      * one of an earlier export as unlikely to recur as a random number. */
-    *p = (struct import_plan){ .i = i, .first_ms = UINT64_MAX };
+    *p = (struct import_plan){ .i = i };
     p->id_offset = i->fresh ? 0 : random % ID_OFFSETS;
-    p->has_since = wk_bundle_since(i->bundle, &p->since_ms);
     wk_map_init(&p->chats, 0);
-    return rc;
+    return rc == WKIM_OK ? wk_bundle_coverage(i->bundle, &p->coverage, err) : rc;
 }
 
-int import_plan_judge(struct import_plan *p, wkim_error *err)
+int import_plan_judge(struct import_plan *p)
 {
+    struct wk_item group = { .channel_type = WKIM_CHANNEL_GROUP };
     int rc = plan_close(p);
 
-    for (struct import_chat *c = NULL; rc == WKIM_OK && (c = import_chat_next(p, c));) {
-        rc = c->refusal || !p->i->node ? WKIM_OK : import_chat_judge(p, c);
-        if (rc == WKIM_OK)
-            rc = plan_check_range(p, c, err);
-        if (rc == WKIM_OK)
-            rc = plan_check_files(p, c, err);
+    for (size_t n = 0; (group.channel_id = wk_bundle_unlisted(p->i->bundle, n)).n; n++) {
+        struct import_chat *c = import_chat_of(p, &group);
+
+        if (c)
+            c->is_unlisted = true;
     }
+    if (rc == WKIM_OK)
+        rc = p->i->rc;
+    for (struct import_chat *c = NULL; rc == WKIM_OK && (c = import_chat_next(p, c));)
+        rc = c->refusal || !p->i->node ? WKIM_OK : import_chat_judge(p, c);
     return rc;
 }
 
@@ -450,12 +645,15 @@ void import_plan_fini(struct import_plan *p)
         wk_free(c->refusal);
         wk_buf_fini(&c->runs);
         wk_buf_fini(&c->drops);
-        wk_buf_fini(&c->leavers);
+        wk_buf_fini(&c->kept);
+        wk_buf_fini(&c->absent);
         wk_buf_fini(&c->roles);
         wk_free(c);
     }
     wk_map_fini(&p->chats);
     import_seen_fini(&p->wanted);
+    import_seen_fini(&p->passed);
+    wk_buf_fini(&p->carried);
     wk_buf_fini(&p->name);
     wk_buf_fini(&p->topic);
     wk_buf_fini(&p->payload);

@@ -102,18 +102,37 @@ int wk_layout_create(const char *root)
 
 /* ---- drafts ---------------------------------------------------------------------------------- */
 
+static void layout_name_draft(struct wk_file_writer *w, struct wk_file_draft *out)
+{
+    (void)snprintf(out->name, sizeof(out->name), "upload-%u-%016" PRIx64 "-%" PRIu64, w->node,
+                   w->run, w->drafts++);
+}
+
 int wk_layout_draft(struct wk_file_writer *w, struct wk_file_draft *out)
 {
     struct path path;
 
-    (void)snprintf(out->name, sizeof(out->name), "upload-%u-%016" PRIx64 "-%" PRIu64, w->node,
-                   w->run, w->drafts++);
+    layout_name_draft(w, out);
     out->fd = open(layout_path(&path, "%s/meta/%s", w->root, out->name),
                    O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
     if (out->fd >= 0)
         return 0;
     out->name[0] = '\0';
     return layout_unless_unmounted(w->root, errno);
+}
+
+int wk_layout_draft_of(struct wk_file_writer *w, const char *id, struct wk_file_draft *out)
+{
+    struct path file, path;
+
+    WK_ASSERT(im_is_file_id(wk_str(id)));
+    layout_name_draft(w, out);
+    out->fd = -1;
+    if (link(layout_path(&file, "%s/%s", w->root, id),
+             layout_path(&path, "%s/meta/%s", w->root, out->name)) != 0)
+        return errno;
+    out->fd = open(path.text, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    return out->fd < 0 ? errno : 0;
 }
 
 void wk_layout_discard(const char *root, struct wk_file_draft *d)

@@ -41,6 +41,8 @@ int wk_layout_create(const char *root);
 int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1]);
 
 int wk_layout_draft(struct wk_file_writer *w, struct wk_file_draft *out);
+/* A draft that is a hard link to the file `id`, so it is complete and cannot be written. */
+int wk_layout_draft_of(struct wk_file_writer *w, const char *id, struct wk_file_draft *out);
 /* Gives the draft its id, durably.  EEXIST: another file has it.  Discard the draft afterwards. */
 int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
                      const struct wk_file_grant *g);

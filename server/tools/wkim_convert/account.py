@@ -33,6 +33,7 @@ class Account(Report):
         self.messages_added = 0  # where one message of the old system becomes several
         self.remarks = Findings()  # what the user should know, but need not act on
         self.unreadable = Findings()
+        self.has_unreadable_messages = False
         self.notes: list[str] = []
 
     def leave_out(self, reason: str, case: object = None) -> None:
@@ -49,6 +50,7 @@ class Account(Report):
         """The conversion goes on to find all faults, but writes a bundle only with --lossy."""
         self.unreadable.add(error.reason, place if error.value is None else f"{quoted(error.value)} in {place}")
         if is_message:
+            self.has_unreadable_messages = True
             self.leave_out(error.reason)
 
     def stop_if_unreadable(self) -> None:

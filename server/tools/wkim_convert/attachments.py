@@ -20,6 +20,14 @@ from .account import Unreadable
 FOLDER = "files"
 PICTURE, FILE = 2, 8
 CONTENT_TYPE = re.compile(r"[\w.+-]{1,100}/[\w.+-]{1,150}", re.ASCII)
+WEB_PAGE = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype html|html)", re.IGNORECASE)
+# Programs also save web pages as .doc and .xls, so these are not among them.
+NO_WEB_PAGE = re.compile(r"(image|audio|video)/.+|application/(pdf|zip|vnd\.(openxmlformats|oasis).+)")
+OFFICE_ENDINGS = ".docx", ".xlsx", ".pptx"  # Python knows their types only from the system's list
+
+
+class WrongFile(Exception):
+    """The download is not the file that the message had."""
 
 
 class Attachment(NamedTuple):
@@ -55,8 +63,8 @@ class Downloads:
         self.named, self.folder = folder, folder.resolve()
         self.complete = True  # no message so far has a file that exists and is not here
 
-    def read(self, relative: str, name: str, content_type: str = "") -> tuple[bytes, Attachment] | None:
-        """Returns the payload and the file, or None if there is no such file or it is empty."""
+    def read(self, relative: str, name: str, content_type: str = "", stated_size: int = 0) -> tuple[bytes, Attachment] | None:
+        """Returns the payload and the file, or None if there is no such file or it is empty. Raises WrongFile."""
         path = Path(os.path.realpath(self.folder / relative.replace("\0", "")))
         if not path.is_relative_to(self.folder):
             raise Unreadable("a file is outside the folder of --files", relative)
@@ -73,18 +81,24 @@ class Downloads:
             content.update(type=PICTURE, width=picture.width, height=picture.height)
         elif not CONTENT_TYPE.fullmatch(content_type):
             content_type = mimetypes.guess_type("file" + Path(name).suffix)[0] or "application/octet-stream"
+        is_binary = NO_WEB_PAGE.fullmatch(content_type) or name.lower().endswith(OFFICE_ENDINGS)
+        if size != stated_size and is_binary and WEB_PAGE.match(start):
+            raise WrongFile(f"a file in {self.named} is a web page, such as one that asks the downloader to sign in")
+        if stated_size not in (0, size):
+            raise WrongFile(f"a file in {self.named} does not have the size that the export states")
         payload = json.dumps(content, ensure_ascii=False, separators=(",", ":")).encode(errors="replace")
         return payload, Attachment(str(path), digest.hexdigest(), size, content_type)
 
-    def by_slack_id(self) -> dict[str, str]:
-        """slackdump saves a file as __uploads/ID/NAME, or as CHANNEL/attachments/ID-NAME."""
+    def by_slack_id(self) -> dict[str, list[tuple[str, str]]]:
+        """The path and name of each copy. slackdump saves a file as __uploads/ID/NAME, or as CHANNEL/attachments/ID-NAME."""
         def fail(error: OSError) -> None:
             raise error
 
-        found: dict[str, str] = {}
+        found: dict[str, list[tuple[str, str]]] = {}
         for folder, _, names in os.walk(self.folder, onerror=fail):
             for name in sorted(names):
-                slack_id = re.fullmatch(r"(F[A-Z0-9]+)", os.path.basename(folder)) or re.match(r"(F[A-Z0-9]+)-", name)
+                in_own_folder = re.fullmatch(r"(F[A-Z0-9]+)", os.path.basename(folder))
+                slack_id = in_own_folder or re.match(r"(F[A-Z0-9]+)-", name)
                 if slack_id and name != ".DS_Store" and not name.startswith("._"):
-                    found.setdefault(slack_id[1], os.path.join(folder, name))
+                    found.setdefault(slack_id[1], []).append((os.path.join(folder, name), name if in_own_folder else name[slack_id.end():]))
         return found

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from .account import Account, Unreadable, quoted
 from .attachments import Attachment
+from .coverage import Coverage
 from .ids import SYSTEM_UID
 
 MEMBER, ADMIN, OWNER = 1, 2, 3
@@ -99,9 +100,9 @@ def text_payload(text: str, content_type: int = 1) -> bytes:
 
 
 def marks_of(reactions: Sequence[tuple[str, str]] = (), pinned: bool = False, edited_ms: int = 0,
-             file: Attachment | None = None) -> str | None:
+             file: Attachment | None = None, file_hidden: bool = False) -> str | None:
     """What few messages have, as JSON."""
-    given = {"reactions": reactions, "pinned": pinned, "edited_ms": edited_ms, "file": file}
+    given = {"reactions": reactions, "pinned": pinned, "edited_ms": edited_ms, "file": file, "file_hidden": file_hidden}
     return json.dumps(given) if any(given.values()) else None
 
 
@@ -112,6 +113,7 @@ def describe(place: int | str) -> str:
 class History:
     def __init__(self, db: sqlite3.Connection, folder: Path, account: Account) -> None:
         self.db, self.account = db, account
+        self.coverage = Coverage()
         self.waiting: list[Message] = []
         self.waiting_bytes = 0
         # The sorts' files belong beside the bundle, since /tmp is often small or in memory.

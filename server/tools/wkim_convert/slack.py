@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
-from . import ids, slack_export, times
+from . import coverage, ids, slack_export, times
 from .account import Unreadable, quoted
-from .attachments import Attachment, Downloads
+from .attachments import Attachment, Downloads, WrongFile
 from .emoji import emoji_of
 from .history import ADMIN, MEMBER, NAME_MAX, OWNER, Group, History, Message, marks_of, text_payload
 from .slack_text import Object, Texts, files_in, is_preview, name_of, object_in, objects_in, text_in
@@ -64,6 +64,15 @@ def picture_in(profile: Object) -> str:
     return next(filter(None, (text_in(profile.get(f"image_{size}")) for size in (192, 72, 48))), "")
 
 
+def can_be_downloaded(file: Object) -> bool:
+    return file.get("mode") in ("hosted", "snippet", None) and not file.get("is_external")
+
+
+def is_hidden(file: Object) -> bool:
+    """After 90 days, the exports of Slack's free plan have only a file's id."""
+    return file.get("mode") == "hidden_by_limit"
+
+
 class Workspace:
     def __init__(self, files: slack_export.Files, history: History, uids: ids.Uids, downloads: Downloads | None) -> None:
         self.files, self.history, self.uids, self.account = files, history, uids, history.account
@@ -74,6 +83,8 @@ class Workspace:
         self.texts = Texts()
         self.ranks: dict[str, int] = {}  # of the workspace's admins and owners, who manage every channel
         self.chats: dict[PurePosixPath, list[Chat]] = defaultdict(list)  # by the folders that they may have
+        self.coverage = history.coverage
+        self.coverage.has_day_files = self.coverage.has_member_lists = True
         self.places = {path.parent for path in files if path.name in CHAT_LISTS}
 
     def listed(self, names: tuple[str, ...], optional: bool = False) -> Iterator[tuple[PurePosixPath, Object]]:
@@ -164,15 +175,19 @@ class Workspace:
                                          quoted(group.name))
         for member, role in roles.items():
             self.history.add_member(group.id, self.uids.of(member), role)
+        if not members:
+            self.coverage.unlisted.add(group.id)
         return Chat(group.id, lacks_members=public and not members)
 
     def day(self, path: PurePosixPath) -> None:
         chats = self.chats.get(path.parent, [])
         if not chats and not re.fullmatch(r"\d{4}-\d\d-\d\d", path.stem):
             return  # an uploaded file, for example
+        day = coverage.day_number(path.stem)
         try:
             messages = slack_export.load(self.files, path)
         except Unreadable as error:
+            self.coverage.damaged_days.add(day)
             self.account.refuse(error, quoted(str(path)))
             return
         for number, message in enumerate(messages, 1):
@@ -183,11 +198,11 @@ class Workspace:
                     raise Unreadable("its folder belongs to no chat that the export lists")
                 if any(chat.id != chats[0].id for chat in chats):
                     raise Unreadable("two chats have the name of its folder, and one may be private")
-                self.message(chats[0], object_in(message), place)
-            except Unreadable as error:
-                self.account.leave_out(error.reason, place)
-            except (UnicodeError, RecursionError):
-                self.account.leave_out("it is malformed", place)
+                self.message(chats[0], object_in(message), place, day)
+            except (Unreadable, UnicodeError, RecursionError) as error:
+                self.account.leave_out(error.reason if isinstance(error, Unreadable) else "it is malformed", place)
+                if chats:
+                    self.coverage.damaged_days.add(day)
 
     def sender(self, message: Object) -> tuple[str, str]:
         """Returns the uid, and the name under which a bot wrote this message if that is not its usual one."""
@@ -211,6 +226,20 @@ class Workspace:
                                   count - len(users))
         return found
 
+    def download(self, downloads: Downloads, file: Object) -> tuple[bytes, Attachment] | None:
+        """The first copy that fits the export's description. Raises WrongFile if there are only others."""
+        slack_id, size, wrong = text_in(file.get("id")), file.get("size"), None
+        for path, saved_name in self.downloaded.get(slack_id, ()):
+            try:
+                if read := downloads.read(path, name_of(file) or saved_name or slack_id, text_in(file.get("mimetype")),
+                                          size if can_be_downloaded(file) and isinstance(size, int) else 0):
+                    return read
+            except WrongFile as error:
+                wrong = error
+        if wrong:
+            raise wrong
+        return None
+
     def attached(self, chat: Chat, message: Object, place: str) -> tuple[dict[str, tuple[bytes, Attachment]], list[Object]]:
         """Returns the files that were downloaded, by their ids, and the other ones."""
         found, linked = {}, []
@@ -218,24 +247,27 @@ class Workspace:
             slack_id, case = text_in(file.get("id")), f"{quoted(name_of(file))} in {place}"
             if message.get("subtype") == "file_comment" and (chat.id, slack_id) in self.shown:
                 continue  # older exports repeat a file in each comment on it
-            path = self.downloaded.get(slack_id)
-            if self.downloads and path and (
-                    read := self.downloads.read(path, name_of(file) or slack_id, text_in(file.get("mimetype")))):
+            read, problem = None, ""
+            try:
+                read = self.download(self.downloads, file) if self.downloads else None
+            except WrongFile as error:
+                problem = str(error)
+            if read:
                 found[slack_id] = read
                 self.shown.add((chat.id, slack_id))
                 continue
             linked.append(file)
-            can_be_downloaded = file.get("mode") in ("hosted", "snippet", None) and not file.get("is_external")
-            if self.downloads and (can_be_downloaded or file.get("mode") == "hidden_by_limit"):
+            if self.downloads and can_be_downloaded(file):
+                problem = problem or f"a file is not in {self.downloads.named} or is empty"
+            if self.downloads and (problem or is_hidden(file)):
                 self.downloads.complete = False
-            if self.downloads and can_be_downloaded:
-                self.account.warn(f"a file is not in {self.downloads.named} or is empty, so only its name and link are "
-                                  "carried", case)
+            if problem:
+                self.account.warn(f"{problem}, so only its name and link are carried", case)
             else:
                 self.account.omit("the content of a file, which keeps its name and link", case)
         return found, linked
 
-    def message(self, chat: Chat, message: Object, place: str) -> None:
+    def message(self, chat: Chat, message: Object, place: str, day: int) -> None:
         subtype = text_in(message.get("subtype"))
         if subtype in LOGGED:
             self.account.leave_out(LOGGED[subtype])
@@ -265,6 +297,7 @@ class Workspace:
         root = str(message.get("thread_ts") or ts)
         whole = Message(chat.id, microseconds, 0, ts, ascii(root)[1:-1] if root != ts else None, uid, payload, None, place)
         self.history.add_parts(self.parts(whole, message, chat, files, bool(text)))
+        self.coverage.add_message(day, microseconds // 1000, is_root=bool(message.get("reply_count")))
 
     def parts(self, whole: Message, message: Object, chat: Chat, files: dict[str, tuple[bytes, Attachment]],
               has_text: bool) -> list[Message]:
@@ -274,15 +307,17 @@ class Workspace:
             edited_ms = whole.microseconds // 1000
             with contextlib.suppress(Unreadable):
                 edited_ms = microseconds_of(object_in(message["edited"]).get("ts")) // 1000
-        contents: list[tuple[str, bytes, Attachment | None]] = [("", whole.payload, None)] if has_text else []
-        contents += [(slack_id, *file) for slack_id, file in files.items()]
+        nameless = {text_in(file.get("id")) for file in files_in(message) if not name_of(file)}
+        links_hidden_file = any(is_hidden(file) and text_in(file.get("id")) not in files for file in files_in(message))
+        contents: list[tuple[str, bytes, Attachment | None, bool]] = [("", whole.payload, None, links_hidden_file)] if has_text else []
+        contents += [(slack_id, *file, slack_id in nameless) for slack_id, file in files.items()]
         parts = [whole._replace(id=f"{whole.id}.{slack_id}" if n else whole.id, payload=payload,
-                                marks=marks_of(edited_ms=0 if file else edited_ms, file=file))
-                 for n, (slack_id, payload, file) in enumerate(contents)]
+                                marks=marks_of(edited_ms=0 if file else edited_ms, file=file, file_hidden=hidden))
+                 for n, (slack_id, payload, file, hidden) in enumerate(contents)]
         if whole.root and message.get("subtype") in ("thread_broadcast", "reply_broadcast"):
             parts += [part._replace(id=f"{part.id}.channel", root=None) for part in parts]
         pinned = whole.id in chat.pins or bool(message.get("pinned_to"))
-        parts[0] = parts[0]._replace(marks=marks_of(self.reactions(message, str(whole.place)), pinned, edited_ms, contents[0][2]))
+        parts[0] = parts[0]._replace(marks=marks_of(self.reactions(message, str(whole.place)), pinned, edited_ms, *contents[0][2:]))
         return parts
 
 

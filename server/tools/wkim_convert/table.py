@@ -11,7 +11,7 @@ from pathlib import Path
 
 from . import ids
 from .account import Unreadable, quoted
-from .attachments import Attachment, Downloads
+from .attachments import Attachment, Downloads, WrongFile
 from .history import ADMIN, MEMBER, OWNER, Group, History, Message, marks_of, text_payload
 from .rows import Columns, Reader, Row
 from .times import Clock
@@ -31,6 +31,7 @@ ID_MAX = 1000
 # A data frame writes 12.0 in a column of numbers that has empty cells, and ="012" keeps a spreadsheet's zeros.
 DISGUISED = re.compile(r'(?P<whole>\d+)[.,]0{1,2}|="(?P<text>.*)"|(?P<grouped>[1-9]\d{0,2}(?:[,\xa0\u202f’]\d{3})+)'
                        r"|(?P<exponent>\d(?:[.,]\d+)?[eE]\+\d\d?)", re.ASCII)
+OBJECT_ID = re.compile(r"""ObjectI[dD]\((["']?)([0-9a-fA-F]{24})\1\)""")  # as mongoexport's CSV and MongoDB's shell write it
 
 
 def value(row: Row, name: str) -> str:
@@ -43,6 +44,8 @@ def identifier(row: Row, name: str, required: bool = False) -> str:
     text = value(row, name)
     if not text and required:
         raise Unreadable(f"{name} is empty")
+    if wrapped := OBJECT_ID.fullmatch(text):
+        return wrapped[2]
     found = DISGUISED.fullmatch(text)
     if not found:
         return text
@@ -94,12 +97,16 @@ class Table:
                                     (members, MEMBERS, self.member), (messages, WITH_FILES if self.downloads else MESSAGES, self.message)):
             if path:
                 self.reader.read(path, columns, take)
+        coverage = self.history.coverage
+        coverage.has_member_lists, coverage.lacks_rows = bool(members), self.account.has_unreadable_messages
         if members:
             self.history.flush()
             for (group,) in self.history.db.execute("""select chat from staged where not instr(chat, '@')
                     and chat not in (select id from groups where listed) group by chat"""):
                 self.account.warn(f"a group is not in {members}, so those who wrote in it are its members", quoted(group))
         self.history.sort()
+        if members:
+            coverage.unlisted = {group for (group,) in self.history.db.execute("select id from groups where not listed")}
         self.warn_of_lookalikes()
 
     def warn_of_lookalikes(self) -> None:
@@ -146,11 +153,14 @@ class Table:
         if not path or not self.downloads:
             return []
         name = value(row, "file_name") or re.split(r"[/\\]", path)[-1]
-        if found := self.downloads.read(path, name) or self.downloads.read(path.replace("\\", "/"), name):
-            return [found]
+        problem = f"a file is not in {self.downloads.named} or is empty"
+        try:
+            if found := self.downloads.read(path, name) or self.downloads.read(path.replace("\\", "/"), name):
+                return [found]
+        except WrongFile as error:
+            problem = str(error)
         self.downloads.complete = False
-        self.account.warn(f"a file is not in {self.downloads.named} or is empty, so only its name is carried",
-                          f"{quoted(path)} in line {line}")
+        self.account.warn(f"{problem}, so only its name is carried", f"{quoted(path)} in line {line}")
         return [(text_payload(name or path), None)]
 
     def message(self, row: Row, line: int) -> None:

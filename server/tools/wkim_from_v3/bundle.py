@@ -44,8 +44,7 @@ def write_records(records: Iterable[dict[str, Any]], out: Path) -> Counter[str]:
     return counts
 
 
-def write_manifest(out: Path, rows: int, scope: str, source: dict[str, str], since_ms: int | None = None,
-                   all_files: bool = False) -> None:
+def write_manifest(out: Path, rows: int, scope: str, source: dict[str, str], **more: Any) -> None:
     records, digest = out / RECORDS, hashlib.sha256()
     with records.open("rb") as file:
         while block := file.read(1 << 20):
@@ -58,8 +57,4 @@ def write_manifest(out: Path, rows: int, scope: str, source: dict[str, str], sin
         "source": source,
         "files": [{"path": RECORDS, "rows": rows, "bytes": records.stat().st_size, "sha256": digest.hexdigest()}],
     }
-    if since_ms is not None:
-        manifest["since_ms"] = since_ms
-    if all_files:
-        manifest["all_files"] = True
-    (out / "manifest.json").write_text(json.dumps(manifest))
+    (out / "manifest.json").write_text(json.dumps({**manifest, **more}))

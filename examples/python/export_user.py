@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import base64
 import json
+import mimetypes
 import os
 import re
 import shutil
 import sys
+import tempfile
 import time
+import unicodedata
 import urllib.error
 import urllib.request
 import zipfile
@@ -22,6 +25,7 @@ Object = dict[str, Any]
 
 API, TOKEN = os.environ.get("WKIM_API", "http://127.0.0.1:5001"), os.environ.get("WKIM_TOKEN", "")
 FILE_ID = re.compile(r"[0-9a-f]{32}(/[0-9a-f]{32}){2}")  # any other `url` is a stranger's text, and is never fetched
+ENDINGS = {"image/webp": ".webp", "image/avif": ".avif", "audio/webm": ".weba", "audio/mp4": ".m4a"}  # not every Python knows these
 
 
 def call(path: str, **body: Any) -> Any:
@@ -61,39 +65,53 @@ def readable(message: Object) -> Object:
     return {"time": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(message["timestamp"])), **message}
 
 
-def add_file(archive: zipfile.ZipFile, name: str, uid: str, file_id: str, **place: Any) -> bool:
-    """Returns False if the file is gone, or if the message names one that its readers cannot get."""
+def file_name(given: object) -> str:
+    """Keeps the letters, marks and digits of every script. The name's end has the ending, so its start is cut."""
+    kept = "".join(c if unicodedata.category(c)[0] in "LMN" or c in ".-" else "_" for c in str(given or "file"))
+    return kept[-50:]
+
+
+def add_file(archive: zipfile.ZipFile, name: str, uid: str, file_id: str, missing: list[str], **place: Any) -> str:
+    """Returns the name in the archive, which gets the ending of the file's type if it has none. It is added to `missing`
+    if the file is gone, or if the message names one that its readers cannot get."""
     try:
         links = call("/file/links", login_uid=uid, file_ids=[file_id], **place)["links"]
         download = urllib.request.urlopen(links[0]["url"], timeout=60)
     except urllib.error.HTTPError as error:
         if error.code not in (400, 403, 404):
             raise
-        return False
+        missing.append(name)
+        return name
+    content_type = download.headers.get_content_type()
+    has_ending = re.search(r"\.\d*[a-zA-Z][a-zA-Z\d]*$", name)  # "Photo 10.32.07" has none
+    if not has_ending and content_type != "application/octet-stream":
+        name += ENDINGS.get(content_type) or mimetypes.guess_extension(content_type) or ""
     with download, archive.open(name, "w", force_zip64=True) as copy:
         shutil.copyfileobj(download, copy)
         if download.length:
             raise OSError(f"the download of {name} broke off")
-    return True
+    return name
 
 
 def export(uid: str, archive: zipfile.ZipFile) -> None:
     profile = call("/profiles", login_uid=uid, uids=[uid])["users"][0]
-    chats, missing = list(conversations(uid)), []
-    if FILE_ID.fullmatch(profile["avatar"]) and not add_file(archive, "avatar", uid, profile["avatar"], avatar=True):
-        missing.append("avatar")
+    chats = list(conversations(uid))
+    missing: list[str] = []
+    if FILE_ID.fullmatch(profile["avatar"]):
+        add_file(archive, "avatar", uid, profile["avatar"], missing, avatar=True)
     for number, chat in enumerate(chats, 1):
-        channel, files = {key: chat[key] for key in ("channel_id", "channel_type")}, {}
+        channel = {key: chat[key] for key in ("channel_id", "channel_type")}
         chat["folder"] = f"chats/{number}"  # ids and names are users' text, so they make no paths
-        with archive.open(f"{chat['folder']}/messages.jsonl", "w", force_zip64=True) as lines:
+        with tempfile.TemporaryFile() as lines:  # an archive takes one file at a time
             for message in map(readable, messages(uid, channel)):
                 content = message.get("content")
                 if isinstance(content, dict) and FILE_ID.fullmatch(str(content.get("url"))):
-                    name = re.sub(r"[^\w.-]", "_", str(content.get("name", "file")))[-50:]
-                    message["file"] = f"{chat['folder']}/{message['message_seq']}-{name}"
-                    files[message["file"]] = content["url"]
+                    name = f"{chat['folder']}/{message['message_seq']}-{file_name(content.get('name'))}"
+                    message["file"] = add_file(archive, name, uid, content["url"], missing, **channel)
                 lines.write(json.dumps(message, ensure_ascii=False).encode(errors="replace") + b"\n")
-        missing += [name for name, file_id in files.items() if not add_file(archive, name, uid, file_id, **channel)]
+            lines.seek(0)
+            with archive.open(f"{chat['folder']}/messages.jsonl", "w", force_zip64=True) as copy:
+                shutil.copyfileobj(lines, copy)
         del chat["last_message"]
     archive.writestr("user.json", json.dumps({"profile": profile, "chats": chats, "missing_files": missing}, ensure_ascii=False, indent=1))
     print(f"{len(chats)} chats, {len(missing)} missing files")

@@ -268,7 +268,10 @@ class OwnData(InFolder):
         avatar = cat.ok("/file/upload", avatar=True, size=2, content_type="image/png")
         put(avatar, b"me")
         cat.ok("/profile/set", name="Cat", avatar=avatar["file_id"])
+        picture = ann.ok("/file/upload", size=3, content_type="image/jpeg")
+        put(picture, b"sea")
         contents = [{"type": 8, "url": self.ann.store(b"plan"), "name": "../plan.pdf"}, {"type": 8, "url": avatar["file_id"]},
+                    {"type": 2, "url": picture["file_id"]}, {"type": 8, "url": picture["file_id"], "name": "รูปที่ रिपोर्ट 10.32"},
                     {"type": 2, "url": "file:///etc/passwd"}, *({"type": 1, "content": f"é{n}"} for n in range(501))]
         for content in contents:
             ann.send(json.dumps(content))
@@ -282,8 +285,10 @@ class OwnData(InFolder):
             chats = {chat["channel_id"]: [json.loads(line) for line in archive.open(chat["folder"] + "/messages.jsonl")] for chat in user["chats"]}
             room = chats[ROOM["channel_id"]]
             self.assertEqual(([message["content"] for message in room], len(chats["ann"])), (contents, 1))
-            self.assertEqual((user["profile"]["name"], archive.read("avatar"), archive.read(room[0]["file"])), ("Cat", b"me", b"plan"))
-            self.assertEqual((user["missing_files"], len(archive.namelist())), ([room[1]["file"]], 5))
+            self.assertEqual((user["profile"]["name"], archive.read("avatar.png"), archive.read(room[0]["file"])), ("Cat", b"me", b"plan"))
+            self.assertEqual((user["missing_files"], len(archive.namelist())), ([room[1]["file"]], 7))
+            self.assertEqual([(room[n]["file"].partition("-")[2], archive.read(room[n]["file"])) for n in (2, 3)],
+                             [("file.jpg", b"sea"), ("รูปที่_रिपोर्ट_10.32.jpg", b"sea")])
         self.assertIn("File exists", self.shell(f"{command} cat.zip", 1))
         self.server.stop()
         self.assertIn("refused", self.shell(f"{command} again.zip", 1))

@@ -5,7 +5,9 @@
  * Earlier releases copy the value like any other, and checksums leave it out.
  *
  * The value is u8 format, u8 whether log entries were lost, and a u16 for each node.  From feature
- * level 7, a second value has the key ranges of the loss (store/loss.h), if they are known. */
+ * level 7, a second value has the key ranges of the loss (store/loss.h), if they are known.
+ *
+ * A third value outlasts the mark.  It has the time of the last repair that accepted a loss. */
 #include "cluster/lossy.h"
 
 #include "base/cursor.h"
@@ -15,6 +17,7 @@
 
 #define MARK_NAME "lossy"
 #define LOSS_NAME "loss"
+#define REPAIR_NAME "repaired"
 #define MARK_FORMAT 1
 
 bool wk_lossy_has(const struct wk_lossy *mark, uint16_t node)
@@ -123,4 +126,24 @@ bool wk_lossy_is(struct wk_store *store, uint32_t slot)
     struct wk_lossy mark;
 
     return wk_lossy_get(store, slot, &mark) == WKIM_OK && mark.is;
+}
+
+int wk_lossy_get_repair(struct wk_store *store, uint32_t slot, uint64_t *time_ms)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    const int rc = wk_value_get(store, slot, WK_LIT(REPAIR_NAME), &b);
+    struct wk_cursor in = wk_cursor(wk_buf_slice(&b));
+
+    *time_ms = wk_cursor_u64(&in);
+    wk_buf_fini(&b);
+    if (rc == WKIM_OK && in.bad)
+        return WKIM_ECORRUPT;
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+void wk_lossy_put_repair(struct wk_txn *t, uint32_t slot, uint64_t time_ms)
+{
+    const uint64_t value = htobe64(time_ms);
+
+    wk_value_put(t, slot, WK_LIT(REPAIR_NAME), wk_slice(&value, sizeof(value)));
 }

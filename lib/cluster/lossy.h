@@ -28,4 +28,8 @@ void wk_lossy_add_row(struct wk_lossy *mark, wkim_slice key, wkim_slice value);
 int wk_lossy_get_loss(struct wk_store *store, uint32_t slot, struct wk_loss *out);
 void wk_lossy_put_loss(struct wk_txn *t, uint32_t slot, const struct wk_loss *loss);
 bool wk_lossy_mark_may_be_lost(const struct wk_loss *loss, uint32_t slot);
+
+/* When a repair last left the slot without some rows for good; 0: never. */
+int wk_lossy_get_repair(struct wk_store *store, uint32_t slot, uint64_t *time_ms);
+void wk_lossy_put_repair(struct wk_txn *t, uint32_t slot, uint64_t time_ms);
 #endif

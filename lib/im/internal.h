@@ -86,6 +86,7 @@ struct im_channel {
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
     uint64_t marked;             /* the generation of its last mark (channel/due.h) */
     uint32_t skipped;            /* at least so many sequence numbers (skipped.h) */
+    uint32_t hurried;            /* It has gone first in the pass of this generation (heal.c). */
     uint32_t weight;             /* its part of im_slot.lru_weight; 0: it is in no slot */
     uint32_t spared;             /* times by im_channel_trim, since it was last used */
     uint32_t paid_until_s;       /* monotonic; its first message is charged (new_chat.c) */
@@ -239,6 +240,7 @@ struct im_slot {
     struct wk_list window;     /* messages of the slot that not all receivers have for sure */
     struct wk_list window_link; /* while there are any (window.c) */
     struct im_outbox *outbox;  /* effects that this leader owes; may be NULL */
+    struct im_heal *heal;      /* NULL unless a pass is under way (channel/heal.h) */
     struct im_notices {        /* outbox.h */
         struct wk_buf items;   /* (str im_notice)* that are in no row yet */
         uint64_t now_ms, entry;
@@ -366,6 +368,7 @@ struct im_shard {
     struct im_keeper *keeper;
     struct im_cache *summaries; /* channel/summary.c */
     uint64_t summary_serial;
+    uint64_t heal_at_ms;        /* The passes of channel/heal.c have used their rate up to then. */
     bool tidying;               /* conversation/account.c */
     struct im_count_round *badges; /* conversation/counts.c: the round that totals may still join */
     struct im_recent recent;

@@ -4,7 +4,10 @@
  * A row is cut into parts, each for one target slot.  Parts wait in the queue of their target in
  * the order of the log, and a queue has one call under way.  So every leader, an old one too, sends
  * a part only with or behind all earlier ones, and the target needs nothing but the position of the
- * last one to leave out what it had (conversation/effects.c). */
+ * last one to leave out what it had (conversation/effects.c).
+ *
+ * Effects that are only repeated have no row.  Their position is the end of the last applied entry,
+ * so a target that has had a later effect leaves them out. */
 #include "im/outbox.h"
 #include "store/txn.h"
 
@@ -14,6 +17,7 @@
 #define CALL_BYTES 65536 /* a call takes no further part beyond this */
 #define SECOND_ROW 0x8000u
 #define ENTRY_ROW 0x7fffu /* above the number of any command */
+#define REPEATED_PART 0x80000000u /* It is above the number of any part of a row. */
 
 /* Of one leadership. */
 struct im_outbox {
@@ -26,6 +30,8 @@ struct im_outbox {
     struct wk_list ready;   /* queues with parts and without a call */
     struct wk_list resting; /* the same after a failure, until the timer */
     struct wk_buf stale;    /* repeated u64: rows that could not be removed, until the timer */
+    struct run *repeat;     /* The one run that has no row and is not in by_id; may be NULL. */
+    uint32_t repeated;      /* The parts of such runs so far. */
 };
 
 /* A row in memory. */
@@ -74,16 +80,21 @@ void im_named_put(struct wk_buf *uids, const wkim_channel_id *id)
     }
 }
 
+static void outbox_encode(struct wk_buf *out, const struct im_effect_spec *e)
+{
+    wk_buf_u8(out, e->kind);
+    wk_buf_u8(out, e->bits);
+    im_channel_key_encode(out, e->key.type, e->key.id);
+    wk_buf_u64(out, e->read_seq);
+    wk_buf_u64(out, e->now_ms);
+}
+
 void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                    const struct im_effect_spec *e, wkim_slice uids)
 {
     struct wk_buf b = WK_BUF_INIT;
 
-    wk_buf_u8(&b, e->kind);
-    wk_buf_u8(&b, e->bits);
-    im_channel_key_encode(&b, e->key.type, e->key.id);
-    wk_buf_u64(&b, e->read_seq);
-    wk_buf_u64(&b, e->now_ms);
+    outbox_encode(&b, e);
     wk_buf_bytes(&b, uids.p, uids.n);
     if (b.oom)
         wk_txn_fail(txn, WKIM_ENOMEM); /* or the effect would be lost */
@@ -130,7 +141,10 @@ static void outbox_free_run(struct im_outbox *o, struct run *r)
 {
     outbox_free_parts(&r->parts);
     wk_list_remove(&r->link);
-    wk_map_remove(&o->by_id, &r->entry);
+    if (r == o->repeat)
+        o->repeat = NULL;
+    else
+        wk_map_remove(&o->by_id, &r->entry);
     wk_free(r);
 }
 
@@ -386,9 +400,10 @@ static void outbox_end_runs(struct im_outbox *o, struct wk_list *done)
     for (struct wk_list *n; (n = wk_list_pop(done));) {
         struct run *r = outbox_run_at(n);
         const uint64_t id = r->id;
+        const bool has_row = r != o->repeat;
         outbox_release(r, &home);
         outbox_free_run(o, r);
-        if (!o->is)
+        if (!o->is || !has_row)
             continue;
         wk_count(&o->is->count->effects, (uint64_t)-1);
         outbox_forget(o, id);
@@ -600,6 +615,60 @@ void im_outbox_drop_all(struct im_slot *is)
         outbox_release(outbox_run_at(n), &home);
     outbox_unref(o);
     outbox_answer(&home);
+}
+
+/* ---- effects that are repeated --------------------------------------------------------------- */
+
+void im_effect_add(struct wk_buf *effects, const struct im_effect_spec *e, wkim_slice uid)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    outbox_encode(&b, e);
+    wk_buf_str(&b, uid);
+    wk_buf_str(effects, wk_buf_slice(&b));
+    effects->oom |= b.oom;
+    wk_buf_fini(&b);
+}
+
+bool im_outbox_is_repeating(const struct im_slot *is)
+{
+    return is->outbox && is->outbox->repeat;
+}
+
+int im_outbox_repeat(struct im_slot *is, wkim_slice effects, uint64_t loss_ms)
+{
+    struct wk_row_applied applied;
+
+    if (!effects.n)
+        return WKIM_OK;
+    outbox_read(is); /* No stored row may come behind them. */
+    struct im_outbox *o = is->outbox;
+    if (!o || o->repeat || is->notices.unsent)
+        return WKIM_EAGAIN;
+    int rc = wk_applied_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &applied);
+    if (rc != WKIM_OK)
+        return rc;
+    struct run *r = o->repeat = wk_calloc(1, sizeof(*r));
+    if (!r)
+        return WKIM_ENOMEM;
+    r->id = (applied.index + is->restored.state.index_offset) << 16 | ENTRY_ROW;
+    wk_list_init(&r->parts);
+    wk_list_push(&o->runs, &r->link);
+    for (struct wk_cursor c = wk_cursor(effects); rc == WKIM_OK && wk_cursor_left(&c);)
+        rc = outbox_cut(&(struct cutter){ .outbox = o, .run = r }, wk_cursor_str(&c));
+    if (rc != WKIM_OK) {
+        outbox_free_run(o, r);
+        return rc;
+    }
+    WK_ASSERT(r->owed && r->op == IM_CONV_ENSURE);
+    r->now_ms = loss_ms;
+    for (const struct wk_list *n = r->parts.next; n != &r->parts; n = n->next)
+        outbox_part_at(n)->number = REPEATED_PART | o->repeated++;
+    outbox_enqueue(o, r);
+    o->refs++;
+    outbox_send_ready(o);
+    outbox_unref(o);
+    return WKIM_OK;
 }
 
 /* ---- notices --------------------------------------------------------------------------------- */

@@ -42,6 +42,14 @@ int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 void im_outbox_recover(struct im_slot *is);
 void im_outbox_drop_all(struct im_slot *is);
 
+/* Appends an ENSURE for one user to a list of effects.  Any thread */
+void im_effect_add(struct wk_buf *effects, const struct im_effect_spec *e, wkim_slice uid);
+/* On the leader, between rounds: sends such a list, which the slot's present rows call for, behind
+ * all stored effects.  It is retried until it has arrived or the leadership ends.  loss_ms: when
+ * this slot's positions may last have gone back.  WKIM_EAGAIN: an earlier list is under way. */
+int im_outbox_repeat(struct im_slot *is, wkim_slice effects, uint64_t loss_ms);
+bool im_outbox_is_repeating(const struct im_slot *is);
+
 /* Any command can cause notices, also one that uses both of its rows.  So they are gathered, and
  * written as the row of `cmd`, or with NULL as the last row of their log entry. */
 void im_notices_add(struct im_slot *is, const struct im_notice *n, uint64_t now_ms);

@@ -22,6 +22,7 @@
 #include "cluster/lossy.h"
 #include "control/control.h"
 #include "control/own.h"
+#include "im/channel/heal.h"
 #include "wal/wal.h"
 #include "store/inventory.h"
 #include "store/store.h"
@@ -64,6 +65,7 @@ struct data {
     bool tables_whole[WK_INVENTORY_REST + 1]; /* by slot, of a state that cannot be opened */
     bool rest_damaged; /* the rows behind the slots are, or may be */
     bool interrupted;  /* an earlier repair has accepted losses in any slot */
+    bool has_lost;     /* This repair or an interrupted one has found a loss. */
     bool log_has_gaps; /* also where its files are whole: a start has noted them */
     struct finding found[WK_SLOT_COUNT_MAX];
     struct wk_buf *said; /* gets each sentence as a line; may be NULL */
@@ -597,6 +599,21 @@ static int data_mark_losses(const struct data *d, struct wk_store *s, struct wk_
     return d->rest_damaged || d->interrupted ? wk_control_forget_starts(s, t) : WKIM_OK;
 }
 
+/* On a member, the merge does this.  What an interrupted repair has found counts for slot 0. */
+static int data_note_losses(const struct data *d, struct wk_store *s, struct wk_txn *t)
+{
+    const uint64_t now_ms = wk_clock_wall_ms(NULL);
+    bool any = false;
+    int rc = WKIM_OK;
+
+    for (uint32_t i = 0; rc == WKIM_OK && i < d->slots; i++) {
+        any |= d->found[i].mark.is;
+        if (d->found[i].mark.is)
+            rc = im_heal_note_loss(s, t, i, now_ms);
+    }
+    return any ? rc : im_heal_note_loss(s, t, 0, now_ms);
+}
+
 static int data_join(struct data *d, const char *state, wkim_error *err)
 {
     struct wk_wal_group_state g;
@@ -613,6 +630,8 @@ static int data_join(struct data *d, const char *state, wkim_error *err)
         data_join_slot(d, s, t, &g);
     if (rc == WKIM_OK && !wk_node_met_any(d->dir))
         wk_indexes_drop(t, d->slots);
+    if (rc == WKIM_OK && d->has_lost && !wk_node_met_any(d->dir))
+        rc = data_note_losses(d, s, t);
     if (rc == WKIM_OK)
         rc = data_mark_losses(d, s, t, err);
     if (rc == WKIM_OK)
@@ -700,6 +719,7 @@ static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
     const int bad = earlier < 0 || earlier > found ? earlier : found;
     int rc = bad < 0 ? bad : WKIM_OK;
 
+    d->has_lost = bad > 0;
     d->interrupted = (earlier > 0 || (found > 0 && !d->slots)) && wk_node_met_any(d->dir);
     d->rest_damaged |= !d->look && !d->tables_whole[WK_INVENTORY_REST];
     if (rc == WKIM_OK && (found || d->interrupted ||

@@ -18,6 +18,7 @@
 #include "cluster/verify.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/heal.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/erasure/erasure.h"
@@ -83,6 +84,9 @@ int wk_merge_settle(void *node, uint32_t slot)
         rc = wk_browse_table(s.store, slot, WK_TABLE_CHANNEL, merge_sweep_floor, &s);
     if (rc == WKIM_OK)
         rc = wk_numbers_trim_fingerprints(s.store, s.txn, slot);
+    if (rc == WKIM_OK)
+        rc = im_heal_note_loss(s.store, s.txn, slot,
+                               wk_clock_wall_ms(((struct wkim_node *)node)->clock));
     if (rc == WKIM_OK) {
         /* The retention index is a mixture of several, and is built again. */
         wk_row_delete_prefix(s.txn, slot, IM_TABLE_DUE, WK_LIT(""));

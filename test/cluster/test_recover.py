@@ -153,6 +153,36 @@ class Recover(three.Running, unittest.TestCase):
         self.assertIn("ALL their data is lost", self.follow_advice(survivor))
         srv.eventually(lambda: self.assertEqual(trimming.lengths(survivor), kept), 60)
 
+    def test_chats_that_survive_return_to_the_lists_that_were_lost(self) -> None:
+        cluster = self.serve(srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}})).settle()
+        survivor, other, lost = cluster.nodes
+        names = [f"user{i}" for i in range(30)]
+        ann = next(uid for uid in names if cluster.leader_of(uid) is lost)
+        bob = next(uid for uid in names if cluster.leader_of(uid) is not lost)
+        peers = [uid for uid in names if uid != ann]
+        for room in trimming.ROOMS:
+            self.assertEqual(survivor.post("/channel", {"channel_id": room, "channel_type": 2, "subscribers": [ann, bob]})[0], 200)
+        for sender, to, kind in [(peer, ann, 1) for peer in peers] + [("carl", room, 2) for room in trimming.ROOMS] * 2:
+            message = {"from_uid": sender, "channel_id": to, "channel_type": kind, "payload": "aGk=", "header": {"red_dot": 1}, "wait": 1}
+            self.assertEqual(survivor.post("/message/send", message)[0], 200)
+        deleted, kept = rooms = [room for room in trimming.ROOMS if cluster.leader_of(room) is not lost]
+        self.assertEqual(survivor.post("/conversations/delete", {"uid": bob, "channel_id": deleted, "channel_type": 2})[0], 200)
+        lose_disk(lost)
+        self.follow_advice(survivor)
+        other.kill()
+        other.launch()
+
+        def listed(uid: str) -> dict[str, int]:
+            status, rows = survivor.post("/conversation/sync", {"uid": uid, "msg_count": 1})
+            self.assertEqual(status, 200)
+            return {row["channel_id"]: row["unread"] for row in rows}
+        srv.eventually(lambda: self.assertLessEqual(set(rooms), set(listed(ann))), 60)
+        chats = [peer for peer in peers
+                 if survivor.post("/channel/messagesync", {"login_uid": ann, "channel_id": peer, "channel_type": 1})[1]["messages"]]
+        self.assertTrue(chats)
+        srv.eventually(lambda: self.assertEqual(listed(ann), dict.fromkeys(rooms, 2) | dict.fromkeys(chats, 1)), 60)
+        self.assertEqual([room for room in rooms if room in listed(bob)], [kept])
+
     def test_nodes_that_have_all_moved_are_told_to_list_each_other(self) -> None:
         cluster = self.serve(OPTIONS).settle()
         for node in cluster.nodes:

@@ -17,6 +17,7 @@
 #include "im/channel/thread.h"
 #include "im/channel/subset.h"
 #include "im/channel/summary.h"
+#include "im/channel/heal.h"
 #include "im/charge.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
@@ -129,6 +130,7 @@ static void machine_work_stop(struct im_slot *is)
     im_events_drop_all(is);
     im_source_close(is);
     im_pace_unlead(is);
+    im_heal_stop(is);
     im_outbox_drop_all(is);
     im_hints_close(is);
     im_summaries_reset(is);
@@ -147,6 +149,7 @@ static void machine_work_start(struct im_slot *is)
     im_keep_lead(is);
     im_feed_lead(is);
     im_events_lead(is);
+    im_heal_start(is);
     if (is->im->opt.on_lead)
         is->im->opt.on_lead(is->im->opt.user, wk_slot_id(is->slot));
     if (wk_slot_id(is->slot) == 0)
@@ -188,6 +191,7 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
     im_restore_news_stop(is);
     im_source_close(is);
     im_pace_unlead(is);
+    im_heal_stop(is);
     im_outbox_drop_all(is);
     im_hints_close(is);
     im_kept_drop_all(is);
@@ -225,6 +229,8 @@ static bool machine_restore_applied(struct im_slot *is, const struct im_command 
     im_restore_news_start(is);
     if (is->restored.state.phase >= IM_RESTORE_LOADING)
         im_restore_close_clients(is);
+    if (!closed && !is->restored.paused) /* It is the mark of a recovery. */
+        im_heal_start(is);
     if (closed == is->restored.paused)
         return true;
     is->restored.paused = closed;

@@ -3,6 +3,7 @@
 #include "im/machine/internal.h"
 #include "im/access_requests.h"
 #include "im/channel/channel.h"
+#include "im/channel/heal.h"
 #include "im/channel/load.h"
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
@@ -332,6 +333,7 @@ void im_prefetch_lead(struct im_slot *is)
     for (size_t i = 0; !is->im->alone && i < sizeof(with_peers); i++)
         need_rows(&n, with_peers[i], WK_LIT(""), SCAN_ROWS_MAX);
     (void)wk_outbox_scan(n.store, n.slot, 0, need_count_effect, &effects);
+    im_heal_prefetch(n.store, n.slot);
     if (n.slot == 0)
         need_system_uids(&n);
     need_local_users(is);

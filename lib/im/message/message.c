@@ -2,6 +2,7 @@
 #include "im/message/message.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/heal.h"
 #include "im/channel/due.h"
 #include "im/channel/mention.h"
 #include "im/channel/sent.h"
@@ -690,6 +691,8 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
         const struct im_options *o = &is->im->opt;
         if (h.bits & IM_SEND_OFFLINE && o->on_offline_row)
             row.ticket = o->on_offline_row(o->user, wk_slot_id(is->slot), row.cls, row.id);
+        if (is->heal)
+            im_heal_hurry(is, ch);
         im_fanout(is, ch, NULL, c->in, &h, &channel, &row, false);
     }
     return im_outbox_applied(is, cmd);

@@ -1,5 +1,5 @@
-// The queue of outgoing messages. Channels send side by side, but each has one message on the wire at a time: the
-// server may refuse a message and accept the next, so a retry could not keep the order otherwise.
+// Sends the app's messages, by taking each through the states of outgoing.ts. Channels send side by side, but each has one
+// message on the wire at a time: the server may refuse a message and accept the next, so a retry could not keep the order otherwise.
 //
 // Tabs that share a keeper each hold the whole queue. The server stores a message once however many of them send it,
 // provided that the payload is the same. So the tabs agree on a file's id before any of them sends its message.
@@ -8,6 +8,7 @@ import { ApiError } from './api.js';
 import { Closing } from './closing.js';
 import type { Context } from './context.js';
 import { uploadTask } from './files.js';
+import { type Announced, type Outgoing, Queue, isAnnounced } from './outgoing.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
 import { type Keeper, type Kept, type Outcome, type Unsent, fromRow } from './saved.js';
 import { Silence } from './silence.js';
@@ -22,44 +23,13 @@ const STORE_MS = 5000; // Messages wait no longer for the store to be read.
 const FAILED_MAX = 1000;
 const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
-interface Entry {
-  packet: wk.SendPacket;
-  /** Set while it waits for its next try. */
-  timer?: ReturnType<typeof setTimeout>;
-  /** Set while it waits for its SENDACK. */
-  silence?: Silence;
-  /** Its size, while it is on the wire. */
-  sentBytes?: number;
-  tries: number;
-  /** The steps before it is sent, if it needs this tab's turn or an upload. */
-  step?: 'asking' | 'uploading' | 'ready';
-}
-
-function laneOf(packet: wk.SendPacket): string {
-  return `${packet.channelID}-${packet.channelType}`;
-}
-
 function outcomeOf({ message: { messageID, messageSeq }, upload }: Unsent): Outcome {
   return messageID ? { messageID, messageSeq, url: upload?.url } : {};
 }
 
 export class Sending {
-  /** The size of the messages that wait for their SENDACK. */
-  bytesOnWire = 0;
   private readonly manager: wk.ChatManager;
-  /** By client_seq, from the call of send until success. */
-  private readonly unsent = new Map<number, Unsent>();
-  private readonly failed = new Set<Unsent>();
-  private readonly entries = new Map<number, Entry>();
-  private readonly lanes = new Map<string, Entry[]>();
-  /** The first entries of their lanes that can be sent now. */
-  private readonly due = new Set<Entry>();
-  /** Messages that join the queue when their file is in the bucket. */
-  private readonly uploading = new WeakSet<wk.SendPacket>();
-  /** Those that are in the queue already, and upload their file when they are first. */
-  private readonly uploads = new WeakMap<wk.SendPacket, QueuedUpload>();
-  /** How much of its file each has sent. */
-  private readonly progresses = new WeakMap<wk.SendPacket, number>();
+  private readonly queue = new Queue((packet) => this.saved?.turns?.release(packet));
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
@@ -79,9 +49,10 @@ export class Sending {
     context.replace(chatManager, 'deleteMessageFromSendingQueue', (clientSeq) => this.forget(clientSeq));
     context.onClose(() => {
       clearTimeout(this.paceTimer);
-      this.entries.forEach((entry) => this.stopWaiting(entry));
-      this.unsent.forEach(({ upload }) => upload?.task.cancel());
-      for (const all of [this.entries, this.lanes, this.due, this.unsent, this.failed, chatManager.sendingQueues]) all.clear();
+      const all = this.queue.all();
+      this.queue.clear();
+      all.forEach(({ upload }) => upload?.task.cancel());
+      chatManager.sendingQueues.clear();
     });
     this.followMessages();
     this.keepGroupsUnlisted();
@@ -90,21 +61,22 @@ export class Sending {
     this.restore();
   }
 
+  get bytesOnWire(): number {
+    return this.queue.bytesOnWire;
+  }
+
   /** Without a cache, a file that can be uploaded now lets later messages pass, and joins the queue when it is done. */
   uploadTask(message: wk.Message): wk.MessageTask {
     const { context, manager } = this;
     const keepsPlace = !!this.saved?.turns || (context.hasNewDefaults && !context.im.connectManager.connected());
     if (!keepsPlace) return uploadTask(context, message, (progress) => this.progressed(message, progress));
     const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
-    const upload = new QueuedUpload(context, packet, message);
-    const unsent = this.find(message);
-    this.uploads.set(packet, upload);
-    if (unsent) unsent.upload = upload;
+    const upload = this.queue.recordOf(packet).upload = new QueuedUpload(context, packet, message);
     return Object.assign(upload.task, { start: () => this.enqueue(packet) });
   }
 
   list(channel?: wk.Channel): wk.Message[] {
-    return [...this.unsent.values()].map(({ message }) => message)
+    return this.announced().map(({ message }) => message)
       .filter((message) => !message.header.noPersist && (!channel || channel.isEqual(message.channel)));
   }
 
@@ -114,21 +86,21 @@ export class Sending {
 
   progress(message: wk.Message): number | undefined {
     const unsent = this.find(message);
-    return unsent?.message.status === this.context.sdk.MessageStatus.Wait ? this.progresses.get(unsent.packet) : undefined;
+    return unsent?.message.status === this.context.sdk.MessageStatus.Wait ? unsent.progress : undefined;
   }
 
   resend(given: wk.Message): boolean {
     const { sdk, im: { config, taskManager } } = this.context;
     const message = this.writable(given);
-    const packet = this.find(message)?.packet;
-    if (!packet || message.status !== sdk.MessageStatus.Fail) return false;
+    const unsent = this.find(message);
+    if (!unsent || message.status !== sdk.MessageStatus.Fail) return false;
     message.status = sdk.MessageStatus.Wait;
-    this.progresses.delete(packet);
-    this.manager.sendingQueues.set(packet.clientSeq, packet);
+    unsent.progress = undefined;
+    this.manager.sendingQueues.set(message.clientSeq, unsent.packet);
     if (!this.saved?.turns) this.restore(); // Another tab may have discarded it.
-    const task = this.uploading.has(packet) && config.provider.messageUploadTask(message);
+    const task = unsent.state === 'aside' && config.provider.messageUploadTask(message);
     if (task) taskManager.addTask(task);
-    else this.enqueue(packet);
+    else this.enqueue(unsent.packet);
     this.changed(this.find(message));
     return true;
   }
@@ -144,19 +116,22 @@ export class Sending {
   /** Passes on the waiting messages that the store does not keep. */
   handOver(): Closing {
     const { Wait } = this.context.sdk.MessageStatus;
-    const kept = ({ clientSeq }: wk.SendPacket): boolean => this.unsent.has(clientSeq) && this.keeps(this.unsent.get(clientSeq) as Unsent);
-    const lanes = [...this.lanes.values()].map((lane) => lane
-      .map(({ packet, sentBytes }) => ({ packet, message: this.unsent.get(packet.clientSeq)?.message, onWire: !!sentBytes }))
-      .filter(({ packet }) => this.manager.sendingQueues.has(packet.clientSeq) && !kept(packet) && !this.lacksFile(packet)));
-    const uploads = [...this.unsent.values()].filter(({ packet, message }) =>
-      (this.uploading.has(packet) || this.lacksFile(packet)) && message.status === Wait && !kept(packet));
+    const kept = (one: Outgoing): boolean => this.saves(one) && !!this.saved?.holds(one);
+    const lanes = this.queue.lanes().map((lane) => lane
+      .filter((one) => this.manager.sendingQueues.has(one.packet.clientSeq) && !kept(one) && !one.lacksFile)
+      .map(({ packet, message, sentBytes }) => ({ packet, message, onWire: !!sentBytes })));
+    const uploads = this.announced().filter((one) => (one.state === 'aside' || one.lacksFile) && one.message.status === Wait && !kept(one));
     return new Closing(this.context, lanes.filter((lane) => lane.length), uploads);
   }
 
+  private announced(): Announced[] {
+    return this.queue.all().filter(isAnnounced);
+  }
+
   // Not by identity: frameworks wrap messages in proxies.
-  private find({ clientSeq, clientMsgNo }: wk.Message): Unsent | undefined {
-    const unsent = this.unsent.get(clientSeq);
-    return unsent?.packet.clientMsgNo === clientMsgNo ? unsent : undefined;
+  private find({ clientSeq, clientMsgNo }: wk.Message): Announced | undefined {
+    const one = this.queue.get(clientSeq);
+    return isAnnounced(one) && one.packet.clientMsgNo === clientMsgNo ? one : undefined;
   }
 
   // A timeline hands out frozen copies. A framework's proxy must see the write itself.
@@ -164,14 +139,14 @@ export class Sending {
     return (Object.isFrozen(message) && this.find(message)?.message) || message;
   }
 
-  private changed(unsent?: Unsent): void {
-    if (unsent) this.context.notify(this.context.outbox, unsent.message);
+  private changed(one?: Outgoing): void {
+    if (one?.message) this.context.notify(this.context.outbox, one.message);
   }
 
   private progressed(given: wk.Message, progress: number): void {
     const unsent = this.find(given);
     if (!unsent) return;
-    this.progresses.set(unsent.packet, progress);
+    unsent.progress = progress;
     this.context.emit('upload', { channel: unsent.message.channel, message: unsent.message, progress });
   }
 
@@ -183,12 +158,10 @@ export class Sending {
     let packet: wk.SendPacket | undefined;
     context.replace(manager, 'getSendPacketWithOptions', (...args) => (packet = withTopic(makePacket(...args))));
     context.replace(manager, 'notifyMessageListeners', (message) => {
-      if (packet && message.clientSeq === packet.clientSeq && !this.unsent.has(packet.clientSeq)) {
+      if (packet && message.clientSeq === packet.clientSeq && !this.queue.get(packet.clientSeq)?.message) {
         message.header.noPersist = packet.noPersist; // Without it, the SDK would list the message.
         withRoot(message, packet.topic);
-        if (!this.entries.has(packet.clientSeq)) this.uploading.add(packet);
-        this.unsent.set(packet.clientSeq, { packet, message, upload: this.uploads.get(packet) });
-        this.save(packet.clientSeq);
+        this.save(Object.assign(this.queue.recordOf(packet), { message }));
         packet = undefined;
       }
       announce(message);
@@ -235,21 +208,18 @@ export class Sending {
   /** Follows what earlier installations and other tabs have done. */
   private reconcile({ rows, ended, files }: Kept): void {
     const { context } = this;
-    const own = new Map([...this.unsent.values()].map((unsent) => [unsent.packet.clientMsgNo, unsent]));
+    const own = new Map(this.announced().map((unsent) => [unsent.packet.clientMsgNo, unsent]));
     const places = new Map(rows.map((row, i) => [row.clientMsgNo, i]));
     const added = rows.filter(({ clientMsgNo }) => !own.has(clientMsgNo) && !ended.has(clientMsgNo))
       .map((row) => fromRow(context, row, files?.get(row.clientMsgNo)));
-    const placeOf = ({ clientMsgNo }: wk.SendPacket): number => places.get(clientMsgNo) ?? rows.length;
+    const placeOf = ({ packet }: Outgoing): number => places.get(packet.clientMsgNo) ?? rows.length;
     this.restoring++;
-    for (const { packet, upload, reason } of added) {
-      if (upload) this.uploads.set(packet, upload);
-      if (reason === undefined) this.line(packet, (other) => placeOf(other) > placeOf(packet));
+    for (const unsent of added) {
+      const one = Object.assign(this.queue.recordOf(unsent.packet), unsent);
+      if (one.reason === undefined) this.join(one, (other) => placeOf(other) > placeOf(one));
+      else this.queue.move(one, 'failed');
     }
-    if (added.length) {
-      const all = [...added, ...this.unsent.values()].sort((a, b) => placeOf(a.packet) - placeOf(b.packet));
-      this.unsent.clear();
-      all.forEach((unsent) => this.unsent.set(unsent.packet.clientSeq, unsent));
-    }
+    if (added.length) this.queue.sort(placeOf);
     // Listeners see what they would have seen the first time.
     for (const unsent of added) {
       if (context.closed) return;
@@ -281,96 +251,44 @@ export class Sending {
     else this.settle(refusal(this.context, unsent.packet.clientSeq, reason));
   }
 
-  private lacksFile(packet: wk.SendPacket): boolean {
-    return this.uploads.has(packet) && !this.uploads.get(packet)?.url;
+  private saves(one: Outgoing): one is Announced {
+    return isAnnounced(one) && !one.packet.noPersist && one.state !== 'aside';
   }
 
-  private saves({ packet }: Unsent): boolean {
-    return !packet.noPersist && !this.uploading.has(packet);
+  private save(one: Outgoing): void {
+    if (this.saves(one)) this.saved?.put(one);
   }
 
-  private keeps(unsent: Unsent): boolean {
-    return this.saves(unsent) && !!this.saved?.holds(unsent);
-  }
-
-  private save(clientSeq: number): void {
-    const unsent = this.unsent.get(clientSeq);
-    if (unsent && this.saves(unsent)) this.saved?.put(unsent);
-  }
-
-  /** It goes before the last messages of its lane that all follow it, as far as those have not been tried. */
-  private line(packet: wk.SendPacket, follows?: (packet: wk.SendPacket) => boolean): void {
-    const entry = { packet, tries: 0 };
-    const lane = this.lanes.get(laneOf(packet)) ?? [];
-    const yields = (one: Entry): boolean => !one.sentBytes && !one.tries && one.step !== 'uploading' && !!follows?.(one.packet);
-    let next = lane.length;
-    while (next > 0 && yields(lane[next - 1])) next--;
-    if (next === 0 && lane.length) this.pause(lane[0]);
-    lane.splice(next, 0, entry);
-    if (lane[0] === entry) this.due.add(entry);
-    this.lanes.set(laneOf(packet), lane);
-    this.entries.set(packet.clientSeq, entry);
-    this.manager.sendingQueues.set(packet.clientSeq, packet);
+  private join(one: Outgoing, follows?: (other: Outgoing) => boolean): void {
+    this.queue.join(one, follows);
+    this.manager.sendingQueues.set(one.packet.clientSeq, one.packet);
   }
 
   private enqueue(packet: wk.SendPacket): void {
-    if (this.entries.has(packet.clientSeq)) return;
-    const unsent = this.unsent.get(packet.clientSeq);
-    if (unsent) {
-      this.failed.delete(unsent);
-      unsent.reason = undefined;
-      unsent.message.status = this.context.sdk.MessageStatus.Wait;
-    }
-    this.uploading.delete(packet);
-    this.line(packet);
-    this.save(packet.clientSeq);
-    this.changed(unsent);
+    const one = this.queue.recordOf(packet);
+    if (one.inLane) return;
+    if (one.message) one.message.status = this.context.sdk.MessageStatus.Wait;
+    this.join(one);
+    this.save(one);
+    this.changed(one);
     this.pump();
   }
 
-  private stopWaiting(entry: Entry): void {
-    clearTimeout(entry.timer);
-    entry.silence?.stop();
-    this.due.delete(entry);
-    this.bytesOnWire -= entry.sentBytes ?? 0;
-    entry.timer = entry.silence = entry.sentBytes = undefined;
-  }
-
-  private pause(entry: Entry): void {
-    this.stopWaiting(entry);
-    entry.step = undefined;
-    this.saved?.turns?.release(entry.packet);
-  }
-
-  private later(entry: Entry, ms: number): void {
-    this.stopWaiting(entry);
-    entry.step = undefined;
-    entry.timer = setTimeout(() => {
-      this.due.add(entry);
+  private rest(one: Outgoing, ms: number): void {
+    this.queue.move(one, 'resting');
+    one.timer = setTimeout(() => {
+      this.queue.move(one, 'due');
       this.pump();
     }, ms);
   }
 
-  private dequeue(clientSeq: number): void {
-    const entry = this.entries.get(clientSeq);
-    this.manager.sendingQueues.delete(clientSeq);
-    if (!entry) return;
-    const lane = this.lanes.get(laneOf(entry.packet)) as Entry[];
-    this.pause(entry);
-    this.entries.delete(clientSeq);
-    if (lane[0] === entry && lane[1]) this.due.add(lane[1]);
-    lane.splice(lane.indexOf(entry), 1);
-    if (!lane.length) this.lanes.delete(laneOf(entry.packet));
-  }
-
   private forget(clientSeq: number): void {
-    const unsent = this.unsent.get(clientSeq);
-    this.dequeue(clientSeq);
-    this.unsent.delete(clientSeq);
-    unsent?.upload?.task.cancel(); // The SDK's task manager does not know those of restored messages.
-    if (unsent) this.failed.delete(unsent);
-    if (unsent && !unsent.packet.noPersist) this.saved?.remove(unsent.packet, outcomeOf(unsent));
-    this.changed(unsent);
+    const one = this.queue.get(clientSeq);
+    this.manager.sendingQueues.delete(clientSeq);
+    if (one) this.queue.move(one, 'ended');
+    one?.upload?.task.cancel(); // The SDK's task manager does not know those of restored messages.
+    if (isAnnounced(one) && !one.packet.noPersist) this.saved?.remove(one.packet, outcomeOf(one));
+    this.changed(one);
     void Promise.resolve().then(() => this.pump()); // The app may be about to discard the next one too.
   }
 
@@ -379,19 +297,18 @@ export class Sending {
     const { config, connectManager } = this.context.im;
     if (this.restoring || !connectManager.connected()) return;
     const paceAll = config.sendCountOfEach !== SDK_SEND_COUNT || config.sendFrequency !== SDK_SEND_FREQUENCY;
-    for (const entry of this.due) {
-      const paced = paceAll || entry.tries > 0;
+    for (const one of this.queue.due) {
+      const paced = paceAll || one.tries > 0;
       if (paced && this.sentInInterval >= Math.max(1, config.sendCountOfEach)) {
         if (paceAll) return;
         continue;
       }
-      if (!this.manager.sendingQueues.has(entry.packet.clientSeq)) return this.forget(entry.packet.clientSeq);
-      this.due.delete(entry);
-      if (entry.step !== 'ready' && (this.saved?.turns || this.lacksFile(entry.packet))) {
-        void this.prepare(entry);
+      if (!this.manager.sendingQueues.has(one.packet.clientSeq)) return this.forget(one.packet.clientSeq);
+      if (one.state === 'due' && (this.saved?.turns || one.lacksFile)) {
+        void this.prepare(one);
         continue;
       }
-      this.transmit(entry);
+      this.transmit(one);
       if (!paced || this.sentInInterval++) continue;
       this.paceTimer = setTimeout(() => {
         this.sentInInterval = 0;
@@ -400,79 +317,77 @@ export class Sending {
     }
   }
 
-  private async prepare(entry: Entry): Promise<void> {
-    const { packet } = entry;
-    entry.step = 'asking';
+  private async prepare(one: Outgoing): Promise<void> {
+    const isAsking = this.queue.move(one, 'asking');
     await undefined; // The SDK announces a message after it has queued it.
-    const mine = await this.saved?.turns?.take(packet) ?? true;
-    if (entry.step !== 'asking' || this.context.closed) return this.saved?.turns?.release(packet);
-    if (!mine) return this.later(entry, TURN_MS);
-    if (this.lacksFile(packet) && !await this.upload(entry)) return;
-    entry.step = 'ready';
-    this.due.add(entry);
+    const mine = isAsking() && (await this.saved?.turns?.take(one.packet) ?? true);
+    if (!isAsking()) return;
+    if (!mine) return this.rest(one, TURN_MS);
+    if (one.lacksFile) return this.upload(one as Announced);
+    this.queue.move(one, 'ready');
     this.pump();
   }
 
-  /** Returns whether the message can be sent now. */
-  private async upload(entry: Entry): Promise<boolean> {
-    const { context, context: { im: { connectManager } } } = this;
-    const unsent = this.unsent.get(entry.packet.clientSeq) as Unsent;
-    const upload = unsent.upload as QueuedUpload;
-    const wanted = (): boolean => entry.step === 'uploading' && !context.closed;
-    entry.step = 'uploading';
+  private async upload(one: Announced): Promise<void> {
+    const upload = one.upload as QueuedUpload;
+    const isUploading = this.queue.move(one, 'uploading');
     try {
-      const copy = await this.saved?.turns?.file(entry.packet);
-      if (!wanted()) return false;
-      const url = await upload.run(copy, (progress) => this.progressed(unsent.message, progress));
-      const agreed = wanted() && (await this.saved?.turns?.agree(unsent, url) ?? url);
-      if (!agreed || !wanted()) return false;
+      const copy = await this.saved?.turns?.file(one.packet);
+      if (!isUploading()) return;
+      const url = await upload.run(copy, (progress) => this.progressed(one.message, progress));
+      const agreed = isUploading() && (await this.saved?.turns?.agree(one, url) ?? url);
+      if (!agreed || !isUploading()) return;
       upload.finish(agreed);
-      this.save(entry.packet.clientSeq);
-      return true;
     } catch (error) {
-      if (this.progresses.delete(entry.packet)) this.changed(unsent);
-      if (!wanted()) return false;
-      const temporary = error instanceof ApiError && error.temporary;
-      if (temporary && (!connectManager.connected() || ++entry.tries < UPLOAD_TRIES)) {
-        this.later(entry, TURN_MS);
-      } else {
-        this.settle(refusal(context, entry.packet.clientSeq, UPLOAD_FAILED));
-        upload.tell(context.sdk.TaskStatus.fail);
-        context.emit('error', error);
-      }
-      return false;
-    }
-  }
-
-  private transmit(entry: Entry): void {
-    const { context, context: { im: { connectManager } } } = this;
-    const frame = frameOrReason(context, entry.packet);
-    if (typeof frame === 'number') {
-      entry.timer = setTimeout(() => this.settle(refusal(context, entry.packet.clientSeq, frame)), 0);
+      const hadProgress = one.progress !== undefined;
+      one.progress = undefined;
+      if (hadProgress) this.changed(one);
+      if (isUploading()) this.uploadFailed(one, error);
       return;
     }
-    entry.sentBytes = frame.length;
-    this.bytesOnWire += frame.length;
+    if (!isUploading()) return; // A listener of the task may have discarded it.
+    this.save(one);
+    this.queue.move(one, 'ready');
+    this.pump();
+  }
+
+  private uploadFailed(one: Outgoing, error: unknown): void {
+    const { context } = this;
+    const temporary = error instanceof ApiError && error.temporary;
+    if (temporary && (!context.im.connectManager.connected() || ++one.tries < UPLOAD_TRIES)) return this.rest(one, TURN_MS);
+    this.settle(refusal(context, one.packet.clientSeq, UPLOAD_FAILED));
+    one.upload?.tell(context.sdk.TaskStatus.fail);
+    context.emit('error', error);
+  }
+
+  private transmit(one: Outgoing): void {
+    const { context, context: { im: { connectManager } } } = this;
+    const frame = frameOrReason(context, one.packet);
+    this.queue.putOnWire(one, typeof frame === 'number' ? 0 : frame.length);
+    if (typeof frame === 'number') {
+      one.timer = setTimeout(() => this.settle(refusal(context, one.packet.clientSeq, frame)), 0);
+      return;
+    }
     // A connection that is alive may still leave a message unanswered.
-    entry.silence = new Silence(() => connectManager.connected() && connectManager.reConnect()).allow(answerMs(this.bytesOnWire));
+    one.silence = new Silence(() => connectManager.connected() && connectManager.reConnect()).allow(answerMs(this.bytesOnWire));
     connectManager.send(frame);
   }
 
   private connected(): void {
-    for (const [entry] of this.lanes.values()) {
-      if (entry.step === 'asking' || entry.step === 'uploading') continue;
-      this.pause(entry);
-      this.due.add(entry);
+    for (const [first] of this.queue.lanes()) {
+      if (first.state === 'asking' || first.state === 'uploading') continue;
+      this.queue.move(first, 'due');
+      this.saved?.turns?.release(first.packet);
     }
     this.restore();
     this.pump();
   }
 
   private acknowledged(ack: wk.SendackPacket): void {
-    const entry = this.entries.get(ack.clientSeq);
-    if (!entry || !isRetried(this.context, entry.packet, ack.reasonCode) || ++entry.tries >= TRIES) return this.settle(ack);
-    this.manager.sendingQueues.set(ack.clientSeq, entry.packet);
-    this.later(entry, retryMs(entry.tries));
+    const one = this.queue.get(ack.clientSeq);
+    if (!one?.inLane || !isRetried(this.context, one.packet, ack.reasonCode) || ++one.tries >= TRIES) return this.settle(ack);
+    this.manager.sendingQueues.set(ack.clientSeq, one.packet);
+    if (one.state !== 'queued') this.rest(one, retryMs(one.tries));
   }
 
   /** The conversation has the time at which its last message was written, which may be long before it was stored. */
@@ -485,23 +400,30 @@ export class Sending {
   }
 
   private settle(ack: wk.SendackPacket): void {
-    const { Fail } = this.context.sdk.MessageStatus;
-    const unsent = this.unsent.get(ack.clientSeq);
-    if (unsent && ack.reasonCode === SUCCESS) {
-      this.onStored(markStored(this.context, unsent.message, ack));
-      this.redate(unsent.message);
+    const one = this.queue.get(ack.clientSeq);
+    if (!isAnnounced(one)) {
+      this.manager.sendingQueues.delete(ack.clientSeq);
+      if (one) this.queue.move(one, 'ended');
+    } else if (ack.reasonCode === SUCCESS) {
+      this.onStored(markStored(this.context, one.message, ack));
+      this.redate(one.message);
       this.forget(ack.clientSeq);
-    } else if (unsent) {
-      const known = unsent.reason !== undefined;
-      unsent.message.status = Fail;
-      unsent.reason = ack.reasonCode;
-      if (!known) this.save(ack.clientSeq);
-      this.failed.add(unsent);
-      this.changed(unsent);
-      if (this.failed.size > FAILED_MAX) this.forget([...this.failed][0].packet.clientSeq);
+    } else {
+      this.fail(one, ack.reasonCode);
     }
-    this.dequeue(ack.clientSeq);
     this.pump();
-    if (!unsent?.upload || ack.reasonCode !== UPLOAD_FAILED) this.tellStatus(ack);
+    if (!one?.upload || ack.reasonCode !== UPLOAD_FAILED) this.tellStatus(ack);
+  }
+
+  private fail(one: Announced, reason: number): void {
+    const { failed } = this.queue;
+    const isNews = one.state !== 'failed';
+    this.manager.sendingQueues.delete(one.packet.clientSeq);
+    this.queue.move(one, 'failed');
+    one.reason = reason;
+    one.message.status = this.context.sdk.MessageStatus.Fail;
+    if (isNews) this.save(one);
+    this.changed(one);
+    if (failed.size > FAILED_MAX) this.forget([...failed][0].packet.clientSeq);
   }
 }

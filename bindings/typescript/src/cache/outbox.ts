@@ -19,6 +19,7 @@ import { type Keeper, type Kept, type Outcome, type Row, type Saved, type Unsent
 import { placeholder } from '../uploads.js';
 import { FileStore } from './file_store.js';
 import { Files, needsFile } from './files.js';
+import { Notes } from './notes.js';
 import { type Items, parse, seal } from './storage.js';
 
 const LEASE_MS = 6000;
@@ -60,12 +61,12 @@ export class Outbox implements Keeper {
   listener?: (kept: Kept) => void;
   readonly turns: Keeper['turns'] = {
     take: (packet) => this.take(packet.clientMsgNo),
-    release: (packet) => void (this.wanted.delete(packet.clientMsgNo) && this.refresh()),
+    release: (packet) => void (this.notes.mark(packet.clientMsgNo, 'wanted', false) && this.refresh()),
     file: async ({ clientMsgNo }) => {
-      const row = this.rowOf(clientMsgNo) ?? this.unsaved.get(clientMsgNo);
+      const row = this.notes.get(clientMsgNo).row ?? this.rowOf(clientMsgNo);
       const copy = row?.file && await this.files.copy(row);
       // A tab that died may have sent the message before it could save the file.
-      const isLost = row && !copy && !this.authored.has(clientMsgNo);
+      const isLost = row && !copy && !this.notes.get(clientMsgNo).authored;
       if (isLost) await this.onServer(clientMsgNo, new this.context.sdk.Channel(row.channelID, row.channelType));
       return copy;
     },
@@ -75,20 +76,9 @@ export class Outbox implements Keeper {
   private readonly tab = requestId();
   /** As it was at the last exchange. */
   private journal?: Journal;
-  /** What has yet to be written. Like the other collections, they go by client_msg_no. */
-  private readonly puts = new Map<string, Row>();
-  private readonly ends = new Map<string, Outcome>();
-  /** The messages whose lease this tab holds or asks for. */
-  private readonly wanted = new Set<string>();
-  private readonly authored = new Set<string>();
-  /** Those that there was no room for. They stay with this tab. */
-  private readonly unsaved = new Map<string, Row>();
-  /** The rows of `puts` that the app's store has too. */
-  private readonly inStore = new Set<string>();
+  private readonly notes = new Notes();
   /** The discards that the app's store had at the start. */
   private discardedInStore: string[] = [];
-  /** The rows that the listener has been given. The others wait for a file. */
-  private told = new Set<string>();
   private readonly files: Files;
   private readonly endedMax: number;
   /** Which item the last exchange has used. */
@@ -108,14 +98,11 @@ export class Outbox implements Keeper {
     this.files = new Files(new FileStore(items, maxItemBytes), (written) => void this.refresh().then(() => written && items.tell('outbox')));
     items.listeners.push((news) => (news === 'cleared' ? this.leave() : news === 'outbox' && void this.refresh()));
     context.on('connection', ({ state }) => {
-      if (state === 'online' || !this.wanted.size) return;
-      this.wanted.clear();
-      void this.refresh();
+      if (state !== 'online') this.releaseAll();
     });
     context.onClose(() => {
       if (!this.files.busy) clearTimeout(this.timer);
-      if (this.wanted.size) void this.refresh();
-      this.wanted.clear();
+      this.releaseAll();
     });
     if (saved) this.takeOver(saved);
     if (saved) this.saveAtUnload(saved);
@@ -134,7 +121,7 @@ export class Outbox implements Keeper {
       this.trimStore();
       // Another tab may end without a word, and an exchange that has failed is repeated.
       const sends = this.context.im.connectManager.connected() && this.journal?.rows.some(({ reason }) => reason === undefined);
-      const repeats = !this.working && (!this.journal || this.puts.size + this.ends.size > 0);
+      const repeats = !this.working && (!this.journal || this.notes.rows('changed').size + this.notes.outcomes().size > 0);
       const waits = sends || repeats || this.rows().some((row) => !this.isKnown(row));
       clearTimeout(this.timer);
       if (this.files.busy || (waits && !this.context.closed)) this.timer = setTimeout(() => this.refresh(), RENEW_MS);
@@ -145,40 +132,46 @@ export class Outbox implements Keeper {
     const { upload, message: { content: { file } }, packet: { clientMsgNo: no } } = unsent;
     const before = this.rowOf(no);
     const isNewFile = !!upload && !upload.url && !!file && file !== this.files.shown.get(no);
-    if (this.unsaved.has(no) && isNewFile) this.unsaved.set(no, { ...toRow(unsent), file: undefined });
-    if (this.unsaved.has(no) || (before && before.reason === unsent.reason && before.url === upload?.url)) return;
+    if (this.isUnsaved(no) && isNewFile) this.notes.setRow('unsaved', { ...toRow(unsent), file: undefined });
+    if (this.isUnsaved(no) || (before && before.reason === unsent.reason && before.url === upload?.url)) return;
     const row: Row = { ...before ?? toRow(unsent), reason: unsent.reason, url: upload?.url };
     if (!before && upload) Object.assign(row, { payload: toBase64(upload.template), file: { size: file?.size ?? 0, type: file?.type ?? '' } });
     if (before && isNewFile) row.file = { size: file.size, type: file.type, version: (before.file?.version ?? 0) + 1 };
-    if (!before) this.authored.add(no);
+    if (!before) this.notes.mark(no, 'authored', true);
     const excess = (!before || isNewFile) && this.excessWith(row);
     if (excess) return this.keepInMemory({ ...row, file: undefined }, excess);
-    this.puts.set(no, row);
+    this.notes.setRow('changed', row);
     if (isNewFile) this.files.add(row, file, (error) => this.notSaved(row, error));
     void this.refresh();
   }
 
   remove({ clientMsgNo: no }: wk.SendPacket, outcome: Outcome): void {
-    if (this.rowOf(no) || this.isShared(no)) this.ends.set(no, outcome);
-    for (const all of [this.puts, this.authored, this.unsaved, this.wanted]) all.delete(no);
+    const hasRow = !!this.rowOf(no) || this.isShared(no);
+    this.notes.end(no, hasRow ? outcome : undefined);
     this.files.forget(no);
     this.trimStore();
-    if (this.ends.size > ENDED_MAX) this.ends.delete(this.ends.keys().next().value as string);
-    if (this.ends.has(no)) void this.refresh();
+    const ends = this.notes.outcomes();
+    if (ends.size > ENDED_MAX) this.notes.setClean(ends.keys().next().value as string);
+    if (ends.has(no)) void this.refresh();
   }
 
   holds({ packet: { clientMsgNo: no } }: Unsent): boolean {
-    return !this.items.cleared && !this.unsaved.has(no) && (this.isShared(no) || this.inStore.has(no) || (this.working && this.puts.has(no)));
+    const { state, inStore } = this.notes.get(no);
+    return !this.items.cleared && state !== 'unsaved' && (this.isShared(no) || inStore || (this.working && state === 'changed'));
   }
 
   private rows(): Row[] {
-    return [...new Map([...this.journal?.rows ?? [], ...this.puts.values()].map((row) => [row.clientMsgNo, row])).values()]
-      .filter(({ clientMsgNo }) => !this.ends.has(clientMsgNo) && !this.unsaved.has(clientMsgNo));
+    return [...new Map([...this.journal?.rows ?? [], ...this.notes.rows('changed').values()].map((row) => [row.clientMsgNo, row])).values()]
+      .filter(({ clientMsgNo: no }) => this.notes.get(no).state !== 'ended' && !this.isUnsaved(no));
   }
 
   private rowOf(no: string): Row | undefined {
-    if (this.unsaved.has(no)) return undefined;
-    return this.puts.get(no) ?? this.journal?.rows.find(({ clientMsgNo }) => clientMsgNo === no);
+    if (this.isUnsaved(no)) return undefined;
+    return this.notes.get(no).row ?? this.journal?.rows.find(({ clientMsgNo }) => clientMsgNo === no);
+  }
+
+  private isUnsaved(no: string): boolean {
+    return this.notes.get(no).state === 'unsaved';
   }
 
   private isShared(no: string): boolean {
@@ -186,7 +179,14 @@ export class Outbox implements Keeper {
   }
 
   private isKnown({ clientMsgNo: no }: Row): boolean {
-    return this.told.has(no) || this.authored.has(no);
+    const { told, authored } = this.notes.get(no);
+    return told || authored;
+  }
+
+  private releaseAll(): void {
+    const wanted = this.notes.marked('wanted');
+    wanted.forEach((no) => this.notes.mark(no, 'wanted', false));
+    if (wanted.length) void this.refresh();
   }
 
   /** Which limit the row would break, if any. */
@@ -207,15 +207,14 @@ export class Outbox implements Keeper {
 
   private keepInMemory(row: Row, why: string): void {
     const no = row.clientMsgNo;
-    this.puts.delete(no);
-    this.unsaved.set(no, row);
+    this.notes.setRow('unsaved', row);
     if (this.isShared(no)) void this.refresh();
     this.context.report(Object.assign(new Error(`message ${no} waits in this page only, because ${why}`), { code: 'cache_failed' }));
   }
 
   private async take(no: string): Promise<boolean> {
     if (!this.rowOf(no)) return true;
-    this.wanted.add(no);
+    this.notes.mark(no, 'wanted', true);
     await this.refresh();
     const lease = this.journal?.leases[no];
     if (!this.working || this.items.cleared) return true;
@@ -247,10 +246,10 @@ export class Outbox implements Keeper {
     const stored = this.isShared(no) && await this.onServer(no, channel);
     if (stored) return stored;
     const row = this.rowOf(no);
-    if (row && !row.url) this.puts.set(no, { ...row, url });
+    if (row && !row.url) this.notes.setRow('changed', { ...row, url });
     await this.refresh();
     if (this.working || !this.isShared(no)) return this.rowOf(no)?.url ?? url;
-    for (let tries = this.authored.has(no) ? AUTHOR_TRIES : OTHER_TRIES; tries > 0 && !this.working && !context.closed; tries--) {
+    for (let tries = this.notes.get(no).authored ? AUTHOR_TRIES : OTHER_TRIES; tries > 0 && !this.working && !context.closed; tries--) {
       await new Promise((done) => setTimeout(done, AGREE_MS));
       await this.refresh();
     }
@@ -264,15 +263,15 @@ export class Outbox implements Keeper {
     const { journal, puts, ends } = written;
     const ended = new Map(journal.ended);
     this.journal = journal;
-    puts.forEach((row, no) => this.puts.get(no) === row && this.puts.delete(no));
-    ends.forEach((_, no) => this.ends.delete(no));
+    puts.forEach((row, no) => this.notes.get(no).row === row && !this.isUnsaved(no) && this.notes.setClean(no));
+    ends.forEach((_, no) => this.notes.setClean(no));
     // This tab has slept through the end of these, and the record of that has been dropped since.
-    for (const { clientMsgNo: no } of before?.rows ?? []) if (!ended.has(no) && !this.isShared(no) && !this.unsaved.has(no)) ended.set(no, {});
-    this.files.keepOnly([...journal.rows, ...this.puts.values(), ...this.unsaved.values()].filter(needsFile));
+    for (const { clientMsgNo: no } of before?.rows ?? []) if (!ended.has(no) && !this.isShared(no) && !this.isUnsaved(no)) ended.set(no, {});
+    this.files.keepOnly([...journal.rows, ...this.notes.rows('changed').values(), ...this.notes.rows('unsaved').values()].filter(needsFile));
     // The files may have been lost with the journal.
     if (before?.rows.length && before.id !== journal.id) this.files.saveAgain(this.rows().filter(needsFile), (error) => this.items.failed(error));
     const rows = this.readyRows(journal);
-    this.told = new Set(rows.map(({ clientMsgNo }) => clientMsgNo));
+    this.notes.markOnly('told', rows.map(({ clientMsgNo }) => clientMsgNo));
     this.listener?.({ rows, ended, files: this.files.shown });
   }
 
@@ -313,7 +312,7 @@ export class Outbox implements Keeper {
     let news = false;
     await this.items.update(name, (item) => {
       const stored = parse<Journal>(item);
-      const [puts, ends] = [new Map(this.puts), new Map(this.ends)];
+      const [puts, ends] = [this.notes.rows('changed'), this.notes.outcomes()];
       const journal = this.merge(stored, puts, ends, spare);
       written = { journal, puts, ends };
       news = JSON.stringify([stored?.rows ?? [], stored?.ended ?? []]) !== JSON.stringify([journal.rows, journal.ended]);
@@ -337,7 +336,7 @@ export class Outbox implements Keeper {
       rows.set(no, { ...row, url: old?.url ?? row.url });
     });
     for (const no of this.discardedInStore) if (rows.has(no) && !ended.has(no)) ended.set(no, {});
-    for (const no of [...ended.keys(), ...this.unsaved.keys()]) rows.delete(no);
+    for (const no of [...ended.keys(), ...this.notes.rows('unsaved').keys()]) rows.delete(no);
     const now = Date.now();
     const leases: Journal['leases'] = {};
     for (const no of rows.keys()) {
@@ -345,7 +344,7 @@ export class Outbox implements Keeper {
       const othersHold = lease && lease.tab !== this.tab && lease.until > now && lease.until <= now + LEASE_MS; // The clock may have been set back.
       if (othersHold) leases[no] = lease;
       else if (this.files.isSaving(no)) leases[no] = { tab: this.tab, until: now + LEASE_MS, saving: true };
-      else if (this.wanted.has(no)) leases[no] = { tab: this.tab, until: now + LEASE_MS };
+      else if (this.notes.get(no).wanted) leases[no] = { tab: this.tab, until: now + LEASE_MS };
     }
     return { id: stored?.id ?? requestId(), rows: [...rows.values()], ended: [...ended].slice(-this.endedMax), leases };
   }
@@ -362,11 +361,11 @@ export class Outbox implements Keeper {
     saved.listener = async ({ rows, ended }) => {
       this.discardedInStore = [...ended.keys()];
       for (const row of rows) {
-        this.puts.set(row.clientMsgNo, row);
-        this.inStore.add(row.clientMsgNo);
+        this.notes.setRow('changed', row);
+        this.notes.mark(row.clientMsgNo, 'inStore', true);
       }
       await this.refresh();
-      if (!this.working) this.listener?.({ rows: rows.filter(({ clientMsgNo }) => this.puts.has(clientMsgNo)), ended });
+      if (!this.working) this.listener?.({ rows: rows.filter(({ clientMsgNo }) => this.notes.get(clientMsgNo).state === 'changed'), ended });
     };
     void saved.refresh();
   }
@@ -375,11 +374,11 @@ export class Outbox implements Keeper {
     if (typeof addEventListener !== 'function') return;
     const save = (): void => {
       if (this.items.cleared) return;
-      this.ends.forEach((outcome, clientMsgNo) => outcome.messageID || saved.remove({ clientMsgNo }, outcome));
-      for (const row of this.puts.values()) {
+      this.notes.outcomes().forEach((outcome, clientMsgNo) => outcome.messageID || saved.remove({ clientMsgNo }, outcome));
+      for (const row of this.notes.rows('changed').values()) {
         if (row.file) continue;
         saved.putRow(row);
-        this.inStore.add(row.clientMsgNo);
+        this.notes.mark(row.clientMsgNo, 'inStore', true);
       }
     };
     addEventListener('pagehide', save);
@@ -389,16 +388,18 @@ export class Outbox implements Keeper {
 
   /** Removes the rows from the app's store that the journal has taken, or that have ended. */
   private trimStore(): void {
-    for (const clientMsgNo of this.inStore) {
-      if (!this.puts.has(clientMsgNo) && this.inStore.delete(clientMsgNo)) this.saved?.remove({ clientMsgNo });
+    for (const clientMsgNo of this.notes.marked('inStore')) {
+      if (this.notes.get(clientMsgNo).state === 'changed') continue;
+      this.notes.mark(clientMsgNo, 'inStore', false);
+      this.saved?.remove({ clientMsgNo });
     }
   }
 
   /** Another tab has signed out. This one goes on with the messages that were written in it. */
   private leave(): void {
-    const others = this.rows().map(({ clientMsgNo }) => clientMsgNo).filter((no) => !this.authored.has(no));
+    const others = this.rows().map(({ clientMsgNo }) => clientMsgNo).filter((no) => !this.notes.get(no).authored);
     this.journal = undefined;
-    this.puts.clear();
+    this.notes.rows('changed').forEach((_, no) => this.notes.setClean(no));
     this.trimStore();
     this.listener?.({ rows: [], ended: new Map(others.map((no) => [no, {}])) });
   }

@@ -91,6 +91,19 @@ export class Conversations {
     return { mute: until < 0 || until * 1000 > Date.now(), top: pinned };
   }
 
+  /** The unread messages of the listed conversations. */
+  total(): { total: number; muted: number } {
+    const sum = { total: 0, muted: 0 };
+    for (const { channel, unread } of this.manager.conversations) sum[this.flags(channel).mute ? 'muted' : 'total'] += unread || 0;
+    return sum;
+  }
+
+  /** The value of `Date.now()` at which the next mute ends. */
+  nextUnmute(): number {
+    return [...this.rows.values()].map(({ mute_until: until = 0 }) => until * 1000).filter((end) => end > Date.now())
+      .reduce((first, end) => Math.min(first, end), Infinity);
+  }
+
   /** The server has stored an own message. A page that was read while it waited has replaced its preview. */
   stored(message: wk.Message): void {
     const shown = this.manager.findConversation(message.channel)?.lastMessage;

@@ -5,8 +5,10 @@ import { ApiError } from './api.js';
 import type { Channels, Member } from './channels.js';
 import type { ConnectionState, Context } from './context.js';
 import type { ConversationRow } from './conversations.js';
+import type { Unread } from './device.js';
 import type { GroupInfo, Groups } from './groups.js';
 import type { ChannelProfile, Profiles } from './profiles.js';
+import { followReceipts } from './receipts.js';
 import type { Sending } from './sending.js';
 import { type TimelineMessage, type TimelineSnapshot, hasAll, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
@@ -14,6 +16,7 @@ import type { Typing } from './typing.js';
 
 const KEPT_MAX = 10_000;
 const RETRY_MS = 3000;
+const TIMER_MAX_MS = 2 ** 31 - 1;
 
 export interface Observable<T> {
   /** Returns a function that removes the listener. */
@@ -136,6 +139,49 @@ export class Observe {
       outbox.push(changed);
       return [() => chatManager.removeMessageListener(changed), () => outbox.splice(outbox.indexOf(changed), 1), context.on('upload', changed)];
     }));
+  }
+
+  /** The sum of the conversations, so it costs no request. It is `partial` until the server's list has been read. */
+  unread(): Observable<Readonly<Unread>> {
+    const { context, context: { im: { conversationManager } }, sources: { sync } } = this;
+    const read = (before?: Unread): Unread =>
+      unlessSame(before, context.closed ? { total: 0, muted: 0, partial: true } : { ...sync.conversations.total(), partial: !sync.history.started });
+    return this.once('unread', () => {
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      let tell: (() => void) | undefined;
+      // Nothing announces the end of a mute.
+      const watchMutes = (): void => {
+        const ms = tell ? sync.conversations.nextUnmute() - Date.now() : Infinity;
+        clearTimeout(timer);
+        if (ms < Infinity) timer = setTimeout(() => tell?.(), Math.min(ms, TIMER_MAX_MS));
+      };
+      return observable<Unread>(context, (before) => {
+        watchMutes();
+        return read(before);
+      }, (changed) => {
+        tell = changed;
+        watchMutes();
+        conversationManager.addConversationListener(changed);
+        sync.prefetch();
+        return [context.on('synced', changed), () => {
+          conversationManager.removeConversationListener(changed);
+          tell = undefined;
+          watchMutes();
+        }];
+      });
+    });
+  }
+
+  /** Each member's read position, by uid. */
+  reads(channel: wk.Channel): Observable<Loaded<ReadonlyMap<string, number>>> {
+    const { context, sources: { sync: { history } } } = this;
+    return this.once(`reads ${channel.getChannelKey()}`, () => {
+      let state: Loaded<ReadonlyMap<string, number>> = Object.freeze({});
+      return observable(context, () => state, (changed) => followReceipts(context, history, channel, state, (next) => {
+        state = Object.freeze(next);
+        changed();
+      }));
+    });
   }
 
   /** The fields are empty until the profile is known. */

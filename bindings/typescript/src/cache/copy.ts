@@ -129,7 +129,7 @@ export class Copy {
 
   /** Undefined if the device has no list. */
   unread(): Unread | undefined {
-    return this.syncedAt && !this.barred ? { ...this.counts.total(), partial: this.partial } : undefined;
+    return this.syncedAt && !this.barred ? { ...this.sync.conversations.total(), partial: this.partial } : undefined;
   }
 
   /** A message of the pages or the list, unless that has only its beginning. */

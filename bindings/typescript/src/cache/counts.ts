@@ -23,14 +23,6 @@ export class Counts {
     context.on('update', (update) => this.updated(update));
   }
 
-  total(): { total: number; muted: number } {
-    const sum = { total: 0, muted: 0 };
-    for (const { channel, unread } of this.context.im.conversationManager.conversations) {
-      sum[this.sync.conversations.flags(channel).mute ? 'muted' : 'total'] += unread || 0;
-    }
-    return sum;
-  }
-
   note(message: wk.Message): void {
     const { channel, fromUID, timestamp, messageSeq, header, send } = message;
     const end = this.sync.history.expiry.endOf(fromUID, timestamp, detailsOf.get(message)?.expire);

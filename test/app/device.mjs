@@ -20,6 +20,7 @@ export async function mockBucket() {
     if (request.method === 'GET') response.setHeader('Cache-Control', 'private,max-age=900');
     if (request.method === 'PUT') await bucket.gate?.(request);
     if (request.method === 'PUT') objects.set(path, Buffer.from(await text(request.setEncoding('latin1')), 'latin1'));
+    if (request.method === 'GET' && !objects.has(path)) response.statusCode = 404;
     response.end(request.method === 'GET' ? objects.get(path) : undefined);
   }).listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
@@ -27,12 +28,14 @@ export async function mockBucket() {
     files: { s3: { publicUrl: `http://127.0.0.1:${server.address().port}`, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } });
 }
 
-// The adapter of release 0.7.0, from git, as a script that defines `released`. `more` are further exports.
-// It has the packages of that release's demo, of which `idb` is kept for this.
-export function releasedScript(more = '') {
+export const RELEASES = { '0.7.0': '38844edc', '0.8.0': '107f96da' };
+
+// The adapter of a release, from git, as a script that defines `released`. `more` are further exports.
+// It has the packages of 0.7.0's demo, of which `idb` is kept for this.
+export function releasedScript(more = '', version = '0.7.0') {
   const [folder, web] = [fs.mkdtempSync(`${os.tmpdir()}/wkim-adapter-`), `${repository}/server/web/`];
   try {
-    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', '38844edc:bindings/typescript/src'], { cwd: repository }) });
+    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', `${RELEASES[version]}:bindings/typescript/src`], { cwd: repository }) });
     return createRequire(web)('esbuild').buildSync({ bundle: true, write: false, globalName: 'released', nodePaths: [`${web}node_modules`],
       stdin: { resolveDir: folder, contents: `export * as adapter from './index.ts'; export { cache } from './cache/index.ts'; ${more}` } }).outputFiles[0].text;
   } finally {

@@ -226,6 +226,22 @@ async function phones({ check, deviceOf, becomes, storedBy, bucket }) {
     await eventually('the photo has arrived whole', hasPhoto);
     await becomes(async () => [await storedBy('phone', 'phone-b'), unsentOf(next), fileKeys(device), next.errors, tab.errors.at(-1)], [['text'], [], [], [], 'not_sent']);
   });
+  await check("React Native's Blob, which only a FileReader can read, is saved and sent at the next start", async () => {
+    const device = await phone('native');
+    const [tab, contents] = [await device.open({ run: RUNS.find(({ bare }) => bare) }), new WeakMap()];
+    tab.scope.FileReader = class {
+      readAsArrayBuffer(blob) {
+        setImmediate(() => Object.assign(this, contents.has(blob) ? { result: new Uint8Array(contents.get(blob)).buffer } : { error: new Error('released') })[this.error ? 'onerror' : 'onload']());
+      }
+    };
+    const [errors, blob] = [errorsOf(tab), { size: photo.length, type: 'image/jpeg' }];
+    contents.set(blob, photo);
+    await attach(tab, 'native', 'photo', blob);
+    await attach(tab, 'native-b', 'gone', { size: 1, type: '' });
+    await eventually('one is saved, and the other is reported', () => fileKeys(device).some((key) => key.endsWith(':0')) && /could not be saved.*released/.test(errors));
+    await restart(device);
+    await eventually('the photo has arrived whole', hasPhoto);
+  });
   const old = new Function(`${releasedScript()}; return released;`)();
   for (const removes of [false, true]) {
     await check(`0.7.0's outbox is sent, and its unreadable photo costs only itself, ${removes ? 'with' : 'without'} the storage's remove`, async () => {

@@ -1,23 +1,25 @@
-// An app that was written for 0.7.0, on that release's adapter and on this one; part of offline.mjs.
+// An app that was written for 0.7.0 or 0.8.0, on that release's adapter and on this one; part of offline.mjs.
 // Two users take the same steps in groups of their own, and after each step their apps must have seen the same.
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import { eventually } from '../sdk/suite.mjs';
-import { releasedScript, sendFile, show, wordsOf } from './device.mjs';
+import { RELEASES, releasedScript, sendFile, show, wordsOf } from './device.mjs';
 
 // It has every field of the object, so that an added one shows, and the values of those that do not name a time or an id.
 const formOf = (m) => m && [Object.keys(m).sort(), wordsOf(m), m.messageSeq, m.status, m.reason, m.send, m.rootSeq, m.thread, m.threadLine,
   m.remoteExtra.isEdit, m.reactions?.map(({ emoji, count, mine }) => [emoji, count, mine])];
 
-async function start(device, options) {
+async function start(device, options, version) {
   const tab = await device.open(options);
   const { chat, sdk: { chatManager }, uid } = tab;
-  const events = { connection: [], message: [], status: [], update: new Set() };
+  const events = { connection: [], message: [], status: [], task: [], upload: [], update: new Set() };
   chat.on('connection', (link) => events.connection.push([link.state, Object.keys(link)]));
   // How changes are gathered into events depends on their timing.
   chat.on('update', ({ messages, deletedSeqs }) => [...messages.map(wordsOf), ...deletedSeqs].forEach((one) => events.update.add(String(one))));
   chatManager.addMessageListener((message) => events.message.push(wordsOf(message)));
   chatManager.addMessageStatusListener(({ reasonCode }) => events.status.push(reasonCode));
+  tab.sdk.taskManager.addListener((task) => events.task.push([task.status, task.progress()]));
+  if (version !== '0.7.0') chat.on('upload', ({ message, progress }) => events.upload.push([wordsOf(message), progress]));
   await tab.synced();
   const views = [show(tab, uid), show(tab, uid, { view: 'main' })];
   const list = chat.observe.conversations();
@@ -42,24 +44,27 @@ const stepsOf = ({ server, say, change }) => [
   [({ uid }) => change('/message/revoke', uid, 'second').then(() => {}), /"recalled",2/],
   [({ chat, channel }) => Promise.all([2, 3, 99].map((seq) => chat.message(channel, seq).then(formOf))), /"edited"/],
   [({ tab, uid }) => void sendFile(tab, uid, 'photo'), /"photo",6/],
-  [async ({ device, uid }) => {
-    device.tabs[0].sdk.connectManager.reConnect();
-    await say(uid, 'missed');
-  }, /"syncs":2/],
+  [async ({ chat, tab, channel }) => {
+    const content = Object.assign(new chat.MessageFile(undefined, 'uploaded'), { url: await chat.upload(channel, tab.file('uploaded')) });
+    const message = await tab.sdk.chatManager.send(content, channel);
+    return [message.content === content, content.url.length];
+  }, /"uploaded",7/],
+  [({ tab, uid }) => tab.away(() => say(uid, 'missed')), /"syncs":2/],
   [async ({ tab, uid, group }) => {
     await server.post('/group/member', { ...group, member: uid, mute_until: -1 });
     await tab.send(uid, 2, 'refused');
   }, /"refused",\w+,2,25/],
+  [({ chat }) => chat.resend(chat.unsent()[0]), /"status":\[[\d,]*25,25\]/],
   [({ chat }) => chat.discard(chat.unsent()[0]), /"unsent":\[\]/],
   [({ chat, views }) => chat.recall(views[0].snapshot().messages[0]).catch(({ name, status, code }) => [name, status, code]), /"missed"/],
 ];
 
-export async function released(world) {
-  const release = new Function(`${releasedScript()}; return released;`)();
+async function compare(world, version) {
+  const release = new Function(`${releasedScript('', version)}; return released;`)();
   for (const [name, limits] of Object.entries({ with: {}, without: null })) {
-    await world.check(`${name} the cache, an app for 0.7.0 sees the same events and values`, async () => {
+    await world.check(`${name} the cache, an app for ${version} sees the same events and values`, async () => {
       const apps = await Promise.all([['old', release], ['new']].map(async ([age, adapter]) =>
-        start(await world.deviceOf(`${age}-${name}`), { limits, release: adapter })));
+        start(await world.deviceOf(`${age}-${name}-${version}`), { limits, release: adapter }, version)));
       for (const [i, [step, sign]] of stepsOf(world).entries()) {
         const [before, now] = await Promise.all(apps.map(step));
         assert.deepEqual(now, before, `the result of step ${i}`);
@@ -70,4 +75,8 @@ export async function released(world) {
       }
     });
   }
+}
+
+export async function released(world) {
+  for (const version of Object.keys(RELEASES)) await compare(world, version);
 }

@@ -62,6 +62,20 @@ export function fileClass({ MediaMessageContent }: Sdk): MessageFileClass {
   return known;
 }
 
+const pictureClasses = new WeakMap<object, Sdk['MessageImage']>();
+
+/** A `MessageImage` that also encodes what a prepared picture has. That is in `contentObj`, as on a received one. */
+export function pictureClass({ MessageImage }: Sdk): Sdk['MessageImage'] {
+  const known = pictureClasses.get(MessageImage) ?? class extends MessageImage {
+    override encodeJSON(): ReturnType<wk.MessageImage['encodeJSON']> {
+      const { size, thumbnail, preview } = this.contentObj ?? {};
+      return Object.assign(super.encodeJSON(), { size, thumbnail, preview });
+    }
+  };
+  pictureClasses.set(MessageImage, known);
+  return known;
+}
+
 /** Whether the SDK's own classes could give a conversationDigest for it. */
 function displayable(sdk: Sdk, content: wk.MessageContent, { content: text, extra }: Json): boolean {
   if (content.constructor === sdk.MessageText) return !isObject(text);

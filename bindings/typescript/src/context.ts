@@ -7,6 +7,7 @@ import type { GroupChange } from './groups.js';
 import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
 import type { RoomState } from './rooms.js';
+import { Slots, TRANSFERS_EACH_WAY } from './slots.js';
 import { type AnswerChange, type StreamChange, Streams } from './streams.js';
 
 export const LIVE = 9;
@@ -83,6 +84,10 @@ export class Context {
   readonly blocks: Blocks = new Blocks(this);
   /** Only in a browser. */
   readonly page?: Document = typeof document === 'undefined' ? undefined : document;
+  /** Only a browser is short of connections. */
+  readonly uploads: Slots = new Slots(this.page ? TRANSFERS_EACH_WAY : Infinity);
+  /** The chats that are listed or have been opened. */
+  knownChats = (): wk.Channel[] => [];
   /** Only with the option `cache`. */
   device?: Device;
   closed = false;

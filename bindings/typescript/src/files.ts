@@ -1,12 +1,27 @@
 // Attachments: uploads for the SDK's media messages, and download links.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
+import { fromBase64 } from './bytes.js';
+import { parseJson } from './content.js';
 import type { Context } from './context.js';
+import { FILE_ID, isForeign } from './file_ids.js';
+import { copyFile } from './forwarding.js';
+import { fileLink } from './links.js';
 import { Canceller, type FileData } from './platform.js';
-import type { Link } from './profiles.js';
 import { Transfer } from './transfer.js';
 
-export const FILE_ID = /^[0-9a-f]{32}(\/[0-9a-f]{32}){2}$/;
+export { FILE_ID, fileLink };
+
+/** Until it is uploaded, a picture's preview stands in the payload as this and a data URL. So it is saved with its message. */
+export const TO_UPLOAD = 'upload:';
+const INLINE = /^upload:data:(image\/\w+);base64,(.*)$/;
+
+/** The ids of a message's files. */
+export interface FileIds {
+  url?: string;
+  /** That of a picture's smaller copy. It is empty if that could not be had. */
+  preview?: string;
+}
 
 /** Without a channel, the file is an avatar. */
 export async function upload(context: Context, channel: wk.Channel | null, file: FileData,
@@ -14,11 +29,28 @@ export async function upload(context: Context, channel: wk.Channel | null, file:
   return new Transfer(context, channel, file, canceller, onProgress).run();
 }
 
-// Senders choose the text of a payload, so anything but a file id is refused.
-export async function fileLink(context: Context, channel: wk.Channel, fileId: string, name?: string, tries?: number): Promise<Link> {
-  if (!FILE_ID.test(fileId)) throw new ApiError(400, 'invalid_request', 'this is not a file id');
-  const body = { file_ids: [fileId], names: name ? [name] : undefined };
-  return (await context.post<{ links: Link[] }>('/file/links', channel, body, tries)).links[0];
+/** What a payload has in place of the ids that its chat needs: an id of another chat, or an inline preview. */
+export function standInsOf(context: Context, channel: wk.Channel, payload: Uint8Array): FileIds {
+  const { url, preview } = (parseJson(payload) ?? {}) as FileIds;
+  const isInline = typeof preview === 'string' && INLINE.test(preview);
+  return { url: isForeign(context, channel, url) ? url : undefined, preview: isInline || isForeign(context, channel, preview) ? preview : undefined };
+}
+
+/** A picture can do without its preview, so a lasting refusal of that does not fail it. */
+async function uploadPreview(context: Context, channel: wk.Channel, standIn: string, canceller: Canceller): Promise<string> {
+  const [, type, base64] = INLINE.exec(standIn) ?? [];
+  const bytes = type && fromBase64(base64);
+  const file = bytes && { size: bytes.length, type, arrayBuffer: async () => bytes.buffer as ArrayBuffer };
+  return (file ? upload(context, channel, file, canceller) : copyFile(context, channel, standIn, canceller))
+    .catch((error) => (error instanceof ApiError && !error.temporary ? '' : Promise.reject(error)));
+}
+
+/** Gives the chat all files of a message. `source` is the main one, or its id in another chat. */
+export async function uploadAll(context: Context, channel: wk.Channel, source: FileData | string, preview: string | undefined,
+  canceller: Canceller, onProgress?: (progress: number) => void): Promise<FileIds> {
+  const previewId = preview && await uploadPreview(context, channel, preview, canceller);
+  const url = await (typeof source === 'string' ? copyFile(context, channel, source, canceller, onProgress) : upload(context, channel, source, canceller, onProgress));
+  return { url, preview: previewId };
 }
 
 export async function fileUrl(context: Context, channel: wk.Channel, fileId: string, name?: string): Promise<string> {
@@ -26,11 +58,11 @@ export async function fileUrl(context: Context, channel: wk.Channel, fileId: str
 }
 
 /** With `defaults: 0.7`, an upload that fails together with the connection is repeated after the next connect. */
-async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, canceller: Canceller,
-  onProgress?: (progress: number) => void): Promise<string> {
+async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, preview: string | undefined, canceller: Canceller,
+  onProgress?: (progress: number) => void): Promise<FileIds> {
   for (;;) {
     try {
-      return await upload(context, channel, content.file, canceller, onProgress);
+      return await uploadAll(context, channel, content.file, preview, canceller, onProgress);
     } catch (error) {
       const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
       if (!offline || !context.hasNewDefaults) throw error;
@@ -53,8 +85,10 @@ export function uploadTask(context: Context, message: wk.Message, onProgress?: (
   task.start = async () => {
     task.status = TaskStatus.processing;
     try {
-      message.content.url = message.content.remoteUrl =
-        await uploadWhenOnline(context, message, canceller, onProgress);
+      const { content, channel } = message;
+      const { url, preview } = await uploadWhenOnline(context, message, standInsOf(context, channel, packet.payload).preview, canceller, onProgress);
+      content.url = content.remoteUrl = url;
+      if (preview !== undefined && content.contentObj) content.contentObj.preview = preview;
       if (canceller.reason) throw canceller.reason;
       if (!context.closed) sendingQueues.set(message.clientSeq, packet);
       task.status = TaskStatus.success;

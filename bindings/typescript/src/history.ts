@@ -64,6 +64,7 @@ export class History {
       missed,
       pinsChanged: (channel) => this.pinsChanged(channel),
     });
+    context.knownChats = () => [...this.positions.values(), ...context.im.conversationManager.conversations].map(({ channel }) => channel);
     this.expiry = new Expiry(context);
     this.expiry.listeners.push(({ channel, messages }) => {
       const position = positionOf(channel);

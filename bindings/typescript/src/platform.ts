@@ -36,6 +36,17 @@ export function isBlob(file: unknown): file is Blob {
   return typeof Blob !== 'undefined' && file instanceof Blob;
 }
 
+/** React Native's Blob has no `arrayBuffer`. */
+export async function readFile(file: FileData): Promise<ArrayBuffer> {
+  if (typeof file.arrayBuffer === 'function' || typeof FileReader === 'undefined') return file.arrayBuffer();
+  return new Promise((resolve, reject) => {
+    const reader = new FileReader();
+    reader.onload = () => resolve(reader.result as ArrayBuffer);
+    reader.onerror = reader.onabort = () => reject(reader.error ?? new Error('the read was aborted'));
+    reader.readAsArrayBuffer(file as Blob);
+  });
+}
+
 /** A browser's `fetch` does not tell how an upload goes. */
 function uploadByXhr({ url, method, headers }: HttpRequest, body: Blob | ArrayBuffer, onAbort: (abort: () => void) => void,
   onProgress: (sent: number) => void): Promise<HttpResponse> {
@@ -98,7 +109,7 @@ export function fetchPlatform(custom?: (url: string, init: RequestInit) => Promi
       const { url, method, headers, body: given } = request;
       const controller = typeof AbortController === 'undefined' ? undefined : new AbortController();
       onAbort(() => controller?.abort());
-      let body = typeof given !== 'object' || isBlob(given) ? given : await given.arrayBuffer();
+      let body = typeof given !== 'object' || isBlob(given) ? given : await readFile(given);
       if (onProgress && typeof body === 'object') {
         if (typeof XMLHttpRequest !== 'undefined') return uploadByXhr(request, body, onAbort, onProgress);
         body = counting(body, onProgress);
@@ -141,7 +152,7 @@ const UNI_TIMEOUT_MS = 3_600_000; // The default of a minute would end uploads.
 export function uniPlatform(request: (options: UniRequest) => unknown): Platform {
   return {
     async request({ url, method, headers, body }, onAbort) {
-      const data = typeof body === 'object' ? await body.arrayBuffer() : body;
+      const data = typeof body === 'object' ? await readFile(body) : body;
       return new Promise((resolve, reject) => {
         const task = request({
           url,
@@ -174,16 +185,21 @@ export class Canceller {
   }
 
   request(platform: Platform, request: HttpRequest, onProgress?: (sent: number) => void, onReceived?: () => void): Promise<HttpResponse> {
+    return this.run((onAbort) => platform.request(request, onAbort, onProgress, onReceived));
+  }
+
+  /** Runs one piece of work at a time. That passes `onAbort` a function that ends it, if it can. */
+  run<T>(work: (onAbort: (abort: () => void) => void) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.reason) throw this.reason;
       this.stop = reject;
-      platform.request(request, (abort) => {
+      work((abort) => {
         if (this.reason) abort();
         this.stop = (reason) => {
           reject(reason);
           abort();
         };
-      }, onProgress, onReceived).then(resolve, reject);
+      }).then(resolve, reject);
     });
   }
 }

@@ -4,10 +4,11 @@ import { noAnswer } from './api.js';
 import { fromBase64, toBase64 } from './bytes.js';
 import { toContent } from './content.js';
 import type { Context } from './context.js';
+import type { FileIds } from './files.js';
 import type { FileData } from './platform.js';
 import { SILENCE_MS, answered } from './silence.js';
 import { withRoot } from './threads.js';
-import { QueuedUpload } from './uploads.js';
+import { QueuedUpload, forwardOf } from './uploads.js';
 
 const DISCARDED_MAX = 1000;
 
@@ -27,7 +28,7 @@ export interface Unsent {
 }
 
 // Later releases read these rows.
-export interface Row extends Pick<wk.SendPacket, 'clientMsgNo' | 'channelID' | 'channelType' | 'topic' | 'expire'> {
+export interface Row extends FileIds, Pick<wk.SendPacket, 'clientMsgNo' | 'channelID' | 'channelType' | 'topic' | 'expire'> {
   payload: string;
   setting: number;
   timestamp: number;
@@ -39,14 +40,12 @@ export interface Row extends Pick<wk.SendPacket, 'clientMsgNo' | 'channelID' | '
     /** Counts how often the app has put another file into the failed message. */
     version?: number;
   };
-  url?: string;
 }
 
 /** What has become of a message. Without `messageSeq`, it was given up. */
-export interface Outcome {
+export interface Outcome extends FileIds {
   messageID?: string;
   messageSeq?: number;
-  url?: string;
 }
 
 /** What the user's tabs have saved, including this tab's latest changes. The keys are client_msg_no. */
@@ -72,8 +71,8 @@ export interface Keeper {
     release(packet: wk.SendPacket): void;
     /** The saved copy of the message's file, if there is one. Rejects if that is damaged or unreadable. */
     file(packet: wk.SendPacket): Promise<FileData | undefined>;
-    /** Resolves with the file id that the message has to use, which is that of the first tab to bring one. */
-    agree(unsent: Unsent, url: string): Promise<string>;
+    /** Resolves with the file ids that the message has to use, which are those of the first tab to bring any. */
+    agree(unsent: Unsent, ids: FileIds): Promise<FileIds>;
   };
 }
 
@@ -89,6 +88,12 @@ export function toRow({ packet, message: { timestamp }, reason }: Unsent): Row {
     payload: toBase64(packet.payload), setting: packet.setting.toUint8() };
 }
 
+/** The ids of the first that has any. They go together, because tabs must send the same payload. */
+export function firstIds(...all: (FileIds | undefined)[]): FileIds {
+  const { url, preview } = all.find((one) => one?.url) ?? {};
+  return { url, preview };
+}
+
 export function isRow(row: Partial<Row> | null): row is Row {
   return [row?.clientMsgNo, row?.channelID, row?.payload].every((text) => typeof text === 'string');
 }
@@ -100,9 +105,9 @@ export function fromRow(context: Context, row: Row, file?: FileData): Unsent {
     fromUID: im.config.uid, clientSeq: im.chatManager.getClientSeq(), payload: fromBase64(payload),
     setting: sdk.Setting.fromUint8(setting) });
   const message = Object.assign(sdk.Message.fromSendPacket(packet, toContent(context, packet.payload)), { timestamp });
-  const upload = row.file && new QueuedUpload(context, packet, message, packet.payload);
+  const upload = row.file ? new QueuedUpload(context, packet, message, packet.payload) : forwardOf(context, packet, message);
   if (file) message.content.file = file;
-  if (row.url) upload?.finish(row.url);
+  upload?.finish(row);
   return { packet, message: withRoot(message, topic), reason, upload };
 }
 

@@ -8,12 +8,13 @@ import { ApiError } from './api.js';
 import { Closing } from './closing.js';
 import type { Context } from './context.js';
 import { uploadTask } from './files.js';
+import { contentFor } from './forwarding.js';
 import { type Announced, type Outgoing, Queue, isAnnounced } from './outgoing.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
-import { type Keeper, type Kept, type Outcome, type Unsent, fromRow } from './saved.js';
+import { type Keeper, type Kept, type Outcome, type Unsent, firstIds, fromRow } from './saved.js';
 import { Silence } from './silence.js';
 import { withRoot, withTopic } from './threads.js';
-import { QueuedUpload } from './uploads.js';
+import { QueuedUpload, forwardOf } from './uploads.js';
 
 const TRIES = 16; // about five minutes
 const UPLOAD_TRIES = 3; // They outlast the time in which a dead connection is noticed.
@@ -24,7 +25,7 @@ const FAILED_MAX = 1000;
 const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
 function outcomeOf({ message: { messageID, messageSeq }, upload }: Unsent): Outcome {
-  return messageID ? { messageID, messageSeq, url: upload?.url } : {};
+  return messageID ? { messageID, messageSeq, ...firstIds(upload) } : {};
 }
 
 export class Sending {
@@ -33,8 +34,8 @@ export class Sending {
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
-  /** The reads of the keeper that are under way. They may bring earlier messages, or discards. */
-  private restoring = 0;
+  /** Nothing is sent while this is above 0, as during a read of the keeper, which may bring earlier messages or discards. */
+  private holds = 0;
 
   constructor(private readonly context: Context, private readonly onStored: (message: wk.Message) => void,
     private readonly saved?: Keeper) {
@@ -55,6 +56,7 @@ export class Sending {
       chatManager.sendingQueues.clear();
     });
     this.followMessages();
+    this.followMedia();
     this.keepGroupsUnlisted();
     this.adopt();
     if (saved) saved.listener = (kept) => context.closed || this.reconcile(kept);
@@ -161,10 +163,28 @@ export class Sending {
       if (packet && message.clientSeq === packet.clientSeq && !this.queue.get(packet.clientSeq)?.message) {
         message.header.noPersist = packet.noPersist; // Without it, the SDK would list the message.
         withRoot(message, packet.topic);
-        this.save(Object.assign(this.queue.recordOf(packet), { message }));
+        const one = Object.assign(this.queue.recordOf(packet), { message });
+        one.upload ??= forwardOf(context, packet, message);
+        this.save(one);
         packet = undefined;
       }
       announce(message);
+    });
+  }
+
+  // The SDK queues a forwarded message before it announces it, and only then does its record say that it lacks its file.
+  private followMedia(): void {
+    const { manager, context } = this;
+    const send = manager.sendWithOptions.bind(manager);
+    context.replace(manager, 'sendWithOptions', (content, channel, options) => {
+      if (!(content instanceof context.sdk.MediaMessageContent)) return send(content, channel, options);
+      this.holds++;
+      try {
+        return send(contentFor(context, content, channel), channel, options);
+      } finally {
+        this.holds--;
+        if (!context.closed) this.pump();
+      }
     });
   }
 
@@ -193,7 +213,7 @@ export class Sending {
     if (!saved) return;
     let waits = true;
     const done = (): void => {
-      if (waits) this.restoring--;
+      if (waits) this.holds--;
       waits = false;
       stop();
       silence.stop();
@@ -201,7 +221,7 @@ export class Sending {
     };
     const silence = new Silence(done).allow(STORE_MS);
     const stop = context.onClose(done);
-    this.restoring++;
+    this.holds++;
     void saved.refresh().then(done);
   }
 
@@ -213,7 +233,7 @@ export class Sending {
     const added = rows.filter(({ clientMsgNo }) => !own.has(clientMsgNo) && !ended.has(clientMsgNo))
       .map((row) => fromRow(context, row, files?.get(row.clientMsgNo)));
     const placeOf = ({ packet }: Outgoing): number => places.get(packet.clientMsgNo) ?? rows.length;
-    this.restoring++;
+    this.holds++;
     for (const unsent of added) {
       const one = Object.assign(this.queue.recordOf(unsent.packet), unsent);
       if (one.reason === undefined) this.join(one, (other) => placeOf(other) > placeOf(one));
@@ -229,12 +249,11 @@ export class Sending {
     own.forEach((unsent, no) => {
       if (context.closed || !this.find(unsent.message)) return;
       const [outcome, row] = [ended.get(no), rows[places.get(no) ?? -1]];
-      const url = outcome?.url ?? row?.url;
-      if (url) unsent.upload?.finish(url);
+      unsent.upload?.finish(firstIds(outcome, row));
       if (outcome) this.end(unsent, outcome);
       else if (row && this.saved?.turns) this.takeReason(unsent, row.reason);
     });
-    this.restoring--;
+    this.holds--;
     if (!context.closed) this.pump();
   }
 
@@ -295,7 +314,7 @@ export class Sending {
   // Before the CONNACK, a packet would be encrypted with the previous connection's key.
   private pump(): void {
     const { config, connectManager } = this.context.im;
-    if (this.restoring || !connectManager.connected()) return;
+    if (this.holds || !connectManager.connected()) return;
     const paceAll = config.sendCountOfEach !== SDK_SEND_COUNT || config.sendFrequency !== SDK_SEND_FREQUENCY;
     for (const one of this.queue.due) {
       const paced = paceAll || one.tries > 0;
@@ -334,8 +353,8 @@ export class Sending {
     try {
       const copy = await this.saved?.turns?.file(one.packet);
       if (!isUploading()) return;
-      const url = await upload.run(copy, (progress) => this.progressed(one.message, progress));
-      const agreed = isUploading() && (await this.saved?.turns?.agree(one, url) ?? url);
+      const ids = await upload.run(copy, (progress) => this.progressed(one.message, progress));
+      const agreed = isUploading() && (await this.saved?.turns?.agree(one, ids) ?? ids);
       if (!agreed || !isUploading()) return;
       upload.finish(agreed);
     } catch (error) {

@@ -8,7 +8,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError, noAnswer, retrying, succeeded } from './api.js';
 import type { Context } from './context.js';
 import { answerMs } from './packets.js';
-import { Canceller, type FileData, type HttpResponse, isBlob } from './platform.js';
+import { Canceller, type FileData, type HttpResponse, isBlob, readFile } from './platform.js';
 import { SILENCE_MS, Silence, answered, seconds } from './silence.js';
 
 const [TIMED_OUT, ALREADY_THERE, NO_SPACE] = [408, 412, 507];
@@ -18,6 +18,7 @@ const SILENCES_MAX = 3;
 const RESTARTS_MAX = 2; // A link that the upload fills can make the socket seem dead, again and again.
 const BUFFERED_BYTES = 300_000; // They count as sent while they still wait in the device's buffers.
 const MOVING_MS = 10_000;
+const UNSEEN_BYTES = 3_000_000; // A download that cannot show its progress gets the time for this much on the slowest link.
 
 interface Target {
   file_id: string;
@@ -57,11 +58,46 @@ function refusalOf(response: HttpResponse): ApiError {
 /** A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error. */
 async function checkReadable(file: FileData): Promise<void> {
   try {
-    const read = (isBlob(file) ? file.slice(0, 1) : file).arrayBuffer?.(); // React Native's Blob lacks the method.
+    const read = readFile(isBlob(file) ? file.slice(0, 1) : file);
     await answered(read, SILENCE_MS, (ms) => noAnswer('its method `arrayBuffer`', ms));
   } catch (error) {
     throw new JudgedError(0, `the file cannot be read, and may have been changed or deleted: ${error}`, false);
   }
+}
+
+async function bodyOf(response: Response, silence: Silence): Promise<Blob> {
+  const reader = response.body?.getReader?.();
+  if (!reader) return response.blob();
+  for (const parts: BlobPart[] = []; ;) {
+    silence.allow(answerMs(0));
+    const { done, value } = await reader.read();
+    if (done) return new Blob(parts, { type: response.headers.get('Content-Type') ?? '' });
+    parts.push(new Blob([value]));
+  }
+}
+
+/** Fetches a file that is to be uploaded to another chat. A `Platform` gives only texts, so this needs `fetch`. */
+export function download(context: Context, url: string, canceller: Canceller): Promise<FileData> {
+  const origin = url.split('/', 3).join('/');
+  return context.uploads.run(() => canceller.run(async (onAbort) => {
+    if (typeof fetch === 'undefined') throw new JudgedError(0, 'the file cannot be forwarded, because there is no fetch here to download it', false);
+    const controller = new AbortController();
+    // React Native's fetch has no streams, and is silent until it has the whole file.
+    const silence = new Silence(() => controller.abort()).allow(answerMs(context.page ? 0 : UNSEEN_BYTES));
+    onAbort(() => controller.abort());
+    try {
+      // The browser's cache may have the response to an <img>, which lacks the CORS headers.
+      const response = await fetch(url, { cache: 'reload', signal: controller.signal });
+      if (response.ok) return await bodyOf(response, silence);
+      controller.abort();
+      throw new ApiError(response.status, 'upload_failed', `the file cannot be forwarded, because ${origin} answers its download with ${response.status}`);
+    } catch (error) {
+      throw error instanceof ApiError ? error
+        : new ApiError(0, 'upload_failed', `the file cannot be forwarded, because ${origin} is unreachable or silent, or its CORS rules refuse the download: ${error}`);
+    } finally {
+      silence.stop();
+    }
+  }));
 }
 
 export class Transfer {
@@ -105,7 +141,7 @@ export class Transfer {
     for (let renewals = 0; ; renewals++) {
       const [target, repeated] = [this.target as Target, this.used];
       this.used = true;
-      const response = await this.put(target);
+      const response = await this.context.uploads.run(() => this.put(target));
       if (succeeded(response) || response.status === ALREADY_THERE) return target.file_id;
       const mayHaveExpired = EXPIRY_STATUSES.includes(response.status) && (repeated || this.pastExpiry || /expired/i.test(response.body));
       const keyMayHaveChanged = explanationIn(response).code === 'bad_signature';

@@ -1,9 +1,11 @@
 // A file whose message already has its place in the queue. The file's id is known only after the upload, so the payload
 // is encoded with a placeholder. Any tab can then finish the message, byte for byte and without the content's class.
+// In a forwarded message, the file's id in its own chat serves as the placeholder.
 import type * as wk from 'wukongimjssdk';
 import { fromLatin1, toLatin1 } from './bytes.js';
 import type { Context } from './context.js';
-import { upload } from './files.js';
+import { type FileIds, standInsOf, uploadAll } from './files.js';
+import { noteSent } from './forwarding.js';
 import { Canceller, type FileData } from './platform.js';
 
 export const placeholder = (clientMsgNo: string): string => `upload:${clientMsgNo}`;
@@ -13,35 +15,50 @@ export class QueuedUpload {
   readonly task: wk.MessageTask;
   /** The file's id, once the payload has it. */
   url?: string;
+  preview?: string;
   /** The payload with the placeholder. */
   readonly template: Uint8Array;
+  /** What the template has in place of each id. */
+  private readonly standIns: FileIds;
   private readonly canceller = new Canceller();
 
-  /** `template` is that of a saved message. */
+  /** `template` is that of a saved or forwarded message. */
   constructor(private readonly context: Context, private readonly packet: wk.SendPacket, private readonly message: wk.Message,
     template?: Uint8Array) {
     const { MessageTask, TaskStatus } = context.sdk;
     if (!template) this.setUrl(placeholder(packet.clientMsgNo));
     this.template = packet.payload = template ?? message.content.encode();
+    this.standIns = standInsOf(context, message.channel, this.template);
     this.setUrl('');
     this.task = Object.assign(new MessageTask(message), { status: TaskStatus.wait,
       progress: () => (this.url ? 1 : 0), cancel: () => this.canceller.cancel(new Error('the upload was cancelled')) });
   }
 
-  /** Returns the file's id. The caller passes it, or that of a faster tab, to `finish`. `copy` is the cache's copy of the file. */
-  async run(copy?: FileData, onProgress?: (progress: number) => void): Promise<string> {
-    const { context, message: { channel, content } } = this;
-    const file = copy ?? content.file;
-    if (!file) throw new Error(`the file of message ${this.packet.clientMsgNo} is no longer on this device`);
-    this.task.status = context.sdk.TaskStatus.processing;
-    return upload(context, channel, file, this.canceller, onProgress);
+  /** Its file comes from another chat, and not from the device. */
+  get isForward(): boolean {
+    return !!this.standIns.url;
   }
 
-  finish(url: string): void {
-    if (url === this.url) return;
-    this.url = url;
+  /** Returns the ids. The caller passes them, or those of a faster tab, to `finish`. `copy` is the cache's copy of the file. */
+  async run(copy?: FileData, onProgress?: (progress: number) => void): Promise<FileIds> {
+    const { context, standIns, message: { channel, content } } = this;
+    const source = copy ?? content.file ?? standIns.url;
+    if (!source) throw new Error(`the file of message ${this.packet.clientMsgNo} is no longer on this device`);
+    this.task.status = context.sdk.TaskStatus.processing;
+    return uploadAll(context, channel, source, standIns.preview, this.canceller, onProgress);
+  }
+
+  finish({ url, preview }: FileIds): void {
+    if (!url || url === this.url) return;
+    const { standIns, message: { content } } = this;
+    let payload = toLatin1(this.template).split(standIns.url ?? placeholder(this.packet.clientMsgNo)).join(url);
+    [this.url, this.preview] = [url, preview];
     this.setUrl(url);
-    this.packet.payload = fromLatin1(toLatin1(this.template).split(placeholder(this.packet.clientMsgNo)).join(url));
+    if (standIns.preview && preview !== undefined) {
+      payload = payload.split(standIns.preview).join(preview);
+      if (content.contentObj) content.contentObj.preview = preview;
+    }
+    this.packet.payload = fromLatin1(payload);
     this.tell(this.context.sdk.TaskStatus.success);
   }
 
@@ -62,4 +79,13 @@ export class QueuedUpload {
     content.url = content.remoteUrl = url;
     if (content.contentObj?.url !== undefined) content.contentObj.url = url;
   }
+}
+
+/** The upload that a media message without a file needs if its id is that of another chat. */
+export function forwardOf(context: Context, packet: wk.SendPacket, message: wk.Message): QueuedUpload | undefined {
+  const { content, channel } = message;
+  const url = content instanceof context.sdk.MediaMessageContent && !content.file && standInsOf(context, channel, packet.payload).url;
+  if (!url) return undefined;
+  noteSent(content, channel, url);
+  return new QueuedUpload(context, packet, message, packet.payload);
 }

@@ -4,7 +4,7 @@
 // A file that fits into one piece is the item "file:ID", as every file was in 0.7.0. A larger one is "piece:ID:0" and so
 // on. Piece 0 is written last, so a file that has it is complete.
 import { fromBase64, toBase64 } from '../bytes.js';
-import { type FileData, isBlob } from '../platform.js';
+import { type FileData, isBlob, readFile } from '../platform.js';
 import { type Items, SEAL_CHARS, answered, seal, unseal } from './storage.js';
 
 const PIECE_CHARS = 512 << 10;
@@ -40,7 +40,7 @@ export class FileStore {
 
   /** The file as it is now. A Blob may only refer to a file on the disk, and a private window's IndexedDB keeps no more than that. */
   async copyOf(file: FileData): Promise<FileData> {
-    const read = (part: FileData): Promise<ArrayBuffer> => answered(part.arrayBuffer(), READ_MS);
+    const read = (part: FileData): Promise<ArrayBuffer> => answered(readFile(part), READ_MS);
     if (!this.items.blobs || !isBlob(file)) return toFile(new Uint8Array((await read(file)).slice(0)), file.type);
     const parts: Blob[] = [];
     do parts.push(new Blob([await read(file.slice(parts.length * SLICE_BYTES, (parts.length + 1) * SLICE_BYTES))]));
@@ -53,7 +53,7 @@ export class FileStore {
     const { items, pieceBytes } = this;
     // Safari refuses Blobs in a private window.
     if (items.blobs && isBlob(file) && await items.putBlob(`file:${id}`, file).then(() => true, () => false)) return;
-    const bytes = new Uint8Array(await file.arrayBuffer());
+    const bytes = new Uint8Array(await readFile(file));
     const count = Math.max(1, Math.ceil(bytes.length / pieceBytes));
     const pause = pauses();
     for (let i = count - 1; i >= 0 && wanted() && !items.cleared; i--) {

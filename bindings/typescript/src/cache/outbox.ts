@@ -13,9 +13,11 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError, requestId } from '../api.js';
 import { fromBase64, toBase64, toLatin1 } from '../bytes.js';
+import { parseJson } from '../content.js';
 import type { Context } from '../context.js';
+import { FILE_ID, type FileIds } from '../files.js';
 import type { MessageRow } from '../messages.js';
-import { type Keeper, type Kept, type Outcome, type Row, type Saved, type Unsent, toRow } from '../saved.js';
+import { type Keeper, type Kept, type Outcome, type Row, type Saved, type Unsent, firstIds, toRow } from '../saved.js';
 import { placeholder } from '../uploads.js';
 import { FileStore } from './file_store.js';
 import { Files, needsFile } from './files.js';
@@ -51,10 +53,12 @@ interface Written {
 const chatOf = (row: Row): string => `${row.channelType} ${row.channelID}`;
 const bytesOf = (row: Row): number => row.payload.length + (needsFile(row) ? Math.ceil((row.file?.size ?? 0) * 4 / 3) : 0);
 
-/** The file id in a stored message, which stands where the row has its placeholder. */
-function urlIn({ payload }: MessageRow, row?: Row): string | undefined {
+/** The file ids in a stored message. The main one stands where the row has its placeholder, unless the message is forwarded. */
+function idsIn({ payload }: MessageRow, row?: Row): FileIds {
   const at = toLatin1(fromBase64(row?.payload ?? '')).indexOf(placeholder(row?.clientMsgNo ?? ''));
-  return at < 0 ? undefined : /^[0-9a-f/]+/.exec(toLatin1(fromBase64(payload ?? '')).slice(at))?.[0];
+  const { url, preview } = (parseJson(fromBase64(payload ?? '')) ?? {}) as FileIds;
+  const idOrNone = (value?: string): string | undefined => (typeof value === 'string' && FILE_ID.test(value) ? value : undefined);
+  return { url: at < 0 ? idOrNone(url) : /^[0-9a-f/]+/.exec(toLatin1(fromBase64(payload ?? '')).slice(at))?.[0], preview: idOrNone(preview) };
 }
 
 export class Outbox implements Keeper {
@@ -70,7 +74,7 @@ export class Outbox implements Keeper {
       if (isLost) await this.onServer(clientMsgNo, new this.context.sdk.Channel(row.channelID, row.channelType));
       return copy;
     },
-    agree: (unsent, url) => this.agree(unsent, url),
+    agree: (unsent, ids) => this.agree(unsent, ids),
   };
 
   private readonly tab = requestId();
@@ -134,8 +138,8 @@ export class Outbox implements Keeper {
     const isNewFile = !!upload && !upload.url && !!file && file !== this.files.shown.get(no);
     if (this.isUnsaved(no) && isNewFile) this.notes.setRow('unsaved', { ...toRow(unsent), file: undefined });
     if (this.isUnsaved(no) || (before && before.reason === unsent.reason && before.url === upload?.url)) return;
-    const row: Row = { ...before ?? toRow(unsent), reason: unsent.reason, url: upload?.url };
-    if (!before && upload) Object.assign(row, { payload: toBase64(upload.template), file: { size: file?.size ?? 0, type: file?.type ?? '' } });
+    const row: Row = { ...before ?? toRow(unsent), reason: unsent.reason, ...firstIds(upload) };
+    if (!before && upload && !upload.isForward) Object.assign(row, { payload: toBase64(upload.template), file: { size: file?.size ?? 0, type: file?.type ?? '' } });
     if (before && isNewFile) row.file = { size: file.size, type: file.type, version: (before.file?.version ?? 0) + 1 };
     if (!before) this.notes.mark(no, 'authored', true);
     const excess = (!before || isNewFile) && this.excessWith(row);
@@ -228,32 +232,32 @@ export class Outbox implements Keeper {
     return rows.some((row, i) => i < place && row.reason === undefined && !this.isKnown(row) && chatOf(row) === chatOf(rows[place]));
   }
 
-  /** If the server has the message already, this ends it and returns its file id. */
-  private async onServer(no: string, channel: wk.Channel): Promise<string | undefined> {
+  /** If the server has the message already, this ends it and returns its file ids. */
+  private async onServer(no: string, channel: wk.Channel): Promise<FileIds | undefined> {
     const { context } = this;
     const { messages = [] } = await context.post<{ messages?: MessageRow[] }>('/messages', channel, { client_msg_nos: [no] })
       .catch((error) => (error instanceof ApiError && !error.temporary ? { messages: [] } : Promise.reject(error)));
     const [own, row] = [messages.find(({ from_uid: uid }) => uid === context.im.config.uid), this.rowOf(no)];
-    if (own) this.listener?.({ rows: [], ended: new Map([[no, { messageID: own.message_idstr, messageSeq: Number(own.message_seq), url: urlIn(own, row) }]]) });
-    return own && urlIn(own, row);
+    if (own) this.listener?.({ rows: [], ended: new Map([[no, { messageID: own.message_idstr, messageSeq: Number(own.message_seq), ...idsIn(own, row) }]]) });
+    return own && idsIn(own, row);
   }
 
   // If the storage fails here, two tabs may each hold an id of their own. The message's author then goes first, and
   // each tab asks the server whether it has the message already.
-  private async agree({ packet: { clientMsgNo: no }, message: { channel } }: Unsent, url: string): Promise<string> {
+  private async agree({ packet: { clientMsgNo: no }, message: { channel } }: Unsent, ids: FileIds): Promise<FileIds> {
     const { context } = this;
-    if (!this.rowOf(no)) return url;
-    const stored = this.isShared(no) && await this.onServer(no, channel);
-    if (stored) return stored;
+    if (!this.rowOf(no)) return ids;
+    const stored = this.isShared(no) ? await this.onServer(no, channel) : undefined;
+    if (stored?.url) return stored;
     const row = this.rowOf(no);
-    if (row && !row.url) this.notes.setRow('changed', { ...row, url });
+    if (row && !row.url) this.notes.setRow('changed', { ...row, ...ids });
     await this.refresh();
-    if (this.working || !this.isShared(no)) return this.rowOf(no)?.url ?? url;
+    if (this.working || !this.isShared(no)) return firstIds(this.rowOf(no), ids);
     for (let tries = this.notes.get(no).authored ? AUTHOR_TRIES : OTHER_TRIES; tries > 0 && !this.working && !context.closed; tries--) {
       await new Promise((done) => setTimeout(done, AGREE_MS));
       await this.refresh();
     }
-    return await this.onServer(no, channel) ?? this.rowOf(no)?.url ?? url;
+    return firstIds(await this.onServer(no, channel), this.rowOf(no), ids);
   }
 
   private async exchange(): Promise<void> {
@@ -327,13 +331,13 @@ export class Outbox implements Keeper {
     const rescued = [stored?.id, spare?.id].includes(this.journal?.id) ? undefined : this.journal;
     const ended = new Map([...rescued?.ended ?? [], ...stored?.ended ?? [], ...spare?.ended ?? []]);
     const rows = new Map([...rescued?.rows ?? [], ...stored?.rows ?? []].map((row) => [row.clientMsgNo, row]));
-    spare?.rows.forEach((row) => rows.set(row.clientMsgNo, { ...row, url: rows.get(row.clientMsgNo)?.url ?? row.url }));
+    spare?.rows.forEach((row) => rows.set(row.clientMsgNo, { ...row, ...firstIds(rows.get(row.clientMsgNo), row) }));
     ends.forEach((outcome, no) => ended.get(no)?.messageID || ended.set(no, outcome));
     puts.forEach((row, no) => {
       const old = rows.get(no);
       const queuedAgain = old?.reason !== undefined && row.reason === undefined;
       if (queuedAgain) rows.delete(no);
-      rows.set(no, { ...row, url: old?.url ?? row.url });
+      rows.set(no, { ...row, ...firstIds(old, row) });
     });
     for (const no of this.discardedInStore) if (rows.has(no) && !ended.has(no)) ended.set(no, {});
     for (const no of [...ended.keys(), ...this.notes.rows('unsaved').keys()]) rows.delete(no);

@@ -19,7 +19,7 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py" \
 	  "sh test/network.sh node test/app/timeline.mjs" "sh test/network.sh node test/app/reading.mjs" \
 	  "sh test/network.sh node test/app/changes.mjs" "sh test/network.sh node test/app/crowd.mjs" \
-	  "sh test/network.sh node test/app/shown.mjs" \
+	  "sh test/network.sh node test/app/shown.mjs" "sh test/network.sh node test/app/photos.mjs" \
 	  "sh test/network.sh node test/app/unread.mjs" "sh test/network.sh node test/app/previews.mjs" \
 	  "sh test/network.sh python3 test/perf/test_app_user.py" \
 	  "sh test/network.sh node test/app/offline.mjs" "sh test/network.sh node test/app/package.mjs"

@@ -11,9 +11,11 @@ import type { Cache, Unread } from './device.js';
 import { fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
+import { Media, type MediaElement, type MediaOptions } from './media.js';
 import { type MessageRow, toMessage } from './messages.js';
 import { Observe } from './observe.js';
 import { People } from './people.js';
+import { SIDE_MAX, preparePicture } from './pictures.js';
 import type { FileData } from './platform.js';
 import { PREVIEW_BYTES_MIN, hideBlocked } from './previews.js';
 import { type ChannelProfile, Profiles } from './profiles.js';
@@ -23,6 +25,7 @@ import { Rooms } from './rooms.js';
 import { Saved, type Store } from './saved.js';
 import { Sending } from './sending.js';
 import { recallFrom } from './spam.js';
+import { checkSpelling } from './spelling.js';
 import { RoomStatuses } from './status.js';
 import { Sync } from './sync.js';
 import { keepRoot, replySetting } from './threads.js';
@@ -42,7 +45,7 @@ export type { RoomInfo, RoomState } from './rooms.js';
 export type { RoomStatus } from './status.js';
 export type { ThreadMessage } from './threads.js';
 export type { TimelineMessage, TimelineSnapshot } from './snapshot.js';
-export type { ChannelProfile, Member, Profile, Timeline, TimelineOptions };
+export type { ChannelProfile, MediaOptions, Member, Profile, Timeline, TimelineOptions };
 
 export interface Options extends ApiOptions {
   /** The WebSocket address, in place of the one from /route. */
@@ -121,6 +124,7 @@ class Chat {
   private readonly replies: Replies;
   private readonly signals: Typing;
   private readonly statuses: RoomStatuses;
+  private readonly media: Media;
 
   constructor(sdk: Sdk, options: Options, visitor: boolean) {
     this.api = new ClientApi(options);
@@ -149,6 +153,7 @@ class Chat {
     this.statuses = new RoomStatuses(this.context, this.sync, this.profiles);
     this.rooms = new Rooms(this.context, this.sync, this.statuses);
     this.replies = new Replies(this.context);
+    this.media = new Media(this.context);
     if (options.hideBlocked) hideBlocked(this.context, (channel) => this.sync.touch(channel));
     this.observe = new Observe(this.context,
       { sync: this.sync, profiles: this.profiles, groups: this.groups, channels: this.channels, typing: this.signals, sending: this.sending });
@@ -361,6 +366,19 @@ class Chat {
   /** An expiring URL for the file id in a message's `content.url`. A download is saved as `name`. */
   fileUrl(channel: wk.Channel, fileId: string, name?: string): Promise<string> {
     return fileUrl(this.context, channel, fileId, name);
+  }
+
+  /** A content to send: the picture upright, at most `maxSide` pixels long and without metadata. Rejects with `cannot_decode`. */
+  async preparePicture(file: FileData, options: { maxSide?: number } = {}): Promise<wk.MessageImage> {
+    const { maxSide = SIDE_MAX } = options;
+    checkSpelling(options, ['maxSide']);
+    checkInteger('maxSide', maxSide, 1, 16_384);
+    return preparePicture(this.context.sdk, file, maxSide);
+  }
+
+  /** Shows a message's file in an <img>, <video> or <audio> once that is near the screen. Returns a function that stops it. */
+  showMedia(element: MediaElement, message: Pick<wk.Message, 'channel' | 'content'>, options: MediaOptions = {}): () => void {
+    return this.media.show(element, message, options);
   }
 
   /** Registers a browser's Web Push subscription. */

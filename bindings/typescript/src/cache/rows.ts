@@ -15,7 +15,8 @@ const STREAM = 2; // of a message's setting
 const rows = new WeakMap<wk.Message, CachedRow>();
 
 function payloadOf({ content, clientSeq }: wk.Message): string {
-  if (clientSeq && !content.contentObj) return toBase64(content.encode());
+  // The `contentObj` of a picture that was prepared here is only a part of its payload.
+  if (clientSeq && content.contentObj?.type === undefined) return toBase64(content.encode());
   return content.contentObj ? toBase64(fromLatin1(unescape(encodeURIComponent(JSON.stringify(content.contentObj))))) : '';
 }
 

@@ -1,0 +1,114 @@
+// Prepares a picture for sending, with the browser's codecs: upright, of a bounded size, and without metadata.
+//
+// A file that is small and upright already only loses its metadata, and so does an animation. Any other is drawn on a canvas
+// and encoded again. The result is made of the stripped parts or comes from the canvas, and is never the file that was given.
+import type * as wk from 'wukongimjssdk';
+import { ApiError } from './api.js';
+import { toBase64 } from './bytes.js';
+import { pictureClass } from './content.js';
+import type { Sdk } from './context.js';
+import { TO_UPLOAD } from './files.js';
+import { type Stripped, isAnimatedAvif, strip } from './picture_formats.js';
+import { type FileData, readFile } from './platform.js';
+import { Slots } from './slots.js';
+
+export const SIDE_MAX = 2560;
+/** The preview is sharp at 320 CSS pixels on a dense screen. The thumbnail is a blur to show meanwhile. */
+const PREVIEW = { side: 640, bytes: 48_000 };
+const THUMBNAIL = { side: 32, bytes: 2000 };
+const [PHOTO_QUALITY, SMALL_QUALITY] = [0.82, 0.7];
+/** A file up to this size is left as it is. So is one whose bytes for each pixel show that it is well compressed. */
+const LOSSY = { bytes: 300_000, perPixel: 0.4 };
+const LOSSLESS = { bytes: 2_000_000, perPixel: 1 };
+/** For each orientation, the matrix that turns a picture upright around its centre. */
+const TURNS = [[1, 0, 0, 1], [-1, 0, 0, 1], [-1, 0, 0, -1], [1, 0, 0, -1], [0, 1, 1, 0], [0, 1, -1, 0], [0, -1, -1, 0], [0, -1, 1, 0]];
+
+/** A decoded photo takes 50 MB or more. One at a time also keeps the order of the calls. */
+const decoder = new Slots(1);
+
+const blobOf = ({ parts, type }: Stripped): Blob => new Blob(parts as BlobPart[], { type });
+const painterOf = (canvas: HTMLCanvasElement): CanvasRenderingContext2D => canvas.getContext('2d') as CanvasRenderingContext2D;
+
+function cannotDecode(why: unknown): ApiError {
+  return new ApiError(415, 'cannot_decode', `the picture cannot be prepared: ${why instanceof Error ? why.message : why}`);
+}
+
+/** Safari frees a canvas late, and limits the memory of all together. */
+function free(canvas: HTMLCanvasElement): void {
+  canvas.width = canvas.height = 0;
+}
+
+function draw(source: ImageBitmap | HTMLCanvasElement, maxSide: number, orientation: number = 1): HTMLCanvasElement {
+  const scale = Math.min(1, maxSide / Math.max(source.width, source.height));
+  const [width, height] = [source.width, source.height].map((side) => Math.max(1, Math.round(side * scale)));
+  const [a, b, c, d] = TURNS[orientation - 1];
+  const canvas = Object.assign(document.createElement('canvas'), a ? { width, height } : { width: height, height: width });
+  const painter = painterOf(canvas);
+  painter.imageSmoothingQuality = 'high';
+  painter.setTransform(a, b, c, d, canvas.width / 2, canvas.height / 2);
+  painter.drawImage(source, -width / 2, -height / 2, width, height);
+  return canvas;
+}
+
+function isOpaque(canvas: HTMLCanvasElement): boolean {
+  const { data } = painterOf(canvas).getImageData(0, 0, canvas.width, canvas.height);
+  for (let at = 3; at < data.length; at += 4) if (data[at] < 255) return false;
+  return true;
+}
+
+/** A browser that cannot write the type gives a PNG. */
+function encode(canvas: HTMLCanvasElement, type: string, quality?: number): Promise<Blob> {
+  return new Promise((resolve, reject) => canvas.toBlob((blob) => (blob ? resolve(blob) : reject(new Error('it is too large for this browser'))), type, quality));
+}
+
+function isCompact(file: Blob, { width, height }: HTMLCanvasElement, limit: typeof LOSSY): boolean {
+  return file.size <= Math.max(limit.bytes, width * height * limit.perPixel);
+}
+
+/** Every SDK can show JPEG and PNG. A lossless source, such as a screenshot, stays lossless unless it is really a photo. */
+async function encodeMain(canvas: HTMLCanvasElement, lossless: boolean, opaque: boolean): Promise<Blob> {
+  const png = (lossless || !opaque) && await encode(canvas, 'image/png');
+  return png && (!opaque || isCompact(png, canvas, LOSSLESS)) ? png : encode(canvas, 'image/jpeg', PHOTO_QUALITY);
+}
+
+/** A data URL of a smaller copy, which shrinks further until it fits. */
+async function smallCopy(source: HTMLCanvasElement, opaque: boolean, { side, bytes }: typeof PREVIEW): Promise<string> {
+  const canvas = draw(source, side);
+  let blob = await encode(canvas, 'image/webp', SMALL_QUALITY);
+  if (blob.type !== 'image/webp' && opaque) blob = await encode(canvas, 'image/jpeg', SMALL_QUALITY);
+  free(canvas);
+  if (blob.size > bytes && side > 8) return smallCopy(source, opaque, { side: side * 0.8, bytes });
+  return `data:${blob.type};base64,${toBase64(new Uint8Array(await blob.arrayBuffer()))}`;
+}
+
+async function prepare(sdk: Sdk, given: FileData, maxSide: number): Promise<wk.MessageImage> {
+  const bytes = new Uint8Array(await readFile(given));
+  if (isAnimatedAvif(bytes)) throw new Error('an animated AVIF would lose its animation');
+  const stripped = strip(bytes);
+  const { animated = false, lossless = false } = stripped ?? {};
+  const orientation = animated ? 1 : stripped?.orientation ?? 1; // The browser turns a picture of another format itself.
+  const source = stripped ? blobOf(stripped) : new Blob([bytes], { type: given.type });
+  const bitmap = await createImageBitmap(source);
+  const original = { width: bitmap.width, height: bitmap.height };
+  const canvas = draw(bitmap, maxSide, orientation);
+  bitmap.close();
+  try {
+    const opaque = stripped?.type === 'image/jpeg' || isOpaque(canvas);
+    const fits = !!stripped && orientation === 1 && Math.max(original.width, original.height) <= maxSide;
+    const stays = animated || (fits && isCompact(source, canvas, lossless ? LOSSLESS : LOSSY));
+    const encoded = stays ? source : await encodeMain(canvas, lossless, opaque);
+    const file = fits && source.size <= encoded.size ? source : encoded;
+    const { width, height } = animated ? original : canvas;
+    const preview = !animated && file.size > 2 * PREVIEW.bytes ? TO_UPLOAD + await smallCopy(canvas, opaque, PREVIEW) : undefined;
+    const contentObj = { size: file.size, thumbnail: await smallCopy(canvas, opaque, THUMBNAIL), preview };
+    return Object.assign(new (pictureClass(sdk))(file as File, width, height), { contentObj });
+  } finally {
+    free(canvas);
+  }
+}
+
+export async function preparePicture(sdk: Sdk, file: FileData, maxSide: number): Promise<wk.MessageImage> {
+  if (typeof file?.size !== 'number') throw new TypeError('preparePicture takes a File or a Blob');
+  if (typeof document === 'undefined' || typeof createImageBitmap !== 'function') throw cannotDecode('that needs the codecs of a browser');
+  return decoder.run(() => prepare(sdk, file, maxSide)).catch((error) => Promise.reject(cannotDecode(error)));
+}

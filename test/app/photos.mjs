@@ -1,0 +1,277 @@
+// Preparing and showing pictures in Chromium. The page, the client API and the files share one host over HTTP/1.1.
+// ONLY selects by name.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import http from 'node:http';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { json } from 'node:stream/consumers';
+import { withBrowser } from '../browser/browser.mjs';
+import { Server, repository } from '../sdk/server.mjs';
+import { eventually, summary, test } from '../sdk/suite.mjs';
+import { POSITIONS, animations, recording, tagged } from './samples.mjs';
+
+const SITE = 'http://127.0.0.1:8000';
+const server = await Server.one({ defaults: '0.7', tokenAuthOn: true, storage: { sync: false }, files: { dir: 'files', publicUrl: `${SITE}/im` },
+  limits: { sendPerSecond: 1000 }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 } });
+const folder = path.join(repository, 'examples/react/');
+const script = createRequire(folder)('esbuild').buildSync({ bundle: true, write: false, preserveSymlinks: true, globalName: 'app',
+  stdin: { resolveDir: folder, contents: `export * as sdk from 'wukongimjssdk'; export { install } from 'wkim-client';
+    export { cache } from 'wkim-client/cache'; export { indexedDb } from 'wkim-client/indexeddb';` } }).outputFiles[0].text;
+const PAGE = `<!doctype html><meta charset="utf-8"><style>img { display: block; max-width: 260px; height: auto }</style>
+  <div id="list" style="height: 500px; overflow: auto"></div><script src="/app.js"></script>`;
+
+// The proxy notes the requests, can hold transfers or cut them short, and lets all links expire when `era` changes.
+const proxy = { requests: [], held: new Set(), holds: false, era: 0, aheadS: 0, mostBytes: Infinity };
+const site = http.createServer(async (request, response) => {
+  const { method, headers } = request;
+  if (!request.url.startsWith('/im/')) return response.end(request.url === '/app.js' ? script : PAGE);
+  const [url, era = proxy.era] = request.url.slice(3).split('&era=');
+  proxy.requests.push(`${method} ${url.split('?')[0]}`);
+  if (Number(era) !== proxy.era) return response.writeHead(403).end();
+  if (proxy.holds && url.startsWith('/files/')) {
+    await new Promise((go) => {
+      proxy.held.add(go);
+      response.on('close', () => proxy.held.delete(go));
+    });
+  }
+  request.pipe(http.request(`http://127.0.0.1:5400${url}`, { method, headers }, async (answer) => {
+    if (url === '/file/links' && answer.statusCode === 200) {
+      const links = (await json(answer)).links.map((link) => ({ ...link, url: `${link.url}&era=${proxy.era}`, expires_at: link.expires_at + proxy.aheadS }));
+      return response.end(JSON.stringify({ links }));
+    }
+    response.writeHead(answer.statusCode, { ...answer.headers, 'cache-control': 'no-store' });
+    let left = proxy.mostBytes;
+    for await (const data of answer) {
+      response.write(data.subarray(0, left));
+      if ((left -= data.length) < 0) return;
+    }
+    response.end();
+  }).on('error', () => response.destroy()));
+}).listen(8000, '127.0.0.1');
+const count = (start) => proxy.requests.filter((one) => one.startsWith(start)).length;
+
+function release() {
+  proxy.holds = false;
+  proxy.held.forEach((go) => go());
+}
+
+// It runs in the page.
+async function start({ token, cached }) {
+  const { sdk, install, cache, indexedDb } = window.app;
+  const chat = install(sdk, { url: '/im', uid: 'ann', token, cache: cached ? cache(indexedDb()) : undefined });
+  const group = (id) => new sdk.Channel(id, 2);
+  Object.assign(window, { chat, group, errors: [],
+    blobOf: (base64) => new Blob([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))]),
+    base64Of: (blob) => new Promise((done) => Object.assign(new FileReader(), { onload: ({ target }) => done(target.result.split(',')[1]) }).readAsDataURL(blob)),
+    // Its top left quarter is red, and its top right one is green. The lower half is noise, lines of one pixel, or transparent.
+    paint(type, [width, height], lower) {
+      const canvas = new OffscreenCanvas(width, height);
+      const painter = canvas.getContext('2d');
+      const pixels = new ImageData(width, Math.ceil(height / 2));
+      new Uint32Array(pixels.data.buffer).forEach((_, i, all) => { all[i] = { noise: Math.random() * 2 ** 24 | 0xff000000, lines: i % 2 ? -1 : 0xff000000 }[lower] ?? 0; });
+      painter.putImageData(pixels, 0, height >> 1);
+      ['#f00', '#0f0'].forEach((fillStyle, i) => Object.assign(painter, { fillStyle }).fillRect(i * width / 2, 0, width / 2, height / 2));
+      return canvas.convertToBlob({ type: `image/${type}`, quality: 0.9 });
+    },
+    async open(id) {
+      const timeline = chat.timeline(group(id), { at: 'newest' });
+      await new Promise((done) => timeline.subscribe(() => timeline.getSnapshot().messages.length && done()));
+      return timeline.getSnapshot().messages;
+    },
+    draw(messages, tag = 'img', options = {}) {
+      window.stops?.forEach((stop) => stop());
+      window.elements = messages.map(() => Object.assign(document.createElement(tag), { controls: true, muted: true }));
+      window.stops = messages.map((message, i) => chat.showMedia(window.elements[i], message, { onError: ({ code }) => window.errors.push(code), ...options }));
+      document.querySelector('#list').replaceChildren(...window.elements);
+    } });
+  await new Promise((done) => chat.on('synced', done));
+}
+
+// It runs in the page, and describes the prepared file as a reader's browser sees it.
+async function prepare(base64) {
+  const { file, width, height, contentObj } = await window.chat.preparePicture(window.blobOf(base64));
+  const decoder = new ImageDecoder({ type: file.type, data: await file.arrayBuffer() });
+  const [bitmap] = await Promise.all([createImageBitmap(file), decoder.completed, decoder.tracks.ready]);
+  const painter = new OffscreenCanvas(bitmap.width, bitmap.height).getContext('2d');
+  painter.drawImage(bitmap, 0, 0);
+  const at = (x, y, n = 1) => [...painter.getImageData(Math.floor(x * width), Math.floor(y * height), n, 1).data];
+  const colours = [[0.25, 0.25], [0.75, 0.25], [0.25, 0.75], [0.75, 0.75]].map(([x, y]) => at(x, y))
+    .map(([r, g, , a]) => (a === 0 && ' ') || (r > 230 && g < 25 && 'r') || (g > 230 && r < 25 && 'g') || '-').join('');
+  return { type: file.type, size: [width, height], decoded: [bitmap.width, bitmap.height], colours, lines: at(0.5, 0.75, 2), frames: decoder.tracks.selectedTrack.frameCount,
+    bytes: await window.base64Of(file), contentObj };
+}
+
+async function preparing(page, check) {
+  const paint = async (...args) => Buffer.from(await page.evaluate(async (all) => window.base64Of(await window.paint(...all)), args), 'base64');
+  async function prepared(file) {
+    assert.ok(POSITIONS.some((position) => file.includes(position)));
+    const result = await page.evaluate(prepare, file.toString('base64'));
+    const { thumbnail, preview = '', size } = result.contentObj;
+    const sent = [result.bytes, thumbnail.split(',')[1], preview.split(',')[1] ?? ''].map((base64) => Buffer.from(base64, 'base64'));
+    for (const trace of [...POSITIONS, 'Exif\0', 'eXIf', 'EXIF', 'xmpmeta']) assert.ok(!Buffer.concat(sent).includes(trace), `${result.type} has ${trace}`);
+    assert.deepEqual([result.decoded, size, thumbnail.length < 3000], [result.size, sent[0].length, true]);
+    return result;
+  }
+  for (const type of ['jpeg', 'png', 'webp']) {
+    await check(`no position survives from EXIF or XMP in a ${type}, whether it is kept, turned or shrunk`, async () => {
+      const small = await paint(type, [80, 40], 'lines');
+      const upright = ['rg--', 'gr--', '--gr', '--rg', 'r-g-', '-r-g', '-g-r', 'g-r-'];
+      for (const [i, colours] of upright.entries()) {
+        const result = await prepared(tagged[type](small, i + 1, [80, 40]));
+        assert.deepEqual([result.size, result.colours], [i < 4 ? [80, 40] : [40, 80], colours], `orientation ${i + 1}`);
+      }
+      const large = await prepared(tagged[type](await paint(type, [3200, 200], 'noise'), 6, [3200, 200]));
+      assert.deepEqual(large.size, [160, 2560]);
+    });
+  }
+  await check('a screenshot stays sharp, and transparency and animation survive', async () => {
+    const screenshot = await prepared(tagged.png(await paint('png', [1200, 800], 'lines'), 1));
+    assert.deepEqual([screenshot.type, screenshot.lines], ['image/png', [0, 0, 0, 255, 255, 255, 255, 255]]);
+    for (const type of ['png', 'webp']) {
+      for (const size of [[80, 40], [3000, 40]]) assert.equal((await prepared(tagged[type](await paint(type, size), 1, size))).colours, 'rg  ');
+    }
+    for (const [type, file] of Object.entries(animations(await paint('webp', [1, 1], 'lines')))) {
+      const { type: result, frames } = await prepared(file);
+      assert.deepEqual([result, frames], [`image/${type}`, 2]);
+    }
+  });
+  await check('a file that cannot be decoded is refused, and a damaged one loses its position too', async () => {
+    const jpeg = tagged.jpeg(await paint('jpeg', [80, 40], 'lines'), 1);
+    for (const file of [Buffer.from('\0\0\0\x18ftypheic'), Buffer.alloc(0), jpeg.subarray(0, 300), Buffer.from('<svg xmlns="http://www.w3.org/2000/svg"/>')]) {
+      assert.equal(await page.evaluate((base64) => window.chat.preparePicture(window.blobOf(base64)).catch(({ code }) => code), file.toString('base64')), 'cannot_decode');
+    }
+    const at = 4 + jpeg.readUInt16BE(4);
+    assert.equal((await prepared(Buffer.concat([jpeg.subarray(0, at), Buffer.from('junk'), jpeg.subarray(at)]))).colours, 'rg--');
+  });
+}
+
+const payloadsIn = async (id) => (await server.history('ben', id, 2, { start_message_seq: 1, limit: 100 })).messages.map((row) => JSON.parse(atob(row.payload)));
+const widths = (page) => page.evaluate(() => window.elements.map((image) => (image.dataset.state === 'shown' && image.complete ? image.naturalWidth : 0)));
+
+async function put(id, bytes, type) {
+  const { file_id: fileId, url, headers } = await server.post('/file/upload', { login_uid: 'ben', channel_id: id, channel_type: 2, size: bytes.length, content_type: type });
+  assert.ok((await fetch(url, { method: 'PUT', headers, body: bytes })).ok);
+  return fileId;
+}
+
+async function sending(page, check, load) {
+  for (const cached of [false, true]) {
+    await check(`${cached ? 'with' : 'without'} the cache, photos show while they are sent, and their uploads hold up no request`, async () => {
+      const ids = Array.from({ length: 7 }, (_, i) => `sent-${cached}-${i}`);
+      for (const id of ids) await server.group(id, ['ann', 'ben']);
+      await load(cached);
+      proxy.holds = true;
+      await page.evaluate(async (all) => {
+        const content = await window.chat.preparePicture(await window.paint('jpeg', [1000, 750], 'noise'));
+        window.draw(await Promise.all(all.map((id) => window.chat.im.chatManager.send(content, window.group(id)))));
+      }, ids);
+      await eventually('the local copy', async () => (await widths(page))[0] === 1000 && proxy.held.size === 2 && count('POST /file/upload') === 7);
+      await page.evaluate(() => window.chat.unread());
+      assert.deepEqual([proxy.held.size, count('GET /files/')], [2, 0]);
+      if (cached) await saved(page, 7).then(() => load(cached));
+      release();
+      for (const id of ids) {
+        const [{ type, url, preview, thumbnail, width, height }] = await eventually('it is stored', async () => (await payloadsIn(id)).length && payloadsIn(id));
+        assert.deepEqual([type, width, height, thumbnail.slice(0, 11)], [2, 1000, 750, 'data:image/']);
+        await server.post('/file/links', { login_uid: 'ben', channel_id: id, channel_type: 2, file_ids: [url, preview] });
+      }
+      await load(cached);
+      await page.evaluate(async (id) => window.draw(await window.open(id)), ids[6]);
+      await eventually('the preview', async () => (await widths(page))[0] > 32);
+      assert.ok((await widths(page))[0] <= 640);
+      await page.evaluate(async (id) => window.draw(await window.open(id), 'img', { full: true }), ids[6]);
+      await eventually('the picture', async () => (await widths(page))[0] === 1000);
+    });
+  }
+}
+
+// Waits until the cache has so many files.
+const saved = (page, files) => eventually('the files are saved', async () => files === await page.evaluate(() => new Promise((done) => {
+  indexedDB.open('wkim:files').onsuccess = ({ target: { result: database } }) => {
+    database.transaction('items').objectStore('items').count().onsuccess = ({ target }) => done(target.result);
+    database.close();
+  };
+})));
+
+async function showing(page, check, load) {
+  const picture = Buffer.from(await page.evaluate(async () => window.base64Of(await window.paint('png', [400, 300], 'lines'))), 'base64');
+  async function fill(id, payloads) {
+    await server.group(id, ['ann', 'ben']);
+    for (const payload of payloads) await server.send('ben', id, 2, { type: 2, width: 400, height: 300, ...await payload() }, { wait: 1 });
+    await load();
+  }
+  const plain = (id) => async () => ({ url: await put(id, picture, 'image/png') });
+  await check('only pictures near the screen load, with one request for links, and they hold up no other request', async () => {
+    await fill('album', Array(30).fill(plain('album')));
+    proxy.holds = true;
+    await page.evaluate(async () => window.draw(await window.open('album')));
+    await eventually('two are on their way', () => proxy.held.size === 2);
+    await page.evaluate(() => window.chat.unread());
+    assert.deepEqual([count('GET /files/'), count('POST /file/links')], [2, 1]);
+    await page.evaluate(() => window.draw([]));
+    await eventually('they are given up', () => proxy.held.size === 0);
+    release();
+    proxy.requests = [];
+    await page.evaluate(async () => window.draw(await window.open('album')));
+    await eventually('the screen is shown', async () => (await widths(page)).slice(0, 3).every(Boolean));
+    await page.evaluate(() => window.elements.at(-1).scrollIntoView());
+    await eventually('the end is shown', async () => (await widths(page)).slice(-3).every(Boolean));
+    assert.ok(count('GET /files/') <= 10 && (await widths(page)).slice(5, -5).every((width) => !width), String(proxy.requests));
+    proxy.era++;
+    await page.evaluate(async () => window.draw((await window.open('album')).slice(0, 1)));
+    await eventually('an expired link is renewed', async () => (await widths(page))[0]);
+    assert.deepEqual(await page.evaluate(() => window.errors), []);
+  });
+  await check('a picture that is refused or gone says so, and costs no other', async () => {
+    const missing = async () => (await server.post('/file/upload', { login_uid: 'ben', channel_id: 'odd', channel_type: 2, size: 1, content_type: 'image/png' })).file_id;
+    const elsewhere = `${SITE}/im/elsewhere`;
+    await fill('odd', [async () => ({ ...await plain('odd')(), preview: await missing() }), async () => ({ url: await missing(), height: 1 }),
+      () => ({ url: elsewhere, thumbnail: elsewhere, preview: elsewhere, height: 1 }), async () => ({ url: (await missing()).replace(/\/\w+\//, `/${'a'.repeat(32)}/`), height: 1 })]);
+    await page.evaluate(async () => window.draw(await window.open('odd')));
+    await page.waitForFunction(() => String(window.elements.map(({ dataset }) => dataset.state)) === 'shown,failed,failed,failed');
+    assert.deepEqual([(await page.evaluate(() => window.errors)).sort(), count('GET /elsewhere')], [['channel_not_accessible', 'download_failed', 'invalid_request'], 0]);
+  });
+  for (const [cause, aheadS] of [['by the clock', 3600], ['early', 0]]) {
+    await check(`a player whose link has expired ${cause} goes on from its position`, async () => {
+      await fill(`heard${aheadS}`, [async () => ({ type: 8, url: await put(`heard${aheadS}`, recording(600), 'audio/wav') })]);
+      await page.evaluate(async (id) => window.draw(await window.open(id), 'audio'), `heard${aheadS}`);
+      await page.waitForFunction(() => window.elements[0].dataset.state === 'shown');
+      assert.equal(count('GET /files/'), 0);
+      proxy.mostBytes = 600_000;
+      await page.evaluate(() => window.elements[0].play());
+      await page.waitForFunction(() => window.elements[0].currentTime > 0);
+      Object.assign(proxy, { era: proxy.era + 1, aheadS });
+      await page.evaluate((ms) => {
+        const [{ now }, [player]] = [Date, window.elements];
+        player.addEventListener('seeking', () => { Date.now = () => now() + ms; }, { capture: true, once: true });
+        player.currentTime = 500;
+      }, aheadS * 1000);
+      await page.waitForFunction(() => window.elements[0].currentTime > 500.2 && !window.elements[0].paused);
+      assert.deepEqual([await page.evaluate(() => window.errors), count('POST /file/links')], [[], 2]);
+    });
+  }
+}
+
+try {
+  await Promise.all([server.start(), once(site, 'listening')]);
+  const token = await server.token('ann', 1);
+  await withBrowser(async (context) => {
+    const page = await context.newPage();
+    const load = async (cached) => {
+      await page.goto(SITE);
+      proxy.requests = [];
+      await page.evaluate(start, { token, cached });
+    };
+    const check = (name, body) => name.includes(process.env.ONLY ?? '') && test(name, () => body().finally(() => {
+      release();
+      Object.assign(proxy, { aheadS: 0, mostBytes: Infinity });
+    }));
+    await load();
+    for (const part of [preparing, sending, showing]) await part(page, check, load);
+  });
+} finally {
+  site.close().closeAllConnections();
+  await server.end();
+}
+process.exit(summary());

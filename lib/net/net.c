@@ -236,6 +236,19 @@ int wk_trust_names(const struct wk_trust *t, wkim_slice ip)
     return 0;
 }
 
+int wk_net_is_private(wkim_slice ip)
+{
+    static const char *const ranges[] = { "10.0.0.0/8",  "172.16.0.0/12", "192.168.0.0/16",
+                                          "127.0.0.0/8", "100.64.0.0/10", "fc00::/7", "::1" };
+    struct wk_cidr range;
+    const struct wk_trust one = { &range, 1 };
+
+    for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]); i++)
+        if (net_cidr_parse(ranges[i], &range) == 0 && wk_trust_names(&one, ip))
+            return 1;
+    return 0;
+}
+
 int wk_trust_peer(const struct wk_trust *t, int fd, char *out)
 {
     struct sockaddr_storage peer = {0};

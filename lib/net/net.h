@@ -47,6 +47,8 @@ int wk_trust_peer(const struct wk_trust *t, int fd, char *out);
 /* Whether the list names `ip`, which may be in brackets.  An empty list and a range of all
  * addresses trust everybody, but name no proxy. */
 int wk_trust_names(const struct wk_trust *t, wkim_slice ip);
+/* Whether `ip`, which may be in brackets, is on loopback or in a range for private networks. */
+int wk_net_is_private(wkim_slice ip);
 /* The client by the header lines of a request from a trusted peer: the last address of
  * X-Forwarded-For (without it: X-Real-IP) that is no trusted proxy, the first one when all are
  * trusted.  1 and the address in out (INET6_ADDRSTRLEN), or 0. */

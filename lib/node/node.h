@@ -86,6 +86,10 @@ enum wk_check_result {
 struct wk_limits {
     pthread_mutex_t lock;
     struct wk_map addresses;   /* struct wk_address, those with connections */
+    struct wk_full_address {   /* the latest that limits.maxConnectionsPerIp has refused */
+        uint64_t refusals;     /* of all addresses */
+        char text[WK_ADDR_TEXT]; /* empty if it is public */
+    } full;
     struct wk_trust proxies;
     _Atomic bool proxy_logged, binary_frames_logged;
     struct wk_bucket connects;
@@ -101,6 +105,7 @@ struct wk_limits {
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
     bool made;
 };
+struct wk_full_address wk_limits_full_address(struct wk_limits *l); /* any thread */
 int wk_limits_init(struct wk_limits *l, const wkim_config *cfg);
 void wk_limits_fini(struct wk_limits *l);
 

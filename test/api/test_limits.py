@@ -6,6 +6,8 @@ usage: python3 test/api/test_limits.py
 import base64
 import os
 import select
+import socket
+import subprocess
 import time
 import unittest
 
@@ -48,6 +50,19 @@ class Limits(Limited, unittest.TestCase):
             srv.eventually(lambda: self.assertEqual(self.connack(server, "u1")[1], 1))
             self.assertEqual(self.connack(server, "u2")[1], second, trusted)
             srv.eventually(lambda: self.assertEqual("proxy_hides_clients" in server.tail(200), second == 1))
+
+    def test_status_names_an_unlisted_proxy_at_the_limit_but_no_public_address(self):
+        server = self.serve({"limits": {"maxConnectionsPerIp": 1}, "proxyProtocol": {"trusted": ["127.0.0.1"]}})
+
+        def assert_named(own_address, head, name):
+            for uid in "u1", "u2":
+                client = self.enterContext(socket.create_connection(server.tcp, source_address=(own_address, 0)))
+                client.sendall(head + wkproto.connect_frame(uid, device="d"))
+            command = [srv.PROGRAM, "status", "--config", server.config]
+            said = rf"(?s): {name} has reached limits.maxConnectionsPerIp.*add it to proxyProtocol.trusted"
+            srv.eventually(lambda: self.assertRegex(subprocess.run(command, capture_output=True, text=True, check=False).stdout, said))
+        assert_named("127.0.0.9", b"", "127.0.0.9")
+        assert_named("127.0.0.1", b"PROXY TCP4 203.0.113.7 10.0.0.1 4711 5100\r\n", "a public address")
 
     def test_the_address_of_a_proxy_header_counts(self):
         server = self.begin(maxConnectionsPerIp=1)

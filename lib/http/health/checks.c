@@ -250,6 +250,17 @@ static void checks_certificates(struct wk_certificates *all, long long id, json_
     }
 }
 
+/* The number of refusals in the present run, which is 0 once that has ended. */
+static long long checks_count_run(struct wk_refusals *r, uint64_t total, bool goes_on)
+{
+    if (total != r->total || goes_on)
+        r->last_ms = wk_now_ms();
+    r->total = total;
+    if (wk_now_ms() - r->last_ms >= REFUSALS_END_MS)
+        r->before = r->total;
+    return (long long)(r->total - r->before);
+}
+
 static void checks_refusals(struct wk_monitor *m, long long id, json_t *list)
 {
     static const struct {
@@ -263,17 +274,19 @@ static void checks_refusals(struct wk_monitor *m, long long id, json_t *list)
     uint64_t totals[WK_REFUSED_KINDS];
 
     wk_node_refused(m->http->node, totals);
+    const struct wk_full_address full = wk_limits_full_address(&m->http->node->limits);
+    const bool has_full_address = checks_count_run(&m->address_refusals, full.refusals, false) > 0;
+
     for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
-        struct wk_refusals *r = &m->refusals[i];
+        const bool goes_on = i == WK_REFUSED_FULL && m->http->node->full_ports;
+        const long long count = checks_count_run(&m->refusals[i], totals[i], goes_on);
 
-        if (totals[i] != r->total || (i == WK_REFUSED_FULL && m->http->node->full_ports))
-            r->last_ms = wk_now_ms();
-        r->total = totals[i];
-        if (wk_now_ms() - r->last_ms >= REFUSALS_END_MS)
-            r->before = r->total;
-        const long long count = (long long)(r->total - r->before);
-
-        if (count)
+        if (count && i == WK_REFUSED_LIMIT && has_full_address)
+            wk_problem_add(list, WK_PROBLEM_ADDRESS_FULL, id, count,
+                           "node %lld has refused connections (%lld) because %s: %s has reached "
+                           "limits.maxConnectionsPerIp",
+                           id, count, causes[i].cause, *full.text ? full.text : "a public address");
+        else if (count)
             wk_problem_add(list, causes[i].kind, id, count,
                            "node %lld has refused connections (%lld) because %s", id, count,
                            causes[i].cause);

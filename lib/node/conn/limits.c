@@ -1,5 +1,8 @@
 /* Applies the quotas (lib/quota) and the limits.* keys to connections, logins and SENDs. */
 #include "node/conn/conn.h"
+
+#include <stdio.h>
+
 #include "node/charged.h"
 #include "node/send_rules.h"
 
@@ -83,6 +86,26 @@ static bool limit_address_enter(struct wkim_node *n, wkim_slice text, struct wk_
     return ok;
 }
 
+/* An address at its limit is often a proxy that nobody has listed, so the verdict names it.  Guests
+ * can read the verdict, and a public address may be a user's, so only the log has those. */
+static void limit_note_full(struct wk_limits *l, wkim_slice address)
+{
+    const int shown = wk_net_is_private(address) ? (int)address.n : 0;
+
+    pthread_mutex_lock(&l->lock);
+    l->full.refusals++;
+    (void)snprintf(l->full.text, sizeof(l->full.text), "%.*s", shown, (const char *)address.p);
+    pthread_mutex_unlock(&l->lock);
+}
+
+struct wk_full_address wk_limits_full_address(struct wk_limits *l)
+{
+    pthread_mutex_lock(&l->lock);
+    const struct wk_full_address full = l->full;
+    pthread_mutex_unlock(&l->lock);
+    return full;
+}
+
 bool wk_limit_enter(struct wk_conn *c)
 {
     const struct wk_node_settings *set = &c->node->set;
@@ -104,6 +127,7 @@ bool wk_limit_enter(struct wk_conn *c)
                    "this proxy: have it send a PROXY header or X-Forwarded-For\"", c->remote);
         return true;
     }
+    limit_note_full(&c->node->limits, address);
     wk_limit_reached(c, WK_LIMIT_IP);
     return false;
 }

@@ -183,6 +183,18 @@ install_server() {
     make -s -C ~/libwkim -o server -o load install-server B="$BUILD"
 }
 
+# The node's port is taken for its first starts, and systemd has no limit at which it would give up.
+unit_keeps_trying() {
+    systemctl stop wkim
+    systemd-run --unit=port-taken python3 -m http.server --bind 127.0.0.1 5200
+    until ss -Hltn 'sport = 5200' | grep -q .; do sleep 0.1; done
+    systemctl start --no-block wkim
+    until [ "$(systemctl show --value -p NRestarts wkim)" -ge 1 ]; do sleep 0.1; done
+    [ "$(systemctl show --value -p StartLimitIntervalUSec wkim)" = 0 ]
+    systemctl stop port-taken
+    until systemctl is-active -q wkim; do sleep 0.1; done
+}
+
 # Stands in for certbot. curl trusts the certificate as the machine's only authority, and Chromium by its key.
 make_certificate() {
     local folder=/etc/letsencrypt/live/chat.example.com key

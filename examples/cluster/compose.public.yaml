@@ -13,7 +13,8 @@ x-node: &node
     WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
     WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}
     WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:?set it to the name that clients connect to}:15100
-    WK_PROXYPROTOCOL_TRUSTED: ${SUBNET:-172.29.51}.2
+    # The example's proxy, and the network's gateway, from which a TLS proxy on the host reaches it.
+    WK_PROXYPROTOCOL_TRUSTED: ${SUBNET:-172.29.51}.2 ${SUBNET:-172.29.51}.1
   volumes: ["files:/var/lib/wkim-files"]  # the attachments, shared by all nodes
 
 services:

@@ -13,6 +13,7 @@ services:
       - --entrypoints.console.address=:15300
       - --entrypoints.client.address=:15400
       - --entrypoints.client.transport.respondingtimeouts.readtimeout=1h  # an upload may take longer than a minute
+      - --entrypoints.client.forwardedheaders.trustedips=${SUBNET:-172.29.51}.1  # a proxy on the host may have ended TLS
       - --log.level=WARN  # shows failed health checks
       - --global.checknewversion=false
     volumes: !override

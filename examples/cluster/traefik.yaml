@@ -5,8 +5,9 @@ http:
     api: {entryPoints: [api], rule: "PathPrefix(`/`)", service: api, middlewares: [as-503, ask-for-425, retry-refused, reconnect]}
     backups: {entryPoints: [api], rule: "PathPrefix(`/cluster/backup`)", service: backups}
     client: {entryPoints: [client], rule: "PathPrefix(`/`)", service: client, middlewares: [compress, as-503, ask-for-425, retry-refused, reconnect]}
-    files: {entryPoints: [client], rule: "PathPrefix(`/files/`)", service: client}  # a retry would buffer the upload
-    websocket: {entryPoints: [websocket], rule: "PathPrefix(`/`)", service: websocket}
+    downloads: {entryPoints: [client], rule: "PathPrefix(`/files/`)", service: client, middlewares: [as-503, ask-for-425, retry-refused, reconnect]}
+    uploads: {entryPoints: [client], rule: "PathPrefix(`/files/`) && Method(`PUT`)", service: client}  # a retry would buffer the upload
+    websocket: {entryPoints: [websocket], rule: "PathPrefix(`/`)", service: websocket, middlewares: [reconnect]}
     console: {entryPoints: [console], rule: "PathPrefix(`/`)", service: console}
     demo: {entryPoints: [demo], rule: "PathPrefix(`/`)", service: demo, middlewares: [login]}
 

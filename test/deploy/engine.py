@@ -2,7 +2,8 @@
 
 Each container is process 1 of its own namespaces, on a fresh overlay of the image and with Docker's default
 capabilities, so only its volumes outlast it. The real Compose reads the example's files. Options that the manual
-does not use are errors. A container with -p has a network of its own, and a relay for each published port.
+does not use are errors. A container with -p has a network of its own, and a relay for each published port,
+which comes from the network's gateway. Two running containers cannot have the same fixed address.
 ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files.
 With ENGINE_SLOW, a new container stands still until the first `exec` has ended, like a server that starts slowly."""
 
@@ -58,6 +59,11 @@ def fill_volume(files, target, volume):
 
 def limited(capabilities=CAPABILITIES):
     return ["setpriv", "--bounding-set=" + ",+".join(["-all", *capabilities.split()])]
+
+
+def gateway() -> str:
+    """All containers here share the example's network."""
+    return str(address_of(compose_config()["services"]["nginx"])).rsplit(".", 1)[0] + ".1"
 
 
 class Engine:
@@ -116,6 +122,7 @@ class Engine:
         return [*beside(pid), *limited(), "env", "-i", *self.image["Env"], *variables_of(settings), *command]
 
     def network(self, name, address):
+        name += "-" + address.rsplit(".", 1)[1]
         if not Path("/run/netns", name).exists():
             run("ip", "netns", "add", name)
             run(*f"ip link add v{name} master hosts up type veth peer eth0 netns {name}".split())
@@ -125,18 +132,21 @@ class Engine:
 
     def publish(self, name: str, ports: list[str]) -> list[str]:
         """Returns the prefix of a command in a new network, of which only these ports reach the machine's."""
-        subnet = address_of(compose_config()["services"]["nginx"]).rsplit(".", 1)[0]
-        address = f"{subnet}.{200 + len(list(Path('/run/netns').glob('*')))}"
+        source = gateway()
+        address = f"{source.rsplit('.', 1)[0]}.{200 + len(list(Path('/run/netns').glob('*')))}"
+        run("ip", "address", "replace", f"{source}/24", "dev", "hosts")
         prefix: list[str] = self.network(name, address)
         for entry in ports:
             *host, outside, inside = entry.split(":")
             with socket.create_server((host[0] if host else "0.0.0.0", int(outside))) as listener:
-                subprocess.Popen([sys.executable, __file__, "relay", address, inside], stdin=listener,
+                subprocess.Popen([sys.executable, __file__, "relay", source, address, inside], stdin=listener,
                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return prefix
 
     def service_line(self, project, name, options, command=()):
         service = project["services"][name]
+        if any(self.pid(other) and address_of(self.state(other)["settings"]) == address_of(service) for other in project["services"]):
+            sys.exit("Error response from daemon: Address already in use")
         if name == "nginx":
             return isolated(*proxy_command(service, self.dir / name), {"PATH": PATH})
         volumes = [f"{project['volumes'][v['source']]['name']}:{v['target']}" for v in service["volumes"]]
@@ -144,7 +154,7 @@ class Engine:
 
     def up(self, project, options):
         services = project["services"]
-        names = options.words or [name for name in services if name != "prometheus"]
+        names = [name for name in options.words or services if name != "prometheus"]
         changed = [n for n in names if options.force_recreate or self.state(n).get("settings") != services[n]]
         self.stop(*changed)
         for name in names:
@@ -156,7 +166,7 @@ class Engine:
                 eventually(lambda command=command: run(*command) == "", f"the health of {name}")
 
 
-async def relay(address: str, port: int) -> None:
+async def relay(source: str, address: str, port: int) -> None:
     """Passes the connections of the listener on standard input to a container, as docker-proxy does."""
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -167,7 +177,7 @@ async def relay(address: str, port: int) -> None:
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):
-            inner_reader, inner_writer = await asyncio.open_connection(address, port)
+            inner_reader, inner_writer = await asyncio.open_connection(address, port, local_addr=(source, 0))
             await asyncio.gather(copy(reader, inner_writer), copy(inner_reader, writer))
 
     await (await asyncio.start_server(serve, sock=socket.socket(fileno=0))).serve_forever()
@@ -189,7 +199,9 @@ def parse(arguments):
 
 def main(arguments):
     if arguments[0] == "relay":
-        return asyncio.run(relay(arguments[1], int(arguments[2])))
+        return asyncio.run(relay(arguments[1], arguments[2], int(arguments[3])))
+    if arguments == ["network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "bridge"]:
+        return print(gateway())
     engine, files = Engine(), []
     if is_compose := arguments[0] == "compose":
         arguments = arguments[1:]
@@ -210,7 +222,6 @@ def main(arguments):
             os.kill(engine.pid(words[0]), signal.SIGCONT)
             sys.exit(code)
     elif verb == "run" and is_compose:
-        assert not engine.pid(words[0]), "the service's fixed address is in use"
         line = engine.service_line(compose_config(*files), words[0], options, words[1:])
     else:
         assert verb == "run" and words[0] == "localhost/wkim", arguments

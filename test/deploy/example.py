@@ -37,6 +37,10 @@ def proxy_command(service, folder, nginx=DEBIAN):
     (folder / "hosts").write_text("".join(f"{address} {name}\n" for name, address in names))
     setup = [["mount", "--bind", folder / "hosts", "/etc/hosts"]]
     ((config, target),) = ((volume["source"], volume["target"]) for volume in service["volumes"])
+    # As in a container, the mount keeps the old file when another one takes its name.
+    (folder / "mounted").mkdir(exist_ok=True)
+    source, config = config, str(folder / "mounted" / Path(config).name)
+    setup += [["touch", config], ["mount", "--bind", source, config]]
     if service["image"].startswith("haproxy"):
         return setup, [program("haproxy"), "-W", "-db", "-f", config]
     if service["image"].startswith("traefik"):

@@ -18,10 +18,10 @@ proxy-tools:
 
 .PHONY: deployment chart image image-test
 deployment: server web kubernetes-tools proxy-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Traefik, Prometheus and Chromium (root; LONG=1, SEED)
-	$(call install_deps,$(DEPS_BROWSER) haproxy nginx libnginx-mod-stream prometheus wget)
+	$(call install_deps,$(DEPS_BROWSER) curl haproxy nginx libnginx-mod-stream prometheus wget)
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py" \
-	  "sh test/network.sh python3 test/deploy/test_file_proxies.py"
+	  "sh test/network.sh python3 test/deploy/test_proxy_table.py"
 
 chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
 	$(call install_deps,wget)

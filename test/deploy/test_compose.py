@@ -8,7 +8,9 @@ import unittest
 
 from example import EXAMPLE, PROXY_TOOLS, ExampleTest, compose_config, program
 from hosts import ROOT, can_log_in, eventually, http, run, send, stored
-from test_file_proxies import assert_files_pass
+
+# isort: split
+from file_store import fetch
 
 API = "http://127.0.0.1:15001"
 CLIENTS = ("127.0.0.1", 15100)
@@ -102,7 +104,11 @@ class Compose(ExampleTest):
         self.assertIn("Bearer", http("http://127.0.0.1:15400/route", token="manager")[1])
         self.assert_tokens_required(API, CLIENTS, "manager")
         self.assertIn("ws://im.example.com:15200", http(f"{API}/route", token="manager")[1])
-        assert_files_pass(self, "http://127.0.0.1:15400", self.dir / "volumes/files")
+        user = {"Authorization": "Bearer secret", "X-WK-Uid": "anna", "X-WK-Device-Flag": "1"}
+        wanted = {"channel_id": "ben", "channel_type": 1, "size": 1, "content_type": "text/plain"}
+        target = json.loads(http("http://127.0.0.1:15400/file/upload", wanted, **user)[1])
+        self.assertEqual(fetch(target["url"], "PUT", b"x", target["headers"]).status, 200)
+        self.assertEqual((self.dir / "volumes/files" / target["file_id"]).read_bytes(), b"x")
 
 
 class Versions(unittest.TestCase):

@@ -4,19 +4,22 @@ import contextlib
 import json
 import re
 import shutil
+import socket
 import sys
 import unittest
 from http.client import HTTPConnection
 
 from example import EXAMPLE, NODES, address_of, compose_config
-from hosts import PATH, ROOT, eventually, http, send, stored
+from hosts import PATH, ROOT, eventually, http, run, send, stored
 from image import ImageTest, unpack_version_2
 from kubernetes_api import TOOLS
 
 import test_from_v3
+from test_websocket import frame
 
 MANUAL = (ROOT / "docs/operations/deployment.md").read_text()
 SINGLE, PROXY = "http://127.0.0.1:5001", "http://127.0.0.1:15001"
+UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
 
 
 def blocks(heading):
@@ -77,6 +80,21 @@ class Procedures(ImageTest):
         self.assertEqual(status, 200, body)
         return str(json.loads(body)["ws_addr"])
 
+    def assert_many_users_pass_a_proxy(self, token: str) -> None:
+        """More users than one address may have connect as a proxy on the host passes them on.  Nobody else reaches that port."""
+        listeners = {line.split()[3] for line in run("ss", "-Hltn").splitlines()}
+        self.assertEqual({address for address in listeners if not address.startswith("127.")}, {"0.0.0.0:5100"})
+        with contextlib.ExitStack() as stack:
+            for number in range(205):
+                user = {"uid": f"user{number}", "token": "secret"}
+                self.assertEqual(http(f"{SINGLE}/user/token", {**user, "device_flag": 1}, token=token)[0], 200)
+                client = stack.enter_context(socket.create_connection(("127.0.0.1", 5200), 20))
+                headers = {**UPGRADE, "Host": "im", "X-Forwarded-For": f"203.0.113.{number}"}
+                client.sendall(("GET / HTTP/1.1\r\n" + "".join(f"{name}: {value}\r\n" for name, value in headers.items()) + "\r\n").encode())
+                self.assertIn(b" 101 ", client.recv(4096), number)
+                client.sendall(frame(1, json.dumps({"id": "1", "method": "connect", "params": {**user, "deviceFlag": 1}}).encode()))
+                self.assertRegex(client.recv(4096), rb'"reasonCode":1\b', number)
+
     def test_development_server_under_other_port_numbers(self) -> None:
         _build, pasted = blocks("The image")[0].split("\n", 1)
         self.type("export ENGINE_SLOW=1\n" + pasted.replace("-p 127.0.0.1:", "-p 127.0.0.1:2"))
@@ -88,9 +106,8 @@ class Procedures(ImageTest):
         self.assertEqual(json.loads(http(f"{demo}/chatdemo/config")[1])["client_api_url"], "//127.0.0.1:25172")
         session = json.loads(http(f"{demo}/chatdemo/login", {"uid": "zoe"}, Origin=demo)[1])
         self.assertEqual(self.assert_client_api(demo, "zoe", session["token"]), "ws://127.0.0.1:25172/chatdemo/ws")
-        upgrade = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
         with contextlib.closing(HTTPConnection("127.0.0.1", 25172, timeout=20)) as connection:
-            connection.request("GET", "/chatdemo/ws", headers=upgrade)
+            connection.request("GET", "/chatdemo/ws", headers=UPGRADE)
             self.assertEqual(connection.getresponse().status, 101)
         sample = history("http://127.0.0.1:25001", session["group"])
         self.assertGreater(len(sample), 5)
@@ -105,6 +122,7 @@ class Procedures(ImageTest):
         self.assert_tokens_required(SINGLE, ("127.0.0.1", 5100), token)
         self.assertEqual(self.assert_client_api("http://127.0.0.1:5400", "anna", "secret"), "ws://127.0.0.1:5200")
         self.assertIn("/web/app.js", http("http://127.0.0.1:5300/web/")[1])
+        self.assert_many_users_pass_a_proxy(token)
         self.assertEqual(send(SINGLE, token=token), 200)
         self.assertEqual(self.type(*blocks("Commands")).count("nothing is lost"), 2)
         self.wait_for(SINGLE)
@@ -144,9 +162,16 @@ class Procedures(ImageTest):
         self.type(*blocks("Back up"))
         self.assertEqual(len(list(self.dir.glob("volumes/wkim_node1/_data/backups/auto-*"))), 1)
         self.assertEqual(send(PROXY), 200)
+        with self.assertRaisesRegex(RuntimeError, "Address already in use"):
+            self.type("docker compose run --rm node1 check-config")
         for heading in "Restore", "Upgrade", "Replace a node", "Repair":
+            if heading == "Upgrade":
+                # Like `git pull`, sed gives the name to a new file.
+                self.type("sed -i 's|listen 15001;|& location = /pulled { return 204; }|' nginx.conf", "docker compose up -d")
+                self.assertEqual(http(f"{PROXY}/pulled")[0], 404)
             self.type(*blocks(heading))
             self.assert_three_replicas()
+            self.assertEqual(http(f"{PROXY}/pulled")[0], 404 if heading == "Restore" else 204)
             for name in NODES:
                 self.assertEqual(len(history(f"http://{self.addresses[name]}:5001", "team", uid="anna")), 1, heading)
         self.type("docker compose stop node2 node3")

@@ -1,12 +1,11 @@
 """nginx, HAProxy and Traefik, all in front of the same three nodes, while one node or the proxies fail.
 
 A run draws one fault and prints its seed; SEED repeats it. With LONG=1, the nodes start as the last release
-and meet every fault, also behind Traefik and Debian's nginx."""
+and meet every fault, also behind Traefik and Debian's nginx.  test_proxy_table.py has the cases of single requests."""
 
 import base64
 import collections
 import contextlib
-import http.server
 import itertools
 import json
 import os
@@ -116,9 +115,7 @@ class Traffic:
         self.pool.shutdown()
 
 
-class Proxies(ExampleTest):
-    names = PROXIES
-
+class Faults(ExampleTest):
     def setUp(self):
         super().setUp()
         self.read_example()
@@ -131,12 +128,10 @@ class Proxies(ExampleTest):
 
     def start_proxies(self):
         """All start before any is asked, because a request that reaches a hung node takes longer than GRACE."""
-        self.proxies = [self.launch_proxy(name, self.services[name], PROXY_TOOLS if name == "nginx" else DEBIAN) for name in self.names]
-        for name in self.names:
+        self.proxies = [self.launch_proxy(name, self.services[name], PROXY_TOOLS if name == "nginx" else DEBIAN) for name in PROXIES]
+        for name in PROXIES:
             self.wait_for_proxy(name)
 
-
-class Faults(Proxies):
     def command(self, address, *words):
         return SERVER, *words, "--set", f"httpAddr={address}", "--set", f"managerToken={TOKEN}", "--set", f"rootDir={self.dir}"
 
@@ -234,115 +229,6 @@ class Faults(Proxies):
             self.survive(traffic, fault, draw.choice(NODES), restart_proxies)
         traffic.stop()
         self.assert_stored_once(traffic.acknowledged)
-
-
-class ScriptedNode(http.server.BaseHTTPRequestHandler):
-    """Records each POST and ends it as its body says. A node that is not ready refuses it instead."""
-
-    protocol_version = "HTTP/1.1"  # so a connection stays open, unless the proxy closes it
-    requests = 0
-
-    def answer(self, status):
-        self.requests += 1
-        if self.requests > 1:
-            self.server.test.reused.append((self.client_address[0], self.server.server_address[1], self.path))
-        self.send_response(status)
-        if self.close_connection:
-            self.send_header("Connection", "close")
-        self.send_header("Content-Length", "2")
-        self.end_headers()
-        self.wfile.write(b"{}")
-
-    def is_ready(self):
-        return self.server.server_address[0] not in self.server.test.unready
-
-    def do_GET(self):
-        self.answer(200 if self.is_ready() or self.path == "/livez" else 503)
-
-    def do_POST(self):
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if not self.is_ready() or body.get("refused_by") == self.server.server_address[0]:
-            return self.answer(int(self.headers.get("X-WK-Retry", 503)))
-        self.server.test.handled.append((self.path, body))
-        time.sleep(body.get("wait", 0))
-        if body["status"]:
-            self.answer(body["status"])
-        else:
-            self.close_connection = True
-
-    def log_message(self, *_):
-        pass
-
-
-class Retries(Proxies):
-    """Scripted nodes end a request in ways that a real node shows only by chance."""
-
-    names = ALL_PROXIES
-
-    def setUp(self):
-        super().setUp()
-        self.handled, self.reused, self.unready = [], [], set()
-        for name in NODES:
-            run("ip", "address", "add", f"{self.addresses[name]}/24", "dev", "hosts")
-            for port in 5001, 5172, 5200, 5300, 5400:
-                node = http.server.ThreadingHTTPServer((self.addresses[name], port), ScriptedNode)
-                node.test, node.handle_error = self, lambda *_: None  # health checks end with a reset
-                threading.Thread(target=node.serve_forever, args=(0.05,)).start()
-                self.addCleanup(node.server_close)
-                self.addCleanup(node.shutdown)
-        self.start_proxies()
-        self.ports = list(itertools.product((self.addresses[proxy] for proxy in self.names), (15001, 15400)))
-
-    def assert_handled_once(self, address, port, status, **body):
-        self.handled.clear()
-        body["status"] = status
-        self.assertEqual(post(address, "/message/send?a=b%20c", body, port)[0], status or 502, (address, port))
-        self.assertEqual(self.handled, [("/message/send?a=b%20c", body)])
-
-    def test_a_send_that_may_be_stored_is_not_repeated(self):
-        for (address, port), status in itertools.product(self.ports, (500, 502, 503, 504, None)):
-            self.assert_handled_once(address, port, status)
-
-    def test_a_refused_send_goes_to_another_node(self):
-        self.unready = {self.addresses["node2"]}
-        for (address, port), size in itertools.product(self.ports, (10, 10, 10, 4000, 4000, 4000)):
-            self.assert_handled_once(address, port, 200, text="x" * size)
-        self.unready = {self.addresses[name] for name in NODES}
-        for address, port in self.ports:
-            self.assertEqual(post(address, "/message/send", {}, port)[0], 503)
-
-    def get(self, proxy, port, path):
-        with contextlib.closing(HTTPConnection(self.addresses[proxy], port, timeout=TIMEOUT)) as connection:
-            connection.request("GET", path)
-            return connection.getresponse()
-
-    def test_every_port_is_served_and_no_connection_to_a_node_is_reused(self):
-        """A request on a kept connection hangs if the node's machine has gone down, and cannot be repeated."""
-        asked = [(15001, "/route"), (15001, "/cluster/backup"), (15172, "/chatdemo/"), (15200, "/"), (15300, "/web"), (15400, "/route")]
-        for proxy, (port, path), _ in itertools.product(self.names, asked, range(len(NODES) + 1)):
-            self.assertEqual(self.get(proxy, port, path).status, 200, (proxy, port))
-        self.assertEqual(self.reused, [])
-        for proxy in self.names:
-            self.assertEqual(self.get(proxy, 15172, "/login").headers["Location"], f"/chatdemo/?apiurl=http://{self.addresses[proxy]}:15001")
-
-    if LONG:
-
-        def test_traefik_never_turns_a_refusal_into_200(self):
-            """If one middleware both reconnects and repeats refused requests, about one in 300 gets lost."""
-            body, count = {"status": 200, "refused_by": self.addresses["node2"]}, 2400
-            with ThreadPoolExecutor(12) as pool:
-                statuses = list(pool.map(lambda _: post(self.addresses["traefik"], "/message/send", body, timeout=60)[0], range(count)))
-            self.assertEqual(statuses.count(200), len(self.handled))
-            self.assertGreater(len(self.handled), count * 0.99)
-
-        def test_long_polls_and_backups_are_waited_for(self):
-            def call(case):
-                proxy, (path, seconds) = case
-                return post(self.addresses[proxy], path, {"status": 200, "wait": seconds}, timeout=120)[0]
-
-            cases = list(itertools.product(self.names, (("/feed/read", 31), ("/cluster/backup", 65))))
-            with ThreadPoolExecutor(len(cases)) as pool:
-                self.assertEqual(list(pool.map(call, cases)), [200] * len(cases))
 
 
 if __name__ == "__main__":

@@ -26,10 +26,13 @@ async function markdown({ server, ann, world }) {
   assert.deepEqual(await last(ann, '.text :is(a, img)', (all) => all.map((el) => [el.href, getComputedStyle(el, '::after').content])),
     [['https://example.org/a', 'none'], ['https://example.org.example.net/', '" (example.org.example.net)"']]);
   await picture(world, 'ann', 'markdown');
-  for (const typed of ['¯\\_(ツ)_/¯', 'a  b\n\n\n    c &amp; snake_case_name', '[note]: https://example.org', 'Title\n---', '#', '>', '2*3*4, 2**3**4', `**${'long '.repeat(2001)}text**`]) {
+  for (const typed of ['¯\\_(ツ)_/¯', 'a  b\n\n\n    c &amp; snake_case_name', '[note]: https://example.org', 'Title\n---', '#', '>', '2*3*4, 2**3**4',
+    'in __init__.py', '**/*.pyc and **/*.log', 'k7*tree*42', `**${'long '.repeat(2001)}text**`]) {
     await write(typed);
     assert.equal((await texts(ann)).at(-1), typed);
   }
+  await write('**Done.** In \\\\nas\\share\\_new, \\*not\\* here');
+  assert.equal((await texts(ann)).at(-1), 'Done. In \\\\nas\\share\\_new, *not* here');
   const code = '# from Slack: obj.__init__(a*b*c)';
   await write(code, {}, { client_msg_no: 'import-1-2' });
   assert.equal((await texts(ann)).at(-1), code);

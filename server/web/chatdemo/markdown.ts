@@ -22,11 +22,26 @@ function makeParser(without: string[]) {
 const forAnswers = makeParser([]);
 // People trigger these rules by accident, and lose a part of their text. A few bytes of a table can make thousands of cells.
 const forMessages = makeParser(['code', 'entity', 'hr', 'lheading', 'reference', 'table']);
-forMessages.inline.ruler.before('emphasis', 'times', (state, silent) => { // 2*3*4 is not 234.
-  const stars = state.src[state.pos] === '*' && /^\d(\*\*?)\d/.exec(state.src.slice(state.pos - 1, state.pos + 3))?.[1];
-  if (!stars) return false;
-  if (!silent) state.pending += stars;
-  state.pos += stars.length;
+const NEAR = 100; // How far a backslash looks for the rest of its path, so that long words cost no more.
+
+/** The signs at this position if they belong to a name, a pattern or a path, as in 2*3*4, __init__.py and \\nas\_new. */
+function literalSigns(text: string, at: number): string | undefined {
+  const signs = /^(?:\*+|_+|\\)/.exec(text.slice(at, at + NEAR))?.[0];
+  if (!signs) return undefined;
+  const before = /\S*$/.exec(text.slice(Math.max(at - NEAR, 0), at))?.[0] ?? '';
+  const after = /^\S*/.exec(text.slice(at + signs.length, at + NEAR))?.[0] ?? '';
+  if (signs === '\\') return /\\[\p{L}\d]|\//u.test(before + signs + after) ? signs : undefined;
+  const inWord = /[a-z\d]$/i.test(before) && /^[a-z\d]/i.test(after);
+  const besideDot = /^\.[a-z\d]/i.test(after) || (/[a-z\d]\.$/i.test(before) && /^[a-z\d]/i.test(after));
+  const besideSlash = /[/\\]$/.test(before) || after.startsWith('/');
+  return inWord || besideDot || besideSlash ? signs : undefined;
+}
+
+forMessages.inline.ruler.before('escape', 'literal', (state, silent) => {
+  const signs = literalSigns(state.src, state.pos);
+  if (!signs) return false;
+  if (!silent) state.pending += signs;
+  state.pos += signs.length;
   return true;
 });
 

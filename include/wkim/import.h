@@ -33,7 +33,7 @@ typedef struct wkim_import_counts {
 typedef struct wkim_import_missing {
     size_t size;
     wkim_slice channel_id; /* of a direct chat: both uids, joined by "@" */
-    uint8_t channel_type;
+    uint8_t channel_type, reserved[7];
     wkim_slice name;        /* of a group; may be empty */
     uint64_t messages;      /* all that it has before the import */
     uint64_t deleted, kept; /* messages; those that are only renumbered do not count */
@@ -60,6 +60,7 @@ typedef struct wkim_import_options {
     /* The rest is for wkim_import_continue.  allow_emptying: a chat may lose all or most of its
      * messages, and the export may end before the node's newest message. */
     int allow_emptying;
+    int reserved2;
     /* Called for each chat that has something which the bundle lacks, before anything is written,
      * and also if the import then stops.  May be NULL. */
     void (*missing)(void *user, const wkim_import_missing *chat);

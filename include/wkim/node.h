@@ -226,7 +226,7 @@ WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
  *   node      the id of this node
  *   may_stop  true if every slot keeps a working majority without it, no other node is in trouble,
  *             and no change is pending; never with fewer than three replicas
- *   reason    why not, in English; empty if it may
+ *   reason    why not, in English; empty if it may.  A node whose stop has begun counts as gone
  *   settled   true if all slots are served, no change is pending, and there is no fault
  *   fault     true if the verdict has a problem that is an outage, or that a restart would worsen
  *

@@ -11,6 +11,7 @@
 #include "base/cores.h"
 #include "cluster/cluster.h"
 #include "cluster/rank.h"
+#include "cluster/stopping.h"
 #include "cluster/vitals.h"
 #include "cluster/wire.h"
 
@@ -115,9 +116,8 @@ static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node,
 static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
 {
     const uint16_t node = wk_member_node(member);
-    const uint32_t link = node < WK_NODES_MAX ? wk_cluster_member_link(s->cluster, node) : 0;
 
-    if (!link || link == atomic_load(&s->cluster->stops[node]))
+    if (node >= WK_NODES_MAX || !wk_cluster_member_stays(s->cluster, node))
         return false;
     const int better = wk_rank_compare(s, member, s->member);
     if (better)
@@ -463,8 +463,37 @@ static void handover_leave(struct wk_shard *sh, struct wk_post *p)
     struct wk_slot_runner *r = WK_CONTAINER(p, struct wk_slot_runner, leave);
     (void)sh;
 
-    handover_tell_all(r, WK_WIRE_STOPS, wk_slice(NULL, 0));
     wk_handover_tick(r);
+}
+
+void wk_stopping_link_came(struct wk_cluster *c, struct wk_shard *s, uint16_t node)
+{
+    if (!atomic_load(&c->stop_announced) || s != wk_slot_at(c, 0)->shard)
+        return;
+    (void)wk_wire_begin(c->wire, s, node, WK_LINK_RAFT, WK_WIRE_STOPS, 0);
+    wk_wire_end(c->wire, s);
+}
+
+static void handover_announce_stop(struct wk_shard *sh, struct wk_post *p)
+{
+    struct wk_cluster *c = WK_CONTAINER(p, struct wk_cluster, announce_stop);
+
+    handover_tell_all(&c->runners[sh->index], WK_WIRE_STOPS, wk_slice(NULL, 0));
+}
+
+void wk_cluster_announce_stop(struct wk_cluster *c)
+{
+    if (!c->wire || atomic_exchange(&c->stop_announced, true))
+        return;
+    c->announce_stop.run = handover_announce_stop;
+    wk_shard_post(wk_slot_at(c, 0)->shard, &c->announce_stop);
+}
+
+bool wk_cluster_member_stays(const struct wk_cluster *c, uint16_t node)
+{
+    const uint32_t link = wk_cluster_member_link(c, node);
+
+    return link && link != atomic_load(&c->stops[node]);
 }
 
 static void handover_on_stops(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
@@ -487,6 +516,7 @@ uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms)
         return 0;
     const bool first = !atomic_load(&c->leaving);
 
+    wk_cluster_announce_stop(c);
     if (first) {
         c->leave_settle_ms = settle_ms;
         atomic_store(&c->leaving, true);

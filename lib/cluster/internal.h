@@ -308,6 +308,8 @@ struct wk_cluster {
     _Atomic bool apart;         /* wk_cluster_set_apart */
     _Atomic bool outdated;      /* wk_cluster_outdate */
     _Atomic uint64_t repair_bytes; /* wk_verify_status.bytes */
+    _Atomic bool stop_announced;
+    struct wk_post announce_stop;
     _Atomic bool leaving;       /* it gives its leaderships away */
     uint64_t leave_settle_ms;   /* set before `leaving` */
     _Atomic uint32_t stops[WK_NODES_MAX]; /* the link over which the node said that it stops */

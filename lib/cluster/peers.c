@@ -9,6 +9,7 @@
 #include "base/level.h"
 #include "cluster/rank.h"
 #include "cluster/seed.h"
+#include "cluster/stopping.h"
 #include "cluster/wire.h"
 #include "raft/survivor.h"
 
@@ -585,6 +586,8 @@ static void peers_link_came(struct wk_slot *s, uint16_t node)
 
 void wk_peers_link(struct wk_cluster *c, struct wk_shard *sh, uint16_t node, bool went, bool came)
 {
+    if (came)
+        wk_stopping_link_came(c, sh, node);
     for (uint32_t i = sh->index; i < c->n_groups; i = wk_slot_after(i, c->opt.n_shards)) {
         wk_quiet_attend(&c->slots[i]);
         wk_quiet_wake_for(&c->slots[i], node);

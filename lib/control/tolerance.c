@@ -4,6 +4,7 @@
  * reports on to all nodes. */
 #include "control/tolerance.h"
 #include "cluster/standing.h"
+#include "cluster/stopping.h"
 #include "cluster/survey.h"
 #include "control/internal.h"
 
@@ -14,7 +15,7 @@ static void tolerance_find_up(const struct wk_control *k, const struct wk_member
         const uint16_t id = m->nodes[i].id;
         const bool stores = id == k->opt.self.id
                                 ? wk_cluster_own_health(k->cluster) == WK_HEALTH_WELL
-                                : wk_cluster_member_link(k->cluster, id) &&
+                                : wk_cluster_member_stays(k->cluster, id) &&
                                       wk_cluster_health(k->cluster, id, now_ms) == WK_HEALTH_WELL;
 
         up[id] = stores && wk_vitals_fitness(k->cluster, id, now_ms) != WK_UNFIT;
@@ -182,7 +183,7 @@ static void tolerance_add_equals(const struct wk_control *k, const struct wk_mem
     if (!wk_cluster_is_short_of_space(k->cluster, k->opt.self.id, now_ms))
         return;
     for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
-        up[n->id] |= wk_cluster_member_link(k->cluster, n->id) &&
+        up[n->id] |= wk_cluster_member_stays(k->cluster, n->id) &&
                      wk_cluster_is_short_of_space(k->cluster, n->id, now_ms) &&
                      wk_vitals_fitness(k->cluster, n->id, now_ms) != WK_UNFIT;
 }

@@ -8,6 +8,7 @@
 #include "node/ready.h"
 
 #include "cluster/standing.h"
+#include "cluster/stopping.h"
 #include "node/cluster.h"
 #include "node/links.h"
 #include "node/node.h"
@@ -21,6 +22,8 @@
 
 void wk_node_set_phase(wkim_node *n, enum wk_node_phase phase)
 {
+    if (phase == WK_NODE_CLOSING && n->started)
+        wk_cluster_announce_stop(n->cluster);
     atomic_store(&n->phase, (uint8_t)phase);
 }
 

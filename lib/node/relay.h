@@ -17,7 +17,8 @@ enum wk_relay_service {
     WK_RELAY_VERDICT = 6, /* only from the node itself */
     WK_RELAY_RETENTION = 7,
     WK_RELAY_FILES = 8,
-    WK_RELAY_SERVICES = 9
+    WK_RELAY_SERVICES = 9,
+    WK_RELAY_NOBODY = 255 /* it is refused with WKIM_ESTOPPED, which makes a round trip */
 };
 
 /* Runs on a shard and must not block.  `request` is borrowed until the answer.  After WKIM_OK,

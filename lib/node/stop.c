@@ -12,6 +12,7 @@
  * out leaves time for the later ones.  Acknowledged data never depends on any of them. */
 #include "node/stop.h"
 #include <unistd.h>
+#include "cluster/stopping.h"
 #include "cluster/verify.h"
 #include "config/compat.h"
 #include "node/admit.h"
@@ -142,6 +143,7 @@ static void stop_leave(const struct stop *s, bool takes_calls)
 {
     wkim_node *n = s->node;
 
+    wk_cluster_announce_stop(n->cluster);
     n->stop_began_ms = s->began_ms;
     n->stop_timeout_ms = s->timeout_ms;
     wk_eraser_stop(n->eraser);

@@ -45,6 +45,10 @@ struct wk_control_options {
     bool (*awaits_election)(void *user, const struct wk_members_place *place);
     /* Appends the addresses of a node of the list, each after a blank.  May be NULL.  @a shard */
     void (*addresses)(void *user, uint16_t id, struct wk_buf *out);
+    /* Whether the node runs although it has no link, because one side refuses the other; and why.
+     * NULL: never.  Any thread */
+    bool (*refuses)(void *user, uint16_t id, struct wkim_error *why);
+    uint32_t contact_ms; /* so long after its start, every node that runs has dialled this one */
     void *user;
     /* Appends the command of operation mark_op that gives a slot this content epoch, and makes its
      * channels skip so many more sequence numbers; or nothing, if the slot needs none.  May be

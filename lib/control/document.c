@@ -136,11 +136,13 @@ static bool document_begins_slots(const struct wk_members *old, const struct wk_
     return false;
 }
 
-/* The steps of a recovery count on every survivor to refuse the lost nodes. */
+/* The steps of a recovery count on every survivor to refuse the lost nodes.  And data that has been
+ * replaced or removed must know that after a crash too. */
 static bool document_needs_flush(const struct wk_control *k, const struct wk_members *m)
 {
     return !k->belongs || wk_era(m->version) > wk_era(wk_control_m(k)->version) ||
-           document_begins_slots(wk_control_m(k), m);
+           document_begins_slots(wk_control_m(k), m) ||
+           (wk_control_member(k) && !document_member(k, m));
 }
 
 /* Owned by the caller, like *m when it fails. */

@@ -132,6 +132,13 @@ static inline void wk_control_hurry(struct wk_control *k)
     (void)wk_timer_arm(&k->home->timers, &k->beat, k->home->now_ms);
 }
 
+static inline bool wk_control_refuses(const struct wk_control *k, uint16_t node)
+{
+    struct wkim_error why;
+
+    return k->opt.refuses && k->opt.refuses(k->opt.user, node, &why);
+}
+
 /* own.c: the node's own rows */
 int wk_control_own_read(struct wk_control *k, struct wkim_error *err); /* who it is */
 int wk_control_own_data(struct wk_control *k, struct wkim_error *err); /* sets k->holds */

@@ -60,6 +60,7 @@ static void leader_view_node(const struct wk_control *k, const struct wk_members
 
     out->answers = n->id == k->own.id || (p && p->heard_ms && silent < WK_CONTROL_SILENT_MS);
     out->unlinked = n->id != k->own.id && !wk_cluster_linked(k->cluster, n->id);
+    out->refuses = out->unlinked && wk_control_refuses(k, n->id);
     out->just_left = !out->answers && silent < JUST_LEFT_MS;
     out->lost = !out->answers && silent >= WK_PLAN_SILENT_MS;
 }
@@ -195,9 +196,11 @@ bool wk_control_may_discard(struct wk_control *k, const struct wk_members *m, ui
     bool may = v.nodes && v.slots && wk_members_copy(&after, m) == WKIM_OK;
 
     v.v = (struct wk_plan_view){ .nodes = v.nodes, .slots = v.slots };
-    for (uint32_t i = 0; may && i < m->n_nodes; i++)
+    for (uint32_t i = 0; may && i < m->n_nodes; i++) {
         v.nodes[i].answers =
             m->nodes[i].id == k->own.id || wk_cluster_member_link(k->cluster, m->nodes[i].id);
+        v.nodes[i].refuses = wk_control_refuses(k, m->nodes[i].id);
+    }
     for (uint32_t i = 0; may && i <= m->n_slots; i++) {
         const uint16_t leader = wk_cluster_leader(k->cluster, i < m->n_slots ? i : WK_SLOT_CONTROL);
 

@@ -48,6 +48,18 @@ bool wk_control_gave_up(struct wk_control *k, const struct wk_members_claim *c)
     return gave_up;
 }
 
+uint16_t wk_control_refuser(struct wk_control *k, uint16_t dialled,
+                            const struct wk_members_claim *c, struct wkim_error *why)
+{
+    uint16_t id = dialled ? dialled : c->id;
+
+    pthread_mutex_lock(&k->lock);
+    if (k->newest)
+        id = wk_members_refuser(&k->newest->m, dialled, c, why);
+    pthread_mutex_unlock(&k->lock);
+    return id;
+}
+
 /* Restored data is older than what the node has told before. */
 static void meet_note(struct wk_members_claim *last, const struct wk_members_claim *c)
 {

@@ -283,6 +283,8 @@ static struct wk_recovery_view recovery_view(const struct run *r)
         .n_replicas = r->replicas.n / sizeof(struct wk_recovery_replica),
         .named = r->request.done ? &r->request.named : NULL,
         .lossy = r->request.lossy,
+        .refuses = r->k->opt.refuses,
+        .user = r->k->opt.user,
     };
 }
 
@@ -400,14 +402,31 @@ static void recovery_follow(struct run *r, const struct wk_recovery_plan *p)
         recovery_take_step(r, p);
 }
 
+/* Right after a start, the nodes that refuse this one may not have dialled it yet. */
+static bool recovery_is_premature(const struct run *r, const struct wk_recovery_plan *p)
+{
+    const struct wk_control *k = r->k;
+    bool gives_up_silent = false;
+
+    for (const struct wk_members_node *n = r->m.nodes; n < r->m.nodes + r->m.n_nodes; n++)
+        gives_up_silent |= n->state != WK_MEMBERS_REMOVED && wk_node_set_has(&p->named, n->id) &&
+                           !wk_cluster_linked(k->cluster, n->id) && n->id != k->own.id;
+    return gives_up_silent && k->home->now_ms < k->started_ms + k->opt.contact_ms &&
+           (p->verdict == WK_RECOVERY_POSSIBLE || p->verdict == WK_RECOVERY_NEEDS_LOSSY);
+}
+
 static void recovery_judge(struct run *r)
 {
     const struct wk_recovery_view v = recovery_view(r);
     const bool patient = r->k->home->now_ms < r->until_ms;
     struct wk_recovery_plan p;
     struct wkim_error err = { 0 };
-    const int rc = wk_recovery_check(&v, &p, &err);
+    int rc = wk_recovery_check(&v, &p, &err);
 
+    if (recovery_is_premature(r, &p)) {
+        p.verdict = WK_RECOVERY_UNKNOWN;
+        rc = wk_fail(&err, WKIM_EAGAIN, "this node has just started: try again");
+    }
     if (!r->request.done) {
         recovery_keep_outlook(r, &p, &err);
         recovery_end(r, &err);

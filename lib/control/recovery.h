@@ -35,4 +35,7 @@ static inline bool wk_outlook_lacks_majority(const struct wk_recovery_outlook *o
 bool wk_control_may_discard(struct wk_control *k, const struct wk_members *m, uint16_t node);
 /* Whether a recovery has given up the directory that makes this claim.  Any thread */
 bool wk_control_gave_up(struct wk_control *k, const struct wk_members_claim *c);
+/* wk_members_refuser.  A node without metadata can only go by the ids.  Any thread */
+uint16_t wk_control_refuser(struct wk_control *k, uint16_t dialled,
+                            const struct wk_members_claim *c, struct wkim_error *why);
 #endif

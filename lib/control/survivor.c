@@ -157,9 +157,14 @@ static enum wk_call_result survivor_survey(struct wk_control *k, struct wk_call 
     const struct wk_members *m = wk_control_m(k);
     struct wk_node_set sees = { 0 };
 
-    for (uint32_t i = 0; k->belongs && i < m->n_nodes; i++)
-        if (wk_cluster_member_link(k->cluster, m->nodes[i].id) && !wk_members_awaits(&m->nodes[i]))
-            wk_node_set_add(&sees, m->nodes[i].id);
+    for (uint32_t i = 0; k->belongs && i < m->n_nodes; i++) {
+        const uint16_t id = m->nodes[i].id;
+        const bool is_linked =
+            wk_cluster_member_link(k->cluster, id) && !wk_members_awaits(&m->nodes[i]);
+
+        if (is_linked || wk_control_refuses(k, id))
+            wk_node_set_add(&sees, id);
+    }
     wk_buf_bytes(&c->out, k->own.uuid, sizeof(k->own.uuid));
     wk_buf_u64(&c->out, k->belongs ? m->version : 0);
     wk_buf_bytes(&c->out, sees.bits, sizeof(sees.bits));

@@ -132,3 +132,12 @@ bool wk_link_address_same_host(const struct wk_peer_address *a, const struct wk_
 {
     return a->n == b->n && wk_slice_eq(wk_link_address_host(a), wk_link_address_host(b));
 }
+
+bool wk_link_node_is_from(const struct wk_link_node *n, const struct wk_peer_address *a)
+{
+    bool is = wk_link_address_same_host(&n->linked_from, a);
+
+    for (uint8_t i = 0; !is && i < n->n_hosts; i++)
+        is = wk_link_address_same_host(&n->hosts[i], a);
+    return is;
+}

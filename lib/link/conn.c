@@ -349,7 +349,7 @@ static void conn_tell_outdated(const struct wk_link_conn *c)
         return;
     wk_peer_theirs(c->peer, &h);
     if (h.token || c->dials)
-        l->events->outdated(l->user, &h);
+        l->events->outdated(l->user, &h, wk_link_conn_why(c)->text);
 }
 
 static void conn_tell_claimed(const struct wk_link_conn *c)
@@ -378,6 +378,7 @@ static void conn_after(struct wk_link_conn *c)
     wk_link_conn_end(c);
     conn_tell_outdated(c);
     conn_tell_claimed(c);
+    wk_link_refusal_note(c);
     if (c->node)
         wk_link_node_ended(c);
     else

@@ -80,6 +80,8 @@ struct wk_link_node {
     /* Under the lock of the links: */
     char *names; /* as wk_links_peer told; NULL: it was not named */
     struct wk_link_status status;
+    uint64_t refused_ms; /* of status.refusal; 0: there is none */
+    uint64_t garbled_ms; /* when its host last dialled and was not understood; 0: never */
     uint64_t secret; /* wk_peer_id of the present link; 0: there is none */
     struct wk_peer_address hosts[WK_DIAL_ADDRESSES]; /* where it is dialled */
     uint8_t n_hosts;
@@ -155,6 +157,8 @@ wkim_slice wk_link_address_host(const struct wk_peer_address *a); /* its bytes w
 bool wk_link_address_same_host(const struct wk_peer_address *a, const struct wk_peer_address *b);
 bool wk_link_address_is_loopback(const struct wk_peer_address *a);
 void wk_link_address_set_port(struct wk_peer_address *a, uint16_t port);
+/* It is dialled at this host, or its newest link came from there.  Under the lock of the links */
+bool wk_link_node_is_from(const struct wk_link_node *n, const struct wk_peer_address *a);
 
 /* conn.c  @shard of the connection */
 /* Begins to dial.  `joins`: for the seeds of that connection.  NULL with *why. */
@@ -184,10 +188,12 @@ void wk_link_node_send(struct wk_link_node *n, uint32_t link, unsigned class,
                        struct wk_blob *frame_take);
 void wk_link_node_lost(struct wk_link_node *n, uint32_t link);
 void wk_link_node_measure(struct wk_link_node *n);
-/* It is dialled at this host, or its newest link came from there.  Under the lock of the links */
-bool wk_link_node_is_from(const struct wk_link_node *n, const struct wk_peer_address *a);
 void wk_link_node_end(struct wk_link_node *n); /* the link and all dials, for good */
 void wk_link_node_free(struct wk_link_node *n);
+
+/* refusal.c */
+void wk_link_refusal_note(struct wk_link_conn *c); /* it has ended.  @shard of the connection */
+struct wk_link_refusal wk_link_refusal_of(const struct wk_link_node *n); /* under the lock */
 
 /* accept.c  @shard 0 */
 int wk_link_listen(struct wk_links *l, const char *address, struct wkim_error *err);

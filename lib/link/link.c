@@ -211,6 +211,7 @@ bool wk_links_status(struct wk_links *l, uint16_t node, struct wk_link_status *o
     pthread_mutex_lock(&l->lock);
     *out = n->status;
     out->foreign = n->foreign;
+    out->refusal = wk_link_refusal_of(n);
     pthread_mutex_unlock(&l->lock);
     out->in_bytes = __atomic_load_n(&n->in_bytes, __ATOMIC_RELAXED);
     out->out_bytes = __atomic_load_n(&n->out_bytes, __ATOMIC_RELAXED);

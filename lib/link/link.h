@@ -20,8 +20,14 @@ struct wk_link_events {
      * WKIM_ECORRUPT: its data is an old copy, which it hears by `outdated`.
      * NULL: those that wk_links_peer has named. */
     int (*meet)(void *user, const struct wk_peer_hello *hello, bool proved, struct wkim_error *why);
-    /* A proved node says that this one's data is an old copy.  Any shard; may be NULL */
-    void (*outdated)(void *user, const struct wk_peer_hello *by);
+    /* A proved node says that this one's data is an old copy, in these words.  Any shard; may be
+     * NULL */
+    void (*outdated)(void *user, const struct wk_peer_hello *by, const char *words);
+    /* One side has refused the other after this unproved hello.  Returns the node that is thereby
+     * known to run, or 0, and may reword *why.  `dialled` is 0 if the other side has dialled.  Any
+     * shard; NULL: it is the dialled node. */
+    uint16_t (*refusal)(void *user, uint16_t dialled, const struct wk_peer_hello *hello,
+                        struct wkim_error *why);
     /* wk_link_status.foreign of a node is set, again or anew, by this unproved hello.  Without one
      * it is so no more.  May be NULL */
     void (*foreign)(void *user, uint16_t node, const struct wk_peer_hello *hello);
@@ -102,12 +108,19 @@ int wk_links_seek(struct wk_links *l, wkim_slice addresses);
  * link now it is asked anew: the address may be another's.  WKIM_OK or WKIM_ENOMEM */
 #define WK_LINK_DISCOVERED_MAX 1280u
 int wk_links_discover(struct wk_links *l, wkim_slice addresses);
+/* A node that runs, but that refuses this one or is refused by it (refusal.c). */
+struct wk_link_refusal {
+    bool stands;   /* it has happened in the last seconds, and no link has opened since */
+    bool is_empty; /* that node has said that it belongs to no cluster */
+    char address[64];
+    struct wkim_error why;
+};
 struct wk_link_sought {
     char address[WK_LINK_NAME_BYTES]; /* as it was told; empty: it is sought no more */
     bool discovered;       /* by wk_links_discover */
     uint16_t node;         /* who is there; 0: it is not known */
     bool foreign;          /* a node of another cluster */
-    bool refused;          /* as in wk_link_status */
+    struct wk_link_refusal refusal;
     struct wkim_error why; /* it is not known; WKIM_OK: it was not tried yet */
 };
 bool wk_links_sought(struct wk_links *l, uint32_t i, struct wk_link_sought *out); /* false: no i */
@@ -115,7 +128,7 @@ bool wk_links_sought(struct wk_links *l, uint32_t i, struct wk_link_sought *out)
 struct wk_link_status {
     bool up;
     bool foreign;          /* dialled last, it answered as a node of another cluster */
-    bool refused;          /* dialled last, a member of some cluster answered, and gave no link */
+    struct wk_link_refusal refusal;
     uint64_t since_ms;     /* monotonic: when it came or went; 0: it never was up */
     char address[64];      /* of the other side; last tried while it is down */
     struct wkim_error why; /* why it is down; WKIM_OK: it was not tried yet */

@@ -23,8 +23,10 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
         n->status.since_ms = n->at->shard->now_ms;
         n->status.rtt_us = n->status.waiting = n->status.dropped = 0;
     }
-    if (n->link)
+    if (n->link) {
         n->linked_from = *a;
+        n->refused_ms = n->garbled_ms = 0;
+    }
     n->secret = n->link ? wk_peer_id(n->main->peer) : 0;
     n->status.twin_first_ms = n->status.twin_last_ms = 0;
     wk_link_address_text(a, n->status.address);
@@ -32,20 +34,6 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
         n->status.dial_failures[(unsigned)-why->code % WK_CLUSTER_ERRORS]++;
     n->status.why = why ? *why : (struct wkim_error){ 0 };
     pthread_mutex_unlock(&l->lock);
-}
-
-/* c: a dial that has ended without a link; NULL: nobody answers, or the link is up. */
-static void node_note_refusal(struct wk_link_node *n, const struct wk_link_conn *c)
-{
-    static const struct wk_peer_hello none;
-    const enum wk_peer_refusal why = c && c->peer ? wk_peer_refusal(c->peer) : WK_PEER_SPARE;
-    struct wk_peer_hello h = none;
-
-    if (why && why != WK_PEER_SPARE)
-        wk_peer_theirs(c->peer, &h);
-    pthread_mutex_lock(&n->at->links->lock);
-    n->status.refused = memcmp(h.cluster, none.cluster, sizeof(h.cluster)) != 0;
-    pthread_mutex_unlock(&n->at->links->lock);
 }
 
 /* Only by dials of this node: who dials it has proved nothing when the clusters are compared. */
@@ -171,7 +159,6 @@ static bool node_connect(struct wk_link_node *n)
     wk_pair_fail(&n->pair);
     wk_dial_fail(&n->dial, n->at->shard->now_us);
     node_explain(n, &to, &why, "unreachable");
-    node_note_refusal(n, NULL);
     node_note_foreign(n, NULL);
     return false;
 }
@@ -336,7 +323,6 @@ static void node_up(struct wk_link_node *n)
     n->up_us = n->at->shard->now_us;
     n->said_ms = n->said = 0;
     node_note(n, &n->main->address, NULL);
-    node_note_refusal(n, NULL);
     node_note_foreign(n, NULL);
     wk_link_address_text(&n->main->address, address);
     wk_log(l->log, WK_LOG_INFO, "link", "up", "node=%u address=%s dialled=%d", n->id, address,
@@ -563,7 +549,6 @@ static void node_trial_ended(struct wk_link_node *n, const struct wk_link_conn *
 
     n->trial = NULL;
     wk_pair_fail(&n->pair);
-    node_note_refusal(n, c);
     if (!n->id && node_seek_ended(n, c))
         return;
     node_note_foreign(n, node_is_foreign(n, c, &h) ? &h : NULL);
@@ -617,15 +602,6 @@ void wk_link_node_lost(struct wk_link_node *n, uint32_t link)
 {
     if (n->link && n->link == link)
         wk_link_conn_fail(n->main, WKIM_ENOMEM, "a new link takes its place");
-}
-
-bool wk_link_node_is_from(const struct wk_link_node *n, const struct wk_peer_address *a)
-{
-    bool is = wk_link_address_same_host(&n->linked_from, a);
-
-    for (uint8_t i = 0; !is && i < n->n_hosts; i++)
-        is = wk_link_address_same_host(&n->hosts[i], a);
-    return is;
 }
 
 void wk_link_node_end(struct wk_link_node *n)

@@ -135,7 +135,7 @@ bool wk_links_sought(struct wk_links *l, uint32_t i, struct wk_link_sought *out)
         *out = (struct wk_link_sought){ .discovered = i >= l->n_fixed,
                                         .node = n->found,
                                         .foreign = n->foreign,
-                                        .refused = n->status.refused,
+                                        .refusal = wk_link_refusal_of(n),
                                         .why = n->status.why };
         snprintf(out->address, sizeof(out->address), "%s", n->names);
     }

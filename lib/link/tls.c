@@ -22,6 +22,7 @@ struct wk_link_tls_files {
 struct wk_link_tls {
     SSL *ssl;
     BIO *in, *out; /* bytes that came; bytes to be sent; owned by ssl */
+    bool rejected;
 };
 
 /* What OpenSSL has to say, or `text`. */
@@ -186,6 +187,9 @@ static int tls_code(struct wk_link_tls *t, int rc, struct wkim_error *err)
         return WKIM_OK;
     if (e == SSL_ERROR_ZERO_RETURN)
         return wk_fail(err, WKIM_EIO, "the other side closed the connection");
+    /* Reasons from this offset on are alerts of the other side. */
+    t->rejected = verdict != X509_V_OK || (ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL &&
+                                           ERR_GET_REASON(ERR_peek_error()) > SSL_AD_REASON_OFFSET);
     if (verdict != X509_V_OK) {
         ERR_clear_error();
         return wk_fail(err, WKIM_EDENIED, "TLS: the certificate of the other side: %s",
@@ -193,6 +197,11 @@ static int tls_code(struct wk_link_tls *t, int rc, struct wkim_error *err)
     }
     return tls_fail(err, WKIM_EPROTO, "TLS",
                     "the other side speaks none: set cluster.tls on all nodes");
+}
+
+bool wk_link_tls_is_rejected(const struct wk_link_tls *t)
+{
+    return t->rejected;
 }
 
 int wk_link_tls_take(struct wk_link_tls *t, wkim_slice in, struct wkim_error *err)

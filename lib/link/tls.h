@@ -21,6 +21,8 @@ int wk_link_tls_read(struct wk_link_tls *t, void *out, size_t cap, size_t *n,
                      struct wkim_error *err);
 /* How much of `in` was taken: 0 before both have agreed.  What it becomes is in _out. */
 int wk_link_tls_write(struct wk_link_tls *t, wkim_slice in, size_t *n, struct wkim_error *err);
+/* Whether the other side speaks TLS, and one of the two has rejected the handshake. */
+bool wk_link_tls_is_rejected(const struct wk_link_tls *t);
 /* To be sent next; borrowed until the next call.  Then tell how much was. */
 wkim_slice wk_link_tls_out(struct wk_link_tls *t);
 void wk_link_tls_sent(struct wk_link_tls *t, size_t n);

@@ -52,6 +52,29 @@ static enum wk_members_verdict identity_unknown(const struct wk_members *m,
     return WK_MEMBERS_REPLACES;
 }
 
+/* Data counts wherever it runs, and under any id.  Data that is known to be outdated serves nobody,
+ * and must not keep the others from going on without it. */
+uint16_t wk_members_refuser(const struct wk_members *m, uint16_t dialled,
+                            const struct wk_members_claim *c, struct wkim_error *why)
+{
+    const struct wk_members_node *owner = NULL;
+
+    for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
+        if (identity_same(n->uuid, c->uuid))
+            owner = n;
+    if (owner && owner->id != c->id) {
+        wk_fail(why, WKIM_EDENIED,
+                "the data of node %u runs with cluster.nodeId %u: set that to %u", owner->id, c->id,
+                owner->id);
+        return owner->id;
+    }
+    if (wk_members_gave_up(m, c) || strstr(why->text, WK_MEMBERS_OLD_COPY))
+        return 0;
+    if (owner)
+        return owner->id;
+    return c->id == dialled ? dialled : 0;
+}
+
 enum wk_members_verdict wk_members_identify(const struct wk_members *m,
                                             const struct wk_members_claim *c,
                                             const struct wk_members_known *known,
@@ -70,7 +93,7 @@ enum wk_members_verdict wk_members_identify(const struct wk_members *m,
     }
     if (wk_members_gave_up(m, c)) {
         wk_fail(err, WKIM_EDENIED,
-                "`wkim-server recover` has given up this data of node %u: keep it, and let the "
+                WK_MEMBERS_GIVEN_UP " of node %u: keep it, and let the "
                 "node begin with an empty data directory",
                 c->id);
         return WK_MEMBERS_ROLLED_BACK;

@@ -23,6 +23,7 @@ struct wk_plan_node {
     bool answers; /* heard in the last seconds */
     bool lost;    /* silent for WK_PLAN_SILENT_MS */
     bool unlinked; /* which shows a crash sooner than silence does */
+    bool refuses;  /* it runs, but one side refuses the link */
     bool just_left; /* silent so briefly that a leader which needs its vote may still lead */
 };
 struct wk_plan_slot {

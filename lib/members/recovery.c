@@ -60,13 +60,14 @@ static bool recovery_survives(const struct check *c, const struct wk_members_nod
            memcmp(r->uuid, n->uuid, sizeof(n->uuid)) == 0;
 }
 
-static bool recovery_is_seen(const struct check *c, uint16_t node)
+/* The first survivor that sees the node; 0: none. */
+static uint16_t recovery_seen_by(const struct check *c, uint16_t node)
 {
     for (const struct wk_recovery_report *r = c->v->reports; r < c->v->reports + c->v->n_reports;
          r++)
         if (wk_node_set_has(&c->plan->survivors, r->node) && wk_node_set_has(&r->sees, node))
-            return true;
-    return false;
+            return r->node;
+    return 0;
 }
 
 static int recovery_refuse_answering(const struct check *c, uint16_t node)
@@ -80,8 +81,16 @@ static int recovery_refuse_answering(const struct check *c, uint16_t node)
 static int recovery_check_missing(const struct check *c, const struct wk_members_node *n)
 {
     const struct wk_recovery_report *r = recovery_report(c, n->id);
-    const bool seen = recovery_is_seen(c, n->id);
+    const uint16_t seen = recovery_seen_by(c, n->id);
+    struct wkim_error why;
 
+    if (c->v->refuses && c->v->refuses(c->v->user, n->id, &why))
+        return wk_fail(c->err, WKIM_EDENIED, "node %u runs, or did a moment ago: %.200s", n->id,
+                       why.text);
+    if (wk_node_set_has(&c->plan->named, n->id) && seen && !r)
+        return wk_fail(c->err, WKIM_EDENIED,
+                       "node %u answers node %u, so it is not lost: run `wkim-server status` there",
+                       n->id, seen);
     if (wk_node_set_has(&c->plan->named, n->id))
         return seen ? recovery_refuse_answering(c, n->id) : WKIM_OK;
     if (r && r->code == WKIM_EUNSUPPORTED && seen) {
@@ -120,7 +129,7 @@ static int recovery_check_nodes(struct check *c)
     }
     for (const struct wk_members_node *n = m->nodes; !c->v->named && n < m->nodes + m->n_nodes; n++)
         if (n->state != WK_MEMBERS_REMOVED && !recovery_survives(c, n) &&
-            !recovery_is_seen(c, n->id))
+            !recovery_seen_by(c, n->id))
             wk_node_set_add(&c->plan->named, n->id);
     for (const struct wk_members_node *n = m->nodes; rc == WKIM_OK && n < m->nodes + m->n_nodes;
          n++)

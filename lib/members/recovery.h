@@ -6,6 +6,7 @@
  *
  * Always:
  *   - Every member has either reported or is named as lost, and no survivor sees a named one.
+ *     A node that refuses a survivor is seen, because it runs.
  *   - A slot whose survivors are a majority is not touched.
  *   - The same reports give the same plan.
  *
@@ -40,13 +41,19 @@ static inline bool wk_members_is_lost(const struct wk_members_node *n)
 /* Whether a recovery has given up the directory that makes this claim. */
 bool wk_members_gave_up(const struct wk_members *m, const struct wk_members_claim *c);
 
+/* The member whose process has made this claim before one side refused the other; 0: none that
+ * matters.  `dialled` is the node that was expected, or 0, and *why has the words of the refusal,
+ * which are replaced if they miss the cause. */
+uint16_t wk_members_refuser(const struct wk_members *m, uint16_t dialled,
+                            const struct wk_members_claim *c, struct wkim_error *why);
+
 struct wk_recovery_report {
     uint16_t node;
     int code; /* WKIM_EUNSUPPORTED: an older release; any other error: no answer */
     uint8_t uuid[WK_MEMBERS_UUID_BYTES];
     uint64_t version;        /* of the metadata that it acts on */
     uint64_t term;           /* covers those of all slots, as far as it has heard */
-    struct wk_node_set sees; /* the members that are linked to it with their data */
+    struct wk_node_set sees; /* the members that are linked to it with their data, or refuse it */
 };
 
 struct wk_recovery_replica {
@@ -61,6 +68,9 @@ struct wk_recovery_view {
     size_t n_reports, n_replicas;
     const struct wk_node_set *named; /* NULL: whoever is missing, as `status` would name them */
     bool lossy;
+    /* Whether that member runs and refuses the node that judges, and why.  May be NULL */
+    bool (*refuses)(void *user, uint16_t node, struct wkim_error *why);
+    void *user;
 };
 
 /* What a slot continues with. */

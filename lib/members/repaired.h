@@ -9,4 +9,6 @@
 
 /* Every refusal of restored data has these words, by which the verdict recognizes it. */
 #define WK_MEMBERS_OLD_COPY "an old copy of"
+/* Every release refuses a directory that a recovery has given up with these words. */
+#define WK_MEMBERS_GIVEN_UP "`wkim-server recover` has given up this data"
 #endif

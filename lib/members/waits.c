@@ -157,6 +157,13 @@ int wk_members_permit(const struct wk_members *m, const struct wk_plan_view *v, 
         return waits_shrink(m, v, err);
     if (in.c.op != WK_MEMBERS_REMOVE || !n)
         return WKIM_OK;
+    /* A founder that is still awaited has no data of this cluster. */
+    if (in.c.force && v->nodes[n - m->nodes].refuses && n->state != WK_MEMBERS_REMOVED &&
+        !wk_members_awaits(n))
+        return wk_fail(err, WKIM_EDENIED,
+                       "node %u runs, or did a moment ago, but its link is refused: correct what "
+                       "`wkim-server status` names; discard is for a node that is lost for good",
+                       n->id);
     if (in.c.force)
         return waits_discard(m, v, n, err);
     if (!v->changing)

@@ -7,6 +7,7 @@
 #include "members/note.h"
 #include "node/discovery.h"
 #include "node/data.h"
+#include "node/given_up.h"
 #include "node/level.h"
 #include "node/links.h"
 #include "node/proceed.h"
@@ -56,7 +57,13 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
 
     for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
         if (id == n->set.node_id || !wk_links_status(n->links, id, &s) || s.up ||
-            s.why.code == WKIM_OK || !wk_node_expects(n, m, id))
+            !wk_node_expects(n, m, id))
+            continue;
+        if (s.refusal.stands) { /* a later dial may have met another address, or a restart */
+            s.why = s.refusal.why;
+            memcpy(s.address, s.refusal.address, sizeof(s.address));
+        }
+        if (s.why.code == WKIM_OK)
             continue;
         wk_buf_printf(out, "%s", cluster_comma(out));
         wk_buf_printf(out, "{\"key\":\"node_unreachable\",\"node\":%u,\"address\":\"%s\"", id,
@@ -164,6 +171,9 @@ static void cluster_own(struct wkim_node *n, const struct wk_members *m, struct 
     if (outdated && wk_control_check_id(n->control, &wrong_id) != WKIM_OK)
         snprintf(first.reason, sizeof(first.reason), "%.*s", (int)sizeof(first.reason) - 1,
                  wrong_id.text);
+    else if (wk_node_is_given_up(n))
+        snprintf(first.reason, sizeof(first.reason),
+                 "a recovery has given up this directory, which is an old copy of the data");
     if ((self && self->state == WK_MEMBERS_REMOVED && cluster_is_self(n, self)) ||
         wk_node_is_told_removed(n))
         wk_buf_printf(out, "%s{\"key\":\"node_removed\",\"text\":\"this node was removed from its "

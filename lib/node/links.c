@@ -14,14 +14,17 @@
 #include "node/clock.h"
 #include "node/contact.h"
 #include "node/discovery.h"
+#include "node/given_up.h"
 #include "node/last_members.h"
 #include "node/level.h"
+#include "node/refusals.h"
 #include "node/replication.h"
 #include "node/second_cluster.h"
 
 #define LINKS_SHARDS_MAX 256 /* of limits.shards */
 #define LINKS_LISTENS_MS 6000u /* longer than the longest pause between two dials */
 #define LINKS_SEEDS_MS 3000  /* a start waits so long to hear who they are */
+#define LINKS_GIVEN_UP "a recovery has continued the cluster without" /* other nodes read it */
 
 /* ---- addresses ------------------------------------------------------------------------------- */
 
@@ -157,6 +160,12 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
     if (wk_control_holds(n->control))
         return wk_fail(why, WKIM_EAGAIN, "node %u has data and founds its cluster first",
                        (unsigned)n->set.node_id);
+    /* Unlike an old copy, this counts as a refusal for those that know nothing of the recovery. */
+    if (wk_node_is_given_up(n))
+        return wk_fail(why, WKIM_EDENIED,
+                       LINKS_GIVEN_UP " node %u: start the nodes that survived it, and run "
+                                      "`wkim-server status` there",
+                       (unsigned)n->set.node_id);
     if (wk_cluster_is_outdated(n->cluster))
         return wk_fail(why, WKIM_EDENIED, "on node %u " WK_CLUSTER_OUTDATED,
                        (unsigned)n->set.node_id);
@@ -172,14 +181,31 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
 
 /* One node that knows is enough: with the others this one could elect a leader who lacks data.
  * But a directory that a recovery has given up must not stop the recovered cluster. */
-static void links_outdated(void *user, const struct wk_peer_hello *by)
+static void links_outdated(void *user, const struct wk_peer_hello *by, const char *words)
 {
-    const struct wkim_node *n = user;
+    struct wkim_node *n = user;
     const struct wk_members_claim claim = links_claim(by);
 
-    if (!wk_control_gave_up(n->control, &claim) && wk_cluster_outdate(n->cluster))
+    if (wk_control_gave_up(n->control, &claim))
+        return;
+    if (strstr(words, WK_MEMBERS_GIVEN_UP))
+        wk_given_up_mark(n);
+    if (wk_cluster_outdate(n->cluster))
         wk_log(&n->log, WK_LOG_ERROR, "node", "data_outdated",
                "by=%u text=\"" WK_CLUSTER_OUTDATED "\"", by->node);
+    wk_second_cluster_members_changed(n);
+}
+
+static uint16_t links_refusal(void *user, uint16_t dialled, const struct wk_peer_hello *h,
+                              struct wkim_error *why)
+{
+    struct wkim_node *n = user;
+    const struct wk_members_claim claim = links_claim(h);
+    const uint16_t id = wk_control_refuser(n->control, dialled, &claim, why);
+
+    if (id && id == dialled && strstr(why->text, LINKS_GIVEN_UP))
+        wk_second_cluster_given_up(n, h);
+    return id;
 }
 
 bool wk_node_has_new_data(const struct wkim_node *n, const struct wk_members_node *member)
@@ -217,6 +243,7 @@ static bool links_found(void *user, const char *address, const struct wk_peer_he
 
 static const struct wk_link_events links_events = { .meet = links_meet,
                                                     .outdated = links_outdated,
+                                                    .refusal = links_refusal,
                                                     .foreign = wk_second_cluster_foreign,
                                                     .expects = wk_second_cluster_expects,
                                                     .claimed = wk_second_cluster_claimed,
@@ -408,6 +435,8 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
         .changed = links_changed,
         .awaits_election = wk_node_awaits_election,
         .addresses = links_listed_addresses,
+        .refuses = wk_node_refuses,
+        .contact_ms = LINKS_LISTENS_MS,
         .user = n,
         .mark = im_restored_mark,
         .mark_op = IM_RESTORE_SET
@@ -565,6 +594,8 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
 {
     int rc = n->links ? wk_second_cluster_open(n, err) : WKIM_OK;
 
+    if (rc == WKIM_OK && n->links)
+        rc = wk_given_up_open(n, err);
     if (rc != WKIM_OK || !n->links)
         return rc;
     wk_node_met_read(n);

@@ -375,6 +375,7 @@ struct wkim_node {
     bool lacks_id;                 /* id.c: it does nothing but ask for one ... */
     _Atomic bool has_new_id;       /* ... and counts when the node starts again */
     struct wk_second_cluster *second_cluster;
+    _Atomic bool given_up; /* given_up.c */
     _Atomic uint32_t slot_replicas, channel_replicas; /* replication.c: as configured; 0: not set */
     _Atomic uint64_t logged_settings;                 /* digest of the warnings about them */
 };

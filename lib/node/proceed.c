@@ -34,13 +34,33 @@ static const char *proceed_warn_of_single_voter(const wkim_node *n)
                         "writes, and they can be lost with its disk.";
 }
 
-static void proceed_describe_empty(const wkim_node *n, const struct wk_control_wait *wait,
+/* The cluster may need this node's old data only because another member has no link. */
+static bool proceed_describe_refusal(wkim_node *n, const struct wk_note *awaited,
+                                     struct wk_proceeding *out)
+{
+    struct wkim_error why;
+
+    for (const uint16_t *id = awaited->nodes; id < awaited->nodes + awaited->n_nodes; id++) {
+        if (!wk_node_refuses(n, *id, &why))
+            continue;
+        (void)snprintf(out->text, sizeof(out->text),
+                       "node %u runs, or did a moment ago, so nothing is given up: %s", *id,
+                       why.text);
+        return true;
+    }
+    return false;
+}
+
+static void proceed_describe_empty(wkim_node *n, const struct wk_control_wait *wait,
                                    struct wk_proceeding *out)
 {
     char nodes[120];
 
     if (wait->kind == WK_CONTROL_WAITS_FOR_NODES &&
         wk_node_is_refused(n, out->text, sizeof(out->text)))
+        return;
+    if (wait->kind != WK_CONTROL_WAITS_FOR_NODES &&
+        proceed_describe_refusal(n, &wait->awaited, out))
         return;
     proceed_name_nodes(&wait->awaited, nodes, sizeof(nodes));
     if (n->lacks_id) {
@@ -76,11 +96,20 @@ static void proceed_describe_second(wkim_node *n, struct wk_proceeding *out)
 {
     struct wk_note note = { 0 };
     struct wk_members m;
+    uint16_t given_up = 0;
     char nodes[120];
 
     if (wk_control_document(n->control, &m) == WKIM_OK) {
         note = wk_second_cluster_note(n, &m);
+        given_up = wk_second_cluster_missed_recovery(n, &m);
         wk_members_fini(&m);
+    }
+    if (given_up) {
+        (void)snprintf(out->text, sizeof(out->text),
+                       "a recovery has continued the cluster without node %u: start the nodes that "
+                       "survived it. See docs/operations/recovery.md#a-lost-node-returns",
+                       given_up);
+        return;
     }
     proceed_name_nodes(&note, nodes, sizeof(nodes));
     out->action = KEEP;

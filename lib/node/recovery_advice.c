@@ -3,6 +3,7 @@
 #include "base/json_write.h"
 #include "control/recovery.h"
 #include "node/node.h"
+#include "node/refusals.h"
 #include "node/restore.h"
 
 static void recovery_advise(struct wk_buf *out, const struct wk_recovery_outlook *o)
@@ -28,11 +29,22 @@ static void recovery_advise(struct wk_buf *out, const struct wk_recovery_outlook
     wk_buf_printf(out, "%s` on node %u\"}", lossy ? " --lossy" : "", o->survivor);
 }
 
+/* The outlook is some seconds old, and such a node may have started since. */
+static bool recovery_names_refuser(wkim_node *n, const struct wk_recovery_outlook *o)
+{
+    struct wkim_error why;
+
+    for (uint16_t id = 1; !o->begun && id <= WK_NODE_ID_MAX; id++)
+        if (wk_node_set_has(&o->named, id) && wk_node_refuses(n, id, &why))
+            return true;
+    return false;
+}
+
 void wk_node_recovery_wait(wkim_node *n, const char *comma, struct wk_buf *out)
 {
     const struct wk_recovery_outlook o = wk_control_outlook(n->control);
 
-    if (!wk_node_set_count(&o.named) || wk_node_is_restoring(n))
+    if (!wk_node_set_count(&o.named) || wk_node_is_restoring(n) || recovery_names_refuser(n, &o))
         return;
     if (wk_outlook_lacks_majority(&o)) {
         wk_buf_printf(out, "%s", comma);

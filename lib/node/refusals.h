@@ -10,4 +10,6 @@ bool wk_node_is_refused(const wkim_node *n, char *text, size_t cap);
 bool wk_node_is_told_removed(const wkim_node *n);
 /* Its data is that of a member with another id. */
 bool wk_node_has_wrong_id(const wkim_node *n);
+/* Whether that node runs although it has no link, because one side refuses the other; and why. */
+bool wk_node_refuses(void *node, uint16_t id, struct wkim_error *why);
 #endif

@@ -8,9 +8,11 @@
  *     was not restored, and an older cluster has it as a member.
  *
  * What is left of a cluster gives way too, while most of its members' addresses answer for another.
+ * So does a node that dials a member, and hears that a recovery of which it knows nothing has given
+ * that member up.  It was probably given up too, but it may be a survivor that lacks the news.
  *
- * Always: a cluster of several nodes that awaits no founder keeps serving while it has half of its
- * members, and so does a restored node that lists no others.  A dial from outside never stops a
+ * Otherwise, a cluster of several nodes that awaits no founder keeps serving while it has half of
+ * its members, and so does a restored node that lists no others.  A dial from outside never stops a
  * cluster of several nodes.
  *
  * A cluster that began empty keeps giving way when the other node stops, since it would serve an
@@ -20,6 +22,7 @@
 #include "control/control.h"
 #include "im/changes.h"
 #include "node/data.h"
+#include "node/given_up.h"
 #include "node/last_members.h"
 #include "node/links.h"
 #include "node/restore.h"
@@ -29,10 +32,11 @@
 
 struct wk_second_cluster {
     pthread_mutex_t deciding;
-    _Atomic uint16_t marked; /* the node in the mark; 0: there is none */
-    _Atomic bool kept;       /* by the operator, since the start */
-    _Atomic bool chosen;     /* and that in view of the other cluster, not of silent nodes */
-    _Atomic uint16_t older;  /* a node of an older cluster that has this one as a member */
+    _Atomic uint16_t marked;   /* the node in the mark; 0: there is none */
+    _Atomic bool kept;         /* by the operator, since the start */
+    _Atomic bool chosen;       /* and that in view of the other cluster, not of silent nodes */
+    _Atomic uint16_t older;    /* a node of an older cluster that has this one as a member */
+    _Atomic uint64_t given_up; /* wk_given_up_identity of a member that has said so; or 0 */
     _Atomic bool unaware[WK_NODES_MAX]; /* it has another cluster, which does not know this node */
     _Atomic uint64_t claimed_ms[WK_NODES_MAX];
 };
@@ -111,6 +115,19 @@ static bool second_is_outnumbered(const struct wkim_node *n, const struct wk_mem
     return 2 * foreign > members && !n->second_cluster->kept;
 }
 
+/* In metadata that has the recovery, this data is that of a lost node or of none. */
+uint16_t wk_second_cluster_missed_recovery(const struct wkim_node *n, const struct wk_members *m)
+{
+    const uint64_t identity = n->second_cluster ? n->second_cluster->given_up : 0;
+
+    if (!identity || wk_cluster_is_outdated(n->cluster) || wk_control_is_out(n->control))
+        return 0;
+    for (const struct wk_members_node *x = m->nodes; x < m->nodes + m->n_nodes; x++)
+        if (x->state != WK_MEMBERS_REMOVED && wk_given_up_identity(x->uuid) == identity)
+            return x->id;
+    return 0;
+}
+
 static void second_list_nodes(struct wk_buf *out, const struct wk_note *note)
 {
     for (uint32_t i = 0; i < note->n_nodes; i++)
@@ -121,6 +138,15 @@ static void second_list_nodes(struct wk_buf *out, const struct wk_note *note)
 static void second_text(struct wk_buf *out, const struct wkim_node *n, const struct wk_members *m,
                         const struct wk_note *note)
 {
+    const uint16_t given_up = wk_second_cluster_missed_recovery(n, m);
+
+    if (given_up) {
+        wk_buf_printf(out,
+                      "node %u has been given up by a recovery that this node has missed, so this "
+                      "node refuses requests.  Start the nodes that survived it",
+                      given_up);
+        return;
+    }
     if (!second_is_outnumbered(n, m)) {
         wk_note_text(out, note);
         return;
@@ -137,7 +163,8 @@ static void second_text(struct wk_buf *out, const struct wkim_node *n, const str
 void wk_second_cluster_json(struct wk_buf *out, const struct wkim_node *n,
                             const struct wk_members *m, const struct wk_note *note)
 {
-    if (note->kind != WK_NOTE_SECOND_CLUSTER || !second_is_outnumbered(n, m)) {
+    if (note->kind != WK_NOTE_SECOND_CLUSTER ||
+        (!second_is_outnumbered(n, m) && !wk_second_cluster_missed_recovery(n, m))) {
         wk_note_json(out, note);
         return;
     }
@@ -177,7 +204,8 @@ static void second_decide(struct wk_read_job *job)
     pthread_mutex_lock(&n->second_cluster->deciding);
     if (!job->stopping && wk_control_document(n->control, &m) == WKIM_OK) {
         const uint16_t mark = second_find_mark(n, &m);
-        const bool gives_way = mark || second_has_rival(n, &m) || second_is_outnumbered(n, &m);
+        const bool gives_way = mark || second_has_rival(n, &m) || second_is_outnumbered(n, &m) ||
+                               wk_second_cluster_missed_recovery(n, &m);
         const bool begins = gives_way && !wk_cluster_is_apart(n->cluster);
 
         wk_cluster_set_apart(n->cluster, gives_way);
@@ -213,6 +241,12 @@ void wk_second_cluster_foreign(void *node, uint16_t id, const struct wk_peer_hel
     struct wkim_node *n = node;
 
     n->second_cluster->unaware[id] = hello && !wk_node_id_is_told(hello->notes, n->set.node_id);
+    second_ask(n);
+}
+
+void wk_second_cluster_given_up(struct wkim_node *n, const struct wk_peer_hello *member)
+{
+    n->second_cluster->given_up = wk_given_up_identity(member->uuid);
     second_ask(n);
 }
 
@@ -286,13 +320,16 @@ struct wk_note wk_second_cluster_note(const struct wkim_node *n, const struct wk
 {
     const struct wk_second_cluster *s = n->second_cluster;
     const uint64_t now_ms = wk_node_now_ms(n);
+    const uint16_t given_up =
+        wk_cluster_is_apart(n->cluster) ? wk_second_cluster_missed_recovery(n, m) : 0;
     struct wk_note note = { .kind = wk_cluster_is_apart(n->cluster) ? WK_NOTE_SECOND_CLUSTER
                                                                     : WK_NOTE_OTHER_CLUSTER };
 
     for (uint16_t id = 1; s && id < WK_NODES_MAX && note.n_nodes < WK_NOTE_NODES_MAX; id++) {
         const bool dials = s->claimed_ms[id] && now_ms < s->claimed_ms[id] + CLAIM_MS;
 
-        if (id == s->marked || dials || (wk_node_is_foreign(n, m, id) && wk_node_expects(n, m, id)))
+        if (id == s->marked || id == given_up || dials ||
+            (wk_node_is_foreign(n, m, id) && wk_node_expects(n, m, id)))
             note.nodes[note.n_nodes++] = id;
     }
     if (note.n_nodes)

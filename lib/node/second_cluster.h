@@ -24,4 +24,8 @@ void wk_second_cluster_json(struct wk_buf *out, const struct wkim_node *n,
 /* The operator has chosen this node's cluster.  Unless it `has_met` the other one, that was a
  * choice against silent nodes, and a node that stays alone still gives way to its old cluster. */
 void wk_second_cluster_keep(struct wkim_node *n, bool has_met);
+/* A member that this node has dialled says that a recovery has given it up.  Any thread */
+void wk_second_cluster_given_up(struct wkim_node *n, const struct wk_peer_hello *member);
+/* That member, as long as this metadata lacks the recovery; else 0.  Any thread */
+uint16_t wk_second_cluster_missed_recovery(const struct wkim_node *n, const struct wk_members *m);
 #endif

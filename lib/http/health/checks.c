@@ -8,6 +8,7 @@
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/files/dir.h"
+#include "node/given_up.h"
 #include "node/node.h"
 #include "node/refusals.h"
 #include "node/replication.h"
@@ -34,6 +35,8 @@ static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_st
 {
     wkim_slot_info slot = { .size = sizeof(slot) };
 
+    if (wk_node_is_given_up(n) && !wk_node_has_wrong_id(n))
+        return WK_PROBLEM_DATA_GIVEN_UP;
     if (wk_cluster_is_outdated(n->cluster))
         return wk_node_has_wrong_id(n) ? WK_PROBLEM_WRONG_NODE_ID : WK_PROBLEM_DATA_OUTDATED;
     if (wk_node_has_diverged(n))

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/level.h"
 #include "http/metrics/history.h"
 #include "http/manager/operator.h"
 #include "http/manager/relay.h"
@@ -102,13 +103,25 @@ static bool overview_is_effect(const json_t *problem, const json_t *all)
     return false;
 }
 
-static void overview_judge_answer(const json_t *answer, json_t *list)
+/* Releases before 0.9 announce their stop only after their clients have left.  But their service
+ * stops at once, and plain nodes that support level 7 answer in other words. */
+static bool overview_service_is_down(const struct wk_status *s, long long id, const char *message)
+{
+    return wk_status_node(s, (uint64_t)id)->member->level >= WK_LEVEL_7 &&
+           strstr(message, wkim_strerror(WKIM_ESTOPPED)) != NULL;
+}
+
+static void overview_judge_answer(const struct wk_status *s, const json_t *answer, json_t *list)
 {
     const long long id = wk_doc_int(answer, "node_id"), status = wk_doc_int(answer, "status");
     const json_t *body = json_object_get(answer, "body");
     const char *message = wk_doc_str(json_object_get(body, "error"), "message");
 
-    if (status != 200) {
+    if (status == 503 && overview_service_is_down(s, id, message)) {
+        if (!wk_problem_find(list, "node_offline", id))
+            wk_problem_add(list, WK_PROBLEM_NODE_STOPPING, id, 0,
+                           "node %lld is stopping or starting", id);
+    } else if (status != 200) {
         const enum wk_problem_kind kind = status == 504   ? WK_PROBLEM_NODE_HANGS
                                           : status == 502 ? WK_PROBLEM_REPORT_REFUSED
                                                           : WK_PROBLEM_FIGURES_MISSING;
@@ -132,7 +145,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
         const json_int_t id = wk_doc_int(json_array_get(answers, i), "node_id");
 
         if (id != s->node && wk_status_linked(s, (uint64_t)id))
-            overview_judge_answer(json_array_get(answers, i), all);
+            overview_judge_answer(s, json_array_get(answers, i), all);
     }
     wk_check_tokens(answers, all);
     wk_check_behaviour(answers, all);

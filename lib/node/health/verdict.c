@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "base/doc.h"
+#include "cluster/stopping.h"
 #include "control/recovery.h"
 #include "node/contact.h"
 #include "node/links.h"
 #include "node/node.h"
+#include "node/refusals.h"
 #include "node/replication.h"
 
 #define SILENT_MS 4000 /* by then the controller counts a node without a link as silent */
@@ -77,6 +79,18 @@ static bool verdict_misses_only_old_copies(const struct wk_status *s, const json
     return missing && old == missing;
 }
 
+static enum wk_problem_kind verdict_unserved(wkim_node *own, const struct wk_status *s,
+                                             const json_t *waits)
+{
+    struct wkim_error why;
+
+    for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
+        if (wk_node_refuses(own, n->id, &why))
+            return WK_PROBLEM_SLOTS_REFUSED;
+    return verdict_misses_only_old_copies(s, waits) ? WK_PROBLEM_SLOTS_RESTORED
+                                                    : WK_PROBLEM_SLOTS_WITHOUT_LEADER;
+}
+
 /* The others dial this node at the address in the metadata, and it dials them at theirs. */
 static bool verdict_has_moved_unseen(const wkim_node *own, const struct wk_status *s)
 {
@@ -133,12 +147,18 @@ static bool verdict_is_foreign(const wkim_node *node, const struct wk_status *s,
     return node->links && wk_node_is_foreign(node, &s->members, (uint16_t)id);
 }
 
-static void verdict_nodes(const wkim_node *own, const struct wk_status *s, const json_t *waits,
+static void verdict_nodes(wkim_node *own, const struct wk_status *s, const json_t *waits,
                           const struct wk_survey_faults *faults, json_t *list)
 {
     for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
         const json_t *dial = wk_problem_find(waits, "node_unreachable", n->id);
+        struct wkim_error why;
 
+        if (wk_cluster_member_link(own->cluster, n->id) &&
+            !wk_cluster_member_stays(own->cluster, n->id)) {
+            wk_problem_add(list, WK_PROBLEM_NODE_STOPPING, n->id, 0, "node %u is stopping", n->id);
+            continue;
+        }
         if (n->linked && wk_node_has_new_data(own, n->member)) {
             wk_problem_add(list, verdict_emptiness(own), n->id, 0,
                            "node %u has started without its data, and has not been replaced",
@@ -151,7 +171,12 @@ static void verdict_nodes(const wkim_node *own, const struct wk_status *s, const
             continue;
         const enum wk_problem_kind kind = verdict_absence(own, s, waits, n->id, list);
 
-        if (dial)
+        if (wk_node_refuses(own, n->id, &why))
+            json_object_set_new(wk_problem_add(list, WK_PROBLEM_NODE_REFUSES, n->id, 0,
+                                               "node %u runs, but its link is refused: %s", n->id,
+                                               why.text),
+                                "reason", json_string(why.text));
+        else if (dial)
             wk_problem_add(list, kind, n->id, 0, "node %u does not answer at %s: %s", n->id,
                            wk_doc_str(dial, "address"), wk_doc_str(dial, "reason"));
         else
@@ -185,13 +210,26 @@ static void verdict_slots(wkim_node *n, const struct wk_status *s, const json_t 
         wk_problem_add(list, WK_PROBLEM_NODE_STARTING, s->node, 0,
                        "node %u has just started, and is contacting the other nodes", s->node);
     if (count)
-        wk_problem_add(list,
-                       verdict_misses_only_old_copies(s, waits) ? WK_PROBLEM_SLOTS_RESTORED
-                                                                : WK_PROBLEM_SLOTS_WITHOUT_LEADER,
-                       0, count, "slot %u has no leader; in all, %u of %u slots are unavailable",
-                       first, count, s->n_slots);
+        wk_problem_add(list, verdict_unserved(n, s, waits), 0, count,
+                       "slot %u has no leader; in all, %u of %u slots are unavailable", first,
+                       count, s->n_slots);
     if (!s->n_slots)
         wk_problem_add(list, WK_PROBLEM_NO_CLUSTER, 0, 0, "this node has not joined a cluster yet");
+}
+
+/* A recovery takes the lost nodes off the list, so nothing else would miss them. */
+static void verdict_lost_replicas(const struct wk_members *m, json_t *list)
+{
+    const struct wk_members_replication r = wk_members_replication(m);
+    uint32_t lost = 0;
+
+    for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
+        lost += wk_members_is_lost(n) && n->weight;
+    if (lost && r.per_slot < wk_members_slot_size(m->replicas, r.nodes + lost))
+        wk_problem_add(list, WK_PROBLEM_REPLICAS_LOST, 0, lost,
+                       "each slot has only %u of %u replicas, because a recovery has given up %u "
+                       "%s",
+                       r.per_slot, m->replicas, lost, lost == 1 ? "node" : "nodes");
 }
 
 static void verdict_versions(const struct wk_status *s, json_t *list)
@@ -252,6 +290,7 @@ bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         verdict_links(&faults, list);
         verdict_stalls(&faults, list);
         verdict_nodes(n, s, waits, &faults, list);
+        verdict_lost_replicas(&s->members, list);
         verdict_versions(s, list);
         for (size_t i = 0; i < json_array_size(waits); i++)
             if (!verdict_covers(n, s, &faults, json_array_get(waits, i)))

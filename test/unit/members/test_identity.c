@@ -1,5 +1,6 @@
 /* Who may speak under a node id: members, and nobody with copied, restored or lost data. */
 #include "fixture.h"
+#include "members/recovery.h"
 
 static struct wk_members m;
 
@@ -107,6 +108,30 @@ static void restored_data_lacks_a_start(void **state)
     }
 }
 
+static uint16_t refuser(uint16_t dialled, struct wk_members_claim c, const char *words)
+{
+    struct wkim_error why;
+
+    (void)wk_fail(&why, WKIM_EDENIED, "%s", words);
+    return wk_members_refuser(&m, dialled, &c, &why);
+}
+
+static void a_refusal_stands_for_the_data_that_runs(void **state)
+{
+    struct wk_members_claim renamed = claim_of(2, 1);
+    (void)state;
+
+    renamed.id = 3;
+    assert_int_equal(refuser(2, claim_of(2, 1), "token"), 2);
+    assert_int_equal(refuser(0, claim_of(2, 1), "token"), 2);
+    assert_int_equal(refuser(3, claim_of(2, 1), "node 2 answers, not node 3"), 2);
+    assert_int_equal(refuser(0, renamed, "an old copy of the data"), 2);
+    assert_int_equal(refuser(2, claim_of(2, 9), "another cluster"), 2);
+    assert_int_equal(refuser(0, claim_of(2, 9), "a stranger dials"), 0);
+    assert_int_equal(refuser(2, claim_of(7, 9), "the address is another's now"), 0);
+    assert_int_equal(refuser(2, claim_of(2, 1), "node 2 runs on an old copy of its data"), 0);
+}
+
 static void strangers_are_told_why(void **state)
 {
     struct wk_members_claim c = claim_of(2, 1);
@@ -137,6 +162,7 @@ int main(void)
         T(a_copy_of_the_data_never_runs_beside_the_original),
         T(restored_data_is_told_from_the_latest),
         T(restored_data_lacks_a_start),
+        T(a_refusal_stands_for_the_data_that_runs),
         T(strangers_are_told_why),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,7 +26,8 @@ function whichNode({ node }: Reason): string {
 }
 
 const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
-  node_offline: (r) => `节点 ${r.node} 已离线`,
+  node_offline: (r) => (r.reason ? `节点 ${r.node} 正在运行，但连接被拒绝：${r.reason}` : `节点 ${r.node} 已离线`),
+  replicas_lost: (r) => `恢复时放弃了 ${r.n} 个节点，各槽的副本不足`,
   link_down: (r) => `节点 ${r.nodes?.join(' 与 ')} 之间的连接已中断，流量由节点 ${r.n} 中转`,
   link_not_relayed: (r) => `节点 ${r.nodes?.join(' 与 ')} 之间的连接已中断，且没有节点可以中转`,
   node_not_ready: (r) => `节点 ${r.node} 尚未就绪`,

@@ -93,6 +93,15 @@ class Node(srv.Server):
             shutil.rmtree(path) if path.is_dir() else path.unlink()
 
 
+def new_authority(folder: pathlib.Path) -> dict[str, str]:
+    """The keys of cluster.tls for a certificate that signs itself."""
+    own = pathlib.Path(tempfile.mkdtemp(prefix="authority", dir=folder))
+    cert, key = str(own / "cert.pem"), str(own / "key.pem")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={own.name}", "-keyout", key, "-out", cert],
+                   check=True, capture_output=True)
+    return {"caFile": cert, "certFile": cert, "keyFile": key}
+
+
 def each(work: Callable, items: Iterable) -> list:
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         return list(pool.map(work, items))
@@ -106,6 +115,7 @@ class Installation(Field):
         self.machines: list[Node] = []  # all that have ever run
         self.numbers, self.began = itertools.count(1), time.monotonic()
         self.way = "initNodes"          # how new nodes find the cluster: one of WAYS, or "--join"
+        self.tls = new_authority(folder) if seed % 3 == 0 else None
 
     def say(self, text: str):
         print(f"{time.monotonic() - self.began:6.1f} {text}", flush=True)
@@ -113,6 +123,7 @@ class Installation(Field):
     def machine(self, with_id: bool = True) -> Node:
         number = next(self.numbers)
         node = Node(self.network.add(), self.folder / f"machine{number}", number if with_id else None, self.program, self.slots)
+        node.configure(tls=self.tls)
         self.machines.append(node)
         self.nodes.append(node)
         return node

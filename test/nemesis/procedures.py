@@ -302,9 +302,8 @@ def start_empty(site: Installation, node: Node):
         replace(site, node)
 
 
-@step(3)
-def lose_majority(site: Installation, book: Book):
-    """operations/recovery.md#the-majority-is-lost. The operator knows only which disks are gone, and does what `status` says."""
+def lose_nodes(site: Installation, book: Book, with_disks: bool) -> list[Node]:
+    """Several nodes fail at once. Returns them when the survivors run."""
     if len(site.nodes) == 1:
         add_node(site, book)
         advice.settle(site)
@@ -320,12 +319,19 @@ def lose_majority(site: Installation, book: Book):
     for node in lost + survivors * (site.rng.random() < 0.3):
         node.kill()
     book.keep_those_of(survivors, holders, applied)
-    for node in lost:
+    for node in lost * with_disks:
         node.lose_disk()
     for node in survivors:
         if not node.alive():
             node.launch()
     site.until(lambda: all(node.view() for node in survivors), "the survivors to start")
+    return lost
+
+
+@step(3)
+def lose_majority(site: Installation, book: Book):
+    """operations/recovery.md#the-majority-is-lost. The operator knows only which disks are gone, and does what `status` says."""
+    lost = lose_nodes(site, book, with_disks=True)
     for node in site.rng.choice(([], lost[:1], lost)):
         site.say(f"  {node} starts empty")
         start_empty(site, node)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A random operator follows the manual on one to five nodes, while faults hit one, several or all of them.
 
-Each seed draws an installation and a few steps (procedures.py, accidents.py), and checks rules.py on the way.
+Each seed draws an installation and a few steps (procedures.py, accidents.py, mistakes.py), and checks rules.py on the way.
 """
 import argparse
 import collections
@@ -20,6 +20,7 @@ import three  # noqa: E402
 # isort: split
 import accidents  # noqa: E402, F401 (it registers its steps)
 import advice  # noqa: E402
+import mistakes  # noqa: E402, F401 (likewise)
 import network  # noqa: E402
 import procedures  # noqa: E402
 from installation import Installation, Violation  # noqa: E402
@@ -35,11 +36,14 @@ def operate(site: Installation, options: argparse.Namespace):
     site.program = options.previous if upgrades else options.server
     procedures.install(site, options.nodes or count)
     book = Book(site)
+    book.begin_chats()
     book.write(2)
     if upgrades:
         procedures.upgrade(site, book, options.server)
     for number in range(len(options.names) or options.steps):
         possible = {name: step.weight for name, step in procedures.STEPS.items() if step.applies(site)}
+        if options.favour and number == 0:
+            possible = {name: weight for name, weight in possible.items() if name in options.favour} or possible
         name = options.names[number] if options.names else site.rng.choices(list(possible), list(possible.values()))[0]
         if name not in possible:
             raise Violation(f"usage: {name} does not apply to this cluster")
@@ -48,6 +52,7 @@ def operate(site: Installation, options: argparse.Namespace):
         advice.settle(site)
         book.check()
         book.write()
+    book.check_lists()
 
 
 def play(seed: int, options: argparse.Namespace) -> int:
@@ -98,6 +103,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--seeds", type=seed_list, default=[1], help="such as 7, 1-200 or 3,9-12")
     parser.add_argument("--jobs", type=int, default=4, help="seeds that run at once")
     parser.add_argument("--steps", type=int, default=3, help="steps that each seed draws")
+    parser.add_argument("--favour", type=lambda text: text.split(","), default=[], metavar="STEP,...", help="draw the first step from these")
     parser.add_argument("--nodes", type=int, choices=range(1, procedures.NODES_MAX + 1), help="nodes at the start")
     parser.add_argument("--server", type=os.path.abspath, default=three.srv.PROGRAM, help="the program under test")
     parser.add_argument("--previous", type=os.path.abspath, help="an earlier release, from which some seeds upgrade")
@@ -105,7 +111,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--folder", help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="STEP", help="in place of drawn ones: " + " ".join(procedures.STEPS))
     options = parser.parse_args()
-    if unknown := set(options.names) - set(procedures.STEPS):
+    if unknown := {*options.names, *options.favour} - set(procedures.STEPS):
         parser.error(f"no such step: {' '.join(unknown)}")
     return options
 

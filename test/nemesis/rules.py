@@ -2,6 +2,7 @@
 
 lost:      An acknowledged message that any node's folder still has is readable.
 undone:    A message that was deleted, or a member who was removed, does not come back.
+unlisted:  With its next message, a chat is in the conversation list of each of its members.
 promise:   When `status` says that n nodes may fail, any n can be killed, and every slot serves.
 split:     There are never two clusters.
 unready:   And while a majority serves, some node is ready.
@@ -19,7 +20,13 @@ from collections.abc import Iterable
 from installation import PATIENCE_S, Installation, Node, Violation, each
 
 FAILOVER_S = 60     # far above an election, also on a busy machine
+LISTS_S = 30        # the rows of other slots are written in the background
 UNREADY_S = 3       # the nodes need a moment to hear that trouble has ended
+
+
+def one_per_slot(site: Installation, stem: str) -> list[str]:
+    return [next(name for i in itertools.count() if zlib.crc32((name := f"{stem}{i}").encode()) % site.slots == slot)
+            for slot in range(site.slots)]
 
 
 class Book:
@@ -27,10 +34,7 @@ class Book:
 
     def __init__(self, site: Installation):
         self.site, self.owed = site, [set() for _ in range(site.slots)]
-        self.rooms = [next(name for i in itertools.count() if zlib.crc32((name := f"room{i}").encode()) % site.slots == slot)
-                      for slot in range(site.slots)]
-        self.groups = [next(name for i in itertools.count() if zlib.crc32((name := f"group{i}").encode()) % site.slots == slot)
-                       for slot in range(site.slots)]
+        self.rooms, self.groups, self.teams, self.users = (one_per_slot(site, stem) for stem in ("room", "group", "team", "user"))
         self.taken_back: set[str] = set()   # names of messages and members
 
     def send(self, node: Node, slot: int, size: int = 300, timeout: float = 10) -> bool:
@@ -74,6 +78,31 @@ class Book:
             self.must("/message/delete", {"channel_id": room, "channel_type": 2, "client_msg_nos": [name]})
             self.must("/channel/subscriber_remove", {"channel_id": group, "channel_type": 2, "subscribers": [name]})
         self.taken_back.add(name)
+
+    def begin_chats(self):
+        """Every slot gets a user and a team of all users, and each user gets a chat with ann."""
+        for team in self.teams:
+            self.must("/channel/subscriber_add", {"channel_id": team, "channel_type": 2, "subscribers": self.users})
+        self.write_to_chats()
+
+    def write_to_chats(self):
+        for channel, kind in [(team, 2) for team in self.teams] + [(user, 1) for user in self.users]:
+            self.must("/message/send", {"from_uid": "ann", "channel_id": channel, "channel_type": kind, "payload": "aGk=",
+                                        "header": {"red_dot": 1}})
+
+    def check_lists(self):
+        """A team that has lost its own slot has no members."""
+        members = {team: str(self.must(f"/channel/subscribers?channel_id={team}&channel_type=2")) for team in self.teams}
+        expected = {user: {"ann", *(team for team in self.teams if f"'{user}'" in members[team])} for user in self.users}
+        expected["ann"] = set(self.users)
+        self.write_to_chats()
+
+        def missing() -> dict[str, set[str]]:
+            lists = {user: self.must("/conversation/sync", {"uid": user, "msg_count": 1}) for user in expected}
+            listed = {user: {chat["channel_id"] for chat in chats if chat["unread"] or user == "ann"} for user, chats in lists.items()}
+            return {user: chats - listed[user] for user, chats in expected.items() if chats - listed[user]}
+        if not self.site.within(LISTS_S, lambda: not missing()):
+            raise Violation(f"unlisted: these users lack chats with unread messages: {missing()}")
 
     def copy(self) -> list[set[str]]:
         return [set(names) for names in self.owed]

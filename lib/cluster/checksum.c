@@ -183,6 +183,28 @@ static void checksum_read(struct wk_read_job *read)
     wk_part_fini(p);
 }
 
+int wk_checksum_read_own(struct wk_slot *s, const struct wk_table_pace *pace)
+{
+    struct wk_part p = { .column = 0 };
+    int rc = WKIM_OK;
+
+    for (bool more = true; rc == WKIM_OK && more;) {
+        struct wk_store *rows = NULL;
+        size_t bytes = 0;
+
+        rc = wk_store_cut(&rows, s->cluster->opt.store, s->id);
+        for (; rc == WKIM_OK && more && bytes < RANGE_BYTES; more = wk_part_next(&p)) {
+            rc = wk_part_read_if(&p, rows, s->id, NULL, NULL);
+            bytes += p.rows.n;
+        }
+        wk_store_close(rows);
+        if (rc == WKIM_OK && !pace->read(pace->user, bytes))
+            rc = WKIM_EAGAIN;
+    }
+    wk_part_fini(&p);
+    return rc;
+}
+
 static void checksum_read_back(struct wk_shard *sh, struct wk_post *post)
 {
     struct job *j = WK_CONTAINER(post, struct job, post);

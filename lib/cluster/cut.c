@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "cluster/rank.h"
 #include "cluster/repair.h"
+#include "store/part.h"
 
 #define CUTS_MAX 2 /* of a node at once */
 
@@ -107,7 +108,7 @@ static void cut_read(struct wk_read_job *j)
     if (cut->slot->repair.finding == WK_FINDING_OUTVOTED)
         cut->code = WKIM_ECORRUPT;
     if (cut->code == WKIM_OK)
-        cut->code = wk_part_read(p, cut->rows, cut->slot->id);
+        cut->code = wk_part_read_if(p, cut->rows, cut->slot->id, NULL, NULL);
     /* The last row says where the part ends, but for that at the end of the column. */
     cut->same = cut->code == WKIM_OK && to_end == (p->to.n == 0) &&
                 wk_hash64(p->rows.p, p->rows.n, cut->number) == cut->hash;

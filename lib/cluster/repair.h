@@ -3,6 +3,7 @@
 #ifndef WK_CLUSTER_REPAIR_H
 #define WK_CLUSTER_REPAIR_H
 #include "base/level.h"
+#include "base/limits.h"
 #include "cluster/aside.h"
 #include "cluster/seed.h"
 #include "cluster/verify.h"
@@ -59,6 +60,7 @@ struct wk_verify {
     bool bad_row;                           /* WK_TABLE_UNNAMED was met */
     bool urgent;                            /* there is new damage: the pass gives way */
     enum wk_outlook outlook, table_outlook; /* the latter: of the tables, at their last try */
+    bool bad_slots[WK_SLOT_COUNT_MAX];      /* a row of the slot is known not to decode */
     struct wk_aside_review aside;
     uint64_t lossy_ms, aside_ms; /* lossy replicas, and the review of rows set aside, wait */
     uint64_t put_back_ms;        /* likewise, after a failure */
@@ -92,6 +94,9 @@ void wk_checksum_tell_lossy(struct wk_slot *s, uint16_t node); /* that its repli
  * are told to compare for themselves. */
 int wk_checksum_compare(struct wk_slot *s, bool needs_all, const struct wk_table_pace *pace,
                         struct wk_comparison *out);
+/* Reads all rows of this node's replica, and asks nobody.  WKIM_ECORRUPT: one cannot be read or
+ * does not decode, which the store has reported.  WKIM_EAGAIN: the pace has ended it. */
+int wk_checksum_read_own(struct wk_slot *s, const struct wk_table_pace *pace);
 void wk_checksum_listen(struct wk_cluster *c);
 void wk_checksum_applied(struct wk_slot *s); /* the store has s->repair.questions.  @shard */
 

@@ -10,6 +10,7 @@
 #include "cluster/aside.h"
 #include "cluster/rank.h"
 #include "cluster/repair.h"
+#include "store/row_check.h"
 
 /* u32 CRC-32C of the rest | u64 each: started, finished, tables, slots, differences, next table |
  * string with a byte for each slot: finding << 1 | due | u64 for each damaged table.
@@ -74,7 +75,7 @@ static void verify_begin_pass(struct wk_verify *v)
     v->aside_ms = 0;
     v->table = UINT64_MAX;
     for (uint32_t i = 0; i < c->opt.slot_count; i++)
-        c->slots[i].repair.due = wk_cluster_can_repair(c);
+        c->slots[i].repair.due = true;
     verify_news(v);
 }
 
@@ -97,6 +98,39 @@ static void verify_add_damage(struct wk_verify *v, uint64_t table)
         verify_begin_pass(v);
 }
 
+static bool verify_has_bad_row(const struct wk_verify *v, const struct wk_slot *s)
+{
+    return s->id != WK_SLOT_CONTROL && v->bad_slots[s->id];
+}
+
+/* Such a replica is damaged like one with a bad block: it has no say, and it may never apply the
+ * next entry.  But its tables are intact, so only the slot is refilled. */
+static void verify_add_bad_row(struct wk_verify *v, struct wk_slot *s, uint8_t table)
+{
+    if (!table || v->bad_slots[s->id])
+        return;
+    v->bad_slots[s->id] = true;
+    s->repair.unreadable = true;
+    wk_log(v->cluster->opt.log, WK_LOG_ERROR, "cluster", "row_damaged",
+           "slot=%u table=%u text=\"a stored value does not decode\"", s->id, table);
+    v->saved_ms = 0;
+    if (s->repair.refilled && s->repair.due)
+        return; /* An older release may send the same row again and again, so this is no news. */
+    verify_news(v);
+    if (v->pass.finished_ms)
+        verify_begin_pass(v);
+}
+
+static void verify_forget_bad_row(struct wk_verify *v, struct wk_slot *s)
+{
+    if (!verify_has_bad_row(v, s))
+        return;
+    (void)wk_store_take_bad_row(v->cluster->opt.store, s->id);
+    v->bad_slots[s->id] = v->bad_row = false;
+    s->repair.unreadable = v->damaged.n != 0; /* verify_mend decides for the tables */
+}
+
+/* A slot with a row that does not decode is saved as due, so the next start finds the row again. */
 static void verify_save(struct wk_verify *v)
 {
     const struct wk_cluster *c = v->cluster;
@@ -109,8 +143,8 @@ static void verify_save(struct wk_verify *v)
     wk_buf_u64(&b, v->pass.differences);
     wk_buf_u64(&b, v->table);
     wk_buf_varint(&b, c->n_groups);
-    for (uint32_t i = 0; i < c->n_groups; i++)
-        wk_buf_u8(&b, (uint8_t)(c->slots[i].repair.finding << 1 | c->slots[i].repair.due));
+    for (const struct wk_slot *s = c->slots; s < c->slots + c->n_groups; s++)
+        wk_buf_u8(&b, (uint8_t)(s->repair.finding << 1 | s->repair.due | verify_has_bad_row(v, s)));
     for (size_t i = 0; i < verify_n_damaged(v); i++)
         wk_buf_u64(&b, verify_damaged(v)[i]);
     const uint32_t crc = wk_crc32c(0, b.p, b.n);
@@ -187,7 +221,11 @@ static void verify_publish(struct wk_verify *v)
 
 static void verify_take_stock(struct wk_verify *v)
 {
-    verify_add_damage(v, wk_store_take_suspect(v->cluster->opt.store));
+    const struct wk_cluster *c = v->cluster;
+
+    for (uint32_t i = 0; i < c->opt.slot_count; i++)
+        verify_add_bad_row(v, &c->slots[i], wk_store_take_bad_row(c->opt.store, i));
+    verify_add_damage(v, wk_store_take_suspect(c->opt.store));
     if (!v->saved_ms || v->stop || wk_now_ms() >= v->saved_ms + SAVE_MS)
         verify_save(v);
     verify_publish(v);
@@ -283,6 +321,7 @@ static void verify_await_refill(struct wk_verify *v, struct wk_slot *s)
     v->aside_ms = 0;
     s->repair.due = s->id != WK_SLOT_CONTROL; /* the leader may have changed meanwhile */
     v->bad_row = false;
+    verify_forget_bad_row(v, s);
     verify_set_finding(v, s, WK_FINDING_NONE);
 }
 
@@ -320,6 +359,24 @@ static bool verify_mend_table(struct wk_verify *v, uint64_t table)
     return rc == WKIM_OK || rc == WKIM_ENOTFOUND;
 }
 
+/* The replicas that count have read all their rows, so they do not have this one's fault. */
+static void verify_mend_bad_row(struct wk_verify *v, struct wk_slot *s)
+{
+    const struct wk_table_pace pace = { verify_pace_repair, v };
+    struct wk_comparison r;
+
+    if (!wk_cluster_can_repair(v->cluster) || !wk_verify_on_shard(s, verify_has_peers, NULL))
+        return;
+    const bool has_source = wk_checksum_compare(s, false, &pace, &r) == WKIM_OK && r.good;
+    const int rc = has_source ? wk_refill_slot(s, &r) : WKIM_EAGAIN;
+
+    if (rc == WKIM_OK || v->stop || wk_now_ms() < v->remind_ms)
+        return;
+    v->remind_ms = wk_now_ms() + REMIND_MS;
+    wk_log(v->cluster->opt.log, WK_LOG_WARN, "cluster", "repair_waits", "slot=%u reason=\"%s\"",
+           s->id, has_source ? wkim_strerror(rc) : "no other replica can be verified");
+}
+
 static void verify_mend(struct wk_verify *v)
 {
     const struct wk_table_pace pace = { verify_pace_repair, v };
@@ -338,7 +395,11 @@ static void verify_mend(struct wk_verify *v)
     }
     for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups && !v->stop; s++) {
         if (!v->damaged.n)
-            s->repair.unreadable = false;
+            s->repair.unreadable = verify_has_bad_row(v, s);
+        if (verify_has_bad_row(v, s) && s->repair.finding != WK_FINDING_REFILLING) {
+            verify_mend_bad_row(v, s);
+            continue;
+        }
         if (s->repair.finding == WK_FINDING_DISPUTED)
             (void)verify_compare(v, s, true, &(struct wk_table_pace){ verify_pace_pass, v }, &r);
         /* So a replica is refilled only after two comparisons. */
@@ -423,13 +484,15 @@ static int verify_slot_outlook(struct wk_slot *s, const void *arg)
     return s->open ? (int)wk_refill_outlook(s) : WK_OUTLOOK_REPAIRS;
 }
 
-/* A row that cannot be decoded is repaired only if the pass finds that its slot differs. */
+/* Damage that no slot is known for is repaired only if the pass finds that a slot differs. */
 static void verify_look_ahead(struct wk_verify *v)
 {
     const struct wk_cluster *c = v->cluster;
+    const bool is_located = memchr(v->bad_slots, true, c->opt.slot_count) != NULL;
+    const bool is_unexplained =
+        v->bad_row && !is_located && v->pass.finished_ms && !v->pass.differences;
 
-    v->outlook = v->bad_row && v->pass.finished_ms && !v->pass.differences ? WK_OUTLOOK_NEEDS_TOOL
-                                                                           : v->table_outlook;
+    v->outlook = is_unexplained ? WK_OUTLOOK_NEEDS_TOOL : v->table_outlook;
     for (struct wk_slot *s = c->slots; s < c->slots + c->n_groups && !v->stop; s++) {
         const enum wk_replica_standing standing = wk_standing_own(c, s->id);
 
@@ -463,10 +526,28 @@ static bool verify_next_table(struct wk_verify *v)
     return true;
 }
 
+/* A comparison reads every row.  Where there can be none, this node reads its rows alone. */
+static int verify_slot(struct wk_verify *v, struct wk_slot *s, struct wk_comparison *r)
+{
+    const struct wk_table_pace pace = { verify_pace_pass, v };
+    const bool compares = wk_cluster_can_repair(v->cluster);
+    const bool was_bad = verify_has_bad_row(v, s);
+    int rc = compares && !was_bad ? verify_compare(v, s, true, &pace, r) : WKIM_ENOTFOUND;
+
+    if (rc != WKIM_ENOTFOUND || s->id == WK_SLOT_CONTROL || !verify_has_whole_rows(s))
+        return rc;
+    rc = wk_checksum_read_own(s, &pace);
+    if (rc == WKIM_OK && was_bad) { /* the row has been replaced or deleted since */
+        verify_forget_bad_row(v, s);
+        if (compares)
+            return verify_compare(v, s, true, &pace, r);
+    }
+    return rc == WKIM_EAGAIN || rc == WKIM_ENOMEM ? rc : WKIM_ENOTFOUND;
+}
+
 /* False: no slot that is due can be compared now. */
 static bool verify_next_slot(struct wk_verify *v)
 {
-    const struct wk_table_pace pace = { verify_pace_pass, v };
     const struct wk_cluster *c = v->cluster;
     struct wk_comparison r;
 
@@ -476,7 +557,7 @@ static bool verify_next_slot(struct wk_verify *v)
         if (!s->repair.due || s->repair.finding == WK_FINDING_REFILLING ||
             wk_standing_own(c, s->id) == WK_REPLICA_LOSSY)
             continue;
-        const int rc = verify_compare(v, s, true, &pace, &r);
+        const int rc = verify_slot(v, s, &r);
         if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
             s->repair.due = false;
             v->pass.slots_compared += rc == WKIM_OK && !v->pass.finished_ms;

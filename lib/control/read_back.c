@@ -10,6 +10,7 @@
 #include "control/internal.h"
 
 #include "base/mem.h"
+#include "store/part.h"
 
 #define RANGE_PARTS 8
 #define RETRY_MS 2000
@@ -29,7 +30,7 @@ static void read_back_range(struct wk_read_job *job)
     struct wk_read_back *r = WK_CONTAINER(job, struct wk_read_back, job);
 
     for (int i = 0; i < RANGE_PARTS && !r->failed && !r->finished; i++) {
-        r->failed = wk_part_read(&r->part, r->rows, r->slot) != WKIM_OK;
+        r->failed = wk_part_read_if(&r->part, r->rows, r->slot, NULL, NULL) != WKIM_OK;
         r->finished = !r->failed && !wk_part_next(&r->part);
     }
 }

@@ -24,6 +24,7 @@
 #include "control/own.h"
 #include "im/channel/heal.h"
 #include "wal/wal.h"
+#include "im/row_forms.h"
 #include "store/inventory.h"
 #include "store/store.h"
 
@@ -242,6 +243,8 @@ static int data_open_all(struct data *d, wkim_error *err)
         if (checked != WKIM_OK)
             return checked;
     }
+    if (d->look)
+        wk_store_check_rows(d->look, im_row_decodes);
     d->slots = data_slots_stored(d->look);
     return data_open_log(d, err);
 }

@@ -7,6 +7,7 @@
 
 #include "base/folder.h"
 #include "cluster/lossy.h"
+#include "im/row_forms.h"
 #include "store/level.h"
 #include "store/loss.h"
 
@@ -33,7 +34,7 @@ void wk_losses_find(struct wk_losses *out, const char *data_dir, bool tables_dam
                                .repaired_before = losses_repaired_before(data_dir) };
     (void)snprintf(state, sizeof(state), "%s/state", data_dir);
     if (tables_damaged)
-        wk_loss_find(&out->all, state);
+        wk_loss_find(&out->all, state, im_row_decodes);
 }
 
 void wk_losses_put(const struct wk_losses *losses, struct wk_store *s, struct wk_txn *t,

@@ -4,6 +4,7 @@
 #include "cluster/verify.h"
 #include "node/merge.h"
 #include "im/restored.h"
+#include "im/row_forms.h"
 #include "node/cluster.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -243,8 +244,10 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
         snprintf(path, sizeof(path), "%s/state", n->data_dir);
         rc = wk_store_open(&n->store, path, &so, err);
     }
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK) {
+        wk_store_check_rows(n->store, im_row_decodes);
         rc = wk_node_met_check_log(n, err);
+    }
     if (rc == WKIM_OK) {
         snprintf(path, sizeof(path), "%s/log", n->data_dir);
         rc = wk_fs_posix_new(&n->fs, path, err);
@@ -266,6 +269,7 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
 static int node_open_simulated(struct wkim_node *n, wkim_error *err)
 {
     n->store = n->world->store;
+    wk_store_check_rows(n->store, im_row_decodes);
     if (wk_readers_new(&n->readers, 0, 4096) != WKIM_OK ||
         wk_readers_new(&n->background, 0, 1024) != WKIM_OK)
         return wk_fail(err, WKIM_ENOMEM, "readers: out of memory");

@@ -10,6 +10,7 @@
 #include "base/folder.h"
 #include "cluster/replay.h"
 #include "im/im.h"
+#include "im/row_forms.h"
 
 #define COPY_BYTES (1u << 20)
 #define CACHE_BYTES (8u << 20)
@@ -128,8 +129,11 @@ int wk_scratch_open(struct wk_store **out, const char *scratch, bool linked, wki
                                               .no_filters = true,
                                               .never_flushed = true,
                                               .no_compaction = linked };
+    const int rc = wk_store_open(out, scratch, &options, err);
 
-    return wk_store_open(out, scratch, &options, err);
+    if (rc == WKIM_OK)
+        wk_store_check_rows(*out, im_row_decodes);
+    return rc;
 }
 
 /* The rows that a command writes do not depend on the node's configuration. */

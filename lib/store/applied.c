@@ -3,6 +3,7 @@
  *
  * Every batch writes the applied row of its slots, so it stands among the messages, whose memtable
  * remembers where a prefix was written last; the zero makes the key as long as such a prefix. */
+#include "store/browse.h"
 #include "store/txn.h"
 
 #define FORMAT 2
@@ -36,7 +37,7 @@ void wk_applied_delete(struct wk_txn *t, uint32_t slot)
     wk_txn_delete(t, WK_COLUMN_QUEUES, &k);
 }
 
-static int applied_decode(void *arg, wkim_slice value)
+int wk_applied_decode(void *arg, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);
     struct wk_row_applied row = { 0 };
@@ -56,11 +57,11 @@ int wk_applied_get(struct wk_store *s, uint32_t slot, struct wk_row_applied *out
     struct wk_key k;
 
     applied_key(&k, slot);
-    int rc = wk_store_get(s, WK_COLUMN_MESSAGES, &k, applied_decode, out);
+    int rc = wk_store_get(s, WK_COLUMN_MESSAGES, &k, wk_applied_decode, out);
     if (rc != WKIM_ENOTFOUND)
         return rc;
     wk_key_init(&k, slot, WK_TABLE_APPLIED); /* where stores of format 1 may have it */
-    return wk_store_get(s, WK_COLUMN_QUEUES, &k, applied_decode, out);
+    return wk_store_get(s, WK_COLUMN_QUEUES, &k, wk_applied_decode, out);
 }
 
 static void applied_delete_tables(struct wk_txn *t, uint32_t slot, uint8_t first, uint8_t last)

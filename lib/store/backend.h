@@ -6,6 +6,7 @@
 #define WK_STORE_BACKEND_H
 #include <stdatomic.h>
 #include "store/level.h"
+#include "store/row_check.h"
 
 /* Columns by life cycle; one RocksDB column family each. */
 enum wk_column {
@@ -70,6 +71,7 @@ struct wk_store {
      * does not see the write queue.  NULL in memory. */
     struct wk_store *cached;
     struct wk_row_cache *row_cache; /* owned; NULL: none.  Every write must pass through it. */
+    wk_row_test row_decodes;        /* NULL: rows are not checked (row_check.h) */
 };
 
 /* Fails if opening the store for writing would delete tables that it needs. */

@@ -45,7 +45,7 @@ static int browse_fields(struct wk_browse_row *row, struct wk_cursor *key, wkim_
     case WK_TABLE_SYSTEM_UID:
         /* The key is the whole row. */
         row->uid = wk_cursor_rest(key);
-        return WKIM_OK;
+        return value.n == 1 && value.p[0] == GENERIC_FORMAT ? WKIM_OK : WKIM_ECORRUPT;
     default:
         if (!value.n || value.p[0] != GENERIC_FORMAT)
             return WKIM_ECORRUPT;
@@ -128,7 +128,7 @@ int wk_browse(struct wk_store *s, const struct wk_browse_range *range, wk_browse
 
     if (wk_slice_cmp(keys.lo, keys.hi) >= 0)
         return WKIM_OK;
-    return s->ops->scan(s->self, browse_column(range->table), &keys, browse_row, &b);
+    return wk_store_scan(s, browse_column(range->table), &keys, browse_row, &b);
 }
 
 void wk_browse_position(struct wk_buf *out, const struct wk_browse_row *row)

@@ -62,6 +62,7 @@ bool wk_browse_position_seq(wkim_slice position, uint64_t *seq);
 int wk_browse_messages(struct wk_store *s, const struct wk_browse_range *range, wk_browse_each each,
                        void *arg);
 /* The tables' value decoders.  Slices are borrowed from `value`. */
+int wk_applied_decode(void *row, wkim_slice value);
 int wk_device_decode(struct wk_row_device *out, wkim_slice value);
 int wk_channel_decode(struct wk_row_channel *out, wkim_slice value);
 int wk_conversation_decode(struct wk_row_conversation *out, wkim_slice value);

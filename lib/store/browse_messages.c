@@ -49,7 +49,7 @@ static int browse_backwards(struct walk *w, const struct wk_key *channel, uint64
 
     w->n_rows = 0;
     wk_buf_clear(&w->buffer);
-    return w->store->ops->scan(w->store->self, WK_COLUMN_MESSAGES, &keys, browse_deliver, w);
+    return wk_store_scan(w->store, WK_COLUMN_MESSAGES, &keys, browse_deliver, w);
 }
 
 static int browse_flush(struct walk *w)
@@ -99,7 +99,7 @@ static int browse_forwards(struct walk *w, struct wk_key *lo, const struct wk_ke
         const struct wk_range keys = { wk_key_slice(lo), wk_key_slice(hi), false, false };
 
         w->overflow = false;
-        rc = w->store->ops->scan(w->store->self, WK_COLUMN_MESSAGES, &keys, browse_buffer_row, w);
+        rc = wk_store_scan(w->store, WK_COLUMN_MESSAGES, &keys, browse_buffer_row, w);
         if (rc < 0 || !w->overflow)
             return rc == WKIM_OK ? browse_flush(w) : rc;
         rc = browse_backwards(w, &w->channel, 0, UINT64_MAX);

@@ -173,5 +173,5 @@ int wk_conversation_scan_after(struct wk_store *s, uint32_t slot, wkim_slice uid
             return at.rc;
     }
     struct wk_range r = { wk_key_slice(after ? &at : &lo), wk_key_slice(&hi), false, false };
-    return s->ops->scan(s->self, WK_COLUMN_METADATA, &r, conversation_scan_row, &scan);
+    return wk_store_scan(s, WK_COLUMN_METADATA, &r, conversation_scan_row, &scan);
 }

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "store/fork.h"
+#include "store/key.h"
 #include "store/rocks_options.h"
 
 #define FEW_TABLES_OPEN 20
@@ -191,23 +192,44 @@ const rocksdb_livefiles_t *wk_look_files_of_damaged(const char *dir)
     return files;
 }
 
+/* The key shows the operator which channel or user is affected. */
+static int look_name_row(wkim_slice key, struct wkim_error *err)
+{
+    char name[100] = { 0 };
+
+    for (size_t i = 0; i < sizeof(name) - 1 && WK_KEY_HEAD_BYTES + i < key.n; i++) {
+        const uint8_t byte = key.p[WK_KEY_HEAD_BYTES + i];
+
+        name[i] = byte >= ' ' && byte <= '~' ? (char)byte : '.';
+    }
+    return wk_fail(err, WKIM_ECORRUPT, "the row \"%s\" of table %u does not decode", name,
+                   key.p[WK_KEY_HEAD_BYTES - 1]);
+}
+
 /* The rows of the slots from `slot` up to `last`. */
-static int look_read_rows(const struct look *l, int family, uint32_t slot, uint32_t last,
+static int look_read_rows(const struct wk_store *s, int family, uint32_t slot, uint32_t last,
                           struct wkim_error *err)
 {
+    const struct look *l = s->self;
     const char from[2] = { (char)(slot >> 8), (char)slot };
     rocksdb_iterator_t *it = wk_rocks_iterator(l->db, l->read, l->family[family]);
     char *text = NULL;
+    int rc = WKIM_OK;
 
     for (rocksdb_iter_seek(it, from, sizeof(from)); rocksdb_iter_valid(it); rocksdb_iter_next(it)) {
-        size_t n;
+        size_t n, value_bytes;
         const uint8_t *k = (const uint8_t *)rocksdb_iter_key(it, &n);
         if (n < sizeof(from) || (uint32_t)(k[0] << 8 | k[1]) > last)
             break;
+        const char *value = rocksdb_iter_value(it, &value_bytes);
+        if (rc == WKIM_OK && family < WK_COLUMN_COUNT && s->row_decodes &&
+            !s->row_decodes(wk_slice(k, n), wk_slice(value, value_bytes)))
+            rc = look_name_row(wk_slice(k, n), err);
     }
     rocksdb_iter_get_error(it, &text);
     rocksdb_iter_destroy(it);
-    const int rc = text ? wk_fail(err, wk_look_code_of(text), "%s", text) : WKIM_OK;
+    if (text)
+        rc = wk_fail(err, wk_look_code_of(text), "%s", text);
     rocksdb_free(text);
     return rc;
 }
@@ -217,7 +239,7 @@ int wk_store_look_slot(struct wk_store *s, uint32_t slot, struct wkim_error *err
     int rc = WKIM_OK;
 
     for (int c = 0; rc == WKIM_OK && c < WK_COLUMN_COUNT; c++)
-        rc = look_read_rows(s->self, c, slot, slot, err);
+        rc = look_read_rows(s, c, slot, slot, err);
     return rc;
 }
 
@@ -226,6 +248,6 @@ int wk_store_look_rest(struct wk_store *s, uint32_t slots, struct wkim_error *er
     int rc = WKIM_OK;
 
     for (int i = 0; rc == WKIM_OK && i < WK_ROCKS_FAMILIES; i++)
-        rc = look_read_rows(s->self, i, slots, UINT16_MAX, err);
+        rc = look_read_rows(s, i, slots, UINT16_MAX, err);
     return rc;
 }

@@ -142,7 +142,8 @@ void wk_loss_of_slot(struct wk_loss *out, const struct wk_loss *all, uint32_t sl
 /* ---- finding the ranges ---------------------------------------------------------------------- */
 
 /* `table` reaches from the file's first key to its last. */
-static void loss_add_gaps(struct wk_loss *loss, struct wk_sst *file, struct wk_loss_range table)
+static void loss_add_gaps(struct wk_loss *loss, struct wk_sst *file, struct wk_loss_range table,
+                          wk_row_test decodes)
 {
     struct wk_buf previous = WK_BUF_INIT;
     uint64_t skipped = 0;
@@ -158,6 +159,8 @@ static void loss_add_gaps(struct wk_loss *loss, struct wk_sst *file, struct wk_l
         if (wk_sst_skipped_blocks(file) != skipped)
             wk_loss_add(loss,
                         &(struct wk_loss_range){ table.column, wk_buf_slice(&previous), key });
+        if (rc == 1 && !row.deleted && !decodes(key, row.value))
+            wk_loss_add(loss, &(struct wk_loss_range){ table.column, key, key });
         skipped = wk_sst_skipped_blocks(file);
         wk_buf_clear(&previous);
         wk_buf_bytes(&previous, key.p, key.n);
@@ -168,7 +171,7 @@ static void loss_add_gaps(struct wk_loss *loss, struct wk_sst *file, struct wk_l
 }
 
 static void loss_add_table(struct wk_loss *loss, const char *dir, const rocksdb_livefiles_t *tables,
-                           int i)
+                           int i, wk_row_test decodes)
 {
     const int family = wk_rocks_family_of(rocksdb_livefiles_column_family_name(tables, i));
     struct wk_loss_range table = { .column = (uint8_t)family };
@@ -181,13 +184,13 @@ static void loss_add_table(struct wk_loss *loss, const char *dir, const rocksdb_
     table.last.p = (const void *)rocksdb_livefiles_largestkey(tables, i, &table.last.n);
     (void)snprintf(path, sizeof(path), "%s/rows%s", dir, rocksdb_livefiles_name(tables, i));
     if (wk_sst_open(&file, path, NULL) == WKIM_OK)
-        loss_add_gaps(loss, file, table);
+        loss_add_gaps(loss, file, table, decodes);
     else
         wk_loss_add(loss, &table);
     wk_sst_close(file);
 }
 
-void wk_loss_find(struct wk_loss *out, const char *dir)
+void wk_loss_find(struct wk_loss *out, const char *dir, wk_row_test decodes)
 {
     const rocksdb_livefiles_t *tables = wk_look_files_of_damaged(dir);
 
@@ -196,6 +199,6 @@ void wk_loss_find(struct wk_loss *out, const char *dir)
         return;
     out->known = true;
     for (int i = 0; out->known && i < rocksdb_livefiles_count(tables); i++)
-        loss_add_table(out, dir, tables, i);
+        loss_add_table(out, dir, tables, i, decodes);
     rocksdb_livefiles_destroy(tables);
 }

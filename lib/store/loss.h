@@ -2,7 +2,7 @@
 #ifndef WK_STORE_LOSS_H
 #define WK_STORE_LOSS_H
 #include "base/cursor.h"
-#include "store/store.h"
+#include "store/row_check.h"
 
 /* Zeros mean that the ranges are unknown, which counts as a loss everywhere. */
 struct wk_loss {
@@ -16,8 +16,8 @@ struct wk_loss_range {
 };
 
 /* Reads every table of a store that nobody has open.  Without an intact MANIFEST, and after any
- * failure, the result is unknown. */
-void wk_loss_find(struct wk_loss *out, const char *dir);
+ * failure, the result is unknown.  A row that does not decode counts as lost. */
+void wk_loss_find(struct wk_loss *out, const char *dir, wk_row_test decodes);
 void wk_loss_fini(struct wk_loss *loss);                  /* leaves it unknown */
 void wk_loss_set(struct wk_loss *out, wkim_slice ranges); /* to known ranges, as in the struct */
 void wk_loss_add(struct wk_loss *loss, const struct wk_loss_range *range);

@@ -116,7 +116,7 @@ int wk_member_scan(struct wk_store *s, uint32_t slot, const struct wk_channel_ke
     if (lo.rc != WKIM_OK)
         return lo.rc;
     struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), false, false };
-    return s->ops->scan(s->self, WK_COLUMN_METADATA, &r, member_scan_row, &scan);
+    return wk_store_scan(s, WK_COLUMN_METADATA, &r, member_scan_row, &scan);
 }
 
 int wk_uncommitted_member_versions(const struct wk_txn *t, uint32_t slot,

@@ -119,7 +119,7 @@ static int message_scan(struct wk_store *s, uint32_t slot, const struct wk_chann
     struct message_scan scan = { each, arg, lo.n - 8 };
     r.lo = wk_key_slice(&lo);
     r.hi = wk_key_slice(&hi);
-    return s->ops->scan(s->self, WK_COLUMN_MESSAGES, &r, message_scan_row, &scan);
+    return wk_store_scan(s, WK_COLUMN_MESSAGES, &r, message_scan_row, &scan);
 }
 
 int wk_message_scan(struct wk_store *s, uint32_t slot, const struct wk_channel_key *ch,
@@ -196,7 +196,7 @@ int wk_message_channel_before(struct wk_store *s, uint32_t slot,
     struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), true, false };
     struct channel_found f = { out, id };
     wk_buf_clear(id);
-    int rc = s->ops->scan(s->self, WK_COLUMN_MESSAGES, &r, message_take_channel, &f);
+    int rc = wk_store_scan(s, WK_COLUMN_MESSAGES, &r, message_take_channel, &f);
     if (rc == 1)
         return WKIM_OK;
     return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;

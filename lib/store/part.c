@@ -27,6 +27,7 @@ struct part_scan {
     wk_part_filter keep;
     const void *user;
     size_t skipped;
+    const struct wk_store *checks; /* NULL: rows that do not decode are read too */
 };
 
 static int part_add_row(void *arg, wkim_slice key, wkim_slice value)
@@ -34,9 +35,11 @@ static int part_add_row(void *arg, wkim_slice key, wkim_slice value)
     struct part_scan *scan = arg;
     struct wk_part *p = scan->part;
 
-    key = part_key(key);
-    if (key.p[0] == WK_TABLE_APPLIED)
+    if (part_key(key).p[0] == WK_TABLE_APPLIED)
         return WKIM_OK;
+    if (scan->checks && wk_row_check(scan->checks, key, value) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    key = part_key(key);
     if (!scan->keep || scan->keep(scan->user, p->column, key.p[0], value)) {
         wk_buf_str(&p->rows, key);
         wk_buf_str(&p->rows, value);
@@ -61,15 +64,9 @@ static void part_bound(struct wk_buf *b, uint32_t slot, wkim_slice rest, bool ne
         wk_buf_u8(b, 0);
 }
 
-int wk_part_read(struct wk_part *p, struct wk_store *cut, uint32_t slot)
+static int part_read(struct part_scan scan, struct wk_store *cut, uint32_t slot)
 {
-    return wk_part_read_if(p, cut, slot, NULL, NULL);
-}
-
-int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_part_filter keep,
-                    const void *user)
-{
-    struct part_scan scan = { p, keep, user, 0 };
+    struct wk_part *p = scan.part;
     struct wk_buf lo = WK_BUF_INIT, hi = WK_BUF_INIT;
     const bool open = p->to.n == 0;
     int rc = p->column < WK_COLUMN_COUNT ? WKIM_OK : WKIM_EPROTO;
@@ -86,6 +83,17 @@ int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_p
     wk_buf_fini(&lo);
     wk_buf_fini(&hi);
     return rc == FULL ? WKIM_OK : rc;
+}
+
+int wk_part_read(struct wk_part *p, struct wk_store *cut, uint32_t slot)
+{
+    return part_read((struct part_scan){ .part = p }, cut, slot);
+}
+
+int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_part_filter keep,
+                    const void *user)
+{
+    return part_read((struct part_scan){ p, keep, user, .checks = cut }, cut, slot);
 }
 
 bool wk_part_next(struct wk_part *p)
@@ -212,6 +220,8 @@ static int part_cut(struct wk_store **out, struct wk_store *s, uint32_t first, u
         wk_free(cut);
         return rc;
     }
+    cut->row_decodes = s->row_decodes;
+    cut->damage = s->damage;
     *out = cut;
     return WKIM_OK;
 }

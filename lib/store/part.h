@@ -4,8 +4,9 @@
 #include "store/store.h"
 
 typedef bool (*wk_part_filter)(const void *user, uint8_t column, uint8_t table, wkim_slice value);
-/* As wk_part_read.  The part also ends when much was skipped, so it may be empty and not the last.
- */
+/* As wk_part_read, but for rows that are passed on or vouched for: one that does not decode is
+ * WKIM_ECORRUPT (row_check.h).  Without `keep`, all rows are kept.  With it, the part also ends
+ * when much was skipped, so it may be empty and not the last. */
 int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_part_filter keep,
                     const void *user);
 

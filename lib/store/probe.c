@@ -104,6 +104,7 @@ int wk_probe_init(struct wk_probe *p, struct wk_store *of)
 
     *p = (struct wk_probe){ .store = { .ops = &ops, .self = p, .cached = of->cached },
                             .row_cache = of->row_cache };
+    p->store.row_decodes = of->row_decodes; /* the read that follows reports the damage */
     return wk_txn_new(&p->txn, &p->store);
 }
 

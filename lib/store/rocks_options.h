@@ -48,6 +48,7 @@ struct wk_damage {
     struct wk_compactor *compactor;
     _Atomic bool *found; /* of the store */
     _Atomic uint64_t suspect;
+    _Atomic uint8_t bad_rows[WK_SLOT_COUNT_MAX]; /* for wk_store_take_bad_row */
     _Atomic uint32_t losses; /* counts the rewrites that dropped blocks */
     _Atomic uint32_t lost_at[WK_SLOT_COUNT_MAX + 1]; /* the last of them, by slot; then the rest */
 };

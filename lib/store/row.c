@@ -93,7 +93,7 @@ int wk_row_scan(struct wk_store *s, uint32_t slot, uint8_t table, wkim_slice pre
     int order = memcmp(at.p, lo.p, common);
     bool later = order > 0 || (order == 0 && at.n > lo.n);
     struct wk_range r = { wk_key_slice(later ? &at : &lo), wk_key_slice(&hi), false, false };
-    return s->ops->scan(s->self, WK_COLUMN_QUEUES, &r, row_scan_row, &scan);
+    return wk_store_scan(s, WK_COLUMN_QUEUES, &r, row_scan_row, &scan);
 }
 
 int wk_row_scan_range(struct wk_store *s, uint32_t slot, uint8_t table,
@@ -111,5 +111,5 @@ int wk_row_scan_range(struct wk_store *s, uint32_t slot, uint8_t table,
     const struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), range->descending, false };
     if (wk_slice_cmp(r.lo, r.hi) >= 0)
         return WKIM_OK;
-    return s->ops->scan(s->self, WK_COLUMN_QUEUES, &r, row_scan_row, &scan);
+    return wk_store_scan(s, WK_COLUMN_QUEUES, &r, row_scan_row, &scan);
 }

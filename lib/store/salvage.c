@@ -28,6 +28,7 @@ struct file {
 
 struct salvage {
     const char *from;
+    wk_row_test decodes; /* NULL: rows that do not decode are copied too */
     struct wk_buf list; /* holds `files` */
     struct file *files;
     size_t n;
@@ -151,6 +152,7 @@ struct merge {
     struct wk_buf ranges; /* of struct wk_sst_range, ordered by `from` */
     size_t passed;        /* so many of them end in front of the present key */
     struct wk_key last;
+    wk_row_test decodes;
 };
 
 static bool salvage_comes_before(const struct file *a, const struct file *b)
@@ -207,6 +209,8 @@ static int salvage_copy_row(struct merge *m, const struct file *f, struct wk_txn
     m->last.n = row->key.n;
     if (row->deleted || salvage_in_deleted_range(m, row))
         return WKIM_OK;
+    if (m->decodes && !m->decodes(row->key, row->value))
+        return WKIM_OK;
     wk_buf_bytes(wk_txn_put_begin(t, (enum wk_column)f->family, &m->last, row->value.n),
                  row->value.p, row->value.n);
     wk_txn_put_end(t);
@@ -216,7 +220,7 @@ static int salvage_copy_row(struct merge *m, const struct file *f, struct wk_txn
 static int salvage_copy_family(struct salvage *s, int family, struct wk_txn *t,
                                struct wkim_error *err)
 {
-    struct merge m = { .queue = wk_calloc(s->n + 1, sizeof(*m.queue)) };
+    struct merge m = { .queue = wk_calloc(s->n + 1, sizeof(*m.queue)), .decodes = s->decodes };
     int rc = m.queue ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "out of memory");
 
     for (size_t i = 0; rc == WKIM_OK && i < s->n; i++) {
@@ -250,7 +254,7 @@ static int salvage_copy_family(struct salvage *s, int family, struct wk_txn *t,
 int wk_store_salvage(const char *from, struct wk_store *look, const char *dir,
                      struct wkim_error *err)
 {
-    struct salvage s = { .from = from };
+    struct salvage s = { .from = from, .decodes = look ? look->row_decodes : NULL };
     struct wk_store *to = NULL;
     struct wk_txn *t = NULL;
 

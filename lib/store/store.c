@@ -51,13 +51,48 @@ void wk_store_stats(struct wk_store *s, struct wk_store_stats *out)
         wk_row_cache_add_stats(s->row_cache, out);
 }
 
+/* A read whose rows are checked before its callback gets them. */
+struct checked {
+    const struct wk_store *store;
+    wkim_slice key; /* of a get */
+    wk_backend_value value;
+    wk_backend_each each;
+    void *arg;
+};
+
+static int store_check_value(void *arg, wkim_slice value)
+{
+    const struct checked *read = arg;
+    const int rc = wk_row_check(read->store, read->key, value);
+
+    return rc == WKIM_OK ? read->value(read->arg, value) : rc;
+}
+
+static int store_check_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    const struct checked *read = arg;
+    const int rc = wk_row_check(read->store, key, value);
+
+    return rc == WKIM_OK ? read->each(read->arg, key, value) : rc;
+}
+
 int wk_store_get(struct wk_store *s, enum wk_column c, const struct wk_key *k, wk_backend_value fn,
                  void *arg)
 {
     if (k->rc != WKIM_OK)
         return k->rc;
-    return s->row_cache ? wk_row_cache_get(s, c, wk_key_slice(k), fn, arg)
-                        : s->ops->get(s->self, c, wk_key_slice(k), fn, arg);
+    struct checked read = { .store = s, .key = wk_key_slice(k), .value = fn, .arg = arg };
+
+    return s->row_cache ? wk_row_cache_get(s, c, read.key, store_check_value, &read)
+                        : s->ops->get(s->self, c, read.key, store_check_value, &read);
+}
+
+int wk_store_scan(struct wk_store *s, enum wk_column c, const struct wk_range *r,
+                  wk_backend_each fn, void *arg)
+{
+    struct checked read = { .store = s, .each = fn, .arg = arg };
+
+    return s->ops->scan(s->self, c, r, store_check_row, &read);
 }
 
 struct copy {

@@ -55,5 +55,5 @@ int wk_system_uid_scan(struct wk_store *s, uint32_t slot, int (*each)(void *arg,
     if (lo.rc != WKIM_OK)
         return lo.rc;
     struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), false, false };
-    return s->ops->scan(s->self, WK_COLUMN_METADATA, &r, system_scan_row, &scan);
+    return wk_store_scan(s, WK_COLUMN_METADATA, &r, system_scan_row, &scan);
 }

@@ -183,5 +183,5 @@ int wk_store_scan_after(struct wk_store *s, struct wk_key *after, wk_backend_eac
     if (after->n > WK_KEY_HEAD_BYTES)
         wk_key_after_prefix(after);
     const struct wk_range r = { wk_key_slice(after), wk_slice(end, sizeof(end)), false, false };
-    return s->ops->scan(s->self, WK_COLUMN_METADATA, &r, fn, arg);
+    return wk_store_scan(s, WK_COLUMN_METADATA, &r, fn, arg);
 }

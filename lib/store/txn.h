@@ -28,9 +28,11 @@ void wk_txn_delete_range(struct wk_txn *t, enum wk_column c, const struct wk_key
 /* The transaction can no longer be committed. */
 void wk_txn_fail(struct wk_txn *t, int rc);
 
-/* The same for reads. */
+/* The same for reads.  They check each row first (row_check.h). */
 int wk_store_get(struct wk_store *s, enum wk_column c, const struct wk_key *k, wk_backend_value fn,
                  void *arg);
+int wk_store_scan(struct wk_store *s, enum wk_column c, const struct wk_range *r,
+                  wk_backend_each fn, void *arg);
 /* The rest of a table of metadata: rows behind all whose keys begin with *after, which is changed;
  * all rows when that is only slot and table. */
 int wk_store_scan_after(struct wk_store *s, struct wk_key *after, wk_backend_each fn, void *arg);

@@ -89,7 +89,7 @@ int wk_uncommitted_row_versions(const struct wk_txn *t, uint32_t slot, uint8_t t
     if (lo.rc != WKIM_OK || hi.rc != WKIM_OK)
         return WKIM_ETOOBIG;
     const struct wk_range range = { wk_key_slice(&lo), wk_key_slice(&hi), false, false };
-    int rc = t->store->ops->scan(t->store->self, WK_COLUMN_QUEUES, &range, uncommitted_append, out);
+    int rc = wk_store_scan(t->store, WK_COLUMN_QUEUES, &range, uncommitted_append, out);
     while (rc == WKIM_OK && wk_op_next(&ops, &op, &key, &value)) {
         if (op.column == WK_COLUMN_QUEUES && op.kind == WK_OP_PUT &&
             uncommitted_within(key, wk_key_slice(&lo), wk_key_slice(&hi)))

@@ -16,6 +16,10 @@ failures: server load $(B)/test/fault/shim.so ## causes every failure of the man
 
 cluster perf asan ubsan tsan: $(B)/test/fault/slow_disk.so
 
+cluster asan ubsan tsan: $(B)/test/cluster/spoil_row
+$(B)/test/cluster/spoil_row: $(B)/test/cluster/spoil_row.o $(B)/libwkim-internal.a
+	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS)
+
 .PHONY: slow-failover
 slow-failover: server $(B)/test/fault/slow_disk.so ## a leader is killed on slow disks, with no further elections (idle machine)
 	$(call install_deps,$(DEPS_TEST))

@@ -8,7 +8,8 @@
 #define IM_ROLES_BYTES_MAX (256u << 10) /* of the entries */
 #define IM_ROLES_BUCKET_BYTES_MAX (16u << 10)
 
-/* Any thread.  Results borrow from the row; an empty row gives the defaults. */
+/* Any thread.  Results borrow from the row; an empty row gives the defaults.  The row must decode:
+ * the store shows no other (im/row_forms.h), and one from elsewhere has to be checked first. */
 struct im_roles im_roles_from(wkim_slice row);
 bool im_roles_valid(uint8_t channel_type, wkim_slice row);
 bool im_invite_valid(wkim_slice bytes); /* exactly one im_invite, expired or not */

@@ -5,10 +5,11 @@
 
 struct im_roles im_roles_from(wkim_slice row)
 {
-    struct im_roles roles;
+    struct im_roles roles = { .owned = false };
+    const int rc = row.n ? im_roles_decode(&roles, row) : WKIM_OK;
 
-    return row.n && im_roles_decode(&roles, row) == WKIM_OK ? roles
-                                                            : (struct im_roles){ .owned = false };
+    WK_ASSERT(rc == WKIM_OK);
+    return roles;
 }
 
 wkim_slice im_roles_key(struct wk_key *k, const struct wk_channel_key *key, uint64_t part)

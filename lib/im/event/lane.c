@@ -404,7 +404,7 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
         wk_buf_u16(out, l->first_half);
 }
 
-int im_lane_row_decode(struct im_lane *l, wkim_slice in)
+static int lane_row_read(struct im_lane *l, wkim_slice in, bool keeps_texts)
 {
     struct wk_buf *const texts[] = { &l->event_id, &l->type,     &l->visibility, &l->error,
                                      &l->from_uid, &l->snapshot, &l->kept,       &l->seen };
@@ -426,7 +426,8 @@ int im_lane_row_decode(struct im_lane *l, wkim_slice in)
     l->message_id = (int64_t)wk_cursor_u64(&c);
     l->chunk_first = l->chunk_next = wk_cursor_u64(&c);
     for (size_t i = 0; i < n_texts; i++) {
-        if (lane_set(texts[i], wk_cursor_str(&c)) != WKIM_OK)
+        const wkim_slice text = wk_cursor_str(&c);
+        if (keeps_texts && lane_set(texts[i], text) != WKIM_OK)
             return WKIM_ENOMEM;
     }
     l->edited = bits & BIT_EDITED;
@@ -436,6 +437,22 @@ int im_lane_row_decode(struct im_lane *l, wkim_slice in)
     l->saves_seen = l->seen.n != 0;
     l->seen_saved = l->seen.n;
     return c.bad || wk_cursor_left(&c) || l->status > IM_LANE_CANCELLED ? WKIM_ECORRUPT : WKIM_OK;
+}
+
+int im_lane_row_decode(struct im_lane *l, wkim_slice in)
+{
+    return lane_row_read(l, in, true);
+}
+
+bool im_lane_row_is_valid(wkim_slice in)
+{
+    return lane_row_read(&(struct im_lane){ .status = IM_LANE_NONE }, in, false) == WKIM_OK;
+}
+
+/* A lane that has ended reads a chunk, but keeps nothing of it. */
+bool im_lane_chunk_is_valid(wkim_slice in)
+{
+    return im_lane_chunk_apply(&(struct im_lane){ .status = IM_LANE_CANCELLED }, 0, in) == WKIM_OK;
 }
 
 void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l)

@@ -143,6 +143,9 @@ int im_lane_settle(struct im_lane *l, const struct im_lane *finish);
 
 /* Rows: a lane after a stored event; a piece of what deltas brought since. */
 void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l);
+/* Whether these bytes decode.  Neither allocates. */
+bool im_lane_row_is_valid(wkim_slice in);
+bool im_lane_chunk_is_valid(wkim_slice in);
 /* l zeroed but for key; WKIM_ECORRUPT, ENOMEM */
 int im_lane_row_decode(struct im_lane *l, wkim_slice in);
 void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l);

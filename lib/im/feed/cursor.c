@@ -41,6 +41,16 @@ bool im_feed_cursor_decode(struct im_feed_cursor *out, uint32_t slot, wkim_slice
     return !c.bad && !wk_cursor_left(&c) && out->stage <= IM_FEED_COPIED;
 }
 
+bool im_feed_cursor_is_valid(wkim_slice in)
+{
+    struct wk_cursor c = wk_cursor(in);
+    struct im_feed_cursor cursor;
+
+    if (wk_cursor_u8(&c) == FORMAT_WITH_HISTORY)
+        (void)wk_cursor_u64(&c);
+    return im_feed_cursor_decode(&cursor, (uint32_t)wk_cursor_varint(&c), in);
+}
+
 void im_feed_cursor_print(struct wk_buf *out, const struct im_feed_cursor *cursor)
 {
     struct wk_buf bytes = WK_BUF_INIT;

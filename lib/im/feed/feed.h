@@ -27,6 +27,7 @@ struct im_feed_cursor {
 /* cursor.c, any thread */
 void im_feed_cursor_encode(struct wk_buf *out, const struct im_feed_cursor *cursor);
 bool im_feed_cursor_decode(struct im_feed_cursor *out, uint32_t slot, wkim_slice in);
+bool im_feed_cursor_is_valid(wkim_slice in); /* for any slot */
 void im_feed_cursor_print(struct wk_buf *out, const struct im_feed_cursor *cursor);
 /* Appends the bytes of a cursor in text form.  WKIM_EINVAL: it is not one of this slot. */
 int im_feed_cursor_parse(struct wk_buf *out, uint32_t slot, wkim_slice text);

@@ -12,4 +12,7 @@ bool im_list_change_applied(struct im_slot *is, const struct im_command *cmd);
 void im_prefetch_call(struct im_slot *is, uint16_t op, wkim_slice in);
 void im_prefetch_lead(struct im_slot *is);
 uint64_t im_call_subject(uint16_t op, wkim_slice in);
+/* WKIM_ECORRUPT if the command's channel is damaged.  Once in the log, such a command would hold up
+ * all later ones of the slot.  It reads nothing until the store has met damage. */
+int im_command_check_channel(struct im_slot *is, uint16_t op, wkim_slice in);
 #endif

@@ -302,8 +302,9 @@ static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, stru
     (void)user;
 
     machine_count(is->count, c->op);
-    const int rc =
-        c->op < IM_OPS && ops[c->op].handle ? im_restored_admit(is, c->op) : WKIM_EUNSUPPORTED;
+    int rc = c->op < IM_OPS && ops[c->op].handle ? im_restored_admit(is, c->op) : WKIM_EUNSUPPORTED;
+    if (rc == WKIM_OK)
+        rc = im_command_check_channel(is, c->op, wk_blob_slice(c->in));
     if (rc != WKIM_OK) {
         c->code = rc;
         return WK_CALL_DONE;

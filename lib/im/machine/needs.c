@@ -294,6 +294,17 @@ static struct need need_of(struct im_slot *is, wkim_slice in)
     };
 }
 
+int im_command_check_channel(struct im_slot *is, uint16_t op, wkim_slice in)
+{
+    struct need n = need_of(is, in);
+    struct im_channel *ch;
+
+    if (!wk_store_damaged(n.store) || !im_op_in_log(op) || calls[op].subject != KEY ||
+        !need_find_key(&n, KEY))
+        return WKIM_OK;
+    return im_channel_get(is, n.key.type, n.key.id, &ch) == WKIM_ECORRUPT ? WKIM_ECORRUPT : WKIM_OK;
+}
+
 void im_prefetch_call(struct im_slot *is, uint16_t op, wkim_slice in)
 {
     if (op >= IM_OPS || !calls[op].need)

@@ -123,7 +123,9 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
     if (a->call.op == IM_GROUP_JOINING &&
         im_group_joining_decode(&info, wk_buf_slice(&r->bytes)) != WKIM_OK)
         return WKIM_EPROTO;
-    const struct im_roles roles = im_roles_from(info.roles);
+    struct im_roles roles = { .owned = false };
+    if (info.roles.n && im_roles_decode(&roles, info.roles) != WKIM_OK)
+        return WKIM_ECORRUPT; /* the leader runs a release that does not check its rows */
     const uint64_t now_ms = wk_clock_wall_ms(a->node->clock);
     const wkim_group_member own =
         group_member(im_roles_find(roles, wk_buf_slice(&a->text)), now_ms);

@@ -316,7 +316,9 @@ static void import_put_last(struct wk_bundle **all, size_t n, enum wk_bundle_sco
 static int import_check_item(void *node, const struct wk_item *item)
 {
     const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
-    const wkim_slice roles = item->kind == WK_ITEM_GROUP ? item->value : WK_LIT("");
+    const bool has_roles =
+        item->kind == WK_ITEM_GROUP && im_roles_valid(item->channel_type, item->value);
+    const wkim_slice roles = has_roles ? item->value : WK_LIT("");
     struct im_standing s;
 
     for (struct wk_cursor c = wk_cursor(im_roles_from(roles).entries); im_standing_next(&s, &c);)

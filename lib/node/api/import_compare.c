@@ -175,8 +175,9 @@ static int compare_group(struct place *p, const struct wk_item *item)
 {
     struct wk_buf row = WK_BUF_INIT;
     struct wk_key k;
-    int rc = wk_row_get(p->store, p->slot, IM_TABLE_GROUP,
-                        im_roles_key(&k, &p->key, im_roles_from(item->value).part), &row);
+    const bool valid = im_roles_valid(item->channel_type, item->value);
+    const uint64_t part = valid ? im_roles_from(item->value).part : 0;
+    int rc = wk_row_get(p->store, p->slot, IM_TABLE_GROUP, im_roles_key(&k, &p->key, part), &row);
 
     if (rc == WKIM_OK)
         rc = im_roles_whole(p->store, p->slot, &p->key, wk_buf_slice(&row), &p->bytes);

@@ -12,6 +12,7 @@
 #include "im/report_requests.h"
 #include "im/state_requests.h"
 #include "im/update/update.h"
+#include "im/row_forms.h"
 #include "base/level.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
@@ -496,6 +497,10 @@ static int import_skipped(struct importing *i, const struct wk_item *item)
 
 static int import_event_row(struct importing *i, const struct wk_item *item)
 {
+    const uint8_t table = item->kind == WK_ITEM_EVENT_DELTA ? IM_TABLE_CHUNK : IM_TABLE_LANE;
+
+    if (!im_row_has_form(table, WK_LIT(""), item->value))
+        return import_leave_out(i, item, "its value does not decode");
     wk_buf_clear(&i->text);
     import_event_key(&i->text, item);
     wk_buf_str(&i->row, wk_buf_slice(&i->text));
@@ -510,10 +515,13 @@ static int import_event_row(struct importing *i, const struct wk_item *item)
 
 static int import_user_row(struct importing *i, const struct wk_item *item)
 {
+    const bool handed = item->kind == WK_ITEM_COMMANDS_HANDED;
+
+    if (!im_row_has_form(handed ? IM_TABLE_HANDED : IM_TABLE_LEFT, item->uid, item->value))
+        return import_leave_out(i, item, "its value does not decode");
     wk_buf_str(&i->row, item->uid);
     wk_buf_bytes(&i->row, item->value.p, item->value.n);
-    return import_put(i, item,
-                      item->kind == WK_ITEM_COMMANDS_HANDED ? IM_IMPORT_HANDED : IM_IMPORT_LEFT);
+    return import_put(i, item, handed ? IM_IMPORT_HANDED : IM_IMPORT_LEFT);
 }
 
 /* A node with data may have issued the bundle's version for another value, so it issues anew. */

@@ -37,10 +37,13 @@ void wk_lossy_add(struct wk_lossy *mark, uint16_t node)
     mark->nodes[mark->n_nodes++] = node;
 }
 
+/* A mark that does not decode says the worst: the log was lost too, and nothing is merged yet. */
 static void lossy_decode(struct wk_lossy *out, struct wk_cursor *in)
 {
-    if (wk_cursor_u8(in) != MARK_FORMAT)
+    if (wk_cursor_left(in) % sizeof(uint16_t) || wk_cursor_u8(in) != MARK_FORMAT) {
+        out->lost_log = true;
         return;
+    }
     out->lost_log = wk_cursor_u8(in);
     while (wk_cursor_left(in) >= sizeof(uint16_t))
         wk_lossy_add(out, wk_cursor_u16(in));

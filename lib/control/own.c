@@ -20,6 +20,8 @@ int wk_control_own_get(struct wk_control *k, const char *name, struct wk_buf *ou
 {
     const int rc = wk_value_get(k->opt.store, WK_CONTROL_OWN, wk_str(name), out);
 
+    if (rc == WKIM_OK && !out->n) /* None is ever stored empty, and callers take that for absent. */
+        return wk_fail(err, WKIM_ECORRUPT, "the node's row \"%s\" is damaged", name);
     return rc == WKIM_OK || rc == WKIM_ENOTFOUND
                ? WKIM_OK
                : wk_fail(err, rc, "the node's own rows cannot be read: %s", wkim_strerror(rc));
@@ -60,7 +62,7 @@ int wk_control_kept_id(struct wk_store *store, uint16_t *out, struct wkim_error 
     struct wk_cursor c = wk_cursor(wk_buf_slice(&b));
 
     *out = rc == WKIM_OK ? wk_cursor_u16(&c) : 0;
-    const bool bad = c.bad || *out >= WK_NODES_MAX;
+    const bool bad = c.bad || wk_cursor_left(&c) || *out >= WK_NODES_MAX;
     wk_buf_fini(&b);
     if (bad)
         return wk_fail(err, WKIM_ECORRUPT, "the row with the node's id is damaged");

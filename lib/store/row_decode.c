@@ -3,7 +3,7 @@
 
 #include "store/browse.h"
 
-/* The rows of the node and of the controller are named values, whose readers stop the start. */
+/* The rows of the node and of the controller are named values, whose readers check them. */
 bool wk_row_decodes(wk_row_form form, wkim_slice key, wkim_slice value)
 {
     if (key.n < WK_KEY_HEAD_BYTES || wk_row_slot(key) >= WK_SLOT_COUNT_MAX)

@@ -6,7 +6,10 @@
 
 #include <cmocka.h>
 
+#include "cluster/lossy.h"
 #include "commands.h"
+#include "control/internal.h"
+#include "control/own.h"
 #include "im/event/lane.h"
 #include "im/internal.h"
 #include "im/row_forms.h"
@@ -268,11 +271,36 @@ static void a_damaged_row_of_any_table_fails_its_read_and_is_reported(void **sta
     assert_int_equal(failures, 0);
 }
 
+static void named_values_that_do_not_decode_are_no_defaults(void **state)
+{
+    static struct wk_control k;
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_txn *txn = NULL;
+    struct wk_lossy mark;
+    uint16_t id;
+    (void)state;
+
+    assert_int_equal(wk_store_open(&k.opt.store, NULL, NULL, NULL), WKIM_OK);
+    assert_int_equal(wk_txn_new(&txn, k.opt.store), WKIM_OK);
+    wk_value_put(txn, WK_CONTROL_OWN, WK_LIT("identity"), WK_LIT(""));
+    wk_value_put(txn, WK_CONTROL_OWN, WK_LIT("id"), WK_LIT("\0\1\2"));
+    wk_value_put(txn, 0, WK_LIT("lossy"), WK_LIT("\1"));
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    assert_int_equal(wk_control_own_get(&k, "identity", &b, NULL), WKIM_ECORRUPT);
+    assert_int_equal(wk_control_kept_id(k.opt.store, &id, NULL), WKIM_ECORRUPT);
+    assert_int_equal(wk_lossy_get(k.opt.store, 0, &mark), WKIM_OK);
+    assert_true(mark.is && mark.lost_log);
+    wk_buf_fini(&b);
+    wk_txn_free(txn);
+    wk_store_close(k.opt.store);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_row_that_a_command_writes_decodes),
         cmocka_unit_test(a_damaged_row_of_any_table_fails_its_read_and_is_reported),
+        cmocka_unit_test(named_values_that_do_not_decode_are_no_defaults),
     };
 
     return cmocka_run_group_tests(tests, run_commands, free_samples);

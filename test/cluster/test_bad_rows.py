@@ -33,9 +33,11 @@ class BadRows(Damage):
         self.assertEqual(subprocess.check_output([SPOIL_ROW, state, str(table), "team"], text=True), "1\n")
 
     def lead(self, node: srv.Server) -> None:
+        node_id = node.options["cluster"]["nodeId"]
+
         def leads() -> bool:
-            node.post("/cluster/slots/0/leader", {"node_id": node.options["cluster"]["nodeId"]})
-            return self.cluster.leader_of("team") is node
+            node.post("/cluster/slots/0/leader", {"node_id": node_id})
+            return bool(node.call("GET", "/cluster/slots/0/config")[1].get("leader_id") == node_id)
         srv.wait_for(leads, 60)
 
     def assert_repaired(self, node: srv.Server) -> None:

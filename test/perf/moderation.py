@@ -49,7 +49,7 @@ def compare(rounds, side, reference):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("baseline", type=pathlib.Path, help="wkim-server of release 38844edc")
+    parser.add_argument("baseline", type=pathlib.Path, help="wkim-server of release 107f96da")
     parser.add_argument("--rounds", type=int, default=8)
     parser.add_argument("--seconds", type=float, default=3)
     parser.add_argument("--pairs", type=int, default=20)

@@ -44,7 +44,7 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[s
     parser = argparse.ArgumentParser(description=__doc__, epilog="rows (* by default):\n" + listing,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure, or all")
-    parser.add_argument("--baseline", type=pathlib.Path, default=BUILD / "baseline-38844edc/build/wkim-server",
+    parser.add_argument("--baseline", type=pathlib.Path, default=BUILD / "baseline-107f96da/build/wkim-server",
                         help="wkim-server of the release")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of each measurement, after its warm-up")

@@ -313,10 +313,12 @@ def badges(run: Run) -> Figures:
 RECONNECT = "login, list and total with 200 conversations and nothing new"
 ROWS = {
     "app": Row("a whole app on three nodes, then kill -9 of one", whole_app,
-               targets={"us_each": "<= 1.1", "requests_each": "<= 1", "badge_percent": "build 100"}),
+               targets={"us_each": "<= 1.1", "requests_each": "<= 1.05", "raft_each": "<= 1.1, build <= 520",
+                        "syncs_each": "<= 1.1, build <= 45", "rows_read_each": "<= 1.1, build <= 1600",
+                        "wake_ups_each": "<= 1.15, build <= 1200", "badge_percent": "build 100"}),
     "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 1.1"}),
     "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),
-                             targets={"us_each": "<= 0.4"}),
+                             targets={"us_each": "<= 1.1"}),
     "badges": Row("a message to 1,000 offline members with 50 conversations each, then a burst of 20", badges,
                   targets={"us_each": "<= 1.1", "badge_percent": "build 100"}),
 }

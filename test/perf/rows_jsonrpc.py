@@ -1,4 +1,4 @@
-"""A group message to JSON-RPC clients, in base64 and as an object, against the release, which has only base64.
+"""A group message to JSON-RPC clients, in base64 and as an object.
 
 The messages are not stored and need no acknowledgement, so that nearly all the work is their delivery.
 """
@@ -55,7 +55,7 @@ class Group:
             for client, uid in zip(clients, uids, strict=True):
                 log_in(client, {"uid": uid, "device_id" if self.objects else "deviceId": "phone"})
             message = {**group, "header": {"no_persist": 1}, "from_uid": "sender", "payload": base64.b64encode(PAYLOAD).decode()}
-            expected = PAYLOAD if self.objects and run.side == "build" else base64.b64encode(PAYLOAD)
+            expected = PAYLOAD if self.objects else base64.b64encode(PAYLOAD)
             copies, began, cpu = 0, time.monotonic(), server.cpu_s()
             while not copies or time.monotonic() - began < run.seconds:
                 for _ in range(BURST):

@@ -20,7 +20,7 @@ VIEWERS = 5000
 ROOMS = [f"room{i}" for i in range(11)]
 AT_ONCE = 64
 PAGES, PAGE_ROUNDS, PAGE_SECONDS = 1000, 3, 12
-RELEASE = pathlib.Path(os.environ.get("WKIM_BASELINE", BUILD / "baseline-38844edc/build/wkim-server"))
+RELEASE = pathlib.Path(os.environ.get("WKIM_BASELINE", BUILD / "baseline-107f96da/build/wkim-server"))
 
 
 @contextlib.contextmanager
@@ -96,13 +96,13 @@ def joins(run: Run) -> Figures:
 
 
 def watched_pages(folder: pathlib.Path, name: str, program: pathlib.Path, messages_per_s: int) -> Figures:
-    """Viewers like the adapter of the program's own release. That of 0.7.0 acknowledges every message."""
+    """Viewers like the adapter, which acknowledges no message of a room."""
     certificate, key = srv.certificate(folder)
     server = Wkim(folder, name, 1, program, settings={"wssConfig.certFile": certificate, "wssConfig.keyFile": key})
     try:
         report = server.load("live", PAGE_SECONDS, "--members", PAGES, "--size", PAYLOAD_BYTES, "--rate", messages_per_s,
                              "--login-window", 8,  # so that no login times out on a busy machine
-                             *(() if program == RELEASE else ("--no-recvack",)), listener="wss")
+                             "--no-recvack", listener="wss")
     finally:
         server.nodes[0].stop(signal.SIGKILL)
     return {"us_each": 1e6 * report["server_cores"] / report["deliveries_per_s"], "p50_ms": report["send_recv_us"]["p50"] / 1e3}
@@ -112,7 +112,7 @@ def against_release(folder: pathlib.Path) -> Iterator[Figure]:
     """The row `room` of `make perf-growth`."""
     if not RELEASE.exists():
         raise Failed(f"{RELEASE} is missing; `make perf-growth ARGS=room` builds it")
-    for rate, limits in (2, {"p50_ms": 0.33, "us_each": 0.65}), (10, {"us_each": 0.65}):
+    for rate, limits in (2, {"p50_ms": 1.3, "us_each": 1.15}), (10, {"us_each": 1.15}):
         rounds = []
         for number in range(PAGE_ROUNDS):
             order = list({"build": SERVER, "release": RELEASE}.items())[::-1 if number % 2 else 1]

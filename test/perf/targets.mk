@@ -20,18 +20,18 @@ manager-bench: server ## the first page of each manager list, with a million mes
 	@sh test/network.sh python3 test/perf/manager_lists.py
 
 # The release that perf and perf-moderation compare with, built with the same optimisation as this tree.
-PERF_BASELINE ?= $(B)/baseline-38844edc/build/wkim-server
+PERF_BASELINE ?= $(B)/baseline-107f96da/build/wkim-server
 
-$(B)/baseline-38844edc/build/wkim-server:
-	@mkdir -p $(B)/baseline-38844edc
-	@git archive 38844edc | tar -x -C $(B)/baseline-38844edc
-	@$(MAKE) -s -C $(B)/baseline-38844edc -j$(JOBS) SAN= OPT='$(OPT) -w' COMMIT=38844edc server
+$(B)/baseline-107f96da/build/wkim-server:
+	@mkdir -p $(B)/baseline-107f96da
+	@git archive 107f96da | tar -x -C $(B)/baseline-107f96da
+	@$(MAKE) -s -C $(B)/baseline-107f96da -j$(JOBS) SAN= OPT='$(OPT) -w' COMMIT=107f96da server
 
 .PHONY: perf-moderation
 perf-moderation: all $(B)/test/perf/allow_endpoint $(PERF_BASELINE) ## cost of the checks before delivery (ARGS="--rounds 8 --pairs 20")
 	@sh test/network.sh python3 test/perf/moderation.py $(PERF_BASELINE) $(ARGS)
 
-perf: server load $(PERF_BASELINE) ## speed as ratios to release 38844edc, Redis, NATS and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
+perf: server load $(PERF_BASELINE) ## speed as ratios to release 107f96da, Redis, NATS and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
 	$(call install_deps,$(DEPS_PERF) nats-server)
 	@WKIM_BUILD=$(B) sh test/perf/run.sh --baseline $(PERF_BASELINE) $(ARGS)
 

@@ -131,12 +131,13 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
     const chat = page.url();
     await page.goto(new URL('licences.txt', chat).href);
     await page.evaluate(`${releasedScript("export { indexedDb } from './cache/indexeddb.ts'; export * as sdk from 'wukongimjssdk';")}; window.old = released; 0`);
-    await page.evaluate(async (address) => {
+    const no = await page.evaluate(async (address) => {
       const { adapter, cache, indexedDb, sdk } = window.old;
       const { im, MessageFile } = adapter.install(sdk, { url: address, uid: 'tom', token: () => new Promise(() => {}), cache: cache(indexedDb()) });
-      await im.chatManager.send(new MessageFile(new File(['of 0.7.0'], 'old.txt')), new sdk.Channel('trip', 2));
+      return (await im.chatManager.send(new MessageFile(new File(['of 0.7.0'], 'old.txt')), new sdk.Channel('trip', 2))).clientMsgNo;
     }, url);
-    await eventually(async () => (await storedItems(page)).includes('"file":{'), true);
+    // 0.7.0 writes the row after the file. The journal may still hold the row of an earlier file, so wait for this one.
+    await eventually(async () => (await storedItems(page)).includes(`"clientMsgNo":"${no}"`), true);
     await page.goto(chat);
     await eventually(async () => [bucket.read((await stored()).at(-1).url), (await storedItems(page)).includes(':file:')], ['of 0.7.0', false]);
   });

@@ -96,6 +96,7 @@ struct wk_slot_standing {
     bool keeps_up;           /* with the leader's commit index */
     uint64_t awaited, awaited_ms; /* a committed entry that it lacks, and since when */
     struct wk_lossy lossy;
+    uint64_t repaired_ms; /* wk_lossy_get_repair */
     /* Of a lossy replica: */
     bool yields;          /* it leads, but does not serve */
     bool declared;        /* by `verify --merge`, so it may have lost nothing */

@@ -15,6 +15,15 @@ static int open_reader_term(void *user, uint64_t index, uint64_t *term)
     return wk_wal_writer_term(s->cluster->writer, s->id, index, term);
 }
 
+/* After a loss of rows, the log no longer leads to the rows that the slot has.  A new member that
+ * applied it from the start would differ, so it gets a snapshot, as if the log were compacted. */
+static bool open_withholds(const struct wk_slot *s, uint64_t index)
+{
+    const bool has_lost_rows = s->standing.lossy.is || s->standing.repaired_ms;
+
+    return index == 1 && has_lost_rows && s->applied && s->id != WK_SLOT_CONTROL;
+}
+
 /* "Cannot be read" is not "not resident": the core asks again in both cases, but only the first is
  * told, and somebody must see to it that the core is woken (fault.c). */
 static wkim_ssize open_reader_entries(void *user, uint64_t lo, uint64_t hi, uint64_t bytes_max,
@@ -23,8 +32,10 @@ static wkim_ssize open_reader_entries(void *user, uint64_t lo, uint64_t hi, uint
     struct wk_slot *s = user;
     struct wk_wal_entry e[64];
     size_t max = out_max < 64 ? out_max : 64;
-    wkim_ssize n = wk_wal_writer_entries(s->cluster->writer, s->id, lo, hi, bytes_max, e, max);
+    wkim_ssize n = WKIM_ENOTFOUND;
 
+    if (!open_withholds(s, lo))
+        n = wk_wal_writer_entries(s->cluster->writer, s->id, lo, hi, bytes_max, e, max);
     for (wkim_ssize i = 0; i < n; i++)
         out[i] = (struct wk_raft_entry){ e[i].term, e[i].index, e[i].type, e[i].data };
     s->read_rc = n < 0 && n != WKIM_EAGAIN && n != WKIM_ENOTFOUND ? (int)n : WKIM_OK;

@@ -161,8 +161,10 @@ void wk_standing_tick(struct wk_slot *s)
 int wk_standing_load(struct wk_slot *s)
 {
     struct wk_lossy mark;
-    const int rc = wk_lossy_get(s->cluster->opt.store, s->id, &mark);
+    int rc = wk_lossy_get(s->cluster->opt.store, s->id, &mark);
 
+    if (rc == WKIM_OK)
+        rc = wk_lossy_get_repair(s->cluster->opt.store, s->id, &s->standing.repaired_ms);
     if (rc != WKIM_OK)
         return rc;
     if (mark.is)
@@ -171,12 +173,25 @@ int wk_standing_load(struct wk_slot *s)
     return WKIM_OK;
 }
 
+/* The time of the repair takes the place of the mark, and never goes back. */
+static int standing_note_repair(const struct wk_slot *s, struct wk_txn *txn)
+{
+    uint64_t before_ms = 0;
+    const int rc = wk_lossy_get_repair(s->cluster->opt.store, s->id, &before_ms);
+
+    if (s->id != WK_SLOT_CONTROL && s->shard->wall_ms > before_ms)
+        wk_lossy_put_repair(txn, s->id, s->shard->wall_ms);
+    return rc;
+}
+
 int wk_standing_mark(struct wk_slot *s, bool is)
 {
     struct wk_txn *txn = NULL;
     int rc = wk_txn_new(&txn, s->cluster->opt.store);
 
     WK_ASSERT(s->open && !s->seed);
+    if (rc == WKIM_OK && !is)
+        rc = standing_note_repair(s, txn);
     if (rc == WKIM_OK) {
         wk_lossy_put(txn, s->id, &(struct wk_lossy){ .is = is });
         rc = wk_txn_commit(txn, NULL);

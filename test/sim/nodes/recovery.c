@@ -141,21 +141,11 @@ static void recovery_change_members(void)
     controller_change(recovery_draw_node(~0U), &c);
 }
 
-/* From a log that still has its first entry, a new member would get the lost rows again.  The
- * replicas would then differ until a verification, which this world does not run. */
 static void recovery_damage(struct node *n)
 {
-    uint32_t compacted = 0;
-
-    for (uint32_t slot = 0; slot < d.world->plan.slots; slot++) {
-        struct wk_wal_group_state g = { 0 };
-
-        (void)wk_wal_writer_group_find(n->host.cluster->writer, slot, &g);
-        compacted |= (uint32_t)(g.first_index > 1) << slot;
-    }
     node_end(n, NODE_STOPS, WK_SIM_CUT_KEEP);
     for (uint32_t slot = 0; slot < d.world->plan.slots; slot++) {
-        if (recovery_chance(3) || !(compacted >> slot & 1))
+        if (recovery_chance(3))
             continue;
         ledger_damage(d.world->ledger, n, slot);
         d.damaged |= 1U << slot;

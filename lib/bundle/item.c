@@ -127,6 +127,7 @@ static const struct field {
     OPTIONAL(stream_no, MESSAGES, TEXT),
     OPTIONAL(root_id, MESSAGES, TEXT),
     OPTIONAL(file_hidden, MESSAGES, BOOL),
+    OPTIONAL(partial_reactions, MESSAGES, TEXT),
     OPTIONAL(hidden, K(CONVERSATION), BOOL),
     OPTIONAL(shown, K(CONVERSATION), BOOL),
     OPTIONAL(activated, K(CONVERSATION), BOOL),

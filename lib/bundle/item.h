@@ -83,6 +83,7 @@ struct wk_item {
     bool truncated;
     wkim_slice root_id; /* of a reply whose root is not in the bundle: its id in the old system */
     bool file_hidden;   /* the old system no longer describes a file of this message */
+    wkim_slice partial_reactions; /* the emoji whose users are not all listed, between spaces */
     uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */
 };

@@ -101,9 +101,9 @@ class OldSystem:
     def day(self, second: int) -> str:
         return time.strftime("%Y-%m-%d", time.gmtime(NOON + second + self.zone))
 
-    def part(self, begins: str, has_day_files: bool, replies: set[str]) -> OldSystem:
+    def part(self, begins: str, has_day_files: bool) -> OldSystem:
         """What an exporter might get from that day on. It omits chats, lists of members, and the files of days.
-        It may also miss those of `replies` whose roots are older."""
+        It may also miss the replies whose roots are older."""
         part, rng = copy.copy(self), self.rng
         part.chats, part.members = {}, {name: uids if rng.random() < 0.6 else set() for name, uids in self.members.items()}
         for name, messages in self.chats.items():
@@ -111,8 +111,7 @@ class OldSystem:
             days = [day for day in days if not has_day_files or rng.random() < 0.8] if name == "C0" or rng.random() < 0.8 else []
             finds_all_replies = not has_day_files or rng.random() < 0.5
             part.chats[name] = [m for m in messages if self.day(m.second) in days and
-                                (finds_all_replies or not m.root or m.root not in messages or f"text {m.number}" not in replies or
-                                 self.day(m.root.second) >= begins)]
+                                (finds_all_replies or not m.root or m.root not in messages or self.day(m.root.second) >= begins)]
         return part
 
     def as_slack(self) -> dict[str, Any]:
@@ -277,14 +276,14 @@ class RandomHistories(Staged):
                 self.take(0)
                 self.assertEqual(in_turn, self.seen(old))
 
-    def held(self) -> tuple[set[tuple[str, ...]], set[str]]:
-        """The node's members, and its messages by their texts without the marks of edits. Then those that are in threads."""
+    def held(self) -> set[tuple[str, ...]]:
+        """The node's members, and its messages by their texts without the marks of edits."""
         records = self.stored()
-        messages = [(json.loads(base64.b64decode(r["payload"])).get("content", "").rstrip("!"), r["topic"]) for r in records if r["t"] == "message"]
-        texts = [text for text, _ in messages if text]
+        messages = [json.loads(base64.b64decode(r["payload"])).get("content", "").rstrip("!") for r in records if r["t"] == "message"]
+        texts = [text for text in messages if text]
         self.assertEqual(len(texts), len(set(texts)))
         members: set[tuple[str, ...]] = {(r["channel_id"], r["uid"]) for r in records if r["t"] == "member"}
-        return members | {(text,) for text in texts}, {text for text, topic in messages if topic}
+        return members | {(text,) for text in texts}
 
     def test_partial_exports_lose_nothing(self) -> None:
         def facts(system: OldSystem) -> set[tuple[str, ...]]:
@@ -298,15 +297,14 @@ class RandomHistories(Staged):
                 old, form = OldSystem(rng, pace=6 * 3600), ("slack", "table")[seed % 2]
                 self.new_node()
                 before: set[tuple[str, ...]] = set()
-                replies: set[str] = set()
                 for stage in range(4):
                     old.go_on()
                     old.zone = 900 * rng.randint(-48, 56)
                     begins = old.day(rng.randint(0, old.now) if stage else 0)
-                    part = old.part(begins, form == "slack", replies) if stage or rng.random() < 0.5 else old
+                    part = old.part(begins, form == "slack") if stage or rng.random() < 0.5 else old
                     self.export(part, form, *(["--since", begins] if rng.random() < 0.5 else []))
                     output = self.take(None, "--continue", "--allow-emptying")
-                    now, replies = self.held()
+                    now = self.held()
                     self.assertEqual(before & facts(old) - now, set(), output)
                     if "chats: 0 refused" in output:
                         self.assertEqual(facts(part) - now, set(), output)

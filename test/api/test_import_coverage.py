@@ -99,6 +99,44 @@ class Coverage(Staged):
         self.node.start()
         self.assertEqual(self.history("U1", "C1", view="thread", root_seq=1), [f"reply {n}" for n in range(1, 5)])
 
+    def test_a_reply_stays_if_its_root_was_never_imported(self) -> None:
+        first, last, reply = said(DAY, text="first"), said(DAY + 3, text="last"), said(DAY + 1, text="reply", thread_ts=said(0)["ts"])
+        for was_stored_by_0_8 in False, True:
+            self.new_node()
+            if was_stored_by_0_8:  # nothing told it from other messages
+                self.slack([first, said(DAY + 1, text="reply"), said(DAY + 2, text="deleted"), last])
+                self.take(0)
+            self.slack([first, reply, said(DAY + 2, text="deleted"), last], code=1)
+            self.take(0, *["--continue"] * was_stored_by_0_8)
+            self.slack([first, last])
+            self.assertIn("keeps 1 messages", self.rehearse_and_take(0))
+            self.assertEqual(self.texts(), ["first", "reply", "last"])
+        self.slack([first, last], "--since", 0)
+        self.take(0, "--continue")
+        self.assertEqual(self.texts(), ["first", "last"])
+
+    def test_only_a_whole_list_of_users_removes_a_reaction(self) -> None:
+        def liked(**lists: tuple[list[str], int]) -> dict[str, Any]:
+            return said(5, reactions=[{"name": name, "users": users, "count": count} for name, (users, count) in lists.items()])
+
+        def reactions() -> list[tuple[int, str, str]]:
+            return sorted((r["seq"], r["emoji"], r["uid"]) for r in self.stored() if r["t"] == "reaction")
+
+        self.new_node()
+        self.slack([said(1), liked(aa=(["U1", "U2"], 2), bb=(["U1", "U2"], 2), cc=(["U3"], 1))])
+        self.take(0)
+        cut = liked(aa=(["U1", "U3"], 3), bb=(["U1"], 1), cc=([], 1))
+        for earlier, seq in ([said(1)], 2), ([said(1), said(2)], 4):  # a late message moves it
+            self.slack([*earlier, cut], code=1)
+            self.rehearse_and_take(0)
+            self.assertEqual(reactions(), [(seq, ":aa:", "U1"), (seq, ":aa:", "U2"), (seq, ":aa:", "U3"), (seq, ":bb:", "U1"), (seq, ":cc:", "U3")])
+        self.node.start()
+        self.assertEqual([r["count"] for r in self.page("U1", "C1", include=["reactions"])[-1]["reactions"] if r["emoji"] == ":aa:"], [3])
+        self.assertEqual(self.node.stop(), 0)
+        self.slack([said(1), said(2), liked(aa=(["U1"], 1))])
+        self.take(0, "--continue")
+        self.assertEqual(reactions(), [(4, ":aa:", "U1")])
+
     def test_a_kept_message_is_not_dropped_to_make_room(self) -> None:
         old = [said(day * DAY, text=str(day)) for day in range(0, 8, 2)]
         self.new_node()

@@ -49,8 +49,20 @@ static struct wk_item continue_channel_of(const struct import_chat *c,
 
 struct sweeping {
     struct import_plan *p;
-    const struct import_chat *c;
+    struct import_chat *c;
 };
+
+/* The reaction's message is going to be added again as u.seq, and the bundle may not list it. */
+static int continue_move_reaction(const struct sweeping *s, struct im_update u)
+{
+    struct wk_buf *row = &s->p->i->row;
+
+    u.flags = IM_UPDATE_ON;
+    wk_buf_clear(row);
+    im_update_encode(row, &u);
+    wk_buf_str(&s->c->moved, wk_buf_slice(row));
+    return row->oom || s->c->moved.oom ? WKIM_ENOMEM : WKIM_OK;
+}
 
 static int continue_sweep_reaction(void *arg, wkim_slice key, wkim_slice value)
 {
@@ -62,6 +74,13 @@ static int continue_sweep_reaction(void *arg, wkim_slice key, wkim_slice value)
     if (rc != WKIM_OK || import_chat_keeps(s->c, u.seq) ||
         import_is_wanted(s->p, import_fact(s->c, IMPORT_REACTION, u.seq, u.uid, u.emoji)))
         return rc;
+    struct im_update moved = u;
+    moved.seq = import_seen_last(&s->p->wanted,
+                                 import_fact(s->c, IMPORT_PARTIAL, u.seq, u.emoji, WK_LIT("")));
+    if (moved.seq == u.seq)
+        return WKIM_OK;
+    if (moved.seq && continue_move_reaction(s, moved) != WKIM_OK)
+        return WKIM_ENOMEM;
     u.flags = 0;
     wk_buf_clear(&i->row);
     im_update_encode(&i->row, &u);
@@ -437,6 +456,9 @@ int import_continue_finish(struct import_plan *p)
             continue;
         group.value = wk_buf_slice(&c->roles);
         rc = import_range(p->i, &group, c->end, 0);
+        for (struct wk_cursor moved = wk_cursor(wk_buf_slice(&c->moved));
+             rc == WKIM_OK && wk_cursor_left(&moved);)
+            rc = import_lane_put(&p->i->lanes, c->slot, IM_IMPORT_REACTION, wk_cursor_str(&moved));
         if (rc == WKIM_OK && group.value.n)
             rc = import_write(p->i, &group);
         if (rc == WKIM_OK && c->stayed && c->read)

@@ -5,7 +5,8 @@
  *   - never before the manifest's since_ms;
  *   - from the chat's first message on, or from since_ms if that is exact;
  *   - not in a chat without any message, unless the bundle has all from the beginning;
- *   - if the source has a file for each day, only on days on which the chat has a message.
+ *   - if the source has a file for each day, only on days on which the chat has a message, and
+ *     not for a reply whose root the bundle does not cover.
  *
  * The answer never depends on what an import writes, so a repeated one keeps the same messages. */
 #include "node/api/import_plan.h"
@@ -33,8 +34,7 @@ static bool cover_fits_no_day(uint64_t ms, struct import_gap gap)
            (gap.has_after && gap.after_ms / ZONE_STEP_MS == ms / ZONE_STEP_MS);
 }
 
-bool import_covers(const struct import_plan *p, uint64_t ms, bool has_kept_root,
-                   struct import_gap gap)
+bool import_covers(const struct import_plan *p, uint64_t ms, bool lacks_root, struct import_gap gap)
 {
     const struct wk_bundle_coverage *says = &p->coverage;
     const bool has_begun = (gap.has_before && gap.before_ms >= says->since_ms) ||
@@ -46,7 +46,7 @@ bool import_covers(const struct import_plan *p, uint64_t ms, bool has_kept_root,
         return false;
     if (says->days == WK_BUNDLE_NO_DAYS)
         return true;
-    if (has_kept_root) /* exporters find replies through their roots */
+    if (lacks_root) /* exporters find replies through their roots */
         return false;
     if (says->days == WK_BUNDLE_UNSTATED_DAYS)
         return cover_fits_no_day(ms, gap);

@@ -317,6 +317,12 @@ static uint64_t plan_tie(const struct import_chat *c, uint64_t ms, wkim_slice id
     return import_fact(c, IMPORT_TIE, ms, id, id.n ? WK_LIT("") : sender);
 }
 
+/* wkim-convert gives a reply of Slack the topic's setting even if it does not have the root. */
+static bool plan_is_rootless(wkim_slice topic, uint32_t setting)
+{
+    return !topic.n && (setting & WKIM_SETTING_TOPIC);
+}
+
 /* The export does not have r, the message that plan_peek has shown, in this place.  `next` is the
  * export's next message in the chat, or NULL. */
 static int plan_pass_over(struct import_plan *p, const struct wk_record *r,
@@ -330,8 +336,9 @@ static int plan_pass_over(struct import_plan *p, const struct wk_record *r,
                                     .after_ms = next ? next->timestamp_ms : 0 };
     const bool has_file = plan_file_of(c, r).n > 0;
     const bool is_hidden_file = has_file && p->previous_hides_file && ms == c->last_ms;
-    const bool is_covered =
-        import_covers(p, ms, import_chat_keeps(c, wk_topic_root(r->topic)), gap);
+    const bool lacks_root =
+        plan_is_rootless(r->topic, r->setting) || import_chat_keeps(c, wk_topic_root(r->topic));
+    const bool is_covered = import_covers(p, ms, lacks_root, gap);
 
     if (ms >= p->coverage.since_ms)
         c->last_absent_ms = ms;
@@ -397,6 +404,26 @@ static int plan_carry(struct import_plan *p, const struct wk_record *r,
     return plan_remember(p, IMPORT_PAYLOAD, c->end, at + 1);
 }
 
+/* Where the export does not list all users of an emoji, r's reactions with it belong to `seq`. */
+static int plan_keep_reactions(struct import_plan *p, const struct wk_record *r,
+                               const struct wk_item *message, uint64_t seq)
+{
+    const wkim_slice list = message->partial_reactions;
+    int rc = WKIM_OK;
+
+    for (size_t at = 0; rc == WKIM_OK && at < list.n;) {
+        const uint8_t *space = memchr(list.p + at, ' ', list.n - at);
+        const wkim_slice emoji =
+            wk_slice(list.p + at, (space ? (size_t)(space - list.p) : list.n) - at);
+
+        rc = import_seen_put(
+            &p->wanted, import_fact(p->open, IMPORT_PARTIAL, r->message_seq, emoji, WK_LIT("")),
+            seq);
+        at += emoji.n + 1;
+    }
+    return rc;
+}
+
 /* Appends the message.  r is its stored form, which has been dropped, or NULL. */
 static int plan_append(struct import_plan *p, const struct wk_item *message,
                        const struct wk_record *r)
@@ -408,7 +435,8 @@ static int plan_append(struct import_plan *p, const struct wk_item *message,
         rc = plan_find_root(p, message, r);
     if (rc != WKIM_OK || !r)
         return rc;
-    if (im_pins_has(&p->open_pins, r->message_seq))
+    rc = plan_keep_reactions(p, r, message, c->end);
+    if (rc == WKIM_OK && im_pins_has(&p->open_pins, r->message_seq))
         rc = plan_remember(p, IMPORT_WAS_PINNED, c->end, 1);
     if (rc == WKIM_OK && plan_file_of(c, r).n)
         rc = plan_remember(p, IMPORT_FILE_FROM, c->end, r->message_seq);
@@ -443,10 +471,14 @@ static int plan_match(struct import_plan *p, const struct wk_record *r,
     const bool differs = has_other_topic || !wk_slice_eq(r->payload, here.payload) ||
                          !wk_slice_eq(r->from_uid, here.from_uid) || r->version != here.version ||
                          (r->version && r->updated_ms != here.updated_ms);
-    if (differs && !knows_more) {
-        c->edited++;
+    const bool gains_setting =
+        plan_is_rootless(here.topic, here.setting) && !plan_is_rootless(r->topic, r->setting);
+    if ((differs || gains_setting) && !knows_more) {
+        c->edited += differs;
         rc = plan_remember(p, IMPORT_EDITED, r->message_seq, 1);
     }
+    if (rc == WKIM_OK)
+        rc = plan_keep_reactions(p, r, message, r->message_seq);
     (void)plan_take(p);
     return rc == WKIM_OK ? plan_number(c, r->message_seq) : rc;
 }
@@ -647,6 +679,7 @@ void import_plan_fini(struct import_plan *p)
         wk_buf_fini(&c->drops);
         wk_buf_fini(&c->kept);
         wk_buf_fini(&c->absent);
+        wk_buf_fini(&c->moved);
         wk_buf_fini(&c->roles);
         wk_free(c);
     }

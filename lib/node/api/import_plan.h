@@ -41,6 +41,7 @@ struct import_chat {
     struct wk_buf drops;  /* struct import_drop, ascending */
     struct wk_buf kept;   /* struct import_kept, ascending */
     struct wk_buf absent; /* (str uid)*: the members that the export lacks; all leave or all stay */
+    struct wk_buf moved;  /* (str im_update)*: unlisted reactions that follow their message */
     struct wk_buf roles;  /* the value of the bundle's "group" */
     uint8_t name[];       /* the type, then the id */
 };
@@ -57,6 +58,7 @@ enum import_fact {
     IMPORT_ROOT,      /* by the bundle's number: the kept message to which it replies */
     IMPORT_FILE_FROM, /* by the node's new number: the former one of a message with a file */
     IMPORT_PAYLOAD,   /* by the node's new number: 1 + the offset of its payload in `carried` */
+    IMPORT_PARTIAL,   /* by the node's number and an emoji with unlisted users: its new number */
     /* These are in import_plan.passed, and their value is the node's number. */
     IMPORT_KEPT_ID, /* by old id */
     IMPORT_TIE      /* by timestamp, and old id or sender: it may yet come in the export */
@@ -106,7 +108,7 @@ int import_renumber(struct import_plan *p, const struct import_chat *c, struct w
 wkim_slice import_old_id(wkim_slice client_msg_no);
 
 /* ---- import_cover.c: whether the bundle proves that something was deleted -------------------- */
-bool import_covers(const struct import_plan *p, uint64_t ms, bool has_kept_root,
+bool import_covers(const struct import_plan *p, uint64_t ms, bool lacks_root,
                    struct import_gap gap);
 bool import_covers_members(const struct import_plan *p, const struct import_chat *c);
 

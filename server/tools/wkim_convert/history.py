@@ -100,9 +100,10 @@ def text_payload(text: str, content_type: int = 1) -> bytes:
 
 
 def marks_of(reactions: Sequence[tuple[str, str]] = (), pinned: bool = False, edited_ms: int = 0,
-             file: Attachment | None = None, file_hidden: bool = False) -> str | None:
+             file: Attachment | None = None, file_hidden: bool = False, partial_reactions: Sequence[str] = ()) -> str | None:
     """What few messages have, as JSON."""
-    given = {"reactions": reactions, "pinned": pinned, "edited_ms": edited_ms, "file": file, "file_hidden": file_hidden}
+    given = {"reactions": reactions, "pinned": pinned, "edited_ms": edited_ms, "file": file, "file_hidden": file_hidden,
+             "partial_reactions": partial_reactions}
     return json.dumps(given) if any(given.values()) else None
 
 

@@ -69,10 +69,14 @@ def histories(old: History) -> Iterator[Record]:
                 item.update(version=1, updated_ms=given["edited_ms"])
             if given.get("file_hidden"):
                 item.update(file_hidden=True)
+            if given.get("partial_reactions"):
+                item.update(partial_reactions=" ".join(given["partial_reactions"]))
             if root_n and root_n < n:
                 item.update(topic=f"re:{root_n - before}", setting=HAS_TOPIC)
             elif root and root != "0":  # many databases have 0 for "no thread"
                 item.update(root_id=root)  # an earlier import may have brought it
+                if old.coverage.has_day_files:  # a later export may lack the reply for want of its root
+                    item.update(setting=HAS_TOPIC)
                 old.account.warn("a reply is carried as an ordinary message, because its root is no earlier message of "
                                  "its chat", f"{quoted(root)} in {describe(place)}")
             if n % 4096 == 0 or n == total:

@@ -215,16 +215,18 @@ class Workspace:
         by_bot = not person or message.get("subtype") == "bot_message"
         return uid, alias if by_bot and alias.lower() != self.texts.users.get(slack_id, "").lower() else ""
 
-    def reactions(self, message: Object, place: str) -> list[tuple[str, str]]:
-        found = []
+    def reactions(self, message: Object, place: str) -> tuple[list[tuple[str, str]], list[str]]:
+        """Returns each uid with its emoji, and the emoji whose lists of users Slack has cut."""
+        found, partial = [], []
         for reaction in objects_in(message.get("reactions")):
             name, users, count = text_in(reaction.get("name")), texts_in(reaction.get("users")), reaction.get("count")
             emoji = emoji_of(name).encode().decode()  # raises UnicodeError for half of a surrogate pair
             found += [(self.uids.of(user), emoji) for user in users]
             if isinstance(count, int) and count > len(users):
+                partial.append(emoji)
                 self.account.warn("a reaction is left out, because the export does not say whose it is", place,
                                   count - len(users))
-        return found
+        return found, partial
 
     def download(self, downloads: Downloads, file: Object) -> tuple[bytes, Attachment] | None:
         """The first copy that fits the export's description. Raises WrongFile if there are only others."""
@@ -317,7 +319,8 @@ class Workspace:
         if whole.root and message.get("subtype") in ("thread_broadcast", "reply_broadcast"):
             parts += [part._replace(id=f"{part.id}.channel", root=None) for part in parts]
         pinned = whole.id in chat.pins or bool(message.get("pinned_to"))
-        parts[0] = parts[0]._replace(marks=marks_of(self.reactions(message, str(whole.place)), pinned, edited_ms, *contents[0][2:]))
+        reactions, partial = self.reactions(message, str(whole.place))
+        parts[0] = parts[0]._replace(marks=marks_of(reactions, pinned, edited_ms, *contents[0][2:], partial))
         return parts
 
 

@@ -295,7 +295,7 @@ static bool recovery_adopt(struct run *r, const struct wk_recovery_plan *p)
     struct wk_node_set lacking = { 0 };
     struct wk_buf body = WK_BUF_INIT;
 
-    if (!p->begun)
+    if (wk_recovery_needs_era(&r->m, p))
         wk_recovery_begin(&r->m, p, r->request.epoch);
     for (const struct wk_recovery_report *x = v.reports; x < v.reports + v.n_reports; x++)
         if (wk_node_set_has(&p->survivors, x->node) && x->version < r->m.version)
@@ -340,7 +340,7 @@ static void recovery_take_step(struct run *r, const struct wk_recovery_plan *p)
     WK_ASSERT(p->verdict == WK_RECOVERY_POSSIBLE && r->ballot);
     if (recovery_adopt(r, p))
         return;
-    WK_ASSERT(p->begun);
+    WK_ASSERT(!wk_recovery_needs_era(&r->m, p));
     if (!p->n_slots && p->old_controller_runs) {
         recovery_wait(r, PAUSE_MS);
         return;

@@ -423,13 +423,21 @@ void wk_recovery_plan_fini(struct wk_recovery_plan *p)
 
 /* ---- the next era ---------------------------------------------------------------------------- */
 
+/* A repeated recovery continues its remaining slots in a later era than the first ones.  The
+ * metadata must say so beforehand: a later recovery may find no replica that knows of that era, and
+ * would then give out its sequence numbers again. */
+bool wk_recovery_needs_era(const struct wk_members *m, const struct wk_recovery_plan *p)
+{
+    return !p->begun || (p->n_slots && wk_era(p->term) > wk_era(m->version));
+}
+
 /* The slots keep their places, and the planner replaces the lost nodes in them as it does after a
  * discard.  Every record counts as changed, because other copies may be of a history that is
  * lost. */
 void wk_recovery_begin(struct wk_members *m, const struct wk_recovery_plan *p, uint64_t epoch)
 {
-    WK_ASSERT(p->verdict == WK_RECOVERY_POSSIBLE && !p->begun);
-    m->version = (wk_era(m->version) + 1) << WK_ERA_SHIFT;
+    WK_ASSERT(p->verdict == WK_RECOVERY_POSSIBLE && wk_era(p->term) > wk_era(m->version));
+    m->version = wk_era(p->term) << WK_ERA_SHIFT;
     if (p->n_slots) {
         m->epoch = epoch > m->epoch ? epoch : m->epoch + 1;
         m->level = m->level > WK_LEVEL_4 ? m->level : WK_LEVEL_4; /* for the mark of a restore */

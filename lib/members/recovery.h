@@ -118,8 +118,10 @@ int wk_recovery_check(const struct wk_recovery_view *v, struct wk_recovery_plan 
                       struct wkim_error *err);
 void wk_recovery_plan_fini(struct wk_recovery_plan *p);
 
-/* Turns the metadata into that of the next era, in which the named nodes are lost.  epoch: the
- * content epoch for all slots, if any of them may have lost writes. */
+/* Whether wk_recovery_begin must come before the plan's other steps. */
+bool wk_recovery_needs_era(const struct wk_members *m, const struct wk_recovery_plan *p);
+/* Turns the metadata into that of the plan's era, in which the named nodes are lost.  epoch:
+ * the content epoch for all slots, if any of them may have lost writes. */
 void wk_recovery_begin(struct wk_members *m, const struct wk_recovery_plan *p, uint64_t epoch);
 
 /* recovery_text.c: the plan as a JSON object, whose `text` is for the operator. */

@@ -37,6 +37,7 @@ run "$nodes" --seed "$first" --seeds $(($4 / 20 + 4)) --viewers 12 --clients 1 -
 run "$nodes" --seed "$first" --seeds $(($4 / 10 + 4)) --merge 2
 run "$nodes" --seed "$first" --seeds $(($4 / 5 + 4)) --recover 2
 run "$nodes" --seed 12 --seeds 1 --recover 2 # a lossy survivor whose log still has its first entry
+run "$nodes" --seed 47 --seeds 1 --recover 2 # a repeated recovery, and then one without a replica
 run "$nodes" --seed 1158 --seeds 1 --recover 2 # a lossy voter beside a whole learner that was to go
 run "$nodes" --seed 1384 --seeds 1 --recover 2 # the second voter of a pair dies as it is promoted
 echo "$passed passed, $failed failed"

@@ -97,6 +97,7 @@ def follow_status(site: Installation, book: rules.Book, lost: list[Node], start_
         site.say(f"  advice: {command} on {node}")
         if command == "start":
             if not node.alive():
+                node.configure(nodeId=node.id)  # the advice says "under the same id"
                 start_empty(node)
             return
         done = node.run(*command.split(), "--yes")

@@ -27,7 +27,8 @@ def draw_typo(site: Installation, node: Node, kind: str) -> dict:
     """Keys of `cluster`. With a wrong address alone, the node's own dials still open its links."""
     token, port = {"joinToken": "secrte"}, {"addr": f"tcp://{node.host}:{UNUSED_PORT}"}
     if kind == "token":
-        return site.rng.choice((token, token, {"joinToken": None}, token | port))
+        starts_without = "initNodes" in node.options["cluster"]     # seeds and discovery require a token
+        return site.rng.choice((token, token, {"joinToken": None} if starts_without else token, token | port))
     if kind == "certificate":
         return {"tls": None if site.tls and site.rng.random() < 0.3 else new_authority(site.folder)}
     return site.rng.choice((port, {"serverAddr": f"{node.host}:{UNUSED_PORT}"}))

@@ -120,7 +120,7 @@ async function talking({ anna, ben, chen, shot, post }) {
       ['anna', 'Saturday looks sunny. Shall we take the ridge trail and come back along the lake?']]) await send(from, { content });
     await act(ben, 'Saturday', en.reply);
     await say(ben, 'Yes! The 8:10 train beats the crowds.');
-    await act(chen, '8:10', '👍');
+    await act(chen, 'beats the crowds', '👍');
     await say(chen, 'I will bring dumplings. @anna do you still have the big flask?');
     await sees(anna, 'dumplings');
     await say(anna, 'I do. Tea for three, then.');

@@ -10,6 +10,7 @@
  * What is left of a cluster gives way too, while most of its members' addresses answer for another.
  * So does a node that dials a member, and hears that a recovery of which it knows nothing has given
  * that member up.  It was probably given up too, but it may be a survivor that lacks the news.
+ * A mark of its own keeps that across restarts, until the node learns which of the two it is.
  *
  * Otherwise, a cluster of several nodes that awaits no founder keeps serving while it has half of
  * its members, and so does a restored node that lists no others.  A dial from outside never stops a
@@ -28,6 +29,7 @@
 #include "node/restore.h"
 
 #define MARK "SECOND_CLUSTER"
+#define MISSED_MARK "MISSED_RECOVERY"
 #define CLAIM_MS 15000 /* three times the longest pause between dials */
 
 struct wk_second_cluster {
@@ -37,6 +39,7 @@ struct wk_second_cluster {
     _Atomic bool chosen;       /* and that in view of the other cluster, not of silent nodes */
     _Atomic uint16_t older;    /* a node of an older cluster that has this one as a member */
     _Atomic uint64_t given_up; /* wk_given_up_identity of a member that has said so; or 0 */
+    uint64_t missed;           /* the identity in MISSED_MARK, or 0; under `deciding` */
     _Atomic bool unaware[WK_NODES_MAX]; /* it has another cluster, which does not know this node */
     _Atomic uint64_t claimed_ms[WK_NODES_MAX];
 };
@@ -185,6 +188,22 @@ static void second_store_mark(struct wkim_node *n, uint16_t id)
         wk_log(&n->log, WK_LOG_ERROR, "node", "second_cluster_not_kept", "reason=\"%s\"", err.text);
 }
 
+/* Returns whether the node has missed a recovery, and makes the mark say the same. */
+static bool second_keep_missed(struct wkim_node *n, const struct wk_members *m)
+{
+    struct wk_second_cluster *s = n->second_cluster;
+    const uint16_t id = wk_second_cluster_missed_recovery(n, m);
+    const uint64_t identity = id ? wk_given_up_identity(wk_members_node(m, id)->uuid) : 0;
+    wkim_error err = { 0 };
+
+    if (identity == s->missed)
+        return id != 0;
+    if (wk_mark_write(n->data_dir, MISSED_MARK, id ? &identity : NULL, &err) != WKIM_OK)
+        wk_log(&n->log, WK_LOG_ERROR, "node", "second_cluster_not_kept", "reason=\"%s\"", err.text);
+    s->missed = identity;
+    return id != 0;
+}
+
 static void second_log(const struct wkim_node *n, const struct wk_members *m)
 {
     const struct wk_note note = wk_second_cluster_note(n, m);
@@ -204,8 +223,8 @@ static void second_decide(struct wk_read_job *job)
     pthread_mutex_lock(&n->second_cluster->deciding);
     if (!job->stopping && wk_control_document(n->control, &m) == WKIM_OK) {
         const uint16_t mark = second_find_mark(n, &m);
-        const bool gives_way = mark || second_has_rival(n, &m) || second_is_outnumbered(n, &m) ||
-                               wk_second_cluster_missed_recovery(n, &m);
+        const bool gives_way = second_keep_missed(n, &m) || mark || second_has_rival(n, &m) ||
+                               second_is_outnumbered(n, &m);
         const bool begins = gives_way && !wk_cluster_is_apart(n->cluster);
 
         wk_cluster_set_apart(n->cluster, gives_way);
@@ -346,6 +365,28 @@ void wk_second_cluster_keep(struct wkim_node *n, bool has_met)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
+/* A mark that is empty, or that names no member, stops nothing. */
+static int second_read_missed(struct wkim_node *n, struct wkim_error *err)
+{
+    struct wk_second_cluster *s = n->second_cluster;
+    struct wk_members m;
+    const int marked = wk_mark_read(n->data_dir, MISSED_MARK, &s->missed, err);
+
+    if (marked <= 0)
+        return marked;
+    const int rc = wk_control_document(n->control, &m);
+
+    if (rc != WKIM_OK)
+        return wk_fail(err, rc, "cannot read the cluster's metadata");
+    s->given_up = s->missed;
+    if (second_keep_missed(n, &m)) {
+        wk_cluster_set_apart(n->cluster, true);
+        second_log(n, &m);
+    }
+    wk_members_fini(&m);
+    return WKIM_OK;
+}
+
 int wk_second_cluster_open(struct wkim_node *n, struct wkim_error *err)
 {
     struct wk_second_cluster *s = wk_calloc(1, sizeof(*s));
@@ -357,11 +398,11 @@ int wk_second_cluster_open(struct wkim_node *n, struct wkim_error *err)
     n->second_cluster = s;
     const int marked = wk_mark_read(n->data_dir, MARK, &id, err);
 
-    if (marked <= 0)
+    if (marked < 0)
         return marked;
     s->marked = (uint16_t)id; /* 0 if a crash has left the file empty: the next dial tells again */
     wk_cluster_set_apart(n->cluster, s->marked != 0);
-    return WKIM_OK;
+    return second_read_missed(n, err);
 }
 
 void wk_second_cluster_free(struct wkim_node *n)

@@ -126,9 +126,17 @@ class Refusals(three.Running, unittest.TestCase):
         told.stop()
         command(told, "export", "--out", str(told.root / "bundle"))
         self.assertTrue((told.root / "bundle" / "manifest.json").exists())
+        restart(untold, {})     # with nobody to tell it again
+        self.says(untold, "node 1002 has been given up by a recovery that this node has missed")
+        self.refuses(untold, "proceed --yes", "a recovery has continued")
+        hearsay = untold.root / "data" / "data" / "MISSED_RECOVERY"
+        saved = hearsay.read_bytes()
 
+        (survivor.root / "data" / "data" / hearsay.name).write_bytes(saved)     # as if it had heard that before the news
         survivor.launch()
         self.says(untold, "a recovery has given up this directory")
+        srv.wait_for(lambda: survivor.ready() and not hearsay.exists(), 60)
+        self.assertFalse((survivor.root / "data" / "data" / hearsay.name).exists())
         for node in told, untold:
             node.kill()
             (node.root / "data" / "data").rename(node.root / "aside")

@@ -7,7 +7,7 @@ import { invitationView } from './invitation.js';
 import { forget, hasEnded, keptSession } from './kept.js';
 import { linkSpoken } from './link.js';
 import { loginView } from './login.js';
-import { dropSession, go, loadSession, route, saveSession } from './session.js';
+import { dropSession, go, isRevisited, loadSession, route, saveSession } from './session.js';
 import { sidebar } from './sidebar.js';
 import { Store } from './store.js';
 import { thread } from './thread.js';
@@ -38,13 +38,30 @@ function clearViews() {
   side = middle = null;
 }
 
+function roomIn(params) {
+  return params.get('room') ?? (Number(params.get('type')) === ROOM ? params.get('channel') : null);
+}
+
+// The chat that a link to the sign-in leads to, if any.
+function linkedChat(params, uid, sampleGroup) {
+  const peer = params.get('with');
+  return [{ channel: roomIn(params), type: ROOM }, { channel: peer !== uid && peer, type: PERSON }, { channel: sampleGroup, type: GROUP }]
+    .find(({ channel }) => channel);
+}
+
+// The list takes the place of the current address in the history, so Back leads from the chat to the list.
+function goToChats(uid, chat) {
+  go('/chat', { uid }, true);
+  if (chat) go('/chat', { uid, ...chat });
+}
+
 function showLogin(problem) {
   clearViews();
   document.title = t('title');
   const { path, params } = route();
   const invited = path === '/join';
   const peer = params.get('with') ?? '';
-  const room = params.get('room') ?? (Number(params.get('type')) === ROOM ? params.get('channel') : null);
+  const room = roomIn(params);
   root.replaceChildren(loginView({
     config,
     uid: params.get('uid') ?? '',
@@ -53,9 +70,7 @@ function showLogin(problem) {
     invited,
     problem,
     onSignedIn: (s, sampleGroup) => {
-      const chat = [{ channel: room, type: ROOM }, { channel: peer !== s.uid && peer, type: PERSON }, { channel: sampleGroup, type: GROUP }]
-        .find(({ channel }) => channel);
-      if (!invited) go('/chat', { uid: s.uid, ...chat });
+      if (!invited) goToChats(s.uid, linkedChat(params, s.uid, sampleGroup));
       enter(s);
       welcome();
     },
@@ -101,7 +116,7 @@ function welcome() {
   of.addEventListener('ready', () => {
     const others = [...of.conversations.values()].filter((c) => c.id !== of.robot);
     if (store === of && of.robot && of.robot !== of.uid && !others.length && !route().params.get('channel'))
-      openChat(of.robot, PERSON, true);
+      openChat(of.robot, PERSON);
   }, { once: true });
 }
 
@@ -162,7 +177,17 @@ function cleanAddress() {
   go(path, Object.fromEntries(params), true);
 }
 
+// No address signs a user out. Only a link that names somebody else, or one for watching, changes who is shown.
+function staySignedIn() {
+  const { path, params } = route();
+  const isOther = path === '/watch' || (params.get('uid') || store.uid) !== store.uid;
+  const isChat = path === '/chat' || path === '/join';
+  if (isRevisited() && (isOther || !isChat)) goToChats(store.uid);
+  else if (!isOther && !isChat) goToChats(store.uid, linkedChat(params, store.uid));
+}
+
 function navigated() {
+  if (store && !store.visitor) staySignedIn();
   cleanAddress();
   const { path, params } = route();
   const uid = params.get('uid');
@@ -171,8 +196,9 @@ function navigated() {
   if (path === '/watch' && config.visitor_suffix && params.get('channel') && Number(params.get('type')) === ROOM) {
     watchAnonymously();
   } else if (path !== '/chat' && path !== '/join') {
-    if (store) signOut();
-    else showLogin();
+    store?.stop();
+    store = null;
+    showLogin();
   } else if (store && !store.visitor && (!uid || uid === store.uid)) {
     showMiddle(root.querySelector('.pane'));
   } else if ((!store || store.visitor) && saved) {

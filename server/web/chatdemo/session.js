@@ -31,6 +31,10 @@ export function route() {
 export function go(path, params = {}, replace = false) {
   const query = new URLSearchParams(params).toString();
   const url = `#${path}${query ? `?${query}` : ''}`;
-  if (replace) history.replaceState(null, '', url);
-  else history.pushState(null, '', url);
+  history[replace ? 'replaceState' : 'pushState']({ visited: true }, '', url);
+}
+
+// Whether Back or Forward has led to this address, and not a link or the address bar.
+export function isRevisited() {
+  return Boolean(history.state?.visited);
 }

@@ -109,6 +109,7 @@ export class Link {
     this.follow(chat.observe.connection(), (link) => this.changed(link));
     this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
     this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));
+    this.follow(chat.observe.unread(), ({ total }) => tell.onUnread(total));
     chat.on('synced', tell.onSynced);
     chat.on('error', tell.onProblem);
     chat.on('profile', ({ channel, ...profile }) => tell.onProfile(chatOf(channel), profile));
@@ -179,13 +180,19 @@ export class Link {
   }
 
   // Returns a function that stops the updates.
-  show(c, onUpdate, reads) {
-    return this.chat.show(channelOf(c), (update) => onUpdate({ ...update, messages: update.messages.map(plain) }), { reads });
+  show(c, onUpdate) {
+    return this.chat.show(channelOf(c), (update) => onUpdate({ ...update, messages: update.messages.map(plain) }));
   }
 
-  reads(c) {
-    return this.chat.reads(channelOf(c)).catch((error) =>
-      error.status === NO_RECEIPTS || error.code === 'channel_not_accessible' ? [] : Promise.reject(error));
+  // Likewise. A chat that has no receipts for this user gives an empty map.
+  reads(c, onReads) {
+    const { subscribe, getSnapshot } = this.chat.observe.reads(channelOf(c));
+    const tell = () => {
+      const { value, error } = getSnapshot();
+      if (error && error.status !== NO_RECEIPTS && error.code !== 'channel_not_accessible') this.tell.onProblem(error);
+      if (value || (error && !error.temporary)) onReads(value ?? new Map());
+    };
+    return subscribe(tell);
   }
 
   // An older server's API port lists plain uids.

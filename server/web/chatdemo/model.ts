@@ -135,7 +135,7 @@ export interface Chat {
   /** The newest message that has been on the screen. */
   seen: number;
   /** Read positions by uid. */
-  reads: Map<string, number>;
+  reads: ReadonlyMap<string, number>;
   /** Originals that are outside the timeline: undefined while they load, null if they are gone. */
   quoted: Map<number, Message | null | undefined>;
   typing: string[];

@@ -92,7 +92,7 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
       return row.node;
     }));
     note.textContent = shown.length || !store.ready ? '' : wanted ? t('noMatch') : t('noChats');
-    const unread = store.unreadTotal();
+    const { unread } = store;
     document.title = `${unread ? `(${unread}) ` : ''}${myName.textContent} · ${t('title')}`;
   });
 

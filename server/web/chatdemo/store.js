@@ -36,11 +36,16 @@ export class Store extends EventTarget {
     this.robot = robot;
     this.communities = config.level >= 6; // invitations, pins and threads
     this.ready = false;
+    this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
     this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
+      onUnread: (total) => {
+        this.unread = total;
+        this.emit('list');
+      },
       onFailed: (chats) => this.markFailed(chats),
       onMessage: (m) => this.received(m),
       onProfile: ({ id, type }, profile) => this.directory.received(id, type, profile),
@@ -103,7 +108,6 @@ export class Store extends EventTarget {
     if (this.robot) await robotUid();
     if (this.robot && this.robot !== this.uid) this.conversation(this.robot, PERSON);
     this.people.look();
-    this.updates.loadMissed();
     this.attempt(this.directory.readBlocked());
     this.ready = true;
     this.emit('ready');
@@ -293,11 +297,5 @@ export class Store extends EventTarget {
   send(c, text, references) {
     this.attempt(this.connection.send(c, text, references));
     this.jump(c, 'newest');
-  }
-
-  unreadTotal() {
-    let sum = 0;
-    for (const c of this.conversations.values()) sum += c.mute ? 0 : c.unread;
-    return sum;
   }
 }

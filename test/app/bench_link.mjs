@@ -6,54 +6,21 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import http from 'node:http';
 import { createRequire } from 'node:module';
-import net from 'node:net';
 import path from 'node:path';
 import { withBrowser } from '../browser/browser.mjs';
-import { Server, repository, sleep } from '../sdk/server.mjs';
+import { Server, repository } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
 import { Site } from './site.mjs';
+import { LINK, slowLink } from './slow_link.mjs';
 
-const [BYTES_PER_MS, ROUND_TRIP_MS, SEGMENT] = [32, 300, 1400];
 const [CHATS, PASTED_BYTES, ANSWERS, ANSWER_BYTES] = [200, 600_000, 45, 8000];
 const [ROUNDS, PATIENCE_MS] = [3, 60_000];
-const [LINK, NGINX, PAGE] = [8000, 8080, 5172];
+const PAGE = 5172;
 const SHORT = { previewBytes: 1024, pageBytes: 65536 };
 const packages = path.join(repository, 'examples/react/');
 const words = (await readFile(path.join(repository, 'docs/features/conversations.md'), 'utf8')).match(/\b[a-z]+\b/g);
 const prose = (bytes) => Array.from({ length: bytes / 4 }, () => words[randomInt(words.length)]).join(' ').slice(0, bytes);
 const median = (values) => values.sort((a, b) => a - b)[values.length >> 1];
-
-// All connections share the rate, and take turns by the segment. A new one first spends a round trip on TCP's handshake.
-function slowLink() {
-  const link = { limited: false, carried: 0 };
-  const freeAt = { up: 0, down: 0 };
-  async function carry(from, to, direction) {
-    let arrived = Promise.resolve();
-    try {
-      for await (const data of from) {
-        for (let at = 0; at < data.length && !to.destroyed; at += SEGMENT) {
-          const segment = data.subarray(at, at + SEGMENT);
-          // A timer that fires late does not slow the link down.
-          freeAt[direction] = Math.max(freeAt[direction], performance.now() - 20) + (link.limited ? segment.length / BYTES_PER_MS : 0);
-          if (link.limited) await sleep(Math.max(0, freeAt[direction] - performance.now()));
-          if (direction === 'down') link.carried += segment.length;
-          arrived = Promise.all([arrived, sleep(ROUND_TRIP_MS / 2)]).then(() => to.write(segment));
-        }
-      }
-      await arrived;
-    } catch {
-      // One of the two has closed its connection.
-    }
-    to.destroy();
-  }
-  link.server = net.createServer({ noDelay: true }, async (near) => {
-    const far = net.connect({ port: NGINX, host: '127.0.0.1', noDelay: true });
-    [near, far].forEach((socket) => socket.on('error', () => socket.destroy()));
-    await sleep(ROUND_TRIP_MS);
-    await Promise.all([carry(near, far, 'up'), carry(far, near, 'down')]);
-  }).listen(LINK, '127.0.0.1');
-  return link;
-}
 
 // ann has the plain list, ben also a stranger's pasted text, and cleo one chat with a bot.
 async function fill(server) {
@@ -131,7 +98,7 @@ async function measure(link, tree, binary, names) {
 
 assert.ok(process.env.WKIM_BASELINE, 'set WKIM_BASELINE to the wkim-server of the last release');
 const baseline = path.resolve(process.env.WKIM_BASELINE);
-const link = slowLink();
+const link = slowLink({ bytesPerMs: 32, roundTripMs: 300 });
 try {
   const release = await measure(link, path.resolve(baseline, '../..'), baseline, ['list', 'others', 'answers']);
   const build = await measure(link, repository, undefined, Object.keys(CASES));

@@ -123,6 +123,7 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
     release();
     assert.deepEqual([await transfer(page, 'paste', [['cells.png', 1]], { 'text/plain': '1\t2', 'text/html': '<table>' }),
       await transfer(page, 'paste', [['pasted.bin', 7]])], [false, true]);
+    await page.press('#compose', 'Enter');
     await eventually(names, ['minutes.txt', 'video.mp4', 'notes.txt', 'pasted.bin']);
     await eventually(() => page.locator('.progress:visible, .dropping').count(), 0);
   });
@@ -144,6 +145,7 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
   await test('a sign-out removes a waiting file', async () => {
     bucket.gate = () => new Promise(() => {});
     await transfer(page, 'paste', [['private.bin', 7]]);
+    await page.press('#compose', 'Enter');
     await eventually(() => savedFiles(page), 1);
     await page.click('#sign-out');
     await eventually(() => savedFiles(page), 0);

@@ -83,6 +83,17 @@ async function readmeCurl(ben) {
   assert.ok(await ben.evaluate(() => window.notReloaded));
 }
 
+async function robot(ben) {
+  const words = 'one two three four '.repeat(6).trim(); // Its answer outlasts a stall of the machine.
+  await ben.click('.chat-row[data-key="1:echo-robot"]');
+  const part = ben.waitForFunction((whole) => {
+    const text = document.querySelector('.message[aria-busy="true"] .text')?.textContent;
+    return text && text.length < whole.length;
+  }, words, { polling: 20 });
+  await Promise.all([part, say(ben, words)]);
+  await eventually(async () => (await texts(ben)).at(-1), `echo: ${words}`);
+}
+
 async function launchTeam(context, ben) {
   const zoe = await signIn(context, 'zoe');
   await showsPicture(zoe); // A new name is in the sample's group too.
@@ -183,6 +194,7 @@ await withBrowser(async (context) => {
   const ben = await signIn(context, 'ben');
   await test('the sample has a pin, a thread, a picture, reactions and a live room', () => sample(ben));
   await test("the README's curl shows a badge without a reload", () => readmeCurl(ben));
+  await test('the robot streams its answer', () => robot(ben));
   await test('a newcomer creates "Launch team" and sends a picture', () => launchTeam(context, ben));
   await test('a new tab opens offline, and what is typed there leaves missed messages unread', () => offline(context, ben));
   await test('a message that a group refuses later stays in sight until it is deleted', () => refusedOffline(context));

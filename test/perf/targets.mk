@@ -98,3 +98,9 @@ perf-link: server app-packages $(PERF_BASELINE) ## a list and a bot's chat in Ch
 	$(call install_deps,$(DEPS_BROWSER))
 	@sh test/browser/run.sh --version >/dev/null
 	@WKIM_BASELINE=$(PERF_BASELINE) sh test/network.sh node test/app/bench_link.mjs
+
+.PHONY: perf-photos
+perf-photos: server web app-packages ## the demo on a chat with 30 photos, in Chromium at 2 Mbit/s (root)
+	$(call install_deps,$(DEPS_BROWSER))
+	@sh test/browser/run.sh --version >/dev/null
+	@sh test/network.sh node test/app/bench_photos.mjs

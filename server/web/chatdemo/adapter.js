@@ -20,6 +20,12 @@ const STATES = { [sdk.MessageStatus.Wait]: 'sending', [sdk.MessageStatus.Fail]: 
 const streamOf = ({ streamText: text = '', streamState: state, streamLanes: lanes, streamError: error }) => state &&
   { text, reasoning: lanes.reasoning ?? lanes.thinking ?? '', state, error, done: state !== 'open' };
 
+// Content that this page has made was never parsed from a payload.
+function payloadOf({ content, contentType, clientSeq }) {
+  const isOwn = clientSeq && content.contentObj?.type === undefined;
+  return isOwn ? { type: contentType, ...content.encodeJSON() } : content.contentObj ?? null;
+}
+
 function plain(m) {
   const unstored = Boolean(m.header.noPersist || m.header.syncOnce);
   const stored = m.remoteExtra.extra?.message_idstr ? m.remoteExtra : undefined;
@@ -49,8 +55,7 @@ function plain(m) {
     local: m.content.file,
     uploadProgress: m.uploadProgress,
     ...references(m.content),
-    ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
-      m.fromUID),
+    ...describe(payloadOf(m), m.fromUID),
   };
 }
 
@@ -142,10 +147,22 @@ export class Link {
       : this.chat.im.chatManager.send(content, channelOf(c));
   }
 
-  // size: that of a picture; any other file has none.
-  sendFile(c, file, size, reply) {
-    const content = size ? new sdk.MessageImage(file, size.width, size.height) : new this.chat.MessageFile(file);
-    return this.queue(c, Object.assign(content, { reply: this.quote(reply) }));
+  // Resolves with false, and sends nothing, if the browser cannot read the file as a picture.
+  async sendPicture(c, file, reply) {
+    const content = await this.chat.preparePicture(file).catch((error) => (error.code === 'cannot_decode' ? null : Promise.reject(error)));
+    if (content) await this.queue(c, Object.assign(content, { reply: this.quote(reply) }));
+    return Boolean(content);
+  }
+
+  sendFile(c, file, reply) {
+    return this.queue(c, Object.assign(new this.chat.MessageFile(file), { reply: this.quote(reply) }));
+  }
+
+  // Returns a function that stops it. The SDK has no class for a voice message, and so does not read its file's id.
+  showMedia(element, m, options) {
+    const { source, attachment } = m;
+    const isUnknown = source.content instanceof sdk.UnknownContent && attachment;
+    return this.chat.showMedia(element, isUnknown ? { channel: source.channel, content: { url: attachment.file } } : source, options);
   }
 
   // The same number again: the server stores it once, whatever became of the first try.

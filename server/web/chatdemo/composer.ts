@@ -1,5 +1,6 @@
 // The field to write in, or the reason why the user cannot write.
 import { PERSON, ROOM } from './api.js';
+import { attacher } from './attaching.js';
 import { idIn, toolButton } from './controls.js';
 import { isMuted, rank } from './directory.js';
 import { h, icon, setText } from './dom.js';
@@ -8,8 +9,7 @@ import { momentText, reasonText, t } from './i18n.js';
 import { endText } from './link.js';
 import { isClosed, waitOf } from './live.js';
 import { completion, mentionIn } from './mentions.js';
-import type { Chat, Message, Store, View } from './model.js';
-import { attacher } from './pictures.js';
+import type { Chat, Mention, Message, Store, View } from './model.js';
 import { quoteView } from './quote.js';
 
 const HEIGHT_MAX_PX = 160;
@@ -59,7 +59,7 @@ function lockView(store: Store, c: Chat, onSignIn: () => void): View {
 interface Composer extends View {
   focus(): void;
   reply(to?: Message): void;
-  /** Sends the files that are pasted or dropped into this part of the page. */
+  /** Takes the files that are pasted or dropped into this part of the page. */
   takeFilesFrom(area: HTMLElement): void;
 }
 
@@ -73,10 +73,10 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
   const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
   const excess = h('p', { class: 'why excess', id: idIn(c, 'too-long'), role: 'alert' });
   const wait = h('p', { class: 'soft small wait', id: idIn(c, 'wait'), role: 'timer' });
-  const files = store.config.files ? attacher(store, c, () => !whyLocked(store, c)) : undefined;
+  const files = store.config.files ? attacher(store, c, () => !whyLocked(store, c), () => reply(draft.reply)) : undefined;
   const emoji = toolButton('smile', t('emoji'), () => emojiDialog(emoji, insert), { class: 'tool attach', id: idIn(c, 'emoji') });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
-    h('div', { class: 'entry' }, names.node, replying, excess, wait,
+    h('div', { class: 'entry' }, names.node, replying, files?.tray.node, excess, wait,
       h('div', { class: 'row' }, field, emoji, files?.nodes)), button);
 
   function fit(): void {
@@ -93,26 +93,34 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     fit();
   }
   function sendable(): boolean {
-    return Boolean(field.value.trim()) && !tooLong(field.value.trim()) && !waitOf(c);
+    return Boolean(field.value.trim() || files?.hasPasted()) && !tooLong(field.value.trim()) && !waitOf(c);
   }
   function draw(): void {
-    for (const view of [lock, names, quote]) view.draw();
+    for (const view of [lock, names, quote, files?.tray]) view?.draw();
     store.drafts.save(c, c.type === PERSON ? '' : store.directory.profile(c.id, c.type).name);
     form.hidden = !lock.node.hidden;
     replying.hidden = !draft.reply;
     setText(wait, waitOf(c) ? t('slowWait', { s: waitOf(c) }) : '');
     button.disabled = !sendable();
-    field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : prompt);
+    field.placeholder = files?.hasPasted() ? t('caption') : t(store.link.state === 'waiting' ? 'messageLater' : prompt);
   }
   function reply(to?: Message): void {
     draft.reply = to;
     draw();
     field.focus();
   }
+  // A caption is a text message after its files, which every client can show. If no file goes, it returns to the draft.
+  function caption(filesSent: boolean, text: string, mention?: Mention): void {
+    if (filesSent) return store.send(c, text, { mention });
+    field.value = [text, draft.text].filter(Boolean).join('\n');
+    fit();
+  }
   function submit(): void {
     const text = field.value.trim();
     if (!sendable()) return;
-    store.send(c, text, { mention: mentionIn(c, text, draft.named), reply: draft.reply });
+    const mention = mentionIn(c, text, draft.named);
+    if (files?.hasPasted()) store.attempt(files.sendPasted().then((sent) => text && caption(sent, text, mention)));
+    else store.send(c, text, { mention, reply: draft.reply });
     field.value = '';
     draft.named.clear();
     fit();

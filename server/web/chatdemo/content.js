@@ -3,10 +3,13 @@
 
 export const TEXT = 1;
 const PICTURE = 2;
+const VOICE = 4;
 const FILE = 8;
 const COMMAND = 99;
 const NAME_MAX = 100;
 const MENTIONS_MAX = 100;
+// A file's payload has no media type, so its name chooses the player.
+const PLAYERS = { video: /\.(m4v|mov|mp4|ogv|webm)$/i, audio: /\.(aac|flac|m4a|mp3|oga|ogg|opus|wav|weba)$/i };
 
 // Converting an object of the sender's choice to text or to a number can throw.
 const scalar = (value) => typeof value === 'object' ? undefined : value;
@@ -38,9 +41,10 @@ export function describe(payload, from) {
     const [width, height] = [payload.width, payload.height].map((px) => scalar(px) > 0 ? Number(px) : 200);
     return { kind: 'picture', text: '', type, picture: { file: String(scalar(payload.url)), width, height } };
   }
-  if (type === FILE) {
+  if (type === FILE || type === VOICE) {
     const name = String(scalar(payload.name) ?? '').replace(/\p{C}/gu, '').slice(0, 2 * NAME_MAX); // Marks of direction could disguise its ending.
-    return { kind: 'file', text: '', type, attachment: { file: String(scalar(payload.url)), name, size: Math.max(0, Number(scalar(payload.size)) || 0) } };
+    const player = type === VOICE ? 'audio' : Object.keys(PLAYERS).find((tag) => PLAYERS[tag].test(name));
+    return { kind: 'file', text: '', type, attachment: { file: String(scalar(payload.url)), name, player, size: Math.max(0, Number(scalar(payload.size)) || 0) } };
   }
   if (type === COMMAND) return { kind: 'command', text: '', type };
   if (type >= 1000 && type <= 2000)

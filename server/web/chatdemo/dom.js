@@ -44,6 +44,7 @@ const OUTLINES = {
   camera: 'M3 7h4l2-3h6l2 3h4v12H3zm9 2.5a3 3 0 1 0 0 6 3 3 0 0 0 0-6z',
   close: 'M6 6l12 12M18 6 6 18',
   copy: 'M9 8h11v13H9zM5 16V4h10',
+  download: 'M12 4v12m-5-5 5 5 5-5M5 20h14',
   edit: 'M4 20l1-5L16 4l4 4L9 19zM13.5 6.5l4 4',
   file: 'M6 3h8l5 5v13H6zm8 0v5h5',
   flag: 'M5 21V4h14l-3 5 3 5H5',

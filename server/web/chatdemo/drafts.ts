@@ -13,6 +13,7 @@ interface Kept {
 export class Drafts {
   private readonly item: string;
   private kept = new Map<string, Kept>();
+  private readonly files = new Map<string, File[]>();
 
   constructor(uid: string) {
     this.item = `wkim.drafts:${uid}`;
@@ -25,6 +26,12 @@ export class Drafts {
 
   get(key: string): Kept {
     return this.kept.get(key) ?? {};
+  }
+
+  /** The files that were pasted into a draft. They last until they are sent or the page is closed. */
+  pasted(key: string): File[] {
+    if (!this.files.has(key)) this.files.set(key, []);
+    return this.files.get(key) as File[];
   }
 
   save({ key, draft, replySeq }: Chat, title?: string): void {
@@ -43,6 +50,7 @@ export class Drafts {
 
   clear(): void {
     this.kept.clear();
+    this.files.clear();
     sessionStorage.removeItem(this.item);
   }
 }

@@ -1,6 +1,6 @@
 // The message list as one tab stop. Up and Down move between messages, Left and Right between a message's controls,
 // and Enter opens its menu, or the thread that a line tells of.
-const CONTROLS = 'a, button';
+const CONTROLS = 'a, button, audio, video';
 const ROW = '[data-key]';
 
 export interface Keys {
@@ -42,7 +42,7 @@ export function listKeys(scroller: HTMLElement, list: HTMLElement, inView: () =>
       const next = row ? rows()[rows().indexOf(row) + down] : inView()[down > 0 ? 'shift' : 'pop']();
       next?.focus({ preventScroll: true });
       next?.scrollIntoView({ block: 'nearest' });
-    } else if (right && row) {
+    } else if (right && row && !(target instanceof HTMLMediaElement)) { // In a player, those keys seek.
       const stops = [row, ...row.querySelectorAll<HTMLElement>(CONTROLS)].filter((el) => el.offsetParent && !el.matches(':disabled'));
       stops[(stops.indexOf(target) + right + stops.length) % stops.length].focus();
     } else if (event.key === 'Enter' && target === row) {

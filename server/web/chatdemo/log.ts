@@ -16,6 +16,7 @@ const MARGIN_PX = 48;
 interface Row {
   node: HTMLElement;
   draw(follows: boolean): void;
+  stop?(): void;
   m: Message;
   version: number;
   dayLine?: HTMLElement;
@@ -76,6 +77,7 @@ export class Log {
     cancelAnimationFrame(this.frame);
     this.resized.disconnect();
     this.keys.stop();
+    this.rows.forEach((row) => row.stop?.());
     this.mark(false);
   }
 
@@ -134,6 +136,7 @@ export class Log {
       nodes.push(row.node);
       this.rows.set(m.key, row);
     });
+    for (const [key, row] of old) if (this.rows.get(key) !== row) row.stop?.();
     place(this.list, nodes);
   }
 

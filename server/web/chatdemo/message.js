@@ -9,7 +9,7 @@ import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
 import { formatted } from './markdown.js';
 import { labelsOf, marked } from './mentions.js';
-import { fileView, pictureView, progressView } from './pictures.js';
+import { mediaView, progressView } from './pictures.js';
 import { originalOf, quoteView } from './quote.js';
 import { replyCount } from './replies.js';
 import { textOf } from './stream.js';
@@ -56,14 +56,15 @@ function senderLine(store, c, uid, onOpen) {
 
 // It changes as the names of those it mentions arrive.
 export function textView(store, c, m) {
-  const node = h('span', { class: 'text' }, m.picture && pictureView(store, c, m.picture, m.local),
-    m.attachment && fileView(store, c, m));
+  const media = mediaView(store, c, m);
+  const node = h('span', { class: 'text' }, media?.node);
   let drawn;
   return {
     node,
+    stop: media?.stop,
     draw() {
       const now = String([...labelsOf(store, m.mention).keys()]);
-      if (now === drawn || m.picture || m.attachment) return;
+      if (now === drawn || media) return;
       drawn = now;
       node.replaceChildren(...bodyOf(store, m));
     },
@@ -91,7 +92,7 @@ export function messageRow(store, c, m, onOpen) {
   const buttons = m.stream ? [stopButton(store, c, m), againButton(store, c, m)] : [];
   const actions = toolButton('more', t('actions'), (e) => actionsMenu(e, store, c, m), { class: 'tool actions' });
   const oncontextmenu = (e) => {
-    if (actions.hidden || e.target.closest('a, img') || String(getSelection())) return;
+    if (actions.hidden || e.target.closest('a, img, audio, video') || String(getSelection())) return;
     e.preventDefault();
     actionsMenu(e, store, c, m);
   };
@@ -115,6 +116,7 @@ export function messageRow(store, c, m, onOpen) {
   };
   return {
     node,
+    stop: () => parts.forEach((part) => part.stop?.()),
     draw(follows) {
       node.classList.toggle('follows', follows);
       if (m.stream) {

@@ -50,6 +50,8 @@ export interface Attachment {
   file: string;
   name: string;
   size: number;
+  /** The element that may be able to play it: `video` or `audio`. */
+  player?: string;
 }
 
 export interface Stream {
@@ -97,6 +99,9 @@ export interface Message {
   /** Such a line that mentions the user. */
   mentionLine?: boolean;
 }
+
+/** What it takes to show a message's file. */
+export type Media = Pick<Message, 'source' | 'picture' | 'attachment' | 'local'>;
 
 /** The adapter's message, as `markSeen` reports it. */
 export interface Shown {
@@ -158,6 +163,8 @@ export interface Chat {
 export interface View {
   node: HTMLElement;
   draw(): void;
+  /** Ends what it loads or plays. Call it when the node goes. */
+  stop?(): void;
 }
 
 export type OpenChat = (id: string | null, type?: number) => void;

@@ -26,7 +26,9 @@ export function personRow(store: Store, uid: string, props: object, ...after: un
 export function rowsIn(parent: HTMLElement, make: (uid: string) => View): (uids: string[]) => void {
   let rows = new Map<string, View>();
   return (uids) => {
-    rows = new Map(uids.map((uid) => [uid, rows.get(uid) ?? make(uid)]));
+    const old = rows;
+    rows = new Map(uids.map((uid) => [uid, old.get(uid) ?? make(uid)]));
+    old.forEach((row, uid) => rows.has(uid) || row.stop?.());
     rows.forEach((row) => row.draw());
     place(parent, [...rows.values()].map(({ node }) => node));
   };

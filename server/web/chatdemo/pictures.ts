@@ -1,34 +1,53 @@
-// Pictures and files in messages. They go to the bucket and come from it directly.
-import { idIn } from './controls.js';
-import { h, icon, setText } from './dom.js';
+// Pictures, players and files in messages. The adapter loads each when it comes near the screen.
+import { toolButton } from './controls.js';
+import { h, icon, modal, setText } from './dom.js';
 import { t } from './i18n.js';
-import type { Attachment, Chat, Message, Picture, Store, View } from './model.js';
+import type { Attachment, Chat, Media, Message, Picture, Store, View } from './model.js';
 
 const SIDE_PX = 260;
 
-// Its size is fixed before it loads, so that the thread does not jump.
-export function pictureView(store: Store, c: Chat, { file, width, height }: Picture, local?: Blob): HTMLElement {
+export interface MediaView {
+  node: HTMLElement;
+  /** Ends its loading and playing. Call it when the node goes. */
+  stop(): void;
+}
+
+// A link expires, so it is asked for at the click.
+async function download(store: Store, c: Chat, { local, attachment, picture }: Media): Promise<void> {
+  const name = attachment?.name || (picture ? '' : 'file'); // The browser names a picture by its type.
+  const href = local ? URL.createObjectURL(local) : await store.connection.fileUrl(c, (attachment ?? picture)?.file, name || undefined);
+  h('a', { href, download: name, target: '_blank', rel: 'noopener noreferrer' }).click();
+  if (local) URL.revokeObjectURL(href);
+}
+
+function enlarge(store: Store, c: Chat, m: Media): HTMLDialogElement {
+  const image = h('img', { alt: t('picture') });
+  const close = toolButton('close', t('close'), () => dialog.close(), { id: 'close-viewer', autofocus: true });
+  const save = toolButton('download', t('download'), () => store.attempt(download(store, c, m)), { id: 'save-picture' });
+  const dialog: HTMLDialogElement = modal(t('enlarged'), image, h('div', { class: 'corner' }, save, close));
+  dialog.className = 'viewer';
+  dialog.addEventListener('click', ({ target }) => (target === dialog || target === image) && dialog.close());
+  dialog.addEventListener('close', store.connection.showMedia(image, m, { full: true, onError: () => store.emit('problem', t('pictureMissing')) }));
+  return dialog;
+}
+
+// Its size is fixed before it loads, so that the list does not jump.
+export function pictureView(store: Store, c: Chat, m: Media): MediaView {
+  const { width, height } = m.picture as Picture;
   const scale = Math.min(1, SIDE_PX / Math.max(width, height));
-  const missing = (): void => image.replaceWith(t('pictureMissing'));
-  const loadLater = (): void => store.addEventListener('ready', () => image.isConnected && load(), { once: true });
-  const load = (): void => void store.connection.fileUrl(c, file).then((url: string) => { image.src = url; },
-    (error: { temporary?: boolean }) => (error.temporary ? loadLater() : missing()));
-  function failed(): void {
-    const wasLocal = image.src.startsWith('blob:');
-    if (wasLocal) return load(); // The device may no longer have the file.
-    if (navigator.onLine && store.link.state === 'online') return missing();
-    image.removeAttribute('src'); // The link was kept, but the browser has not kept the picture.
-    loadLater();
-  }
-  const image: HTMLImageElement = h('img', { class: 'picture', alt: t('picture'), onerror: failed,
-    width: Math.ceil(width * scale), height: Math.ceil(height * scale) });
-  if (!local) {
-    load();
-    return image;
-  }
-  const url = image.src = URL.createObjectURL(local);
-  for (const end of ['load', 'error']) image.addEventListener(end, () => URL.revokeObjectURL(url));
-  return image;
+  const [shownWidth, shownHeight] = [width, height].map((side) => Math.ceil(side * scale));
+  const image = h('img', { class: 'picture', alt: t('picture'), width: shownWidth, height: shownHeight });
+  let viewer: HTMLDialogElement | undefined;
+  const node = h('button', { class: 'frame', type: 'button', title: t('enlarge'), 'aria-haspopup': 'dialog', 'data-missing': t('pictureMissing'),
+    onclick: () => { viewer = enlarge(store, c, m); } }, image);
+  const stopLoading = store.connection.showMedia(image, m);
+  return {
+    node,
+    stop() {
+      stopLoading();
+      viewer?.close(); // A recalled picture must not stay on the screen.
+    },
+  };
 }
 
 export function progressView(m: Message): View {
@@ -45,99 +64,23 @@ export function progressView(m: Message): View {
   };
 }
 
-function sizeText(bytes: number): string {
+export function sizeText(bytes: number): string {
   if (bytes < 1000) return `${bytes} B`;
   return bytes < 1e6 ? `${Math.round(bytes / 1000)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
 }
 
-// A link expires, so it is asked for at the click.
-export function fileView(store: Store, c: Chat, m: Message): HTMLElement {
-  const { name, size } = m.attachment as Attachment;
-  const download = async (): Promise<void> => {
-    const href = m.local ? URL.createObjectURL(m.local) : await store.connection.fileUrl(c, m.attachment?.file, name || 'file');
-    h('a', { href, download: name, target: '_blank', rel: 'noopener noreferrer' }).click();
-    if (m.local) URL.revokeObjectURL(href);
-  };
-  return h('button', { class: 'file', type: 'button', title: t('download'), onclick: () => store.attempt(download()) },
-    icon('file'), h('span', null, h('strong', null, name || t('file')), h('small', null, sizeText(size))));
+/** A video or a recording also has a player. That is hidden if the browser cannot play the file. */
+export function fileView(store: Store, c: Chat, m: Media): MediaView {
+  const { name, size, player: tag } = m.attachment as Attachment;
+  const button = h('button', { class: 'file', type: 'button', title: t('download'), onclick: () => store.attempt(download(store, c, m)) },
+    icon('file'), h('span', null, h('strong', null, name || t('file')), h('small', null, size || name ? sizeText(size) : '')));
+  if (!tag) return { node: button, stop: () => undefined };
+  const player = h(tag, { class: 'player', controls: true, playsinline: true, 'aria-label': name || t('file') });
+  return { node: h('span', { class: 'playable', 'data-failed': t('cannotPlay') }, player, button), stop: store.connection.showMedia(player, m) };
 }
 
-/** A drag that has begun on this page carries one of the page's own pictures. */
-let dragsOwn = false;
-for (const name of ['dragstart', 'dragend']) addEventListener(name, () => { dragsOwn = name === 'dragstart'; });
-
-const hasFiles = ({ dataTransfer }: DragEvent): boolean => !dragsOwn && Boolean(dataTransfer?.types.includes('Files'));
-
-// The browser would leave the chat to show a file that is dropped beside it.
-for (const name of ['dragover', 'drop'] as const) {
-  addEventListener(name, (event) => {
-    if (event.defaultPrevented || !hasFiles(event) || event.target instanceof HTMLInputElement) return;
-    event.preventDefault();
-    (event.dataTransfer as DataTransfer).dropEffect = 'none';
-  });
-}
-
-/** Office programs copy a text together with a picture of it. */
-function isRichText({ types }: DataTransfer): boolean {
-  return types.includes('text/plain') && (types.includes('text/html') || types.includes('text/rtf'));
-}
-
-interface Attacher {
-  nodes: HTMLElement[];
-  /** Sends the files that are pasted or dropped into this part of the page. */
-  takeFrom(area: HTMLElement): void;
-}
-
-/** `allowed` says whether the user can write now. */
-export function attacher(store: Store, c: Chat, allowed: () => boolean): Attacher {
-  let last = Promise.resolve();
-  async function sendOne(file: File): Promise<void> {
-    const bitmap = await createImageBitmap(file).catch(() => undefined);
-    await store.connection.sendFile(c, file, bitmap && { width: bitmap.width, height: bitmap.height }, c.draft.reply);
-    bitmap?.close();
-    c.draft.reply = undefined;
-    store.jump(c, 'newest');
-  }
-  // One after the other, because a large picture takes longer to measure.
-  function send(files: File[]): void {
-    for (const file of files) last = last.then(() => sendOne(file)).catch((error) => store.problem(error));
-    const mine = last;
-    button.disabled = true;
-    void mine.then(() => { button.disabled = last !== mine; });
-  }
-  function take(data: DataTransfer): void {
-    const items = [...data.items].filter(({ kind }) => kind === 'file');
-    const files = items.filter((item) => !item.webkitGetAsEntry?.()?.isDirectory).map((item) => item.getAsFile() as File);
-    if (files.length < items.length) store.emit('problem', t('noFolders'));
-    send(files);
-  }
-  function takeFrom(area: HTMLElement): void {
-    const accepts = (event: DragEvent): boolean => allowed() && hasFiles(event);
-    area.dataset.drop = t('dropHere');
-    area.addEventListener('paste', (event) => {
-      const data = event.clipboardData;
-      if (!allowed() || !data?.files.length || isRichText(data)) return;
-      event.preventDefault();
-      take(data);
-    });
-    area.addEventListener('dragover', (event) => {
-      if (!accepts(event)) return;
-      event.preventDefault();
-      area.classList.add('dropping');
-    });
-    area.addEventListener('dragleave', ({ relatedTarget }) => area.contains(relatedTarget as Node) || area.classList.remove('dropping'));
-    area.addEventListener('drop', (event) => {
-      area.classList.remove('dropping');
-      if (!accepts(event)) return;
-      event.preventDefault();
-      take(event.dataTransfer as DataTransfer);
-    });
-  }
-  const input = h('input', { type: 'file', id: idIn(c, 'file'), hidden: true, multiple: true, onchange: () => {
-    send([...input.files]);
-    input.value = '';
-  } });
-  const button = h('button', { class: 'tool attach', type: 'button', id: idIn(c, 'attach'), 'aria-label': t('attach'),
-    title: t('attach'), onclick: () => input.click() }, icon('picture'));
-  return { nodes: [button, input], takeFrom };
+/** Undefined if the message has no file. */
+export function mediaView(store: Store, c: Chat, m: Media): MediaView | undefined {
+  if (m.picture) return pictureView(store, c, m);
+  return m.attachment && fileView(store, c, m);
 }

@@ -38,12 +38,14 @@ function pinsDialog(store: Store, c: Chat): void {
     const unpin = button('unpinMessage', () => { close.focus(); pin(store, m, false); });
     return {
       node: h('li', null, whole.node, h('div', { class: 'row end' }, unpin, button('showInChat', () => { dialog.close(); store.jump(c, m.seq); }))),
+      stop: whole.stop,
       draw() {
         whole.draw();
         unpin.hidden = !mayPin(store, c);
       },
     };
   });
+  dialog.addEventListener('close', () => show([]));
   keepDrawn(store, dialog, () => {
     show(c.pins.map(({ key }) => key).reverse());
     none.hidden = c.pins.length > 0;

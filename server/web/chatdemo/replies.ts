@@ -92,6 +92,7 @@ export function threadPanel(store: Store, c: Chat, onOpen: OpenChat, onSignIn: (
       if (!matchMedia('(max-width: 720px)').matches) write.focus(); // A phone's keyboard would cover the replies.
     },
     stop() {
+      root.stop?.();
       messages.stop();
       store.closeThread(c.chat);
     },

@@ -14,11 +14,13 @@ export function wholeMessage(store: Store, c: Chat, current: () => Message | nul
   let text: View | undefined;
   return {
     node: h('div', { class: 'whole' }, h('div', { class: 'row' }, name, handle, time), body),
+    stop: () => text?.stop?.(),
     draw() {
       const m = current();
       const note = m === undefined ? '…' : m === null ? t('quoteGone') : m.recalled ? t('quoteRecalled') : '';
       const state = !m || note ? note : `${m.version} ${textOf(m)}`;
       if (state !== drawn) {
+        text?.stop?.();
         text = note ? undefined : textView(store, c, m);
         body.replaceChildren(text?.node ?? h('span', { class: 'soft' }, note));
       }

@@ -111,7 +111,7 @@ async function story(context) {
   await test(`a picture goes through the ${inFolder ? 'shared folder' : 'bucket'}`, async () => {
     await anna.setInputFiles('#file', path.join(repository, 'docs/demo.png'));
     await phone.click(ANNA);
-    for (const page of [anna, ben, phone]) await page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    for (const page of [anna, ben, phone]) await page.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
     await say(phone, 'Seven is fine.');
     await eventually(() => texts(ben), ['Dinner at seven?', '', 'Seven is fine.']);
     await shot(ben, 'desktop');

@@ -40,14 +40,14 @@ async function withoutNetwork({ server, context, newPage, signIn, accessible }) 
   await test('a text, a picture and a file wait, and another tab sends them later', async () => {
     await say(first, written[2]);
     await first.setInputFiles('#file', path.join(repository, 'docs/demo.png'));
-    await first.waitForFunction(() => document.querySelector('.picture')?.naturalWidth && !document.querySelector('#attach').disabled);
+    await first.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth && !document.querySelector('#attach').disabled);
     await first.setInputFiles('#file', { name: 'tickets.txt', mimeType: 'text/plain', buffer: Buffer.from('seats') });
     await second.goto(first.url());
     await second.bringToFront();
     await eventually(async () => [await texts(second), await states(second)], [written, Array(3).fill('sending')]);
     await eventually(() => savedFiles(second), 2);
     await first.close();
-    await second.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    await second.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
     await accessible(second, 'offline-desktop');
     await second.setViewportSize(PHONE);
     await accessible(second, 'offline-phone');
@@ -64,7 +64,7 @@ async function withoutNetwork({ server, context, newPage, signIn, accessible }) 
     await second.click('#sign-out');
     await signIn(second, 'uma');
     await second.click(ROW);
-    await second.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    await second.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
     const [request] = await Promise.all([context.waitForEvent('request', (one) => one.url().includes('tickets.txt')), second.click('.file')]);
     assert.deepEqual([await (await fetch(request.url())).text(), (await storedItems(second)).includes(':tom:')], ['seats', false]);
     await second.click('#sign-out');
@@ -94,11 +94,11 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
   await test('a picture that was just shown is there after a reload without a network', async () => {
     await signIn(page, 'tom');
     await page.click(ROW);
-    await page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    await page.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
     await eventually(async () => (await storedItems(page)).includes(await page.getAttribute('.picture', 'src')), true);
     await context.setOffline(true);
     await page.reload();
-    await page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+    await page.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
   });
   await test('a waiting file is sent as it was, although the original has changed', async () => {
     const folder = await mkdtemp(path.join(os.tmpdir(), 'wkim-file-'));

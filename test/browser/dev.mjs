@@ -20,7 +20,7 @@ const problems = [];
 
 const all = (page, selector) => page.locator(selector).allTextContents();
 const badge = (page, uid) => all(page, `.chat-row[data-key="1:${uid}"] .badge`);
-const showsPicture = (page) => page.waitForFunction(() => document.querySelector('.picture')?.naturalWidth);
+const showsPicture = (page) => page.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
 const twoFrames = () => new Promise((done) => { requestAnimationFrame(() => requestAnimationFrame(done)); });
 const unreadOf = async (uid, peer) => (await api.post('/conversation/sync', { uid, msg_count: 1 })).find((c) => c.channel_id === peer).unread;
 

@@ -11,6 +11,7 @@
 #define WK_LEVEL_5 5u /* release 0.5 */
 #define WK_LEVEL_6 6u /* release 0.6 */
 #define WK_LEVEL_7 7u /* release 0.7 */
+#define WK_LEVEL_8 8u /* release 0.9 */
 #define WK_LEVEL_NEWEST ((unsigned)WKIM_FEATURE_LEVEL)
 
 /* A release as nodes tell it to each other.  It is only displayed; the level decides. */

@@ -188,11 +188,13 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
         else if (s->value && wkim_config_set(cfg, s->key, s->value, WKIM_SOURCE_FILE, "init") < 0)
             ok = init_fail(n->path, wkim_last_error()->text);
     }
-    /* It is printed as one dotted key, so that a section `files` can still be appended. */
+    /* These are printed as dotted keys, so that a section `files` can still be appended. */
     const bool wants_folder = ok && !in->count && *wkim_config_get(cfg, "clientApi.addr") &&
                               !*wkim_config_get(cfg, "files.s3.publicUrl");
 
     if (wants_folder && wkim_config_set(cfg, "files.dir", "files", WKIM_SOURCE_FILE, "init") < 0)
+        ok = init_fail(n->path, wkim_last_error()->text);
+    if (ok && wkim_config_set(cfg, "files.deleteAfter", "7d", WKIM_SOURCE_FILE, "init") < 0)
         ok = init_fail(n->path, wkim_last_error()->text);
     if (ok)
         (void)wkim_config_check(cfg, wk_settings_report, &problems);

@@ -25,10 +25,11 @@ enum form {
 #define EVENT_ROWS (K(EVENT_STATE) | K(EVENT_DELTA))
 #define USER_ROWS (K(COMMANDS_HANDED) | K(CONVERSATIONS_LEFT))
 #define RESPONSES (K(REACTION) | K(RECEIPT))
+#define FILES (K(FILE) | K(FILE_RECORD))
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
      K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED) | K(PROFILE) | \
-     K(REPORT) | K(PIN) | K(FILE))
+     K(REPORT) | K(PIN) | FILES)
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
      K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE) | K(REPORT))
@@ -99,11 +100,15 @@ static const struct field {
     FIELD("timestamp_ms", K(REPORT), U64, timestamp_ms),
     FIELD("payload", K(REPORT), BASE64, payload),
     FIELD("truncated", K(REPORT), BOOL, truncated),
-    FIELD("seq", K(FILE), U64, seq),
-    FIELD("file_id", K(FILE), TEXT, file_id),
-    FIELD("content_type", K(FILE), TEXT, content_type),
-    FIELD("bytes", K(FILE), U64, bytes),
+    FIELD("seq", FILES, U64, seq),
+    FIELD("file_id", FILES, TEXT, file_id),
+    FIELD("content_type", FILES, TEXT, content_type),
+    FIELD("bytes", FILES, U64, bytes),
     FIELD("sha256", K(FILE), TEXT, sha256),
+    FIELD("state", K(FILE_RECORD), U8, state),
+    FIELD("created_ms", K(FILE_RECORD), U64, created_ms),
+    FIELD("upload_until_ms", K(FILE_RECORD), U64, expires_ms),
+    FIELD("ended_ms", K(FILE_RECORD), U64, updated_ms),
     OPTIONAL(flags, K(SENT), U8),
     OPTIONAL(stream_data, K(REPORT), BASE64),
     OPTIONAL(version, MESSAGES, U64),
@@ -163,7 +168,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
     "record", "revocation", "reaction", "receipt", "erasure", "push_device", "profile", "report",
-    "group", "skipped", "pin", "file"
+    "group", "skipped", "pin", "file", "file_record"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

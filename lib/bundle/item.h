@@ -38,6 +38,7 @@ enum wk_item_kind {
     WK_ITEM_SKIPPED,       /* channel, seq, skipped; with seq 0, what every channel has to skip */
     WK_ITEM_PIN,           /* channel, seq, updated_ms; after its message */
     WK_ITEM_FILE,         /* channel, seq, file_id, content_type, bytes, sha256: an attachment */
+    WK_ITEM_FILE_RECORD,  /* what the node knows of an attachment; after the messages */
     WK_ITEM_KINDS
 };
 
@@ -80,6 +81,7 @@ struct wk_item {
     wkim_slice name, avatar, reason, stream_data;
     wkim_slice file_id, content_type, sha256;
     uint64_t bytes;
+    uint8_t state;         /* enum im_file_state */
     bool truncated;
     wkim_slice root_id; /* of a reply whose root is not in the bundle: its id in the old system */
     bool file_hidden;   /* the old system no longer describes a file of this message */

@@ -232,3 +232,22 @@ void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
     out->oom |= disposition.oom;
     wk_buf_fini(&disposition);
 }
+
+void wk_sigv4_delete(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object)
+{
+    sigv4_url(out, s3,
+              &(struct request){ .method = "DELETE", .header_names = "host", .object = object });
+}
+
+void wk_sigv4_list(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice prefix)
+{
+    struct wk_buf query = WK_BUF_INIT;
+
+    wk_buf_printf(&query, "&list-type=2&max-keys=%d&prefix=", WK_SIGV4_LIST_KEYS);
+    sigv4_escape(&query, prefix);
+    sigv4_url(out, s3,
+              &(struct request){
+                  .method = "GET", .header_names = "host", .more_query = wk_buf_slice(&query) });
+    out->oom |= query.oom;
+    wk_buf_fini(&query);
+}

@@ -29,4 +29,8 @@ void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
 /* The same, with the Content-Disposition that such a URL holds. */
 void wk_sigv4_get_as(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
                      wkim_slice disposition);
+void wk_sigv4_delete(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object);
+/* Lists the first WK_SIGV4_LIST_KEYS objects whose names begin with the prefix. */
+#define WK_SIGV4_LIST_KEYS 100
+void wk_sigv4_list(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice prefix);
 #endif

@@ -1,6 +1,8 @@
-/* File ids, and the request that checks access to them. */
+/* File ids, and the requests about files.  channel/file_records.h explains their records. */
 #ifndef WK_IM_FILE_REQUESTS_H
 #define WK_IM_FILE_REQUESTS_H
+#include <wkim/file.h>
+
 #include "im/request.h"
 
 /* An id is three parts of 32 hexadecimal digits: uploader/channel/random.  The first two are the
@@ -30,4 +32,82 @@ static inline bool im_is_file_id(wkim_slice id)
 /* ids: those to be read, one after the other. */
 #define IM_FILES_FIELDS(X) X(key, key) X(uid, uid) X(flag, upload) X(bytes, ids)
 IM_REQUEST(im_files, IM_FILES_FIELDS)
+/* The byte in the answer with which IM_FILES refuses a file, unless the join position hides it. */
+enum im_file_refusal { IM_FILE_HIDDEN = 1, IM_FILE_HAS_ENDED, IM_FILE_NOT_SENT };
+
+#define IM_FILE_TYPE_BYTES_MAX 255
+#define IM_FILE_UNSENT_MS (7 * UINT64_C(86400000)) /* a declared file waits so long */
+
+/* Stored, and written into bundles. */
+enum im_file_state {
+    IM_FILE_UPLOADED = 1,
+    IM_FILE_DECLARED = 2,
+    IM_FILE_CARRIED = 3,
+    IM_FILE_ENDED = 4,
+    IM_FILE_DELETING = 5, /* From here on, nothing brings the file back. */
+    IM_FILE_DELETED = 6,  /* Its upload URL could still store the bytes again. */
+    IM_FILE_ERASED = 7    /* Its uploader was erased, so it does not wait for files.deleteAfter. */
+};
+
+/* A file's record.  Stored values begin with a format, and each of these layouts ends where its
+ * bytes do, so a later feature level can append fields.
+ *
+ * upload_until_ms   no upload with its URL can finish later
+ * since_ms          when it ended; 0 until the leader has noted that.  While it is being deleted,
+ *                   the time of the last attempt that failed
+ * messages          how many carry it
+ * newest_seq        no later message has carried it
+ * carried_until_ms  by then all that have carried it have expired; UINT64_MAX: one has no limit
+ * last_seq          the message with which it ended, if any.  That carried it in the versions below
+ *                   last_version */
+/* clang-format off */
+#define IM_FILE_FORMAT 1
+#define IM_FILE_FIELDS(X) \
+    X(u8, format) X(key, key) X(u8, state) X(varint, bytes) X(str, content_type) \
+    X(varint, created_ms) X(varint, upload_until_ms) X(varint, since_ms) X(varint, messages) \
+    X(varint, newest_seq) X(varint, carried_until_ms) X(varint, last_seq) X(varint, last_version)
+IM_REQUEST(im_file, IM_FILE_FIELDS)
+
+/* Makes a record unless there is one.  An import also names a message that carries the file.
+ * With the state 0, it only adds that message to a record that is there. */
+#define IM_FILE_ADD_FIELDS(X) \
+    X(key, key) X(str, id) X(u8, state) X(varint, bytes) X(str, content_type) \
+    X(varint, created_ms) X(varint, upload_until_ms) X(varint, ended_ms) X(varint, seq)
+IM_REQUEST(im_file_add, IM_FILE_ADD_FIELDS)
+
+/* erased: its uploader is being erased.  Otherwise somebody has asked for its deletion. */
+#define IM_FILE_END_FIELDS(X) X(str, id) X(flag, erased)
+IM_REQUEST(im_file_end, IM_FILE_END_FIELDS)
+
+/* uid is empty for the back-end.  The page begins in the message from_seq, or with 0 in the newest,
+ * and leaves out the first `skip` files of that message. */
+#define IM_FILE_LIST_FIELDS(X) \
+    X(key, key) X(str, uid) X(u8, kind) X(varint, from_seq) X(varint, skip) X(varint, limit)
+IM_REQUEST(im_file_list, IM_FILE_LIST_FIELDS)
+#define IM_FILE_LISTED_FIELDS(X) \
+    X(str, id) X(str, content_type) X(varint, bytes) X(str, from_uid) X(u64, message_id) \
+    X(varint, seq) X(varint, timestamp_ms)
+IM_REQUEST(im_file_listed, IM_FILE_LISTED_FIELDS)
+
+/* The leader's settings.  after_ms is files.deleteAfter, and 0 keeps the bytes. */
+#define IM_FILES_DUE_FIELDS(X) X(varint, after_ms) X(flag, deletes_erased)
+IM_REQUEST(im_files_due, IM_FILES_DUE_FIELDS)
+
+/* One change that was due.  `entry` is the key of the queue row that has led to it.  The step has
+ * no effect if that row no longer stands for the record's state. */
+#define IM_FILE_STEP_FIELDS(X) X(u8, action) X(str, entry) X(varint, now_ms) X(varint, seq)
+IM_REQUEST(im_file_step, IM_FILE_STEP_FIELDS)
+/* clang-format on */
+
+/* Part of the log. */
+enum im_file_action {
+    IM_FILE_STEP_DROP = 1,    /* The queue row is stale. */
+    IM_FILE_STEP_RELEASE = 2, /* The message of the row has expired. */
+    IM_FILE_STEP_KEEP = 3,    /* That message never expires, because it is a guest's. */
+    IM_FILE_STEP_END = 4,     /* The file has ended at now_ms. */
+    IM_FILE_STEP_LINK = 5,    /* The message seq carries it after all. */
+    IM_FILE_STEP_DELETE = 6,  /* The decision to delete its bytes. */
+    IM_FILE_STEP_DELETED = 7, /* They were deleted by a request that began at now_ms. */
+    IM_FILE_STEP_FAILED = 8   /* That has failed, so the file goes to the end of its queue. */
+};
 #endif

@@ -8,8 +8,6 @@
 uint64_t wk_node_limit_of(const wkim_node *n, wkim_slice uid, uint64_t limit);
 /* Whether the call exceeded a budget.  *retry_s: when it will fit; 0: it never does. */
 bool wk_reply_over_budget(const wkim_reply *r, uint64_t *retry_s);
-/* wkim_file_upload for a back-end, which files.bytesPerDay does not limit. */
-int wk_file_upload_uncharged(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
-                             uint8_t channel_type, uint64_t bytes, wkim_slice content_type,
-                             wkim_queue *q, uint64_t tag);
+/* wkim_file_upload_with for a back-end, which files.bytesPerDay does not limit. */
+int wk_file_upload_uncharged(wkim_node *n, const wkim_upload *upload, wkim_queue *q, uint64_t tag);
 #endif

@@ -1,6 +1,7 @@
 #include "node/eraser.h"
 #include "base/json.h"
 #include "im/erasure/erasure.h"
+#include "node/files/deleter.h"
 #include "node/files/peers.h"
 #include "node/level.h"
 #include "node/reply.h"
@@ -219,6 +220,8 @@ static int eraser_step(struct wk_eraser *e)
         /* Files come last, so that a folder in trouble does not keep the user's messages. */
         wkim_file_prefix(uid, prefix);
         rc = wk_file_peers_erase(t, prefix);
+        if (rc == WKIM_OK)
+            rc = wk_file_deleter_erase(t, prefix);
         if (rc != WKIM_OK)
             return rc;
         s->finished_ms = wk_clock_wall_ms(t->node->clock);

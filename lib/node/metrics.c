@@ -1,6 +1,8 @@
 /* /metrics: what the rooms count becomes one view, the table says what is shown of it. */
 #include "node/hook.h"
 #include "node/clock.h"
+#include "node/files/deleter.h"
+#include "node/files/dir.h"
 #include "node/links.h"
 #include "cluster/verify.h"
 #include "node/ready.h"
@@ -33,11 +35,12 @@ struct wk_metrics_view {
     wkim_backup_status backup;
     struct wk_peer_metrics peer;
     struct wk_control_counts control;
+    struct wk_file_figures files;
     struct {
         uint64_t connections, full, start_ms, ready, peer_in_bytes, peer_out_bytes;
         uint64_t slots, slots_led, slots_read_only, apply_gap, leader_changes;
         uint64_t refused, disk_used, disk_free, disk_total, disk_left_s, conversation_reads;
-        uint64_t verifying, verified_ms, verify_tables, verify_slots_left;
+        uint64_t verifying, verified_ms, verify_tables, verify_slots_left, files_free;
         uint64_t clients[WK_CLIENT_KINDS], refused_connections[WK_REFUSED_KINDS];
         uint64_t messages_in[SOURCES * IM_TYPES], messages_in_bytes[SOURCES], messages_out[2];
         uint64_t storage[3], memory[3];
@@ -180,6 +183,14 @@ static const char *PEER(unsigned i, uint64_t value, char *room, size_t n)
         return NULL;
     snprintf(room, n, "peer=\"%u\"", i);
     return room;
+}
+
+static const char *FOLDER(unsigned i, uint64_t value, char *room, size_t n)
+{
+    (void)i;
+    (void)room;
+    (void)n;
+    return value == UINT64_MAX ? NULL : "store=\"folder\"";
 }
 
 static const char *ERROR(unsigned i, uint64_t value, char *room, size_t n)
@@ -342,6 +353,8 @@ static int metric_look(struct wkim_node *n, struct wk_metrics_view *v)
         metric_look_at_slots(n, v);
         metric_look_at_storage(n, v);
     }
+    v->files = wk_file_deleter_figures(n);
+    v->now.files_free = n->file_dir ? wk_file_dir_free_bytes(n->file_dir) : UINT64_MAX;
     wk_node_links_look(n, &v->peer);
     metric_look_at_messages(v);
     v->now.connections = atomic_load(&n->connections);

@@ -23,6 +23,7 @@
 #include "node/clock.h"
 #include "node/data.h"
 #include "node/eraser.h"
+#include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/hook.h"
 #include "node/level.h"
@@ -421,6 +422,15 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
     return im_new(&n->im, &o) == WKIM_OK ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "im: out of memory");
 }
 
+static void node_on_maintain(void *node)
+{
+    const struct wkim_node *n = node;
+
+    wk_eraser_look(n->eraser);
+    if (n->file_deleter)
+        wk_file_deleter_poll(n->file_deleter);
+}
+
 static int node_make_cluster(struct wkim_node *n, wkim_error *err)
 {
     struct wk_cluster_options o = { .node_id = n->set.node_id,
@@ -449,8 +459,8 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .disk_files = !n->world,
                                     .probes = !n->world,
                                     .data_dir = n->data_dir,
-                                    .on_maintain = n->eraser ? wk_eraser_look : NULL,
-                                    .maintain_user = n->eraser,
+                                    .on_maintain = n->eraser ? node_on_maintain : NULL,
+                                    .maintain_user = n,
                                     .sync = wkim_config_int(n->cfg, "storage.sync") };
     int rc = n->world ? WKIM_OK : wk_node_links_new(n, &o, err);
 
@@ -614,6 +624,7 @@ void wkim_node_free(wkim_node *n)
     if (n->started)
         (void)wkim_node_stop(n, 10000);
     wk_file_dir_stop(n);
+    wk_file_deleter_stop(n->file_deleter);
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++)
         wk_loop_stop(n->per[i].loop); /* a start that failed half-way */
     wk_readers_stop(n->loaders);
@@ -624,6 +635,7 @@ void wkim_node_free(wkim_node *n)
         wk_node_drain_shards(n);
     }
     wk_eraser_free(n->eraser);
+    wk_file_deleter_free(n->file_deleter);
     wk_file_dir_free(n);
     wk_listen_free(n);
     wk_node_links_free(n);
@@ -699,6 +711,9 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_plain_start(n, err);
     if (rc == WKIM_OK && !n->world && !n->eraser && !(n->eraser = wk_eraser_new(n)))
         rc = wk_fail(err, WKIM_ENOMEM, "eraser: out of memory");
+    if (rc == WKIM_OK && !n->world && !n->file_deleter &&
+        !(n->file_deleter = wk_file_deleter_new(n)))
+        rc = wk_fail(err, WKIM_ENOMEM, "files: out of memory");
     if (rc == WKIM_OK && !n->world && !n->started)
         rc = wk_file_dir_new(n, err);
     if (rc == WKIM_OK)

@@ -308,6 +308,7 @@ struct wkim_node {
     _Atomic uint64_t log_dropped;
     struct wk_backups *backup;     /* NULL before the start, and in a simulation */
     struct wk_eraser *eraser;      /* likewise */
+    struct wk_file_deleter *file_deleter; /* likewise */
     struct wk_file_dir *file_dir;  /* likewise, and unless files.dir is used */
     struct wk_audit audit;
     struct wk_scrubs scrubs;       /* under api_lock */

@@ -37,6 +37,7 @@ enum wk_reply_answer {
     WK_ANSWER_UNREAD,
     WK_ANSWER_UNREAD_TOTAL,
     WK_ANSWER_ERASURE,
+    WK_ANSWER_FILE_INFOS,
     WK_ANSWER_HOOK
 };
 

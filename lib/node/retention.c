@@ -36,7 +36,20 @@
 #define CONTACT_MS 6000 /* longer than the longest pause between two dials */
 
 /* The order is stored and sent. */
-enum key { ON, AGE, MESSAGES, BYTES, FORGET, ABUSE, CLOCK, FEED, FEED_AGE, FEED_BYTES, KEYS };
+enum key {
+    ON,
+    AGE,
+    MESSAGES,
+    BYTES,
+    FORGET,
+    ABUSE,
+    CLOCK,
+    FEED,
+    FEED_AGE,
+    FEED_BYTES,
+    FILES, /* Releases before 0.9.0 end before this one, and so keep the files. */
+    KEYS
+};
 enum unit { SWITCH, MILLISECONDS, NUMBER };
 enum keeps_most { HIGHEST, LOWEST, ZERO_OR_HIGHEST };
 
@@ -56,6 +69,7 @@ static const struct {
     [FEED] = { "feed.on", SWITCH, HIGHEST, KEYS },
     [FEED_AGE] = { "feed.maxAge", MILLISECONDS, HIGHEST, FEED },
     [FEED_BYTES] = { "feed.maxBytes", NUMBER, HIGHEST, FEED },
+    [FILES] = { "files.deleteAfter", MILLISECONDS, ZERO_OR_HIGHEST, KEYS },
 };
 
 struct entry {
@@ -139,7 +153,7 @@ static uint16_t retention_next_entry(struct wk_cursor *in, struct entry *out)
     struct wk_cursor values = wk_cursor(wk_cursor_str(in));
 
     for (enum key k = 0; k < KEYS; k++)
-        out->values[k] = wk_cursor_u64(&values);
+        out->values[k] = k < FILES || wk_cursor_left(&values) ? wk_cursor_u64(&values) : 0;
     if (in->bad || values.bad || id >= WK_NODES_MAX)
         return 0;
     memcpy(out->uuid, uuid.p, uuid.n);
@@ -469,6 +483,17 @@ uint64_t wk_retention_forget_ms(const wkim_node *n)
     return a.awaited ? 0 : a.most[FORGET].value;
 }
 
+int wk_retention_file_ms(const wkim_node *n, uint64_t *ms)
+{
+    *ms = (uint64_t)wkim_config_int(n->cfg, keys[FILES].name);
+    if (!n->retention || !*ms)
+        return WKIM_OK;
+    const struct agreement a = retention_agreed(n->retention);
+
+    *ms = a.awaited ? 0 : a.most[FILES].value;
+    return a.awaited ? WKIM_EAGAIN : WKIM_OK;
+}
+
 /* ---- warnings -------------------------------------------------------------------------------- */
 
 struct text {
@@ -506,7 +531,8 @@ void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *
     if (!n->retention)
         return;
     const struct agreement a = retention_agreed(n->retention);
-    const bool would_delete = a.most[ON].value || a.most[FORGET].value || a.most[FEED].value;
+    const bool would_delete =
+        a.most[ON].value || a.most[FORGET].value || a.most[FEED].value || a.most[FILES].value;
 
     for (enum key k = 0; k < KEYS; k++) {
         const enum key needs = keys[k].needs;

@@ -17,6 +17,8 @@ void wk_retention_free(wkim_node *n);
 void wk_retention_apply(void *node, struct im_deletion *d);
 /* The same for retention.forgetAfter alone; 0: nothing may be forgotten now. */
 uint64_t wk_retention_forget_ms(const wkim_node *n);
+/* The same for files.deleteAfter.  WKIM_EAGAIN, with 0: a member's settings are unknown. */
+int wk_retention_file_ms(const wkim_node *n, uint64_t *ms);
 
 /* Calls `warn` for each key that differs between members, and if deletion is paused. */
 #define WK_RETENTION_PAUSED "retention" /* the key of the latter */

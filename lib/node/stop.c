@@ -19,6 +19,7 @@
 #include "node/backlog.h"
 #include "node/clock.h"
 #include "node/eraser.h"
+#include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/hook.h"
 #include "node/links.h"
@@ -148,6 +149,7 @@ static void stop_leave(const struct stop *s, bool takes_calls)
     n->stop_timeout_ms = s->timeout_ms;
     wk_eraser_stop(n->eraser);
     wk_file_dir_stop(n);
+    wk_file_deleter_stop(n->file_deleter);
     wk_scrub_stop(n);
     wk_verify_stop(n->cluster);
     atomic_store(&n->closing, true);

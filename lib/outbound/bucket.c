@@ -1,4 +1,4 @@
-/* An import's requests to the bucket, over one connection. */
+/* The node's requests to the bucket, over one connection. */
 #include "outbound/curl_loop.h"
 
 #include <stdio.h>
@@ -12,13 +12,15 @@
 #define CONNECT_S 30L
 #define SILENT_S 60L
 #define ANSWER_BYTES 8192
+#define LISTING_BYTES (1U << 20)
 
 struct wk_s3_client {
     struct wk_out_tls *tls;
     struct wk_curl_loop loop;
     struct wk_curl request;
     bool conditional;
-    int fd; /* of the upload */
+    const _Atomic bool *stop; /* may be NULL */
+    int fd;                   /* of the upload */
     uint64_t sent;
 };
 
@@ -58,6 +60,11 @@ int wk_s3_client_new(struct wk_s3_client **out, wkim_node *n, wkim_error *err)
     return WKIM_OK;
 }
 
+void wk_s3_client_stop_with(struct wk_s3_client *b, const _Atomic bool *stop)
+{
+    b->stop = stop;
+}
+
 void wk_s3_client_free(struct wk_s3_client *b)
 {
     wk_curl_fini(&b->request);
@@ -66,15 +73,27 @@ void wk_s3_client_free(struct wk_s3_client *b)
     wk_free(b);
 }
 
+/* As wk_curl_perform, which cannot be stopped from another thread's flag. */
+static void bucket_try(struct wk_s3_client *b)
+{
+    if (!wk_curl_start(&b->request))
+        return;
+    while (!b->request.done && !(b->stop && *b->stop)) {
+        wk_curl_loop_wait(&b->loop, -1, 1000);
+        wk_curl_loop_step(&b->loop, NULL);
+    }
+}
+
 /* The status of the last try; 0: there was no answer.  409: another attempt is still running. */
 static long bucket_perform(struct wk_s3_client *b)
 {
     for (unsigned tries = 1;; tries++) {
         b->sent = 0;
-        (void)wk_curl_perform(&b->request);
-        const long status = b->request.status < 200 ? 0 : b->request.status;
+        bucket_try(b);
+        const long status = !b->request.done || b->request.status < 200 ? 0 : b->request.status;
+        const bool is_final = status && status != 409 && status != 429 && status < 500;
 
-        if (tries == TRIES || (status && status != 409 && status != 429 && status < 500))
+        if (is_final || tries == TRIES || b->stop)
             return status;
         sleep(tries);
     }
@@ -129,4 +148,52 @@ int wk_s3_client_put(struct wk_s3_client *b, const char *url, wkim_slice content
     const long status = bucket_perform(b);
 
     return status / 100 == 2 || status == 412 ? WKIM_OK : bucket_fail(b, status, err);
+}
+
+static bool bucket_says(const struct wk_s3_client *b, const char *text)
+{
+    const struct wk_buf *body = &b->request.body;
+
+    return body->n && memmem(body->p, body->n, text, strlen(text));
+}
+
+/* Any other 404 comes from a wrong bucket or a proxy, and proves nothing about the object. */
+int wk_s3_client_delete(struct wk_s3_client *b, const char *url, wkim_error *err)
+{
+    wk_curl_reset(&b->request);
+    (void)curl_easy_setopt(b->request.easy, CURLOPT_HTTPGET, 1L);
+    (void)curl_easy_setopt(b->request.easy, CURLOPT_CUSTOMREQUEST, "DELETE");
+    const long status = wk_curl_set_url(&b->request, url) ? bucket_perform(b) : 0;
+
+    (void)curl_easy_setopt(b->request.easy, CURLOPT_CUSTOMREQUEST, NULL);
+    if (status / 100 == 2 || (status == 404 && bucket_says(b, "<Code>NoSuchKey<")))
+        return WKIM_OK;
+    return bucket_fail(b, status, err);
+}
+
+/* The names that matter are file ids, in which XML escapes nothing. */
+int wk_s3_client_list(struct wk_s3_client *b, const char *url, struct wk_buf *keys, wkim_error *err)
+{
+    const wkim_slice tag = WK_LIT("<Key>");
+
+    wk_curl_reset(&b->request);
+    b->request.body_max = LISTING_BYTES;
+    (void)curl_easy_setopt(b->request.easy, CURLOPT_HTTPGET, 1L);
+    const long status = wk_curl_set_url(&b->request, url) ? bucket_perform(b) : 0;
+
+    if (status != 200)
+        return bucket_fail(b, status, err);
+    if (!bucket_says(b, "</ListBucketResult>"))
+        return wk_fail(err, WKIM_EIO, "the bucket at files.s3.publicUrl answers with no listing");
+    const uint8_t *at = b->request.body.p, *end = at + b->request.body.n;
+
+    while ((at = memmem(at, (size_t)(end - at), tag.p, tag.n))) {
+        const uint8_t *key = at + tag.n;
+
+        at = memchr(key, '<', (size_t)(end - key));
+        if (!at)
+            break;
+        wk_buf_str(keys, wk_slice(key, (size_t)(at - key)));
+    }
+    return keys->oom ? WKIM_ENOMEM : WKIM_OK;
 }

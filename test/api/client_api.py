@@ -98,7 +98,9 @@ class Scene:
         user.send(PRIVATE, header={"sync_once": 1})
         user.ok("/message/reaction", message_id=message, emoji="+1", on=True)
         user.ok("/channel/read", message_seq="1")
-        return message, cursor, user.ok("/file/upload", size=1, content_type="a/b")["file_id"]
+        file = user.ok("/file/upload", size=1, content_type="a/b")["file_id"]
+        user.send(text(file))
+        return message, cursor, file
 
     def body(self, path, channel):
         """One body with the fields of all routes."""

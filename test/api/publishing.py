@@ -405,7 +405,7 @@ NO_ROW = {
         "/profiles /user/blocked /user/presence /user/onlinestatus /group/info /group/bans /group/mutes /messages /message "
         "/group/preview "
         "/channel/messagesync /channel/messagesyncbatch /channel/messageupdates /channel/reads /message/reactions "
-        "/message/eventsync /message/sync /file/links /push/devices /route/batch /plugins/wk.plugin.search/usersearch "
+        "/message/eventsync /message/sync /file/links /file/list /file/get /push/devices /route/batch /plugins/wk.plugin.search/usersearch "
         "/conversation/sync /conversation/syncByChannels /conversation/syncMessages /conversation/channels "
         "/conversation/list /conversation/retry /conversations/unread",
     "it changes only what the user sees":
@@ -420,7 +420,7 @@ NO_ROW = {
     "it is the back-end's or the operator's, and acts as no user":
         "/user/token /user/token/batch /user/device_quit /user/systemuids_* /user/update_plugin_no /user/send_ban /channel "
         "/channel/batch /channel/info /channel/send_ban /channel/delete /channel/retention /channel/subscriber_* "
-        "/channel/blacklist_* /channel/whitelist_* /tmpchannel/* /message/cmd/* /message/delete /feed/* /store/* /slot/* "
+        "/channel/blacklist_* /channel/whitelist_* /tmpchannel/* /message/cmd/* /message/delete /file/delete /feed/* /store/* /slot/* "
         "/cluster/* /conn/* /tag/* /manager/* /plugin*",
     "it is the entry `library`": "/rpc/v1/:function",
 }

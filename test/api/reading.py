@@ -25,7 +25,7 @@ SHORT = """
 /cluster/info /cluster/logs /cluster/node /cluster/nodes /cluster/nodes/:id/channels /cluster/simpleNodes /cluster/slots
 /cluster/slots/:id/config /cluster/slots/:id/localReplica /cluster/slots/:id/replicas /cluster/status /cluster/users /cluster/verify
 /connz /conversation/channels /conversations/unread /debug/cluster /debug/config /debug/diagnostics/:what
-/debug/diagnostics/trace/:id /docs /docs/ /docs/client.json /docs/health /docs/openapi.json /file/links /group/info /group/mutes
+/debug/diagnostics/trace/:id /docs /docs/ /docs/client.json /docs/health /docs/openapi.json /file/get /file/links /file/list /group/info /group/mutes
 /health /healthz /livez /manager/v1/audit /manager/v1/audit/node /manager/v1/backups /manager/v1/channel /manager/v1/channels
 /manager/v1/cluster /manager/v1/config /manager/v1/config/node /manager/v1/connections /manager/v1/logs /manager/v1/message/trace
 /manager/v1/overview /manager/v1/overview/node /manager/v1/reports /manager/v1/search /manager/v1/series
@@ -45,12 +45,12 @@ WRITES = """
 /cluster/nodes/:id/remove /cluster/nodes/:id/stay /cluster/proceed /cluster/recover /cluster/replicas /cluster/slots/:id/election
 /cluster/slots/:id/leader /cluster/slots/:id/migrate /cluster/upgrade /cluster/verify /cluster/verify/merge /conn/kick /conn/remove
 /conversations/activate /conversations/clear /conversations/clearUnread /conversations/delete /conversations/read
-/conversations/setUnread /conversations/settings /feed/ack /file/upload /group/add /group/create /group/disband /group/invite
+/conversations/setUnread /conversations/settings /feed/ack /file/delete /file/upload /group/add /group/create /group/disband /group/invite
 /group/join /group/leave /group/member /group/preview /group/remove /group/settings /group/unban /manager/login /manager/logout
 /manager/v1/backups /manager/v1/channel/flags /manager/v1/channel/members/add /manager/v1/channel/members/remove
 /manager/v1/cluster/replicas /manager/v1/cluster/upgrade /manager/v1/connections/kick /manager/v1/message/delete
 /manager/v1/message/recall /manager/v1/nodes/:id/drain /manager/v1/nodes/:id/remove /manager/v1/nodes/:id/undrain
-/manager/v1/profile/set /manager/v1/reports/dismiss /manager/v1/slots/:id/leader /manager/v1/slots/:id/move /manager/v1/storage/scrub
+/manager/v1/file/delete /manager/v1/file/get /manager/v1/profile/set /manager/v1/reports/dismiss /manager/v1/slots/:id/leader /manager/v1/slots/:id/move /manager/v1/storage/scrub
 /manager/v1/user/ban /manager/v1/user/erase /manager/v1/user/kick /manager/v1/user/token/reveal /manager/v1/webhooks/dead/drop
 /manager/v1/webhooks/dead/replay /message/cmd/bind /message/cmd/unbind /message/delete /message/event /message/pin /message/reaction
 /message/report /message/revoke /message/send /message/sendbatch /message/syncack /message/update /messages/retention /plugin/bind

@@ -26,6 +26,11 @@ def upload(user):
     return user.ok("/file/upload", size=1, content_type="a/b")
 
 
+def unrecorded(user):
+    """The id of a file from before feature level 8."""
+    return upload(user)["file_id"][:-8] + "0" * 8
+
+
 def link(user, file, **more):
     return user.ok("/file/links", file_ids=[file], **more)["links"][0]
 
@@ -77,18 +82,24 @@ class Attachments(srv.Running):
         srv.eventually(lambda: self.assertEqual(link(ann, file), link(bob, file)))
 
     def test_a_late_joiner_gets_no_link_to_the_file_of_a_hidden_message(self):
+        self.check_late_joiner(lambda user: upload(user)["file_id"])
+
+    def test_that_holds_for_older_files_too(self):
+        self.check_late_joiner(unrecorded)
+
+    def check_late_joiner(self, new_file):
         ann = self.start()
         bob, cleo = User(self.server, "bob"), User(self.server, "cleo")
         ann.send("before the uploads")
-        hidden, resent, slow, picture = (upload(ann)["file_id"] for _ in range(4))
+        hidden, resent, slow, picture = (new_file(ann) for _ in range(4))
         released = hidden[:66] + "6f1d0c4be2a94f0c8d7b3a5e9c210f47"  # 0.3.0 drew all of the last part.
         for file in hidden, resent, released:
             ann.send(json.dumps({"type": 8, "url": file}).replace("/", "\\/"))
         ann.ok("/channel/subscriber_add", subscribers=["cleo"])
         self.assertEqual(cleo.refusal("/file/links", file_ids=[resent]), HIDDEN)
-        later = upload(ann)["file_id"]
+        later = new_file(ann)
         for user, file in (ann, slow), (ann, later), (ann, resent), (bob, hidden), (cleo, hidden):
-            user.send(file)
+            user.send(file, enforce=True)
         cleo.ok("/file/links", file_ids=[slow, later, resent, picture, released])
         status, answer = cleo.post("/file/links", file_ids=[later, hidden])
         self.assertEqual((status, answer["msg"]), (403, "file_ids[1] is from before the user joined"))
@@ -107,7 +118,7 @@ class Attachments(srv.Running):
     def test_a_recall_does_not_open_a_hidden_file(self):
         ann = self.start()
         cleo = User(self.server, "cleo")
-        file = upload(ann)["file_id"]
+        file = unrecorded(ann)
         ann.ok("/message/revoke", message_id=ann.send(file))
         ann.ok("/channel/subscriber_add", subscribers=["cleo"])
         self.assertEqual(cleo.refusal("/file/links", file_ids=[file]), HIDDEN)
@@ -118,7 +129,7 @@ class Attachments(srv.Running):
 
     def test_made_up_ids_cannot_make_a_request_read_without_end(self):
         ann, cleo = self.start(), User(self.server, "cleo")
-        file = upload(ann)["file_id"]
+        file = unrecorded(ann)
         for _ in range(10):
             ann.send("x" * 20000)
         ann.ok("/channel/subscriber_add", subscribers=["cleo"])

@@ -196,6 +196,9 @@ class Docs(srv.Running, unittest.TestCase):
             return status, self.stream
         if body is None and path.startswith("/cluster/backup/stream/"):
             whole = {**whole, **self.stream}
+        if body is None and path in ("/file/delete", "/manager/v1/file/delete"):
+            upload = {"login_uid": "alice", "channel_id": "bob", "channel_type": 1, "size": 1, "content_type": "a/b"}
+            whole = {"file_id": self.server.post("/file/upload", upload)[1]["file_id"]}
         if without:
             query = {k: v for k, v in query.items() if k != without}
         return self.server.call(method, where + "?" + urllib.parse.urlencode(query), whole if body is None else body,

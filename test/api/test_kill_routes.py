@@ -28,7 +28,7 @@ KEEPS_NOTHING = {
     "/route/batch", "/user/onlinestatus", "/channel/messagesync", "/channel/messagesyncbatch", "/messages",
     "/message", "/message/eventsync", "/conversation/sync", "/conversation/syncByChannels",
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
-    "/channel/messageupdates", "/message/reactions", "/channel/reads", "/file/upload", "/file/links",
+    "/channel/messageupdates", "/message/reactions", "/channel/reads", "/file/get", "/file/links", "/file/list",
     "/conversations/unread", "/push/devices", "/profiles", "/user/blocked", "/user/presence", "/group/info",
     "/group/bans", "/group/mutes", "/group/preview", "/room/join", "/room/leave",
     "/store/get", "/store/scan", "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
@@ -51,6 +51,7 @@ KEEPS_NOTHING = {
 }
 # Routes for which another suite kills the server.
 ELSEWHERE = {"/store/put": "test_records", "/store/delete": "test_records", "/rpc/v1/:function": "test_records",
+             "/file/upload": "test_file_life", "/file/delete": "test_file_life",
              "/manager/v1/webhooks/dead/replay": "test_webhook_dead", "/manager/v1/webhooks/dead/drop": "test_webhook_dead",
              **dict.fromkeys(["/profile/set", "/user/block", "/user/unblock", "/user/privacy", "/message/report",
                               "/group/create", "/group/add", "/group/remove", "/group/leave", "/group/member",

@@ -36,6 +36,7 @@ updates   +        +        +       x    x      +       +      +
 lanes     +        +        +       x    x      +       +      +
 reactors  +        +        +       x    x      x       +      +
 files     p        p        +       x    x      +       +      +
+file_list p        p        +       x    x      +       +      +
 search    +        +        +       .    .      x       +      +
 commands  +        +        +       .    .      x       +      +
 sync      +        +        +       .    .      x       +      +
@@ -154,7 +155,7 @@ class Content:
         self.ids[kind], self.seqs[kind] = str(sent["message_id"]), sent["message_seq"]
 
     def attach(self, kind: str) -> None:
-        target = self.author.ok("/file/upload", size=1, content_type="a/b")
+        target = self.author.ok("/file/upload", size=1, content_type="a/b", for_message=kind == "text")
         assert put(target, b"f").status == 200
         self.files[kind] = target["file_id"]
         self.say(kind, self.files[kind])
@@ -401,6 +402,7 @@ OUTLETS = {
         "client_msg_no": c.name + "stream", "from_uid": c.author.uid, "include_private": 1}),
     "reactors": Outlet("/message/reactions", reactors, "reaction"),
     "files": Outlet("/file/links", files, "text_file pinned_file"),
+    "file_list": whole("/file/list", "text_file pinned_file", lambda p: {}),
     "search": Outlet(SEARCH, lambda s, p: [(p.caller.call(SEARCH, {"payload": {"content": "needle"}, "limit": 100})[0],
                                             p.caller.raw.decode())], "edit reply pinned end"),
     "commands": whole("/message/sync", "command", lambda p: {"limit": 100}),

@@ -233,7 +233,7 @@ static void op_send(struct commands *c, struct wk_buf *out)
                               .device_id = WK_LIT("d") };
     if (one_of(c, 20))
         h.bits &= (uint8_t)~IM_SEND_ONCE;
-    im_send_encode(out, &h, &r);
+    commands_send_encode(out, &h, r);
     wk_buf_fini(&id);
     wk_buf_fini(&from);
     wk_buf_fini(&uids);
@@ -570,10 +570,10 @@ static void op_update(struct commands *c, struct wk_buf *out)
     wk_buf_u64(out, roll(100000));
     wk_buf_u8(out, (uint8_t)(one_of(c, 3) ? roll(256) : IM_UPDATE_ON));
     put_word(c, out, "name", 3);
-    if (c->drawn % 3)
+    if (c->drawn % 3 == 2)
         put_word(c, out, "edited", 2);
     else
-        wk_buf_printf(out, "{\"mention\":{\"all\":1}}");
+        commands_edit_payload(c->drawn, out);
 }
 
 static void op_time(struct commands *c, struct wk_buf *out)

@@ -4,6 +4,7 @@
 #define TEST_COMMANDS_H
 #include "base/buf.h"
 #include "base/clock.h"
+#include "proto/record.h"
 #include "store/store.h"
 
 struct commands {
@@ -32,6 +33,13 @@ void commands_sweep_remove(struct commands *c, struct wk_buf *out);
 void commands_conv_index(struct commands *c, struct wk_buf *out);
 void commands_sleep(struct commands *c, struct wk_buf *out);
 void commands_notices(struct commands *c, struct wk_buf *out);
+/* commands_files.c */
+struct im_send_head;
+void commands_send_encode(struct wk_buf *out, const struct im_send_head *h, struct wk_record r);
+void commands_edit_payload(uint64_t number, struct wk_buf *out); /* a mention, or ids of files */
+void commands_file_add(struct commands *c, struct wk_buf *out);
+void commands_file_end(struct commands *c, struct wk_buf *out);
+void commands_file_steps(struct commands *c, struct wk_buf *out);
 /* commands_streams.c */
 void commands_stream_open(struct commands *c, struct wk_buf *out);
 void commands_stream_end(struct commands *c, struct wk_buf *out);

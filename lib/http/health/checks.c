@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
+#include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/given_up.h"
 #include "node/node.h"
@@ -440,6 +441,15 @@ static void checks_attachments(struct wk_file_dir *dir, long long id, json_t *li
                        "attachments fail on node %lld: %s", id, s.cause);
 }
 
+static void checks_file_deletion(const wkim_node *n, long long id, json_t *list)
+{
+    const struct wk_file_figures f = wk_file_deleter_figures(n);
+
+    if (*f.backlog)
+        wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_BACKLOG, id, (long long)f.deleting,
+                       "attachments wait for their deletion on node %lld: %s", id, f.backlog);
+}
+
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
                    json_t *list)
 {
@@ -465,6 +475,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_certificates(&m->certificates, s->node, list);
     checks_settings(m->http->node, s, list);
     checks_secrets(m->http->node, s->node, list);
+    checks_file_deletion(m->http->node, s->node, list);
     wk_check_sign_in(m->http->node, s->node, list);
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);

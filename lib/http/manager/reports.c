@@ -27,8 +27,10 @@ static void reports_link_file(struct wk_req *r, json_t *report)
 
     wk_file_link(&link, wk_req_node(r), wk_json_member(report, "channel_id"),
                  (uint8_t)wk_doc_int(report, "channel_type"), wk_json_member(payload, "url"));
-    if (link.n && !link.oom)
+    if (link.n && !link.oom) {
         (void)json_object_set_new(report, "file_url", wk_doc_text(wk_buf_slice(&link)));
+        (void)json_object_set_new(report, "file_id", wk_doc_text(wk_json_member(payload, "url")));
+    }
     wk_buf_fini(&link);
     json_decref(payload);
 }

@@ -19,7 +19,7 @@ bool wk_transfer_is_wanted(const struct wk_req *r)
            memcmp(r->head.path.p, WK_FILE_URL_PATH, n) == 0;
 }
 
-/* 0 unless it is like 20270104T040000Z. */
+/* Returns 0 unless the stamp is like 20270104T040000Z. */
 static uint64_t admit_read_date(wkim_slice stamp)
 {
     char text[sizeof("20270104T040000Z")] = "";
@@ -43,7 +43,7 @@ static bool admit_is_signed(struct wk_transfer *t, const struct wk_s3 *signer)
         wk_sigv4_put(&url, signer, id, r->head.length, t->grant.type);
     else
         wk_sigv4_get_as(&url, signer, id, wk_str(t->disposition));
-    const bool is_empty = t->is_upload && !r->head.length; /* no node signs that */
+    const bool is_empty = t->is_upload && !r->head.length; /* No node signs that. */
     const bool is_signed = !url.oom && !is_empty && given.n == WK_SIGV4_SIGNATURE_CHARS &&
                            wk_slice_eq_ct(given, wk_slice(url.p + url.n - given.n, given.n));
 
@@ -59,7 +59,7 @@ static bool admit_is_signed(struct wk_transfer *t, const struct wk_s3 *signer)
 
 static const char *admit_copy(struct wk_req *r, wkim_slice text)
 {
-    char *copy = text.n ? wk_req_alloc(r, text.n + 1) : NULL; /* zeroed */
+    char *copy = text.n ? wk_req_alloc(r, text.n + 1) : NULL; /* It comes zeroed. */
 
     if (!copy)
         return "";
@@ -129,7 +129,7 @@ void wk_transfer_handle(struct wk_req *r)
     wk_conn_trust(r->conn);
     if (r->thread->stopping)
         wk_transfer_refuse(r, 503, "unavailable", "the node is stopping, try again");
-    else if (rc == WKIM_EBUSY) /* space is judged later: the file may be there already */
+    else if (rc == WKIM_EBUSY) /* Space is judged later, because the file may be there already. */
         wk_transfer_refuse_for_dir(r, rc);
     else if (wk_transfer_enter(t))
         (t->is_upload ? wk_upload_begin : wk_download_begin)(t);

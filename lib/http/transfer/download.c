@@ -60,7 +60,7 @@ static int download_choose_range(struct wk_transfer *t, const char *etag)
     if ((from.n && !download_read_number(from, &first)) ||
         ((to.n || !from.n) && !download_read_number(to, &last)) || last < first)
         return 200;
-    if (!from.n) { /* the last so many bytes */
+    if (!from.n) { /* The range is the last so many bytes. */
         first = last < size ? size - last : 0;
         last = UINT64_MAX;
     }
@@ -108,7 +108,7 @@ static void download_describe(struct wk_transfer *t, int status, const char *eta
 
 /* ---- the body -------------------------------------------------------------------------------- */
 
-/* For a file system that lacks sendfile.  What the socket does not take is read again. */
+/* This serves a file system that lacks sendfile.  What the socket does not take is read again. */
 static ssize_t download_copy(const struct wk_transfer *t, size_t most)
 {
     uint8_t piece[WK_TRANSFER_PIECE_BYTES];
@@ -131,7 +131,7 @@ static void download_send_file(struct wk_transfer *t)
         t->offset += (uint64_t)n;
         t->left -= (uint64_t)n;
         t->moved += (uint64_t)n;
-    } else if (n == 0) { /* somebody has truncated it */
+    } else if (n == 0) { /* Somebody has truncated the file. */
         t->error = ENODATA;
     } else if (errno == EIO || errno == ESTALE) {
         t->error = errno;

@@ -1,11 +1,11 @@
 /* An event loop must not wait for a disk, and a hundred slow clients must not hold a hundred
- * threads or buffers.  So a transfer takes turns between two places.  Its loop waits until the
+ * threads or buffers.  So a transfer alternates between two threads.  Its loop waits until the
  * socket is ready.  A worker then moves bytes between the socket and the file until the socket
- * would block, and hands the transfer back.  At any moment it is in one of these places, so it
+ * would block, and hands the transfer back.  At any moment only one of them has it, so it
  * needs no lock, and the queue of the workers is no longer than the list of transfers.
  *
- * Each holds a connection and a file, so their number is bounded.  An address gets another place
- * only while it has fewer than are free, which always leaves some to the next. */
+ * Each holds a connection and a file, so their number is bounded.  An address may begin another
+ * only while it has fewer than could still begin, which always leaves capacity for the next one. */
 #include "http/transfer/transfer.h"
 
 #include <errno.h>
@@ -14,10 +14,11 @@
 #include "http/answer.h"
 #include "http/conn.h"
 
-#define ATTEMPTS_MAX                                                                               \
-    4                   /* uploads of one id: each takes space, and only one counts as a budget's  \
-                         */
-#define SILENCE_TIMES 6 /* of limits.httpRequestTimeout; a phone may be between two networks */
+/* So many uploads of one id may run at once.  Each takes space, and the budget counts only one. */
+#define ATTEMPTS_MAX 4
+/* A transfer may be silent for so many times limits.httpRequestTimeout, because a phone may be
+ * between two networks. */
+#define SILENCE_TIMES 6
 #define SLOWEST_BYTES_PER_MS 1
 
 void wk_transfer_refuse(struct wk_req *r, int status, const char *code, const char *text)
@@ -58,7 +59,7 @@ void wk_transfer_socket_failed(struct wk_transfer *t, int error)
     t->is_gone = error != EAGAIN && error != EINTR;
 }
 
-/* ---- places ---------------------------------------------------------------------------------- */
+/* ---- capacity -------------------------------------------------------------------------------- */
 
 /* A worker has closed the files, unless the server ends. */
 static void transfer_free(void *state)
@@ -92,8 +93,8 @@ struct wk_transfer *wk_transfer_new(struct wk_req *r)
     return t;
 }
 
-/* The other places stay for the API.  Connections are bounded by the limit on open files. */
-static int64_t transfer_places(const struct wk_http_options *o)
+/* The remaining capacity stays for the API.  Connections are bounded by the limit on open files. */
+static int64_t transfer_capacity(const struct wk_http_options *o)
 {
     const int64_t by_requests = o->requests_max * o->threads / 4 + 1;
 
@@ -103,7 +104,7 @@ static int64_t transfer_places(const struct wk_http_options *o)
 bool wk_transfer_enter(struct wk_transfer *t)
 {
     struct wk_http *h = t->req->thread->http;
-    int64_t vacant = transfer_places(&h->opt), of_address = 0, attempts = 0;
+    int64_t vacant = transfer_capacity(&h->opt), of_address = 0, attempts = 0;
     const struct wk_transfer *other;
 
     WK_ASSERT(!t->is_counted);
@@ -131,7 +132,7 @@ bool wk_transfer_enter(struct wk_transfer *t)
     return false;
 }
 
-/* ---- turns ----------------------------------------------------------------------------------- */
+/* ---- time slices ----------------------------------------------------------------------------- */
 
 static void transfer_run(struct wk_work *w)
 {
@@ -165,8 +166,8 @@ void wk_transfer_work(struct wk_transfer *t, wk_transfer_step *run, wk_transfer_
     WK_ASSERT(added);
 }
 
-/* Also after a time-out: a socket takes bytes long before it reports that it is ready, so only an
- * attempt shows whether a slow client has read anything. */
+/* This also runs after a time-out.  A socket takes bytes long before it reports that it is ready,
+ * so only an attempt shows whether a slow client has read anything. */
 static void transfer_on_ready(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_transfer *t = arg;

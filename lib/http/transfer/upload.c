@@ -89,7 +89,7 @@ static void upload_answer(struct wk_transfer *t)
 
     WK_ASSERT(t->draft.fd < 0 && !t->reserved);
     atomic_fetch_add_explicit(&r->thread->http->bytes_in, t->moved, memory_order_relaxed);
-    r->head.length = t->left; /* the connection ends if any of the body is unread */
+    r->head.length = t->left; /* The connection ends if any of the body is unread. */
     if (t->error == EEXIST)
         wk_transfer_refuse(r, 412, "exists", "the file is there already");
     else if (t->error == WK_FILE_ERASED)

@@ -1,6 +1,7 @@
 /* One step of an erasure, on a reader thread of the slot's leader. */
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
+#include "im/channel/file_records.h"
 #include "im/channel/mutes.h"
 #include "im/event/event.h"
 #include "im/event/lane.h"
@@ -277,6 +278,19 @@ static int find_queued_report(struct finding *f, const struct wk_browse_row *row
         wk_buf_u8(&f->request, IM_PENDING_REPORT);
         wk_buf_bytes(&f->request, row->key.p, row->key.n);
         find_emit(f, IM_PENDING_DONE);
+    }
+    return WKIM_OK;
+}
+
+static int find_file(struct finding *f, const struct wk_browse_row *row)
+{
+    struct im_file file;
+
+    if (!im_is_file_id(row->key) || im_file_parse(&file, row->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    if (file.state <= IM_FILE_ENDED && im_file_is_uploader(row->key, f->uid)) {
+        im_file_end_encode(&f->request, &(struct im_file_end){ .id = row->key, .erased = true });
+        find_emit(f, IM_FILE_END);
     }
     return WKIM_OK;
 }

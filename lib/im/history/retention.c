@@ -13,6 +13,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
+#include "im/channel/file_links.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
@@ -178,6 +179,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     if (rc == WKIM_OK)
         rc = im_replies_forget(is, txn, &key, from, rows_to);
     if (rc == WKIM_OK)
+        rc = im_files_forget(is, txn, &key, from, rows_to);
+    if (rc == WKIM_OK)
         rc = im_events_purge_messages(is, txn, &key, from, rows_to);
     return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
@@ -207,6 +210,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
         rc = im_mentions_forget(is, txn, &key, seq, seq);
     if (rc == WKIM_OK)
         rc = im_replies_forget(is, txn, &key, seq, seq);
+    if (rc == WKIM_OK)
+        rc = im_files_forget(is, txn, &key, seq, seq);
     if (rc == WKIM_OK)
         rc = im_revision_note(is, txn, &key, seq, kind);
     if (rc == WKIM_OK)

@@ -59,7 +59,7 @@ static int import_message(struct import *i)
     const int rc = im_channel_get(i->is, r.channel_type, r.channel_id, &ch);
     if (rc != WKIM_OK || r.message_seq <= ch->last_seq)
         return rc;
-    return im_message_put(i->is, i->txn, ch, &r, bytes);
+    return im_message_put(i->is, i->txn, ch, &r, bytes, IM_FROM_IMPORT);
 }
 
 /* Replicas may or may not have the channel's fingerprints in memory, so all read them again. */
@@ -79,6 +79,8 @@ static int import_fill(struct import *i, struct im_channel *ch, const struct wk_
     int rc = r->expire_s ? im_expiry_put(i->is, i->txn, r) : WKIM_OK;
     if (rc == WKIM_OK)
         rc = im_mentions_put(i->is, i->txn, ch, r);
+    if (rc == WKIM_OK)
+        rc = im_files_replace(i->is, i->txn, ch, r, IM_FROM_RECOVERY);
     return rc == WKIM_OK ? im_replies_put(i->is, i->txn, ch, r) : rc;
 }
 
@@ -100,14 +102,15 @@ static int import_recovered(struct import *i)
     if (rc != WKIM_OK || ch->row.disband || r.message_seq < ch->row.retained_from)
         return rc;
     if (r.message_seq > ch->last_seq)
-        return im_message_put(i->is, i->txn, ch, &r, bytes);
+        return im_message_put(i->is, i->txn, ch, &r, bytes, IM_FROM_RECOVERY);
     if (how != IM_RECOVERED_APPEND)
         return how == IM_RECOVERED_FILL ? import_fill(i, ch, &r, bytes) : WKIM_OK;
     struct wk_buf renumbered = WK_BUF_INIT;
     r.message_seq = ch->last_seq + 1;
     wk_record_encode(&renumbered, &r);
     rc = renumbered.oom ? WKIM_ENOMEM
-                        : im_message_put(i->is, i->txn, ch, &r, wk_buf_slice(&renumbered));
+                        : im_message_put(i->is, i->txn, ch, &r, wk_buf_slice(&renumbered),
+                                         IM_FROM_RECOVERY);
     wk_buf_fini(&renumbered);
     return rc;
 }
@@ -436,6 +439,13 @@ static int import_push_device(struct import *i)
     return im_push_store_add(i->registry, wk_cursor_rest(&i->row));
 }
 
+static int import_file(struct import *i)
+{
+    const struct im_command cmd = { .op = IM_FILE_ADD, .in = wk_cursor_rest(&i->row) };
+
+    return im_file_add_apply(i->is, i->txn, &cmd);
+}
+
 static int import_epoch(struct import *i)
 {
     const uint64_t epoch = wk_cursor_u64(&i->row);
@@ -485,6 +495,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_PUSH_DEVICE] = import_push_device,
         [IM_IMPORT_RECOVERED] = import_recovered,
         [IM_IMPORT_IF_UNCHANGED] = import_if_unchanged,
+        [IM_IMPORT_FILE] = import_file,
         [IM_IMPORT_EPOCH] = import_epoch,
     };
     struct im_push_store registry = { .is = is, .txn = txn };

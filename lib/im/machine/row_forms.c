@@ -9,6 +9,7 @@
 #include "im/row_forms.h"
 
 #include "im/channel/due.h"
+#include "im/channel/file_links.h"
 #include "im/channel/pins.h"
 #include "im/conversation/index.h"
 #include "im/erasure_row.h"
@@ -334,6 +335,23 @@ static void form_change(struct wk_cursor *c)
     c->bad = !im_change_decode(&change, row) || change.text.p + change.text.n != row.p + row.n;
 }
 
+static void form_file(enum im_table table, struct wk_cursor *c)
+{
+    struct wk_cursor start = *c, files;
+
+    if (table == IM_TABLE_FILE)
+        (void)im_file_take(&(struct im_file){ 0 }, c);
+    else if (table == IM_TABLE_FILE_CARRIER)
+        (void)im_file_carrier_take(&(struct im_file_carrier){ 0 }, c);
+    else if (table == IM_TABLE_FILE_TOTALS)
+        (void)im_file_totals_take(&(struct im_file_totals){ 0 }, c);
+    else if (table == IM_TABLE_FILE_QUEUE)
+        form_skip(c, 1);
+    else if (im_message_files_open(&files, wk_cursor_rest(c)) != WKIM_OK || !wk_cursor_left(&files))
+        c->bad = true;
+    c->bad |= wk_cursor_u8(&start) != IM_FILE_FORMAT;
+}
+
 /* ---- the tables ------------------------------------------------------------------------------ */
 
 /* Without a case for a table of tables.def, this does not compile. */
@@ -374,6 +392,11 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_REPORT: (void)im_reported_take(&(struct im_reported){ 0 }, c); break;
     case IM_TABLE_RECORD:
     case IM_TABLE_RECORD_VERSION: form_record(c); break;
+    case IM_TABLE_FILE:
+    case IM_TABLE_FILE_CARRIER:
+    case IM_TABLE_MESSAGE_FILES:
+    case IM_TABLE_FILE_TOTALS:
+    case IM_TABLE_FILE_QUEUE: form_file(table, c); break;
     case IM_TABLE_PINS: form_pins(c); break;
     case IM_TABLE_ERASURE: form_erasure(c); break;
     case IM_TABLE_ERASURE_QUEUE: form_erasure_queue(c, key); break;

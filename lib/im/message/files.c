@@ -1,12 +1,11 @@
-/* The access rule for attachments.  Nothing is stored about a file, but its id says where in the
- * channel it was uploaded, and the message that carries it follows soon after.  The upload alone
+/* The access rule for attachments.  A file with a record (channel/file_records.h) is for those who
+ * may see a message that carries it.
+ *
+ * An older file has no record.  But its id says where in the channel it was uploaded, and the
+ * message that carries it follows soon after, so that message is searched for.  The upload alone
  * cannot decide: a user may join while it is under way, and a group's picture is in no message. */
 #include "im/message/message.h"
 
-#include <stdlib.h>
-
-#include "base/hex.h"
-#include "crypto/crypto.h"
 #include "im/channel/pins.h"
 #include "im/file_requests.h"
 #include "im/message/check.h"
@@ -20,29 +19,13 @@ enum { FOUND = 1, EXHAUSTED };
 struct search {
     struct im_slot *is;
     struct wk_channel_key key;
-    const uint8_t *id;
+    wkim_slice id;
     bool uploader_only;
     size_t bytes;
     struct im_skips skips;
 };
 
-static uint64_t files_upload_seq(const uint8_t *id)
-{
-    char digits[IM_FILE_SEQ_DIGITS + 1] = "";
-
-    memcpy(digits, id + IM_FILE_RANDOM_AT, IM_FILE_SEQ_DIGITS);
-    return strtoull(digits, NULL, 16);
-}
-
-static bool files_is_uploader(const uint8_t *id, wkim_slice uid)
-{
-    uint8_t digest[32];
-    char hex[IM_FILE_PART];
-
-    wk_sha256(digest, &uid, 1);
-    wk_hex_lower(hex, digest, sizeof(hex) / 2);
-    return memcmp(id, hex, sizeof(hex)) == 0;
-}
+/* ---- files without a record ------------------------------------------------------------------ */
 
 /* Looks for the last part only, since JSON may escape the slashes.  A hidden message that the
  * uploader has recalled may have carried it. */
@@ -58,10 +41,11 @@ static int files_match(void *arg, uint64_t seq, wkim_slice record)
     if (wk_record_decode(&r, record) != WKIM_OK)
         return 0;
     if (r.revoker.n)
-        return !s->uploader_only && files_is_uploader(s->id, r.from_uid) ? FOUND : 0;
-    if (!r.payload.n || !memmem(r.payload.p, r.payload.n, s->id + IM_FILE_RANDOM_AT, IM_FILE_PART))
+        return !s->uploader_only && im_file_is_uploader(s->id, r.from_uid) ? FOUND : 0;
+    if (!r.payload.n ||
+        !memmem(r.payload.p, r.payload.n, s->id.p + IM_FILE_RANDOM_AT, IM_FILE_PART))
         return 0;
-    return !s->uploader_only || files_is_uploader(s->id, r.from_uid) ? FOUND : 0;
+    return !s->uploader_only || im_file_is_uploader(s->id, r.from_uid) ? FOUND : 0;
 }
 
 /* Among the first SCAN_MESSAGES of from..to: FOUND, EXHAUSTED, 0 or an error. */
@@ -80,7 +64,7 @@ static int files_find(struct search *s, uint64_t from, uint64_t to)
 static int files_judge(struct search *s, uint64_t first_seq, uint64_t last_seq)
 {
     s->uploader_only = false;
-    int rc = files_find(s, files_upload_seq(s->id) + 1, first_seq - 1);
+    int rc = files_find(s, im_file_upload_seq(s->id) + 1, first_seq - 1);
 
     if (rc != FOUND)
         return rc == EXHAUSTED ? WKIM_EDENIED : rc;
@@ -114,39 +98,134 @@ static int files_judge_pinned(struct search *s, const struct im_gaps *g, wkim_sl
     return rc == FOUND ? WKIM_OK : rc < 0 ? rc : WKIM_EDENIED;
 }
 
+/* ---- files with a record --------------------------------------------------------------------- */
+
+/* One request of a user. */
+struct reader {
+    struct im_slot *is;
+    struct im_files asked;
+    uint64_t first_seq, pinned_from;
+    struct im_gaps messages;
+    struct wk_buf record, message;
+    bool is_carried; /* by a message that the history shows to somebody */
+};
+
+/* FOUND if the user may see this carrier, and EXHAUSTED if they may see no earlier one either. */
+static int files_take_carrier(void *arg, uint64_t seq)
+{
+    struct reader *r = arg;
+    const int rc = im_pins_message(&r->messages, seq, &r->message);
+
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? 0 : rc;
+    r->is_carried = true;
+    return seq >= r->first_seq ? FOUND : EXHAUSTED;
+}
+
+static int files_take_pinned_carrier(void *arg, uint64_t seq)
+{
+    struct reader *r = arg;
+    const int rc = im_pins_message(&r->messages, seq, &r->message);
+
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? 0 : rc;
+    return FOUND;
+}
+
+/* FOUND if a pinned message from before the user's join carries the file; else 0 or an error. */
+static int files_find_pinned_carrier(struct reader *r, wkim_slice id)
+{
+    struct wk_store *store = wk_slot_store(r->is->slot);
+    struct im_pins pins;
+    int rc = im_pins_get(r->is, &r->asked.key, &pins);
+
+    for (uint32_t i = 0; rc == WKIM_OK && i < pins.n && pins.seq[i] < r->first_seq; i++) {
+        if (pins.seq[i] >= r->pinned_from)
+            rc = im_file_carriers_scan(store, wk_slot_id(r->is->slot), id, pins.seq[i], pins.seq[i],
+                                       files_take_pinned_carrier, r);
+    }
+    return rc;
+}
+
+/* WKIM_OK, an enum im_file_refusal, or an error. */
+static int files_judge_record(struct reader *r, wkim_slice id, const struct im_file *f)
+{
+    const bool is_backend = wk_slice_eq(r->asked.uid, WK_LIT(WKIM_SYSTEM_UID));
+    int rc = 0;
+
+    if (f->state == IM_FILE_UPLOADED || (is_backend && f->state <= IM_FILE_ENDED))
+        return WKIM_OK;
+    if (f->state == IM_FILE_DECLARED)
+        return im_file_is_uploader(id, r->asked.uid) ? WKIM_OK : IM_FILE_NOT_SENT;
+    r->is_carried = false;
+    if (f->state == IM_FILE_CARRIED)
+        rc = im_file_carriers_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), id,
+                                   r->messages.bounds.first, UINT64_MAX, files_take_carrier, r);
+    if (rc == EXHAUSTED && r->pinned_from < r->first_seq)
+        rc = files_find_pinned_carrier(r, id);
+    if (rc < 0 || rc == FOUND)
+        return rc < 0 ? rc : WKIM_OK;
+    /* The user does not learn what has become of a message that was hidden from them. */
+    return r->is_carried || im_file_upload_seq(id) + 1 < r->first_seq ? IM_FILE_HIDDEN
+                                                                      : IM_FILE_HAS_ENDED;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+/* WKIM_OK, an enum im_file_refusal, or an error. */
+static int files_judge_id(struct reader *r, struct search *s, wkim_slice id)
+{
+    struct im_file f;
+    int rc =
+        im_file_stored(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), id, &r->record, &f);
+
+    if (rc != WKIM_ENOTFOUND)
+        return rc == WKIM_OK ? files_judge_record(r, id, &f) : rc;
+    s->id = id;
+    rc = files_judge(s, r->first_seq, r->messages.bounds.last);
+    if (rc == WKIM_EDENIED)
+        rc = files_judge_pinned(s, &r->messages, r->asked.uid, r->pinned_from, r->first_seq);
+    return rc == WKIM_EDENIED ? IM_FILE_HIDDEN : rc;
+}
+
+static wkim_slice files_id_at(const struct im_files *r, size_t i)
+{
+    return wk_slice(r->ids.p + i * IM_FILE_ID_BYTES, IM_FILE_ID_BYTES);
+}
+
 /* position: of the file, from 1. */
-static void files_refuse(struct wk_call *c, uint64_t position, bool by_join)
+static void files_refuse(struct wk_call *c, uint64_t position, int refusal, bool by_join)
 {
     c->code = WKIM_EDENIED;
     c->number[1] = position;
-    if (!by_join)
-        wk_buf_u8(&c->out, 1);
+    if (refusal != IM_FILE_HIDDEN || !by_join)
+        wk_buf_u8(&c->out, (uint8_t)refusal);
 }
 
 /* On a reader thread.  number[] arrives as the verdict's first_seq and pinned_from. */
 static void files_read(struct im_slot *is, struct wk_call *c)
 {
-    const uint64_t first_seq = c->number[0], pinned_from = c->number[1];
-    struct im_bounds bounds = { 0 };
-    struct im_files r;
+    struct reader r = { .is = is, .first_seq = c->number[0], .pinned_from = c->number[1] };
 
-    (void)im_files_decode(&r, wk_blob_slice(c->in));
-    struct search s = { .is = is, .key = r.key };
+    (void)im_files_decode(&r.asked, wk_blob_slice(c->in));
+    struct search s = { .is = is, .key = r.asked.key };
 
-    c->code = im_bounds_get(is, &r.key, &bounds);
+    r.messages = (struct im_gaps){ .is = is, .key = r.asked.key, .now_ms = im_wall_ms(is->im) };
+    c->code = im_bounds_get(is, &r.asked.key, &r.messages.bounds);
     if (c->code == WKIM_OK)
-        c->code = im_skips_get(is->slot, &r.key, &s.skips);
-    const struct im_gaps g = { is, r.key, bounds, im_wall_ms(is->im) };
-    c->number[0] = bounds.last;
+        c->code = im_skips_get(is->slot, &r.asked.key, &s.skips);
+    c->number[0] = r.messages.bounds.last;
     c->number[1] = 0;
-    for (size_t i = 0; c->code == WKIM_OK && i < r.ids.n / IM_FILE_ID_BYTES; i++) {
-        s.id = r.ids.p + i * IM_FILE_ID_BYTES;
-        c->code = files_judge(&s, first_seq, bounds.last);
-        if (c->code == WKIM_EDENIED)
-            c->code = files_judge_pinned(&s, &g, r.uid, pinned_from, first_seq);
-        if (c->code == WKIM_EDENIED)
-            files_refuse(c, i + 1, pinned_from < first_seq);
+    for (size_t i = 0; c->code == WKIM_OK && i < r.asked.ids.n / IM_FILE_ID_BYTES; i++) {
+        const int rc = files_judge_id(&r, &s, files_id_at(&r.asked, i));
+
+        if (rc > 0)
+            files_refuse(c, i + 1, rc, r.pinned_from < r.first_seq);
+        else
+            c->code = rc;
     }
+    wk_buf_fini(&r.record);
+    wk_buf_fini(&r.message);
 }
 
 /* The erased user's own messages are gone, so no scan would find their files.  Returns the position
@@ -154,9 +233,9 @@ static void files_read(struct im_slot *is, struct wk_call *c)
 static uint64_t files_find_erased(const struct im_files *r, uint64_t erased_to)
 {
     for (size_t i = 0; erased_to && i < r->ids.n / IM_FILE_ID_BYTES; i++) {
-        const uint8_t *id = r->ids.p + i * IM_FILE_ID_BYTES;
+        const wkim_slice id = files_id_at(r, i);
 
-        if (files_upload_seq(id) < erased_to && files_is_uploader(id, r->uid))
+        if (im_file_upload_seq(id) < erased_to && im_file_is_uploader(id, r->uid))
             return i + 1;
     }
     return 0;
@@ -165,22 +244,22 @@ static uint64_t files_find_erased(const struct im_files *r, uint64_t erased_to)
 static void files_checked(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
                           size_t n)
 {
-    bool scans = false;
+    bool may_scan = false;
     struct im_files r;
     (void)n;
 
     (void)im_files_decode(&r, wk_blob_slice(c->in));
-    for (size_t at = 0; at < r.ids.n; at += IM_FILE_ID_BYTES)
-        scans |= files_upload_seq(r.ids.p + at) + 1 < v->first_seq;
+    for (size_t i = 0; i < r.ids.n / IM_FILE_ID_BYTES; i++)
+        may_scan |= im_file_upload_seq(files_id_at(&r, i)) + 1 < v->first_seq;
     c->code = v->code;
     c->number[0] = v->first_seq;
-    c->number[1] = c->code == WKIM_OK && scans ? v->pinned_from : 0;
+    c->number[1] = c->code == WKIM_OK ? v->pinned_from : 0;
     c->mark = NULL;
     const uint64_t erased = c->code == WKIM_OK ? files_find_erased(&r, v->erased_to) : 0;
     if (erased)
-        files_refuse(c, erased, false);
-    if (c->code != WKIM_OK || !(r.upload || scans) ||
-        im_read_for_user(is, c, r.uid, scans, files_read, NULL) == WK_CALL_DONE)
+        files_refuse(c, erased, IM_FILE_HIDDEN, false);
+    if (c->code != WKIM_OK ||
+        im_read_for_user(is, c, r.uid, may_scan, files_read, NULL) == WK_CALL_DONE)
         wk_call_finish(c);
 }
 
@@ -201,4 +280,18 @@ enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c)
                                     .hide_deleted = hides_cleared,
                                     .then = files_checked };
     return im_check_start(is, c, &check);
+}
+
+static void files_read_record(struct im_slot *is, struct wk_call *c)
+{
+    const wkim_slice id = wk_blob_slice(c->in);
+    struct im_file f;
+
+    c->code = im_is_file_id(id) ? im_file_stored(wk_slot_store(is->slot), c->slot, id, &c->out, &f)
+                                : WKIM_EPROTO;
+}
+
+enum wk_call_result im_file_get_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read(is, c, files_read_record);
 }

@@ -541,7 +541,7 @@ static void message_first(struct im_slot *is, struct wk_txn *txn, uint64_t id,
 }
 
 int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
-                   const struct wk_record *r, wkim_slice bytes)
+                   const struct wk_record *r, wkim_slice bytes, enum im_origin origin)
 {
     struct wk_channel_key key = im_channel_key(ch);
     const size_t at = wk_txn_bytes(txn);
@@ -558,6 +558,8 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
         rc = im_mentions_put(is, txn, ch, r);
     if (rc == WKIM_OK)
         rc = im_replies_put(is, txn, ch, r);
+    if (rc == WKIM_OK)
+        rc = im_files_put(is, txn, ch, r, origin);
     if (rc == WKIM_OK && r->from_uid.n && !wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID)))
         rc = im_sent_note(is, txn, ch, r);
     if (rc != WKIM_OK)
@@ -576,7 +578,7 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
  * failed.  That is ahead only where a repair has left entries out: those behind them keep the
  * numbers that clients and later commands know. */
 static int message_store(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
-                         struct wk_record *r, uint8_t *bytes, size_t n)
+                         struct wk_record *r, uint8_t *bytes, size_t n, enum im_origin origin)
 {
     const struct wk_channel_key key = im_channel_key(ch);
     uint64_t skip = 0;
@@ -591,7 +593,7 @@ static int message_store(struct im_slot *is, struct wk_txn *txn, struct im_chann
     if (r->message_seq <= ch->last_seq + skip || r->message_seq > INT64_MAX)
         r->message_seq = ch->last_seq + skip + 1;
     wk_record_patch(bytes, r->message_seq, r->timestamp_ms);
-    return im_message_put(is, txn, ch, r, wk_slice(bytes, n));
+    return im_message_put(is, txn, ch, r, wk_slice(bytes, n), origin);
 }
 
 int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
@@ -631,7 +633,8 @@ int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
     }
     struct wk_blob *send = c ? wk_blob_ref(c->in) : wk_blob_copy(cmd->in.p, cmd->in.n);
     const size_t at = (size_t)(h.record.p - (c ? c->in->p : cmd->in.p));
-    rc = send ? message_store(is, txn, ch, &r, send->p + at, h.record.n) : WKIM_ENOMEM;
+    const enum im_origin origin = h.bits & IM_SEND_API ? IM_FROM_BACKEND : IM_FROM_USER;
+    rc = send ? message_store(is, txn, ch, &r, send->p + at, h.record.n, origin) : WKIM_ENOMEM;
     if (rc == WKIM_OK && (h.bits & (IM_SEND_NOTIFY | IM_SEND_OFFLINE) || h.push))
         rc = im_pending_message(is, txn, cmd->id, &h, &key, r.message_seq);
     if (rc == WKIM_OK) {

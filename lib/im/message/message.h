@@ -1,6 +1,7 @@
 /* Messages on their way in: SEND and the data source.  @shard of the slot. */
 #ifndef WK_IM_MESSAGE_MESSAGE_H
 #define WK_IM_MESSAGE_MESSAGE_H
+#include "im/channel/file_links.h"
 #include "im/internal.h"
 
 /* message.c */
@@ -9,7 +10,7 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd);
 enum wk_call_result im_send_find_handle(struct im_slot *is, struct wk_call *c);
 /* The message as it is, behind the last one of the channel, with all that is kept for it. */
 int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
-                   const struct wk_record *r, wkim_slice bytes);
+                   const struct wk_record *r, wkim_slice bytes, enum im_origin origin);
 /* What an edited record keeps of its first payload: u32 length and HMAC-SHA-256. */
 #define IM_PAYLOAD_DIGEST_BYTES 36
 void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload);
@@ -22,6 +23,11 @@ enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_user_check_handle(struct im_slot *is, struct wk_call *c);
 /* files.c */
 enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_file_get_handle(struct im_slot *is, struct wk_call *c);
+/* file_list.c */
+enum wk_call_result im_file_list_handle(struct im_slot *is, struct wk_call *c);
+/* file_due.c */
+enum wk_call_result im_files_due_handle(struct im_slot *is, struct wk_call *c);
 /* live.c */
 enum wk_call_result im_live_renew_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_live_info_handle(struct im_slot *is, struct wk_call *c);

@@ -1,6 +1,7 @@
 /* What a SEND will read (cluster/prefetch.h).  It is too frequent for a dry run of its apply. */
 #include "im/message/internal.h"
 #include "cluster/prefetch.h"
+#include "im/channel/file_links.h"
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/sent.h"
@@ -132,6 +133,7 @@ void im_send_apply_prefetch(struct im_slot *is, wkim_slice in)
         is, &s, delivers || s.id.command ? im_receiver_parts(is->im, s.record.channel_type) : 0);
     im_mentions_prefetch(is, s.record.payload);
     im_replies_prefetch(is, s.record.topic);
+    im_files_prefetch(is, &s.record);
     im_sent_prefetch(is, &s.record);
     if (!is->changes.loaded)
         (void)im_changes_head(wk_slot_store(is->slot), wk_slot_id(is->slot),

@@ -136,6 +136,9 @@ static int apply_replace(struct change *x)
     int rc = im_mentions_forget(x->is, x->txn, &x->u.key, x->u.seq, x->u.seq);
     if (rc == WKIM_OK)
         rc = im_mentions_put(x->is, x->txn, x->ch, m);
+    if (rc == WKIM_OK)
+        rc = im_files_replace(x->is, x->txn, x->ch, m,
+                              x->u.flags & IM_UPDATE_ENFORCE ? IM_FROM_USER : IM_FROM_BACKEND);
     return rc == WKIM_OK ? apply_save_message(x) : rc;
 }
 

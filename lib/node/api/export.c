@@ -2,6 +2,7 @@
 #include "node/api/import.h"
 #include <stdio.h>
 #include "bundle/bundle.h"
+#include "im/channel/file_links.h"
 #include "im/channel/pins.h"
 #include "im/channel/roles.h"
 #include "im/conversation/state.h"
@@ -455,6 +456,41 @@ static int export_pins(void *arg, const struct wk_browse_row *at)
                                                 .seq = pins.seq[i],
                                                 .updated_ms = pins.revision / 1000 });
     return rc;
+}
+
+struct exported_file {
+    struct exporting *e;
+    struct wk_item item;
+};
+
+static int export_carrier(void *arg, uint64_t seq)
+{
+    struct exported_file *f = arg;
+
+    f->item.seq = seq;
+    return export_put(f->e, &f->item);
+}
+
+static int export_file(void *arg, const struct wk_browse_row *at)
+{
+    struct exporting *e = arg;
+    struct wk_row_channel row;
+    struct im_file f;
+
+    if (!im_is_file_id(at->key) || im_file_parse(&f, at->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    struct exported_file file = {
+        e, { .kind = WK_ITEM_FILE_RECORD, .channel_type = f.key.type, .channel_id = f.key.id,
+             .file_id = at->key, .content_type = f.content_type, .bytes = f.bytes,
+             .state = f.state, .created_ms = f.created_ms, .expires_ms = f.upload_until_ms,
+             .updated_ms = f.state == IM_FILE_ENDED ? f.since_ms : 0 }
+    };
+    int rc = export_channel_row(e, &f.key, &row);
+
+    if (rc == WKIM_OK && f.state <= IM_FILE_ENDED)
+        rc = im_file_carriers_scan(e->store, e->slot, at->key, row.retained_from, UINT64_MAX,
+                                   export_carrier, &file);
+    return rc == WKIM_OK && !file.item.seq ? export_put(e, &file.item) : rc;
 }
 
 static int export_erasure(void *arg, const struct wk_browse_row *at)

@@ -1,27 +1,30 @@
-/* The calls of wkim/file.h.  Links are signed on the caller's thread, and released once the access
- * rule has agreed.  An upload is signed afterwards, because the answer completes its id. */
-#include "node/api/target.h"
+/* The calls of wkim/file.h that give URLs.  Links are signed on the caller's thread, and released
+ * once the access rule has agreed.  An upload passes that rule and the user's budget, gets its
+ * record, and is signed last, because the first answer completes its id. */
+#include "node/api/file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
-#include <wkim/file.h>
 
 #include "base/hex.h"
 #include "base/level.h"
+#include "base/sized.h"
 #include "config/compat.h"
-#include "crypto/crypto.h"
-#include "crypto/sigv4.h"
 #include "im/answer.h"
+#include "im/channel/file_records.h"
 #include "im/charge.h"
-#include "im/file_requests.h"
 #include "im/profile.h"
 #include "node/charged.h"
-#include "node/files/dir.h"
 #include "node/files/url.h"
 #include "node/level.h"
 #include "node/people.h"
-#include "node/s3_keys.h"
+
+/* The least space that a file takes: two blocks in a folder, or its record beside a bucket. */
+#define FOLDER_BYTES_MIN 8192
+#define RECORD_BYTES_MIN 1024
+/* An upload may begin until its URL expires, and goes on while it averages a byte a millisecond. */
+#define UPLOAD_SPARE_MS 3600000
 
 struct asking {
     struct wk_api_target target;
@@ -30,34 +33,22 @@ struct asking {
     struct wk_buf kept; /* for the answer */
     wkim_slice payer;
     uint64_t charged_bytes;
+    void (*done)(struct wk_call *c); /* NULL: the first answer is the last. */
 };
 
-struct signing {
-    struct wk_s3 s3;
-    struct wk_s3_keys keys;
-    struct wk_buf url;
-    struct wk_file_dir *dir; /* NULL: the files are in a bucket */
-    char dir_key[WK_FILE_KEY_CHARS + 1];
+/* What a call for an upload URL asks for. */
+struct uploading {
+    wkim_upload upload;
+    bool is_avatar, is_charged, needs_address;
 };
-
-#define UPLOAD_FIELDS(X) X(str, id) X(u64, bytes) X(str, content_type)
-IM_REQUEST(upload, UPLOAD_FIELDS)
-
-static void file_digest(char out[IM_FILE_PART], const wkim_slice *parts, size_t n)
-{
-    uint8_t digest[32];
-
-    wk_sha256(digest, parts, n);
-    wk_hex_lower(out, digest, IM_FILE_PART / 2);
-}
 
 void wkim_file_prefix(wkim_slice uid, char *out)
 {
-    file_digest(out, &uid, 1);
+    im_file_uploader_part(out, uid);
     memcpy(out + IM_FILE_PART, "/", 2);
 }
 
-static int file_ready(const wkim_node *n)
+int wk_file_ready(const wkim_node *n, bool needs_address)
 {
     const int rc = wk_api_started(n);
     char key[WK_FILE_KEY_CHARS + 1];
@@ -69,7 +60,7 @@ static int file_ready(const wkim_node *n)
     if (!n->file_dir)
         return wk_refuse(WKIM_ECONFIG,
                          "attachments are off: files.s3.publicUrl is not set, nor is files.dir");
-    if (!*wk_file_dir_address(n->file_dir))
+    if (needs_address && !*wk_file_dir_address(n->file_dir))
         return wk_refuse(WKIM_ECONFIG, "attachments are off: " WK_FILE_NO_ADDRESS);
     return wk_file_dir_key(n->file_dir, key);
 }
@@ -96,7 +87,7 @@ static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice
     } else {
         im_channel_key_encode(&t->request, type, t->key.id);
     }
-    file_digest(s->channel, (wkim_slice[]){ wk_slice(&type, 1), t->key.id }, 2);
+    im_file_channel_part(s->channel, &t->key);
     return WKIM_OK;
 }
 
@@ -118,12 +109,17 @@ static int file_begin_avatar(struct asking *s, wkim_node *n, wkim_slice uid)
 
 static struct im_charge file_charge(const struct asking *s)
 {
-    const struct wk_quota *quota = im_quota_of(s->target.node->im, s->payer);
+    const wkim_node *n = s->target.node;
+    const uint64_t limit = im_quota_of(n->im, s->payer)->budgets[WK_BUDGET_UPLOAD_BYTES];
+    uint64_t least = n->file_dir ? FOLDER_BYTES_MIN : RECORD_BYTES_MIN, count = s->charged_bytes;
 
-    return (struct im_charge){ .uid = s->payer,
-                               .budget = WK_BUDGET_UPLOAD_BYTES,
-                               .count = s->charged_bytes,
-                               .limit = quota->budgets[WK_BUDGET_UPLOAD_BYTES] };
+    if (least > limit) /* Even a tiny budget has room for one file. */
+        least = limit;
+    if (count && count < least)
+        count = least;
+    return (struct im_charge){
+        .uid = s->payer, .budget = WK_BUDGET_UPLOAD_BYTES, .count = count, .limit = limit
+    };
 }
 
 /* Asks the access rule unless rc is a failure, and frees s. */
@@ -139,6 +135,8 @@ static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *,
                             tag);
     if (a) {
         a->fill = fill;
+        if (s->done)
+            a->call.done = s->done;
         if (s->op == IM_CHANNEL_GET && !s->charged_bytes)
             a->call.done(&a->call);
         else
@@ -150,68 +148,11 @@ static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *,
     return rc;
 }
 
-/* False without memory.  Call file_signing_fini in either case. */
-static bool file_signing_init(struct signing *s, wkim_node *n)
-{
-    const bool copied = wk_s3_keys_get(n, &s->keys);
-
-    s->url = (struct wk_buf)WK_BUF_INIT;
-    s->s3 = (struct wk_s3){
-        .endpoint = wkim_config_get(n->cfg, "files.s3.publicUrl"),
-        .region = wkim_config_get(n->cfg, "files.s3.region"),
-        .bucket = wkim_config_get(n->cfg, "files.s3.bucket"),
-        .access_key = s->keys.text[WK_S3_ACCESS_KEY],
-        .secret_key = s->keys.text[WK_S3_SECRET_KEY],
-        .session_token = s->keys.text[WK_S3_SESSION_TOKEN],
-        .path_style = wkim_config_int(n->cfg, "files.s3.pathStyle"),
-        .prepend_bucket = wk_compat(n->cfg, WK_COMPAT_PREPEND_BUCKET),
-        .proxy_strips_path = wkim_config_int(n->cfg, "files.s3.proxyStripsPath"),
-        .conditional = wkim_config_int(n->cfg, "files.s3.conditionalWrites"),
-    };
-    s->dir = n->file_dir;
-    if (s->dir) {
-        const int rc = wk_file_dir_key(s->dir, s->dir_key);
-
-        WK_ASSERT(rc == WKIM_OK); /* file_ready has seen one, and it is never forgotten */
-        s->s3 = wk_file_url_signer(s->dir_key);
-    }
-    s->s3.signed_s = wk_clock_wall_ms(n->clock) / 1000;
-    s->s3.expires_s = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire") / 1000;
-    return copied;
-}
-
-/* Completes s->url after it was signed. */
-static wkim_slice file_url(struct signing *s)
-{
-    if (s->dir)
-        wk_file_url_set_address(&s->url, wk_file_dir_address(s->dir));
-    return wk_buf_slice(&s->url);
-}
-
-static void file_signing_fini(struct signing *s)
-{
-    wk_buf_fini(&s->keys.bytes);
-    wk_buf_fini(&s->url);
-}
-
-/* Dates a link at the start of a period, so that all nodes give the same one during that period and
- * caches can find it.  It is valid for longer by as much, within the limit of S3. */
-static void file_keep_stable(struct wk_s3 *s3)
-{
-    const uint64_t spare = WK_SIGV4_EXPIRES_S_MAX - s3->expires_s;
-    const uint64_t period = s3->expires_s / 2 < spare ? s3->expires_s / 2 : spare;
-
-    if (period > 1) {
-        s3->signed_s -= s3->signed_s % period;
-        s3->expires_s += period;
-    }
-}
-
 /* Moves s->url into the rows of an answer. */
-static void file_add(struct wk_buf *rows, struct signing *s, wkim_slice id)
+static void file_add(struct wk_buf *rows, struct wk_file_signing *s, wkim_slice id)
 {
-    im_row_a(rows, id, (s->s3.signed_s + s->s3.expires_s) * 1000, 0, 0);
-    im_row_a(rows, file_url(s), 0, 0, 0);
+    im_row_a(rows, id, wk_file_signing_expires_ms(s), 0, 0);
+    im_row_a(rows, wk_file_signing_url(s), 0, 0, 0);
     rows->oom |= s->url.oom;
     wk_buf_clear(&s->url);
 }
@@ -225,29 +166,33 @@ static void file_fill(struct wk_api_call *a, struct wkim_reply *r)
         wk_reply_silenced(r);
     if (r->code != WKIM_EDENIED || a->call.op != IM_FILES)
         return;
-    r->refusal = "channel_not_accessible";
+    const int refusal = a->call.out.n ? a->call.out.p[0] : 0;
+    const char *why = "is from before the user joined";
+
+    if (refusal == IM_FILE_HAS_ENDED)
+        why = "has ended: no message carries it any more";
+    else if (refusal == IM_FILE_NOT_SENT)
+        why = "has not been sent yet";
+    else if (refusal)
+        why = "is from a message that is hidden from the user";
+    r->refusal = refusal == IM_FILE_HAS_ENDED ? "file_ended" : "channel_not_accessible";
     if (a->call.number[1])
-        (void)snprintf(
-            r->text, sizeof(r->text), "file_ids[%" PRIu64 "] is from %s", a->call.number[1] - 1,
-            a->call.out.n ? "a message that is hidden from the user" : "before the user joined");
+        (void)snprintf(r->text, sizeof(r->text), "file_ids[%" PRIu64 "] %s", a->call.number[1] - 1,
+                       why);
 }
 
-/* a->text has the upload. */
+/* a->text has the upload, as an im_file_add. */
 static void file_fill_upload(struct wk_api_call *a, struct wkim_reply *r)
 {
     struct wk_buf rows = WK_BUF_INIT;
-    struct signing s;
-    struct upload u;
-    char seq[24];
+    struct wk_file_signing s;
+    struct im_file_add u;
 
-    if (r->code != WKIM_OK || upload_decode(&u, wk_buf_slice(&a->text)) != WKIM_OK) {
+    if (r->code != WKIM_OK || im_file_add_decode(&u, wk_buf_slice(&a->text)) != WKIM_OK) {
         file_fill(a, r);
         return;
     }
-    if (a->call.op == IM_FILES && snprintf(seq, sizeof(seq), "%0*" PRIx64, IM_FILE_SEQ_DIGITS,
-                                           a->call.number[0]) == IM_FILE_SEQ_DIGITS)
-        memcpy(a->text.p + (u.id.p - a->text.p) + IM_FILE_RANDOM_AT, seq, IM_FILE_SEQ_DIGITS);
-    rows.oom = !file_signing_init(&s, a->node);
+    rows.oom = !wk_file_signing_init(&s, a->node);
     if (!rows.oom) {
         wk_sigv4_put(&s.url, &s.s3, u.id, u.bytes, u.content_type);
         file_add(&rows, &s, u.id);
@@ -257,7 +202,47 @@ static void file_fill_upload(struct wk_api_call *a, struct wkim_reply *r)
     else
         wk_reply_fill(r, &rows, WK_REPLY_FILES);
     wk_buf_fini(&rows);
-    file_signing_fini(&s);
+    wk_file_signing_fini(&s);
+}
+
+void wk_file_call_next(struct wk_api_call *a, uint16_t op, uint32_t slot, struct wk_buf *in_take,
+                       void (*done)(struct wk_call *c))
+{
+    struct wk_call *c = &a->call;
+
+    wk_call_fini(c);
+    wk_call_init(c, op, wk_blob_take(in_take), done);
+    c->slot = slot;
+    if (c->in && !atomic_load(&a->node->stopping)) {
+        wk_call_send(a->node->cluster, c);
+        return;
+    }
+    c->code = c->in ? WKIM_ESTOPPED : WKIM_ENOMEM;
+    done(c);
+}
+
+/* The answer has the channel's last seq, which completes the id in a->text.  The record comes only
+ * now, so that a user who is refused stores nothing. */
+static void file_on_admitted(struct wk_call *c)
+{
+    struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
+    struct wk_buf request = WK_BUF_INIT;
+    struct im_file_add u;
+    char seq[24];
+
+    if (c->code != WKIM_OK || im_file_add_decode(&u, wk_buf_slice(&a->text)) != WKIM_OK) {
+        wk_api_done(c);
+        return;
+    }
+    if (snprintf(seq, sizeof(seq), "%0*" PRIx64, IM_FILE_SEQ_DIGITS, c->number[0]) ==
+        IM_FILE_SEQ_DIGITS)
+        memcpy(a->text.p + (u.id.p - a->text.p) + IM_FILE_RANDOM_AT, seq, IM_FILE_SEQ_DIGITS);
+    if (wkim_node_level(a->node) < WK_LEVEL_8) {
+        wk_api_done(c);
+        return;
+    }
+    wk_buf_bytes(&request, a->text.p, a->text.n);
+    wk_file_call_next(a, IM_FILE_ADD, c->slot, &request, wk_api_done);
 }
 
 /* It becomes a signed header, in which S3 would collapse blanks. */
@@ -282,49 +267,75 @@ static bool file_is_picture(wkim_slice type)
            !wk_slice_has_any(type, "+,;");
 }
 
-/* channel: as the user names it; NULL for an avatar. */
-static int file_upload(wkim_node *n, wkim_slice login_uid, const struct wk_channel_key *channel,
-                       uint64_t bytes, wkim_slice content_type, bool charged, wkim_queue *q,
-                       uint64_t tag)
+static int file_check_upload(wkim_node *n, const struct uploading *how)
 {
-    struct asking s = { .payer = login_uid, .charged_bytes = charged ? bytes : 0 };
-    uint8_t random[IM_FILE_PART / 2];
-    char id[IM_FILE_ID_BYTES];
-    int rc = file_ready(n);
+    const wkim_upload *u = &how->upload;
+    const int rc = wk_file_ready(n, how->needs_address);
 
     if (rc != WKIM_OK)
         return rc;
     const uint64_t max = (uint64_t)wkim_config_int(n->cfg, "files.maxSize");
-    if (bytes > max)
+    if (u->bytes > max)
         return wk_refuse(WKIM_ETOOBIG, "the file has %" PRIu64 " bytes; files.maxSize is %" PRIu64,
-                         bytes, max);
-    if (!bytes)
+                         u->bytes, max);
+    if (!u->bytes)
         return wk_refuse(WKIM_EINVAL, "size must be at least 1 byte");
-    if (!wk_file_is_content_type(content_type))
+    if (!wk_file_is_content_type(u->content_type))
         return wk_refuse(WKIM_EINVAL, "content_type must be a media type, such as image/png");
-    if (!channel && !file_is_picture(content_type))
+    if (how->is_avatar && !file_is_picture(u->content_type))
         return wk_refuse(WKIM_EINVAL, "content_type of an avatar must be an image type, not SVG");
-    if (!channel && bytes > WKIM_AVATAR_BYTES_MAX)
+    if (how->is_avatar && u->bytes > WKIM_AVATAR_BYTES_MAX)
         return wk_refuse(WKIM_ETOOBIG, "size of an avatar must be at most 10 MiB");
-    rc = n->file_dir ? wk_file_dir_admit_upload(n->file_dir, bytes) : WKIM_OK;
+    return n->file_dir ? wk_file_dir_admit_upload(n->file_dir, u->bytes) : WKIM_OK;
+}
+
+static int file_upload(wkim_node *n, const struct uploading *how, wkim_queue *q, uint64_t tag)
+{
+    const wkim_upload *u = &how->upload;
+    struct asking s = { .payer = u->login_uid, .charged_bytes = how->is_charged ? u->bytes : 0 };
+    uint8_t random[IM_FILE_PART / 2];
+    char id[IM_FILE_ID_BYTES];
+    int rc = file_check_upload(n, how);
+
     if (rc != WKIM_OK)
         return rc;
     if (wk_clock_random(n->clock, random, sizeof(random)) != WKIM_OK)
         return wk_refuse(WKIM_EIO, "the system gives no random numbers");
-    rc = channel ? file_begin(&s, n, login_uid, channel->id, channel->type, WKIM_ACTION_SEND)
-                 : file_begin_avatar(&s, n, login_uid);
+    if (how->is_avatar)
+        rc = file_begin_avatar(&s, n, u->login_uid);
+    else
+        rc = file_begin(&s, n, u->login_uid, u->channel_id, u->channel_type, WKIM_ACTION_SEND);
     if (rc != WKIM_OK)
         return rc;
-    wkim_file_prefix(login_uid, id);
+    wkim_file_prefix(u->login_uid, id);
     memcpy(id + IM_FILE_CHANNEL_AT, s.channel, IM_FILE_PART);
     id[IM_FILE_RANDOM_AT - 1] = '/';
     wk_hex_lower(id + IM_FILE_RANDOM_AT, random, sizeof(random));
-    const struct upload upload = { .id = wk_slice(id, sizeof(id)),
-                                   .bytes = bytes,
-                                   .content_type = content_type };
+    const uint64_t now_ms = wk_clock_wall_ms(n->clock);
+    const uint64_t url_ms = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire");
+    const struct im_file_add add = {
+        .key = s.target.key,
+        .id = wk_slice(id, sizeof(id)),
+        .state = u->for_message ? IM_FILE_DECLARED : IM_FILE_UPLOADED,
+        .bytes = u->bytes,
+        .content_type = u->content_type,
+        .created_ms = now_ms,
+        .upload_until_ms = now_ms + url_ms + UPLOAD_SPARE_MS + u->bytes,
+    };
 
-    upload_encode(&s.kept, &upload);
+    im_file_add_encode(&s.kept, &add);
+    if (s.op == IM_FILES)
+        s.done = file_on_admitted;
     return file_end(&s, WKIM_OK, file_fill_upload, q, tag);
+}
+
+int wkim_file_upload_with(wkim_node *n, const wkim_upload *upload, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(&upload);
+    struct uploading how = { .is_charged = true, .needs_address = true };
+    const int rc = WK_SIZED_IN(&how.upload, upload, "wkim_upload");
+
+    return rc == WKIM_OK ? file_upload(n, &how, q, tag) : rc;
 }
 
 int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
@@ -332,16 +343,42 @@ int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                      uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &bytes, &content_type);
-    return file_upload(n, login_uid, &(struct wk_channel_key){ channel_type, channel_id }, bytes,
-                       content_type, true, q, tag);
+    const wkim_upload upload = { .size = sizeof(upload),
+                                 .login_uid = login_uid,
+                                 .channel_id = channel_id,
+                                 .content_type = content_type,
+                                 .bytes = bytes,
+                                 .channel_type = channel_type };
+
+    return wkim_file_upload_with(n, &upload, q, tag);
 }
 
-int wk_file_upload_uncharged(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
-                             uint8_t channel_type, uint64_t bytes, wkim_slice content_type,
-                             wkim_queue *q, uint64_t tag)
+int wk_file_upload_uncharged(wkim_node *n, const wkim_upload *upload, wkim_queue *q, uint64_t tag)
 {
-    return file_upload(n, login_uid, &(struct wk_channel_key){ channel_type, channel_id }, bytes,
-                       content_type, false, q, tag);
+    return file_upload(n, &(struct uploading){ *upload, .needs_address = true }, q, tag);
+}
+
+int wk_file_admit_store(wkim_node *n, const wkim_upload *upload, wkim_queue *q)
+{
+    return file_upload(n, &(struct uploading){ *upload, .is_charged = true }, q, 0);
+}
+
+static int file_upload_avatar(wkim_node *n, wkim_slice login_uid, uint64_t bytes,
+                              wkim_slice content_type, bool charged, wkim_queue *q, uint64_t tag)
+{
+    const struct uploading how = {
+        .upload = { .login_uid = login_uid, .content_type = content_type, .bytes = bytes },
+        .is_avatar = true,
+        .is_charged = charged,
+        .needs_address = true
+    };
+
+    return file_upload(n, &how, q, tag);
+}
+
+int wk_file_check_id(wkim_slice id)
+{
+    return im_is_file_id(id) ? WKIM_OK : wk_refuse(WKIM_EINVAL, "file_id is not a file id");
 }
 
 static int file_check_link(const struct asking *s, wkim_slice id, wkim_slice name, size_t index)
@@ -360,12 +397,12 @@ static int file_check_link(const struct asking *s, wkim_slice id, wkim_slice nam
 static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_slice *names,
                            size_t n)
 {
-    struct signing s;
-    int rc =
-        file_signing_init(&s, a->target.node) ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "out of memory");
+    struct wk_file_signing s;
+    int rc = wk_file_signing_init(&s, a->target.node) ? WKIM_OK
+                                                      : wk_refuse(WKIM_ENOMEM, "out of memory");
 
     if (!wk_compat(a->target.node->cfg, WK_COMPAT_EXACT_LINK_EXPIRY))
-        file_keep_stable(&s.s3);
+        wk_file_signing_keep_stable(&s);
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
         const wkim_slice name = names ? names[i] : WK_LIT("");
 
@@ -377,7 +414,7 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
         if (a->op == IM_FILES)
             wk_buf_bytes(&a->target.request, ids[i].p, ids[i].n);
     }
-    file_signing_fini(&s);
+    wk_file_signing_fini(&s);
     return rc;
 }
 
@@ -388,7 +425,7 @@ int wkim_file_links_named(wkim_node *n, wkim_slice login_uid, wkim_slice channel
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &file_ids, &n_file_ids, &names,
                    &n_names);
     struct asking s = { 0 };
-    int rc = file_ready(n);
+    int rc = wk_file_ready(n, true);
 
     if (rc == WKIM_OK)
         rc = wk_api_check_given("file_ids", file_ids, n_file_ids);
@@ -406,6 +443,15 @@ int wkim_file_links_named(wkim_node *n, wkim_slice login_uid, wkim_slice channel
     return file_end(&s, rc, file_fill, q, tag);
 }
 
+int wk_file_admit_read(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                       uint8_t channel_type, wkim_slice id, wkim_queue *q)
+{
+    struct asking s = { 0 };
+    const int rc = file_begin(&s, n, login_uid, channel_id, channel_type, WKIM_ACTION_READ);
+
+    return rc == WKIM_OK ? file_end(&s, file_sign_links(&s, &id, NULL, 1), file_fill, q, 0) : rc;
+}
+
 int wkim_file_links(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, uint8_t channel_type,
                     const wkim_slice *file_ids, size_t n_file_ids, wkim_queue *q, uint64_t tag)
 {
@@ -418,48 +464,48 @@ int wkim_avatar_upload(wkim_node *n, wkim_slice login_uid, uint64_t bytes, wkim_
                        wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &bytes, &content_type);
-    return file_upload(n, login_uid, NULL, bytes, content_type, true, q, tag);
+    return file_upload_avatar(n, login_uid, bytes, content_type, true, q, tag);
 }
 
 int wk_avatar_upload_uncharged(wkim_node *n, wkim_slice login_uid, uint64_t bytes,
                                wkim_slice content_type, wkim_queue *q, uint64_t tag)
 {
-    return file_upload(n, login_uid, NULL, bytes, content_type, false, q, tag);
+    return file_upload_avatar(n, login_uid, bytes, content_type, false, q, tag);
 }
 
 void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
                   wkim_slice id)
 {
     struct asking a = { 0 };
-    struct signing s;
+    struct wk_file_signing s;
 
-    file_digest(a.channel, (wkim_slice[]){ wk_slice(&channel_type, 1), channel_id }, 2);
-    if (file_ready(n) != WKIM_OK ||
+    im_file_channel_part(a.channel, &(struct wk_channel_key){ channel_type, channel_id });
+    if (wk_file_ready(n, true) != WKIM_OK ||
         (channel_id.n && file_check_link(&a, id, WK_LIT(""), 0) != WKIM_OK))
         return;
-    out->oom |= !file_signing_init(&s, n);
+    out->oom |= !wk_file_signing_init(&s, n);
     if (!out->oom) {
         wk_sigv4_get(&s.url, &s.s3, id, WK_LIT(""));
-        const wkim_slice url = file_url(&s);
+        const wkim_slice url = wk_file_signing_url(&s);
 
         wk_buf_bytes(out, url.p, url.n);
         out->oom |= s.url.oom;
     }
-    file_signing_fini(&s);
+    wk_file_signing_fini(&s);
 }
 
 void wk_file_sign_for_import(struct wk_buf *out, wkim_node *n, wkim_slice id, uint64_t bytes,
                              wkim_slice content_type)
 {
-    struct signing s;
+    struct wk_file_signing s;
 
     WK_ASSERT(!n->file_dir);
-    out->oom |= !file_signing_init(&s, n);
+    out->oom |= !wk_file_signing_init(&s, n);
     if (!out->oom && bytes)
         wk_sigv4_put(out, &s.s3, id, bytes, content_type);
     else if (!out->oom)
         wk_sigv4_get(out, &s.s3, id, WK_LIT(""));
-    file_signing_fini(&s);
+    wk_file_signing_fini(&s);
 }
 
 bool wk_is_avatar_id(wkim_slice id)
@@ -472,7 +518,7 @@ int wkim_avatar_links(wkim_node *n, const wkim_slice *file_ids, size_t n_file_id
 {
     WK_REMOTE_READ(&file_ids, &n_file_ids);
     struct asking s = { 0 };
-    int rc = file_ready(n);
+    int rc = wk_file_ready(n, true);
 
     if (rc == WKIM_OK)
         rc = wk_api_check_given("file_ids", file_ids, n_file_ids);

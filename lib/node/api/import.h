@@ -98,6 +98,7 @@ struct importing {
     uint64_t log_last, log_have; /* log_have: the node has given out the numbers up to here */
     int rc;                      /* of have() */
     struct import_seen seen;
+    struct import_seen shared;   /* messages that have the file of another one (import_shared.c) */
     struct import_seen forked;   /* channels that have another history here */
 };
 static inline bool import_has_settings(const struct wk_item *item)
@@ -118,11 +119,17 @@ int import_end_log(struct importing *i);
 const char *import_judge(const struct wk_item *item); /* NULL, or why no row has room for it */
 void import_count(wkim_import_counts *c, uint8_t kind);
 
+/* ---- import_shared.c ------------------------------------------------------------------------- */
+int import_note_files(struct importing *i, const struct wk_item *message);
+/* The n-th of the noted messages that have this file, from 0; 0 after the last. */
+uint64_t import_shared_seq(const struct importing *i, wkim_slice id, uint64_t n);
+
 /* ---- import_files.c: attachments ------------------------------------------------------------- */
 int import_files_prepare(struct importing *i, wkim_error *err); /* before the node is started */
 int import_files_begin(struct importing *i, wkim_error *err); /* for a bundle that has files */
 void import_files_end(struct importing *i);
 int import_file(struct importing *i, const struct wk_item *item);
+int import_file_record(struct importing *i, const struct wk_item *item);
 /* The same for the file of a message that had the number former_seq, unless that is 0.  In a
  * folder, the new id shares the stored bytes of the former one. */
 int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t former_seq);

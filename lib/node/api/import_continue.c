@@ -307,7 +307,8 @@ static int continue_message(struct import_plan *p, struct import_chat *c, struct
     WK_ASSERT(seq && seq <= c->end);
     if (seq <= c->last && !import_value(p, c, IMPORT_EDITED, seq)) {
         p->i->counts.present++;
-        return WKIM_OK;
+        message.seq = seq;
+        return import_note_files(p->i, &message);
     }
     const int rc = import_renumber(p, c, &message);
     if (rc != WKIM_OK)

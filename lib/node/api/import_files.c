@@ -1,6 +1,7 @@
-/* The files of a bundle become attachments.  Nothing is stored about a file but its bytes and its
- * type, under its id.  The id names the chat and the last message before its own, which is all that
- * the access rule needs (im/message/files.c).  So the id must agree with its record.
+/* The files of a bundle become attachments.  A file's bytes and its type are stored under its id.
+ * The id names the chat and the last message before its own, which is all that the access rule
+ * needs below feature level 8 (im/message/files.c).  So the id must agree with the bundle's record.
+ * From that level on, the slot gets a record of the file too, with the messages that carry it.
  *
  * A file is never replaced, and one that is there is not read again.  Repeating is therefore safe.
  */
@@ -13,9 +14,9 @@
 #include <unistd.h>
 
 #include "base/folder.h"
-#include "base/hex.h"
+#include "base/level.h"
 #include "bundle/bundle.h"
-#include "crypto/crypto.h"
+#include "im/channel/file_links.h"
 #include "node/api/target.h"
 #include "node/files/bucket.h"
 #include "node/files/dir.h"
@@ -34,10 +35,7 @@
 /* The part of a file's id that says which message has it.  It begins at IM_FILE_CHANNEL_AT. */
 static void files_place(char out[PLACE_BYTES + 1], const struct wk_item *item, uint64_t seq)
 {
-    uint8_t digest[32];
-
-    wk_sha256(digest, (wkim_slice[]){ wk_slice(&item->channel_type, 1), item->channel_id }, 2);
-    wk_hex_lower(out, digest, IM_FILE_PART / 2);
+    im_file_channel_part(out, &(struct wk_channel_key){ item->channel_type, item->channel_id });
     (void)snprintf(out + IM_FILE_PART, IM_FILE_SEQ_DIGITS + 2, "/%0*" PRIx64, IM_FILE_SEQ_DIGITS,
                    (seq - 1) % (UINT64_C(1) << 4 * IM_FILE_SEQ_DIGITS));
 }
@@ -237,6 +235,60 @@ void import_files_end(struct importing *i)
     if (i->bucket)
         wk_s3_client_free(i->bucket);
     i->bucket = NULL;
+    import_seen_fini(&i->shared);
+}
+
+static bool files_have_records(const struct importing *i)
+{
+    return i->node && wkim_node_level(i->node) >= WK_LEVEL_8;
+}
+
+static int files_put_record(struct importing *i, const struct wk_item *item, uint8_t state,
+                            uint64_t seq)
+{
+    const struct im_file_add add = { .key = { item->channel_type, item->channel_id },
+                                     .id = item->file_id,
+                                     .state = state,
+                                     .bytes = item->bytes,
+                                     .content_type = item->content_type,
+                                     .created_ms = item->created_ms,
+                                     .upload_until_ms = item->expires_ms,
+                                     .ended_ms = item->updated_ms,
+                                     .seq = seq };
+
+    wk_buf_clear(&i->row);
+    im_file_add_encode(&i->row, &add);
+    return import_put(i, item, IM_IMPORT_FILE);
+}
+
+/* A file that was there before this import may have messages that the import does not see.  So it
+ * gets no record unless it has one, and is then never deleted. */
+static int files_record(struct importing *i, const struct wk_item *item, bool is_new)
+{
+    if (!files_have_records(i))
+        return WKIM_OK;
+    int rc = files_put_record(i, item, is_new ? IM_FILE_UPLOADED : 0, item->seq);
+
+    for (uint64_t n = 0, seq; rc == WKIM_OK && (seq = import_shared_seq(i, item->file_id, n)); n++)
+        rc = files_put_record(i, item, 0, seq);
+    return rc;
+}
+
+int import_file_record(struct importing *i, const struct wk_item *item)
+{
+    char place[PLACE_BYTES + 1];
+
+    files_place(place, item, 1);
+    if (!im_is_file_id(item->file_id) ||
+        memcmp(item->file_id.p + IM_FILE_CHANNEL_AT, place, IM_FILE_PART) != 0)
+        return import_leave_out(i, item, "its file_id is not that of a file in this channel");
+    if (item->state < IM_FILE_UPLOADED || item->state > IM_FILE_ERASED ||
+        item->created_ms > INT64_MAX || item->updated_ms > INT64_MAX ||
+        !wk_file_is_content_type(item->content_type))
+        return import_leave_out(i, item, "its state, times or content_type are invalid");
+    if (i->node && !files_have_records(i))
+        return import_leave_out(i, item, "the record of a file needs feature level 8");
+    return files_put_record(i, item, item->state, item->seq);
 }
 
 /* NULL, or why the record is left out. */
@@ -269,7 +321,7 @@ int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t 
     if (i->node && !i->fresh)
         rc = i->bucket ? files_bucket_call(i, &g, -1, 0) : files_folder_has(i, &g);
     if (rc != 0)
-        return rc < 0 ? rc : WKIM_OK;
+        return rc < 0 ? rc : files_record(i, item, i->resumed);
     const int fd = wk_bundle_open_file(i->bundle, item);
     if (fd == WKIM_ENOTFOUND || fd == WKIM_ECORRUPT)
         return import_leave_out(i, item, "the bundle has no file of this size and checksum");
@@ -282,7 +334,7 @@ int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t 
                        : files_folder_put(i, &g, fd, item->bytes);
     close(fd);
     i->changes.files += rc == WKIM_OK;
-    return rc;
+    return rc == WKIM_OK ? files_record(i, item, true) : rc;
 }
 
 int import_file(struct importing *i, const struct wk_item *item)

@@ -261,6 +261,8 @@ static int import_message(struct importing *i, const struct wk_item *item)
                            .payload = item->payload };
     const bool expired = im_expired(NULL, &r, i->now_ms);
 
+    if (import_note_files(i, item) != WKIM_OK)
+        return WKIM_ENOMEM;
     if (item->seq <= i->log_have && i->node)
         return import_message_again(i, item, expired);
     /* Only its content is left out.  Without the record, which stays hidden, its number would count

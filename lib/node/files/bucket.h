@@ -1,16 +1,26 @@
-/* Requests to the bucket, which only an import makes.  Defined in outbound/bucket.c, which
- * libwkim-node lacks.  One thread at a time; the calls block, and repeat what may succeed later. */
+/* The node's own requests to the bucket, for imports and deletions.  They are defined in
+ * outbound/bucket.c, which libwkim-node lacks.  One thread at a time may use a client.  The calls
+ * block, and repeat what may succeed later. */
 #ifndef WK_NODE_FILES_BUCKET_H
 #define WK_NODE_FILES_BUCKET_H
+#include <stdbool.h>
 #include <wkim/node.h>
 
+struct wk_buf;
 struct wk_s3_client;
-int wk_s3_client_new(struct wk_s3_client **out, wkim_node *n,
-                     wkim_error *err); /* free it in any case */
+/* Free a client that this has set, even after a failure. */
+int wk_s3_client_new(struct wk_s3_client **out, wkim_node *n, wkim_error *err);
+/* From now on a call makes one attempt, which ends within a second once *stop is set. */
+void wk_s3_client_stop_with(struct wk_s3_client *b, const _Atomic bool *stop);
 void wk_s3_client_free(struct wk_s3_client *b);
 /* For the signed URL of a download: 1 if the object is there, 0, or an error. */
 int wk_s3_client_has(struct wk_s3_client *b, const char *url, wkim_error *err);
 /* Sends the file to the signed URL of an upload.  WKIM_OK also if the object is there already. */
 int wk_s3_client_put(struct wk_s3_client *b, const char *url, wkim_slice content_type, int fd,
                      uint64_t bytes, wkim_error *err);
+/* For the signed URL of a deletion.  WKIM_OK also if the object is not there. */
+int wk_s3_client_delete(struct wk_s3_client *b, const char *url, wkim_error *err);
+/* For the signed URL of a listing.  Appends the name of each object as a str. */
+int wk_s3_client_list(struct wk_s3_client *b, const char *url, struct wk_buf *keys,
+                      wkim_error *err);
 #endif

@@ -1,6 +1,6 @@
 /* A folder can be unmounted, full, another one than the peers', or on a share that never answers.
  * The threads that sign URLs and admit requests must know that, and must not wait for the disk.
- * So one thread looks at the folder every two seconds and keeps what it finds.  It also notes when
+ * So one thread checks the folder every two seconds and keeps what it finds.  It also notes when
  * it began to wait for the disk, which is how the others recognise a folder that hangs.
  *
  * The lock is never held during a call to the disk.  Uploads are admitted only while all bytes that
@@ -16,39 +16,43 @@
 #include "node/files/url.h"
 #include "node/task.h"
 
-#define LOOK_MS 2000
-#define STARTING_LOOK_MS 100 /* until the node is ready, so that it knows its peers by then */
+#define CHECK_MS 2000
+/* This applies until the node is ready, so that it knows its peers by then. */
+#define STARTING_CHECK_MS 100
 #define SWEEP_MS 60000
 #define HUNG_MS 10000
-#define FIRST_LOOK_MS 2000
+#define FIRST_CHECK_MS 2000
 #define FAILURE_SHOWN_MS 60000
 #define HEADROOM_BYTES (UINT64_C(1) << 30)
 #define INODES_KEPT 10000
 #define PHOTO_BYTES (UINT64_C(8) << 20)
-#define USED_FOLDER "FILES" /* in the data directory */
+#define USED_FOLDER "FILES" /* This file is in the data directory. */
 
 struct wk_file_dir {
     wkim_node *node;
     char *root, *address;
     struct wk_file_writer writer;
     struct wk_task task;
-    pthread_mutex_t asking;      /* held while the thread calls the node */
-    _Atomic uint64_t waiting_ms; /* since when the thread waits for the disk; 0: it does not */
-    bool used;                   /* the data directory says so */
+    pthread_mutex_t asking; /* The thread holds it while it calls the node. */
+    _Atomic uint64_t
+        waiting_ms; /* The thread has waited for the disk since then, unless it is 0. */
+    _Atomic uint64_t free_bytes;
+    bool used; /* The data directory says that the node has used this path. */
     uint64_t swept_ms;
     enum wk_file_trouble logged;
 
-    pthread_mutex_t lock; /* of what follows */
-    pthread_cond_t looked;
-    bool has_looked, running;
-    char key[WK_FILE_KEY_CHARS + 1]; /* the last that was read; empty: none yet */
-    int error;                       /* of the last look */
+    pthread_mutex_t lock; /* It guards what follows. */
+    pthread_cond_t checked;
+    bool has_checked, is_compared, running;
+    char key[WK_FILE_KEY_CHARS + 1]; /* This is empty until a key has been read. */
+    int error;                       /* The last check has ended with this errno. */
     uint64_t beacons;
-    struct wk_file_stranger stranger;
-    uint64_t room, reserved; /* bytes that files may still take; those that uploads will write */
-    /* The size of the latest upload that found no space, until one like it would fit; or 0. */
+    struct wk_file_mismatch mismatch;
+    uint64_t room;     /* Files may still take so many bytes. */
+    uint64_t reserved; /* Running uploads will write so many of them. */
+    /* The latest upload that found no space had this size.  It is 0 once one like it would fit. */
     uint64_t refused_bytes;
-    /* The latest other failure of a request. */
+    /* This is the latest other failure of a request. */
     struct {
         int error;
         uint64_t at_ms;
@@ -64,7 +68,7 @@ struct wk_file_dir {
 
 /* Messages are refused at storage.reserve, so they need that and room to grow.  The same is kept on
  * any disk, because a path does not tell whether two volumes draw on one pool. */
-static int dir_measure(const struct wk_file_dir *d, uint64_t *room)
+static int dir_measure(struct wk_file_dir *d, uint64_t *room)
 {
     struct statvfs disk;
 
@@ -78,7 +82,8 @@ static int dir_measure(const struct wk_file_dir *d, uint64_t *room)
     const uint64_t kept = 2 * wk_disk_reserve(reserve, size) + headroom;
     const bool lacks_inodes = disk.f_favail < disk.f_files / 10 && disk.f_favail < INODES_KEPT;
 
-    if (!size) /* a share that does not report one */
+    d->free_bytes = left;
+    if (!size) /* Some shares do not report their size. */
         *room = UINT64_MAX;
     else if (left > kept && !lacks_inodes)
         *room = left - kept;
@@ -145,23 +150,23 @@ static struct wk_file_state dir_state_of_error(int error)
     return s;
 }
 
-/* What the last look has found.  Under the lock. */
-static struct wk_file_state dir_state_of_look(const struct wk_file_dir *d)
+/* Returns what the last check has found.  The caller holds the lock. */
+static struct wk_file_state dir_state_of_check(const struct wk_file_dir *d)
 {
     const uint64_t since_ms = d->waiting_ms;
     struct wk_file_state s = { .trouble = WK_FILES_WELL };
 
-    if (!d->has_looked || (since_ms && wk_now_ms() > since_ms + HUNG_MS))
+    if (!d->has_checked || (since_ms && wk_now_ms() > since_ms + HUNG_MS))
         return (struct wk_file_state){ WK_FILES_HUNG, "the disk of files.dir does not answer", 0 };
     if (d->error)
         return dir_state_of_error(d->error);
-    if (d->stranger.node) {
+    if (d->mismatch.node) {
         s.trouble = WK_FILES_DIFFER;
-        s.other_node = d->stranger.node;
+        s.other_node = d->mismatch.node;
         (void)snprintf(s.cause, sizeof(s.cause),
-                       d->stranger.has_folder ? "node %u has another folder as files.dir"
+                       d->mismatch.has_folder ? "node %u has another folder as files.dir"
                                               : "node %u does not use files.dir",
-                       d->stranger.node);
+                       d->mismatch.node);
     }
     return s;
 }
@@ -169,7 +174,7 @@ static struct wk_file_state dir_state_of_look(const struct wk_file_dir *d)
 struct wk_file_state wk_file_dir_state(struct wk_file_dir *d)
 {
     pthread_mutex_lock(&d->lock);
-    struct wk_file_state s = dir_state_of_look(d);
+    struct wk_file_state s = dir_state_of_check(d);
     const bool failed_lately =
         d->failure.error && wk_now_ms() < d->failure.at_ms + FAILURE_SHOWN_MS;
     const bool is_mounted_now = d->failure.error == WK_FILE_NOT_MOUNTED;
@@ -207,7 +212,7 @@ int wk_file_dir_failed(struct wk_file_dir *d, int error, uint64_t upload_bytes)
 int wk_file_dir_admit_upload(struct wk_file_dir *d, uint64_t bytes)
 {
     pthread_mutex_lock(&d->lock);
-    const struct wk_file_state s = dir_state_of_look(d);
+    const struct wk_file_state s = dir_state_of_check(d);
     const bool fits = dir_fits(d, bytes);
 
     pthread_mutex_unlock(&d->lock);
@@ -219,7 +224,7 @@ int wk_file_dir_admit_upload(struct wk_file_dir *d, uint64_t bytes)
 int wk_file_dir_admit_download(struct wk_file_dir *d)
 {
     pthread_mutex_lock(&d->lock);
-    const struct wk_file_state s = dir_state_of_look(d);
+    const struct wk_file_state s = dir_state_of_check(d);
 
     pthread_mutex_unlock(&d->lock);
     return s.trouble == WK_FILES_HUNG ? dir_refuse(&s, "the file cannot be read") : WKIM_OK;
@@ -228,11 +233,25 @@ int wk_file_dir_admit_download(struct wk_file_dir *d)
 int wk_file_dir_key(struct wk_file_dir *d, char key[WK_FILE_KEY_CHARS + 1])
 {
     pthread_mutex_lock(&d->lock);
-    const struct wk_file_state s = dir_state_of_look(d);
+    const struct wk_file_state s = dir_state_of_check(d);
 
     memcpy(key, d->key, sizeof(d->key));
     pthread_mutex_unlock(&d->lock);
     return *key ? WKIM_OK : wk_refuse(WKIM_EBUSY, "attachments are unavailable: %s", s.cause);
+}
+
+bool wk_file_dir_is_compared(struct wk_file_dir *d)
+{
+    pthread_mutex_lock(&d->lock);
+    const bool is_compared = d->is_compared;
+
+    pthread_mutex_unlock(&d->lock);
+    return is_compared;
+}
+
+uint64_t wk_file_dir_free_bytes(struct wk_file_dir *d)
+{
+    return d->free_bytes;
 }
 
 const char *wk_file_dir_path(const wkim_node *n)
@@ -252,13 +271,13 @@ const char *wk_file_dir_address(const struct wk_file_dir *d)
 
 /* ---- questions of the peers, and erasure ----------------------------------------------------- */
 
-/* Begins an erasure, or tells how the same one has ended.  Under the lock. */
+/* Begins an erasure, or tells how the same one has ended.  The caller holds the lock. */
 static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, uint64_t until_ms)
 {
     const bool is_known =
         d->erasure.until_ms == until_ms && strcmp(d->erasure.uploader, uploader) == 0;
 
-    if (!d->running || dir_state_of_look(d).trouble == WK_FILES_HUNG)
+    if (!d->running || dir_state_of_check(d).trouble == WK_FILES_HUNG)
         return WK_ERASING_FAILED;
     if (is_known && d->erasure.state != WK_ERASING_RUNS)
         return d->erasure.state;
@@ -349,7 +368,7 @@ static int dir_begin_use(struct wk_file_dir *d)
 }
 
 /* A node that is alone writes only to find out that it can. */
-static void dir_look(struct wk_file_dir *d, bool has_peers)
+static void dir_check(struct wk_file_dir *d, bool has_peers)
 {
     const bool writes = has_peers || d->error || !d->beacons;
     char key[WK_FILE_KEY_CHARS + 1];
@@ -376,8 +395,8 @@ static void dir_look(struct wk_file_dir *d, bool has_peers)
     d->error = error;
     d->beacons += !error && writes;
     d->room = room;
-    d->has_looked = true;
-    pthread_cond_broadcast(&d->looked);
+    d->has_checked = true;
+    pthread_cond_broadcast(&d->checked);
     pthread_mutex_unlock(&d->lock);
 }
 
@@ -405,11 +424,11 @@ static void dir_review_refusal(struct wk_file_dir *d)
 /* Returns whether the node has peers.  Sets *ready if it was ready before it asked them. */
 static bool dir_compare(struct wk_file_dir *d, bool *ready)
 {
-    struct wk_file_stranger stranger = { 0 };
+    struct wk_file_mismatch mismatch = { 0 };
     struct wk_file_peers peers = { 0 };
 
     /* A peer may restart or write between its answer and the read, so it gets a second chance. */
-    for (int attempt = 0; attempt < 2 && (!attempt || stranger.node); attempt++) {
+    for (int attempt = 0; attempt < 2 && (!attempt || mismatch.node); attempt++) {
         pthread_mutex_lock(&d->asking);
         peers.n = 0;
         if (!d->task.stop) {
@@ -418,11 +437,12 @@ static bool dir_compare(struct wk_file_dir *d, bool *ready)
         }
         pthread_mutex_unlock(&d->asking);
         d->waiting_ms = wk_now_ms();
-        stranger = wk_file_peers_compare(&peers, d->root);
+        mismatch = wk_file_peers_compare(&peers, d->root);
         d->waiting_ms = 0;
     }
     pthread_mutex_lock(&d->lock);
-    d->stranger = stranger;
+    d->mismatch = mismatch;
+    d->is_compared = *ready;
     pthread_mutex_unlock(&d->lock);
     return peers.n > 0;
 }
@@ -447,19 +467,19 @@ static void *dir_run(void *arg)
 {
     struct wk_file_dir *d = arg;
     bool has_peers = false, ready = false;
-    uint64_t look_ms = 0;
+    uint64_t check_ms = 0;
 
     (void)pthread_setname_np(pthread_self(), "wk-files");
     do {
         dir_erase_if_asked(d);
-        if (wk_now_ms() < look_ms)
+        if (wk_now_ms() < check_ms)
             continue;
-        dir_look(d, has_peers);
+        dir_check(d, has_peers);
         dir_review_refusal(d);
         has_peers = dir_compare(d, &ready);
         dir_log(d);
-        look_ms = wk_now_ms() + (ready ? LOOK_MS : STARTING_LOOK_MS);
-    } while (wk_task_sleep(&d->task, ready ? LOOK_MS : STARTING_LOOK_MS));
+        check_ms = wk_now_ms() + (ready ? CHECK_MS : STARTING_CHECK_MS);
+    } while (wk_task_sleep(&d->task, ready ? CHECK_MS : STARTING_CHECK_MS));
     return NULL;
 }
 
@@ -494,7 +514,7 @@ int wk_file_dir_new(wkim_node *n, wkim_error *err)
     d->node = n;
     pthread_mutex_init(&d->asking, NULL);
     pthread_mutex_init(&d->lock, NULL);
-    wk_cond_init(&d->looked);
+    wk_cond_init(&d->checked);
     d->writer.root = d->root = dir_root(n->cfg);
     d->address = wk_file_url_address(n->cfg, n->in_service);
     if (d->root && d->address && wk_random_bytes(&d->writer.run, sizeof(d->writer.run)) == WKIM_OK)
@@ -523,7 +543,7 @@ static void dir_report_unused(const wkim_node *n)
 int wk_file_dir_start(wkim_node *n, wkim_error *err)
 {
     struct wk_file_dir *d = n->file_dir;
-    const uint64_t until_ms = wk_now_ms() + FIRST_LOOK_MS;
+    const uint64_t until_ms = wk_now_ms() + FIRST_CHECK_MS;
 
     if (!n->in_service)
         dir_report_unused(n);
@@ -533,7 +553,7 @@ int wk_file_dir_start(wkim_node *n, wkim_error *err)
     pthread_mutex_lock(&d->lock);
     const bool running = d->running = wk_task_start(&d->task, n, dir_run, d) == WKIM_OK;
 
-    while (running && !d->has_looked && wk_cond_wait_until(&d->looked, &d->lock, until_ms))
+    while (running && !d->has_checked && wk_cond_wait_until(&d->checked, &d->lock, until_ms))
         continue;
     pthread_mutex_unlock(&d->lock);
     return running ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "files.dir: cannot start a thread");
@@ -565,7 +585,7 @@ void wk_file_dir_free(wkim_node *n)
     wk_file_dir_stop(n);
     wk_task_stop(&d->task);
     WK_ASSERT(d->reserved == 0);
-    pthread_cond_destroy(&d->looked);
+    pthread_cond_destroy(&d->checked);
     pthread_mutex_destroy(&d->lock);
     pthread_mutex_destroy(&d->asking);
     wk_free(d->root);

@@ -1,10 +1,11 @@
-/* The node's view of files.dir.  Any thread; only the calls that say so touch the disk. */
+/* The node's view of files.dir.  Any thread may call these functions, and only those that say so
+ * touch the disk. */
 #ifndef WK_NODE_FILES_DIR_H
 #define WK_NODE_FILES_DIR_H
 #include "node/files/layout.h"
 #include "node/node.h"
 
-/* The first that applies.  Up to FAILING, they also concern downloads. */
+/* The state is the first of these that applies.  Those up to FAILING also concern downloads. */
 enum wk_file_trouble {
     WK_FILES_WELL,
     WK_FILES_HUNG,
@@ -16,32 +17,39 @@ enum wk_file_trouble {
 
 struct wk_file_state {
     enum wk_file_trouble trouble;
-    char cause[120];     /* for operators and users, so it has no path */
-    unsigned other_node; /* of WK_FILES_DIFFER */
+    char cause[120];     /* Users see this text too, so it has no path. */
+    unsigned other_node; /* With WK_FILES_DIFFER, this node has another folder. */
 };
 
 /* n->file_dir is NULL unless files.dir is set, and no bucket is.  Every node that is not simulated
  * calls these, because it has to tell the others that it has no folder. */
 int wk_file_dir_new(wkim_node *n, wkim_error *err);
-int wk_file_dir_start(wkim_node *n, wkim_error *err); /* waits briefly for a first look */
-void wk_file_dir_stop(wkim_node *n); /* no more calls to the node; does not wait for the disk */
+/* Waits briefly for the first check of the folder. */
+int wk_file_dir_start(wkim_node *n, wkim_error *err);
+/* After this the thread calls the node no more.  It does not wait for the disk. */
+void wk_file_dir_stop(wkim_node *n);
 void wk_file_dir_free(wkim_node *n);
 
-const char *wk_file_dir_path(const wkim_node *n); /* absolute; NULL: the node has no folder */
+/* Returns the absolute path, or NULL if the node has no folder. */
+const char *wk_file_dir_path(const wkim_node *n);
 struct wk_file_writer *wk_file_dir_writer(struct wk_file_dir *d);
-/* Where clients reach the client API, without a final slash, as far as the configuration says.
- * Empty: it does not say. */
+/* Returns where clients reach the client API, without a final slash.  It is empty if the
+ * configuration does not say. */
 const char *wk_file_dir_address(const struct wk_file_dir *d);
-/* WKIM_OK, or WKIM_EBUSY with the cause in wkim_last_error. */
+/* Returns WKIM_OK, or WKIM_EBUSY with the cause in wkim_last_error. */
 int wk_file_dir_key(struct wk_file_dir *d, char key[WK_FILE_KEY_CHARS + 1]);
 struct wk_file_state wk_file_dir_state(struct wk_file_dir *d);
+/* Whether the node has compared its folder with those of its peers since it became ready. */
+bool wk_file_dir_is_compared(struct wk_file_dir *d);
+/* The free space of the folder's volume, as of the last check. */
+uint64_t wk_file_dir_free_bytes(struct wk_file_dir *d);
 
-/* Whether a download, or an upload of this size, can begin, as of the last look.  WKIM_OK, or
- * WKIM_EBUSY or WKIM_ENOSPC with the cause in wkim_last_error. */
+/* These say whether a download, or an upload of this size, can begin, as of the last check.  They
+ * return WKIM_OK, or WKIM_EBUSY or WKIM_ENOSPC with the cause in wkim_last_error. */
 int wk_file_dir_admit_download(struct wk_file_dir *d);
 int wk_file_dir_admit_upload(struct wk_file_dir *d, uint64_t bytes);
-/* Blocks.  Counts bytes that are yet to be written as used, until they are released.  With 0, it
- * checks that the space which messages need is still free.  0 or an errno, such as ENOSPC. */
+/* Counts bytes that are yet to be written as used, until they are released.  With 0, it checks that
+ * the space which messages need is still free.  It blocks, and returns 0 or an errno. */
 int wk_file_dir_reserve(struct wk_file_dir *d, uint64_t bytes);
 void wk_file_dir_release(struct wk_file_dir *d, uint64_t bytes);
 /* Notes the errno of a failed upload or download for the verdict, and refuses with it as

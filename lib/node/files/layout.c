@@ -23,11 +23,12 @@
 #include "base/hex.h"
 #include "crypto/sigv4.h"
 
-#define FILE_MODE 0660 /* nodes under other users of one group can share it, with umask 007 */
+/* With umask 007, nodes that run as different users of one group can share the folder. */
+#define FILE_MODE 0660
 #define FOLDER_MODE 0770
-#define DRAFT_LIFE_S 3600 /* an upload that is silent ends much earlier */
+#define DRAFT_LIFE_S 3600 /* An upload that is silent ends much earlier. */
 #define ERASED_LIFE_S (2 * WK_SIGV4_EXPIRES_S_MAX)
-#define CHANNEL_END (IM_FILE_RANDOM_AT - 1) /* in an id */
+#define CHANNEL_END (IM_FILE_RANDOM_AT - 1) /* The channel's part of an id ends here. */
 
 struct path {
     char text[PATH_MAX];
@@ -71,6 +72,25 @@ static int layout_sync_folder(const char *path)
     return wk_folder_sync(path) || errno == EINVAL || errno == ENOTSUP ? 0 : errno;
 }
 
+/* NFS remembers for up to a minute that a name was missing, even if another node has made it since.
+ * Opening the folder that would hold the name makes it check again. */
+static void layout_refresh(const char *folder)
+{
+    const int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd >= 0)
+        close(fd);
+}
+
+static void layout_refresh_parents(const char *root, const char *id)
+{
+    struct path path;
+
+    layout_refresh(root);
+    for (int end = IM_FILE_PART; end <= CHANNEL_END; end += IM_FILE_PART + 1)
+        layout_refresh(layout_path(&path, "%s/%.*s", root, end, id));
+}
+
 static int layout_read(const char *path, void *out, size_t cap, size_t *n)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -85,7 +105,7 @@ static int layout_read(const char *path, void *out, size_t cap, size_t *n)
 
 static int layout_write(int fd, wkim_slice bytes)
 {
-    errno = ENOSPC; /* of a short write */
+    errno = ENOSPC; /* A short write sets no errno. */
     return write(fd, bytes.p, bytes.n) == (ssize_t)bytes.n ? 0 : errno;
 }
 
@@ -164,7 +184,8 @@ static int layout_replace(const char *root, const struct wk_file_draft *d, const
     return layout_errno(rename(layout_path(&from, "%s/meta/%s", root, d->name), to));
 }
 
-/* EEXIST if `to` exists.  Without hard links, a lock keeps the check and the rename together. */
+/* Returns EEXIST if `to` exists.  Without hard links, a lock keeps the check and the rename
+ * together. */
 static int layout_place(const char *root, const struct wk_file_draft *d, const char *to)
 {
     struct path path;
@@ -239,7 +260,7 @@ int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1])
             return EIO;
         wk_hex_lower(key, random, sizeof(random));
         error = layout_put(w, wk_slice(key, WK_FILE_KEY_CHARS), layout_place, path.text);
-        if (!error || error == EEXIST) /* another node was first */
+        if (!error || error == EEXIST) /* Another node may have been first. */
             error = layout_sync_folder(layout_path(&meta, "%s/meta", w->root));
         if (!error)
             error = layout_read(path.text, key, WK_FILE_KEY_CHARS + 1, &n);
@@ -279,6 +300,8 @@ static int layout_check_uploader(const char *root, const struct wk_file_grant *g
     char until_s[24] = "";
     struct path path;
     size_t n;
+
+    layout_refresh(layout_path(&path, "%s/meta", root));
     const int error =
         layout_read(layout_path(&path, "%s/meta/erased-%.*s", root, IM_FILE_PART, g->id), until_s,
                     sizeof(until_s) - 1, &n);
@@ -295,6 +318,7 @@ int wk_layout_vacant(const char *root, const struct wk_file_grant *g)
 
     if (error)
         return error;
+    layout_refresh_parents(root, g->id);
     const int taken = wk_folder_has(layout_path(&path, "%s/%s", root, g->id));
 
     if (taken <= 0)
@@ -344,13 +368,17 @@ int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
 
 int wk_layout_open(const char *root, const char *id, struct wk_file_opened *out)
 {
+    const int flags = O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK;
     struct path path;
     struct stat st;
     size_t n = 0;
 
     WK_ASSERT(im_is_file_id(wk_str(id)));
-    out->fd =
-        open(layout_path(&path, "%s/%s", root, id), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    out->fd = open(layout_path(&path, "%s/%s", root, id), flags);
+    if (out->fd < 0 && (errno == ENOENT || errno == ESTALE)) {
+        layout_refresh_parents(root, id);
+        out->fd = open(path.text, flags);
+    }
     if (out->fd < 0)
         return layout_unless_unmounted(root, errno);
     int error = layout_errno(fstat(out->fd, &st));
@@ -363,7 +391,7 @@ int wk_layout_open(const char *root, const char *id, struct wk_file_opened *out)
                             WK_FILE_TYPE_BYTES_MAX, &n);
     }
     out->type[n] = '\0';
-    if (!error || error == ENOENT) /* an operator has copied the file here */
+    if (!error || error == ENOENT) /* A file that an operator has copied here may lack its type. */
         return 0;
     close(out->fd);
     out->fd = -1;
@@ -371,6 +399,23 @@ int wk_layout_open(const char *root, const char *id, struct wk_file_opened *out)
 }
 
 /* ---- the end of files ------------------------------------------------------------------------ */
+
+/* The folders above it stay, because another upload may be about to use them. */
+int wk_layout_delete(const char *root, const char *id)
+{
+    struct path path;
+
+    WK_ASSERT(im_is_file_id(wk_str(id)));
+    layout_refresh_parents(root, id);
+    int error = layout_errno(unlink(layout_path(&path, "%s/%s", root, id)));
+
+    if (!error || error == ENOENT)
+        error = layout_errno(unlink(layout_path(&path, "%s/%s.type", root, id)));
+    if (!error || error == ENOENT)
+        error = layout_sync_folder(layout_path(&path, "%s/%.*s", root, CHANNEL_END, id));
+    error = layout_unless_unmounted(root, error);
+    return error == ENOENT ? 0 : error;
+}
 
 struct erasure {
     bool (*goes_on)(void *user);
@@ -418,6 +463,7 @@ int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t unt
 
     if (!unmarked)
         unmarked = layout_sync_folder(layout_path(&path, "%s/meta", w->root));
+    layout_refresh(w->root);
     /* On a full disk this makes room for the mark of the next attempt. */
     int error = layout_remove(&e, AT_FDCWD, layout_path(&path, "%s/%s", w->root, uploader), 2);
 
@@ -485,10 +531,8 @@ int wk_layout_get_beacon(const char *root, unsigned node, struct wk_file_beacon 
     struct path path;
     char text[40] = "", *rest;
     size_t n;
-    const int meta = open(layout_path(&path, "%s/meta", root), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-    if (meta >= 0) /* the open has made NFS forget that a name was missing */
-        close(meta);
+    layout_refresh(layout_path(&path, "%s/meta", root));
     const int error =
         layout_read(layout_path(&path, "%s/meta/node-%u", root, node), text, sizeof(text) - 1, &n);
 

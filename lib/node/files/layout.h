@@ -5,21 +5,21 @@
 #include "im/file_requests.h"
 
 #define WK_FILE_KEY_CHARS 64
-#define WK_FILE_TYPE_BYTES_MAX 255
-#define WK_FILE_NOT_MOUNTED ENOMEDIUM /* the folder has no meta/ */
-#define WK_FILE_ERASED EOWNERDEAD     /* its uploader was erased after the URL was signed */
+#define WK_FILE_TYPE_BYTES_MAX IM_FILE_TYPE_BYTES_MAX
+#define WK_FILE_NOT_MOUNTED ENOMEDIUM /* The folder has no meta/. */
+#define WK_FILE_ERASED EOWNERDEAD     /* The uploader was erased after the URL was signed. */
 
 /* One process of a node.  The names of its unfinished files begin with this. */
 struct wk_file_writer {
     const char *root;
     unsigned node;
-    uint64_t run; /* random */
+    uint64_t run; /* Each process draws this at random. */
     _Atomic uint64_t drafts;
 };
 
 /* An unfinished file. */
 struct wk_file_draft {
-    int fd; /* -1: none */
+    int fd; /* This is -1 while no file is open. */
     char name[64];
 };
 
@@ -33,27 +33,30 @@ struct wk_file_grant {
 struct wk_file_opened {
     int fd;
     uint64_t bytes;
-    char type[WK_FILE_TYPE_BYTES_MAX + 1]; /* empty if it is not recorded */
+    char type[WK_FILE_TYPE_BYTES_MAX + 1]; /* This is empty if no type is stored. */
 };
 
 int wk_layout_create(const char *root);
-/* Reads the signing key, or makes one.  EBADMSG: the file holds something else. */
+/* Reads the signing key, or makes one.  It returns EBADMSG if the file holds something else. */
 int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1]);
 
 int wk_layout_draft(struct wk_file_writer *w, struct wk_file_draft *out);
 /* A draft that is a hard link to the file `id`, so it is complete and cannot be written. */
 int wk_layout_draft_of(struct wk_file_writer *w, const char *id, struct wk_file_draft *out);
-/* Gives the draft its id, durably.  EEXIST: another file has it.  Discard the draft afterwards. */
+/* Gives the draft its id, durably, or returns EEXIST if another file has it.  Discard the draft
+ * afterwards. */
 int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
                      const struct wk_file_grant *g);
 void wk_layout_discard(const char *root, struct wk_file_draft *d);
 /* Finds out whether a file of this size can be written, and leaves nothing behind. */
 int wk_layout_probe(struct wk_file_writer *w, uint64_t bytes);
-/* 0 if the id is free.  EEXIST: a file has it, and is durable.  Also WK_FILE_ERASED. */
+/* Returns 0 if the id is free, EEXIST if a durable file has it, or WK_FILE_ERASED. */
 int wk_layout_vacant(const char *root, const struct wk_file_grant *g);
-/* ENOENT only if the folder is there and the file is not. */
+/* Returns ENOENT only if the folder is there and the file is not. */
 int wk_layout_open(const char *root, const char *id, struct wk_file_opened *out);
 
+/* Deletes one file and its type, durably.  It succeeds also if the folder is there without them. */
+int wk_layout_delete(const char *root, const char *id);
 /* Deletes the files whose ids begin with these IM_FILE_PART digits, and keeps out those whose URLs
  * were signed until until_s.  `goes_on` is called after each file; false ends it with ECANCELED. */
 int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t until_s,

@@ -69,22 +69,22 @@ void wk_file_peers_ask(struct wk_task *t, struct wk_file_peers *out)
     }
 }
 
-struct wk_file_stranger wk_file_peers_compare(const struct wk_file_peers *peers, const char *root)
+struct wk_file_mismatch wk_file_peers_compare(const struct wk_file_peers *peers, const char *root)
 {
     for (const struct wk_file_peer *p = peers->of; p < peers->of + peers->n; p++) {
         struct wk_file_beacon here;
 
         if (p->lacks_folder)
-            return (struct wk_file_stranger){ p->node, false };
+            return (struct wk_file_mismatch){ p->node, false };
         if (!p->beacon.count)
             continue;
         const int error = wk_layout_get_beacon(root, p->node, &here);
         const bool is_stale = here.run != p->beacon.run || here.count < p->beacon.count;
 
         if (error == ENOENT || (!error && is_stale))
-            return (struct wk_file_stranger){ p->node, true };
+            return (struct wk_file_mismatch){ p->node, true };
     }
-    return (struct wk_file_stranger){ 0 };
+    return (struct wk_file_mismatch){ 0 };
 }
 
 /* A release before 0.8 has no folder, and answers WKIM_ESTOPPED. */

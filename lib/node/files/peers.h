@@ -11,13 +11,13 @@ struct wk_file_peers {
     struct wk_file_peer {
         uint16_t node;
         bool lacks_folder;
-        struct wk_file_beacon beacon; /* count 0: it has named none */
+        struct wk_file_beacon beacon; /* Its count is 0 if the peer has named none. */
     } of[WK_MEMBERS_NODES_MAX];
 };
 
 /* A peer that does not share this node's folder. */
-struct wk_file_stranger {
-    unsigned node; /* 0: there is none */
+struct wk_file_mismatch {
+    unsigned node; /* This is 0 if all peers share it. */
     bool has_folder;
 };
 
@@ -31,8 +31,8 @@ IM_REQUEST(wk_file_answer, WK_FILE_ANSWER_FIELDS)
 
 /* These are for the thread of the task. */
 void wk_file_peers_ask(struct wk_task *t, struct wk_file_peers *out);
-struct wk_file_stranger wk_file_peers_compare(const struct wk_file_peers *peers, const char *root);
-/* Deletes the files of a wkim_file_prefix on every node that runs, this one included.  WKIM_EIO:
- * the folder of one cannot be used. */
+struct wk_file_mismatch wk_file_peers_compare(const struct wk_file_peers *peers, const char *root);
+/* Deletes the files of a wkim_file_prefix on every node that runs, this one included.  It returns
+ * WKIM_EIO if the folder of one cannot be used. */
 int wk_file_peers_erase(struct wk_task *t, const char *prefix);
 #endif

@@ -12,10 +12,10 @@
     "this node has no client API to serve files.dir: set clientApi.addr in a service, or set "     \
     "files.publicUrl to the client API of a node that shares the folder"
 
-/* Where clients reach the client API: files.publicUrl, or else the port of a service.  Empty if
- * there is neither.  Owned: wk_free.  NULL: no memory. */
+/* Returns where clients reach the client API: files.publicUrl, or else the port of a service.  It
+ * is empty if there is neither, and NULL without memory.  The caller frees it with wk_free. */
 char *wk_file_url_address(const wkim_config *cfg, bool in_service);
-/* What signs the URLs, but for the times.  It borrows the key. */
+/* Returns the signer of the URLs, without its times.  It borrows the key. */
 struct wk_s3 wk_file_url_signer(const char *key);
 /* Puts the address into a URL of that signer, or sets url->oom. */
 void wk_file_url_set_address(struct wk_buf *url, const char *address);

@@ -1,0 +1,298 @@
+"""A file ends with its last message, and its bytes are then deleted.  test/unit/node/test_files.c lets a week pass."""
+import http.server
+import json
+import pathlib
+import re
+import subprocess
+import tempfile
+import threading
+import unittest
+from typing import Any
+from urllib.parse import parse_qs, urlsplit
+
+import server as srv
+from file_store import Owner, fetch, in_folder, put, start, stored, troubles
+from updates import ROOM, User, edit
+from visibility import erase
+
+ENDED, HIDDEN, LINKED = (403, "file_ended"), (403, "channel_not_accessible"), (200, None)
+
+
+class Bucket(http.server.ThreadingHTTPServer):
+    """Keeps objects in memory, and checks no signature.  test/deploy has a real one."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), BucketRequest)
+        self.objects: dict[str, bytes] = {}
+        self.refuses = ""   # a part of the request lines that get 403
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+
+class BucketRequest(http.server.BaseHTTPRequestHandler):
+    server: Bucket
+
+    def serve(self) -> None:
+        url, objects = urlsplit(self.path), self.server.objects
+        name, status, body = url.path.removeprefix("/chat/"), 200, b""
+        if self.server.refuses and self.server.refuses in self.requestline:
+            status, body = 403, b"<Error><Code>AccessDenied</Code></Error>"
+        elif self.command == "PUT":
+            objects[name] = self.rfile.read(int(self.headers["Content-Length"]))
+        elif self.command == "DELETE":
+            objects.pop(name, None)
+        elif name:
+            status, body = (200, objects[name]) if name in objects else (404, b"")
+        else:
+            keys = [key for key in sorted(objects) if key.startswith(parse_qs(url.query)["prefix"][0])][:2]
+            body = f"<ListBucketResult>{''.join(f'<Key>{key}</Key>' for key in keys)}</ListBucketResult>".encode()
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_PUT = do_DELETE = serve  # noqa: N815
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+class Life(srv.Running, unittest.TestCase):
+    """Helpers, for a node with a folder."""
+
+    def setUp(self) -> None:
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-files-")))
+
+    def place(self) -> dict[str, Any]:
+        return in_folder(self.dir / "files")
+
+    def kept(self) -> set[str]:
+        return {name.removesuffix(".type") for name in stored(self.dir / "files")}
+
+    def start(self, options: dict[str, Any] | None = None, **files: Any) -> None:
+        self.server, self.ann, self.bob = start(self, {**self.place(), **files}, srv.merged({"storage": {"sync": False}}, options or {}))
+        self.backend = User(self.server, "ann")
+
+    def upload(self, content_type: str = "image/png", **more: Any) -> str:
+        target = self.ann.ok("/file/upload", **{**ROOM, **more}, size=2, content_type=content_type)
+        self.assertEqual(put(target, b"ab").status, 200)
+        return str(target["file_id"])
+
+    def send(self, *files: str, uid: str = "ann", **more: Any) -> str:
+        """As the user, with escaped slashes."""
+        return User(self.server, uid).send(json.dumps({"type": 2, "urls": files}).replace("/", "\\/"), **{"enforce": True, **more})
+
+    def change(self, message: str, text: str, version: int = 0, uid: str = "ann") -> None:
+        User(self.server, uid).ok("/message/update", **edit(message, json.dumps({"type": 1, "content": text}), version), enforce=True)
+
+    def link(self, file: str, uid: str = "bob", **channel: Any) -> tuple[int, str | None]:
+        result: tuple[int, str | None] = User(self.server, uid, **channel).refusal("/file/links", file_ids=[file])
+        return result
+
+    def get(self, file: str) -> dict[str, Any]:
+        status, answer = self.server.post("/file/get", {"file_id": file})
+        self.assertEqual(status, 200, answer)
+        return dict(answer)
+
+    def listed(self, reader: Any = None, **body: Any) -> list[str]:
+        return [file["file_id"] for file in (reader or self.bob).ok("/file/list", **ROOM, **body)["files"]]
+
+    def metric(self, name: str) -> float:
+        found = re.search(rf"^{name}\S* (\S+)$", self.server.call("GET", "/metrics", port="manager")[1], re.M)
+        assert found, name
+        return float(found[1])
+
+    def await_kept(self, files: set[str]) -> None:
+        srv.eventually(lambda: self.assertEqual(self.kept(), files), 60)
+
+    def check_every_end(self) -> None:
+        self.start({"retention": {"on": False}}, deleteAfter="1s")
+        trimmed, recalled, edited, deleted, expired, erased, live, loose = (self.upload() for _ in range(8))
+        self.send(trimmed)
+        messages = {file: self.send(file) for file in (recalled, edited, deleted, live)}
+        self.send(expired, expire=1)
+        self.send(trimmed, recalled, edited, deleted, expired, uid="bob")   # a quote keeps nothing
+        self.backend.ok("/messages/retention", through_seq=1)
+        self.backend.ok("/message/revoke", message_id=messages[recalled])
+        self.change(messages[edited], "no picture")
+        self.backend.ok("/message/delete", message_ids=[int(messages[deleted])])
+        self.assertEqual([self.link(file, uid) for file in (trimmed, recalled, edited, deleted) for uid in ("ann", "bob")], [ENDED] * 8)
+        srv.wait_for(lambda: self.link(expired) == ENDED)
+        self.send(trimmed, recalled, edited, deleted, expired)
+        self.change(messages[edited], edited, 1)
+        self.await_kept({erased, live, loose})
+        self.assertEqual((self.listed(), self.link(live), self.link(loose), self.link(recalled)), ([live], LINKED, LINKED, ENDED))
+        srv.wait_for(lambda: (self.metric(r"wkim_files\b"), self.metric("wkim_files_bytes")) == (3, 6))
+
+        self.backend.ok("/channel/delete", purge=1)
+        self.await_kept({erased, loose})
+        avatar = self.upload(avatar=True, channel_id="")
+        other = self.bob.ok("/file/upload", channel_id="ann", channel_type=1, size=1, content_type="a/b")
+        put(other, b"b")
+        self.assertIn(avatar, self.kept())
+        erase(self.server, "ann")
+        self.assertEqual(self.kept(), {other["file_id"]})
+        srv.wait_for(lambda: self.metric(r"wkim_files\b") == 1)
+
+    def check_deletion_by_id(self) -> None:
+        self.start()
+        target = self.ann.ask(2)
+        file, kept = target["file_id"], self.upload()
+        put(target, b"ab")
+        self.send(file, kept)
+        self.assertEqual(self.server.call("POST", "/manager/v1/file/delete", {"file_id": file}, port="manager")[0], 200)
+        self.server.kill()
+        self.server.start()
+        self.assertEqual((self.link(file), self.listed()), (ENDED, [kept]))
+        srv.wait_for(lambda: self.get(file)["state"] == "deleted")
+        self.assertEqual((self.kept(), "url" in self.get(file)), ({kept}, False))
+        put(target, b"ab")   # its URL has not expired
+        self.assertEqual((self.link(file), self.server.post("/file/delete", {"file_id": file})[0]), (ENDED, 200))
+        unknown = file[:-8] + "0" * 8
+        self.assertEqual([self.server.post("/file/delete", {"file_id": each})[1]["code"] for each in (unknown, "x", "")],
+                         ["not_found", "invalid_request", "invalid_request"])
+        self.assertEqual(self.get(unknown)["state"], "unrecorded")
+        self.assertEqual([self.ann.call(path, {"file_id": kept})[0] for path in ("/file/get", "/file/delete")], [404, 404])
+
+
+class InFolder(Life):
+    def test_every_end_of_a_message_ends_its_file(self) -> None:
+        self.check_every_end()
+        self.assertGreater(self.metric("wkim_files_free_bytes"), 0)
+
+    def test_a_file_is_deleted_by_its_id(self) -> None:
+        self.check_deletion_by_id()
+
+    def test_retention_deletes_the_files_of_its_messages(self) -> None:
+        self.start({"retention": {"on": True, "maxMessages": 2, "scanInterval": "1s"}}, deleteAfter="1s")
+        logo, *files = (self.upload() for _ in range(6))
+        for file in files:
+            self.send(file, logo)
+        self.await_kept({logo, *files[3:]})
+        self.assertEqual(self.listed(), [files[4], logo, files[3], logo])
+
+    def test_a_file_lasts_until_its_last_message_and_its_bytes_until_the_key_is_set(self) -> None:
+        self.start()
+        file, thumbnail = self.upload(), self.upload()
+        first, second = self.send(file, thumbnail), self.send(file, uid="bob", enforce=False)
+        self.change(first, thumbnail)
+        self.change(second, "still " + file, uid="bob")
+        self.assertEqual((self.link(file), self.listed()), (LINKED, [file, thumbnail]))
+        self.backend.ok("/message/revoke", message_id=second)
+        self.assertEqual((self.link(file), self.link(thumbnail), self.listed()), (ENDED, LINKED, [thumbnail]))
+        found = self.get(file)
+        self.assertEqual((found["state"], found["size"], found["content_type"], fetch(found["url"]).body), ("ended", 2, "image/png", b"ab"))
+        later = self.upload()
+        self.server.post("/file/delete", {"file_id": later})
+        self.await_kept({file, thumbnail})   # so the worker has passed the other one over
+        self.server.stop()
+        self.server.options = srv.merged(self.server.options, {"files": {"deleteAfter": "1s"}})
+        self.server.write_config()
+        self.server.start()
+        self.await_kept({thumbnail})
+
+    def test_a_declared_file_is_the_uploaders_until_it_is_sent(self) -> None:
+        self.start()
+        file = self.upload(for_message=True)
+        self.send(file, uid="bob")
+        self.send(file, header={"no_persist": 1})
+        self.assertEqual((self.link(file, "ann"), self.link(file), self.get(file)["state"]), (LINKED, HIDDEN, "declared"))
+        self.change(self.send(), file)
+        self.assertEqual((self.link(file), self.get(file)["state"]), (LINKED, "carried"))
+        self.assertEqual(self.ann.refusal("/file/upload", avatar=True, for_message=True, size=1, content_type="image/png")[0], 400)
+
+    def test_the_list_comes_in_pages_and_by_kind(self) -> None:
+        self.start()
+        files = [self.upload(kind) for kind in ("image/png", "VIDEO/mp4", "audio/ogg", "application/pdf", "image/gif")]
+        self.send(*files[:3], files[0])
+        message = self.send(*files[3:])
+        whole = [*files[3:], *files[:3]]
+        for limit in 1, 2, 4, 5:
+            pages = [{"next_cursor": "", "more": 1, "files": []}]
+            while pages[-1]["more"]:
+                pages.append(self.bob.ok("/file/list", **ROOM, limit=limit, cursor=pages[-1]["next_cursor"]))
+            self.assertEqual(([each["file_id"] for page in pages for each in page["files"]], len(pages) - 1), (whole, -(-5 // limit)))
+        self.assertEqual([self.listed(kind=kind) for kind in ("image", "video", "audio", "other")],
+                         [[files[4], files[0]], [files[1]], [files[2]], [files[3]]])
+        first = self.server.post("/file/list", ROOM)[1]["files"][0]
+        self.assertEqual(first, {"file_id": files[3], "content_type": "application/pdf", "size": 2, "from_uid": "ann", "message_id": message,
+                                 "message_seq": 2, "timestamp": self.backend.history()[1]["timestamp"]})
+        for wrong in {"kind": "png"}, {"cursor": "x"}, {"cursor": "1."}, {"cursor": "9" * 30 + ".0"}, {"channel_id": ""}:
+            self.assertEqual(self.bob.refusal("/file/list", **{**ROOM, **wrong})[0], 400, wrong)
+        self.assertEqual(Owner(self.server, "cleo").refusal("/file/list", **ROOM), HIDDEN)
+
+    def test_a_tiny_file_costs_the_space_that_it_takes(self) -> None:
+        self.start(bytesPerDay="32KiB")
+        statuses = [self.ann.call("/file/upload", {**ROOM, "size": 1, "content_type": "a/b"})[0] for _ in range(5)]
+        self.assertEqual(statuses, [200] * 4 + [429])
+        self.bob.ask(32768)
+        srv.wait_for(lambda: self.metric(r"wkim_files\b") == 5)   # the refused one has no record
+
+    def test_an_export_carries_the_records(self) -> None:
+        self.start()
+        shared, recalled, declared, loose = self.upload(), self.upload(), self.upload(for_message=True), self.upload()
+        first, second = self.send(shared), self.send(shared, uid="bob", enforce=False)
+        self.backend.ok("/message/revoke", message_id=self.send(recalled))
+        self.send(recalled, declared, uid="bob")
+        self.send(recalled)
+        self.server.stop()
+        old = self.server
+        self.server = self.serve({"files": {**self.place(), "deleteAfter": "1s", "publicUrl": "http://127.0.0.1:1"}, "cluster": {"slotCount": 3}}, start=False)
+        for words, node in (["export", "--out"], old), (["import"], self.server):
+            done = subprocess.run([srv.PROGRAM, *words, self.dir / "bundle", "--config", node.config], capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 0, done)
+        self.server.start()
+        self.backend = User(self.server, "ann")
+        self.await_kept({shared, declared, loose})
+        self.assertEqual([self.get(file)["state"] for file in (shared, declared, loose)], ["carried", "declared", "uploaded"])
+        self.backend.ok("/message/revoke", message_id=first)
+        self.assertEqual(self.link(shared), LINKED)
+        self.backend.ok("/message/revoke", message_id=second)
+        self.await_kept({declared, loose})
+
+
+class InBucket(Life):
+    def setUp(self) -> None:
+        self.bucket = self.enterContext(Bucket())
+        self.addCleanup(self.bucket.shutdown)
+
+    def place(self) -> dict[str, Any]:
+        return {"s3": {"publicUrl": f"http://127.0.0.1:{self.bucket.server_port}"}}
+
+    def kept(self) -> set[str]:
+        return set(self.bucket.objects)
+
+    def test_every_end_of_a_message_ends_its_file(self) -> None:
+        self.check_every_end()
+
+    def test_a_file_is_deleted_by_its_id(self) -> None:
+        self.check_deletion_by_id()
+
+    def test_without_the_key_an_erasure_deletes_nothing(self) -> None:
+        self.start()
+        file, other = self.upload(), self.bob.store(b"b")
+        erase(self.server, "ann")
+        self.server.post("/file/delete", {"file_id": other})
+        self.await_kept({file})
+        self.assertEqual(self.link(file), ENDED)
+
+    def test_a_deletion_is_repeated_and_reported_until_it_succeeds(self) -> None:
+        self.start(deleteAfter="1s")
+        files = [self.upload() for _ in range(5)]
+        stuck = self.bucket.refuses = min(files)
+        self.backend.ok("/message/revoke", message_id=self.send(*files))
+        self.await_kept({stuck})
+        srv.eventually(lambda: self.assertIn("403 AccessDenied", troubles(self.server).get("attachments_backlog", "")))
+        self.server.kill()
+        self.server.start()
+        srv.wait_for(lambda: self.metric("wkim_files_deleting") == 1)
+        self.bucket.refuses = "list-type"
+        self.await_kept(set())
+        srv.wait_for(lambda: not troubles(self.server))
+        self.server.call("POST", "/manager/v1/user/erase", {"uid": "ann"}, port="manager")
+        srv.eventually(lambda: self.assertIn("an erasure waits", troubles(self.server).get("attachments_backlog", "")))
+        self.bucket.refuses = ""
+        srv.wait_for(lambda: not troubles(self.server))
+
+
+if __name__ == "__main__":
+    unittest.main()

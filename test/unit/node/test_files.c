@@ -1,0 +1,229 @@
+/* Files on a plain node with a folder: their bytes, the week of a declared one, and rows that a
+ * repair has mixed.  test/api/test_file_life.py has the ends of messages. */
+#include "node_test.h"
+
+#include <unistd.h>
+
+#include "im/channel/file_links.h"
+#include "node/node.h"
+
+#define ROOM text("room"), WKIM_CHANNEL_GROUP
+
+static struct test_node t;
+static char folder[600];
+static const struct wk_channel_key room = { WKIM_CHANNEL_GROUP, { (const uint8_t *)"room", 4 } };
+
+struct id {
+    char text[WKIM_FILE_ID_BYTES];
+};
+
+static int setup(void **state)
+{
+    const wkim_slice members[] = { text("ann"), text("bob") };
+    (void)state;
+
+    tmpdir_new(&t.dir);
+    tmpdir_path(&t.dir, folder, sizeof(folder), "files");
+    node_start(&t, (const char *[]){ "files.dir", folder, "files.deleteAfter", "1s", NULL });
+    assert_int_equal(wkim_channel_list_change(t.n, WKIM_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD, ROOM,
+                                              members, 2, t.q, 0),
+                     WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    node_stop(&t);
+    tmpdir_remove(&t.dir);
+    return 0;
+}
+
+static int store_as(const char *uid, bool for_message, struct id *out)
+{
+    const wkim_upload u = { .size = sizeof(u),
+                            .login_uid = text(uid),
+                            .channel_id = text("room"),
+                            .channel_type = WKIM_CHANNEL_GROUP,
+                            .content_type = text("text/plain"),
+                            .bytes = 5,
+                            .for_message = for_message };
+
+    return wkim_file_store(t.n, &u, "hello", out->text);
+}
+
+static struct id store(bool for_message)
+{
+    struct id id;
+
+    assert_int_equal(store_as("ann", for_message, &id), WKIM_OK);
+    return id;
+}
+
+static wkim_ssize read_as(const char *uid, const struct id *id)
+{
+    char bytes[8];
+
+    return wkim_file_read(t.n, text(uid), ROOM, text(id->text), 0, bytes, sizeof(bytes));
+}
+
+static void send_id(const struct id *id)
+{
+    const wkim_send s = { .size = sizeof(s),
+                          .from_uid = text("ann"),
+                          .channel_id = text("room"),
+                          .channel_type = WKIM_CHANNEL_GROUP,
+                          .payload = text(id->text) };
+
+    assert_int_equal(wkim_message_send(t.n, &s, t.q, 0), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+}
+
+/* 0 without a record. */
+static uint8_t state_of(const struct id *id)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_file f = { .state = 0 };
+
+    (void)im_file_stored(t.n->store, wk_api_slot(t.n, room.id), text(id->text), &row, &f);
+    wk_buf_fini(&row);
+    return f.state;
+}
+
+static void await_state(const struct id *id, uint8_t state)
+{
+    for (int i = 0; i < 6000 && state_of(id) != state; i++)
+        usleep(10000);
+    assert_int_equal(state_of(id), state);
+}
+
+/* Replaces the record by one of long ago, and removes the rows of its messages if it says so. */
+static void rewrite(const struct id *id, struct im_file f, bool loses_carriers)
+{
+    const uint32_t slot = wk_api_slot(t.n, room.id);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_txn *txn;
+    struct wk_key k;
+
+    f.format = IM_FILE_FORMAT;
+    f.key = room;
+    f.content_type = text("text/plain");
+    im_file_encode(&row, &f);
+    const struct im_file_entry entry = im_file_entry_of(text(id->text), &f);
+
+    assert_int_equal(wk_txn_new(&txn, t.n->store), WKIM_OK);
+    wk_row_put(txn, slot, IM_TABLE_FILE, text(id->text), wk_buf_slice(&row));
+    wk_row_put(txn, slot, IM_TABLE_FILE_QUEUE, im_file_entry_key(&k, &entry), WK_LIT("\1"));
+    if (loses_carriers)
+        wk_row_delete_prefix(txn, slot, IM_TABLE_FILE_CARRIER, text(id->text));
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    wk_buf_fini(&row);
+    (void)store(false); /* The worker scans the queues after a change of the slot's files. */
+}
+
+static void ids_are_found_wherever_they_stand(void **state)
+{
+#define A "0123456789abcdef0123456789abcdef"
+#define B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+    static const struct {
+        const char *text;
+        bool has_id;
+    } cases[] = {
+        { A "/" B "/" A, true },
+        { "https://example.com/im/files/" A "/" B "/" A "?x", true },
+        { B "/" A "/" B "/" A, true },
+        { "f" A "\\/" B "\\\\\\/" A "f", true },
+        { A "/" B "/0123456789abcdef0123456789abcde\"", false },
+        { A "/" B "x/" A, false },
+        { "\\\\\\\\/" B "/" A A, false },
+    };
+    (void)state;
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        const struct wk_record r = { .payload = text(cases[i].text) };
+
+        assert_int_equal(im_file_is_named(text(A "/" B "/" A), &r), cases[i].has_id);
+    }
+}
+
+static void bytes_are_stored_and_read_by_the_access_rule(void **state)
+{
+    const struct id id = store(true);
+    struct id none = id;
+    char bytes[8] = "";
+    (void)state;
+
+    assert_int_equal(store_as("eve", false, &none), WKIM_EDENIED);
+    assert_int_equal(read_as("ann", &id), 5);
+    assert_int_equal(read_as("", &id), 5);
+    assert_int_equal(read_as("bob", &id), WKIM_EDENIED);
+    assert_non_null(strstr(wkim_last_error()->text, "not been sent"));
+    send_id(&id);
+    assert_int_equal(wkim_file_read(t.n, text("bob"), ROOM, text(id.text), 1, bytes, 3), 3);
+    assert_string_equal(bytes, "ell");
+    assert_int_equal(wkim_file_read(t.n, text("bob"), ROOM, text(id.text), UINT64_MAX, bytes, 3),
+                     0);
+    assert_int_equal(read_as("eve", &id), WKIM_EDENIED);
+    assert_int_equal(wkim_file_read(t.n, text(""), text("hall"), 2, text(id.text), 0, bytes, 3),
+                     WKIM_EDENIED);
+    assert_int_equal(
+        wkim_file_read(t.n, wkim_as_user(text("")), text(""), 0, text(id.text), 0, bytes, 3),
+        WKIM_EINVAL);
+    assert_int_equal(wkim_file_read(t.n, text(""), ROOM, text("../meta/key"), 0, bytes, 3),
+                     WKIM_EINVAL);
+    memset(none.text + IM_FILE_ID_BYTES - 8, '0', 8);
+    assert_int_equal(read_as("bob", &none), WKIM_ENOTFOUND);
+}
+
+static void a_declared_file_ends_after_a_week_and_its_record_goes(void **state)
+{
+    const struct id young = store(true), old = store(true);
+    const uint64_t week_ago_ms = wk_wall_ms() - IM_FILE_UNSENT_MS;
+    (void)state;
+
+    rewrite(&young,
+            (struct im_file){ .state = IM_FILE_DECLARED, .created_ms = week_ago_ms + 3600000 },
+            false);
+    rewrite(&old, (struct im_file){ .state = IM_FILE_DECLARED, .created_ms = week_ago_ms }, false);
+    await_state(&old, 0);
+    assert_int_equal(read_as("", &old), WKIM_ENOTFOUND);
+    assert_int_equal(read_as("ann", &young), 5);
+}
+
+static void a_live_message_keeps_its_file_whatever_the_record_says(void **state)
+{
+    const struct id unsent = store(true), miscounted = store(true), undone = store(true);
+    (void)state;
+
+    send_id(&unsent);
+    send_id(&miscounted);
+    send_id(&undone);
+    rewrite(&unsent, (struct im_file){ .state = IM_FILE_DECLARED }, true);
+    rewrite(&miscounted, (struct im_file){ .state = IM_FILE_ENDED, .since_ms = 1 }, false);
+    rewrite(
+        &undone,
+        (struct im_file){ .state = IM_FILE_ENDED, .since_ms = 1, .last_seq = 3, .last_version = 1 },
+        true);
+    await_state(&unsent, IM_FILE_CARRIED);
+    await_state(&miscounted, IM_FILE_CARRIED);
+    await_state(&undone, IM_FILE_CARRIED);
+    assert_int_equal(
+        read_as("bob", &unsent) + read_as("bob", &miscounted) + read_as("bob", &undone), 15);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(ids_are_found_wherever_they_stand),
+        cmocka_unit_test_setup_teardown(bytes_are_stored_and_read_by_the_access_rule, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_declared_file_ends_after_a_week_and_its_record_goes,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_live_message_keeps_its_file_whatever_the_record_says,
+                                        setup, teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

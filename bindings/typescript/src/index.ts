@@ -8,6 +8,7 @@ import { type MessageFileClass, fileClass } from './content.js';
 import { type ChannelFields, Context, type Events, type Sdk, type Update } from './context.js';
 import type { Settings } from './conversations.js';
 import type { Cache, Unread } from './device.js';
+import { type FileListOptions, type FilePage, listFiles } from './file_list.js';
 import { fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
@@ -37,6 +38,7 @@ export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniP
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 export type { MessageFile } from './content.js';
+export type { FileListOptions, FilePage, ListedFile } from './file_list.js';
 export type { ConversationSnapshot, Loaded, Observable } from './observe.js';
 export type { StreamState } from './lanes.js';
 export type { StreamMessage } from './streams.js';
@@ -366,6 +368,11 @@ class Chat {
   /** An expiring URL for the file id in a message's `content.url`. A download is saved as `name`. */
   fileUrl(channel: wk.Channel, fileId: string, name?: string): Promise<string> {
     return fileUrl(this.context, channel, fileId, name);
+  }
+
+  /** A page of the chat's files, the newest first. Pass its `cursor` to get the next one. */
+  files(channel: wk.Channel, options: FileListOptions = {}): Promise<FilePage> {
+    return listFiles(this.context, this.replies, channel, options);
   }
 
   /** A content to send: the picture upright, at most `maxSide` pixels long and without metadata. Rejects with `cannot_decode`. */

@@ -14,6 +14,7 @@
 #include "cluster.hpp"
 #include "conversation.hpp"
 #include "feed.hpp"
+#include "file.hpp"
 #include "group.hpp"
 #include "history.hpp"
 #include "import.hpp"

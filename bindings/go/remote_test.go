@@ -43,7 +43,7 @@ func TestRemoteNodePassesTheApplicationTests(t *testing.T) {
 		TestFeedResumesAtTheAcknowledgement, TestEditsReactionsAndReceipts, TestCallsAtOnceGetTheirOwnAnswers,
 		TestABatchHasAResultForEachMessage, TestErrorsHaveACodeAReasonAndAText, TestMembersComeInPages,
 		TestChannelsUsersMembershipAndUnread, TestTypeZeroIsAPersonInAllCalls, TestHistoryIsNotCutByTheSizeOfAPage,
-		TestProfilesAvatarsAndReports, TestGroupsHaveRolesMutesAndMentions,
+		TestProfilesAvatarsAndReports, TestGroupsHaveRolesMutesAndMentions, TestFilesAreListedAndDeleted,
 	} {
 		name := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
 		t.Run(name[strings.LastIndex(name, ".")+1:], test)

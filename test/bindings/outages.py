@@ -1,8 +1,8 @@
 """Crosses every writing call with each kind of outage, in four languages and on a remote node.
 
 An outage must never be reported as a final refusal.  Each program in outages/ embeds one of three nodes, with arguments
-KEY=VALUE, or is a remote node, with a URL.  It prints "ready", reads "COMMAND USER OTHER GROUP SPARE FIRST_ID", makes all its
-calls at once, and prints "ROW CODE REASON OUTCOME [ACCESSOR...]" for each.  The command "stop" closes the node meanwhile.
+KEY=VALUE, or is a remote node, with a URL.  It prints "ready", reads "COMMAND USER OTHER GROUP SPARE FIRST_ID FILE_ID", makes
+all its calls at once, and prints "ROW CODE REASON OUTCOME [ACCESSOR...]" for each.  The command "stop" closes the node meanwhile.
 A ROW is the name of a call, followed by "/" and a word if it acts for USER.
 
 docs/reference/calls.txt says which calls write.  Needs network and mount namespaces of its own.
@@ -44,7 +44,7 @@ STORED = MODERATED - {"event_put/user"} | {"message_send", "store_put", "push_re
 NUMBERS, PORTS = itertools.count(1), threading.Lock()
 KEYS = {"cluster.slotCount": 4, "cluster.reqTimeout": "2s", "feed.on": True, "clients.newChatsPerHour": 1000,
         "limits.sendPerSecondPerUser": 1000, "limits.shards": 1, "webhook.before_send.enabled": True,
-        "webhook.before_send.timeout": "60s", "files.s3.publicUrl": "http://127.0.0.1:1", "files.s3.bucket": "files",
+        "webhook.before_send.timeout": "60s", "files.s3.bucket": "files",
         "files.s3.accessKey": "key", "files.s3.secretKey": "secret"}
 
 
@@ -120,7 +120,8 @@ class Scene:
         stack.callback(subprocess.run, ["umount", "-l", self.disk], check=True)
         moderator = Endpoint(lambda *_: (200, {}, b'{"allow":true}') if self.moderating else (502, {}, b""))
         stack.callback(moderator.close)
-        keys = {**KEYS, "webhook.before_send.http_addr": moderator.url}
+        # As a bucket it refuses every request. The answer to a deletion does not wait for the bucket.
+        keys = {**KEYS, "webhook.before_send.http_addr": moderator.url, "files.s3.publicUrl": moderator.url}
         with PORTS:
             self.cluster = stack.enter_context(contextlib.closing(three.Cluster(nested(keys))))
         self.servers = self.cluster.nodes[:3 if remote else 2]
@@ -139,12 +140,13 @@ class Scene:
         self.backend = stack.enter_context(wkim.sync.RemoteNode(self.servers[1].base))
 
     def fixture(self):
-        """A user who owns a group with three messages and two streams, and a spare group with two messages."""
+        """A user who owns a group with three messages, two streams and two files, and a spare group with two messages."""
         number, node, group = next(NUMBERS), self.backend, {"channel_type": wkim.ChannelType.GROUP}
         user, spare, first = f"user{number}", f"spare{number}", number * 100
         team = node.groups.create("team", login_uid=user).channel_id
         node.channel_set(spare)
-        node.send_many([wkim.Outgoing(channel, "text", user, **group) for channel in (team, spare, spare)])
+        carried, unused = (node.file_upload(team, 1, "image/png", login_uid=user, **group).file_id for _ in range(2))
+        node.send_many([wkim.Outgoing(channel, carried, user, **group) for channel in (team, spare, spare)])
         for i in range(5):
             node.send(team, "text", from_uid=user, message_id=first + i, client_msg_no=str(i), enforce=True,
                       setting=wkim.Setting.STREAM if i >= 3 else 0, **group)
@@ -155,7 +157,7 @@ class Scene:
         node.token_set(user, "text")
         node.push.register(user, "phone", "fcm", user + "phone")
         node.store.put(user, user, b"text")
-        return user, f"other{number}", team, spare, first
+        return user, f"other{number}", team, spare, first, unused
 
     def fixtures(self):
         """One for each program, made while the cluster works."""
@@ -231,7 +233,7 @@ def check_healthy(scene):
     log = (scene.servers[0].root / "data" if scene.remote else scene.disk / "own") / "audit/actions.jsonl"
     entries = [(e["actor"], e["address"].split(":")[0], e["action"], e["details"], e["status"])
                for e in map(json.loads, log.read_text().splitlines())]
-    for _, _, _, erased, _ in fixtures:
+    for _, _, _, erased, _, _ in fixtures:
         caller = ("(remote node)", "127.0.0.1") if scene.remote else ("(library)", "")
         assert entries.count((*caller, "wkim_user_erase", {"uid": erased}, 202)) == 1, entries
 

@@ -254,6 +254,40 @@ static void tokens_and_attachments()
     CHECK(People(node).avatar_links({avatar.id}).get().at(0).id == avatar.id);
 }
 
+static void files_in_a_folder()
+{
+    Options o{.data_dir = "folder"};
+    o.config = {{"files.dir", "attachments"}, {"files.publicUrl", "https://example.com/im"}};
+    Node node = Node::start(o).value();
+    Files ann(node, "ann"), bob(node, "bob"), backend(node);
+    const Upload picture{.to = person("bob"), .content_type = "image/png", .for_message = true};
+    const std::string data = std::string(700000, 'x') + "end";
+    const std::string id = ann.store(picture, data).value();
+    CHECK(Files::get(node, ann.upload(picture, 3).get().id).get().state == WKIM_FILE_DECLARED);
+    CHECK(bob.read(person("ann"), id).error().code == WKIM_EDENIED);
+    const Sent sent = say(node, "ann", person("bob"), id);
+    CHECK(bob.read(person("ann"), id).value() == data);
+    CHECK(backend.read({}, id, 699999, 3).value() == "xen");
+    CHECK(Files(node, "").read({}, id).error().code == WKIM_EINVAL);
+    CHECK(Files(node, "").store(picture, "x").error().code == WKIM_EINVAL);
+    CHECK(Files(node, "").list(person("ann@bob")).result().error().code == WKIM_EINVAL);
+    CHECK(ann.store(picture, {}).error().code == WKIM_EINVAL);
+
+    say(node, "ann", person("bob"), ann.store({person("bob"), "text/plain"}, "note").value());
+    const Page<FileInfo> page = bob.list(person("ann"), WKIM_FILE_ANY, {}, 1).get();
+    CHECK(page.size() == 1 && page[0].content_type == "text/plain" && page.more);
+    const FileInfo older = bob.list(person("ann"), WKIM_FILE_ANY, page.cursor).get().at(0);
+    CHECK(older.id == id && older.bytes == data.size() && older.from == "ann");
+    CHECK(older.message_id == sent.id && older.seq == sent.seq);
+    CHECK(backend.list(person("ann@bob"), WKIM_FILE_IMAGE).get().size() == 1);
+
+    CHECK(Files::get(node, id).get().url.find(id) != std::string::npos);
+    Files::remove(node, id).get();
+    EVENTUALLY(node, backend.read({}, id).error().code == WKIM_ENOTFOUND);
+    node.close().value();
+    CHECK(backend.read({}, id).error().code == WKIM_ESTOPPED);
+}
+
 static void updates(Node &node)
 {
     const int64_t id = say(node, "una", person("vic"), "old").id;
@@ -728,6 +762,7 @@ int main()
     own_edits();
     enforced_reads(node);
     tokens_and_attachments();
+    files_in_a_folder();
     devices(node);
     records(node);
     offline_reader(node);

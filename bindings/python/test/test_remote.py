@@ -26,7 +26,7 @@ import three
 SERVICE = {"cluster.slotCount": 4, "addr": "tcp://127.0.0.1:0", "wsAddr": "ws://127.0.0.1:0", "httpAddr": "127.0.0.1:0",
            "manager.on": False, "managerToken": "secret", "mode": "release"}
 LOCAL = {"messages", "events", "changes", "listen", "stop_listening", "reload_certificates", "attach", "configure",
-         "set_log_level", "backup", "backup_stream", "backup_status", "scrub",
+         "set_log_level", "backup", "backup_stream", "backup_status", "scrub", "file_store", "file_read",
          "hold", "wait_ready", "import_bundle", "import_continue", "import_v2", "export_bundle",
          *("cluster." + name for name in "slots_ready slot drain cancel_drain remove discard set_leader move_replica "
                                          "set_replicas proceed upgrade discovery refresh_discovery verify verification "
@@ -137,7 +137,7 @@ class Remote(Served):
             node.send("a", "hello", from_uid="b", message_id=message_id)
         samples = {"Message": remote.history("a", login_uid="b")[0], "socket": self.enter(socket.socket()),
                    "Sequence[str]": ["a"], "Sequence": [], "Iterable": [], "Path": self.data + "/backup",
-                   **dict.fromkeys(["str", "Payload", "Data"], "a")}
+                   **dict.fromkeys(["str", "Payload", "Data"], "a"), "bytearray": b"a"}
         refused = set()
         for name, method in methods(remote):
             with self.subTest(name):

@@ -802,7 +802,7 @@ def load_tests(loader, tests, _):
     return unittest.TestSuite([tests, loader.loadTestsFromNames(
         ["test_application", "test_remote", "test_client", "test_workers", "test_people", "test_operations", "test_paging",
          "test_push_secrets", "test_streaming", "test_client_rooms", "test_closing", "test_passing_on", "test_holding", "test_transfer",
-         "test_restarts"])])
+         "test_restarts", "test_files"])])
 
 
 if __name__ == "__main__":

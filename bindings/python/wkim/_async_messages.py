@@ -8,11 +8,11 @@ import uuid
 from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
-from ._abi import Action, ChannelType, Deleted, Err, File, Flag, History, Message, Sent, Setting, View
+from ._abi import Action, ChannelType, Deleted, Err, Flag, History, Message, Sent, Setting, View
 from ._aio import Caller, current, repeating
 from ._async_streams import StreamWriter
 from ._batch import read_sent
-from ._calls import _each, _json, _kind, _messages, _nothing, _numbers, _slices
+from ._calls import _json, _kind, _messages, _nothing, _numbers, _slices
 from ._closing import answering
 from ._compat import if_given, taking
 from ._extras import SYSTEM_UID, Payload, encode
@@ -151,25 +151,6 @@ class MessageCalls(Caller):
     async def check_token(self, uid: str, token: str, *, device_flag: int = 0) -> None:
         """Checks a stored token or JWT as the client API does.  Raises Refused if it is invalid or uid is banned."""
         await self._call(_nothing, LIB.wkim_token_check, put(uid), put(token), device_flag)
-
-    async def file_upload(self, channel_id: str, size: int, content_type: str, *, login_uid: str,
-                          channel_type: int = ChannelType.PERSON) -> File:
-        """Signs one PUT of `size` bytes with that Content-Type and "If-None-Match: *", if the user may send.
-
-        Leave out If-None-Match if files.s3.conditionalWrites is off."""
-        files = await self._call(_each(LIB.wkim_reply_file, _abi.read_file), LIB.wkim_file_upload, put(login_uid),
-                                 put(channel_id), _kind(channel_type), size, put(content_type))
-        return files[0]
-
-    async def file_links(self, channel_id: str, file_ids: Sequence[str], *, login_uid: str,
-                         channel_type: int = ChannelType.PERSON, names: Sequence[str] = ()) -> list[File]:
-        """Signs downloads of up to 100 files of the channel, if the user may read it.
-
-        `names` has, for each id, the name under which browsers save the file."""
-        call = LIB.wkim_file_links_named if names else LIB.wkim_file_links  # A server of 0.3.0 has only the second.
-        named = (_slices(names, "names"), len(names)) if names else ()
-        return await self._call(_each(LIB.wkim_reply_file, _abi.read_file), call, put(login_uid), put(channel_id),
-                                _kind(channel_type), _slices(file_ids, "file_ids"), len(file_ids), *named)
 
     async def trace(self, *, message_id: int = 0, client_msg_no: str = "", channel_id: str = "", login_uid: str = "",
                     channel_type: int = ChannelType.PERSON) -> Trace:

@@ -371,6 +371,11 @@ class Native:
                 raise stopped()
             return call(function, self.address, *arguments)
 
+    def call_unlocked(self, function: Any, *arguments: Any) -> int:
+        """As `call`, for a function that may block for long, and that many threads may be in at once."""
+        with self:
+            return call(function, self.address, *arguments)
+
     def close(self) -> None:
         """Calls under way are answered; new ones fail.  Any thread, any number of times."""
         with contextlib.suppress(Error), self:

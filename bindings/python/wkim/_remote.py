@@ -50,6 +50,8 @@ class NativeRemote(Native):
                 raise last_error()
             return result
 
+    call_unlocked = call
+
     def search(self, scope: int, request: str) -> bytes:
         text = ctypes.c_void_p()
         self.call(LIB.wkim_remote_search, scope, terminated(request), ctypes.byref(text))

@@ -22,6 +22,7 @@ from ._async_cluster import Cluster as Cluster
 from ._async_conversations import ConversationCalls
 from ._async_erasure import ErasureCalls
 from ._async_feed import Feed as Feed
+from ._async_files import FileCalls
 from ._async_groups import Groups as Groups
 from ._async_messages import MessageCalls
 from ._async_people import People as People
@@ -92,7 +93,7 @@ class _Hold:
         self.unopened = list(listen)
 
 
-class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls, TransferCalls):
+class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, TransferCalls):
     """A whole messaging node.  It runs inside `with`:
 
         async with Node("data", listen="tcp://0.0.0.0:5100") as node:

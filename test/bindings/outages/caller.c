@@ -17,7 +17,7 @@ static const char *rows[ROWS_MAX];
 static size_t n_rows, n_pending;
 static int remote;
 /* The arguments of a command.  `actor` is `user`, as a call that acts for that user names them. */
-static wkim_slice user, actor, other, group, spare, text, none;
+static wkim_slice user, actor, other, group, spare, file, text, none;
 static int64_t id;
 
 static void begun(const char *row, int rc)
@@ -59,6 +59,7 @@ static void write_messages(void)
     CALL(receipt_set, "/user", actor, group, GROUP, 1);
     CALL(message_report, "/user", actor, group, GROUP, id, text);
     CALL(reports_dismiss, "", &other, 0);
+    CALL(file_delete, "", file);
     CALL(event_put, "", EVENT(.client_msg_no = wkim_str("3")));
     CALL(event_put, "/user",
          EVENT(.client_msg_no = wkim_str("4"), .login_uid = actor, .enforce = 1));
@@ -151,6 +152,11 @@ static void read_messages(void)
     CALL(updates_sync, "/user",
          SIZED(wkim_updates_query, .login_uid = actor, .channel_id = group, .channel_type = GROUP));
     CALL(file_upload, "/user", actor, group, GROUP, 1, wkim_str("image/png"));
+    CALL(file_upload_with, "/user",
+         SIZED(wkim_upload, .login_uid = actor, .channel_id = group, .channel_type = GROUP,
+               .bytes = 1, .content_type = wkim_str("image/png"), .for_message = 1));
+    CALL(file_list, "", none, group, GROUP, WKIM_FILE_ANY, none, 0);
+    CALL(file_get, "", file);
     CALL(avatar_upload, "/user", actor, 1, wkim_str("image/png"));
     CALL(reports_get, "", none, 0);
     CALL(feed_read, "", 0, none, none, 1, 0);
@@ -242,20 +248,21 @@ static int open_node(char **arguments)
 
 int main(int argc, char **argv)
 {
-    char command[16], words[5][64];
+    char command[16], words[5][64], file_id[WKIM_FILE_ID_BYTES];
 
     if (argc < 2 || wkim_queue_new(&queue) != WKIM_OK || open_node(argv + 1) != WKIM_OK)
         return fprintf(stderr, "start: %s\n", wkim_last_error()->text), 1;
     text = wkim_str("text");
     while (printf("ready\n") > 0 && fflush(stdout) == 0 &&
-           scanf("%15s %63s %63s %63s %63s %63s", command, words[0], words[1], words[2], words[3],
-                 words[4]) == 6) {
+           scanf("%15s %63s %63s %63s %63s %63s %98s", command, words[0], words[1], words[2],
+                 words[3], words[4], file_id) == 7) {
         user = wkim_str(words[0]);
         actor = wkim_as_user(strcmp(command, "nobody") == 0 ? none : user);
         other = wkim_str(words[1]);
         group = wkim_str(words[2]);
         spare = wkim_str(words[3]);
         id = strtoll(words[4], NULL, 10);
+        file = wkim_str(file_id);
         run(command);
     }
     wkim_queue_free(queue);

@@ -90,8 +90,9 @@ async def main(*arguments):
     async with wkim.Node(keys["dataDir"], keys, ready_timeout=120) if keys else wkim.RemoteNode(*arguments, timeout=3) as node:
         print("ready", flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):
-            command, *names, first = line.split()
-            calls = {**message_calls(node, *names, int(first)), **other_calls(node, *names, int(first))}
+            command, *names, first, file_id = line.split()
+            calls = {**message_calls(node, *names, int(first)), **other_calls(node, *names, int(first)),
+                     "file_delete": node.file_delete(file_id)}
             await asyncio.gather(*map(report, calls, calls.values()), *([node.close()] if command == "stop" else []))
             print("ready", flush=True)
 

@@ -5,7 +5,7 @@
 namespace
 {
 
-std::string user, other, group_id, spare;
+std::string user, other, group_id, spare, file_id;
 int64_t id = 0;
 std::vector<std::function<void()>> reports; // each waits for one call
 
@@ -39,6 +39,7 @@ void write_messages(wkim::Node &node)
     row("receipt_set/user", updates.mark_read(1));
     row("message_report/user", wkim::People(node, user).report(group, id, "text"));
     row("reports_dismiss", wkim::Reports(node).dismiss({}));
+    row("file_delete", wkim::Files::remove(node, file_id));
     row("event_put", wkim::Stream(node, user, group, "3").put(snapshot));
     row("event_put/user", viewer.stream(group, "4").put(snapshot));
     row("message_delete", old.remove({ .seqs = { 2 } }));
@@ -100,9 +101,10 @@ void write_users_and_records(wkim::Node &node)
 
 void serve(wkim::Node &node)
 {
-    for (std::string command; std::cout << "ready\n"
-                                        << std::flush &&
-                              std::cin >> command >> user >> other >> group_id >> spare >> id;) {
+    for (std::string command;
+         std::cout << "ready\n"
+                   << std::flush &&
+         std::cin >> command >> user >> other >> group_id >> spare >> id >> file_id;) {
         write_messages(node);
         write_channels(node);
         write_users_and_records(node);

@@ -20,6 +20,7 @@ var (
 	text               = []byte("text")
 	node               *wkim.Node
 	user, other, spare string
+	fileID             string
 	group              = wkim.Group("")
 	id                 int64
 )
@@ -54,6 +55,7 @@ func messageCalls() calls {
 		"receipt_set/user":    func() error { return updates.MarkRead(ctx, 1) },
 		"message_report/user": func() error { return node.People(user).Report(ctx, group, id, "text") },
 		"reports_dismiss":     func() error { return node.DismissReports(ctx) },
+		"file_delete":         func() error { return node.DeleteFile(ctx, fileID) },
 		"event_put":           func() error { return snapshot(node.StreamOf(&wkim.Message{To: group, ClientMsgNo: "3"})) },
 		"event_put/user":      func() error { return snapshot(viewer.StreamOf(&wkim.Message{To: group, ClientMsgNo: "4"})) },
 		"message_delete":      func() error { return errorOf(node.DeleteMessages(ctx, old, wkim.Selection{Seqs: []uint64{2}})) },
@@ -160,7 +162,7 @@ func main() {
 	defer node.Close()
 	for command := ""; ; run(command, messageCalls(), channelCalls(), userAndRecordCalls(), local) {
 		fmt.Println("ready")
-		if _, err := fmt.Scan(&command, &user, &other, &group.ID, &spare, &id); err != nil {
+		if _, err := fmt.Scan(&command, &user, &other, &group.ID, &spare, &id, &fileID); err != nil {
 			return
 		}
 	}

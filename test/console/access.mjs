@@ -5,7 +5,7 @@ import { Server } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
 import { Driver } from './driver.mjs';
 
-async function withSingleNode(options, prepare, use) {
+export async function withSingleNode(options, prepare, use) {
   const node = await Server.one(options);
   try {
     await prepare?.(node);

@@ -5,6 +5,7 @@ import { summary, test } from '../sdk/suite.mjs';
 import { access } from './access.mjs';
 import { data, removal } from './data.mjs';
 import { Driver } from './driver.mjs';
+import { files } from './files.mjs';
 import { membership, operations } from './operate.mjs';
 import { people } from './people.mjs';
 import { plugins } from './plugins.mjs';
@@ -21,6 +22,7 @@ await withSite((site) =>
       ...operations,
       ...plugins,
       ...people,
+      ...files,
       ...removal,
       ...membership,
     })) {

@@ -10,6 +10,7 @@ import { Badge } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import { channelKey, ChannelLink, UserLink, type ChannelKey } from '../ui/values';
+import { ReportedFile } from './ReportedFile';
 import { content, RevealAll } from './Transcript';
 
 interface Report extends ChannelKey {
@@ -23,32 +24,20 @@ interface Report extends ChannelKey {
   /** Base64, present only when revealed. */
   payload?: string;
   stream_data?: string;
-  /** A link to the payload's attachment in the bucket. */
+  /** The payload's attachment, and a link that the Content-Security-Policy allows. */
+  file_id?: string;
   file_url?: string;
   truncated?: boolean;
   edited?: boolean;
 }
 
-function Attachment({ href }: { href: string }): ReactNode {
-  const [isPicture, setPicture] = useState(true);
-  return (
-    <a className="attachment" href={href} target="_blank" rel="noreferrer">
-      {isPicture ? (
-        <img src={href} alt={t('Reported picture', '被举报的图片')} loading="lazy" onError={() => setPicture(false)} />
-      ) : (
-        t('Open the attachment', '打开附件')
-      )}
-    </a>
-  );
-}
-
 function Reported({ report }: { report: Report }): ReactNode {
-  const { message_id, message_seq, payload, stream_data, file_url, truncated, edited } = report;
+  const { message_id, message_seq, payload, stream_data, file_id, file_url, truncated, edited } = report;
   return (
     <>
       <Link href={url('/message', { message_id, ...channelKey(report) })}>#{message_seq}</Link>{' '}
       {edited && <Badge tone="warn">{t('Changed before the report', '举报前已修改')}</Badge>}
-      {file_url && <Attachment key={file_url} href={file_url} />}
+      {file_id && file_url && <ReportedFile id={file_id} href={file_url} seq={message_seq} />}
       {payload !== undefined && (
         <p className="excerpt" dir="auto">
           {content(payload)}

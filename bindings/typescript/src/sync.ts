@@ -230,13 +230,18 @@ export class Sync {
   }
 
   private schedule(ms: number): void {
-    if (this.context.closed || Date.now() + ms >= this.due) return;
+    // Timers stand still while the device sleeps, so one that is overdue may have most of its wait before it.
+    const isOverdue = this.timer !== undefined && Date.now() > this.due;
+    if (this.context.closed || (Date.now() + ms >= this.due && !isOverdue)) return;
     clearTimeout(this.timer);
-    this.due = Date.now() + ms;
-    this.timer = setTimeout(() => this.serial(() => this.run()).catch((error) => {
-      this.context.emit('error', error);
-      this.schedule(RETRY_MS);
-    }), ms);
+    this.due = Date.now() + (isOverdue ? 0 : ms);
+    this.timer = setTimeout(() => {
+      this.timer = undefined;
+      this.serial(() => this.run()).catch((error) => {
+        this.context.emit('error', error);
+        this.schedule(RETRY_MS);
+      });
+    }, isOverdue ? 0 : ms);
   }
 
   private async list(tries?: number): Promise<void> {

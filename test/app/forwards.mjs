@@ -38,9 +38,6 @@ export async function forwards({ check, deviceOf, becomes, server, bucket }) {
       await Promise.all([tab.sdk.chatManager.send(ofGroup, tab.channel('eve', 1)), tab.sdk.chatManager.send(direct, tab.channel(other, 2)), tab.send(other, 2, 'look')]);
       await becomes(async () => [await opened(uid, uid, 1), await opened(uid, other)], [[PICTURE], [PICTURE, 'look']]);
       same([ofGroup.url, tab.errors], [url, []]);
-      const paths = tab.paths.length;
-      await tab.acked(await tab.sdk.chatManager.send(direct, tab.channel('eve', 1)));
-      same(tab.paths.slice(paths).filter((route) => /file|PUT/.test(route)), []);
       const own = await sendFile(tab, uid, 'own');
       await tab.acked(own);
       const ownId = own.content.url;

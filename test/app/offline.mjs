@@ -10,6 +10,7 @@ import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { RUNS, same } from './client.mjs';
 import { Device, EXPIRED, hang, mockBucket, never, sendFile, show, watchTimers, wordsOf } from './device.mjs';
+import { fileLife } from './file_life.mjs';
 import { files } from './files.mjs';
 import { forwards } from './forwards.mjs';
 import { receipts } from './receipts.mjs';
@@ -638,7 +639,7 @@ try {
   await copying();
   await sending();
   await files({ check, deviceOf, becomes, storedBy, history, server, bucket });
-  for (const part of [forwards, receipts, waits, sight, released, recovered]) await part({ bucket, check, deviceOf, becomes, storedBy, history, server, say, change, visit, listOf, unreadOf });
+  for (const part of [forwards, fileLife, receipts, waits, sight, released, recovered]) await part({ bucket, check, deviceOf, becomes, storedBy, history, server, say, change, visit, listOf, unreadOf });
   await observing();
   for (let seed = Number(FIRST_SEED); seed < Number(FIRST_SEED) + Number(SEEDS); seed++) {
     await check(`a random model with tabs, reloads and faults, seed ${seed}`, () => model(seed));

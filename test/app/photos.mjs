@@ -232,6 +232,26 @@ async function showing(page, check, load) {
     await page.waitForFunction(() => String(window.elements.map(({ dataset }) => dataset.state)) === 'shown,failed,failed,failed');
     assert.deepEqual([(await page.evaluate(() => window.errors)).sort(), count('GET /elsewhere')], [['channel_not_accessible', 'download_failed', 'invalid_request'], 0]);
   });
+  await check('a listed file is shown, and after its recall it fails for good, although its link still works', async () => {
+    await fill('listed', [async () => ({ ...await plain('listed')(), preview: await put('listed', picture, 'image/png') })]);
+    const messageID = await page.evaluate(async () => {
+      await window.open('listed');
+      window.chat.show(window.group('listed'), ({ messages }) => { window.recalled ||= messages[0]?.remoteExtra.revoke; });
+      window.files = (await window.chat.files(window.group('listed'), { kind: 'image' })).files;
+      window.draw(window.files);
+      return window.files[0].message.messageID;
+    });
+    await eventually('it is shown once', async () => String(await widths(page)) === '400');
+    await server.post('/message/revoke', { login_uid: 'ben', channel_id: 'listed', channel_type: 2, message_id: messageID });
+    await page.waitForFunction(() => window.recalled);
+    await page.evaluate(() => window.draw(window.files));
+    await page.waitForFunction(() => window.elements[0].dataset.state === 'failed');
+    const state = await page.evaluate(() => new Promise((done) => {
+      window.chat.on('synced', () => done(window.elements[0].dataset.state));
+      window.chat.im.connectManager.reConnect();
+    }));
+    assert.deepEqual([state, await page.evaluate(() => window.errors)], ['failed', ['file_ended']]);
+  });
   for (const [cause, aheadS] of [['by the clock', 3600], ['early', 0]]) {
     await check(`a player whose link has expired ${cause} goes on from its position`, async () => {
       await fill(`heard${aheadS}`, [async () => ({ type: 8, url: await put(`heard${aheadS}`, recording(600), 'audio/wav') })]);

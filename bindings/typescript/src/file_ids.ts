@@ -1,5 +1,5 @@
-// Tells which chat a file belongs to, without a request. An id is UPLOADER/CHANNEL/RANDOM, where CHANNEL is the first half of
-// the SHA-256 of the channel's type and stored id. Pages on plain http and mini-programs have no `crypto.subtle`.
+// Tells whose a file is and which chat it belongs to, without a request. An id is UPLOADER/CHANNEL/RANDOM. The first two are the first
+// half of a SHA-256: of the uid, and of the channel's type and stored id. Pages on plain http and mini-programs have no `crypto.subtle`.
 import type * as wk from 'wukongimjssdk';
 import { fromLatin1 } from './bytes.js';
 import type { Context } from './context.js';
@@ -39,7 +39,12 @@ export function belongsTo({ sdk, im: { config: { uid } } }: Context, { channelID
   return storedIds.some((one) => sha256(String.fromCharCode(type) + unescape(encodeURIComponent(one))).startsWith(fileId.split('/')[1]));
 }
 
-/** Whether the value is the id of a file that seems to belong to another chat. */
+export function isUploadedBy(uid: string, fileId: string): boolean {
+  return sha256(unescape(encodeURIComponent(uid))).startsWith(fileId.split('/')[0]);
+}
+
+/** Whether the value is the id of a file that the user's message would not carry: it seems to be another chat's, or is somebody else's. */
 export function isForeign(context: Context, channel: wk.Channel, value: unknown): value is string {
-  return typeof value === 'string' && FILE_ID.test(value) && value.split('/')[1] !== AVATARS && !belongsTo(context, channel, value);
+  if (typeof value !== 'string' || !FILE_ID.test(value) || value.split('/')[1] === AVATARS) return false;
+  return !belongsTo(context, channel, value) || !isUploadedBy(context.im.config.uid as string, value);
 }

@@ -5,7 +5,8 @@ import { fromBase64 } from './bytes.js';
 import { parseJson } from './content.js';
 import type { Context } from './context.js';
 import { FILE_ID, isForeign } from './file_ids.js';
-import { copyFile } from './forwarding.js';
+import { canCarry, showsUrl } from './file_life.js';
+import { type ChatDestination, copyFile } from './forwarding.js';
 import { fileLink } from './links.js';
 import { Canceller, type FileData } from './platform.js';
 import { Transfer } from './transfer.js';
@@ -15,21 +16,26 @@ export { FILE_ID, fileLink };
 /** Until it is uploaded, a picture's preview stands in the payload as this and a data URL. So it is saved with its message. */
 export const TO_UPLOAD = 'upload:';
 const INLINE = /^upload:data:(image\/\w+);base64,(.*)$/;
+const ANY_ID = ['1', '2', '3'].map((digit) => digit.repeat(32)).join('/');
 
 /** The ids of a message's files. */
 export interface FileIds {
   url?: string;
   /** That of a picture's smaller copy. It is empty if that could not be had. */
   preview?: string;
+  /** By the device's clock. */
+  uploadedAt?: number;
+  /** How often the files had ended before, and were uploaded again. */
+  renewals?: number;
 }
 
 /** Without a channel, the file is an avatar. */
 export async function upload(context: Context, channel: wk.Channel | null, file: FileData,
   canceller: Canceller = new Canceller(), onProgress?: (progress: number) => void): Promise<string> {
-  return new Transfer(context, channel, file, canceller, onProgress).run();
+  return new Transfer(context, { channel }, file, canceller, onProgress).run();
 }
 
-/** What a payload has in place of the ids that its chat needs: an id of another chat, or an inline preview. */
+/** What a payload has in place of the ids that its chat needs: an id of another chat or user, or an inline preview. */
 export function standInsOf(context: Context, channel: wk.Channel, payload: Uint8Array): FileIds {
   const { url, preview } = (parseJson(payload) ?? {}) as FileIds;
   const isInline = typeof preview === 'string' && INLINE.test(preview);
@@ -37,19 +43,19 @@ export function standInsOf(context: Context, channel: wk.Channel, payload: Uint8
 }
 
 /** A picture can do without its preview, so a lasting refusal of that does not fail it. */
-async function uploadPreview(context: Context, channel: wk.Channel, standIn: string, canceller: Canceller): Promise<string> {
+async function uploadPreview(context: Context, to: ChatDestination, standIn: string, canceller: Canceller): Promise<string> {
   const [, type, base64] = INLINE.exec(standIn) ?? [];
   const bytes = type && fromBase64(base64);
   const file = bytes && { size: bytes.length, type, arrayBuffer: async () => bytes.buffer as ArrayBuffer };
-  return (file ? upload(context, channel, file, canceller) : copyFile(context, channel, standIn, canceller))
+  return (file ? new Transfer(context, to, file, canceller).run() : copyFile(context, to, standIn, canceller))
     .catch((error) => (error instanceof ApiError && !error.temporary ? '' : Promise.reject(error)));
 }
 
-/** Gives the chat all files of a message. `source` is the main one, or its id in another chat. */
-export async function uploadAll(context: Context, channel: wk.Channel, source: FileData | string, preview: string | undefined,
+/** Gives the chat all files of a message. `source` is the main one, or the id of the file to copy. */
+export async function uploadAll(context: Context, to: ChatDestination, source: FileData | string, preview: string | undefined,
   canceller: Canceller, onProgress?: (progress: number) => void): Promise<FileIds> {
-  const previewId = preview && await uploadPreview(context, channel, preview, canceller);
-  const url = await (typeof source === 'string' ? copyFile(context, channel, source, canceller, onProgress) : upload(context, channel, source, canceller, onProgress));
+  const previewId = preview && await uploadPreview(context, to, preview, canceller);
+  const url = await (typeof source === 'string' ? copyFile(context, to, source, canceller, onProgress) : new Transfer(context, to, source, canceller, onProgress).run());
   return { url, preview: previewId };
 }
 
@@ -58,11 +64,13 @@ export async function fileUrl(context: Context, channel: wk.Channel, fileId: str
 }
 
 /** With `defaults: 0.7`, an upload that fails together with the connection is repeated after the next connect. */
-async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, preview: string | undefined, canceller: Canceller,
+async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, packet: wk.SendPacket, canceller: Canceller,
   onProgress?: (progress: number) => void): Promise<FileIds> {
+  const { preview } = standInsOf(context, channel, packet.payload);
+  const to = { channel, forMessage: canCarry(packet) && showsUrl(content, ANY_ID) };
   for (;;) {
     try {
-      return await uploadAll(context, channel, content.file, preview, canceller, onProgress);
+      return await uploadAll(context, to, content.file, preview, canceller, onProgress);
     } catch (error) {
       const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
       if (!offline || !context.hasNewDefaults) throw error;
@@ -85,8 +93,8 @@ export function uploadTask(context: Context, message: wk.Message, onProgress?: (
   task.start = async () => {
     task.status = TaskStatus.processing;
     try {
-      const { content, channel } = message;
-      const { url, preview } = await uploadWhenOnline(context, message, standInsOf(context, channel, packet.payload).preview, canceller, onProgress);
+      const { content } = message;
+      const { url, preview } = await uploadWhenOnline(context, message, packet, canceller, onProgress);
       content.url = content.remoteUrl = url;
       if (preview !== undefined && content.contentObj) content.contentObj.preview = preview;
       if (canceller.reason) throw canceller.reason;

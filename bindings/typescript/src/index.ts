@@ -156,6 +156,7 @@ class Chat {
     this.rooms = new Rooms(this.context, this.sync, this.statuses);
     this.replies = new Replies(this.context);
     this.media = new Media(this.context);
+    this.sync.history.expiry.listeners.push(({ channel }) => this.media.forgetLinks(channel));
     if (options.hideBlocked) hideBlocked(this.context, (channel) => this.sync.touch(channel));
     this.observe = new Observe(this.context,
       { sync: this.sync, profiles: this.profiles, groups: this.groups, channels: this.channels, typing: this.signals, sending: this.sending });

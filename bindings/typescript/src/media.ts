@@ -34,12 +34,21 @@ type Shown = Pick<wk.Message, 'channel' | 'content'>;
 /** What all elements of one chat object share. */
 export class Media {
   readonly downloads = new Slots(TRANSFERS_EACH_WAY);
-  /** The links of the pictures that were shown last. One is used until it fails, because the browser's cache knows it. */
+  /** The links of the pictures that were shown last. One is used until it fails or its chat loses a message, because the browser's cache knows it. */
   readonly links = new Map<string, string>();
   private readonly views = new Map<Element, View>();
   private observer?: IntersectionObserver;
 
-  constructor(readonly context: Context) {}
+  constructor(readonly context: Context) {
+    context.on('update', ({ channel, messages, deletedSeqs, deletedToSeq, reset }) => {
+      const mayEndFiles = messages.some(({ remoteExtra }) => remoteExtra.revoke || remoteExtra.isEdit) || deletedSeqs.length || deletedToSeq || reset;
+      if (mayEndFiles) this.forgetLinks(channel);
+    });
+  }
+
+  forgetLinks(channel: wk.Channel): void {
+    for (const key of [...this.links.keys()]) if (key.startsWith(`${channel.getChannelKey()} `)) this.links.delete(key);
+  }
 
   show(element: MediaElement, message: Shown, options: MediaOptions): () => void {
     const isPicture = element?.tagName === 'IMG';
@@ -84,6 +93,7 @@ abstract class View<E extends MediaElement = MediaElement> {
   private attempt?: Canceller;
   private timer?: ReturnType<typeof setTimeout>;
   private waitsForId = false;
+  private hasEnded = false;
 
   constructor(protected readonly media: Media, protected readonly element: E, protected readonly message: Shown, protected readonly options: MediaOptions) {
     this.context = media.context;
@@ -101,10 +111,10 @@ abstract class View<E extends MediaElement = MediaElement> {
     else if (!this.attempt && this.element.dataset.state === 'loading') void this.run();
   }
 
-  /** After a reconnect, one that has failed gets another chance too. */
+  /** After a reconnect, one that has failed gets another chance too, unless its file has ended. */
   retry(): void {
     this.failures = 0;
-    if (this.element.dataset.state !== 'shown') this.restart();
+    if (this.element.dataset.state !== 'shown' && !this.hasEnded) this.restart();
   }
 
   uploaded(): void {
@@ -142,6 +152,7 @@ abstract class View<E extends MediaElement = MediaElement> {
       return;
     }
     this.element.dataset.state = 'failed';
+    this.hasEnded = refused && error.code === 'file_ended';
     const told = error instanceof ApiError ? error : new ApiError(0, 'download_failed', 'the file is gone, cannot be reached, or is not of a type that this browser shows');
     if (this.options.onError) this.context.notify([this.options.onError], told);
   }

@@ -20,7 +20,7 @@ const NEXT = {
   queued: ['due', 'failed', 'ended'],
   /** It is the first of its chat, and waits for the connection or the rate limit. */
   due: ['asking', 'sent', 'due', 'queued', 'resting', 'failed', 'ended'],
-  /** It waits for the lease that lets this tab send it. */
+  /** It waits for the lease that lets this tab send it, and for the server's word on a file that may have ended. */
   asking: ['uploading', 'ready', 'queued', 'resting', 'failed', 'ended'],
   /** Its files are being uploaded or copied. A message comes here whenever its `upload` has no ids. */
   uploading: ['ready', 'resting', 'failed', 'ended'],
@@ -45,6 +45,8 @@ export class Outgoing {
   reason?: number;
   /** Set if its payload waits for file ids while it has its place in the queue. */
   upload?: QueuedUpload;
+  /** It has not been stored, and its file may have ended at any time, so the server is asked first. */
+  doubtsFile = false;
   /** How much of its file this tab has sent. */
   progress?: number;
   /** The temporary failures since it was queued. */

@@ -88,10 +88,11 @@ export function toRow({ packet, message: { timestamp }, reason }: Unsent): Row {
     payload: toBase64(packet.payload), setting: packet.setting.toUint8() };
 }
 
-/** The ids of the first that has any. They go together, because tabs must send the same payload. */
+/** The ids of the first that has any, unless they have ended and were renewed. They go together, because tabs must send the same payload. */
 export function firstIds(...all: (FileIds | undefined)[]): FileIds {
-  const { url, preview } = all.find((one) => one?.url) ?? {};
-  return { url, preview };
+  const latest = Math.max(...all.map((one) => (one?.url && one.renewals) || 0));
+  const { url, preview, uploadedAt, renewals } = all.find((one) => one?.url && (one.renewals ?? 0) === latest) ?? {};
+  return { url, preview, uploadedAt, renewals };
 }
 
 export function isRow(row: Partial<Row> | null): row is Row {
@@ -151,8 +152,10 @@ export class Saved implements Keeper {
     this.change(clientMsgNo, undefined);
   }
 
-  holds({ upload }: Unsent): boolean {
-    return !this.cleared && !stuck.has(this.store) && (!upload || !!upload.url);
+  /** A message that has failed because its file has ended still has the old id, with which it can be saved. */
+  holds({ upload, reason }: Unsent): boolean {
+    const hasId = !upload || !!upload.url || (!!upload.renewals && reason !== undefined);
+    return !this.cleared && !stuck.has(this.store) && hasId;
   }
 
   /** Removes the user's items, and writes no more. */

@@ -7,6 +7,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { Closing } from './closing.js';
 import type { Context } from './context.js';
+import { checkFile, doubtedFile, showsUrl } from './file_life.js';
 import { uploadTask } from './files.js';
 import { contentFor } from './forwarding.js';
 import { type Announced, type Outgoing, Queue, isAnnounced } from './outgoing.js';
@@ -14,7 +15,7 @@ import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retry
 import { type Keeper, type Kept, type Outcome, type Unsent, firstIds, fromRow } from './saved.js';
 import { Silence } from './silence.js';
 import { withRoot, withTopic } from './threads.js';
-import { QueuedUpload, forwardOf } from './uploads.js';
+import { QueuedUpload, forwardOf, placeholder, uploadAnew } from './uploads.js';
 
 const TRIES = 16; // about five minutes
 const UPLOAD_TRIES = 3; // They outlast the time in which a dead connection is noticed.
@@ -71,7 +72,8 @@ export class Sending {
   uploadTask(message: wk.Message): wk.MessageTask {
     const { context, manager } = this;
     const keepsPlace = !!this.saved?.turns || (context.hasNewDefaults && !context.im.connectManager.connected());
-    if (!keepsPlace) return uploadTask(context, message, (progress) => this.progressed(message, progress));
+    // An id cannot be put into an encrypted payload afterwards.
+    if (!keepsPlace || !showsUrl(message.content, placeholder(message.clientMsgNo))) return uploadTask(context, message, (progress) => this.progressed(message, progress));
     const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
     const upload = this.queue.recordOf(packet).upload = new QueuedUpload(context, packet, message);
     return Object.assign(upload.task, { start: () => this.enqueue(packet) });
@@ -165,6 +167,7 @@ export class Sending {
         withRoot(message, packet.topic);
         const one = Object.assign(this.queue.recordOf(packet), { message });
         one.upload ??= forwardOf(context, packet, message);
+        one.doubtsFile = message.content instanceof context.sdk.MediaMessageContent && !message.content.file;
         this.save(one);
         packet = undefined;
       }
@@ -249,7 +252,8 @@ export class Sending {
     own.forEach((unsent, no) => {
       if (context.closed || !this.find(unsent.message)) return;
       const [outcome, row] = [ended.get(no), rows[places.get(no) ?? -1]];
-      unsent.upload?.finish(firstIds(outcome, row));
+      // The ids with which the message was stored are final.
+      unsent.upload?.finish(outcome?.url ? { ...firstIds(outcome), renewals: unsent.upload.renewals } : firstIds(row));
       if (outcome) this.end(unsent, outcome);
       else if (row && this.saved?.turns) this.takeReason(unsent, row.reason);
     });
@@ -286,6 +290,7 @@ export class Sending {
   private enqueue(packet: wk.SendPacket): void {
     const one = this.queue.recordOf(packet);
     if (one.inLane) return;
+    if (one.state === 'failed') one.doubtsFile = true;
     if (one.message) one.message.status = this.context.sdk.MessageStatus.Wait;
     this.join(one);
     this.save(one);
@@ -323,7 +328,7 @@ export class Sending {
         continue;
       }
       if (!this.manager.sendingQueues.has(one.packet.clientSeq)) return this.forget(one.packet.clientSeq);
-      if (one.state === 'due' && (this.saved?.turns || one.lacksFile)) {
+      if (one.state === 'due' && (this.saved?.turns || one.lacksFile || doubtedFile(this.context, one))) {
         void this.prepare(one);
         continue;
       }
@@ -342,9 +347,24 @@ export class Sending {
     const mine = isAsking() && (await this.saved?.turns?.take(one.packet) ?? true);
     if (!isAsking()) return;
     if (!mine) return this.rest(one, TURN_MS);
+    const doubted = !one.lacksFile && doubtedFile(this.context, one);
+    if (doubted) await this.renewIfEnded(one as Announced, doubted, isAsking);
+    if (!isAsking()) return;
+    one.doubtsFile = false;
     if (one.lacksFile) return this.upload(one as Announced);
     this.queue.move(one, 'ready');
     this.pump();
+  }
+
+  private async renewIfEnded(one: Announced, fileId: string, isAsking: () => boolean): Promise<void> {
+    const { context } = this;
+    const found = await checkFile(context, one, fileId).catch((error) => void (isAsking() && this.uploadFailed(one, error)));
+    if (!found || found === 'usable' || !isAsking()) return;
+    if (found !== 'ended') return this.end(one, { messageID: found.message_idstr, messageSeq: Number(found.message_seq) });
+    one.upload ??= uploadAnew(context, one.packet, one.message, fileId);
+    if (one.upload.url && one.upload.url !== fileId) return; // Another tab has renewed it meanwhile.
+    one.upload.renew();
+    this.save(one);
   }
 
   private async upload(one: Announced): Promise<void> {

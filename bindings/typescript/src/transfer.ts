@@ -20,6 +20,13 @@ const BUFFERED_BYTES = 300_000; // They count as sent while they still wait in t
 const MOVING_MS = 10_000;
 const UNSEEN_BYTES = 3_000_000; // A download that cannot show its progress gets the time for this much on the slowest link.
 
+/** Where a file goes. Without a channel, it is an avatar. */
+export interface Destination {
+  channel: wk.Channel | null;
+  /** A stored message will show its id. The server then ends the file if no such message comes. */
+  forMessage?: boolean;
+}
+
 interface Target {
   file_id: string;
   url: string;
@@ -109,7 +116,7 @@ export class Transfer {
   private percent?: number;
 
   /** `onProgress` gets the part that has been sent, from 0 to 1, at most once for each percent of an attempt. */
-  constructor(private readonly context: Context, private readonly channel: wk.Channel | null, private readonly file: FileData,
+  constructor(private readonly context: Context, private readonly to: Destination, private readonly file: FileData,
     private readonly canceller: Canceller, private readonly onProgress?: (progress: number) => void) {}
 
   /** Resolves with the file's id. */
@@ -125,8 +132,8 @@ export class Transfer {
   }
 
   private async askForUrl(): Promise<void> {
-    const { context, channel, file: { size, type } } = this;
-    const body = { size, content_type: type || 'application/octet-stream', avatar: channel ? undefined : true };
+    const { context, to: { channel, forMessage }, file: { size, type } } = this;
+    const body = { size, content_type: type || 'application/octet-stream', avatar: channel ? undefined : true, for_message: forMessage || undefined };
     if (this.canceller.reason) throw this.canceller.reason;
     context.checkOpen();
     this.target = await context.post<Target>('/file/upload', channel, body, 1).catch((error) => {

@@ -2,13 +2,21 @@
 // is encoded with a placeholder. Any tab can then finish the message, byte for byte and without the content's class.
 // In a forwarded message, the file's id in its own chat serves as the placeholder.
 import type * as wk from 'wukongimjssdk';
+import { ApiError } from './api.js';
 import { fromLatin1, toLatin1 } from './bytes.js';
+import { parseJson } from './content.js';
 import type { Context } from './context.js';
+import { FILE_ID } from './file_ids.js';
+import { canCarry } from './file_life.js';
 import { type FileIds, standInsOf, uploadAll } from './files.js';
 import { noteSent } from './forwarding.js';
 import { Canceller, type FileData } from './platform.js';
 
 export const placeholder = (clientMsgNo: string): string => `upload:${clientMsgNo}`;
+
+function endedError({ clientMsgNo }: wk.SendPacket): ApiError {
+  return new ApiError(403, 'file_ended', `the file of message ${clientMsgNo} has ended on the server, and this device has no copy of it`);
+}
 
 export class QueuedUpload {
   /** Tells the listeners of the SDK's task manager how the upload goes. */
@@ -16,6 +24,8 @@ export class QueuedUpload {
   /** The file's id, once the payload has it. */
   url?: string;
   preview?: string;
+  uploadedAt?: number;
+  renewals?: number;
   /** The payload with the placeholder. */
   readonly template: Uint8Array;
   /** What the template has in place of each id. */
@@ -27,14 +37,14 @@ export class QueuedUpload {
     template?: Uint8Array) {
     const { MessageTask, TaskStatus } = context.sdk;
     if (!template) this.setUrl(placeholder(packet.clientMsgNo));
-    this.template = packet.payload = template ?? message.content.encode();
+    this.template = template ?? (packet.payload = message.content.encode());
     this.standIns = standInsOf(context, message.channel, this.template);
     this.setUrl('');
     this.task = Object.assign(new MessageTask(message), { status: TaskStatus.wait,
       progress: () => (this.url ? 1 : 0), cancel: () => this.canceller.cancel(new Error('the upload was cancelled')) });
   }
 
-  /** Its file comes from another chat, and not from the device. */
+  /** Its file comes from another message, and not from the device. */
   get isForward(): boolean {
     return !!this.standIns.url;
   }
@@ -43,16 +53,24 @@ export class QueuedUpload {
   async run(copy?: FileData, onProgress?: (progress: number) => void): Promise<FileIds> {
     const { context, standIns, message: { channel, content } } = this;
     const source = copy ?? content.file ?? standIns.url;
+    if (!source && this.renewals) throw endedError(this.packet);
     if (!source) throw new Error(`the file of message ${this.packet.clientMsgNo} is no longer on this device`);
     this.task.status = context.sdk.TaskStatus.processing;
-    return uploadAll(context, channel, source, standIns.preview, this.canceller, onProgress);
+    const ids = await uploadAll(context, { channel, forMessage: canCarry(this.packet) }, source, standIns.preview, this.canceller, onProgress);
+    return { ...ids, uploadedAt: Date.now(), renewals: this.renewals };
   }
 
-  finish({ url, preview }: FileIds): void {
-    if (!url || url === this.url) return;
+  /** Its files have ended. It lacks them again, and takes only ids that are newer. */
+  renew(): void {
+    [this.url, this.preview, this.renewals] = [undefined, undefined, (this.renewals ?? 0) + 1];
+    this.setUrl('');
+  }
+
+  finish({ url, preview, uploadedAt, renewals }: FileIds): void {
+    if (!url || url === this.url || (renewals ?? 0) < (this.renewals ?? 0)) return;
     const { standIns, message: { content } } = this;
     let payload = toLatin1(this.template).split(standIns.url ?? placeholder(this.packet.clientMsgNo)).join(url);
-    [this.url, this.preview] = [url, preview];
+    Object.assign(this, { url, preview, uploadedAt, renewals });
     this.setUrl(url);
     if (standIns.preview && preview !== undefined) {
       payload = payload.split(standIns.preview).join(preview);
@@ -81,7 +99,18 @@ export class QueuedUpload {
   }
 }
 
-/** The upload that a media message without a file needs if its id is that of another chat. */
+/** The upload for a message that has had none in the queue, and whose file has ended. A preview is not kept, so it goes without. */
+export function uploadAnew(context: Context, packet: wk.SendPacket, message: wk.Message, endedId: string): QueuedUpload {
+  const { preview } = (parseJson(packet.payload) ?? {}) as FileIds;
+  let template = toLatin1(packet.payload).split(endedId).join(placeholder(packet.clientMsgNo));
+  if (typeof preview === 'string' && FILE_ID.test(preview)) {
+    template = template.split(preview).join('');
+    if (message.content.contentObj) message.content.contentObj.preview = '';
+  }
+  return new QueuedUpload(context, packet, message, fromLatin1(template));
+}
+
+/** The upload that a media message without a file needs if its id is that of another chat or user. */
 export function forwardOf(context: Context, packet: wk.SendPacket, message: wk.Message): QueuedUpload | undefined {
   const { content, channel } = message;
   const url = content instanceof context.sdk.MediaMessageContent && !content.file && standInsOf(context, channel, packet.payload).url;

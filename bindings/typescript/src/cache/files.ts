@@ -9,7 +9,8 @@ import type { FileStore } from './file_store.js';
 
 const ORPHAN_S = 600; // A younger file may belong to a row that another tab has yet to write.
 
-export const needsFile = (row: Row): boolean => !!row.file && !row.url;
+/** An uploaded file is kept too, because the server's copy ends if the message waits for a week. */
+export const needsFile = (row: Row): boolean => !!row.file;
 
 function idOf({ timestamp, clientMsgNo, file }: Row): string {
   return `${timestamp}:${clientMsgNo}${file?.version ? `:${file.version}` : ''}`;

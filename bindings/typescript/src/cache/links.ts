@@ -6,6 +6,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from '../api.js';
 import type { Context } from '../context.js';
+import { isUploadedBy } from '../file_ids.js';
 import { fileLink } from '../files.js';
 import type { Link } from '../profiles.js';
 import type { Entry } from '../window.js';
@@ -22,6 +23,12 @@ const keyOf = (channel: wk.Channel, fileId: string, name?: string): string => JS
 function idsIn({ message: { content, remoteExtra }, hidden }: Entry): string[] {
   if (hidden || remoteExtra.revoke) return [];
   return JSON.stringify([content.url, content.contentObj]).match(FILE_IDS) ?? [];
+}
+
+/** A back-end may send anybody's file in a user's name, so only a quote is known not to carry it. */
+function carries({ message: { content, fromUID } }: Entry, fileId: string): boolean {
+  const isQuote = !JSON.stringify([content.url, { ...content.contentObj, reply: undefined }]).includes(fileId);
+  return !isQuote || isUploadedBy(fromUID, fileId);
 }
 
 export class Links {
@@ -52,7 +59,7 @@ export class Links {
       return url;
     } catch (error) {
       const refused = error instanceof ApiError && !error.temporary;
-      if (refused && this.links.delete(key)) this.changed(true);
+      if (refused) this.drop(channel, fileId);
       const kept = keptFor(0);
       if (!kept) throw error;
       return kept;
@@ -62,7 +69,7 @@ export class Links {
   /** Takes links from the storage, and returns whether one of them is news. */
   adopt(channel: wk.Channel, stored: NamedLink[]): boolean {
     const news = stored.filter((link) => this.lasts(link, 0) && !this.links.has(keyOf(channel, link.file_id, link.name)));
-    const held = news.length ? this.heldIds(channel) : undefined;
+    const held = news.length ? this.heldIds(channel, news) : undefined;
     const added = news.filter((link) => held?.has(link.file_id));
     added.forEach((link) => this.add(channel, link));
     return added.length > 0;
@@ -74,15 +81,15 @@ export class Links {
     if (!links.length) return undefined;
     return (entry) => {
       const ids = idsIn(entry);
-      const found = links.filter((link) => ids.includes(link.file_id));
+      const found = links.filter((link) => ids.includes(link.file_id) && carries(entry, link.file_id));
       return found.length ? found : undefined;
     };
   }
 
-  /** After a removal, the chat keeps only the links that its cached messages vouch for. */
+  /** After a removal, the chat keeps only the links that its cached messages vouch for. Another member's quote does not. */
   prune(channel: wk.Channel): void {
     const links = this.of(channel);
-    const held = links.length ? this.heldIds(channel) : undefined;
+    const held = links.length ? this.heldIds(channel, links) : undefined;
     this.removals++;
     for (const { file_id: id, name } of links) if (!held?.has(id)) this.links.delete(keyOf(channel, id, name));
   }
@@ -96,8 +103,16 @@ export class Links {
     return [...this.links.values()].filter((one) => channel.isEqual(one.channel)).map(({ link }) => link);
   }
 
-  private heldIds(channel: wk.Channel): Set<string> {
-    return new Set(([] as string[]).concat(...this.entriesOf(channel).map(idsIn)));
+  private heldIds(channel: wk.Channel, links: Link[]): Set<string> {
+    const wanted = new Set(links.map((link) => link.file_id));
+    return new Set(([] as string[]).concat(...this.entriesOf(channel).map((entry) => idsIn(entry).filter((id) => wanted.has(id) && carries(entry, id)))));
+  }
+
+  /** Removes the file's links under all names. */
+  private drop(channel: wk.Channel, fileId: string): void {
+    const links = this.of(channel).filter((link) => link.file_id === fileId);
+    for (const { name } of links) this.links.delete(keyOf(channel, fileId, name));
+    if (links.length) this.changed(true);
   }
 
   private lasts(link: Link, ms: number): boolean {

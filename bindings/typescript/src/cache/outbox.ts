@@ -15,6 +15,7 @@ import { ApiError, requestId } from '../api.js';
 import { fromBase64, toBase64, toLatin1 } from '../bytes.js';
 import { parseJson } from '../content.js';
 import type { Context } from '../context.js';
+import { findStored } from '../file_life.js';
 import { FILE_ID, type FileIds } from '../files.js';
 import type { MessageRow } from '../messages.js';
 import { type Keeper, type Kept, type Outcome, type Row, type Saved, type Unsent, firstIds, toRow } from '../saved.js';
@@ -138,9 +139,10 @@ export class Outbox implements Keeper {
     const isNewFile = !!upload && !upload.url && !!file && file !== this.files.shown.get(no);
     if (this.isUnsaved(no) && isNewFile) this.notes.setRow('unsaved', { ...toRow(unsent), file: undefined });
     if (this.isUnsaved(no) || (before && before.reason === unsent.reason && before.url === upload?.url)) return;
-    const row: Row = { ...before ?? toRow(unsent), reason: unsent.reason, ...firstIds(upload) };
+    const row: Row = { ...before ?? toRow(unsent), reason: unsent.reason, ...firstIds(upload, before) };
     if (!before && upload && !upload.isForward) Object.assign(row, { payload: toBase64(upload.template), file: { size: file?.size ?? 0, type: file?.type ?? '' } });
     if (before && isNewFile) row.file = { size: file.size, type: file.type, version: (before.file?.version ?? 0) + 1 };
+    if (isNewFile && !upload.isForward) row.payload = toBase64(upload.template);
     if (!before) this.notes.mark(no, 'authored', true);
     const excess = (!before || isNewFile) && this.excessWith(row);
     if (excess) return this.keepInMemory({ ...row, file: undefined }, excess);
@@ -234,10 +236,8 @@ export class Outbox implements Keeper {
 
   /** If the server has the message already, this ends it and returns its file ids. */
   private async onServer(no: string, channel: wk.Channel): Promise<FileIds | undefined> {
-    const { context } = this;
-    const { messages = [] } = await context.post<{ messages?: MessageRow[] }>('/messages', channel, { client_msg_nos: [no] })
-      .catch((error) => (error instanceof ApiError && !error.temporary ? { messages: [] } : Promise.reject(error)));
-    const [own, row] = [messages.find(({ from_uid: uid }) => uid === context.im.config.uid), this.rowOf(no)];
+    const own = await findStored(this.context, channel, no).catch((error) => (error instanceof ApiError && !error.temporary ? undefined : Promise.reject(error)));
+    const row = this.rowOf(no);
     if (own) this.listener?.({ rows: [], ended: new Map([[no, { messageID: own.message_idstr, messageSeq: Number(own.message_seq), ...idsIn(own, row) }]]) });
     return own && idsIn(own, row);
   }
@@ -250,7 +250,7 @@ export class Outbox implements Keeper {
     const stored = this.isShared(no) ? await this.onServer(no, channel) : undefined;
     if (stored?.url) return stored;
     const row = this.rowOf(no);
-    if (row && !row.url) this.notes.setRow('changed', { ...row, ...ids });
+    if (row && firstIds(row, ids).url !== row.url) this.notes.setRow('changed', { ...row, ...ids });
     await this.refresh();
     if (this.working || !this.isShared(no)) return firstIds(this.rowOf(no), ids);
     for (let tries = this.notes.get(no).authored ? AUTHOR_TRIES : OTHER_TRIES; tries > 0 && !this.working && !context.closed; tries--) {
@@ -355,8 +355,7 @@ export class Outbox implements Keeper {
 
   private async removeOrphans(): Promise<void> {
     if (!this.working || !this.journal || this.items.cleared) return;
-    const { ended, rows } = this.journal;
-    const over = new Set([...ended.map(([no]) => no), ...rows.filter(({ url }) => url).map(({ clientMsgNo }) => clientMsgNo)]);
+    const over = new Set(this.journal.ended.map(([no]) => no));
     await this.files.removeOrphans((no) => over.has(no), this.whole);
   }
 

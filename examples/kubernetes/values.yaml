@@ -42,6 +42,9 @@ config:
   # With addr: 0.0.0.0:5400, the service of the client ports also has the client API.
   # Add selfService: true to let users manage their profiles and groups there.
   clientApi: {}
+  # Attachments need the keys of a bucket, under s3. Never give a restored copy the original's bucket.
+  files:
+    deleteAfter: 7d  # how long a file stays after its last message has gone; 0: for good
 
 # The service of the client ports. The HTTP API and the console stay inside Kubernetes.
 service:

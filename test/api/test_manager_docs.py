@@ -15,7 +15,8 @@ class ManagerApi(srv.Running, unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        self.server = self.serve({"mode": "debug", "cluster": {"slotCount": 4}, **ACCOUNTS})
+        self.server = self.serve({"mode": "debug", "cluster": {"slotCount": 4}, **ACCOUNTS,
+                                  "files": {"dir": "files", "publicUrl": "http://127.0.0.1"}})
         self.admin = Manager([self.server], "admin")
 
     def test_every_route_is_described_and_its_example_works(self):
@@ -36,6 +37,9 @@ class ManagerApi(srv.Running, unittest.TestCase):
                     where, query, body = docs.request(path, op)
                     if body and "message_id" in body:
                         body["message_id"] = sent
+                    if body and "file_id" in body:
+                        upload = {**docs.GROUP, "login_uid": "alice", "size": 1, "content_type": "text/plain"}
+                        body["file_id"] = self.server.post("/file/upload", upload)[1]["file_id"]
                     status, answer = self.admin.call(method, where, **(body or query))
                     shown, response = next(iter(op["responses"].items()))
                     content = response["content"]["application/json"]

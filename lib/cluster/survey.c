@@ -416,7 +416,9 @@ static void survey_reach(struct wk_survey *s)
         s->behind_ticks = 0;
     else if (s->behind_ticks < CUT_OFF_TICKS)
         s->behind_ticks++;
-    const bool all_links_fail = s->least_path_us && !s->own.isolated;
+    /* The peers may show that before this node has judged its last path. */
+    const bool no_link_is_steady = s->best.path_us >= LOST_US;
+    const bool all_links_fail = no_link_is_steady || (s->least_path_us && !s->own.isolated);
 
     s->cut_off = s->behind_ticks == CUT_OFF_TICKS && survey_lacks_link(s) && !all_links_fail;
 }

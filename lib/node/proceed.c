@@ -96,20 +96,16 @@ static void proceed_describe_second(wkim_node *n, struct wk_proceeding *out)
 {
     struct wk_note note = { 0 };
     struct wk_members m;
-    uint16_t given_up = 0;
+    struct wkim_error why;
     char nodes[120];
 
+    if (wk_second_cluster_lacks_recovery(n, &why)) {
+        (void)snprintf(out->text, sizeof(out->text), "%s", why.text);
+        return;
+    }
     if (wk_control_document(n->control, &m) == WKIM_OK) {
         note = wk_second_cluster_note(n, &m);
-        given_up = wk_second_cluster_missed_recovery(n, &m);
         wk_members_fini(&m);
-    }
-    if (given_up) {
-        (void)snprintf(out->text, sizeof(out->text),
-                       "a recovery has continued the cluster without node %u: start the nodes that "
-                       "survived it. See docs/operations/recovery.md#a-lost-node-returns",
-                       given_up);
-        return;
     }
     proceed_name_nodes(&note, nodes, sizeof(nodes));
     out->action = KEEP;

@@ -8,6 +8,7 @@
 #include "node/epoch.h"
 #include "node/reply.h"
 #include "node/restore.h"
+#include "node/second_cluster.h"
 
 #define FLAGS ((unsigned)(WKIM_RECOVER_DRY_RUN | WKIM_RECOVER_LOSSY))
 
@@ -50,6 +51,8 @@ static uint64_t recovery_epoch(const wkim_node *n)
 static int recovery_check(wkim_node *n, const uint32_t *nodes, size_t count, uint32_t flags,
                           struct wk_node_set *named)
 {
+    struct wkim_error why;
+
     if (!nodes || !count)
         return wk_refuse(WKIM_EINVAL, "name the nodes whose data is lost for good");
     if (flags & ~FLAGS)
@@ -63,6 +66,8 @@ static int recovery_check(wkim_node *n, const uint32_t *nodes, size_t count, uin
         return wk_node_refuse_simulated("controller");
     if (!n->control)
         return wk_refuse(WKIM_EUNSUPPORTED, "the node is alone, without a cluster");
+    if (wk_second_cluster_lacks_recovery(n, &why))
+        return wk_refuse(why.code, "%s", why.text);
     if (wk_node_is_restoring(n))
         return wk_refuse(WKIM_EDENIED,
                          "a restore was under way, so the survivors have only part of "

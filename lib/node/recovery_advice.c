@@ -5,6 +5,7 @@
 #include "node/node.h"
 #include "node/refusals.h"
 #include "node/restore.h"
+#include "node/second_cluster.h"
 
 static void recovery_advise(struct wk_buf *out, const struct wk_recovery_outlook *o)
 {
@@ -43,8 +44,10 @@ static bool recovery_names_refuser(wkim_node *n, const struct wk_recovery_outloo
 void wk_node_recovery_wait(wkim_node *n, const char *comma, struct wk_buf *out)
 {
     const struct wk_recovery_outlook o = wk_control_outlook(n->control);
+    struct wkim_error why;
 
-    if (!wk_node_set_count(&o.named) || wk_node_is_restoring(n) || recovery_names_refuser(n, &o))
+    if (!wk_node_set_count(&o.named) || wk_node_is_restoring(n) || recovery_names_refuser(n, &o) ||
+        wk_second_cluster_lacks_recovery(n, &why))
         return;
     if (wk_outlook_lacks_majority(&o)) {
         wk_buf_printf(out, "%s", comma);

@@ -131,6 +131,23 @@ uint16_t wk_second_cluster_missed_recovery(const struct wkim_node *n, const stru
     return 0;
 }
 
+bool wk_second_cluster_lacks_recovery(const struct wkim_node *n, struct wkim_error *why)
+{
+    struct wk_members m;
+
+    if (!n->control || wk_control_document(n->control, &m) != WKIM_OK)
+        return false;
+    const uint16_t given_up = wk_second_cluster_missed_recovery(n, &m);
+
+    wk_members_fini(&m);
+    if (given_up)
+        (void)wk_fail(why, WKIM_EDENIED,
+                      "a recovery has continued the cluster without node %u: start the nodes that "
+                      "survived it. See docs/operations/recovery.md#a-lost-node-returns",
+                      given_up);
+    return given_up != 0;
+}
+
 static void second_list_nodes(struct wk_buf *out, const struct wk_note *note)
 {
     for (uint32_t i = 0; i < note->n_nodes; i++)

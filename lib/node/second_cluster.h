@@ -28,4 +28,7 @@ void wk_second_cluster_keep(struct wkim_node *n, bool has_met);
 void wk_second_cluster_given_up(struct wkim_node *n, const struct wk_peer_hello *member);
 /* That member, as long as this metadata lacks the recovery; else 0.  Any thread */
 uint16_t wk_second_cluster_missed_recovery(const struct wkim_node *n, const struct wk_members *m);
+/* Whether this node has missed a recovery.  It must then give up no node, because it cannot tell
+ * which of them have survived.  *why advises the operator.  Any thread */
+bool wk_second_cluster_lacks_recovery(const struct wkim_node *n, struct wkim_error *why);
 #endif

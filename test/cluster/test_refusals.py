@@ -129,6 +129,8 @@ class Refusals(three.Running, unittest.TestCase):
         restart(untold, {})     # with nobody to tell it again
         self.says(untold, "node 1002 has been given up by a recovery that this node has missed")
         self.refuses(untold, "proceed --yes", "a recovery has continued")
+        self.refuses(untold, "recover 1001 1002 --yes", "a recovery has continued")
+        self.assertNotRegex(command(untold, "status").stdout, "wkim-server recover")
         hearsay = untold.root / "data" / "data" / "MISSED_RECOVERY"
         saved = hearsay.read_bytes()
 

@@ -190,6 +190,17 @@ class InFolder(Life):
         self.server.start()
         self.await_kept({thumbnail})
 
+    def test_a_message_carries_its_file_however_the_slashes_are_written(self) -> None:
+        self.start(deleteAfter="1s")
+        slashes = "%2F", "%2f", "%252F", "\\u002f", "&#x2F;", "&#47;"
+        files, witness = [self.upload() for _ in slashes], self.upload()
+        plain = self.send(*files, witness)
+        for file, slash in zip(files, slashes, strict=True):
+            self.backend.send("https://example.com/view?id=" + file.replace("/", slash) + "&a=b", enforce=True)
+        self.backend.ok("/message/revoke", message_id=plain)
+        self.assertEqual(self.listed(), files[::-1])
+        self.await_kept(set(files))
+
     def test_a_declared_file_is_the_uploaders_until_it_is_sent(self) -> None:
         self.start()
         file = self.upload(for_message=True)

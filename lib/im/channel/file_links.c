@@ -8,6 +8,7 @@
 #include "store/uncommitted.h"
 
 #define ENTRY_BYTES (1 + IM_FILE_ID_BYTES)
+#define SLASH_BYTES_MAX 32 /* JSON in JSON doubles the backslashes in front of a slash. */
 
 /* The files of one message, while they change. */
 struct links {
@@ -21,54 +22,56 @@ struct links {
 
 /* ---- ids in a payload ------------------------------------------------------------------------ */
 
+static bool links_is_digit(uint8_t c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
+}
+
+/* Finds the first run of at least IM_FILE_PART digits that begins within `reach` bytes, and moves
+ * *text past it.  Each place is tested from its end, so other text is passed in long strides. */
+static bool links_take_run(wkim_slice *text, size_t reach, wkim_slice *run)
+{
+    for (size_t start = 0; start <= reach && start + IM_FILE_PART <= text->n;) {
+        size_t end = start + IM_FILE_PART, first = end;
+
+        while (first > start && links_is_digit(text->p[first - 1]))
+            first--;
+        if (first > start) {
+            start = first;
+            continue;
+        }
+        while (end < text->n && links_is_digit(text->p[end]))
+            end++;
+        *run = wk_slice(text->p + start, end - start);
+        *text = wk_slice(text->p + end, text->n - end);
+        return true;
+    }
+    return false;
+}
+
+/* The second or third part, with its slash.  An escaped slash such as %2f can end in digits, so
+ * only a plain one shows where the part begins. */
 static bool links_take_part(wkim_slice *text, uint8_t *out)
 {
-    if (text->n < IM_FILE_PART)
-        return false;
-    for (size_t i = 0; i < IM_FILE_PART; i++) {
-        const uint8_t c = out[i] = text->p[i];
+    wkim_slice run;
 
-        if ((c < '0' || c > '9') && (c < 'a' || c > 'f'))
-            return false;
-    }
-    *text = wk_slice(text->p + IM_FILE_PART, text->n - IM_FILE_PART);
+    if (!links_take_run(text, SLASH_BYTES_MAX, &run))
+        return false;
+    out[-1] = '/';
+    memcpy(out, run.p[-1] == '/' ? run.p : run.p + run.n - IM_FILE_PART, IM_FILE_PART);
     return true;
 }
 
-static bool links_take_slash(wkim_slice *text, uint8_t *out)
-{
-    size_t at = 0;
-
-    while (at < text->n && text->p[at] == '\\')
-        at++;
-    if (at == text->n || text->p[at] != '/')
-        return false;
-    *out = '/';
-    *text = wk_slice(text->p + at + 1, text->n - at - 1);
-    return true;
-}
-
-/* Apply runs this, so what it finds must not change.  The text goes on after the first slash of an
+/* Apply runs this, so what it finds must not change.  The text goes on after the first part of an
  * id, because what looks like one may be a folder in front of the real id. */
 bool im_file_id_next(wkim_slice *text, uint8_t id[IM_FILE_ID_BYTES])
 {
-    while (text->n >= IM_FILE_ID_BYTES) {
-        const uint8_t *start = text->p, *end = start + text->n;
-        const uint8_t *slash = memchr(start + IM_FILE_PART, '/', text->n - IM_FILE_PART);
+    for (wkim_slice run; links_take_run(text, SIZE_MAX, &run);) {
+        wkim_slice rest = *text;
 
-        if (!slash)
-            return false;
-        const uint8_t *part_end = slash;
-
-        while (part_end > start + IM_FILE_PART && part_end[-1] == '\\')
-            part_end--;
-        wkim_slice at = wk_slice(part_end - IM_FILE_PART, (size_t)(end - part_end) + IM_FILE_PART);
-
-        *text = wk_slice(slash + 1, (size_t)(end - slash - 1));
-        if (links_take_part(&at, id) && links_take_slash(&at, id + IM_FILE_CHANNEL_AT - 1) &&
-            links_take_part(&at, id + IM_FILE_CHANNEL_AT) &&
-            links_take_slash(&at, id + IM_FILE_RANDOM_AT - 1) &&
-            links_take_part(&at, id + IM_FILE_RANDOM_AT))
+        memcpy(id, run.p + run.n - IM_FILE_PART, IM_FILE_PART);
+        if (links_take_part(&rest, id + IM_FILE_CHANNEL_AT) &&
+            links_take_part(&rest, id + IM_FILE_RANDOM_AT))
             return true;
     }
     return false;

@@ -20,7 +20,8 @@ enum im_origin {
 
 /* ---- any thread ------------------------------------------------------------------------------ */
 
-/* Finds the next id in a text, whose slashes may be escaped as in JSON, and moves *text past it. */
+/* Finds the next id in a text, and moves *text on.  JSON, URLs and HTML escape a slash in many
+ * ways, so any few bytes may stand for one. */
 bool im_file_id_next(wkim_slice *text, uint8_t id[IM_FILE_ID_BYTES]);
 /* Whether the message has the id, and is not recalled. */
 bool im_file_is_named(wkim_slice id, const struct wk_record *r);

@@ -136,7 +136,10 @@ static void ids_are_found_wherever_they_stand(void **state)
         { B "/" A "/" B "/" A, true },
         { "f" A "\\/" B "\\\\\\/" A "f", true },
         { A "/" B "/0123456789abcdef0123456789abcde\"", false },
-        { A "/" B "x/" A, false },
+        { A "%2f" B "%2f" A "&x", true },
+        { A "\\u002F" B "&#47;" A, true },
+        { A "/" B " is followed by too many other words, and then by " A, false },
+        { A B A, false },
         { "\\\\\\\\/" B "/" A A, false },
     };
     (void)state;

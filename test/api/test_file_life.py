@@ -3,6 +3,7 @@ import http.server
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -259,6 +260,28 @@ class InFolder(Life):
         self.assertEqual(self.link(shared), LINKED)
         self.backend.ok("/message/revoke", message_id=second)
         self.await_kept({declared, loose})
+
+    def test_a_merged_record_does_not_end_the_file_of_a_message_that_the_export_lacks(self) -> None:
+        def run(*words: object) -> str:
+            done = subprocess.run([srv.PROGRAM, *map(str, words), "--config", self.server.config], capture_output=True, text=True, check=False)
+            self.assertIn(done.returncode, (0, 1), done)
+            return done.stdout + done.stderr
+
+        self.start(deleteAfter="1s")
+        self.send()
+        run("backup", "early")
+        file = self.upload()
+        self.send(file)
+        self.server.stop()
+        run("export", "--out", self.dir / "bundle")
+        shutil.rmtree(self.server.root / "data/data")
+        run("restore", self.server.root / "data/backups/early", "--skip-seq", 1000)
+        self.server.start()
+        self.send(file)   # The restore has forgotten the file's record.
+        self.server.stop()
+        self.assertIn("deleted or skipped here", run("import", "--merge", self.dir / "bundle"))
+        self.server.start()
+        self.assertEqual((self.get(file)["state"], self.link(file), self.kept()), ("unrecorded", LINKED, {file}))
 
 
 class InBucket(Life):

@@ -116,6 +116,8 @@ int import_report(struct importing *i, const struct wk_item *item, const char *w
 int import_leave_out(struct importing *i, const struct wk_item *item, const char *why);
 int import_start_erasures(struct importing *i);
 int import_end_log(struct importing *i);
+/* 1 if the item's chat goes on here after the bundle's last message; otherwise 0 or an error. */
+int import_is_ahead(const struct importing *i, const struct wk_item *item);
 const char *import_judge(const struct wk_item *item); /* NULL, or why no row has room for it */
 void import_count(wkim_import_counts *c, uint8_t kind);
 

@@ -288,7 +288,12 @@ int import_file_record(struct importing *i, const struct wk_item *item)
         return import_leave_out(i, item, "its state, times or content_type are invalid");
     if (i->node && !files_have_records(i))
         return import_leave_out(i, item, "the record of a file needs feature level 8");
-    return files_put_record(i, item, item->state, item->seq);
+    /* A message that the bundle lacks may have the file, and a new record would not know it. */
+    const int is_ahead = import_is_ahead(i, item);
+
+    if (is_ahead < 0)
+        return is_ahead;
+    return files_put_record(i, item, is_ahead ? 0 : item->state, item->seq);
 }
 
 /* NULL, or why the record is left out. */

@@ -302,10 +302,21 @@ int import_end_log(struct importing *i)
 /* A bundle that somebody has put together may have a log twice. */
 static int import_note_log(struct importing *i, const struct wk_item *item)
 {
-    if (!import_seen_last(&i->seen, import_hash(item)))
-        return import_seen_put(&i->seen, import_hash(item), 1);
+    const bool is_repeated = import_seen_last(&i->seen, import_hash(item));
+    const int rc = import_seen_put(&i->seen, import_hash(item), item->last_seq + 1);
+
+    if (rc != WKIM_OK || !is_repeated)
+        return rc;
     i->fresh = false;
     return import_lanes_flush(&i->lanes);
+}
+
+int import_is_ahead(const struct importing *i, const struct wk_item *item)
+{
+    uint64_t last = 0;
+    const int rc = i->node && !i->fresh ? import_stored_last(i->node, item, &last) : WKIM_OK;
+
+    return rc == WKIM_OK ? last && last >= import_seen_last(&i->seen, import_hash(item)) : rc;
 }
 
 /* 1: the node has a chat with this id.  If it may be what an interrupted run has stored, its first

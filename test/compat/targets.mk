@@ -1,7 +1,7 @@
 COMPAT_TESTS := test_rolling test_given_up test_programs test_data test_bindings test_consumers test_names test_backup_levels \
   test_search_levels test_level_3 test_level_4 test_level_5 test_enforce test_switches test_defaults test_0_5 \
   test_0_5_streams test_0_6 test_erasures test_wrong_clock test_full_folder \
-  test_conversion test_examples test_repeated $(if $(LONG),test_between)
+  test_conversion test_examples test_repeated file_model.InFolder $(if $(LONG),test_between)
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps
@@ -20,6 +20,11 @@ compat: compat-builds app-packages ## data, programs and clusters of earlier rel
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature, field and behaviour
 	@PYTHONPATH=test/compat python3 -c 'import previous_suites; previous_suites.install_packages({"python"})'
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"
+
+.PHONY: file-model
+file-model: compat-builds s3-tools ## long random runs of attachments on three nodes, in a folder and on SeaweedFS (WKIM_TEST_SEED=7)
+	@sh test/suites.sh $(foreach t,InFolder InSeaweed,\
+	  "env WKIM_TEST_SEED=$(or $(WKIM_TEST_SEED),fresh) WKIM_TEST_ROUNDS=12 sh test/network.sh python3 test/compat/compat.py file_model.$(t)")
 
 FILE_SYSTEMS ?= ext4 xfs btrfs ext3
 file-systems: compat-builds $(B)/test/perf/data_rows ## full disks, ageing and the conversion of tables on loop devices (root; FILE_SYSTEMS)

@@ -78,7 +78,7 @@ class Rounds:
         for name, row in self.rows.items():
             labels.setdefault(row.load, name)
             known = sides.setdefault(row.load, [])
-            known += [side for side in (row.reference, row.side) if side not in known]
+            known += [side for side in dict.fromkeys((row.reference, row.side)) if side not in known]
         return [(labels[load], load, side) for load, known in sides.items() for side in known[::-1 if backwards else 1]]
 
     def run(self, count: int, verbose: bool = False) -> None:

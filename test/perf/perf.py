@@ -49,7 +49,7 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[s
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of each measurement, after its warm-up")
     parser.add_argument("--size", type=float, default=1,
-                        help="scales the data of the rows in rows_app.py, rows_pages.py, rows_cold.py and rows_rooms.py")
+                        help="scales the data of the rows in rows_app.py, rows_pages.py, rows_cold.py, rows_files.py and rows_rooms.py")
     args = parser.parse_intermixed_args()
     if args.rounds < 1 or args.seconds <= 0 or args.size <= 0:
         parser.error("--rounds, --seconds and --size must be positive")

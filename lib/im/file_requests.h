@@ -90,7 +90,8 @@ IM_REQUEST(im_file_list, IM_FILE_LIST_FIELDS)
 IM_REQUEST(im_file_listed, IM_FILE_LISTED_FIELDS)
 
 /* The leader's settings.  after_ms is files.deleteAfter, and 0 keeps the bytes. */
-#define IM_FILES_DUE_FIELDS(X) X(varint, after_ms) X(flag, deletes_erased)
+/* Unless `resume` is empty, it has (str key)*: only their queues are read, each from that key. */
+#define IM_FILES_DUE_FIELDS(X) X(varint, after_ms) X(flag, deletes_erased) X(str, resume)
 IM_REQUEST(im_files_due, IM_FILES_DUE_FIELDS)
 
 /* One change that was due.  `entry` is the key of the queue row that has led to it.  The step has

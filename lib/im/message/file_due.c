@@ -168,6 +168,21 @@ static int due_visit(void *arg, wkim_slice key, wkim_slice value)
     return d->step.oom || d->out->oom ? WKIM_ENOMEM : 0;
 }
 
+/* Returns false if the request leaves this queue out. */
+static bool due_find_start(const struct im_files_due *asked, uint8_t queue, wkim_slice *from)
+{
+    *from = WK_LIT("");
+    if ((queue == IM_FILE_QUEUE_ENDED && !asked->after_ms) ||
+        (queue == IM_FILE_QUEUE_ERASED && !asked->deletes_erased))
+        return false;
+    for (struct wk_cursor c = wk_cursor(asked->resume); !c.bad && wk_cursor_left(&c);) {
+        *from = wk_cursor_str(&c);
+        if (from->n && from->p[0] == queue)
+            return true;
+    }
+    return !asked->resume.n;
+}
+
 static void due_read(struct im_slot *is, struct wk_call *c)
 {
     struct due d = { .is = is,
@@ -179,12 +194,13 @@ static void due_read(struct im_slot *is, struct wk_call *c)
     int rc = im_files_due_decode(&d.asked, wk_blob_slice(c->in));
 
     for (uint8_t queue = 1; rc >= 0 && queue < IM_FILE_QUEUES; queue++) {
-        if ((queue == IM_FILE_QUEUE_ENDED && !d.asked.after_ms) ||
-            (queue == IM_FILE_QUEUE_ERASED && !d.asked.deletes_erased))
+        wkim_slice from;
+
+        if (!due_find_start(&d.asked, queue, &from))
             continue;
         d.steps = d.searches = 0;
-        rc = wk_row_scan(d.store, d.slot, IM_TABLE_FILE_QUEUE, wk_slice(&queue, 1), WK_LIT(""),
-                         due_visit, &d);
+        rc = wk_row_scan(d.store, d.slot, IM_TABLE_FILE_QUEUE, wk_slice(&queue, 1), from, due_visit,
+                         &d);
     }
     c->code = rc < 0 ? rc : WKIM_OK;
     wk_buf_fini(&d.record);

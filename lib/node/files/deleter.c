@@ -35,6 +35,7 @@
 struct queues {
     uint64_t changes, scanned_ms;
     uint64_t head_ms[IM_FILE_QUEUES];
+    struct wk_buf resume; /* The thread's im_files_due.resume.  It is empty between runs. */
 };
 
 struct wk_file_deleter {
@@ -199,14 +200,29 @@ static int deleter_call(struct wk_file_deleter *d, uint16_t op, uint32_t slot,
     return wk_task_wait(&d->task, answer);
 }
 
+/* Removed rows slow a scan down until they are compacted.  So the next batch of a run reads only
+ * the queues that had work, each from its last step.  The next run begins at their heads again. */
+static void deleter_note_progress(struct wk_buf *resume, const wkim_slice last[IM_FILE_QUEUES])
+{
+    wk_buf_fini(resume);
+    for (enum im_file_queue k = IM_FILE_QUEUE_TIMERS; k < IM_FILE_QUEUES; k++) {
+        if (last[k].n)
+            wk_buf_str(resume, last[k]);
+    }
+    if (resume->oom)
+        wk_buf_fini(resume);
+}
+
 /* Does one batch of a slot's work.  Returns whether that has changed anything for good. */
 static bool deleter_serve(struct wk_file_deleter *d, uint32_t slot)
 {
-    const struct im_files_due settings = deleter_settings(d->node);
+    struct im_files_due settings = deleter_settings(d->node);
     struct wk_buf request = WK_BUF_INIT, answer = WK_BUF_INIT, steps = WK_BUF_INIT;
+    wkim_slice last[IM_FILE_QUEUES] = { { .n = 0 } };
     struct im_file_step step;
     bool advances = false;
 
+    settings.resume = wk_buf_slice(&d->queues[slot].resume);
     im_files_due_encode(&request, &settings);
     int rc = deleter_call(d, IM_FILES_DUE, slot, &request, &answer);
 
@@ -214,12 +230,15 @@ static bool deleter_serve(struct wk_file_deleter *d, uint32_t slot)
         rc = im_file_step_decode(&step, wk_cursor_str(&c));
         if (rc != WKIM_OK || !deleter_fulfil(d, &step))
             continue;
+        if (step.entry.n && step.entry.p[0] < IM_FILE_QUEUES)
+            last[step.entry.p[0]] = step.entry;
         advances |= step.action != IM_FILE_STEP_FAILED;
         wk_buf_clear(&request);
         im_file_step_encode(&request, &step);
         wk_buf_str(&steps, wk_buf_slice(&request));
         steps.oom |= request.oom;
     }
+    deleter_note_progress(&d->queues[slot].resume, last);
     if (rc == WKIM_OK && (steps.n || steps.oom))
         rc = deleter_call(d, IM_FILE_STEPS, slot, &steps, NULL);
     /* A slot without a leader, or one that is closed for a restore, is reported by itself. */
@@ -251,6 +270,8 @@ static void *deleter_run(void *arg)
             goes_on |= d->due[slot];
         }
     }
+    for (uint32_t slot = 0; slot < d->slots; slot++)
+        wk_buf_fini(&d->queues[slot].resume);
     if (d->bucket)
         wk_s3_client_free(d->bucket);
     d->bucket = NULL;

@@ -153,6 +153,24 @@ export const media = {
     await eventually(async () => [(await states(ann)).at(-1), (await ben.title()).startsWith('(')], ['read', false]);
   },
 
+  async a_chat_lists_its_files(world) {
+    const { ann, ben } = world.pages;
+    const listed = () => ben.$$eval('.file-list li', (rows) => rows.map((row) => row.querySelector('strong')?.textContent ?? row.querySelector('img').dataset.state));
+    for (const target of ['#chat-settings', '#chat-files']) await ben.click(target);
+    await eventually(listed, ['ridge.webm', 'wind.wav', 'broken.mp3', 'IMG_3.HEIC', 'shown']);
+    await atBothWidths(world, 'ben', 'files');
+    await ann.hover('.message:has-text("broken.mp3")');
+    for (const target of ['.message:has-text("broken.mp3") .actions', '#recall']) await ann.click(target);
+    await eventually(listed, ['ridge.webm', 'wind.wav', 'IMG_3.HEIC', 'shown']);
+    await ben.click('[data-kind="audio"]');
+    await eventually(listed, ['wind.wav']);
+    await ben.press('.file-list .player[data-state="shown"]', 'Space');
+    await ben.waitForFunction(() => document.querySelector('.file-list .player').currentTime > 0);
+    await ben.click('.file-list .quiet');
+    await ben.waitForSelector('.message.found:has-text("wind.wav")');
+    assert.equal(await count(ben, 'dialog'), 0);
+  },
+
   async back_keeps_the_session_the_draft_and_an_unsent_message({ pages: { ann } }) {
     ann.offline = true;
     await ann.socket.close();

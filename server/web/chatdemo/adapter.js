@@ -5,11 +5,12 @@ import { cache } from 'wkim-client/cache';
 import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 import { ROOM } from './api.js';
-import { describe, references, TEXT } from './content.js';
+import { describe, FILE, references, TEXT } from './content.js';
 
 const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.
+const FILES_PAGE = 30;
 const CACHE = cache(indexedDb());
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
@@ -57,6 +58,15 @@ function plain(m) {
     ...references(m.content),
     ...describe(payloadOf(m), m.fromUID),
   };
+}
+
+// A listed file looks like a message that has only this file.
+function plainFile({ key, channel, fileId, type, size, name, message }) {
+  const m = { ...plain(message), key };
+  if (m.picture?.file === fileId) return m;
+  const { attachment } = describe({ type: FILE, url: fileId, name, size });
+  attachment.player ??= /^(video|audio)\//.exec(type)?.[1];
+  return { ...m, picture: undefined, attachment, source: { channel, content: { url: fileId } } };
 }
 
 export class Link {
@@ -194,6 +204,11 @@ export class Link {
   async search(text, page) {
     const found = await this.chat.search(text, { payload_types: [TEXT], page });
     return { ...found, messages: found.messages.map(plain) };
+  }
+
+  async files(c, kind, cursor) {
+    const page = await this.chat.files(channelOf(c), { kind: kind || undefined, cursor, limit: FILES_PAGE });
+    return { ...page, files: page.files.map(plainFile) };
   }
 
   // Returns a function that stops the updates.

@@ -4,7 +4,7 @@
 export const TEXT = 1;
 const PICTURE = 2;
 const VOICE = 4;
-const FILE = 8;
+export const FILE = 8;
 const COMMAND = 99;
 const NAME_MAX = 100;
 const MENTIONS_MAX = 100;

@@ -2,11 +2,15 @@
 import { ROOM } from './api.js';
 import type { Chat, Message, Store } from './model.js';
 
-interface Update {
+export interface Update {
   messages: Message[];
   deletedSeqs: number[];
   deletedToSeq: number;
   reset: boolean;
+}
+
+export function hasGone({ deletedSeqs, deletedToSeq, reset }: Update, seq: number): boolean {
+  return reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
 }
 
 export class Updates {
@@ -34,11 +38,10 @@ export class Updates {
     return this.store.connection.react(m, emoji, !m.reactions?.some((r) => r.emoji === emoji && r.mine));
   }
 
-  private apply(c: Chat, { messages, deletedSeqs, deletedToSeq, reset }: Update): void {
-    const gone = (seq: number) => reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
+  private apply(c: Chat, update: Update): void {
     for (const { quoted } of c.openThread ? [c, c.openThread] : [c]) {
-      for (const seq of quoted.keys()) if (gone(seq)) quoted.delete(seq);
-      for (const m of messages) if (quoted.has(m.seq)) quoted.set(m.seq, m);
+      for (const seq of quoted.keys()) if (hasGone(update, seq)) quoted.delete(seq);
+      for (const m of update.messages) if (quoted.has(m.seq)) quoted.set(m.seq, m);
     }
     this.store.emit('messages', c);
   }

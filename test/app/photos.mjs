@@ -156,6 +156,30 @@ async function put(id, bytes, type) {
 }
 
 async function sending(page, check, load) {
+  await check("an edit uploads a new picture, copies another chat's, and changes nothing if that fails", async () => {
+    const ids = ['edited', 'edited-too'];
+    for (const id of ids) await server.group(id, ['ann', 'ben']);
+    await page.evaluate((all) => Promise.all(all.map((id) => window.chat.im.chatManager.send(new window.app.sdk.MessageText('soon'), window.group(id)))), ids);
+    for (const id of ids) await eventually('it is stored', async () => (await payloadsIn(id)).length);
+    const stateOf = async (fileId) => (await server.post('/file/get', { file_id: fileId })).state;
+    const edit = (id, how) => page.evaluate(async ([to, kind]) => {
+      const content = await {
+        new: async () => window.chat.preparePicture(await window.paint('jpeg', [1000, 750], 'noise')),
+        received: async () => (await window.chat.message(window.group('edited'), 1)).content,
+        empty: async () => new window.chat.MessageFile(new Blob([]), 'empty'),
+      }[kind]();
+      return window.chat.edit(await window.chat.message(window.group(to), 1), content).then(() => 'edited', () => 'refused');
+    }, [id, how]);
+    for (const [id, how] of [['edited', 'new'], ['edited-too', 'received']]) {
+      assert.equal(await edit(id, how), 'edited');
+      const [{ url, preview }] = await payloadsIn(id);
+      await server.post('/file/links', { login_uid: 'ben', channel_id: id, channel_type: 2, file_ids: [url, preview] });
+      assert.deepEqual([await stateOf(url), await stateOf(preview)], ['carried', 'carried']);
+    }
+    const [before, uploads] = [await payloadsIn('edited'), count('PUT')];
+    assert.deepEqual([await edit('edited', 'received'), await edit('edited', 'empty')], ['edited', 'refused']);
+    assert.deepEqual([await payloadsIn('edited'), count('PUT')], [before, uploads]);
+  });
   for (const cached of [false, true]) {
     await check(`${cached ? 'with' : 'without'} the cache, photos show while they are sent, and their uploads hold up no request`, async () => {
       const ids = Array.from({ length: 7 }, (_, i) => `sent-${cached}-${i}`);

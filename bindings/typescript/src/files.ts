@@ -6,7 +6,7 @@ import { parseJson } from './content.js';
 import type { Context } from './context.js';
 import { FILE_ID, isForeign } from './file_ids.js';
 import { canCarry, showsUrl } from './file_life.js';
-import { type ChatDestination, copyFile } from './forwarding.js';
+import { type ChatDestination, contentFor, copyFile, copyOf } from './forwarding.js';
 import { fileLink } from './links.js';
 import { Canceller, type FileData } from './platform.js';
 import { Transfer } from './transfer.js';
@@ -57,6 +57,22 @@ export async function uploadAll(context: Context, to: ChatDestination, source: F
   const previewId = preview && await uploadPreview(context, to, preview, canceller);
   const url = await (typeof source === 'string' ? copyFile(context, to, source, canceller, onProgress) : new Transfer(context, to, source, canceller, onProgress).run());
   return { url, preview: previewId };
+}
+
+/** The payload for an edit. A new file is uploaded or copied first, because the edit ends the one that the message had. */
+export async function editedPayload(context: Context, { channel, content: before }: wk.Message, given: wk.Message['content']): Promise<Uint8Array> {
+  const id = given.url || given.remoteUrl;
+  if (!(given instanceof context.sdk.MediaMessageContent)) return given.encode();
+  if (id && id === before?.url) return copyOf(context, given).encode(); // A copy keeps the id of a picture's preview.
+  const content: wk.Message['content'] = contentFor(context, given, channel);
+  const standIns = standInsOf(context, channel, content.encode());
+  const source = standIns.url ?? (id ? undefined : content.file);
+  if (source) {
+    const { url, preview } = await uploadAll(context, { channel, forMessage: showsUrl(content, ANY_ID) }, source, standIns.preview, new Canceller());
+    content.url = content.remoteUrl = url;
+    if (preview !== undefined && content.contentObj) content.contentObj.preview = preview;
+  }
+  return content.encode();
 }
 
 export async function fileUrl(context: Context, channel: wk.Channel, fileId: string, name?: string): Promise<string> {

@@ -19,7 +19,7 @@ type Media = wk.MediaMessageContent & { url?: string };
 /** The chat to which each content was sent, and the id that it had then. While its file is being copied, it has none. */
 const sent = new WeakMap<Media, { chat: string; url?: string }>();
 
-function copyOf({ sdk }: Context, content: Media, url?: string): Media {
+export function copyOf({ sdk }: Context, content: Media, url?: string): Media {
   // The SDK's class would drop the thumbnail.
   const prototype = content.constructor === sdk.MessageImage ? pictureClass(sdk).prototype : Object.getPrototypeOf(content);
   try {

@@ -9,7 +9,7 @@ import { type ChannelFields, Context, type Events, type Sdk, type Update } from 
 import type { Settings } from './conversations.js';
 import type { Cache, Unread } from './device.js';
 import { type FileListOptions, type FilePage, listFiles } from './file_list.js';
-import { fileUrl, upload } from './files.js';
+import { editedPayload, fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
 import { Media, type MediaElement, type MediaOptions } from './media.js';
@@ -252,11 +252,14 @@ class Chat {
   /** Fails with version_conflict if the message has changed since the app got it. */
   async edit(message: wk.Message, content: wk.MessageContent): Promise<wk.Message> {
     const { channel, messageID, messageSeq } = message;
-    const payload = toBase64(content.encode());
-    const { data } = await this.context.post<{ data: object }>('/message/update', channel, {
-      message_id: messageID,
+    const expected = {
       expected_version: String(message.remoteExtra.extraVersion ?? 0),
       expected_content_epoch: (message as { contentEpoch?: string }).contentEpoch ?? this.api.epoch,
+    };
+    const payload = toBase64(await editedPayload(this.context, message, content));
+    const { data } = await this.context.post<{ data: object }>('/message/update', channel, {
+      message_id: messageID,
+      ...expected,
       request_id: requestId(),
       payload,
     }).finally(() => this.sync.changed(channel));

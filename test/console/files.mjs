@@ -11,12 +11,18 @@ const SCRIPT = '<script>fetch("/script-ran")</script>';
 const PICTURE = `<svg xmlns="http://www.w3.org/2000/svg" width="160" height="100">${SCRIPT}<circle cx="80" cy="50" r="45" fill="teal"/></svg>`;
 const ACCOUNTS = ['mod:moderator-password:*', 'viewer:viewer-password:[message:r,payload:w]'];
 
-// Sends a file from Quin to Pete, who reports it with this reason.
-async function reportFile(node, reason, content_type, body) {
-  const chat = { login_uid: 'quin', channel_id: 'pete', channel_type: 1 };
+async function upload(node, from, to, content_type, body) {
+  const chat = { login_uid: from, channel_id: to, channel_type: 1 };
   const { file_id, url, headers } = await node.post('/file/upload', { ...chat, content_type, size: body.length });
   assert.ok((await fetch(url, { method: 'PUT', headers, body })).ok);
-  const payload = btoa(JSON.stringify({ type: 2, url: file_id }));
+  return file_id;
+}
+
+// Sends a file from Quin to Pete, who reports it with this reason.
+async function reportFile(node, reason, content_type, body, preview) {
+  const chat = { login_uid: 'quin', channel_id: 'pete', channel_type: 1 };
+  const file_id = await upload(node, 'quin', 'pete', content_type, body);
+  const payload = btoa(JSON.stringify({ type: 2, url: file_id, preview }));
   await node.post('/message/send', { from_uid: 'quin', channel_id: 'pete', channel_type: 1, payload });
   const { messages } = await node.post('/channel/messagesync', { ...chat, limit: 1 });
   const { message_idstr: message_id, message_seq } = messages[0];
@@ -32,8 +38,11 @@ async function reveal(ui, username, password) {
 
 async function moderate(context, name, options, filesOrigin) {
   await withSingleNode({ ...options, auth: { users: ACCOUNTS } }, undefined, async (origin, node) => {
-    const picture = await reportFile(node, 'a picture', 'image/svg+xml', PICTURE);
-    await reportFile(node, 'a page', 'text/html', SCRIPT);
+    const preview = await upload(node, 'quin', 'pete', 'image/svg+xml', PICTURE);
+    const petes = await upload(node, 'pete', 'quin', 'image/svg+xml', PICTURE);
+    const picture = await reportFile(node, 'a picture', 'image/svg+xml', PICTURE, preview);
+    const page = await reportFile(node, 'a page', 'text/html', SCRIPT, petes);
+    const stateOf = async (file_id) => (await node.post('/file/get', { file_id })).state;
     await picture.recall();
     const ui = await Driver.open(context, origin);
     const row = ui.row('a picture');
@@ -54,8 +63,13 @@ async function moderate(context, name, options, filesOrigin) {
       await ui.sees(/File (is being )?deleted/, row);
       assert.equal(await row.locator('img').count(), 0);
       await eventually('the bytes to go', async () => (await fetch(href)).status === 404);
+      assert.match(await stateOf(preview), /^delet/);
+      // A sender cannot have somebody else's file deleted by naming it as the preview.
+      await ui.act('Delete file', ui.row('a page'), { confirmation: `#${page.message_seq}` });
+      await ui.sees(/File (is being )?deleted/, ui.row('a page'));
+      assert.equal(await stateOf(petes), 'carried');
       await ui.go('/audit');
-      await ui.sees(picture.file_id, ui.row('file/delete'));
+      await ui.sees('file/delete', ui.row(picture.file_id).filter({ hasText: 'file/delete' }));
       assert.deepEqual(ui.problems.filter((url) => !url.startsWith(filesOrigin) || url.includes('script-ran')), []);
     } catch (error) {
       await ui.screenshot(`failed-reported-file-in-a-${name}`);

@@ -1,6 +1,6 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState, type ReactNode } from 'react';
-import { post, queries } from '../lib/api';
+import { hasStatus, post, queries } from '../lib/api';
 import { bytes } from '../lib/format';
 import { t } from '../lib/preferences';
 import { Action } from '../ui/Action';
@@ -36,8 +36,35 @@ function Preview({ href, contentType }: { href: string; contentType?: string }):
   );
 }
 
+/** An id is ASCII, so the payload need not be valid UTF-8. No payload may keep a moderator from deleting its file. */
+function previewOf(payload: string): unknown {
+  try {
+    return JSON.parse(atob(payload)).preview;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Chats show a picture's smaller copy. The sender chooses its id, so it counts only with the picture's uploader and channel. */
+async function deleteSmallerCopy(id: string, payload: string): Promise<void> {
+  const preview = previewOf(payload);
+  const prefix = id.slice(0, id.lastIndexOf('/') + 1);
+  if (typeof preview !== 'string' || !preview.startsWith(prefix) || preview === id) return;
+  await post('file/delete', { file_id: preview }).catch((error: unknown) => {
+    if (!hasStatus(error, 400, 404)) throw error;
+  });
+}
+
+interface Props {
+  id: string;
+  href: string;
+  seq: number;
+  /** Base64 of the JSON in which the server has found the id. */
+  payload: string;
+}
+
 /** The attachment of a revealed report. It stays visible after a recall, until its bytes are deleted. */
-export function ReportedFile({ id, href, seq }: { id: string; href: string; seq: number }): ReactNode {
+export function ReportedFile({ id, href, seq, payload }: Props): ReactNode {
   const queryKey = ['file', id];
   const { data, error, isPending } = useQuery({
     queryKey,
@@ -74,6 +101,7 @@ export function ReportedFile({ id, href, seq }: { id: string; href: string; seq:
             '为所有人删除该文件，其他含有它的消息也无法再打开它。消息和举报本身保留。',
           )}
           run={async () => {
+            await deleteSmallerCopy(id, payload);
             await post('file/delete', { file_id: id });
             queries.setQueryData<FileRecord>(queryKey, { state: 'deleting' });
           }}

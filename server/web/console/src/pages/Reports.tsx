@@ -37,7 +37,9 @@ function Reported({ report }: { report: Report }): ReactNode {
     <>
       <Link href={url('/message', { message_id, ...channelKey(report) })}>#{message_seq}</Link>{' '}
       {edited && <Badge tone="warn">{t('Changed before the report', '举报前已修改')}</Badge>}
-      {file_id && file_url && <ReportedFile id={file_id} href={file_url} seq={message_seq} />}
+      {file_id && file_url && payload && (
+        <ReportedFile id={file_id} href={file_url} seq={message_seq} payload={payload} />
+      )}
       {payload !== undefined && (
         <p className="excerpt" dir="auto">
           {content(payload)}

@@ -435,6 +435,18 @@ static void rules_across_keys_name_key_reason_and_source(void **state)
     }
 }
 
+static void the_grants_for_secrets_erasure_and_the_audit_log_are_known(void **state)
+{
+    wkim_config *c = fresh();
+    struct reports r;
+
+    (void)state;
+    assert_int_equal(set_file(c, "auth.users", "a:b:[payload:w,token:w,erase:w,audit:r]"), WKIM_OK);
+    assert_int_equal(check(c, &r), 0);
+    assert_null(strstr(r.text, "unknown resource"));
+    wkim_config_free(c);
+}
+
 /* Files in the field hold keys that never did anything; warning of each would hide the others. */
 static void keys_without_effect_in_version_2_are_no_warning(void **state)
 {
@@ -553,6 +565,7 @@ int main(void)
         cmocka_unit_test(old_names_give_way_to_the_real_ones),
         cmocka_unit_test(an_explicit_zero_is_honoured_or_reported),
         cmocka_unit_test(rules_across_keys_name_key_reason_and_source),
+        cmocka_unit_test(the_grants_for_secrets_erasure_and_the_audit_log_are_known),
         cmocka_unit_test(keys_without_effect_in_version_2_are_no_warning),
         cmocka_unit_test(an_empty_item_is_no_item),
         cmocka_unit_test(any_failing_allocation_is_reported_and_leaves_a_whole_object),

@@ -58,7 +58,9 @@ class Files(Served):
         self.assertEqual(self.code(node.file_store, "bob", b"abc", "text/plain", login_uid="ann"), ErrorCode.EUNSUPPORTED)
 
     def test_a_plain_node_stores_and_reads_without_an_address(self):
-        node = self.enter(wkim.sync.Node(self.data, {**test_application.SMALL, "files.dir": self.data + "/attachments"}))
+        with self.assertLogs("wkim", "WARNING") as logged:
+            node = self.enter(wkim.sync.Node(self.data, {**test_application.SMALL, "files.dir": self.data + "/attachments"}))
+        self.assertRegex(" ".join(logged.output), "config_ignored.*files.dir.*can store and read.*signs no URLs")
         for length in 1, 1 << 20, (5 << 20) + 1:
             data = os.urandom(length)
             file_id = node.file_store("bob", bytearray(data), "video/mp4", login_uid="ann", for_message=True)

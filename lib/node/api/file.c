@@ -61,7 +61,7 @@ int wk_file_ready(const wkim_node *n, bool needs_address)
         return wk_refuse(WKIM_ECONFIG,
                          "attachments are off: files.s3.publicUrl is not set, nor is files.dir");
     if (needs_address && !*wk_file_dir_address(n->file_dir))
-        return wk_refuse(WKIM_ECONFIG, "attachments are off: " WK_FILE_NO_ADDRESS);
+        return wk_refuse(WKIM_ECONFIG, WK_FILE_NO_ADDRESS);
     return wk_file_dir_key(n->file_dir, key);
 }
 

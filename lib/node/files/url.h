@@ -9,8 +9,9 @@
 
 #define WK_FILE_URL_PATH "/files/"
 #define WK_FILE_NO_ADDRESS                                                                         \
-    "this node has no client API to serve files.dir: set clientApi.addr in a service, or set "     \
-    "files.publicUrl to the client API of a node that shares the folder"
+    "this node can store and read the files of files.dir, but signs no URLs for them, because "    \
+    "it has no client API. For URLs, set clientApi.addr in a service, or set files.publicUrl to "  \
+    "the client API of a node that shares the folder"
 
 /* Returns where clients reach the client API: files.publicUrl, or else the port of a service.  It
  * is empty if there is neither, and NULL without memory.  The caller frees it with wk_free. */

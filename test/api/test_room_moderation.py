@@ -16,7 +16,7 @@ from updates import ROOM, User, enable_hints
 
 INVALID = (400, "invalid_request")
 WATCHING = {"/route", "/room/info", "/room/join", "/room/leave", "/group/info", "/channel/messagesync",
-            "/channel/messageupdates", "/messages", "/message/eventsync", "/file/links", "/profiles"}
+            "/channel/messageupdates", "/messages", "/message/eventsync", "/file/links", "/file/list", "/profiles"}
 
 
 class Moderation(srv.Running, unittest.TestCase):

@@ -25,6 +25,7 @@ static const char *const paths[] = { "/route",
                                      "/messages",
                                      "/message/eventsync",
                                      "/file/links",
+                                     "/file/list",
                                      "/profiles" };
 
 static bool visitor_calls(const struct wk_req *r, const char *path)

@@ -111,11 +111,11 @@ static struct im_charge file_charge(const struct asking *s)
 {
     const wkim_node *n = s->target.node;
     const uint64_t limit = im_quota_of(n->im, s->payer)->budgets[WK_BUDGET_UPLOAD_BYTES];
-    uint64_t least = n->file_dir ? FOLDER_BYTES_MIN : RECORD_BYTES_MIN, count = s->charged_bytes;
+    const uint64_t least = n->file_dir ? FOLDER_BYTES_MIN : RECORD_BYTES_MIN;
+    uint64_t count = s->charged_bytes;
 
-    if (least > limit) /* Even a tiny budget has room for one file. */
-        least = limit;
-    if (count && count < least)
+    /* A budget below that space would admit no file at all, so it counts only the bytes. */
+    if (count && count < least && least <= limit)
         count = least;
     return (struct im_charge){
         .uid = s->payer, .budget = WK_BUDGET_UPLOAD_BYTES, .count = count, .limit = limit

@@ -79,6 +79,7 @@ CASES = {
     "/message/eventsync": EVENTS,
     "/cluster/message/eventsync": EVENTS,
     "/message/sync": [Case("after expired ones", {**BOB, **LIMIT})],
+    "/file/list": [Case(kind or "all", {"uid": "anna", **group("files"), **LIMIT, "kind": kind}) for kind in ("", "image")],
     "/channel/subscribers": MEMBERS,
     "/channel/blacklist": MEMBERS[:1],
     "/channel/whitelist": MEMBERS[:1],
@@ -136,6 +137,7 @@ class Node:
         self.callers = {uid: client_api.Caller(server, uid) for uid in ("anna", "bob", "carl")}
         self.feed = self.end_of_feed()
         self.fill_lists()
+        self.fill_files()
         self.coverage = self.ok("/conversation/list", **BOB)["coverage"]
         self.fill_chats()
 
@@ -178,6 +180,16 @@ class Node:
         self.ok("/group/member", **group("lists"), member="bob", role="owner")
         self.ok("/group/member", **group("lists"), member=uids[0], mute_until=-1)
         self.ok("/channel/blacklist_add", channel_id="bob", channel_type=1, uids=uids)
+
+    def fill_files(self):
+        """The pictures are the oldest files."""
+        self.ok("/channel", **group("files"), subscribers=["anna"])
+
+        def attach(content_type):
+            file = self.ok("/file/upload", **group("files"), login_uid="anna", size=1, content_type=content_type)["file_id"]
+            self.ok("/message/send", **group("files"), from_uid="anna", payload=b64(file))
+        for content_type in "image/png", "text/plain":
+            self.in_parallel(attach, [content_type] * (self.size // 2))
 
     def send(self, client, chat, expires):
         """A message for each time limit."""

@@ -13,7 +13,8 @@ class CommandLine(srv.Running, unittest.TestCase):
         self.node = self.serve({"managerToken": "a-token-of-this-test", "cluster": {"slotCount": 2}}, token="a-token-of-this-test")
 
     def run_command(self, *words):
-        done = subprocess.run([PROGRAM, *map(str, words)], cwd=self.node.root, capture_output=True, text=True, check=False)
+        done = subprocess.run([PROGRAM, *map(str, words)], cwd=self.node.root, capture_output=True, text=True, check=False,
+                              env={**os.environ, "HOME": str(self.node.root)})   # the default rootDir is below HOME
         return done.returncode, done.stdout + done.stderr
 
     def test_options_may_stand_between_a_command_and_its_arguments(self):

@@ -33,6 +33,7 @@ class Restarts(unittest.TestCase):
         list(threads.map(start, NODES))
         for number in NODES:
             following, third = nodes[number % 3 + 1], nodes[(number + 1) % 3 + 1]
+            srv.wait_for(following.cluster.may_stop, 90)    # so that only the stop can be its reason to say no
             srv.wait_for(nodes[number].cluster.may_stop, 90)
             with nodes[number].answering():     # the stop waits for this block
                 stop = threads.submit(nodes[number].close)

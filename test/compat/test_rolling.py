@@ -4,7 +4,7 @@ import re
 import shutil
 
 from load import Load
-from releases import LEVEL, NEW, V0_1, Case, command, console, from_a_lower_level, launch, long, run, srv, start, status, three, wkproto
+from releases import LEVEL, NEW, V0_1, V0_6, Case, command, console, from_a_lower_level, launch, long, run, srv, start, status, three, wkproto
 
 # isort: split
 import checksums
@@ -141,9 +141,9 @@ class Mixed(Clusters):
         self.settle(cluster, self.old.level)
         verify()
 
-    @from_a_lower_level
     def test_retention_waits_for_the_last_old_node_and_not_for_the_upgrade(self):
-        """An old node cannot report its limits, so the others cannot tell what it wants to keep."""
+        """A node before 0.7.0 cannot report its limits, so the others cannot tell what it wants to keep."""
+        self.old = min(self.old, V0_6, key=lambda release: release.level)
         cluster = three.Cluster({"cluster": {"slotCount": trimming.SLOTS}, "retention": {"on": True, "scanInterval": "1s"}})
         self.addCleanup(self.end, cluster)
         *new, old = cluster.nodes

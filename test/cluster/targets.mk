@@ -16,7 +16,7 @@ failures: server load $(B)/test/fault/shim.so ## causes every failure of the man
 
 cluster perf asan ubsan tsan: $(B)/test/fault/slow_disk.so
 
-cluster asan ubsan tsan: $(B)/test/cluster/spoil_row
+cluster asan ubsan tsan server-asan ci-build: $(B)/test/cluster/spoil_row
 $(B)/test/cluster/spoil_row: $(B)/test/cluster/spoil_row.o $(B)/libwkim-internal.a
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS)
 

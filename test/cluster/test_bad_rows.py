@@ -1,5 +1,4 @@
 """A row whose block is intact, but whose value does not decode, is damage and never a default."""
-import pathlib
 import subprocess
 from typing import Any
 
@@ -11,7 +10,7 @@ from three import srv
 import checksums
 
 MESSAGES, ROLES = 1, 165  # numbers of tables
-SPOIL_ROW = pathlib.Path(srv.PROGRAM).parent / "test/cluster/spoil_row"
+SPOIL_ROW = srv.ROOT / "build/test/cluster/spoil_row"
 OTHER: dict[str, Any] = {"channel_id": "other", "channel_type": 2}
 
 

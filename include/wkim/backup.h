@@ -2,7 +2,8 @@
  *
  * A backup is one file, node-<id>.backup in a folder, or the same bytes as a stream.  It holds all
  * that slots store (messages, channels, lists, conversations, tokens, webhooks not delivered yet),
- * compressed and with checksums, but not encrypted.  It holds no configuration.
+ * compressed and with checksums, but not encrypted.  It holds no configuration.  On request, the
+ * attachments of files.dir are saved beside it, in the subfolder `files`.
  *
  * From feature level 3 on, any node saves all slots.  Below it, a node saves those of which it has
  * a replica.  With slots < slot_count the backup is incomplete: ask other nodes, too, and put their
@@ -36,6 +37,42 @@ WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
  * At once WKIM_EBUSY: another backup of this node is under way. */
 WKIM_API int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag);
 
+/* Where the attachments are that a call has left out. */
+enum wkim_left_out {
+    WKIM_LEFT_OUT_NOTHING = 0,
+    WKIM_LEFT_OUT_FOLDER = 1, /* in files.dir, or for a restore in the backup */
+    WKIM_LEFT_OUT_BUCKET = 2  /* the configuration has a bucket, which is never saved or restored */
+};
+/* What a backup, a check, a restore or an export has done with the attachments. */
+typedef struct wkim_backup_files {
+    size_t size;
+    uint64_t files, bytes; /* that it has saved, found or restored */
+    uint64_t copied;       /* of those files; the target or the previous backup had the others */
+    uint64_t missing;      /* a check or restore: messages carry them, and the backup lacks them */
+    uint32_t left_out;     /* enum wkim_left_out */
+    uint32_t reserved;
+} wkim_backup_files;
+/* Every answer that has a wkim_backup has this too.  Borrowed from the reply. */
+WKIM_API const wkim_backup_files *wkim_reply_backup_files(const wkim_reply *r);
+
+typedef struct wkim_backup_options {
+    size_t size;
+    const char *dir; /* NULL for a stream */
+    /* With dir and files: the folder of an earlier backup, or NULL.  The attachments that it has
+     * become hard links, and take no more space. */
+    const char *previous;
+    /* Not 0: the backup is good only with the attachments of files.dir.  If it fails, the verdict
+     * has backup_failed until a later backup succeeds. */
+    int32_t files;
+    int32_t dedup;     /* of a stream */
+    uint32_t lease_ms; /* of a stream */
+    uint32_t reserved;
+} wkim_backup_options;
+/* As wkim_node_backup.  If only the attachments fail, the answer is WKIM_ENOSPC or WKIM_EIO, and
+ * the file with the messages stays. */
+WKIM_API int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *options, wkim_queue *q,
+                                   uint64_t tag);
+
 /* Starts the same backup as a stream, which needs no disk space: read it to its end, then close it.
  * It fails when no call names it for lease_ms (0: never).  Later calls return the errors above, or
  * WKIM_EUNSUPPORTED if it would be incomplete.  A stream that has failed needs no close. */
@@ -43,6 +80,14 @@ WKIM_API int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *
 /* The same, in an order in which unchanged history gives unchanged bytes, for tools such as restic.
  * It takes longer, above all the first read.  WKIM_EUNSUPPORTED below feature level 4. */
 WKIM_API int wkim_backup_stream_open_dedup(wkim_node *n, uint32_t lease_ms, uint64_t *id);
+/* The same with options.  With `files`, save the attachments between the last read and the close,
+ * with wkim_backup_copy_files. */
+WKIM_API int wkim_backup_stream_open_with(wkim_node *n, const wkim_backup_options *options,
+                                          uint64_t *id);
+/* Answers a wkim_backup_fetch_fn from the node's folder, with wkim_reply_backup_bytes.  The stream
+ * must have `files`, and must have been read to its end.  After an error, it has failed. */
+WKIM_API int wkim_backup_stream_files(wkim_node *n, uint64_t id, const char *name, uint64_t offset,
+                                      wkim_queue *q, uint64_t tag);
 /* Asks for the next bytes, usually 1 to 2 MiB.  offset: how many were read so far. */
 WKIM_API int wkim_backup_stream_read(wkim_node *n, uint64_t id, uint64_t offset, wkim_queue *q,
                                      uint64_t tag);
@@ -94,6 +139,25 @@ typedef void (*wkim_backup_progress_fn)(void *user, const wkim_backup *so_far, i
 WKIM_API int wkim_backup_load(const char *dir, int fd, const char *data_dir,
                               wkim_backup_progress_fn progress, void *user, wkim_backup *out);
 
+/* Passes name and offset to wkim_backup_stream_files or its HTTP route, and sets *bytes to the
+ * answer, which must stay valid until the next call.  Returns WKIM_OK or an error. */
+typedef int (*wkim_backup_fetch_fn)(void *user, const char *name, uint64_t offset,
+                                    wkim_slice *bytes);
+/* Set either from or fetch. */
+typedef struct wkim_backup_copy_options {
+    size_t size;
+    const char *from; /* a files.dir, or the subfolder `files` of a backup */
+    wkim_backup_fetch_fn fetch;
+    void *user;
+    const char *to;       /* such a folder too; it is made if it is missing */
+    const char *previous; /* another one, whose files become hard links; may be NULL */
+    uint64_t reserve;     /* as for wkim_backup_check_space */
+} wkim_backup_copy_options;
+/* Copies the attachments that `to` lacks, and returns when they are on disk.  It can be repeated
+ * after an interruption.  WKIM_ENOSPC; WKIM_EIO, also if the source is not mounted. */
+WKIM_API int wkim_backup_copy_files(const wkim_backup_copy_options *options,
+                                    wkim_backup_files *out);
+
 /* Set either data_dir or node. */
 typedef struct wkim_restore_options {
     size_t size;
@@ -106,6 +170,15 @@ typedef struct wkim_restore_options {
     uint64_t skip_seq;
     wkim_backup_progress_fn progress; /* may be NULL */
     void *user;
+    /* The attachments go into this configuration's files.dir.  NULL: that of an embedded node.  A
+     * running node's folder must be visible here.  Otherwise they are left out. */
+    const wkim_config *config;
+    const char *files_from;   /* the saved attachments; NULL: the subfolder `files` of dir */
+    wkim_backup_files *files; /* gets the result, and needs its size; may be NULL */
+    /* Called with the id of each file that counts as `missing`; may be NULL. */
+    void (*missing)(void *user, const char *file_id);
+    int32_t no_files; /* not 0: the attachments are left out */
+    int32_t reserved;
 } wkim_restore_options;
 /* Restores into a data directory as wkim_backup_load does, or into a running cluster.  Until that
  * is whole, its calls fail with WKIM_EAGAIN; repeat an interrupted restore through any node.
@@ -113,6 +186,9 @@ typedef struct wkim_restore_options {
  *   WKIM_ECONFIG    it has another slot count
  *   WKIM_ECONFLICT  a later restore has taken over */
 WKIM_API int wkim_restore(const wkim_restore_options *options, wkim_backup *out);
+/* As wkim_backup_check, and fills options->files.  data_dir and node must be NULL.  Missing
+ * attachments are no error. */
+WKIM_API int wkim_backup_check_with(const wkim_restore_options *options, wkim_backup *out);
 
 #ifdef __cplusplus
 }

@@ -7,6 +7,7 @@
 #ifndef WKIM_IMPORT_H
 #define WKIM_IMPORT_H
 
+#include <wkim/backup.h>
 #include <wkim/node.h>
 
 #ifdef __cplusplus
@@ -123,6 +124,13 @@ typedef struct wkim_export_options {
     void (*left_out)(void *user, const char *why, const char *record);
     void (*progress)(void *user, const wkim_import_counts *so_far);
     void *user;
+    /* The bundle gets the attachments of this configuration's files.dir.  NULL: of the folder that
+     * the node has used, with a relative path taken from the parent of data_dir.  left_out() is
+     * told of attachments that are left out, but only a folder that is not found is counted. */
+    const wkim_config *config;
+    wkim_backup_files *files; /* gets the result, and needs its size; may be NULL */
+    int no_files;             /* not 0: the attachments are left out */
+    int reserved2;
 } wkim_export_options;
 
 /* Writes a bundle; out->bytes is its size.  WKIM_OK also when something was left out.  WKIM_EBUSY:

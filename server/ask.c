@@ -104,7 +104,7 @@ int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, str
     char url[400];
     long status = 0;
     int rc = -1;
-    CURL *e = curl_easy_init();
+    CURL *e = a->connection ? a->connection : curl_easy_init();
 
     a->text = NULL;
     FILE *f = open_memstream(&a->text, &a->n);
@@ -121,8 +121,16 @@ int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, str
         ask_explain_failure(cfg, status);
     if (f)
         (void)fclose(f);
-    curl_easy_cleanup(e);
+    a->connection = e;
+    if (!a->keeps)
+        wk_ask_end(a);
     return rc;
+}
+
+void wk_ask_end(struct wk_asked *a)
+{
+    curl_easy_cleanup(a->connection);
+    a->connection = NULL;
 }
 
 static int ask_within(long seconds, const wkim_config *cfg, const char *path, const char *body,

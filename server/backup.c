@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -19,6 +20,12 @@
 #define READ_S 600
 #define STATUS_S 5
 #define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
+#define MISSING_SHOWN 20
+/* wkim-backup sets this variable to "folder" or "restic".  It then reads two lines from SCRIPT_FD:
+ * "saved" after the messages, and "ready FOLDER" after the attachments.  The backup counts only
+ * if it answers with "stored" on standard input, which it does when all is in its final place. */
+#define SCRIPT_VARIABLE "WKIM_BACKUP_SCRIPT"
+#define SCRIPT_FD 4
 
 /* A thread shows progress and keeps the stream's lease while the main thread blocks. */
 struct watch {
@@ -26,6 +33,9 @@ struct watch {
     long long stream; /* 0: the server writes a file */
     bool dedup;       /* a read may then have to wait for a pass over all data */
     sigset_t signals;
+    const struct wk_options *o;
+    const char *script; /* NULL unless wkim-backup runs this */
+    json_t *opened;     /* the node's answer to the opening of the stream */
 };
 
 static long long backup_number(const json_t *object, const char *name)
@@ -125,10 +135,81 @@ static int backup_write(const wkim_config *cfg, const struct wk_asked *chunk)
     return 1;
 }
 
+struct fetching {
+    const struct watch *w;
+    struct wk_asked chunk;
+};
+
+static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+{
+    struct fetching *f = user;
+    char body[256];
+
+    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"name\":\"%s\",\"offset\":%llu}",
+                   f->w->stream, name, (unsigned long long)offset);
+    free(f->chunk.text);
+    const int rc = wk_ask_bytes(f->w->cfg, STREAM "/files", body, &f->chunk);
+
+    *bytes = (wkim_slice){(const uint8_t *)f->chunk.text, f->chunk.n};
+    return rc == 0 ? WKIM_OK : WKIM_EIO;
+}
+
+/* Fetches the attachments from the node, unless `from` names their folder on this host. */
+static int backup_copy_files(const struct watch *w, const char *from)
+{
+    struct fetching f = {w, {.seconds = READ_S, .keeps = true}};
+    wkim_backup_files done = WKIM_INIT(wkim_backup_files);
+    const wkim_backup_copy_options how = {
+        .size = sizeof(how), .from = from, .fetch = from ? NULL : backup_fetch, .user = &f,
+        .to = w->o->files_to, .previous = w->o->previous,
+        .reserve = (uint64_t)wkim_config_int(w->cfg, "storage.reserve")};
+    const int rc = wkim_backup_copy_files(&how, &done);
+
+    if (rc == WKIM_OK)
+        fprintf(stderr, "backup: %llu attachments, %llu of them new\n",
+                (unsigned long long)done.files, (unsigned long long)done.copied);
+    else
+        fprintf(stderr, "backup: only the messages were saved: %s\n", wkim_last_error()->text);
+    free(f.chunk.text);
+    wk_ask_end(&f.chunk);
+    return rc != WKIM_OK;
+}
+
+/* restic reads the node's folder itself if this host has it. */
+static bool backup_is_left_to_restic(const struct watch *w, const char *folder)
+{
+    char key[PATH_MAX];
+
+    (void)snprintf(key, sizeof(key), "%s/meta/key", folder);
+    return w->script && strcmp(w->script, "restic") == 0 && access(key, R_OK) == 0;
+}
+
+/* Does all that lies between the messages and the success.  `folder` is the node's, or NULL. */
+static int backup_finish(const struct watch *w, const char *folder, bool fetches)
+{
+    const bool has_files = w->o->files_to && folder && *folder;
+    const bool copies = has_files && !backup_is_left_to_restic(w, folder);
+    char line[16] = "";
+
+    if (w->script && (!freopen("/dev/null", "w", stdout) || dprintf(SCRIPT_FD, "saved\n") < 0))
+        return 1;
+    if (copies && backup_copy_files(w, fetches ? NULL : folder) != 0)
+        return 1;
+    if (!w->script)
+        return 0;
+    const char *saved = copies ? w->o->files_to : folder;
+
+    return dprintf(SCRIPT_FD, "ready %s\n", has_files ? saved : "") < 0 ||
+           read(STDIN_FILENO, line, sizeof(line) - 1) < 0 || strcmp(line, "stored\n") != 0;
+}
+
 static int backup_to_output(const struct watch *w, json_t **answer)
 {
     struct wk_asked chunk = {.seconds = w->dedup ? 0 : READ_S};
     unsigned long long offset = 0;
+    const char *folder = json_string_value(json_object_get(w->opened, "files_dir"));
+    /* A node of 0.8.0 sends no files, and names their folder only when the stream is closed. */
+    const bool is_older = w->o->files_to && !folder;
     char body[96];
     int rc;
 
@@ -141,19 +222,35 @@ static int backup_to_output(const struct watch *w, json_t **answer)
         offset += chunk.n;
         free(chunk.text);
     } while (rc == 0 && chunk.n);
+    if (rc == 0 && !is_older)
+        rc = backup_finish(w, folder, true);
     if (rc != 0) {
         json_decref(backup_tell(w, STREAM "/close"));
         return rc;
     }
     (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"stored\":true}", w->stream);
-    return wk_ask(w->cfg, STREAM "/close", body, answer);
+    rc = wk_ask(w->cfg, STREAM "/close", body, answer);
+    if (rc == 0 && is_older) {
+        rc = backup_finish(w, json_string_value(json_object_get(*answer, "files_dir")), false);
+        (void)json_object_del(*answer, "files_dir");
+    }
+    return rc;
 }
 
-static int backup_to_folder(const wkim_config *cfg, const char *name, json_t **answer)
+static int backup_to_folder(const struct watch *w, const char *name, json_t **answer)
 {
+    const char *previous = w->o->previous ? w->o->previous : "";
+    char path[200];
+
+    if (strlen(previous) > 100 || previous[strcspn(previous, "/ &#%+?")]) {
+        fprintf(stderr, "backup: with --files, --previous takes the name of a backup\n");
+        return 1;
+    }
+    (void)snprintf(path, sizeof(path), "/cluster/backup%s%s", w->o->files ? "?files=1&previous=" : "",
+                   previous);
     json_t *ask = json_pack("{ss}", "name", name);
     char *body = json_dumps(ask, 0);
-    const int rc = wk_ask_and_wait(cfg, "/cluster/backup", body ? body : "{}", answer);
+    const int rc = wk_ask_and_wait(w->cfg, path, body ? body : "{}", answer);
 
     json_decref(ask);
     free(body);
@@ -173,7 +270,7 @@ static int backup_run(struct watch *w, const char *name, json_t **answer)
         fprintf(stderr, "backup: cannot start a thread\n");
         return 1;
     }
-    const int rc = w->stream ? backup_to_output(w, answer) : backup_to_folder(w->cfg, name, answer);
+    const int rc = w->stream ? backup_to_output(w, answer) : backup_to_folder(w, name, answer);
 
     (void)pthread_kill(thread, SIGUSR1);
     (void)pthread_join(thread, NULL);
@@ -182,37 +279,38 @@ static int backup_run(struct watch *w, const char *name, json_t **answer)
 
 static int backup_open_stream(struct watch *w)
 {
-    json_t *answer;
+    char path[80];
 
     if (isatty(STDOUT_FILENO) || errno == EBADF) {
         fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
         return 1;
     }
-    const int rc = wk_ask(w->cfg, w->dedup ? STREAM "?dedup=1" : STREAM, "{}", &answer);
+    (void)snprintf(path, sizeof(path), STREAM "?dedup=%d&files=%d", w->dedup, !!w->o->files_to);
+    const int rc = wk_ask(w->cfg, path, "{}", &w->opened);
 
-    w->stream = backup_number(answer, "stream_id");
-    json_decref(answer);
+    w->stream = backup_number(w->opened, "stream_id");
     return rc;
 }
 
-/* wkim-backup copies the attachments itself.  It names a file in which it wants their path. */
-static int backup_note_files(const wkim_config *cfg, const json_t *answer)
+/* Returns 1 if attachments were asked for, and a node of 0.8.0 has not saved them. */
+static int backup_tell_files(const struct wk_options *o, const json_t *answer)
 {
     const char *dir = json_string_value(json_object_get(answer, "files_dir"));
-    const char *note = getenv("WKIM_BACKUP_NOTE");
-    FILE *f = dir && note ? fopen(note, "we") : NULL;
 
-    if (f)
-        fprintf(f, "%lld\n%s\n", (long long)wkim_config_int(cfg, "storage.reserve"), dir);
-    if (!dir || (f && fclose(f) == 0))
-        return 0;
-    fprintf(stderr, "backup: the attachments in %s are not included: use wkim-backup\n", dir);
-    return note != NULL;
+    if (json_object_get(answer, "files"))
+        printf("backup: %lld attachments, %lld bytes\n", backup_number(answer, "files"),
+               backup_number(answer, "files_bytes"));
+    if (json_is_true(json_object_get(answer, "bucket")))
+        fprintf(stderr, "backup: the attachments in the bucket are not included\n");
+    if (dir)
+        fprintf(stderr, "backup: the attachments in %s are not included: %s\n", dir,
+                o->files ? "upgrade the node" : "use wkim-backup, --files or --files-to");
+    return dir && o->files;
 }
 
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
 {
-    struct watch w = {.cfg = cfg, .dedup = o->dedup};
+    struct watch w = {.cfg = cfg, .dedup = o->dedup, .o = o, .script = getenv(SCRIPT_VARIABLE)};
     json_t *answer = NULL;
     int rc = strcmp(o->word, "-") == 0 ? backup_open_stream(&w) : 0;
 
@@ -232,28 +330,66 @@ int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
         rc = !o->partial;
     }
     if (rc == 0)
-        rc = backup_note_files(cfg, answer);
+        rc = backup_tell_files(o, answer);
+    json_decref(w.opened);
     json_decref(answer);
     return rc < 0 ? 2 : rc;
 }
 
+struct loading {
+    time_t began;
+    size_t n_missing;
+    char missing[MISSING_SHOWN][100];
+};
+
 static void backup_show_loading(void *user, const wkim_backup *b, int restoring)
 {
-    if (time(NULL) > *(const time_t *)user + 1)
+    if (time(NULL) > ((const struct loading *)user)->began + 1)
         backup_show(restoring ? "restoring" : "checking", b->slots, b->slot_count,
                     (long long)b->bytes);
 }
 
-int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_node *node)
+static void backup_note_missing(void *user, const char *id)
+{
+    struct loading *l = user;
+
+    if (l->n_missing < MISSING_SHOWN)
+        (void)snprintf(l->missing[l->n_missing++], sizeof(l->missing[0]), "%s", id);
+}
+
+static void backup_tell_restored(const char *command, const wkim_backup_files *files,
+                                 const struct loading *l)
+{
+    if (files->files)
+        printf("%s: %llu attachments, %.1f MiB\n", command, (unsigned long long)files->files,
+               (double)files->bytes / (1 << 20));
+    if (files->left_out == WKIM_LEFT_OUT_BUCKET)
+        fprintf(stderr, "%s: the attachments in the bucket are not included\n", command);
+    else if (files->left_out)
+        fprintf(stderr, "%s: attachments are not included. That needs a backup with files, and a "
+                        "configuration whose files.dir this host can see\n", command);
+    if (files->missing)
+        fprintf(stderr, "%s: the backup lacks %llu attachments that messages carry%s\n", command,
+                (unsigned long long)files->missing,
+                files->missing > MISSING_SHOWN ? ", such as:" : ":");
+    for (size_t i = 0; i < l->n_missing; i++)
+        fprintf(stderr, "  %s\n", l->missing[i]);
+}
+
+int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const char *data_dir,
+                       wkim_node *node)
 {
     wkim_backup b = WKIM_INIT(wkim_backup);
+    wkim_backup_files files = WKIM_INIT(wkim_backup_files);
     const char *dir = o->word, *command = data_dir || node ? "restore" : "check-backup";
     const bool piped = strcmp(dir, "-") == 0;
-    time_t began = time(NULL);
+    struct loading l = {.began = time(NULL)};
     const wkim_restore_options how = {.size = sizeof(how), .dir = piped ? NULL : dir,
                                       .fd = STDIN_FILENO, .data_dir = data_dir, .node = node,
                                       .skip_seq = o->skip_seq ? strtoull(o->skip_seq, NULL, 10) : 0,
-                                      .progress = backup_show_loading, .user = &began};
+                                      .progress = backup_show_loading, .user = &l, .config = cfg,
+                                      .files_from = o->files_from, .files = &files,
+                                      .missing = backup_note_missing, .no_files = o->no_files};
     char when[40] = "";
     struct tm tm;
 
@@ -261,9 +397,7 @@ int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_no
         fprintf(stderr, "%s: redirect standard input from a file or a pipe\n", command);
         return 1;
     }
-    if (data_dir || node
-            ? wkim_restore(&how, &b)
-            : wkim_backup_load(how.dir, STDIN_FILENO, NULL, how.progress, &began, &b)) {
+    if (data_dir || node ? wkim_restore(&how, &b) : wkim_backup_check_with(&how, &b)) {
         fprintf(stderr, "%s: %s\n", command, wkim_last_error()->text);
         return 1;
     }
@@ -273,11 +407,12 @@ int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_no
         (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S UTC", &tm);
     printf("%s: %s has all %u slots as of %s\n", command,
            node ? "the cluster" : data_dir ? data_dir : piped ? "the input" : dir, b.slots, when);
+    backup_tell_restored(command, &files, &l);
     if (data_dir && !wk_process_warn_if_not_kept())
         printf("restore: start it as a node alone; empty nodes may then join it\n");
     if (node)
         printf("restore: %.1f MiB in %lld s; the cluster serves clients\n",
-               (double)b.bytes / (1 << 20), (long long)(time(NULL) - began));
+               (double)b.bytes / (1 << 20), (long long)(time(NULL) - l.began));
     if (how.skip_seq)
         printf("restore: every channel continues %s sequence numbers later\n", o->skip_seq);
     else if (data_dir || node)
@@ -302,7 +437,7 @@ int wk_restore_online(const wkim_config *cfg, const struct wk_options *o)
         return rc > 0 ? 1 : 2;
     if (wkim_remote_new(&node, &remote) != WKIM_OK)
         fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
-    rc = node ? wk_restore_command(o, NULL, node) : 1;
+    rc = node ? wk_restore_command(cfg, o, NULL, node) : 1;
     wkim_node_free(node);
     return rc;
 }

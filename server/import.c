@@ -308,8 +308,9 @@ static int import_parse_since(const char *text, wkim_export_options *opt)
     return opt->since_import || (!*end && s > 0 && s <= UINT32_MAX) ? 0 : -1;
 }
 
-int wk_export(const char *data_dir, const struct wk_options *o)
+int wk_export(const wkim_config *cfg, const char *data_dir, const struct wk_options *o)
 {
+    wkim_backup_files files = WKIM_INIT(wkim_backup_files);
     wkim_import_counts c = {.size = sizeof(c)};
     struct import i;
     wkim_export_options opt = {.size = sizeof(opt),
@@ -317,7 +318,10 @@ int wk_export(const char *data_dir, const struct wk_options *o)
                                .dir = o->dry_run ? NULL : o->out,
                                .left_out = import_on_left_out,
                                .progress = import_on_progress,
-                               .user = &i};
+                               .user = &i,
+                               .config = cfg,
+                               .files = &files,
+                               .no_files = o->no_files};
 
     if (o->n_from_v2 || (!o->out && !o->dry_run)) {
         fprintf(stderr, "export: %s\n", o->n_from_v2 ? "import the data of version 2 first"
@@ -335,7 +339,9 @@ int wk_export(const char *data_dir, const struct wk_options *o)
         return 2;
     }
     import_print_counts(&i, &c);
+    if (files.files)
+        printf("%llu attachments, %llu MB\n", import_ull(files.files), import_ull(files.bytes >> 20));
     if (!o->dry_run && !wk_process_warn_if_not_kept())
-        printf("everything%s is in %s\n", c.left_out ? " else" : "", o->out);
+        printf("everything%s is in %s\n", c.left_out || files.left_out ? " else" : "", o->out);
     return c.left_out ? 1 : 0;
 }

@@ -63,7 +63,8 @@ static int main_restore(const struct server *s)
 {
     if (s->options->online)
         return wk_restore_online(s->config, s->options);
-    const int rc = wk_restore_command(s->options, wkim_config_get(s->config, "dataDir"), NULL);
+    const char *data = s->options->data ? s->options->data : wkim_config_get(s->config, "dataDir");
+    const int rc = wk_restore_command(s->config, s->options, data, NULL);
 
     if (rc == 0 && wkim_config_list(s->config, "cluster.initNodes", 0, NULL) > 1)
         fprintf(stderr, "warning: restore on this node only, and remove cluster.initNodes on every "
@@ -115,7 +116,7 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_CHECK_DATA:
     case WK_COMMAND_REPAIR_DATA: return main_with_hint(s, main_data_command(o, data), 2);
     case WK_COMMAND_IMPORT: return wk_import(s->config, o);
-    case WK_COMMAND_EXPORT: return main_with_hint(s, wk_export(data, o), 2);
+    case WK_COMMAND_EXPORT: return main_with_hint(s, wk_export(s->config, o->data ? o->data : data, o), 2);
     case WK_COMMAND_STOP:
         return main_with_hint(s, wk_process_stop(s->config, o->stop_timeout_s), 1);
     default: return o->daemon ? main_daemon(s, argc, argv) : wk_serve(s);
@@ -169,14 +170,16 @@ int main(int argc, char **argv)
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
     if (options.command == WK_COMMAND_CHECK_BACKUP)
-        return wk_restore_command(&options, NULL, NULL);
-    if (options.command == WK_COMMAND_RESTORE && options.data)
-        return wk_restore_command(&options, options.data, NULL);
+        return wk_restore_command(NULL, &options, NULL, NULL);
+    const bool has_settings = options.config || options.n_sets; /* they may name files.dir */
+
+    if (options.command == WK_COMMAND_RESTORE && options.data && !has_settings)
+        return wk_restore_command(NULL, &options, options.data, NULL);
     if (options.data &&
         (options.command == WK_COMMAND_CHECK_DATA || options.command == WK_COMMAND_REPAIR_DATA))
         return main_data_command(&options, options.data);
-    if (options.data && options.command == WK_COMMAND_EXPORT)
-        return wk_export(options.data, &options);
+    if (options.data && options.command == WK_COMMAND_EXPORT && !has_settings)
+        return wk_export(NULL, options.data, &options);
     if (options.command == WK_COMMAND_VERSION) {
         printf("wkim-server %s\n", wkim_version());
         return 0;

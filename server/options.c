@@ -57,6 +57,12 @@ static const struct {
      "           backup: below feature level 3, accept this node's slots alone"},
     {"dedup", 0, SWITCH(dedup),
      "           backup -: an order in which restic stores only what is new"},
+    {"files", 0, SWITCH(files), "           backup NAME: also save the attachments of files.dir"},
+    {"files-to", 0, TEXT(files_to), "DIR        backup -: fetch the attachments into this folder"},
+    {"previous", 0, TEXT(previous),
+     "NAME|DIR   backup: link to the attachments of an earlier --files or --files-to"},
+    {"files-from", 0, TEXT(files_from), "DIR        restore, check-backup: the saved attachments"},
+    {"no-files", 0, SWITCH(no_files), "           export, restore: leave the attachments out"},
     {"yes", 0, SWITCH(yes), "           proceed, recover: do not ask for confirmation"},
     {"ok-to-stop", 0, SWITCH(ok_to_stop),
      "           status: exit 0 only if every slot keeps serving when this node stops now"},
@@ -287,6 +293,7 @@ static int options_check_command(const struct wk_options *o)
                           o->command == WK_COMMAND_CHECK_DATA ||
                           o->command == WK_COMMAND_REPAIR_DATA;
     const int develops = o->command == WK_COMMAND_DEV;
+    const int saves = o->command == WK_COMMAND_BACKUP, restores = o->command == WK_COMMAND_RESTORE;
     const struct {
         const char *name;
         int given, taken;
@@ -305,6 +312,12 @@ static int options_check_command(const struct wk_options *o)
                {"--join", o->join != NULL, !develops},
                {"--partial", o->partial, o->command == WK_COMMAND_BACKUP && *o->word != '-'},
                {"--dedup", o->dedup, o->command == WK_COMMAND_BACKUP && *o->word == '-'},
+               {"--files", o->files, saves && strcmp(o->word, "-") != 0},
+               {"--files-to", o->files_to != NULL, saves && strcmp(o->word, "-") == 0},
+               {"--previous", o->previous != NULL, o->files || o->files_to},
+               {"--files-from", o->files_from != NULL,
+                (restores && !o->no_files) || o->command == WK_COMMAND_CHECK_BACKUP},
+               {"--no-files", o->no_files, exports || restores},
                {"--yes", o->yes, recovers || o->command == WK_COMMAND_PROCEED},
                {"--merge", o->merge, imports || o->command == WK_COMMAND_VERIFY},
                {"--ok-to-stop", o->ok_to_stop, o->command == WK_COMMAND_STATUS},

@@ -60,6 +60,8 @@ struct wk_options {
     int dry_run, follow, lossy, merge, continues; /* import */
     int allow_emptying;                           /* import --continue */
     int partial, dedup;                           /* backup */
+    int files, no_files;                          /* backup; export and restore */
+    const char *files_to, *previous, *files_from; /* backup; restore.  NULL: not given */
     int yes;                                      /* proceed, recover */
     int online;                                   /* restore */
     const char *skip_seq;                         /* restore: digits; NULL: not given */

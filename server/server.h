@@ -56,7 +56,10 @@ struct wk_asked {
     bool quiet;   /* failures are not printed */
     char *text;   /* the answer; owned, also after a failure */
     size_t n;
+    bool keeps;       /* further calls use the same connection, until wk_ask_end */
+    void *connection; /* NULL at first */
 };
+void wk_ask_end(struct wk_asked *a);
 int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a);
 int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap); /* 0 or -1 */
 /* The same for the HTTP listener that a key names. */
@@ -71,9 +74,11 @@ void wk_dev_ready(const struct server *s); /* adds the sample to a new server, a
 void wk_dev_greet(const struct server *s);
 /* sample.c: false after a failure, which was printed.  It may be repeated. */
 bool wk_sample_add(const wkim_config *cfg);
-/* backup.c: exit codes.  Without data_dir and node, the backup is only checked. */
+/* backup.c: exit codes.  Without data_dir and node, the backup is only checked.  cfg says where the
+ * attachments go, and may be NULL. */
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o);
-int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_node *node);
+int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const char *data_dir,
+                       wkim_node *node);
 int wk_restore_online(const wkim_config *cfg, const struct wk_options *o);
 
 /* signals.c */

@@ -124,7 +124,7 @@ WKIM_API int wkim_node_backup_status(const wkim_node *n, wkim_backup_status *out
 WKIM_API int wkim_backup_check(const char *dir, wkim_backup *out);
 /* Checks the backup as above, then makes data_dir (the key dataDir) from it.  WKIM_EEXIST: data_dir
  * has data, which are never overwritten.  A restore that was cut off leaves a directory on which no
- * node starts.
+ * node starts, until the restore is repeated.
  *
  * The result is the data of a node alone, with any id and as many slots as before; empty nodes
  * may join it.  It is no member of the old cluster: a member that lost its disk needs no backup, it

@@ -150,7 +150,7 @@ int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char 
     return WKIM_OK;
 }
 
-static int file_check_space(int fd, uint64_t bytes, uint64_t reserve, wkim_error *err)
+int wk_backup_check_space(int fd, uint64_t bytes, uint64_t reserve, wkim_error *err)
 {
     struct statvfs fs;
     struct stat st;
@@ -171,14 +171,14 @@ static int file_check_space(int fd, uint64_t bytes, uint64_t reserve, wkim_error
 
 int wkim_backup_check_space(int fd, uint64_t bytes, uint64_t reserve)
 {
-    return (int)wk_error_end(file_check_space(fd, bytes, reserve, wk_error_begin()));
+    return (int)wk_error_end(wk_backup_check_space(fd, bytes, reserve, wk_error_begin()));
 }
 
 static int file_put(struct wk_backup_file *f, const void *p, size_t n, wkim_error *err)
 {
     if (f->emit)
         return f->emit(f->user, wk_slice(p, n));
-    const int rc = file_check_space(fileno(f->stream), n, f->reserve, err);
+    const int rc = wk_backup_check_space(fileno(f->stream), n, f->reserve, err);
 
     return rc != WKIM_OK || fwrite(p, n, 1, f->stream) == 1 ? rc : wk_backup_errno(err, f->path);
 }

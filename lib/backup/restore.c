@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "backup/file.h"
+#include "backup/restore_files.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/mem.h"
@@ -35,6 +36,7 @@ struct restore {
     bool sinks;                   /* this pass gives its rows to the sink */
     uint64_t skip_seq;
     struct im_restore_state state; /* the backup's index_offset and skip */
+    struct wk_restore_files files;
     bool written[WK_SLOT_COUNT_MAX];
 };
 
@@ -47,7 +49,7 @@ int wk_backup_refuse_unfinished(const char *data_dir, wkim_error *err)
     if (has <= 0)
         return has ? wk_backup_errno(err, path) : rc;
     return wk_fail(err, WKIM_ECORRUPT,
-                   "dataDir: a restore did not finish; empty \"%s\" and restore again", data_dir);
+                   "dataDir: a restore did not finish; restore again into \"%s\"", data_dir);
 }
 
 int wk_backup_restored_replicas(struct wk_store *store, uint32_t *count, wkim_error *err)
@@ -141,6 +143,8 @@ static int restore_rows(struct restore *r)
         r->progress(r->user, &so_far, restore_writes(r));
     const wkim_slice rows = wk_cursor_rest(&c);
     int rc = restore_note_state(r, nothing.column, rows);
+    if (rc == WKIM_OK && (!restore_writes(r) || r->from == FROM_STREAM))
+        rc = wk_restore_files_compare(&r->files, nothing.column, rows, r->err);
     if (rc != WKIM_OK || !restore_takes(r, slot))
         return rc;
     rc = r->sinks ? r->sink->rows(r->sink->user, slot, nothing.column, rows)
@@ -384,16 +388,35 @@ static int restore_absent(char path[PATH_MAX], const char *data_dir, const char 
         return rc;
     const int has = wk_folder_has(path);
     if (has > 0)
-        return wk_fail(err, WKIM_EEXIST, "a restore needs a directory without data (remove what a "
-                       "failed one has left); there is %s", path);
+        return wk_fail(err, WKIM_EEXIST, "a restore needs a directory without data; there is %s",
+                       path);
     return has ? wk_backup_errno(err, path) : WKIM_OK;
+}
+
+/* No node starts beside the marker, so all that is there comes from the interrupted restore. */
+static int restore_clear_unfinished(const char *data_dir, wkim_error *err)
+{
+    static const char *const names[] = { "state", "log" };
+    char path[PATH_MAX];
+    int rc = WKIM_OK;
+
+    if (wk_backup_refuse_unfinished(data_dir, NULL) != WKIM_ECORRUPT)
+        return WKIM_OK;
+    for (size_t i = 0; rc == WKIM_OK && i < sizeof(names) / sizeof(names[0]); i++) {
+        rc = wk_backup_path(path, data_dir, names[i], err);
+        if (rc == WKIM_OK && wk_folder_has(path) > 0 && !wk_folder_remove(path))
+            rc = wk_backup_errno(err, path);
+    }
+    return rc;
 }
 
 static int restore_locked(struct restore *r, const char *data_dir)
 {
     char state[PATH_MAX], log[PATH_MAX];
-    int rc = restore_absent(state, data_dir, "state", r->err);
+    int rc = restore_clear_unfinished(data_dir, r->err);
 
+    if (rc == WKIM_OK)
+        rc = restore_absent(state, data_dir, "state", r->err);
     if (rc == WKIM_OK)
         rc = restore_absent(log, data_dir, "log", r->err);
     if (rc == WKIM_OK)
@@ -405,6 +428,8 @@ static int restore_locked(struct restore *r, const char *data_dir)
         (void)restore_mark(data_dir, false, NULL);
     if (rc == WKIM_OK)
         rc = restore_log(r, log);
+    if (rc == WKIM_OK)
+        rc = wk_restore_files_copy(&r->files, r->err);
     return rc == WKIM_OK ? restore_mark(data_dir, false, r->err) : rc;
 }
 
@@ -448,6 +473,8 @@ static int restore_into_sink(struct restore *r)
     r->sinks = true;
     if (rc == WKIM_OK)
         rc = restore_pass(r);
+    if (rc == WKIM_OK) /* while the cluster is closed */
+        rc = wk_restore_files_copy(&r->files, r->err);
     r->state.skip += r->skip_seq;
     return rc == WKIM_OK ? r->sink->end(r->sink->user, &r->newest, &r->state) : rc;
 }
@@ -480,12 +507,15 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     rc = restore_check_skip(r);
     if (rc == WKIM_OK && dir)
         rc = restore_open(r);
+    if (rc == WKIM_OK)
+        rc = wk_restore_files_begin(&r->files, o, r->from == FROM_FOLDER, r->err);
     if (rc == WKIM_OK && (!(data_dir || sink) || r->from != FROM_STREAM))
         rc = restore_pass(r);
     if (rc == WKIM_OK && data_dir)
         rc = restore_into(r, data_dir);
     if (rc == WKIM_OK && sink)
         rc = restore_into_sink(r);
+    rc = wk_restore_files_end(&r->files, rc, r->err);
     if (dir && r->fd >= 0)
         close(r->fd);
     found = restore_found(r);
@@ -500,6 +530,16 @@ int wkim_backup_load(const char *dir, int fd, const char *data_dir,
                                      .progress = progress, .user = user };
 
     return wk_backup_read(&o, NULL, out);
+}
+
+int wkim_backup_check_with(const wkim_restore_options *options, wkim_backup *out)
+{
+    wkim_restore_options o;
+    const int rc = WK_SIZED_IN(&o, options, "wkim_restore_options");
+
+    if (rc == WKIM_OK && (o.node || o.data_dir))
+        return wk_refuse(WKIM_EINVAL, "a check takes neither node nor data_dir");
+    return rc == WKIM_OK ? wk_backup_read(&o, NULL, out) : rc;
 }
 
 int wkim_backup_check(const char *dir, wkim_backup *out)

@@ -85,6 +85,7 @@ uint64_t wk_bundle_permille(const struct wk_bundle *b); /* of the records are re
 /* ---- file.c: for this room and its tests ----------------------------------------------------- */
 #define WK_BUNDLE_MANIFEST "manifest.json"
 #define WK_BUNDLE_FILES "files"
+#define WK_BUNDLE_ATTACHMENTS "attachments" /* of an export: a copy of files.dir */
 #define WK_BUNDLE_FORMAT "wkim-bundle"
 #define WK_BUNDLE_VERSION 1
 struct wk_bundle_sum {

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -37,17 +38,31 @@ static bool write_is_leftover(const char *name)
     return (end && !name[end]) || strcmp(name, MANIFEST_NEW) == 0;
 }
 
-static int write_clear_folder(struct wk_bundle_writer *w, wkim_error *err)
+static int write_clear_folder(struct wk_bundle_writer *w, const char *dir, wkim_error *err)
 {
     const struct dirent *e;
+    bool has_records = false, has_attachments = false;
     int error;
 
     if (flock(dirfd(w->dir), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return wk_fail(err, WKIM_EBUSY, "another export writes into %s", w->path);
     while ((e = wk_folder_next(w->dir, &error))) {
-        if (e->d_name[0] != '.' && !write_is_leftover(e->d_name))
+        has_records |= write_is_leftover(e->d_name);
+        if (strcmp(e->d_name, WK_BUNDLE_ATTACHMENTS) == 0)
+            has_attachments = true;
+        else if (e->d_name[0] != '.' && !write_is_leftover(e->d_name))
             return wk_fail(err, WKIM_EEXIST, "%s has %.40s already: name an empty folder", w->path,
                            e->d_name);
+    }
+    if (has_attachments && !error) { /* an export writes them after its records */
+        char path[PATH_MAX];
+
+        if (!has_records ||
+            snprintf(path, sizeof(path), "%s/" WK_BUNDLE_ATTACHMENTS, dir) >= (int)sizeof(path))
+            return wk_fail(err, WKIM_EEXIST, "%s has " WK_BUNDLE_ATTACHMENTS " already: name an "
+                           "empty folder", w->path);
+        if (!wk_folder_remove(path))
+            return write_failed(w, err);
     }
     for (rewinddir(w->dir); !error && (e = wk_folder_next(w->dir, &error));) {
         if (write_is_leftover(e->d_name) && unlinkat(dirfd(w->dir), e->d_name, 0) != 0)
@@ -68,7 +83,7 @@ int wk_bundle_create(struct wk_bundle_writer **out, const char *dir, uint64_t fi
     w->file_bytes = file_bytes;
     w->files = json_array();
     w->dir = mkdir(dir, 0700) == 0 || errno == EEXIST ? opendir(dir) : NULL;
-    const int rc = w->dir ? write_clear_folder(w, err) : write_failed(w, err);
+    const int rc = w->dir ? write_clear_folder(w, dir, err) : write_failed(w, err);
     if (rc == WKIM_OK)
         *out = w;
     else

@@ -1,4 +1,5 @@
 #include "im/restored.h"
+#include "im/file_requests.h"
 #include "im/internal.h"
 #include "store/txn.h"
 
@@ -42,6 +43,25 @@ int im_restored_find(uint8_t column, wkim_slice rows, struct im_restore_state *o
                                                                                   : WKIM_ECORRUPT;
     }
     return 0;
+}
+
+bool im_restored_next_carried(uint8_t column, struct wk_cursor *rows, wkim_slice *id,
+                              uint64_t *bytes)
+{
+    while (column == WK_COLUMN_QUEUES && wk_cursor_left(rows) && !rows->bad) {
+        const wkim_slice key = wk_cursor_str(rows);
+        struct wk_cursor value = wk_cursor(wk_cursor_str(rows));
+        struct im_file record;
+
+        if (!key.n || key.p[0] != IM_TABLE_FILE || !wk_row_format(&value, 1) ||
+            im_file_decode(&record, wk_cursor_rest(&value)) != WKIM_OK)
+            continue;
+        *id = wk_slice(key.p + 1, key.n - 1);
+        *bytes = record.bytes;
+        if (record.state == IM_FILE_CARRIED && im_is_file_id(*id))
+            return true;
+    }
+    return false;
 }
 
 bool im_restore_keeps(wkim_slice key)

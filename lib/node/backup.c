@@ -2,12 +2,18 @@
  * into a file or hands them to the reader of a stream. */
 #include "node/reply.h"
 #include <stdio.h>
+#include "backup/file.h"
+#include "backup/files.h"
+#include "base/folder.h"
 #include "base/thread.h"
 #include "node/backup_gather.h"
 #include "node/backup_source.h"
+#include "node/data.h"
+#include "node/files/dir.h"
 #include "node/level.h"
 
 #define CHUNK_BYTES (1u << 20)
+#define FAILED_MARK "BACKUP_FAILED" /* when a backup with files began that has not succeeded */
 #define WAIT_MS 200
 #define TRIES 8 /* each avoids the damaged replicas that the earlier ones met */
 #define ID_MASK ((UINT64_C(1) << 53) - 1) /* exact as a JSON number */
@@ -19,7 +25,14 @@ struct job {
     struct wk_backup_progress progress;
     struct wk_buf chunk; /* what the stream's next read gets */
     wkim_error err;      /* other threads read it once `done` is set */
+    bool with_files;
+    const char *previous; /* behind `dir`; may be empty */
+    struct wk_files_source source;
+    wkim_backup_files files;
     /* Under the lock. */
+    bool asks_files; /* the call that waits wants file_name from file_offset, and not the stream */
+    char file_name[IM_FILE_ID_BYTES + 8];
+    uint64_t file_offset;
     struct wkim_reply *reply; /* of the one call that waits, or NULL */
     struct wkim_queue *queue;
     uint64_t offset, lease_ms, heard_ms;
@@ -33,6 +46,8 @@ struct wk_backups {
     pthread_cond_t wake;
     struct job *job; /* the latest */
     uint64_t failures, reserve;
+    uint64_t failed_ms; /* when the latest failed backup with files began; 0: none */
+    wkim_error failure; /* of that one */
 };
 
 /* ---- the call that waits; under the lock ----------------------------------------------------- */
@@ -63,6 +78,47 @@ static int backup_expect(struct job *j, wkim_queue *q, uint64_t tag)
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
+/* A wkim_backup_fetch_fn for the node's folder, which answers in the chunk. */
+static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+{
+    struct job *j = user;
+    const struct wk_file_state folder = wk_file_dir_state(j->gather.node->file_dir);
+    int rc = wk_gather_renew(&j->gather);
+
+    if (rc == WKIM_OK && (folder.trouble == WK_FILES_DIFFER || folder.trouble == WK_FILES_HUNG))
+        rc = wk_fail(&j->err, WKIM_EIO, "the attachments cannot be saved: %s", folder.cause);
+    if (rc == WKIM_OK)
+        rc = wk_files_read(&j->source, name, offset, &j->chunk, &j->err);
+    *bytes = wk_buf_slice(&j->chunk);
+    return rc;
+}
+
+/* After the messages, so that each of them has its file.  The folder gets its name when whole. */
+static int backup_save_files(struct job *j)
+{
+    char unfinished[PATH_MAX], whole[PATH_MAX], previous[PATH_MAX];
+    const wkim_backup_copy_options how = { .fetch = backup_fetch, .user = j, .to = unfinished,
+                                           .previous = *j->previous ? previous : NULL,
+                                           .reserve = j->all->reserve };
+    int rc = wk_backup_path(previous, j->previous, WK_BACKUP_FILES, &j->err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_path(whole, j->dir, WK_BACKUP_FILES, &j->err);
+    if (rc == WKIM_OK)
+        rc = wk_backup_path(unfinished, j->dir, WK_BACKUP_FILES ".part", &j->err);
+    if (rc != WKIM_OK)
+        return rc;
+    rc = wk_files_copy(&how, &j->files, &j->err);
+    if (rc == WKIM_OK && rename(unfinished, whole) != 0)
+        rc = wk_backup_errno(&j->err, whole);
+    if (rc == WKIM_OK)
+        return wk_backup_folder_sync(j->dir, &j->err);
+    const wkim_error cause = j->err;
+
+    (void)wk_folder_remove(unfinished);
+    return wk_fail(&j->err, rc, "only the messages were saved: %.200s", cause.text);
+}
+
 /* Waits for the reader's next call, and answers a read with the chunk.  1: it closed the stream. */
 static int backup_hand_over(struct job *j)
 {
@@ -76,11 +132,21 @@ static int backup_hand_over(struct job *j)
         }
         (void)wk_cond_wait_until(&j->all->wake, &j->all->lock, wk_now_ms() + WAIT_MS);
     }
+    if (rc == WKIM_OK && j->asks_files && !j->closed) { /* until the answer, the request stays */
+        wkim_slice bytes;
+
+        pthread_mutex_unlock(&j->all->lock);
+        rc = backup_fetch(j, j->file_name, j->file_offset, &bytes);
+        pthread_mutex_lock(&j->all->lock);
+    }
     if (rc == WKIM_OK && j->closed)
         rc = 1;
-    if (rc == WKIM_OK) {
+    if (rc == WKIM_OK && !j->asks_files) {
         j->offset += j->chunk.n;
         j->at_end = j->chunk.n == 0;
+    }
+    if (rc == WKIM_OK) {
+        j->asks_files = false;
         wk_reply_fill(j->reply, &j->chunk, WK_REPLY_NONE);
         j->reply->answer = WK_ANSWER_BACKUP_BYTES;
         backup_answer(j, WKIM_OK, NULL);
@@ -140,11 +206,30 @@ static int backup_make_around_damage(struct job *j)
     return rc;
 }
 
+/* The mark is written first, so that the verdict also shows a backup whose node was killed. */
+static int backup_make_whole(struct job *j, uint64_t began_ms)
+{
+    const wkim_node *n = j->gather.node;
+
+    if (j->with_files)
+        (void)wk_mark_write(n->data_dir, FAILED_MARK, &began_ms, &(wkim_error){ 0 });
+    int rc = backup_make_around_damage(j);
+
+    if (rc == WKIM_OK && *j->dir && j->source.root)
+        rc = backup_save_files(j);
+    wk_files_source_fini(&j->source);
+    if (rc == WKIM_OK && j->progress.slots == j->gather.head.slot_count &&
+        (j->with_files || j->all->failed_ms))
+        (void)wk_mark_write(n->data_dir, FAILED_MARK, NULL, &(wkim_error){ 0 });
+    return rc;
+}
+
 static void *backup_main(void *arg)
 {
     struct job *j = arg;
     const struct wk_log *log = &j->gather.node->log;
-    const int rc = backup_make_around_damage(j);
+    const uint64_t began_ms = wk_clock_wall_ms(j->gather.node->clock);
+    const int rc = backup_make_whole(j, began_ms);
     const uint32_t slots = j->progress.slots, slot_count = j->gather.head.slot_count;
     const bool good = rc == WKIM_OK && slots == slot_count;
     const char *dir = *j->dir ? j->dir : "-";
@@ -168,9 +253,15 @@ static void *backup_main(void *arg)
     pthread_mutex_lock(&j->all->lock);
     j->done = true;
     j->all->failures += !good;
+    if (good || j->with_files) {
+        j->all->failed_ms = good ? 0 : began_ms;
+        j->all->failure = j->err;
+    }
     if (rc == WKIM_OK)
         WK_REPLY_ANSWER(j->reply, BACKUP, backup, .unix_ms = j->gather.head.unix_ms,
                         .bytes = j->progress.bytes, .slots = slots, .slot_count = slot_count);
+    if (rc == WKIM_OK)
+        j->reply->u.backup_files.files = j->files;
     backup_answer(j, j->gather.cancelled ? WKIM_OK : rc, j->err.text);
     pthread_mutex_unlock(&j->all->lock);
     return NULL;
@@ -205,9 +296,10 @@ static void backup_join(struct job *j)
     wk_free(j);
 }
 
-static int backup_start(struct wkim_node *n, const char *dir, bool dedup, wkim_queue *q,
+static int backup_start(struct wkim_node *n, const wkim_backup_options *o, wkim_queue *q,
                         uint64_t tag)
 {
+    const char *dir = o->dir ? o->dir : "", *previous = o->previous ? o->previous : "";
     struct wk_backups *all = n->backup;
     uint64_t id;
 
@@ -217,11 +309,17 @@ static int backup_start(struct wkim_node *n, const char *dir, bool dedup, wkim_q
     if (wk_random_bytes(&id, sizeof(id)) != WKIM_OK)
         return wk_refuse(WKIM_EIO, "no random numbers for a backup");
     backup_join(all->job);
-    struct job *j = all->job = wk_calloc(1, sizeof(*j) + strlen(dir) + 1);
+    struct job *j = all->job = wk_calloc(1, sizeof(*j) + strlen(dir) + strlen(previous) + 2);
     if (j) {
         j->all = all;
         j->gather.node = n;
-        j->gather.head.dedup = dedup;
+        j->gather.head.dedup = o->dedup;
+        j->lease_ms = o->lease_ms;
+        j->with_files = o->files;
+        j->source.root = o->files ? wk_file_dir_path(n) : NULL;
+        j->files.size = sizeof(j->files);
+        j->files.left_out = j->source.root ? WKIM_LEFT_OUT_NOTHING : wk_files_place(n->cfg);
+        j->previous = memcpy(j->dir + strlen(dir) + 1, previous, strlen(previous) + 1);
         j->gather.id = (id & ID_MASK) | 1;
         j->heard_ms = wk_now_ms();
         memcpy(j->dir, dir, strlen(dir) + 1);
@@ -236,40 +334,64 @@ static int backup_start(struct wkim_node *n, const char *dir, bool dedup, wkim_q
     return wk_refuse(WKIM_ENOMEM, "no memory or no thread for a backup");
 }
 
-int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
+int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *options, wkim_queue *q,
+                          uint64_t tag)
 {
-    if (!n || !dir || !*dir)
-        return wk_refuse(WKIM_EINVAL, "node is NULL, or dir is empty");
-    const int rc = backup_lock(n);
-    return rc == WKIM_OK ? backup_unlock(n, backup_start(n, dir, false, q, tag)) : rc;
-}
+    wkim_backup_options o;
+    int rc = WK_SIZED_IN(&o, options, "wkim_backup_options");
 
-static int backup_open(wkim_node *n, bool dedup, uint32_t lease_ms, uint64_t *id)
-{
-    if (!id)
-        return wk_refuse(WKIM_EINVAL, "id is NULL");
-    int rc = backup_lock(n);
     if (rc != WKIM_OK)
         return rc;
-    if (dedup)
+    if (!n || !o.dir || !*o.dir)
+        return wk_refuse(WKIM_EINVAL, "node is NULL, or dir is empty");
+    if (o.dedup || o.lease_ms || (o.previous && !o.files))
+        return wk_refuse(WKIM_EINVAL, "dedup and lease_ms need a stream, and previous needs files");
+    rc = backup_lock(n);
+    return rc == WKIM_OK ? backup_unlock(n, backup_start(n, &o, q, tag)) : rc;
+}
+
+int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
+{
+    const wkim_backup_options o = { .size = sizeof(o), .dir = dir };
+
+    return wkim_node_backup_with(n, &o, q, tag);
+}
+
+int wkim_backup_stream_open_with(wkim_node *n, const wkim_backup_options *options, uint64_t *id)
+{
+    wkim_backup_options o;
+    int rc = WK_SIZED_IN(&o, options, "wkim_backup_options");
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (!id)
+        return wk_refuse(WKIM_EINVAL, "id is NULL");
+    if (o.dir || o.previous)
+        return wk_refuse(WKIM_EINVAL, "a stream takes neither dir nor previous");
+    rc = backup_lock(n);
+    if (rc != WKIM_OK)
+        return rc;
+    if (o.dedup)
         rc = wk_api_require_level(n, WK_LEVEL_4, "a backup with dedup");
     if (rc == WKIM_OK)
-        rc = backup_start(n, "", dedup, NULL, 0);
-    if (rc == WKIM_OK) {
-        n->backup->job->lease_ms = lease_ms;
+        rc = backup_start(n, &o, NULL, 0);
+    if (rc == WKIM_OK)
         *id = n->backup->job->gather.id;
-    }
     return backup_unlock(n, rc);
 }
 
 int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id)
 {
-    return backup_open(n, false, lease_ms, id);
+    const wkim_backup_options o = { .size = sizeof(o), .lease_ms = lease_ms };
+
+    return wkim_backup_stream_open_with(n, &o, id);
 }
 
 int wkim_backup_stream_open_dedup(wkim_node *n, uint32_t lease_ms, uint64_t *id)
 {
-    return backup_open(n, true, lease_ms, id);
+    const wkim_backup_options o = { .size = sizeof(o), .dedup = 1, .lease_ms = lease_ms };
+
+    return wkim_backup_stream_open_with(n, &o, id);
 }
 
 /* As backup_lock, if the latest job is this stream and is open. */
@@ -309,6 +431,31 @@ int wkim_backup_stream_read(wkim_node *n, uint64_t id, uint64_t offset, wkim_que
                        (unsigned long long)j->offset);
     else
         rc = backup_expect(j, q, tag);
+    return backup_unlock(n, rc);
+}
+
+int wkim_backup_stream_files(wkim_node *n, uint64_t id, const char *name, uint64_t offset,
+                             wkim_queue *q, uint64_t tag)
+{
+    int rc = q && name ? backup_lock_stream(n, id) : wk_refuse(WKIM_EINVAL, "q or name is NULL");
+
+    if (rc != WKIM_OK)
+        return rc;
+    struct job *j = n->backup->job;
+    if (j->reply)
+        rc = wk_refuse(WKIM_EBUSY, "another read of the stream is under way");
+    else if (!j->with_files || !j->at_end || strlen(name) >= sizeof(j->file_name))
+        rc = wk_refuse(WKIM_EINVAL, "the stream was opened without files or has unread bytes, or "
+                                    "the name is too long");
+    else if (!j->source.root)
+        rc = wk_refuse(WKIM_ECONFIG, "this node keeps no attachments in a folder");
+    else
+        rc = backup_expect(j, q, tag);
+    if (rc == WKIM_OK) {
+        j->asks_files = true;
+        j->file_offset = offset;
+        memcpy(j->file_name, name, strlen(name) + 1);
+    }
     return backup_unlock(n, rc);
 }
 
@@ -355,6 +502,18 @@ int wkim_node_backup_status(const wkim_node *n, wkim_backup_status *out)
 
 /* ---- the node -------------------------------------------------------------------------------- */
 
+bool wk_node_backup_has_failed(const struct wkim_node *n, wkim_error *why)
+{
+    if (!n->backup)
+        return false;
+    pthread_mutex_lock(&n->backup->lock);
+    const bool failed = n->backup->failed_ms > n->backup->snapshots.good_ms;
+
+    *why = n->backup->failure;
+    pthread_mutex_unlock(&n->backup->lock);
+    return failed;
+}
+
 int wk_node_backup_start(struct wkim_node *n)
 {
     if (n->world || n->backup)
@@ -363,6 +522,8 @@ int wk_node_backup_start(struct wkim_node *n)
     if (!all)
         return WKIM_ENOMEM;
     all->reserve = (uint64_t)wkim_config_int(n->cfg, "storage.reserve");
+    if (wk_mark_read(n->data_dir, FAILED_MARK, &all->failed_ms, NULL) > 0)
+        (void)wk_fail(&all->failure, WKIM_ESTOPPED, "it had not succeeded when the node ended");
     pthread_mutex_init(&all->lock, NULL);
     wk_cond_init(&all->wake);
     wk_snapshots_start(&all->snapshots, n);

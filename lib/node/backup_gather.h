@@ -28,4 +28,7 @@ int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_wi
 int wk_gather_renew(struct wk_gather *g);
 /* Releases the snapshots.  good: the backup is complete and stored, which all nodes are told. */
 void wk_gather_end(struct wk_gather *g, bool good);
+/* backup.c: whether this node's latest backup with files has failed, and none has succeeded since
+ * on any node.  Any thread. */
+bool wk_node_backup_has_failed(const struct wkim_node *n, wkim_error *why);
 #endif

@@ -438,6 +438,11 @@ const wkim_backup *wkim_reply_backup(const wkim_reply *r)
     return REPLY_READ(r, BACKUP, backup);
 }
 
+const wkim_backup_files *wkim_reply_backup_files(const wkim_reply *r)
+{
+    return wkim_reply_backup(r) ? &r->u.backup_files.files : NULL;
+}
+
 const wkim_log_line *wkim_reply_log(const wkim_reply *r)
 {
     return REPLY_READ(r, LOG, log);

@@ -72,6 +72,10 @@ struct wkim_reply {
         wkim_sent sent;
         wkim_trace trace;
         wkim_backup backup;
+        struct {
+            wkim_backup same_as_backup;
+            wkim_backup_files files;
+        } backup_files;
         wkim_log_line log;
         wkim_access access;
         wkim_change change;

@@ -325,5 +325,7 @@ int wkim_restore(const wkim_restore_options *options, wkim_backup *out)
         return wk_refuse(WKIM_EINVAL, "a restore needs either node or data_dir");
     if (o.node && o.node->world)
         return wk_node_refuse_simulated("restore");
+    if (o.node && !o.node->remote && !o.config)
+        o.config = o.node->cfg;
     return o.node ? restore_online(&o, out) : wk_backup_read(&o, NULL, out);
 }

@@ -16,7 +16,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "lib/remote/interface.def"
 LOCAL = [
     # Operators have routes for these, with grants and an audit log.
-    "wkim_node_backup", "wkim_backup_stream_*", "wkim_reply_backup*", "wkim_node_cluster_change", "wkim_node_slot_skip",
+    "wkim_node_backup", "wkim_node_backup_with",
+    "wkim_backup_stream_*", "wkim_reply_backup*", "wkim_node_cluster_change", "wkim_node_slot_skip",
     "wkim_node_recover", "wkim_node_report", "wkim_node_scrub", "wkim_node_verify", "wkim_search", "wkim_channel_tags",
     "wkim_*_plugin*",
     # Events and connections stay in the node's process.

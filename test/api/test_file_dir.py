@@ -232,31 +232,6 @@ class Life(InFolder):
         self.assertEqual(stored(self.folder), {file + end for file in (avatar["file_id"], new) for end in ("", ".type")})
         self.assertEqual(fetch(url).status, 404)
 
-    def test_wkim_backup_includes_the_folder(self) -> None:
-        self.start()
-        config = f"-c {self.server.config}"
-        first, erased = self.ann.store(b"first", "audio/ogg"), self.bob.store(b"bob")
-        self.assertIn(f"attachments in {self.folder} are not included", self.shell(f"wkim-server backup plain {config}"))
-        self.assertNotIn("not included", self.shell(f"wkim-backup backups 2 {config}"))
-        second = self.ann.store(b"second")
-        erase(self.server, "bob")
-        self.assertIn("2 attachments", self.shell(f"wkim-backup backups 2 {config}"))
-        older, newer = sorted(self.dir.glob("backups/auto-*"))
-        self.assertEqual([{name for name in stored(each / "files") if "." not in name} for each in (older, newer)],
-                         [{first, erased}, {first, second}])
-        self.assertTrue((older / "files" / first).samefile(newer / "files" / first))
-
-        shutil.rmtree(self.folder)
-        self.assertIn("--no-files", self.shell(f"wkim-backup backups 1 {config}", 1))
-        self.assertEqual(sorted(self.dir.glob("backups/[!.]*")), [older, newer])
-        self.assertIn("not included", self.shell(f"wkim-backup without 1 --no-files {config}"))
-        self.server.stop()
-        shutil.rmtree(self.server.root / "data")
-        self.shell(f"wkim-server restore {newer} {config}; cp -r {newer}/files/. files")
-        self.server.start()
-        response = srv.eventually(lambda: fetch(self.ann.link(first)))
-        self.assertEqual((response.body, response.headers["Content-Type"], self.ann.read(second)), (b"first", "audio/ogg", (200, b"second")))
-
 
 class OwnData(InFolder):
     def test_the_example_exports_what_the_user_may_see(self) -> None:

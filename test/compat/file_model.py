@@ -344,10 +344,8 @@ class Model(Changes):
         for node in self.nodes:
             node.kill()
             shutil.rmtree(node.root / "data/data")
-        if self.has_bytes_in_backup:
-            run("cp", "-r", f"{backup}/files/.", self.files()["dir"])
         self.revive()
-        command(NEW, self.nodes[1], "restore", backup / "cluster.backup", "--online", "--skip-seq", "1000")
+        command(NEW, self.nodes[1], "restore", backup, "--online", "--skip-seq", "1000")
         self.servers.wait(WAIT_S)
         rules, self.groups = self.saved
         self.rules.restore(rules, self.has_bytes_in_backup)

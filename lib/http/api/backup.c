@@ -39,6 +39,7 @@ static int backup_name_is_good(wkim_slice name)
 static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
 {
     const wkim_backup *made = wkim_reply_backup(reply);
+    const wkim_backup_files *saved = wkim_reply_backup_files(reply);
     const char *files = wk_file_dir_path(wk_req_node(c->req));
     struct wk_jsonbuf b;
 
@@ -51,8 +52,14 @@ static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_lit(&b, made->slots < made->slot_count ? ",\"complete\":false"
                                                       : ",\"complete\":true");
     wk_jsonbuf_member_cstr(&b, "dir", c->req->state);
-    if (files)
+    if (saved->left_out == WKIM_LEFT_OUT_BUCKET) {
+        wk_jsonbuf_lit(&b, ",\"bucket\":true");
+    } else if (files && saved->left_out) {
         wk_jsonbuf_member_cstr(&b, "files_dir", files);
+    } else if (files) {
+        wk_jsonbuf_member_u64(&b, "files", saved->files);
+        wk_jsonbuf_member_u64(&b, "files_bytes", saved->bytes);
+    }
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
 }
@@ -82,9 +89,24 @@ static int backup_read_folder(struct wk_req *r)
 
 void wk_api_backup(struct wk_req *r)
 {
+    const wkim_slice files = wk_req_query(r, "files"), previous = wk_req_query(r, "previous");
+    wkim_backup_options o = {.size = sizeof(o), .files = wk_slice_eq(files, WK_LIT("1"))};
+    char path[PATH_MAX];
+
     if (!backup_read_folder(r))
         return;
-    const int rc = wkim_node_backup(wk_req_node(r), r->state, wk_req_queue(r), WKIM_TAG(&r->call));
+    if ((files.n && !o.files && !wk_slice_eq(files, WK_LIT("0"))) ||
+        (previous.n && !backup_name_is_good(previous))) {
+        wk_answer_error(r, "files must be 0 or 1, and previous the name of a backup");
+        return;
+    }
+    o.dir = r->state;
+    if (previous.n) {
+        (void)snprintf(path, sizeof(path), "%s/%.*s", wk_req_options(r)->backup_dir,
+                       (int)previous.n, (const char *)previous.p);
+        o.previous = path;
+    }
+    const int rc = wkim_node_backup_with(wk_req_node(r), &o, wk_req_queue(r), WKIM_TAG(&r->call));
 
     if (wk_req_try(&r->call, backup_made, rc) != WKIM_OK)
         wk_answer_code(r, rc, wkim_last_error()->text);

@@ -13,6 +13,7 @@
 struct stream_body {
     uint64_t stream_id, offset;
     const json_t *stored;
+    wkim_slice name;
 };
 
 static const struct wk_field renew_fields[] = { WK_FIELD(struct stream_body, stream_id, U64) };
@@ -20,6 +21,10 @@ static const struct wk_field read_fields[] = { WK_FIELD(struct stream_body, stre
                                                WK_FIELD(struct stream_body, offset, U64) };
 static const struct wk_field close_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
                                                 WK_FIELD(struct stream_body, stored, BOOL) };
+static const struct wk_field files_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
+                                                WK_FIELD(struct stream_body, name, STR),
+                                                WK_FIELD(struct stream_body, offset, U64) };
+WK_BODY(backup_files, "backupFilesReq", files_fields);
 WK_BODY(backup_renew, "backupRenewReq", renew_fields);
 WK_BODY(backup_read, "backupReadReq", read_fields);
 WK_BODY(backup_close, "backupCloseReq", close_fields);
@@ -32,23 +37,38 @@ static bool stream_failed(struct wk_req *r, int rc)
     return rc != WKIM_OK;
 }
 
+/* Returns 0, 1, or -1 for any other value. */
+static int stream_switch(struct wk_req *r, const char *name)
+{
+    const wkim_slice text = wk_req_query(r, name);
+
+    if (wk_slice_eq(text, WK_LIT("1")))
+        return 1;
+    return wk_req_query_has(r, name) && !wk_slice_eq(text, WK_LIT("0")) ? -1 : 0;
+}
+
 void wk_api_backup_open(struct wk_req *r)
 {
-    const wkim_slice text = wk_req_query(r, "dedup");
-    const bool dedup = wk_slice_eq(text, WK_LIT("1"));
+    const wkim_backup_options o = { .size = sizeof(o),
+                                    .files = stream_switch(r, "files"),
+                                    .dedup = stream_switch(r, "dedup"),
+                                    .lease_ms = LEASE_MS };
+    const char *folder = wk_file_dir_path(wk_req_node(r));
     uint64_t id;
 
-    if (!dedup && wk_req_query_has(r, "dedup") && !wk_slice_eq(text, WK_LIT("0"))) {
-        wk_answer_code(r, WKIM_EINVAL, "dedup must be 0 or 1");
+    if (o.dedup < 0 || o.files < 0) {
+        wk_answer_code(r, WKIM_EINVAL,
+                       o.dedup < 0 ? "dedup must be 0 or 1" : "files must be 0 or 1");
         return;
     }
-    const int rc = dedup ? wkim_backup_stream_open_dedup(wk_req_node(r), LEASE_MS, &id)
-                         : wkim_backup_stream_open(wk_req_node(r), LEASE_MS, &id);
+    const int rc = wkim_backup_stream_open_with(wk_req_node(r), &o, &id);
 
     if (rc == WKIM_EBUSY)
         wk_answer_coded(r, 409, "backup_running", wkim_last_error()->text);
     else if (!stream_failed(r, rc))
-        wk_respond(r, 200, json_pack("{s:I}", "stream_id", (json_int_t)id));
+        wk_respond(r, 200,
+                   json_pack("{s:I, s:o*}", "stream_id", (json_int_t)id, "files_dir",
+                             o.files ? wk_doc_text(wk_str(folder ? folder : "")) : NULL));
 }
 
 static void stream_send_chunk(struct wk_http_call *c, const wkim_reply *reply)
@@ -78,6 +98,21 @@ void wk_api_backup_read(struct wk_req *r)
     (void)stream_failed(r, wk_req_try(&r->call, stream_send_chunk, rc));
 }
 
+void wk_api_backup_files(struct wk_req *r)
+{
+    struct stream_body b = { 0 };
+    char name[128] = "";
+
+    if (wk_decode_object(r, &wk_body_backup_files, &b) != WKIM_OK)
+        return;
+    if (b.name.n) /* What is cut off here is too long for the node too. */
+        memcpy(name, b.name.p, b.name.n < sizeof(name) ? b.name.n : sizeof(name) - 1);
+    const int rc = wkim_backup_stream_files(wk_req_node(r), b.stream_id, name, b.offset,
+                                            wk_req_queue(r), WKIM_TAG(&r->call));
+
+    (void)stream_failed(r, wk_req_try(&r->call, stream_send_chunk, rc));
+}
+
 void wk_api_backup_renew(struct wk_req *r)
 {
     struct stream_body b = { 0 };
@@ -98,11 +133,14 @@ static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
         wk_answer_ok(c->req);
         return;
     }
+    const uint32_t left_out = wkim_reply_backup_files(reply)->left_out;
+
     wk_respond(c->req, 200,
-               json_pack("{s:i, s:I, s:i, s:i, s:o*}", "status", 200, "bytes",
+               json_pack("{s:i, s:I, s:i, s:i, s:o*, s:o*}", "status", 200, "bytes",
                          (json_int_t)made->bytes, "slots", (int)made->slots, "slot_count",
                          (int)made->slot_count, "files_dir",
-                         files ? wk_doc_text(wk_str(files)) : NULL));
+                         files && left_out ? wk_doc_text(wk_str(files)) : NULL, "bucket",
+                         left_out == WKIM_LEFT_OUT_BUCKET ? json_true() : NULL));
 }
 
 void wk_api_backup_close(struct wk_req *r)

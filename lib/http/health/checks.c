@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
+#include "node/backup_gather.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/given_up.h"
@@ -450,6 +451,15 @@ static void checks_file_deletion(const wkim_node *n, long long id, json_t *list)
                        "attachments wait for their deletion on node %lld: %s", id, f.backlog);
 }
 
+static void checks_backup(const wkim_node *n, long long id, json_t *list)
+{
+    wkim_error why;
+
+    if (wk_node_backup_has_failed(n, &why))
+        wk_problem_add(list, WK_PROBLEM_BACKUP_FAILED, id, 0,
+                       "the last backup of node %lld has failed: %s", id, why.text);
+}
+
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
                    json_t *list)
 {
@@ -481,5 +491,6 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_refusals(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);
     checks_attachments(m->http->node->file_dir, s->node, list);
+    checks_backup(m->http->node, s->node, list);
     wk_check_figures(m->http->node, report, s->node, list);
 }

@@ -24,6 +24,7 @@
 struct exporting {
     wkim_export_options opt;
     wkim_import_counts counts;
+    wkim_backup_files files;
     wkim_error *err;
     struct wk_bundle_writer *writer; /* NULL: only count */
     struct wk_store *store;
@@ -594,8 +595,12 @@ static int export_all(void *user, const struct wk_data_rows *d)
     }
     if (rc == WKIM_OK)
         export_warn_member(e, d);
-    if (rc == WKIM_OK && e->writer)
+    if (rc == WKIM_OK)
+        rc = export_files(&e->opt, &e->counts, &e->files, e->err);
+    if (rc == WKIM_OK && e->writer) {
         rc = wk_bundle_finish(e->writer, &source, &e->counts.bytes, e->err);
+        e->counts.bytes += e->files.bytes;
+    }
     wk_bundle_writer_free(e->writer);
     wk_buf_fini(&e->bytes);
     wk_buf_fini(&e->uid);
@@ -604,7 +609,7 @@ static int export_all(void *user, const struct wk_data_rows *d)
 
 int wkim_export_bundle(const wkim_export_options *opt, wkim_import_counts *out)
 {
-    struct exporting e = { .counts.size = sizeof(e.counts) };
+    struct exporting e = { .counts.size = sizeof(e.counts), .files.size = sizeof(e.files) };
     int rc = WK_SIZED_IN(&e.opt, opt, "wkim_export_options");
 
     if (rc != WKIM_OK)
@@ -621,6 +626,8 @@ int wkim_export_bundle(const wkim_export_options *opt, wkim_import_counts *out)
                          "time instead", e.opt.data_dir);
     e.err = wk_error_begin();
     rc = (int)wk_error_end(wk_data_read(e.opt.data_dir, export_tell, export_all, &e, e.err));
+    if (rc == WKIM_OK && e.opt.files)
+        rc = WK_SIZED_OUT(e.opt.files, &e.files, "wkim_backup_files");
     const int filled = out ? WK_SIZED_OUT(out, &e.counts, "wkim_import_counts") : WKIM_OK;
     return rc == WKIM_OK ? filled : rc;
 }

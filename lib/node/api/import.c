@@ -485,6 +485,13 @@ static int import_bundles(struct importing *i, wkim_error *err)
     }
     if (rc == WKIM_OK)
         rc = import_mark(i, err);
+    for (size_t k = 0; rc == WKIM_OK && k < n; k++) { /* before a record can end one of them */
+        rc = import_attachments(i, i->opt->dirs[k], err);
+        if (rc > 0)
+            import_tell(i, "the bundle's attachments are left out, because the node has no place "
+                           "for them: set files.dir or a bucket, and import with --merge", "{}");
+        rc = rc > 0 ? WKIM_OK : rc;
+    }
     for (size_t k = 0; rc == WKIM_OK && k < n; k++) {
         i->bundle = all[k];
         i->only_adds = wk_bundle_scope(all[k]) == WK_BUNDLE_CHATS;

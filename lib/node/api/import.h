@@ -126,9 +126,15 @@ int import_note_files(struct importing *i, const struct wk_item *message);
 /* The n-th of the noted messages that have this file, from 0; 0 after the last. */
 uint64_t import_shared_seq(const struct importing *i, wkim_slice id, uint64_t n);
 
+/* ---- export_files.c ------------------------------------------------------------------------- */
+int export_files(const wkim_export_options *opt, wkim_import_counts *counts, wkim_backup_files *out,
+                 wkim_error *err);
+
 /* ---- import_files.c: attachments ------------------------------------------------------------- */
 int import_files_prepare(struct importing *i, wkim_error *err); /* before the node is started */
 int import_files_begin(struct importing *i, wkim_error *err); /* for a bundle that has files */
+/* Stores the attachments of the export in `dir`.  Returns 1 if the node has no place for them. */
+int import_attachments(struct importing *i, const char *dir, wkim_error *err);
 void import_files_end(struct importing *i);
 int import_file(struct importing *i, const struct wk_item *item);
 int import_file_record(struct importing *i, const struct wk_item *item);

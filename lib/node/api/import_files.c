@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "backup/file.h"
+#include "backup/files.h"
 #include "base/folder.h"
 #include "base/level.h"
 #include "bundle/bundle.h"
@@ -183,6 +185,8 @@ int import_files_prepare(struct importing *i, wkim_error *err)
     for (size_t k = 0; k < i->opt->n_dirs; k++) {
         (void)snprintf(path, sizeof(path), "%s/" WK_BUNDLE_FILES, i->opt->dirs[k]);
         has_files |= wk_folder_has(path) > 0;
+        (void)snprintf(path, sizeof(path), "%s/" WK_BUNDLE_ATTACHMENTS, i->opt->dirs[k]);
+        has_files |= wk_folder_has(path) > 0;
     }
     if (!has_files || i->node->started)
         return WKIM_OK;
@@ -228,6 +232,54 @@ int import_files_begin(struct importing *i, wkim_error *err)
                        "storing files in a bucket needs the HTTP client, which this program lacks: "
                        "link wkim instead of wkim-node (libwkim.a: add -u wkim_service_new)");
     return wk_s3_client_new(&i->bucket, i->target, err);
+}
+
+struct exported {
+    struct importing *i;
+    char root[PATH_MAX];
+};
+
+static int files_upload_exported(void *user, const char *id, uint64_t bytes)
+{
+    struct exported *e = user;
+    struct wk_file_opened file;
+    struct wk_file_grant g = { .signed_s = 0 };
+    const int error = wk_layout_open(e->root, id, &file);
+
+    if (error)
+        return wk_fail(&e->i->file_error, WKIM_EIO, "the bundle's attachment %s cannot be read: %s",
+                       id, strerror(error));
+    memcpy(g.id, id, sizeof(g.id));
+    g.type = wk_str(*file.type ? file.type : "application/octet-stream");
+    int rc = bytes ? files_bucket_call(e->i, &g, -1, 0) : 1;
+
+    if (rc == 0)
+        rc = files_bucket_call(e->i, &g, file.fd, bytes);
+    close(file.fd);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+int import_attachments(struct importing *i, const char *dir, wkim_error *err)
+{
+    struct exported e = { .i = i };
+    int rc = wk_backup_path(e.root, dir, WK_BUNDLE_ATTACHMENTS, err);
+    const int has = rc == WKIM_OK && i->node && !i->dry_run ? wk_folder_has(e.root) : 0;
+
+    if (has <= 0)
+        return has ? wk_backup_errno(err, e.root) : rc;
+    if (!wk_files_place(i->node->cfg))
+        return 1;
+    rc = import_files_begin(i, err);
+    if (rc == WKIM_OK && i->bucket) {
+        rc = wk_files_each(e.root, files_upload_exported, &e, &i->file_error);
+        return rc == WKIM_OK ? rc : wk_fail(err, rc, "%s", i->file_error.text);
+    }
+    const wkim_backup_copy_options how = { .from = e.root,
+                                           .to = wk_file_dir_path(i->node),
+                                           .reserve = (uint64_t)wkim_config_int(
+                                               i->node->cfg, "storage.reserve") };
+
+    return rc == WKIM_OK ? wk_files_copy_back(&how, &(wkim_backup_files){ 0 }, err) : rc;
 }
 
 void import_files_end(struct importing *i)

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "backup/files.h"
 #include "base/disk.h"
 #include "base/folder.h"
 #include "node/files/peers.h"
@@ -26,7 +27,6 @@
 #define HEADROOM_BYTES (UINT64_C(1) << 30)
 #define INODES_KEPT 10000
 #define PHOTO_BYTES (UINT64_C(8) << 20)
-#define USED_FOLDER "FILES" /* This file is in the data directory. */
 
 struct wk_file_dir {
     wkim_node *node;
@@ -355,13 +355,13 @@ static int dir_begin_use(struct wk_file_dir *d)
 {
     const wkim_slice path = wk_str(wkim_config_get(d->node->cfg, "files.dir"));
     struct wk_buf before = WK_BUF_INIT;
-    int error = wk_folder_get(d->node->data_dir, USED_FOLDER, &before) ? 0 : errno;
+    int error = wk_folder_get(d->node->data_dir, WK_FILE_DIR_USED, &before) ? 0 : errno;
     const bool is_new = error == ENOENT || (!error && !wk_slice_eq(wk_buf_slice(&before), path));
 
     wk_buf_fini(&before);
     if (is_new)
         error = wk_layout_create(d->root);
-    if (is_new && !error && !wk_folder_put(d->node->data_dir, USED_FOLDER, path))
+    if (is_new && !error && !wk_folder_put(d->node->data_dir, WK_FILE_DIR_USED, path))
         error = errno;
     d->used = !error;
     return error;
@@ -485,20 +485,6 @@ static void *dir_run(void *arg)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
-static char *dir_root(const wkim_config *cfg)
-{
-    const char *path = wkim_config_get(cfg, "files.dir");
-    struct wk_buf whole = WK_BUF_INIT;
-
-    if (*path != '/')
-        wk_buf_printf(&whole, "%s/", wkim_config_get(cfg, "rootDir"));
-    wk_buf_bytes(&whole, path, strlen(path) + 1);
-    char *root = whole.oom ? NULL : wk_folder_absolute((const char *)whole.p);
-
-    wk_buf_fini(&whole);
-    return root;
-}
-
 int wk_file_dir_new(wkim_node *n, wkim_error *err)
 {
     const bool wanted =
@@ -515,7 +501,7 @@ int wk_file_dir_new(wkim_node *n, wkim_error *err)
     pthread_mutex_init(&d->asking, NULL);
     pthread_mutex_init(&d->lock, NULL);
     wk_cond_init(&d->checked);
-    d->writer.root = d->root = dir_root(n->cfg);
+    d->writer.root = d->root = wk_files_root(n->cfg);
     d->address = wk_file_url_address(n->cfg, n->in_service);
     if (d->root && d->address && wk_random_bytes(&d->writer.run, sizeof(d->writer.run)) == WKIM_OK)
         return WKIM_OK;

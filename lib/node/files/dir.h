@@ -5,6 +5,9 @@
 #include "node/files/layout.h"
 #include "node/node.h"
 
+/* This file in the data directory has the value of files.dir that the node has used. */
+#define WK_FILE_DIR_USED "FILES"
+
 /* The state is the first of these that applies.  Those up to FAILING also concern downloads. */
 enum wk_file_trouble {
     WK_FILES_WELL,

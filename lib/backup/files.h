@@ -1,0 +1,44 @@
+/* Copies attachments between folders that have the layout of files.dir (node/files/README).  This
+ * serves backups, restores, exports and imports alike.  Everything here blocks; any thread. */
+#ifndef WK_BACKUP_FILES_H
+#define WK_BACKUP_FILES_H
+#include <dirent.h>
+#include <wkim/backup.h>
+#include "base/buf.h"
+#include "im/file_requests.h"
+
+#define WK_BACKUP_FILES "files" /* The attachments of a backup are in this subfolder. */
+#define WK_FILES_DEPTH 3        /* An id has so many parts. */
+
+/* Reads one folder once.  Set the first two members, and leave the rest zero. */
+struct wk_files_source {
+    const char *root;
+    bool is_saved; /* It is part of a backup or bundle, which may have lost its empty meta/. */
+    DIR *open[WK_FILES_DEPTH];
+    int depth; /* So many are open. */
+    bool is_listed;
+    char id[IM_FILE_ID_BYTES + 1];
+};
+/* Replaces *out with the answer to one request of the copier:
+ *
+ *   an empty name     the next lines of the form "ID SIZE"; nothing after the last
+ *   ID, or ID.type    the next bytes from `offset`; nothing if the file has been deleted
+ *
+ * A folder without meta/ is a missing mount, and so an error and not an empty answer. */
+int wk_files_read(struct wk_files_source *s, const char *name, uint64_t offset, struct wk_buf *out,
+                  wkim_error *err);
+void wk_files_source_fini(struct wk_files_source *s);
+/* Calls `each` for all files of the saved folder `from`, until it fails. */
+typedef int (*wk_files_each_fn)(void *user, const char *id, uint64_t bytes);
+int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_error *err);
+/* As wkim_backup_copy_files, and adds to *out.  Without o->to, it only counts. */
+int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
+/* The same from a folder that `is_saved`. */
+int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
+/* Says where a configuration keeps attachments.  cfg may be NULL. */
+enum wkim_left_out wk_files_place(const wkim_config *cfg);
+/* Returns the absolute path of files.dir, for wk_free, or NULL without memory. */
+char *wk_files_root(const wkim_config *cfg);
+/* Returns 1 if the folder has meta/, 0 if not, or an error. */
+int wk_files_are_in(const char *root, wkim_error *err);
+#endif

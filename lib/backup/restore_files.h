@@ -1,0 +1,24 @@
+/* The attachments of a backup that is checked or restored.  Everything here blocks. */
+#ifndef WK_BACKUP_RESTORE_FILES_H
+#define WK_BACKUP_RESTORE_FILES_H
+#include <limits.h>
+#include "backup/files.h"
+
+/* While this is all zeros, the calls do nothing. */
+struct wk_restore_files {
+    const wkim_restore_options *o;
+    char from[PATH_MAX]; /* This is empty if the backup has no attachments. */
+    char *to;            /* This is NULL if they are not restored. */
+    bool compares;
+    wkim_backup_files result;
+};
+/* Decides where they come from and where they go.  is_folder describes o->dir. */
+int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_options *o,
+                           bool is_folder, wkim_error *err);
+/* Reports the files that messages carry according to these rows, and that the backup lacks. */
+int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_slice rows,
+                             wkim_error *err);
+int wk_restore_files_copy(struct wk_restore_files *f, wkim_error *err);
+/* Gives the result to the caller, and frees what f holds.  Returns rc, or a new error. */
+int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err);
+#endif

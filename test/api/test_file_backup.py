@@ -1,0 +1,199 @@
+"""Attachments in backups, restores, exports and imports, and what a failed backup leaves."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import unittest
+
+import server as srv
+import test_file_dir
+from file_store import MIB, fetch, put, stored
+from updates import User
+from visibility import erase
+
+LAST_SUCCESS = "wkim_backup_last_success_timestamp_seconds"
+
+
+class WithBackups(test_file_dir.InFolder):
+    def run_tool(self, command: str, code: int = 0) -> str:
+        return self.shell(f"{command} -c {self.server.config}", code)
+
+    def metric(self, name: str) -> float:
+        found = re.search(rf"^{name}(?:{{.*}})? (\S+)$", self.server.call("GET", "/metrics", port="manager")[1], re.M)
+        assert found, name
+        return float(found[1])
+
+    def shows_failure(self) -> bool:
+        return '"backup_failed"' in json.dumps(self.server.call("GET", "/cluster/health")[1])
+
+    def send(self, data: bytes, content_type: str = "audio/ogg") -> str:
+        file = self.ann.store(data, content_type)
+        User(self.server, "ann").send(json.dumps({"type": 8, "url": file}))
+        return file
+
+    def lose_everything(self) -> None:
+        self.server.stop()
+        shutil.rmtree(self.server.root / "data/data")
+        shutil.rmtree(self.folder)
+
+    def assert_serves(self, file: str, data: bytes) -> None:
+        response = srv.eventually(lambda: fetch(self.ann.link(file)))
+        self.assertEqual((response.status, response.body, response.headers["Content-Type"]), (200, data, "audio/ogg"))
+
+    def backups(self, kind: str = "auto") -> list[pathlib.Path]:
+        return sorted(self.dir.glob(f"backups/{kind}-*"))
+
+
+class Whole(WithBackups):
+    def test_the_script_stores_each_file_once_and_a_restore_brings_it_back(self) -> None:
+        self.start()
+        large = os.urandom(2 * MIB + 1)
+        first, erased = self.send(large), self.bob.store(b"bob")
+        self.assertNotIn("not included", self.run_tool("wkim-backup backups 2"))
+        second = self.send(b"second")
+        erase(self.server, "bob")
+        self.assertIn("2 attachments, 1 of them new", self.run_tool("wkim-backup backups 2"))
+        older, newer = self.backups()
+        self.assertEqual([{name for name in stored(each / "files") if "." not in name} for each in (older, newer)],
+                         [{first, erased}, {first, second}])
+        self.assertTrue((older / "files" / first).samefile(newer / "files" / first))
+        self.assertIn("not included", self.run_tool("wkim-backup without 1 --no-files"))
+
+        self.lose_everything()
+        self.folder.touch()   # This interrupts the restore after the messages.
+        self.run_tool(f"wkim-server restore {newer}", 1)
+        self.folder.unlink()
+        (self.folder / first).parent.mkdir(parents=True)
+        (self.folder / first).write_bytes(large[:10])
+        self.assertIn("2 attachments", self.run_tool(f"wkim-server restore {newer}"))
+        self.assertIn("without data", self.run_tool(f"wkim-server restore {newer}", 1))
+        self.server.start()
+        self.assert_serves(first, large)
+        self.assert_serves(second, b"second")
+
+    def test_the_node_saves_files_on_request_and_restores_them_online(self) -> None:
+        self.start()
+        file, backups = self.send(b"one"), self.server.root / "data/backups"
+        self.assertIn(f"attachments in {self.folder} are not included", self.run_tool("wkim-server backup plain"))
+        self.assertIn(f"lacks 1 attachments that messages carry:\n  {file}", self.shell(f"wkim-server check-backup {backups}/plain"))
+        self.assertIn("1 attachments", self.run_tool("wkim-server backup one --files"))
+        self.run_tool("wkim-server backup two --files --previous one")
+        self.assertTrue((backups / "one/files" / file).samefile(backups / "two/files" / file))
+        self.assertNotIn("lacks", self.shell(f"wkim-server check-backup {backups}/two"))
+        self.run_tool("wkim-server backup - --files-to fetched >stream")
+        (backups / "two/files/meta").rmdir()   # A copy through object storage loses empty folders.
+        for source in f"{backups}/two", "- --files-from fetched <stream":
+            self.lose_everything()
+            self.server.start()
+            self.assertNotIn("not included", self.run_tool(f"wkim-server restore {source} --online"))
+            self.assert_serves(file, b"one")
+        (backups / "one/files" / file).unlink()
+        self.assertIn(file, self.shell(f"wkim-server check-backup {backups}/one"))
+
+    def test_a_stream_hands_out_only_attachments(self) -> None:
+        self.start()
+        stream = self.server.post("/cluster/backup/stream?files=1", {})[1]["stream_id"]
+
+        def ask(route: str, **body: object) -> tuple[int, bytes]:
+            response = fetch(f"{self.server.base}/cluster/backup/stream/{route}", "POST", json.dumps({"stream_id": stream, **body}).encode(),
+                             {"token": self.server.options.get("managerToken", "")})
+            return response.status, response.body
+
+        self.assertEqual(ask("files")[0], 400)
+        offset = 0
+        while chunk := ask("read", offset=offset)[1]:
+            offset += len(chunk)
+        self.assertEqual([ask("files"), ask("files", name="meta/key")[0]], [(200, b""), 400])
+
+    def test_an_export_carries_the_files(self) -> None:
+        self.start()
+        file, avatar = self.send(b"moved"), self.ann.ok("/file/upload", avatar=True, size=2, content_type="image/png")
+        put(avatar, b"me")
+        before = stored(self.folder)
+        self.server.stop()
+        self.assertRegex(self.run_tool("wkim-server export --out small --no-files"), "(?s)not included.*everything else")
+        self.assertFalse((self.dir / "small/attachments").exists())
+        self.shell(f"wkim-server export --out bundle --data {self.server.root}/data/data")
+        (self.dir / "bundle/manifest.json").unlink()   # This is what an interruption leaves.
+        self.assertIn("2 attachments", self.run_tool("wkim-server export --out bundle"))
+        shutil.rmtree(self.folder)
+        self.assertIn("not included", self.run_tool("wkim-server export --out lacking", 1))
+        shutil.rmtree(self.server.root / "data/data")
+        self.assertIn("no place", self.shell("wkim-server import bundle --set rootDir=bare", 1))
+        self.run_tool("wkim-server import bundle")
+        self.assertEqual(stored(self.folder), before)
+        self.server.start()
+        self.assert_serves(file, b"moved")
+
+
+class Failures(WithBackups):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start()
+        self.file = self.send(b"kept")
+
+    def back_up(self) -> None:
+        self.run_tool("wkim-backup backups 1")
+        self.good, self.failures = (self.metric(LAST_SUCCESS), self.backups()), self.metric("wkim_backup_failures_total")
+        srv.wait_for(lambda: not self.shows_failure())
+        self.assertEqual(self.backups("incomplete"), [])
+
+    def assert_failed(self) -> None:
+        srv.wait_for(lambda: self.metric("wkim_backup_failures_total") > self.failures and self.shows_failure(), 60)
+        self.failures = self.metric("wkim_backup_failures_total")
+        self.assertEqual((self.metric(LAST_SUCCESS), self.backups()[:1]), self.good)
+        self.assertEqual((self.good[1][0] / "files" / self.file).read_bytes(), b"kept")
+
+    def test_a_missing_share_keeps_the_messages_and_raises_the_alert(self) -> None:
+        self.back_up()
+        self.folder.rename(self.dir / "away")
+        for _ in range(2):
+            self.assertIn("may not be mounted", self.run_tool("wkim-backup backups 1", 1))
+            self.assert_failed()
+        [messages] = self.backups("incomplete")
+        self.assertIn("has all", self.shell(f"wkim-server check-backup {messages}"))
+        self.assertIn("only the messages", self.run_tool("wkim-server backup on-node --files", 1))
+        self.assertEqual([each.suffix for each in (self.server.root / "data/backups/on-node").iterdir()], [".backup"])
+        self.server.stop()
+        (self.dir / "away").rename(self.folder)
+        self.server.start()
+        srv.wait_for(self.shows_failure)
+        srv.wait_for(lambda: self.metric("wkim_verdict") == 1)   # WkimVerdictDegraded fires on this.
+        self.back_up()
+
+    def test_a_volume_that_takes_no_more_keeps_the_messages(self) -> None:
+        self.back_up()
+        self.send(os.urandom(3 * MIB))
+        self.assertIn("only the messages", self.run_tool("ulimit -f 2048; wkim-backup backups 1", 1))
+        self.assert_failed()
+        self.assertEqual([[each.name for each in backup.iterdir()] for backup in self.backups("incomplete")], [["cluster.backup"]])
+        self.back_up()
+
+    def test_a_killed_script_never_counts(self) -> None:
+        """The script is killed at each program that it runs between the messages and its confirmation."""
+        self.back_up()
+        (self.dir / "bin").mkdir()
+        for step in "date", "mv", "sync":
+            fatal = self.dir / "bin" / step
+            fatal.write_text('#!/bin/sh\nkill -9 "$(cat pid)"\n')
+            fatal.chmod(0o755)
+            self.run_tool("echo $$ >pid; PATH=$PWD/bin:$PATH exec wkim-backup backups 1", -9)
+            fatal.unlink()
+            self.assert_failed()
+            subprocess.run(["flock", self.dir / "backups/.lock", "true"], timeout=60, check=True)
+        self.back_up()
+
+    def test_a_killed_node_shows_its_unfinished_backup(self) -> None:
+        self.back_up()
+        self.server.post("/cluster/backup/stream?files=1", {})
+        srv.wait_for((self.server.root / "data/data/BACKUP_FAILED").exists)
+        self.server.kill()
+        self.server.start()
+        srv.wait_for(self.shows_failure)
+        self.assertEqual(self.metric(LAST_SUCCESS), self.good[0])
+
+
+if __name__ == "__main__":
+    unittest.main()

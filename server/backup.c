@@ -246,8 +246,8 @@ static int backup_to_folder(const struct watch *w, const char *name, json_t **an
         fprintf(stderr, "backup: with --files, --previous takes the name of a backup\n");
         return 1;
     }
-    (void)snprintf(path, sizeof(path), "/cluster/backup%s%s", w->o->files ? "?files=1&previous=" : "",
-                   previous);
+    (void)snprintf(path, sizeof(path), "/cluster/backup%s%s",
+                   w->o->files ? "?files=1&previous=" : "", previous);
     json_t *ask = json_pack("{ss}", "name", name);
     char *body = json_dumps(ask, 0);
     const int rc = wk_ask_and_wait(w->cfg, path, body ? body : "{}", answer);

@@ -340,7 +340,8 @@ int wk_export(const wkim_config *cfg, const char *data_dir, const struct wk_opti
     }
     import_print_counts(&i, &c);
     if (files.files)
-        printf("%llu attachments, %llu MB\n", import_ull(files.files), import_ull(files.bytes >> 20));
+        printf("%llu attachments, %llu MB\n", import_ull(files.files),
+               import_ull(files.bytes >> 20));
     if (!o->dry_run && !wk_process_warn_if_not_kept())
         printf("everything%s is in %s\n", c.left_out || files.left_out ? " else" : "", o->out);
     return c.left_out ? 1 : 0;

@@ -12,6 +12,7 @@
 /* The exit code: 0 all is there, 1 records were left out or replaced (listed), 2 it failed; then
  * the same command goes on with it. */
 int wk_import(wkim_config *cfg, const struct wk_options *o);
-int wk_export(const wkim_config *cfg, const char *data_dir, const struct wk_options *o); /* the same codes */
+/* the same codes */
+int wk_export(const wkim_config *cfg, const char *data_dir, const struct wk_options *o);
 
 #endif

@@ -116,7 +116,8 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_CHECK_DATA:
     case WK_COMMAND_REPAIR_DATA: return main_with_hint(s, main_data_command(o, data), 2);
     case WK_COMMAND_IMPORT: return wk_import(s->config, o);
-    case WK_COMMAND_EXPORT: return main_with_hint(s, wk_export(s->config, o->data ? o->data : data, o), 2);
+    case WK_COMMAND_EXPORT:
+        return main_with_hint(s, wk_export(s->config, o->data ? o->data : data, o), 2);
     case WK_COMMAND_STOP:
         return main_with_hint(s, wk_process_stop(s->config, o->stop_timeout_s), 1);
     default: return o->daemon ? main_daemon(s, argc, argv) : wk_serve(s);

@@ -67,7 +67,7 @@ char *wk_files_root(const wkim_config *cfg)
 
 /* ---- the source ------------------------------------------------------------------------------ */
 
-static int source_require_mounted(const struct wk_files_source *s, wkim_error *err)
+static int files_source_require_mounted(const struct wk_files_source *s, wkim_error *err)
 {
     const int has = s->is_saved ? 1 : wk_files_are_in(s->root, err);
 
@@ -80,7 +80,7 @@ static int source_require_mounted(const struct wk_files_source *s, wkim_error *e
 }
 
 /* Returns false and leaves the cause in errno. */
-static bool source_enter(struct wk_files_source *s, int parent, const char *name, int flags)
+static bool files_source_enter(struct wk_files_source *s, int parent, const char *name, int flags)
 {
     const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);
     DIR *dir = fd < 0 ? NULL : fdopendir(fd);
@@ -93,7 +93,7 @@ static bool source_enter(struct wk_files_source *s, int parent, const char *name
 }
 
 /* Takes one entry of the innermost folder.  Whatever is deleted meanwhile is no error. */
-static int source_step(struct wk_files_source *s, struct wk_buf *out, wkim_error *err)
+static int files_source_step(struct wk_files_source *s, struct wk_buf *out, wkim_error *err)
 {
     DIR *dir = s->open[s->depth - 1];
     char *part = s->id + (size_t)(s->depth - 1) * (IM_FILE_PART + 1);
@@ -117,26 +117,26 @@ static int source_step(struct wk_files_source *s, struct wk_buf *out, wkim_error
     const bool is_file = s->depth == WK_FILES_DEPTH;
 
     if (is_file ? fstatat(dirfd(dir), part, &st, AT_SYMLINK_NOFOLLOW) != 0
-                : !source_enter(s, dirfd(dir), part, 0))
+                : !files_source_enter(s, dirfd(dir), part, 0))
         return errno == ENOENT ? WKIM_OK : files_fail(err, s->root, s->id);
     if (is_file && S_ISREG(st.st_mode))
         wk_buf_printf(out, "%s %" PRIu64 "\n", s->id, (uint64_t)st.st_size);
     return WKIM_OK;
 }
 
-static int source_list(struct wk_files_source *s, struct wk_buf *out, wkim_error *err)
+static int files_source_list(struct wk_files_source *s, struct wk_buf *out, wkim_error *err)
 {
-    int rc = source_require_mounted(s, err);
+    int rc = files_source_require_mounted(s, err);
 
-    if (rc == WKIM_OK && !s->depth && !s->is_listed && !source_enter(s, AT_FDCWD, s->root, 0))
+    if (rc == WKIM_OK && !s->depth && !s->is_listed && !files_source_enter(s, AT_FDCWD, s->root, 0))
         rc = files_fail(err, s->root, "");
     while (rc == WKIM_OK && s->depth && out->n < PAGE_BYTES && !out->oom)
-        rc = source_step(s, out, err);
+        rc = files_source_step(s, out, err);
     return rc;
 }
 
-static int source_read(const struct wk_files_source *s, const char *name, uint64_t offset,
-                       struct wk_buf *out, wkim_error *err)
+static int files_source_read(const struct wk_files_source *s, const char *name, uint64_t offset,
+                             struct wk_buf *out, wkim_error *err)
 {
     const size_t n = strlen(name);
     const bool is_type = n > IM_FILE_ID_BYTES && strcmp(name + IM_FILE_ID_BYTES, TYPE_ENDING) == 0;
@@ -152,7 +152,8 @@ static int source_read(const struct wk_files_source *s, const char *name, uint64
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 
     if (fd < 0)
-        return errno == ENOENT ? source_require_mounted(s, err) : files_fail(err, s->root, name);
+        return errno == ENOENT ? files_source_require_mounted(s, err)
+                               : files_fail(err, s->root, name);
     for (ssize_t got = 1; rc == WKIM_OK && got && out->n < CHUNK_BYTES && !out->oom;) {
         got = pread(fd, block, sizeof(block), (off_t)(offset + out->n));
         if (got >= 0)
@@ -170,7 +171,8 @@ int wk_files_read(struct wk_files_source *s, const char *name, uint64_t offset, 
                   wkim_error *err)
 {
     wk_buf_clear(out);
-    const int rc = *name ? source_read(s, name, offset, out, err) : source_list(s, out, err);
+    const int rc =
+        *name ? files_source_read(s, name, offset, out, err) : files_source_list(s, out, err);
 
     return out->oom ? wk_fail(err, WKIM_ENOMEM, "no memory to read attachments") : rc;
 }
@@ -190,7 +192,8 @@ struct reader {
     wkim_error *err;
 };
 
-static int reader_fetch(struct reader *r, const char *name, uint64_t offset, wkim_slice *bytes)
+static int files_reader_fetch(struct reader *r, const char *name, uint64_t offset,
+                              wkim_slice *bytes)
 {
     if (r->o->fetch) {
         const int rc = r->o->fetch(r->o->user, name, offset, bytes);
@@ -206,7 +209,8 @@ static int reader_fetch(struct reader *r, const char *name, uint64_t offset, wki
 }
 
 /* Ids become paths, so they are checked whoever has listed them. */
-static int reader_take_page(const struct reader *r, char *line, wk_files_each_fn each, void *user)
+static int files_reader_take_page(const struct reader *r, char *line, wk_files_each_fn each,
+                                  void *user)
 {
     int rc = WKIM_OK;
 
@@ -222,18 +226,18 @@ static int reader_take_page(const struct reader *r, char *line, wk_files_each_fn
     return rc;
 }
 
-static int reader_run(struct reader *r, wk_files_each_fn each, void *user)
+static int files_reader_run(struct reader *r, wk_files_each_fn each, void *user)
 {
     struct wk_buf page = WK_BUF_INIT;
     wkim_slice lines = WK_LIT("");
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && (rc = reader_fetch(r, "", 0, &lines)) == WKIM_OK && lines.n) {
+    while (rc == WKIM_OK && (rc = files_reader_fetch(r, "", 0, &lines)) == WKIM_OK && lines.n) {
         wk_buf_clear(&page);
         wk_buf_bytes(&page, lines.p, lines.n);
         wk_buf_u8(&page, 0);
         rc = page.oom ? wk_fail(r->err, WKIM_ENOMEM, "no memory to list attachments")
-                      : reader_take_page(r, (char *)page.p, each, user);
+                      : files_reader_take_page(r, (char *)page.p, each, user);
     }
     wk_buf_fini(&page);
     wk_buf_fini(&r->answer);
@@ -246,7 +250,7 @@ int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_erro
     const wkim_backup_copy_options o = { .from = from };
     struct reader r = { .o = &o, .source = { .root = from, .is_saved = true }, .err = err };
 
-    return reader_run(&r, each, user);
+    return files_reader_run(&r, each, user);
 }
 
 /* ---- the target ------------------------------------------------------------------------------ */
@@ -262,26 +266,31 @@ struct copy {
     char parent[IM_FILE_RANDOM_AT]; /* This folder is known to exist. */
 };
 
-static int copy_fail(const struct copy *c, const char *name)
+static int files_copy_fail(const struct copy *c, const char *name)
 {
     return files_fail(c->reader.err, c->reader.o->to, name);
 }
 
-static bool copy_give_away(const struct copy *c, const char *name)
+/* A share may give that owner to all files, and refuse chown. */
+static bool files_copy_give_away(const struct copy *c, const char *name)
 {
-    return !c->gives_away ||
-           fchownat(c->to, name, c->owner.st_uid, c->owner.st_gid, AT_SYMLINK_NOFOLLOW) == 0;
+    struct stat st;
+
+    if (!c->gives_away ||
+        (fstatat(c->to, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_uid == c->owner.st_uid))
+        return true;
+    return fchownat(c->to, name, c->owner.st_uid, c->owner.st_gid, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-static int copy_make_folder(const struct copy *c, const char *name)
+static int files_copy_make_folder(const struct copy *c, const char *name)
 {
     const bool ok =
-        mkdirat(c->to, name, FOLDER_MODE) == 0 ? copy_give_away(c, name) : errno == EEXIST;
+        mkdirat(c->to, name, FOLDER_MODE) == 0 ? files_copy_give_away(c, name) : errno == EEXIST;
 
-    return ok ? WKIM_OK : copy_fail(c, name);
+    return ok ? WKIM_OK : files_copy_fail(c, name);
 }
 
-static int copy_make_parents(struct copy *c, const char *id)
+static int files_copy_make_parents(struct copy *c, const char *id)
 {
     int rc = WKIM_OK;
 
@@ -291,12 +300,12 @@ static int copy_make_parents(struct copy *c, const char *id)
             continue;
         memset(c->parent, 0, sizeof(c->parent));
         memcpy(c->parent, id, end);
-        rc = copy_make_folder(c, c->parent);
+        rc = files_copy_make_folder(c, c->parent);
     }
     return rc;
 }
 
-static int copy_write(const struct copy *c, int fd, const char *name, wkim_slice bytes)
+static int files_copy_write(const struct copy *c, int fd, const char *name, wkim_slice bytes)
 {
     const int rc = wk_backup_check_space(fd, bytes.n, c->reader.o->reserve, c->reader.err);
 
@@ -304,37 +313,38 @@ static int copy_write(const struct copy *c, int fd, const char *name, wkim_slice
         const ssize_t n = write(fd, bytes.p + done, bytes.n - done);
 
         if (n < 0 && errno != EINTR)
-            return copy_fail(c, name);
+            return files_copy_fail(c, name);
         done += n > 0 ? (size_t)n : 0;
     }
     return rc;
 }
 
 /* Fetches at least so many bytes.  Returns WKIM_OK, DELETED or an error. */
-static int copy_fetch(struct copy *c, const char *name, uint64_t bytes)
+static int files_copy_fetch(struct copy *c, const char *name, uint64_t bytes)
 {
     const int fd = openat(c->to, c->draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
     wkim_slice chunk = WK_LIT("");
     int rc = WKIM_OK;
 
     if (fd < 0)
-        return copy_fail(c, c->draft);
+        return files_copy_fail(c, c->draft);
     for (uint64_t at = 0; rc == WKIM_OK && at < bytes; at += chunk.n) {
-        rc = reader_fetch(&c->reader, name, at, &chunk);
+        rc = files_reader_fetch(&c->reader, name, at, &chunk);
         if (rc == WKIM_OK)
-            rc = chunk.n ? copy_write(c, fd, name, chunk) : DELETED;
+            rc = chunk.n ? files_copy_write(c, fd, name, chunk) : DELETED;
     }
     if (close(fd) != 0 && rc == WKIM_OK)
-        rc = copy_fail(c, name);
-    if (rc == WKIM_OK && (!copy_give_away(c, c->draft) || renameat(c->to, c->draft, c->to, name)))
-        rc = copy_fail(c, name);
+        rc = files_copy_fail(c, name);
+    if (rc == WKIM_OK &&
+        (!files_copy_give_away(c, c->draft) || renameat(c->to, c->draft, c->to, name)))
+        rc = files_copy_fail(c, name);
     if (rc != WKIM_OK)
         (void)unlinkat(c->to, c->draft, 0);
     return rc;
 }
 
 /* Returns -1 unless it is a regular file. */
-static int64_t copy_size(int folder, const char *name)
+static int64_t files_copy_size(int folder, const char *name)
 {
     struct stat st;
 
@@ -344,27 +354,28 @@ static int64_t copy_size(int folder, const char *name)
                : -1;
 }
 
-static bool copy_link(const struct copy *c, const char *name)
+static bool files_copy_link(const struct copy *c, const char *name)
 {
     return linkat(c->previous, name, c->to, name, 0) == 0;
 }
 
-static int copy_one(void *user, const char *id, uint64_t bytes)
+static int files_copy_one(void *user, const char *id, uint64_t bytes)
 {
     struct copy *c = user;
     const int had = c->is_new ? -1 : c->to;
-    const bool links = copy_size(c->previous, id) == (int64_t)bytes;
+    const bool links = files_copy_size(c->previous, id) == (int64_t)bytes;
     char type[NAME_BYTES];
-    int rc = c->to < 0 ? WKIM_OK : copy_make_parents(c, id);
+    int rc = c->to < 0 ? WKIM_OK : files_copy_make_parents(c, id);
 
     (void)snprintf(type, sizeof(type), "%s" TYPE_ENDING, id);
-    if (rc == WKIM_OK && c->to >= 0 && copy_size(had, type) <= 0 && !(links && copy_link(c, type)))
-        rc = copy_fetch(c, type, 1);
+    if (rc == WKIM_OK && c->to >= 0 && files_copy_size(had, type) <= 0 &&
+        !(links && files_copy_link(c, type)))
+        rc = files_copy_fetch(c, type, 1);
     if (rc == DELETED) /* A file that an operator has put there may lack its type. */
         rc = WKIM_OK;
-    if (rc == WKIM_OK && c->to >= 0 && copy_size(had, id) < (int64_t)bytes &&
-        !(links && copy_link(c, id))) {
-        rc = copy_fetch(c, id, bytes);
+    if (rc == WKIM_OK && c->to >= 0 && files_copy_size(had, id) < (int64_t)bytes &&
+        !(links && files_copy_link(c, id))) {
+        rc = files_copy_fetch(c, id, bytes);
         c->out->copied += rc == WKIM_OK;
     }
     if (rc == DELETED) {
@@ -376,17 +387,16 @@ static int copy_one(void *user, const char *id, uint64_t bytes)
     return rc;
 }
 
-static int copy_open(struct copy *c)
+static int files_copy_open(struct copy *c)
 {
     const wkim_backup_copy_options *o = c->reader.o;
     uint64_t random;
 
     c->is_new = mkdir(o->to, 0700) == 0;
     if (!wk_folder_make(o->to) || (c->to = open(o->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
-        return copy_fail(c, "");
+        return files_copy_fail(c, "");
     if (fstatat(c->to, "meta", &c->owner, 0) != 0 && fstat(c->to, &c->owner) != 0)
-        return copy_fail(c, "");
-    /* A share may show another owner for all that root writes, and then allows no chown. */
+        return files_copy_fail(c, "");
     c->gives_away = geteuid() == 0 && c->owner.st_uid != 0 && !c->is_new;
     if (o->previous && (c->previous = open(o->previous, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0 &&
         errno != ENOENT)
@@ -394,11 +404,11 @@ static int copy_open(struct copy *c)
     if (wk_random_bytes(&random, sizeof(random)) != WKIM_OK)
         return wk_fail(c->reader.err, WKIM_EIO, "no random numbers to copy attachments");
     (void)snprintf(c->draft, sizeof(c->draft), "meta/upload-copy-%016" PRIx64, random);
-    return copy_make_folder(c, "meta");
+    return files_copy_make_folder(c, "meta");
 }
 
-static int copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim_backup_files *out,
-                    wkim_error *err)
+static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim_backup_files *out,
+                          wkim_error *err)
 {
     struct copy c = {
         .reader = { .o = o, .source = { .root = o->from, .is_saved = is_saved }, .err = err },
@@ -406,14 +416,14 @@ static int copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim_backu
         .to = -1,
         .previous = -1
     };
-    int rc = o->from ? source_require_mounted(&c.reader.source, err) : WKIM_OK;
+    int rc = o->from ? files_source_require_mounted(&c.reader.source, err) : WKIM_OK;
 
     if (rc == WKIM_OK && o->to)
-        rc = copy_open(&c);
+        rc = files_copy_open(&c);
     if (rc == WKIM_OK)
-        rc = reader_run(&c.reader, copy_one, &c);
+        rc = files_reader_run(&c.reader, files_copy_one, &c);
     if (rc == WKIM_OK && c.to >= 0 && syncfs(c.to) != 0)
-        rc = copy_fail(&c, "");
+        rc = files_copy_fail(&c, "");
     if (c.to >= 0)
         close(c.to);
     if (c.previous >= 0)
@@ -423,12 +433,12 @@ static int copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim_backu
 
 int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
 {
-    return copy_all(o, false, out, err);
+    return files_copy_all(o, false, out, err);
 }
 
 int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
 {
-    return copy_all(o, true, out, err);
+    return files_copy_all(o, true, out, err);
 }
 
 int wkim_backup_copy_files(const wkim_backup_copy_options *options, wkim_backup_files *out)

@@ -9,6 +9,7 @@ import unittest
 
 import server as srv
 import test_file_dir
+import test_file_life
 from file_store import MIB, fetch, put, stored
 from updates import User
 from visibility import erase
@@ -127,6 +128,33 @@ class Whole(WithBackups):
         self.server.start()
         self.assert_serves(file, b"moved")
 
+    def test_an_export_moves_into_a_bucket_and_a_bucket_is_named(self) -> None:
+        self.start()
+        file = self.send(b"moved")
+        self.server.stop()
+        self.run_tool("wkim-server export --out bundle")
+        bucket = self.enterContext(test_file_life.Bucket())
+        self.addCleanup(bucket.shutdown)
+        s3 = {"publicUrl": f"http://127.0.0.1:{bucket.server_port}", "bucket": "chat", "region": "r", "accessKey": "a", "secretKey": "s"}
+        self.server = self.serve({"files": {"s3": s3}}, start=False)
+        self.run_tool("wkim-server import bundle")
+        self.assertEqual(bucket.objects, {file: b"moved"})
+        self.assertIn("bucket are not included", self.run_tool("wkim-server export --out again"))
+        self.server.start()
+        for command in "wkim-server backup one --files", "wkim-backup backups 1":
+            self.assertIn("bucket are not included", self.run_tool(command))
+
+    @srv.privileged
+    def test_root_restores_for_the_owner_of_the_folder(self) -> None:
+        self.start()
+        self.send(b"owned")
+        self.run_tool("wkim-backup backups 1")
+        self.lose_everything()
+        self.folder.mkdir()
+        os.chown(self.folder, 1234, 1234)
+        self.run_tool(f"wkim-server restore {self.backups()[0]}")
+        self.assertEqual([each.stat().st_uid for each in self.folder.rglob("*")], [1234] * 5)
+
 
 class Failures(WithBackups):
     def setUp(self) -> None:
@@ -163,12 +191,16 @@ class Failures(WithBackups):
         srv.wait_for(lambda: self.metric("wkim_verdict") == 1)   # WkimVerdictDegraded fires on this.
         self.back_up()
 
-    def test_a_volume_that_takes_no_more_keeps_the_messages(self) -> None:
+    @srv.privileged
+    def test_a_full_volume_keeps_the_messages(self) -> None:
+        self.shell("mkdir backups; mount -t tmpfs -o size=2m none backups")
+        self.addCleanup(self.shell, "umount -l backups")
         self.back_up()
         self.send(os.urandom(3 * MIB))
-        self.assertIn("only the messages", self.run_tool("ulimit -f 2048; wkim-backup backups 1", 1))
+        self.assertIn("no space", self.run_tool("wkim-backup backups 1", 1))
         self.assert_failed()
         self.assertEqual([[each.name for each in backup.iterdir()] for backup in self.backups("incomplete")], [["cluster.backup"]])
+        self.shell("mount -o remount,size=8m backups")
         self.back_up()
 
     def test_a_killed_script_never_counts(self) -> None:

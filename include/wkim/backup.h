@@ -85,7 +85,8 @@ WKIM_API int wkim_backup_stream_open_dedup(wkim_node *n, uint32_t lease_ms, uint
 WKIM_API int wkim_backup_stream_open_with(wkim_node *n, const wkim_backup_options *options,
                                           uint64_t *id);
 /* Answers a wkim_backup_fetch_fn from the node's folder, with wkim_reply_backup_bytes.  The stream
- * must have `files`, and must have been read to its end.  After an error, it has failed. */
+ * must have `files`, and must have been read to its end.  After an error, it has failed.  A node
+ * without a folder has no files. */
 WKIM_API int wkim_backup_stream_files(wkim_node *n, uint64_t id, const char *name, uint64_t offset,
                                       wkim_queue *q, uint64_t tag);
 /* Asks for the next bytes, usually 1 to 2 MiB.  offset: how many were read so far. */

@@ -82,6 +82,10 @@ static int backup_expect(struct job *j, wkim_queue *q, uint64_t tag)
 static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
 {
     struct job *j = user;
+
+    *bytes = WK_LIT("");
+    if (!j->source.root)
+        return WKIM_OK;
     const struct wk_file_state folder = wk_file_dir_state(j->gather.node->file_dir);
     int rc = wk_gather_renew(&j->gather);
 
@@ -447,8 +451,6 @@ int wkim_backup_stream_files(wkim_node *n, uint64_t id, const char *name, uint64
     else if (!j->with_files || !j->at_end || strlen(name) >= sizeof(j->file_name))
         rc = wk_refuse(WKIM_EINVAL, "the stream was opened without files or has unread bytes, or "
                                     "the name is too long");
-    else if (!j->source.root)
-        rc = wk_refuse(WKIM_ECONFIG, "this node keeps no attachments in a folder");
     else
         rc = backup_expect(j, q, tag);
     if (rc == WKIM_OK) {

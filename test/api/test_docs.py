@@ -13,6 +13,7 @@ import re
 import unittest
 import urllib.parse
 
+import file_store
 import server as srv
 import wkproto
 from receiver import Endpoint, Receiver
@@ -194,6 +195,12 @@ class Docs(srv.Running, unittest.TestCase):
         if path == "/cluster/backup/stream":
             status, self.stream = self.server.call(method, where)
             return status, self.stream
+        if body is None and path == "/cluster/backup/stream/files":   # It needs a stream with files that was read to its end.
+            self.ok("POST", "/cluster/backup/stream/close", self.stream)
+            self.stream, offset = {"stream_id": self.ok("POST", "/cluster/backup/stream?files=1")["stream_id"]}, 0
+            while chunk := file_store.fetch(self.server.base + "/cluster/backup/stream/read", "POST",
+                                            json.dumps({**self.stream, "offset": offset}), self.server.headers).body:
+                offset += len(chunk)
         if body is None and path.startswith("/cluster/backup/stream/"):
             whole = {**whole, **self.stream}
         if body is None and path in ("/file/delete", "/manager/v1/file/delete"):

@@ -1,7 +1,8 @@
 """With more nodes than replicas, a backup is a failure until the cluster reaches feature level 3."""
+import os
 import shutil
 
-from releases import NEW, V0_2, Case, command, console, launch, srv, start, three
+from releases import NEW, ROOT, V0_2, V0_8, Case, command, console, launch, run, srv, start, three
 
 
 class Levels(Case):
@@ -43,3 +44,26 @@ class Levels(Case):
             start(NEW, each)
         srv.eventually(lambda: command(NEW, node, "upgrade"), 120)
         self.assertIn("6 of 6 slots", command(NEW, node, "backup", "whole"))
+
+
+class Attachments(Case):
+    old = V0_8
+
+    def test_both_releases_restore_what_either_script_has_saved(self):
+        file = "/".join(digit * 32 for digit in "abc")
+        files = self.folder / "files"
+        node = start(self.old.server, self.node(files={"dir": str(files)}))
+        (files / file).parent.mkdir(parents=True)
+        (files / file).write_bytes(b"saved")
+        (files / f"{file}.type").write_text("a/b")
+        old_tree = self.old.server.parent.parent
+        for name, tree, tool, server in (("old", old_tree, self.old.server, self.old.server), ("mixed", ROOT, NEW, self.old.server),
+                                         ("new", ROOT, NEW, NEW)):
+            start(server, node)
+            run(tree / "server/tools/wkim-backup", self.folder / name, "1", "-c", node.config,
+                env={**os.environ, "PATH": f"{tool.parent}:{os.environ['PATH']}"})
+            [backup] = (self.folder / name).glob("auto-*")
+            self.assertIn("has all", command(self.old.server, self.node(), "restore", backup))
+            target = self.folder / f"restored-{name}"
+            command(NEW, self.node(files={"dir": str(target)}), "restore", backup)
+            self.assertEqual([(target / file).read_bytes(), (target / f"{file}.type").read_text()], [b"saved", "a/b"])

@@ -73,6 +73,14 @@ class Restic(Backups, unittest.TestCase):
         node.start()
         self.assertEqual(srv.eventually(lambda: ann.read(file)), (200, b"kept"))
 
+    def test_a_host_without_the_folder_fetches_the_attachments(self) -> None:
+        folder = self.dir / "files"
+        cluster, ann, _ = start(self, in_folder(folder), count=1)
+        file, node = ann.store(b"kept"), cluster.nodes[0]
+        self.shell(node, f"restic init; unshare -m sh -ec 'mount -t tmpfs none {folder}; wkim-backup --restic -c wk.json'")
+        self.shell(node, f"restic restore latest --tag wkim-files --target {self.dir}/restored")
+        self.assertEqual([each.read_bytes() for each in self.dir.glob(f"restored/**/{file}")], [b"kept"])
+
     def test_one_percent_more_messages_add_at_most_ten_percent(self):
         cluster = self.serve({"cluster": {"slotCount": 64}}, count=5)
         first, second, *_ = cluster.nodes

@@ -292,11 +292,28 @@ static int backup_open_stream(struct watch *w)
     return rc;
 }
 
+/* The wkim-backup of 0.8.0 copies the attachments itself, and wants their path in this file. */
+static int backup_note_files(const wkim_config *cfg, const char *note, const char *dir)
+{
+    FILE *f = fopen(note, "we");
+
+    if (f)
+        fprintf(f, "%lld\n%s\n", (long long)wkim_config_int(cfg, "storage.reserve"), dir);
+    if (f && fclose(f) == 0)
+        return 0;
+    fprintf(stderr, "backup: %s: %s\n", note, strerror(errno));
+    return 1;
+}
+
 /* Returns 1 if attachments were asked for, and a node of 0.8.0 has not saved them. */
-static int backup_tell_files(const struct wk_options *o, const json_t *answer)
+static int backup_tell_files(const wkim_config *cfg, const struct wk_options *o,
+                             const json_t *answer)
 {
     const char *dir = json_string_value(json_object_get(answer, "files_dir"));
+    const char *note = getenv("WKIM_BACKUP_NOTE");
 
+    if (dir && note)
+        return backup_note_files(cfg, note, dir);
     if (json_object_get(answer, "files"))
         printf("backup: %lld attachments, %lld bytes\n", backup_number(answer, "files"),
                backup_number(answer, "files_bytes"));
@@ -330,7 +347,7 @@ int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
         rc = !o->partial;
     }
     if (rc == 0)
-        rc = backup_tell_files(o, answer);
+        rc = backup_tell_files(cfg, o, answer);
     json_decref(w.opened);
     json_decref(answer);
     return rc < 0 ? 2 : rc;

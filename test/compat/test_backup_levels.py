@@ -58,7 +58,7 @@ class Attachments(Case):
         (files / f"{file}.type").write_text("a/b")
         old_tree = self.old.server.parent.parent
         for name, tree, tool, server in (("old", old_tree, self.old.server, self.old.server), ("mixed", ROOT, NEW, self.old.server),
-                                         ("new", ROOT, NEW, NEW)):
+                                         ("kept", old_tree, NEW, NEW), ("new", ROOT, NEW, NEW)):
             start(server, node)
             run(tree / "server/tools/wkim-backup", self.folder / name, "1", "-c", node.config,
                 env={**os.environ, "PATH": f"{tool.parent}:{os.environ['PATH']}"})

@@ -3,9 +3,10 @@
 #ifndef WKIM_IMPORT_HPP
 #define WKIM_IMPORT_HPP
 
+#include <concepts>
 #include <exception>
 
-#include "node.hpp"
+#include "service.hpp"
 
 namespace wkim {
 
@@ -99,16 +100,27 @@ private:
     std::exception_ptr thrown_;
 };
 
-template <class F>
-Result<wkim_import_counts> import_with(F function, const Options &node, const ImportOptions &from)
+// The configuration of the node that does not run.
+inline Result<Config> stopped_config(const Options &node)
+{
+    if (node.data_dir.empty())
+        return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
+    return make_config(node);
+}
+inline Result<Config> stopped_config(const ServiceOptions &service)
+{
+    size_t warnings = 0;
+    return load_config(service, warnings);
+}
+
+template <class F, class O>
+Result<wkim_import_counts> import_with(F function, const O &node, const ImportOptions &from)
 {
     if (std::ranges::any_of(from.dirs, has_nul))
         return nul();
     Runtime runtime;
     if (!from.dry_run) {
-        if (node.data_dir.empty())
-            return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
-        const Result<Config> config = make_config(node);
+        const Result<Config> config = stopped_config(node);
         if (!config)
             return config.error();
         if (const int code = wkim_node_new(&runtime.node, config->get()))
@@ -128,6 +140,23 @@ Result<wkim_import_counts> import_with(F function, const Options &node, const Im
     return Transfer(from.on).run(o, [&](const wkim_import_options *given, wkim_import_counts *out) {
         return function(runtime.node, given, out);
     });
+}
+
+template <class O>
+Result<wkim_import_changes> continue_with(const O &node, ImportOptions from,
+                                          const ContinueOptions &more)
+{
+    wkim_import_changes changes = WKIM_INIT(wkim_import_changes);
+    const bool dry_run = from.dry_run;
+    from.merge = true;
+    from.dry_run = false;
+    const auto function = [&](wkim_node *n, const wkim_import_options *o, wkim_import_counts *) {
+        wkim_import_options options = *o;
+        Transfer::connect(options, more);
+        return wkim_import_continue(n, &options, dry_run, &changes);
+    };
+    const Result<wkim_import_counts> r = import_with(function, node, from);
+    return r ? Result<wkim_import_changes>(changes) : r.error();
 }
 
 } // namespace detail
@@ -152,22 +181,36 @@ inline Result<wkim_import_counts> import_v2(const Options &node, const ImportOpt
 inline Result<wkim_import_changes> import_continue_with(const Options &node, ImportOptions from,
                                                         const ContinueOptions &more)
 {
-    wkim_import_changes changes = WKIM_INIT(wkim_import_changes);
-    const bool dry_run = from.dry_run;
-    from.merge = true;
-    from.dry_run = false;
-    const auto function = [&](wkim_node *n, const wkim_import_options *o, wkim_import_counts *) {
-        wkim_import_options options = *o;
-        detail::Transfer::connect(options, more);
-        return wkim_import_continue(n, &options, dry_run, &changes);
-    };
-    const Result<wkim_import_counts> r = detail::import_with(function, node, from);
-    return r ? Result<wkim_import_changes>(changes) : r.error();
+    return detail::continue_with(node, std::move(from), more);
 }
 // The same without further options.
 inline Result<wkim_import_changes> import_continue(const Options &node, ImportOptions from)
 {
     return import_continue_with(node, std::move(from), {});
+}
+
+// The same four for the data of a Service, with the options that it starts with afterwards. They
+// are templates so that a list in braces still means Options.
+template <std::same_as<ServiceOptions> S>
+Result<wkim_import_counts> import_bundle(const S &service, const ImportOptions &from)
+{
+    return detail::import_with(wkim_import_bundle, service, from);
+}
+template <std::same_as<ServiceOptions> S>
+Result<wkim_import_counts> import_v2(const S &service, const ImportOptions &from)
+{
+    return detail::import_with(wkim_import_v2, service, from);
+}
+template <std::same_as<ServiceOptions> S>
+Result<wkim_import_changes> import_continue_with(const S &service, ImportOptions from,
+                                                 const ContinueOptions &more)
+{
+    return detail::continue_with(service, std::move(from), more);
+}
+template <std::same_as<ServiceOptions> S>
+Result<wkim_import_changes> import_continue(const S &service, ImportOptions from)
+{
+    return detail::continue_with(service, std::move(from), {});
 }
 
 // Check left_out in the result: a member of a cluster may have only some of the slots.

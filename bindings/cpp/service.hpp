@@ -16,6 +16,41 @@ struct ServiceOptions {
     std::string console_dir{}; // holds the built console; empty serves a status page instead
 };
 
+namespace detail {
+
+// Reads the file and the variables. It prints their warnings, and counts them in `warnings`.
+inline Result<Config> load_config(const ServiceOptions &options, size_t &warnings)
+{
+    if (has_nul(options.config_file))
+        return nul();
+    struct Problems {
+        std::string errors;
+        std::vector<std::string> warnings;
+    } problems;
+    const auto report = [](void *user, int level, const char *text) {
+        Problems &p = *static_cast<Problems *>(user);
+        if (level > 0)
+            p.errors.append(p.errors.empty() ? "" : "; ").append(text);
+        else if (level == 0)
+            p.warnings.emplace_back(text);
+    };
+    Result<Config> config = make_config(options.node);
+    if (!config)
+        return config;
+    const uint32_t flags = options.environment ? WKIM_LOAD_ENV : 0;
+    const char *file = options.config_file.empty() ? nullptr : options.config_file.c_str();
+    if (const int code = wkim_config_load(config->get(), file, flags, report, &problems))
+        return problems.errors.empty() ? Error::last(code) : Error{code, 0, problems.errors};
+    if (const Result<> r = add_hook_events(config->get(), options.node.hooks); !r)
+        return r.error();
+    warnings = problems.warnings.size();
+    for (const std::string &warning : problems.warnings)
+        std::fprintf(stderr, "wkim: %s\n", warning.c_str());
+    return config;
+}
+
+} // namespace detail
+
 // close() and the destructor stop the whole service.
 class Service : public Node {
 public:
@@ -75,37 +110,10 @@ public:
 private:
     explicit Service(ServiceOptions options) : options_(std::move(options)) {}
 
-    Result<detail::Config> load()
-    {
-        struct Problems {
-            std::string errors;
-            std::vector<std::string> warnings;
-        } problems;
-        const auto report = [](void *user, int level, const char *text) {
-            Problems &p = *static_cast<Problems *>(user);
-            if (level > 0)
-                p.errors.append(p.errors.empty() ? "" : "; ").append(text);
-            else if (level == 0)
-                p.warnings.emplace_back(text);
-        };
-        Result<detail::Config> config = detail::make_config(options_.node);
-        if (!config)
-            return config;
-        const uint32_t flags = options_.environment ? WKIM_LOAD_ENV : 0;
-        if (const int code = wkim_config_load(config->get(), or_null(options_.config_file), flags,
-                                              report, &problems))
-            return problems.errors.empty() ? Error::last(code) : Error{code, 0, problems.errors};
-        if (const Result<> r = detail::add_hook_events(config->get(), options_.node.hooks); !r)
-            return r.error();
-        warnings_ = problems.warnings.size();
-        for (const std::string &warning : problems.warnings)
-            std::fprintf(stderr, "wkim: %s\n", warning.c_str());
-        return config;
-    }
+    Result<detail::Config> load() { return detail::load_config(options_, warnings_); }
     Result<> open_service(Milliseconds timeout)
     {
-        if (detail::has_nul(options_.config_file) || detail::has_nul(options_.demo_dir) ||
-            detail::has_nul(options_.console_dir))
+        if (detail::has_nul(options_.demo_dir) || detail::has_nul(options_.console_dir))
             return detail::nul();
         const Result<detail::Config> config = load();
         if (!config)

@@ -162,6 +162,21 @@ static void import_takes_the_programs_options_and_reports_conflicts()
     }
 }
 
+// Uses the bundles of the test above.
+static void import_takes_the_file_of_a_service()
+{
+    std::ofstream("wk.yaml") << "rootDir: moved\naddr: tcp://127.0.0.1:0\nhttpOn: false\n"
+                                "wsAddr: ws://127.0.0.1:0\nmanager.on: false\ndemo.on: false\n"
+                                "cluster.slotCount: 8\n";
+    const ServiceOptions service{.config_file = "wk.yaml"};
+    CHECK(!import_bundle(ServiceOptions{.config_file = "none.yaml"}, {.dirs = {"bundle"}}));
+    CHECK(import_v2(service, {.dirs = {"bundle"}, .dry_run = true}).error().code == WKIM_ENOTFOUND);
+    CHECK(import_bundle(service, {.dirs = {"bundle"}})->messages == 1);
+    CHECK(import_continue(service, {.dirs = {"chats"}, .dry_run = true})->refused_chats == 0);
+    Service started = Service::start(service).value();
+    CHECK(Cluster(started).status()->slots.size() == 8 && started.send(hello).get().seq == 2);
+}
+
 // A Caller of another thread, which can tell whether the Node's close() would wait.
 struct Worker : Caller {
     explicit Worker(const Node &node) : Caller(node.caller().value()) {}
@@ -221,6 +236,7 @@ int main()
 {
     close_waits_only_for_streams_that_can_still_be_written();
     import_takes_the_programs_options_and_reports_conflicts();
+    import_takes_the_file_of_a_service();
     emptying_a_chat_needs_an_option();
     a_failed_or_abandoned_hold_frees_its_folder();
     held_nodes_and_services_join_and_keep_their_handlers();

@@ -42,7 +42,8 @@ config:
   # With addr: 0.0.0.0:5400, the service of the client ports also has the client API.
   # Add selfService: true to let users manage their profiles and groups there.
   clientApi: {}
-  # Attachments need the keys of a bucket, under s3. Never give a restored copy the original's bucket.
+  # Attachments need either the volume of `files` below, or the settings of a bucket here under s3.
+  # Never give a restored copy the original's volume or bucket.
   files:
     deleteAfter: 7d  # how long a file stays after its last message has gone; 0: for good
 
@@ -55,6 +56,14 @@ service:
 storage:
   size: 20Gi
   className: ""
+
+# Attachments on a volume that all pods share. It needs config.clientApi.addr, which serves them.
+files:
+  size: ""  # such as 100Gi: makes a ReadWriteMany claim; empty: none
+  className: ""
+  existingClaim: ""  # or a claim of your own
+  # For a bucket instead: a Secret with the keys accessKey and secretKey, which keeps them out of `config`.
+  bucketSecret: ""
 
 # A CronJob that backs up the whole cluster to a volume of its own. See docs/operations/backup.md.
 backup:

@@ -1,5 +1,6 @@
 """Runs programs as a container engine would: each with its own address, mounts and process ids."""
 
+import base64
 import json
 import os
 import shlex
@@ -19,6 +20,7 @@ import server as srv
 ROOT = srv.ROOT
 SERVER = Path(srv.PROGRAM).resolve()
 PATH = f"{SERVER.parent}:/usr/sbin:/usr/bin:/sbin:/bin"
+CHAT = {"login_uid": "anna", "channel_id": "ben", "channel_type": 1}
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -58,6 +60,35 @@ def stored(api, **headers):
     """The number of messages that send() has stored."""
     _, body = http(f"{api}/channel/max_message_seq?channel_id=team&channel_type=2", **headers)
     return json.loads(body)["message_seq"]
+
+
+def ask_upload(api, **headers):
+    status, body = http(f"{api}/file/upload", {**CHAT, "size": 5, "content_type": "text/plain"}, **headers)
+    assert status == 200, body
+    return json.loads(body)
+
+
+def fetch_file(api, url, data=None, headers=None):
+    """Asks the client API of the same node, whichever of its addresses the URL has."""
+    own = f"{api.removesuffix(':5001')}:5400/{url.split('/', 3)[3]}"
+    with OPENER.open(urllib.request.Request(own, data, headers or {}, method="PUT" if data else "GET"), timeout=20) as response:
+        return response.status, response.read().decode()
+
+
+def attach(api, **headers):
+    """Uploads "hello" to a node, sends it in a message, and returns the file's id."""
+    eventually(lambda: ask_upload(api, **headers), "the nodes to share their folder")
+    target = ask_upload(api, **headers)
+    assert fetch_file(api, target["url"], b"hello", target["headers"])[0] == 200
+    payload = base64.b64encode(json.dumps({"type": 8, "url": target["file_id"]}).encode()).decode()
+    assert http(f"{api}/message/send", {"from_uid": "anna", "channel_id": "ben", "channel_type": 1, "payload": payload}, **headers)[0] == 200
+    return target["file_id"]
+
+
+def download(api, file, **headers):
+    status, body = http(f"{api}/file/links", {**CHAT, "file_ids": [file]}, **headers)
+    assert status == 200, body
+    return fetch_file(api, json.loads(body)["links"][0]["url"])
 
 
 def can_log_in(address, uid, token):

@@ -6,12 +6,13 @@ import os
 import shutil
 import unittest
 
-from hosts import PATH, ROOT, HostsTest, eventually, http, run, send, stored
+from hosts import PATH, ROOT, HostsTest, ask_upload, attach, download, eventually, http, run, send, stored
 from kubernetes_api import TOOLS, KubernetesApi
 
 CHART = ROOT / "examples/kubernetes"
 CORE = "/api/v1/namespaces/chat"
 BATCH = "/apis/batch/v1/namespaces/chat"
+FILES = ["files.size=1Gi", "config.clientApi.addr=0.0.0.0:5400"]
 ZONE = "topology.kubernetes.io/zone"
 
 
@@ -53,6 +54,10 @@ class Chart(HostsTest):
             pod = name.split(".")[0]
             env = self.environment(container, pod, zone=f"zone-of-{pod}")
             env["WK_ROOTDIR"] = env["WK_ROOTDIR"].replace("/var/lib/wkim", str(self.dir / pod))
+            if "WK_FILES_DIR" in env:
+                self.assertIn({"name": "attachments", "mountPath": env["WK_FILES_DIR"]}, container["volumeMounts"])
+                env["WK_FILES_DIR"] = self.dir / "files"
+                env["WK_FILES_DIR"].mkdir(exist_ok=True)
             command = [word.replace("/etc/wkim", str(self.dir)) for word in container["command"]]
             pods.append(self.start_host(name, command, env))
         probes = [container[kind]["httpGet"] for kind in ("startupProbe", "livenessProbe", "readinessProbe")]
@@ -180,6 +185,33 @@ class Chart(HostsTest):
         self.helm("upgrade", "saved", CHART, "--reuse-values", "--set", "restore.from=")
         self.assertEqual(closed(), {False})
 
+    def test_attachments_have_one_place(self):
+        api = "config.clientApi.addr=0.0.0.0:5400"
+        refused = {"files.size=1Gi": "client API", "files.className=nfs": "needs files.size",
+                   f"{api},files.size=1Gi,config.files.dir=files": "remove config.files.dir",
+                   f"{api},files.existingClaim=nfs,config.files.s3.publicUrl=http://s3.test": "only one"}
+        for values, text in refused.items():
+            with self.subTest(values), self.assertRaisesRegex(RuntimeError, text):
+                self.install("share", values)
+        pod = self.install("share", api, "files.existingClaim=nfs")["template"]["spec"]
+        self.assertIn({"name": "attachments", "persistentVolumeClaim": {"claimName": "nfs"}}, pod["volumes"])
+        self.install("share", api, "files.size=5Gi", "files.className=nfs")
+        self.helm("uninstall", "share")
+        claim = self.api.call("GET", f"{CORE}/persistentvolumeclaims/share-files")["spec"]
+        self.assertEqual((claim["accessModes"], claim["storageClassName"]), (["ReadWriteMany"], "nfs"))
+
+    def test_a_pod_signs_urls_with_the_secret_of_a_bucket(self):
+        self.api.call("POST", f"{CORE}/secrets", {"metadata": {"name": "s3"}, "stringData": {"accessKey": "the-id", "secretKey": "k" * 40}})
+        spec = self.install("bucket", "replicas=1", "initialNodes=1", "config.cluster.slotCount=4", "files.bucketSecret=s3",
+                            "config.files.s3.publicUrl=http://10.246.0.1:8333", "config.files.s3.bucket=chat")
+        (self.dir / "wk.yaml").write_text(self.secret("bucket-config")["wk.yaml"])
+        name = "bucket-0.bucket-nodes.chat.svc.cluster.local"
+        self.create_network("10.246.0.1")
+        self.set_names({name: "10.246.0.10"})
+        self.start_pods(spec["template"]["spec"]["containers"][0], [name])
+        target = ask_upload("http://10.246.0.10:5001", token=self.secret("bucket-tokens")["managerToken"])
+        self.assertRegex(target["url"], r"^http://10.246.0.1:8333/chat/.*Credential=the-id")
+
     def test_existing_secret_is_used(self):
         tokens = {"joinToken": "join", "managerToken": "manager"}
         self.api.call("POST", f"{CORE}/secrets", {"metadata": {"name": "mine"}, "stringData": tokens})
@@ -193,7 +225,7 @@ class Chart(HostsTest):
                 self.install("invalid", value)
 
     def test_pods_form_a_cluster_change_addresses_and_scale(self):
-        spec = self.install("im")
+        spec = self.install("im", *FILES)
         (container,) = spec["template"]["spec"]["containers"]
         (self.dir / "wk.yaml").write_text(self.secret("im-config")["wk.yaml"])
         token = self.secret("im-tokens")["managerToken"]
@@ -204,12 +236,14 @@ class Chart(HostsTest):
         self.assert_tokens_required("http://10.244.0.10:5001", ("10.244.0.11", 5100), token)
         self.assertEqual(send("http://10.244.0.10:5001", token=token), 200)
         self.assertEqual(self.zones("10.244.0.10", token)[0], "zone-of-im-0")
+        file = attach("http://10.244.0.10:5001", token=token)
 
         self.assertEqual([pod.stop() for pod in pods], [0, 0, 0])
         self.set_names({name: f"10.244.0.2{n}" for n, name in enumerate(names)})
-        self.assertEqual(self.install("im", "replicas=4")["template"], spec["template"], "scaling restarts the pods")
+        self.assertEqual(self.install("im", *FILES, "replicas=4")["template"], spec["template"], "scaling restarts the pods")
         pods = self.start_pods(container, names)
         self.assertEqual(stored("http://10.244.0.23:5001", token=token), 1)
+        eventually(lambda: download("http://10.244.0.23:5001", file, token=token) == (200, "hello"), "the file on the new pod")
 
         def members():
             _, body = http("http://10.244.0.20:5001/cluster/status", token=token)

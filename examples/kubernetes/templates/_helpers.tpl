@@ -26,6 +26,17 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
+{{- /* Empty if the attachments have no volume. --reuse-values from an older chart lacks `files`. */}}
+{{- define "wkim.filesClaim" -}}
+{{- if (.Values.files).existingClaim }}{{ .Values.files.existingClaim }}
+{{- else if (.Values.files).size }}{{ .Release.Name }}-files
+{{- end }}
+{{- end }}
+
+{{- define "wkim.filesDir" -}}
+/srv/wkim-files
+{{- end }}
+
 {{- /* Matches no pod during a restore, which one early write would make the cluster refuse. */}}
 {{- define "wkim.servingPods" -}}
 {{ include "wkim.labels" . }}

@@ -1,5 +1,6 @@
 {{- include "wkim.validate" . }}
 {{- $tokens := .Values.existingSecret | default (printf "%s-tokens" .Release.Name) }}
+{{- $files := include "wkim.filesClaim" . }}
 {{- /* --reuse-values from an older chart lacks the key. */}}
 {{- $delay := ternary .Values.preStopSeconds 10 (hasKey .Values "preStopSeconds") | toString }}
 {{- if not (regexMatch "^[0-9]+$" $delay) }}
@@ -117,6 +118,16 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ quote $tokens }}, key: joinToken}}
             - name: WK_MANAGERTOKEN
               valueFrom: {secretKeyRef: {name: {{ quote $tokens }}, key: managerToken}}
+            {{- if $files }}
+            - name: WK_FILES_DIR
+              value: {{ include "wkim.filesDir" . }}
+            {{- end }}
+            {{- with (.Values.files).bucketSecret }}
+            - name: WK_FILES_S3_ACCESSKEY
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: accessKey}}
+            - name: WK_FILES_S3_SECRETKEY
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: secretKey}}
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -154,6 +165,9 @@ spec:
             - {name: data, mountPath: /var/lib/wkim}
             - {name: config, mountPath: /etc/wkim, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- if $files }}
+            - {name: attachments, mountPath: {{ include "wkim.filesDir" . }}}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -168,6 +182,10 @@ spec:
             sources:
               - serviceAccountToken: {path: token}
               - configMap: {name: kube-root-ca.crt}
+        {{- end }}
+        {{- with $files }}
+        - name: attachments
+          persistentVolumeClaim: {claimName: {{ quote . }}}
         {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}

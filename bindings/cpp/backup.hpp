@@ -6,6 +6,17 @@
 
 namespace wkim {
 
+// files.left_out says whether attachments were left out.
+struct BackupResult : detail::Growing {
+    wkim_backup backup = WKIM_INIT(wkim_backup);
+    wkim_backup_files files = WKIM_INIT(wkim_backup_files);
+
+    static BackupResult from_reply(const wkim_reply *r)
+    {
+        return {{}, *wkim_reply_backup(r), *wkim_reply_backup_files(r)};
+    }
+};
+
 struct BackupChunk {
     std::string bytes; // empty at the end
 
@@ -16,6 +27,7 @@ struct BackupChunk {
 };
 
 // Read it to its end, store the bytes, then confirm(). The destructor cancels an open stream.
+// A stream has no attachments, and confirm() prints a warning if the node has some.
 class BackupStream {
 public:
     explicit BackupStream(Caller &caller) : caller_(caller) {}
@@ -56,8 +68,12 @@ inline Result<wkim_backup_status> backup_status(const Caller &caller)
 inline Result<wkim_backup> restore_with(wkim_restore_options options)
 {
     wkim_backup found = WKIM_INIT(wkim_backup);
+    wkim_backup_files unasked = WKIM_INIT(wkim_backup_files);
     options.size = sizeof(options);
+    if (!options.files)
+        options.files = &unasked;
     const Result<> r = check(wkim_restore(&options, &found));
+    detail::warn_of(unasked);
     return r ? Result<wkim_backup>(found) : r.error();
 }
 

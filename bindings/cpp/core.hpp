@@ -307,7 +307,21 @@ inline void read(Reply &, Done &) {}
 inline void read(Reply &r, Reply &out) { out = std::move(r); }
 inline void read(Reply &r, bool &out) { out = wkim_reply_count(r.get()) != 0; }
 inline void read(Reply &r, wkim_unread &out) { out = *wkim_reply_unread(r.get()); }
-inline void read(Reply &r, wkim_backup &out) { out = *wkim_reply_backup(r.get()); }
+// Prints what a wkim_backup has no member for.
+inline void warn_of(const wkim_backup_files &files)
+{
+    if (files.left_out == WKIM_LEFT_OUT_FOLDER)
+        std::fputs("wkim: the attachments are left out: see wkim/backup_files.hpp\n", stderr);
+    if (files.left_out == WKIM_LEFT_OUT_BUCKET)
+        std::fputs("wkim: the attachments are left out, because they are in a bucket\n", stderr);
+    if (files.missing)
+        std::fputs("wkim: the backup lacks attachments that its messages carry\n", stderr);
+}
+inline void read(Reply &r, wkim_backup &out)
+{
+    out = *wkim_reply_backup(r.get());
+    warn_of(*wkim_reply_backup_files(r.get()));
+}
 inline void read(Reply &r, wkim_channel_info &out) { out = *wkim_reply_channel_info(r.get()); }
 inline void read(Reply &r, Sent &out)
 {
@@ -767,6 +781,9 @@ struct Task {
     };
 };
 
+struct BackupOptions;
+struct BackupResult;
+
 // The calls of a node, for one thread at a time.
 class Caller {
 public:
@@ -960,6 +977,7 @@ public:
             return wkim_node_backup(n, dir.c_str(), q, tag);
         });
     }
+    inline Call<BackupResult> backup_with(const BackupOptions &what); // in backup_files.hpp
     Result<> configure(const std::string &key, const std::string &value)
     {
         if (loop_->is_held)

@@ -46,8 +46,35 @@ struct ExportOptions {
 
 namespace detail {
 
-// Connects the callbacks to the options of a C call, and keeps exceptions out of the library.
-class Transfer {
+// Keeps the exceptions of callbacks out of the library.
+class Callbacks {
+public:
+    template <class F, class... A> void guarded(const F &f, const A &...arguments)
+    {
+        if (!f || thrown_)
+            return;
+#ifdef __cpp_exceptions
+        try {
+            f(arguments...);
+        } catch (...) {
+            thrown_ = std::current_exception();
+        }
+#else
+        f(arguments...);
+#endif
+    }
+    void rethrow() const
+    {
+        if (thrown_)
+            std::rethrow_exception(thrown_);
+    }
+
+private:
+    std::exception_ptr thrown_;
+};
+
+// Connects the callbacks to the options of a C call.
+class Transfer : Callbacks {
 public:
     explicit Transfer(const TransferCallbacks &on) : on_(on) {}
 
@@ -64,8 +91,7 @@ public:
             self->guarded(self->on_.progress, *so_far);
         };
         const Result<> r = check(call(&options, &counts));
-        if (thrown_)
-            std::rethrow_exception(thrown_);
+        rethrow();
         return r ? Result<wkim_import_counts>(counts) : r.error();
     }
 
@@ -81,23 +107,8 @@ public:
     }
 
 private:
-    template <class F, class... A> void guarded(const F &f, const A &...arguments)
-    {
-        if (!f || thrown_)
-            return;
-#ifdef __cpp_exceptions
-        try {
-            f(arguments...);
-        } catch (...) {
-            thrown_ = std::current_exception();
-        }
-#else
-        f(arguments...);
-#endif
-    }
     const TransferCallbacks &on_;
     const ContinueOptions *more_ = nullptr;
-    std::exception_ptr thrown_;
 };
 
 // The configuration of the node that does not run.
@@ -159,6 +170,19 @@ Result<wkim_import_changes> continue_with(const O &node, ImportOptions from,
     return r ? Result<wkim_import_changes>(changes) : r.error();
 }
 
+inline Result<wkim_import_counts> export_with(wkim_export_options o, const ExportOptions &what)
+{
+    if (has_nul(what.data_dir) || has_nul(what.dir))
+        return nul();
+    if (what.dir.empty() && !what.dry_run)
+        return Error{WKIM_EINVAL, 0, "ExportOptions::dir is empty: name a new folder"};
+    o.data_dir = what.data_dir.c_str();
+    o.dir = what.dry_run ? nullptr : what.dir.c_str();
+    o.since_ms = what.since_ms;
+    o.since_import = what.since_import;
+    return Transfer(what.on).run(o, wkim_export_bundle);
+}
+
 } // namespace detail
 
 // `node` is what the program starts its node with afterwards; its callbacks are not used. That
@@ -214,18 +238,16 @@ Result<wkim_import_changes> import_continue(const S &service, ImportOptions from
 }
 
 // Check left_out in the result: a member of a cluster may have only some of the slots.
+// The bundle gets the attachments of the folder that the node has used.
 inline Result<wkim_import_counts> export_bundle(const ExportOptions &what)
 {
-    if (detail::has_nul(what.data_dir) || detail::has_nul(what.dir))
-        return detail::nul();
-    if (what.dir.empty() && !what.dry_run)
-        return Error{WKIM_EINVAL, 0, "ExportOptions::dir is empty: name a new folder"};
+    wkim_backup_files files = WKIM_INIT(wkim_backup_files);
     wkim_export_options o = WKIM_INIT(wkim_export_options);
-    o.data_dir = what.data_dir.c_str();
-    o.dir = what.dry_run ? nullptr : what.dir.c_str();
-    o.since_ms = what.since_ms;
-    o.since_import = what.since_import;
-    return detail::Transfer(what.on).run(o, wkim_export_bundle);
+    o.files = &files;
+    Result<wkim_import_counts> r = detail::export_with(o, what);
+    if (!what.on.left_out)
+        detail::warn_of(files);
+    return r;
 }
 
 } // namespace wkim

@@ -2,6 +2,7 @@
 #ifndef WKIM_NODE_HPP
 #define WKIM_NODE_HPP
 
+#include "backup.hpp"
 #include "core.hpp"
 #include "hook.hpp"
 #include "provider.hpp"
@@ -437,13 +438,15 @@ inline Result<wkim_backup> check_backup(const std::string &dir)
 }
 
 // Makes data_dir, which has no data yet, from a backup (wkim/backup.h).  Blocks.
+// It leaves attachments out, and prints a warning then; restore_backup can restore them.
 inline Result<wkim_backup> restore(const std::string &dir, const std::string &data_dir)
 {
     if (detail::has_nul(dir) || detail::has_nul(data_dir))
         return detail::nul();
-    wkim_backup found = WKIM_INIT(wkim_backup);
-    const Result<> r = check(wkim_backup_restore(dir.c_str(), data_dir.c_str(), &found));
-    return r ? Result<wkim_backup>(found) : r.error();
+    wkim_restore_options options = WKIM_INIT(wkim_restore_options);
+    options.dir = dir.c_str();
+    options.data_dir = data_dir.c_str();
+    return restore_with(options);
 }
 
 } // namespace wkim

@@ -11,6 +11,7 @@
 
 #include "access.hpp"
 #include "backup.hpp"
+#include "backup_files.hpp"
 #include "cluster.hpp"
 #include "conversation.hpp"
 #include "feed.hpp"

@@ -10,6 +10,7 @@ import (
 )
 
 // BackupTo writes a backup of the whole cluster to w. Restore takes a file with these bytes.
+// It leaves attachments out, and logs that.
 func (n *Node) BackupTo(ctx context.Context, w io.Writer) (Backup, error) {
 	return n.backupTo(ctx, w, func(id *C.uint64_t) C.int { return C.wkim_backup_stream_open(n.c, 0, id) })
 }
@@ -44,9 +45,9 @@ func (n *Node) backupTo(ctx context.Context, w io.Writer, open func(*C.uint64_t)
 		}
 		offset += C.uint64_t(len(chunk))
 	}
-	return call(ctx, n, request(func(a *arguments) C.int {
+	return withWarnings(call(ctx, n, request(func(a *arguments) C.int {
 		return C.wkim_backup_stream_close(n.c, id, 1, a.queue, a.tag)
-	}), func(r *C.wkim_reply) Backup { return readBackup(C.wkim_reply_backup(r)) })
+	}), readBackupResult))
 }
 
 // BackupStatus is the progress of a node's latest backup.

@@ -11,6 +11,7 @@ void wkimGoReport(void *user, int level, char *text);
 void wkimGoLeftOut(void *user, char *why, char *record);
 void wkimGoProgress(void *user, wkim_import_counts *counts);
 void wkimGoMissing(void *user, wkim_import_missing *chat);
+void wkimGoMissingFile(void *user, char *id);
 */
 import "C"
 
@@ -28,6 +29,8 @@ var (
 	leftOutCallback  = (*[0]byte)(C.wkimGoLeftOut)
 	progressCallback = (*[0]byte)(C.wkimGoProgress)
 	missingCallback  = (*[0]byte)(C.wkimGoMissing)
+
+	missingFileCallback = (*[0]byte)(C.wkimGoMissingFile)
 )
 
 // newUserData returns a pointer that C may keep and that leads back to value.
@@ -72,6 +75,11 @@ func wkimGoLeftOut(user unsafe.Pointer, why, record *C.char) {
 //export wkimGoMissing
 func wkimGoMissing(user unsafe.Pointer, chat *C.wkim_import_missing) {
 	userData[*transfer](user).tellMissing(readMissing(chat))
+}
+
+//export wkimGoMissingFile
+func wkimGoMissingFile(user unsafe.Pointer, id *C.char) {
+	userData[*transfer](user).tellMissingFile(C.GoString(id))
 }
 
 //export wkimGoProgress

@@ -259,30 +259,6 @@ static inline wkim_error native_admit_replace(wkim_reply *r, const uint8_t *payl
     return native_result(wkim_admit_replace(r, (wkim_slice){ payload, n }));
 }
 
-static inline wkim_error native_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
-{
-    return native_result(wkim_node_backup(n, dir, q, tag));
-}
-
-static inline wkim_error native_backup_check(const char *dir, wkim_backup *out)
-{
-    return native_result(wkim_backup_check(dir, out));
-}
-
-static inline wkim_error native_backup_restore(const char *dir, const char *data, wkim_backup *out)
-{
-    return native_result(wkim_backup_restore(dir, data, out));
-}
-
-static inline wkim_error native_restore(const char *dir, const char *data, wkim_node *n,
-                                        uint64_t skip_seq, wkim_backup *out)
-{
-    const wkim_restore_options o = {
-        .size = sizeof(o), .dir = dir, .data_dir = data, .node = n, .skip_seq = skip_seq
-    };
-    return native_result(wkim_restore(&o, out));
-}
-
 static inline wkim_error native_channels(wkim_node *n, _GoString_ cursor, uint32_t limit,
                                          wkim_queue *q, uint64_t tag)
 {

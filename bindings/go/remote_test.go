@@ -78,7 +78,7 @@ func TestRemoteNodeBehavesAsEmbeddedOrTheMethodIsListed(t *testing.T) {
 	embedded := startOnFreePorts(ctx, t, wkim.Options{}).Node
 	conn, _ := net.Pipe()
 	samples := []any{ctx, conn, ok(net.Listen("tcp", "127.0.0.1:0")), io.Discard, room, wkim.Subscribers, wkim.LogWarn,
-		&wkim.Message{To: room}, wkim.Outgoing{To: room}, "ann"}
+		&wkim.Message{To: room}, wkim.Outgoing{To: room}, wkim.BackupOptions{Dir: "ann"}, "ann"}
 	var refused []string
 	for i := 0; i < reflect.TypeOf(remote).NumMethod(); i++ {
 		name := reflect.TypeOf(remote).Method(i).Name
@@ -93,9 +93,9 @@ func TestRemoteNodeBehavesAsEmbeddedOrTheMethodIsListed(t *testing.T) {
 			t.Errorf("%s: %q, not %q", name, got, want)
 		}
 	}
-	same(t, refused, strings.Fields(`Attach Backup BackupDedupTo BackupStatus BackupTo CancelDrain Changes CloseListeners Configure
+	same(t, refused, strings.Fields(`Attach Backup BackupDedupTo BackupStatus BackupTo BackupWith CancelDrain Changes CloseListeners Configure
 		DiscardNode DiscoveryProviders DrainNode Events Listen MergeReplicas Messages MoveReplica Proceed Recover RefreshDiscovery
-		ReloadCertificates RemoveNode Restore Scrub Serve SetLogLevel SetReplicas SetSlotLeader SlotHealth UpgradeCluster
+		ReloadCertificates RemoveNode Restore RestoreWith Scrub Serve SetLogLevel SetReplicas SetSlotLeader SlotHealth UpgradeCluster
 		Verification Verify`))
 	same(t, []any{remote.Ready(), len(ok(remote.Cluster(ctx)).Slots), ok(remote.Stats(ctx)).NodeID},
 		[]any{true, 4, ok(embedded.Stats(ctx)).NodeID})

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log"
 	"time"
 	"unsafe"
 )
@@ -214,38 +215,70 @@ type ExportOptions struct {
 
 // ExportBundle writes a stopped node's data as a bundle. It also succeeds if records were left out, so check
 // LeftOut. Once begun it runs to its end. ErrBusy: the node runs. ErrNotFound: DataDir has no data.
-// ErrExists: Dir is not empty.
+// ErrExists: Dir is not empty. The bundle gets the attachments of the folder that the node has used.
 func ExportBundle(ctx context.Context, o ExportOptions) (TransferCounts, error) {
+	done, err := ExportBundleWith(ctx, o, ExportFiles{})
+	if done.Files.LeftOut != LeftOutNothing && o.OnLeftOut == nil {
+		log.Print("wkim: warning: the export leaves the attachments out: OnLeftOut gets the reason")
+	}
+	return done.TransferCounts, err
+}
+
+// ExportFiles says which attachments ExportBundleWith puts into the bundle.
+type ExportFiles struct {
+	_        struct{} // fields may be added
+	FilesDir string   // the node's files.dir; empty: the folder that the node has used
+	NoFiles  bool     // leave the attachments out
+}
+
+// ExportResult describes a bundle and its attachments.
+type ExportResult struct {
+	_ struct{} // fields may be added
+	TransferCounts
+	Files BackupFiles
+}
+
+// ExportBundleWith is ExportBundle with options and a result for the attachments.
+func ExportBundleWith(ctx context.Context, o ExportOptions, files ExportFiles) (ExportResult, error) {
 	if _, err := terminated(o.DataDir, o.Dir); err != nil {
-		return TransferCounts{}, err
+		return ExportResult{}, err
 	}
 	if o.DataDir == "" || o.Dir == "" && !o.DryRun {
-		return TransferCounts{}, invalid("ExportOptions needs DataDir, and either Dir or DryRun")
+		return ExportResult{}, invalid("ExportOptions needs DataDir, and either Dir or DryRun")
 	}
 	if err := ctx.Err(); err != nil {
-		return TransferCounts{}, err
+		return ExportResult{}, err
 	}
+	config, err := filesConfig(files.FilesDir)
+	if err != nil {
+		return ExportResult{}, err
+	}
+	defer C.wkim_config_free(config)
 	var a arguments
 	defer a.free()
 	options := C.wkim_export_options{size: C.sizeof_wkim_export_options, data_dir: a.cString(o.DataDir),
-		since_ms: unixMs(o.Since), since_import: flag(o.SinceImport), left_out: leftOutCallback, progress: progressCallback}
+		since_ms: unixMs(o.Since), since_import: flag(o.SinceImport), left_out: leftOutCallback, progress: progressCallback,
+		config: config, files: newBackupFiles(&a), no_files: flag(files.NoFiles)}
 	if !o.DryRun {
 		options.dir = a.cString(o.Dir)
 	}
 	t := transfer{onLeftOut: o.OnLeftOut, onProgress: o.OnProgress}
-	return t.run(func(user unsafe.Pointer, out *C.wkim_import_counts) C.int {
+	counts, err := t.run(func(user unsafe.Pointer, out *C.wkim_import_counts) C.int {
 		options.user = user
 		return C.wkim_export_bundle(&options, out)
 	})
+	return ExportResult{TransferCounts: counts, Files: readBackupFiles(options.files)}, err
 }
 
-// transfer runs the program's callbacks during an import or export. A panic must not unwind the library's
+// transfer runs the program's callbacks during an import, export or restore. A panic must not unwind the library's
 // frames, so it becomes the result of the call.
 type transfer struct {
 	onLeftOut  func(string, json.RawMessage)
 	onProgress func(TransferCounts)
 	onMissing  func(ImportMissing)
 	failed     error
+
+	onMissingFile func(id string)
 }
 
 func (t *transfer) run(do func(user unsafe.Pointer, out *C.wkim_import_counts) C.int) (TransferCounts, error) {
@@ -274,6 +307,12 @@ func (t *transfer) tellProgress(counts TransferCounts) {
 func (t *transfer) tellMissing(chat ImportMissing) {
 	if t.onMissing != nil {
 		t.call("OnMissing", func() { t.onMissing(chat) })
+	}
+}
+
+func (t *transfer) tellMissingFile(id string) {
+	if t.onMissingFile != nil {
+		t.call("OnMissing", func() { t.onMissingFile(id) })
 	}
 }
 

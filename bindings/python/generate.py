@@ -18,7 +18,7 @@ BYTES = {"payload", "json", "events", "value", "body"}
 FILLED = ["wkim_backup_status", "wkim_slot_info", "wkim_node_stats", "wkim_discovery_info", "wkim_import_counts",
           "wkim_import_changes", "wkim_import_missing"]
 # Dataclasses with methods written by hand in _extras.py.
-EXTRAS = {"Message", "Offer"}
+EXTRAS = {"Backup", "ImportCounts", "Message", "Offer"}
 # Fields that 0.2.0 added to classes of 0.1.0.  Add no more: a released class keeps its fields.
 ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'},
          "wkim_channel_name": {"deleted_to_seq": " = field(default=0, compare=False)"}}

@@ -6,7 +6,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    UNLIMITED, Unread, Edited, Action, Change, ChangeKind)
 from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File, GroupWho, Role
 from ._abi import GroupHistory, ImportChanges, ImportCounts, ImportMissing, Outcome, Thread, View
-from ._abi import FileInfo, FileKind, FileState
+from ._abi import BackupFiles, FileInfo, FileKind, FileState, LeftOut
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
@@ -46,4 +46,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
            "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome",
            "ImportChanges", "ImportCounts", "ImportMissing", "StopAnswer", "Verification", "RecoveryPlan", "RecoverySlot",
-           "FileInfo", "FileKind", "FileState"]
+           "FileInfo", "FileKind", "FileState", "BackupFiles", "LeftOut"]

@@ -66,12 +66,15 @@ class TransferCalls(Caller):
         return counts
 
     async def export_bundle(self, folder: Optional[Path], *, since_ms: int = 0, since_import: bool = False,
-                            on_progress: Optional[OnProgress] = None, on_left_out: Optional[OnLeftOut] = None) -> ImportCounts:
+                            on_progress: Optional[OnProgress] = None, on_left_out: Optional[OnLeftOut] = None,
+                            files: bool = True) -> ImportCounts:
         """Writes the data of this node, which must not run, as a bundle into a new or empty folder.  With None, it only counts.
 
         since_ms (Unix time) and since_import leave out the messages before that time, or before the end of import_v2.
+        The bundle gets the attachments of files.dir, unless `files` is false.  The result's `files` says what was left out.
         The callbacks and a cancellation are as for import_bundle."""
         transfer = self.__transfer(on_progress, on_left_out)
-        members = {"dir": None if folder is None else terminated(folder), "since_ms": since_ms, "since_import": int(since_import)}
+        members = {"dir": None if folder is None else terminated(folder), "since_ms": since_ms, "since_import": int(since_import),
+                   "no_files": int(not files)}
         counts: ImportCounts = await uninterrupted(self._aside(transfer.write, members))
         return counts

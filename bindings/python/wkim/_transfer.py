@@ -123,6 +123,8 @@ class Transfer:
     def write(self, members: Mapping[str, Any]) -> ImportCounts:
         with configuration(self._values) as config:
             self._load(config)
-            data_dir = LIB.wkim_config_get(config, b"dataDir")
-        return self._run(lambda *arguments: call(LIB.wkim_export_bundle, *arguments), _abi.ExportOptionsC,
-                         {**members, "data_dir": data_dir})
+            files = struct(_abi.BackupFilesC)
+            counts = self._run(lambda *arguments: call(LIB.wkim_export_bundle, *arguments), _abi.ExportOptionsC,
+                               {**members, "data_dir": LIB.wkim_config_get(config, b"dataDir"),
+                                "config": config, "files": ctypes.addressof(files)})
+        return counts._with_files(_abi.read_backup_files(ctypes.addressof(files)))

@@ -33,6 +33,7 @@ from ._async_streams import StreamWriter as StreamWriter
 from ._async_transfer import TransferCalls
 from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
+from ._backup import backup_of, warn_of_left_out
 from ._batch import Outgoing
 from ._calls import _each, _json, _kind, _messages, _nothing, _owned_text, _page, _slices
 from ._compat import Overridable
@@ -337,15 +338,20 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         self.__require_ready("configure it")
         self._running().call(LIB.wkim_node_configure, terminated(key), value_text(value))
 
-    async def backup(self, folder: Path) -> Backup:
-        """Saves the data into a folder while the node goes on serving; wkim.restore brings them back."""
-        return await self._call(lambda r: _abi.read_backup(LIB.wkim_reply_backup(r)), LIB.wkim_node_backup,
-                                terminated(folder))
+    async def backup(self, folder: Path, *, files: bool = False, previous: Optional[Path] = None) -> Backup:
+        """Saves the data into a folder while the node goes on serving; wkim.restore brings them back.
+
+        With `files`, it saves the attachments of files.dir too.  Those that the backup in `previous` has become hard links.
+        The result's `files.left_out` says whether attachments were left out."""
+        options = struct(_abi.BackupOptionsC, dir=terminated(folder), files=bool(files),
+                         previous=None if previous is None else terminated(previous))
+        done = await self._call(backup_of, LIB.wkim_node_backup_with, ctypes.byref(options))
+        return warn_of_left_out(done, "pass files=True to save them")
 
     async def backup_stream(self, *, dedup: bool = False) -> AsyncIterator[bytes]:
         """Yields a backup of the whole cluster in chunks.  It counts as good when the loop runs to its end.
 
-        With dedup, unchanged history gives unchanged bytes, for tools such as restic."""
+        With dedup, unchanged history gives unchanged bytes, for tools such as restic.  A stream has no attachments."""
         stream, offset = ctypes.c_uint64(), 0
         start = LIB.wkim_backup_stream_open_dedup if dedup else LIB.wkim_backup_stream_open
         self._running().call(start, 0, ctypes.byref(stream))
@@ -354,7 +360,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
                                             LIB.wkim_backup_stream_read, stream.value, offset):
                 yield chunk
                 offset += len(chunk)
-            await self._call(lambda _: None, LIB.wkim_backup_stream_close, stream.value, 1)
+            done = await self._call(backup_of, LIB.wkim_backup_stream_close, stream.value, 1)
+            warn_of_left_out(done, "backup(folder, files=True) saves them")
         except BaseException:
             with contextlib.suppress(Error):
                 await self._call(lambda _: None, LIB.wkim_backup_stream_close, stream.value, 0)

@@ -34,7 +34,7 @@ services:
       WK_CLUSTER_SERVERADDR: node1:11110
       WK_CLUSTER_APIURL: http://node1:5001
       WK_INTRANET_TCPADDR: node1:5100
-    volumes: ["node1:/var/lib/wkim"]
+    volumes: ["node1:/var/lib/wkim", "./backups:/backups"]
     # While the node runs, `docker compose run` needs another address: NODE1_OCTET=99.
     networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.${NODE1_OCTET:-11}"}}
 

@@ -65,7 +65,8 @@ files:
   # For a bucket instead: a Secret with the keys accessKey and secretKey, which keeps them out of `config`.
   bucketSecret: ""
 
-# A CronJob that backs up the whole cluster to a volume of its own. See docs/operations/backup.md.
+# A CronJob that backs up the whole cluster to a volume of its own, with the attachments of `files`
+# but not those of a bucket. See docs/operations/backup.md.
 backup:
   schedule: ""  # such as "0 3 * * *"; empty: off
   keep: 7

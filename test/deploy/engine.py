@@ -149,7 +149,11 @@ class Engine:
             sys.exit("Error response from daemon: Address already in use")
         if name == "nginx":
             return isolated(*proxy_command(service, self.dir / name), {"PATH": PATH})
-        volumes = [f"{project['volumes'][v['source']]['name']}:{v['target']}" for v in service["volumes"]]
+        volumes = []
+        for volume in service["volumes"]:
+            if is_bind := volume["type"] == "bind":
+                Path(volume["source"]).mkdir(exist_ok=True)
+            volumes.append(f"{volume['source'] if is_bind else project['volumes'][volume['source']]['name']}:{volume['target']}")
         return self.command_line(options, command, variables_of(service), volumes, self.network(name, address_of(service)))
 
     def up(self, project, options):

@@ -48,16 +48,20 @@ class Chart(HostsTest):
 
         return {variable["name"]: value(variable) for variable in container["env"]}
 
+    def with_files(self, container, env):
+        """One folder stands for the shared volume."""
+        if "WK_FILES_DIR" not in env:
+            return env
+        self.assertIn({"name": "attachments", "mountPath": env["WK_FILES_DIR"]}, container["volumeMounts"])
+        (self.dir / "files").mkdir(exist_ok=True)
+        return {**env, "WK_FILES_DIR": self.dir / "files"}
+
     def start_pods(self, container, names):
         pods = []
         for name in names:
             pod = name.split(".")[0]
-            env = self.environment(container, pod, zone=f"zone-of-{pod}")
+            env = self.with_files(container, self.environment(container, pod, zone=f"zone-of-{pod}"))
             env["WK_ROOTDIR"] = env["WK_ROOTDIR"].replace("/var/lib/wkim", str(self.dir / pod))
-            if "WK_FILES_DIR" in env:
-                self.assertIn({"name": "attachments", "mountPath": env["WK_FILES_DIR"]}, container["volumeMounts"])
-                env["WK_FILES_DIR"] = self.dir / "files"
-                env["WK_FILES_DIR"].mkdir(exist_ok=True)
             command = [word.replace("/etc/wkim", str(self.dir)) for word in container["command"]]
             pods.append(self.start_host(name, command, env))
         probes = [container[kind]["httpGet"] for kind in ("startupProbe", "livenessProbe", "readinessProbe")]
@@ -139,7 +143,7 @@ class Chart(HostsTest):
         self.assertEqual(self.secret("kept-tokens"), tokens)
 
     def test_the_cron_job_backs_up_and_its_backup_starts_a_new_cluster(self):
-        values = ["initialNodes=1", "replicas=2", "config.cluster.slotCount=4", "backup.schedule=@daily", "backup.keep=1"]
+        values = ["initialNodes=1", "replicas=2", "config.cluster.slotCount=4", "backup.schedule=@daily", "backup.keep=1", *FILES]
         spec = self.install("saved", *values)
         cron = self.api.call("GET", f"{BATCH}/cronjobs/saved-backup")
         pod = cron["spec"]["jobTemplate"]["spec"]["template"]
@@ -154,6 +158,7 @@ class Chart(HostsTest):
         self.set_names({name: f"10.245.0.1{n}" for n, name in enumerate(names)})
         (first,) = self.start_pods(container, names[:1])
         self.assertEqual(send("http://10.245.0.10:5001", token=token), 200)
+        file = attach("http://10.245.0.10:5001", token=token)
 
         command = [word.replace("/backups", f"{self.dir}/backups") for word in job["command"]]
         env = {"PATH": f"{PATH}:{ROOT}/server/tools", **self.environment(job, "saved-backup-1")}
@@ -164,6 +169,7 @@ class Chart(HostsTest):
         (backup,) = self.dir.glob("backups/auto-*")
         first.stop()
         (self.dir / "saved-0").rename(self.dir / "lost")
+        shutil.rmtree(self.dir / "files")
 
         values.append(f"restore.from={backup.name}")
         self.assertRaisesRegex(RuntimeError, "new installation", self.install, "saved", *values)
@@ -171,10 +177,13 @@ class Chart(HostsTest):
         (container,) = self.install("saved", *values, "initialNodes=2")["template"]["spec"]["containers"]
         (restore,) = self.api.call("GET", f"{BATCH}/jobs?labelSelector=app.kubernetes.io/name=wkim-restore")["items"]
         (job,) = restore["spec"]["template"]["spec"]["containers"]
+        self.assertIn({"name": "attachments", "persistentVolumeClaim": {"claimName": "saved-files"}}, restore["spec"]["template"]["spec"]["volumes"])
+        env = {"PATH": PATH, **self.with_files(job, self.environment(job, "saved-restore"))}
         first, _ = self.start_pods(container, names)
         first.execute(*(word.replace("/backups", f"{self.dir}/backups") for word in job["command"]), env=env)
         eventually(lambda: send("http://10.245.0.11:5001", token=token) == 200, "the restored cluster")
         self.assertEqual(stored("http://10.245.0.11:5001", token=token), 1_000_002)
+        eventually(lambda: download("http://10.245.0.11:5001", file, token=token) == (200, "hello"), "the restored file")
 
         def closed():
             services = [self.api.call("GET", f"{CORE}/services/saved-{name}")["spec"] for name in ("api", "clients")]

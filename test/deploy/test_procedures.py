@@ -10,7 +10,7 @@ import unittest
 from http.client import HTTPConnection
 
 from example import EXAMPLE, NODES, address_of, compose_config
-from hosts import PATH, ROOT, eventually, http, run, send, stored
+from hosts import PATH, ROOT, attach, download, eventually, http, run, send, stored
 from image import ImageTest, unpack_version_2
 from kubernetes_api import TOOLS
 
@@ -155,12 +155,22 @@ class Procedures(ImageTest):
         self.assert_three_replicas()
         self.assertEqual(history(PROXY, "room"), ["n1", "n3", "n4", "n5"])
 
+    def test_attachments_come_back_after_the_machine_is_lost(self) -> None:
+        self.type(*blocks("Serve real users"))
+        token = re.findall(r"MANAGER_TOKEN=(\w+)", (self.work / ".env").read_text())[0]
+        api = f"http://{self.addresses['node3']}:5001"
+        file = attach(api, token=token)
+        self.type(*blocks("Back up"), "docker compose stop nginx node1 node2 node3")
+        shutil.rmtree(self.dir / "volumes")
+        self.type(blocks("Restore")[0].split("\n", 4)[4])
+        eventually(lambda: download(api, file, token=token) == (200, "hello"), "the restored file")
+
     def test_cluster_is_backed_up_restored_upgraded_and_repaired(self):
         self.type("docker compose up -d --wait")
         self.wait_for(PROXY)
         self.assertEqual(send(PROXY), 200)
         self.type(*blocks("Back up"))
-        self.assertEqual(len(list(self.dir.glob("volumes/wkim_node1/_data/backups/auto-*"))), 1)
+        self.assertEqual(len(list(self.work.glob("backups/auto-*"))), 1)
         self.assertEqual(send(PROXY), 200)
         with self.assertRaisesRegex(RuntimeError, "Address already in use"):
             self.type("docker compose run --rm node1 check-config")

@@ -21,7 +21,7 @@ done
 exit 2
 {{- end }}
 
-{{- /* A pod with the backup volume. Takes a dict of root, name and command. */}}
+{{- /* A pod with the backup volume. Takes a dict of root, name and command, and optionally files, a claim to mount as files.dir. */}}
 {{- define "wkim.jobPod" -}}
 {{- with .root -}}
 metadata:
@@ -48,6 +48,9 @@ spec:
             secretKeyRef:
               name: {{ .Values.existingSecret | default (printf "%s-tokens" .Release.Name) | quote }}
               key: managerToken
+        {{- if $.files }}
+        - {name: WK_FILES_DIR, value: {{ include "wkim.filesDir" . }}}
+        {{- end }}
       resources:
         requests: {cpu: 100m, memory: 64Mi}
         limits: {memory: 256Mi}
@@ -58,11 +61,18 @@ spec:
       volumeMounts:
         - {name: backups, mountPath: /backups}
         - {name: tmp, mountPath: /tmp}
+        {{- if $.files }}
+        - {name: attachments, mountPath: {{ include "wkim.filesDir" . }}}
+        {{- end }}
   volumes:
     - name: backups
       persistentVolumeClaim: {claimName: {{ include "wkim.backupClaim" . | quote }}}
     - name: tmp
       emptyDir: {}
+    {{- with $.files }}
+    - name: attachments
+      persistentVolumeClaim: {claimName: {{ quote . }}}
+    {{- end }}
 {{- end }}
 {{- end }}
 

@@ -5,5 +5,5 @@
 {{- end }}
 {{- $script := include "wkim.restoreScript" . }}
 {{- $arguments := list (printf "/backups/%v" .Values.restore.from) "--online" "--skip-seq" $skip }}
-{{- include "wkim.job" (dict "root" . "name" "restore" "command" (concat (list "sh" "-c" $script "restore") $arguments)) }}
+{{- include "wkim.job" (dict "root" . "name" "restore" "files" (include "wkim.filesClaim" .) "command" (concat (list "sh" "-c" $script "restore") $arguments)) }}
 {{- end }}

@@ -7,7 +7,8 @@ bindings: all examples ## the Python, Go and C++ bindings
 	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
 	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
 	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py"
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py" \
+	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/saving.py"
 
 .PHONY: bot-restarts
 bot-restarts: lib server ## a bot in each language answers every question through 20 rolling restarts (ONLY=Restarts.test_go)

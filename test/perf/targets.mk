@@ -55,6 +55,10 @@ perf-files: server ## memory while 100 slow clients move files of files.dir, and
 	$(call install_deps,nginx)
 	@sh test/network.sh python3 test/perf/files.py
 
+.PHONY: perf-backup
+perf-backup: server ## two backups of 100,000 attachments: the second one's share of the time, and the node's memory
+	@sh test/network.sh python3 test/perf/backup_files.py
+
 perf: $(B)/test/perf/reconnects
 
 .PHONY: perf-threads

@@ -25,6 +25,7 @@ struct exporting {
     wkim_export_options opt;
     wkim_import_counts counts;
     wkim_backup_files files;
+    bool has_files; /* A record of a file that has not ended was exported. */
     wkim_error *err;
     struct wk_bundle_writer *writer; /* NULL: only count */
     struct wk_store *store;
@@ -488,6 +489,7 @@ static int export_file(void *arg, const struct wk_browse_row *at)
     };
     int rc = export_channel_row(e, &f.key, &row);
 
+    e->has_files |= f.state < IM_FILE_ENDED;
     if (rc == WKIM_OK && f.state <= IM_FILE_ENDED)
         rc = im_file_carriers_scan(e->store, e->slot, at->key, row.retained_from, UINT64_MAX,
                                    export_carrier, &file);
@@ -596,7 +598,7 @@ static int export_all(void *user, const struct wk_data_rows *d)
     if (rc == WKIM_OK)
         export_warn_member(e, d);
     if (rc == WKIM_OK)
-        rc = export_files(&e->opt, &e->counts, &e->files, e->err);
+        rc = export_files(&e->opt, e->has_files, &e->counts, &e->files, e->err);
     if (rc == WKIM_OK && e->writer) {
         rc = wk_bundle_finish(e->writer, &source, &e->counts.bytes, e->err);
         e->counts.bytes += e->files.bytes;

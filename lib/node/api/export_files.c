@@ -58,8 +58,8 @@ static void files_tell(const wkim_export_options *opt, const char *text)
         opt->left_out(opt->user, text, "{}");
 }
 
-int export_files(const wkim_export_options *opt, wkim_import_counts *counts, wkim_backup_files *out,
-                 wkim_error *err)
+int export_files(const wkim_export_options *opt, bool has_records, wkim_import_counts *counts,
+                 wkim_backup_files *out, wkim_error *err)
 {
     char root[PATH_MAX] = "", text[400];
     bool is_used;
@@ -72,6 +72,11 @@ int export_files(const wkim_export_options *opt, wkim_import_counts *counts, wki
     }
     const int rc = files_find(opt, root, &is_used, err);
 
+    if (rc == WKIM_OK && !*root && has_records) {
+        out->left_out = WKIM_LEFT_OUT_BUCKET;
+        files_tell(opt, "warning: the attachments are not included, because the node has used no "
+                        "folder. Give the new node their bucket, or export with their files.dir");
+    }
     if (rc != WKIM_OK || !*root)
         return rc;
     const int is_there = opt->no_files ? 0 : wk_files_are_in(root, err);

@@ -127,8 +127,8 @@ int import_note_files(struct importing *i, const struct wk_item *message);
 uint64_t import_shared_seq(const struct importing *i, wkim_slice id, uint64_t n);
 
 /* ---- export_files.c ------------------------------------------------------------------------- */
-int export_files(const wkim_export_options *opt, wkim_import_counts *counts, wkim_backup_files *out,
-                 wkim_error *err);
+int export_files(const wkim_export_options *opt, bool has_records, wkim_import_counts *counts,
+                 wkim_backup_files *out, wkim_error *err);
 
 /* ---- import_files.c: attachments ------------------------------------------------------------- */
 int import_files_prepare(struct importing *i, wkim_error *err); /* before the node is started */

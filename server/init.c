@@ -230,6 +230,7 @@ static bool init_write(const struct init *in, const struct node *n)
           shares },
         { "clientApi.selfService", "true", "Users manage their profiles and groups.", false },
         { "clientApi.streams", "true", "Bots stream answers with their own token.", false },
+        { "clientApi.page", "true", "Web apps embed the chat from /chat/embed.js.", false },
         { "manager.addr", manager, "Console and metrics.", shares },
         { "proxyProtocol.trusted", "127.0.0.1", "List your load balancers here.", false },
         { "cluster.nodeId", cluster ? n->id : NULL, NULL, true },

@@ -110,6 +110,7 @@ clientApi:                        # clients call it with their own token (docs/f
   notifyCmd: false                # announce changes as commands, for the mobile SDKs
   selfService: false              # profiles, blocks, reports and groups (docs/features/people.md)
   streams: false                  # clients stream text and stop answers (docs/features/streams.md)
+  page: false                     # serve the element <wkim-chat> at /chat/embed.js
 push:                             # notifications for offline devices (docs/features/push.md)
   #httpAddr: http://127.0.0.1:5400
   #inProcess: false               # for programs that embed the node and handle msg.push themselves

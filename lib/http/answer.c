@@ -108,7 +108,7 @@ static void answer_put_head(struct wk_req *r, int status, const char *fields, ui
     wk_jsonbuf_lit(head, fields);
     wk_jsonbuf_raw(head, r->fields.p, r->fields.n);
     answer_put_date(head, r->thread);
-    if (status != 204 && !(status == 304 && r->is_transfer)) {
+    if (status != 204 && !(status == 304 && wk_req_is_client(r))) {
         wk_jsonbuf_lit_u64(head, "Content-Length: ", length);
         wk_jsonbuf_lit(head, "\r\n");
     }

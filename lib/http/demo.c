@@ -28,14 +28,28 @@ static const char *demo_setting(const struct wk_req *r, const char *key)
     return wkim_config_get(r->thread->http->client_api->config, key);
 }
 
-/* Tells the page how to reach this node, and what it offers. */
-void wk_demo_config(struct wk_req *r)
+void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b)
 {
     const char *port = strrchr(demo_setting(r, "clientApi.addr"), ':');
     const struct wk_client_api *api = r->thread->http->client_api;
     const bool visitors = port ? api->visitors.suffix.n > 0
                                : wkim_config_int(api->config, "customerService.visitorsOn") != 0;
     const bool has_folder = port && *demo_setting(r, "files.dir");
+
+    wk_jsonbuf_lit_u64(b, "{\"files\":", has_folder || *demo_setting(r, "files.s3.publicUrl"));
+    wk_jsonbuf_member_u64(b, "level", wkim_node_level(wk_req_node(r)));
+    wk_jsonbuf_member_u64(b, "self_service", api->self_service);
+    wk_jsonbuf_member_u64(b, "bans",
+                          !port || wkim_config_int(api->config, "clients.adminsModerate"));
+    wk_jsonbuf_member_u64(b, "stops", !port || api->streams);
+    wk_jsonbuf_member_cstr(b, "visitor_suffix",
+                           visitors ? demo_setting(r, "customerService.visitorsSuffix") : "");
+}
+
+/* Tells the page how to reach this node, and what it offers. */
+void wk_demo_config(struct wk_req *r)
+{
+    const char *port = strrchr(demo_setting(r, "clientApi.addr"), ':');
     const char *client_api_url = demo_setting(r, "demo.clientApiUrl");
     const char *backend_url = demo_setting(r, "demo.backendUrl");
     const bool is_open = wk_req_options(r)->open_sign_in, signs_in = is_open && !*backend_url;
@@ -44,14 +58,7 @@ void wk_demo_config(struct wk_req *r)
     if (is_open && !*client_api_url)
         client_api_url = wk_demo_own_url(r, "", "");
     wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit_u64(&b, "{\"files\":", has_folder || *demo_setting(r, "files.s3.publicUrl"));
-    wk_jsonbuf_member_u64(&b, "level", wkim_node_level(wk_req_node(r)));
-    wk_jsonbuf_member_u64(&b, "self_service", r->thread->http->client_api->self_service);
-    wk_jsonbuf_member_u64(&b, "bans", !port || wkim_config_int(r->thread->http->client_api->config,
-                                                               "clients.adminsModerate"));
-    wk_jsonbuf_member_u64(&b, "stops", !port || r->thread->http->client_api->streams);
-    wk_jsonbuf_member_cstr(&b, "visitor_suffix",
-                           visitors ? demo_setting(r, "customerService.visitorsSuffix") : "");
+    wk_demo_put_features(r, &b);
     wk_jsonbuf_member_cstr(&b, "client_api_port", port ? port + 1 : "");
     wk_jsonbuf_member_cstr(&b, "client_api_url", client_api_url);
     wk_jsonbuf_member_cstr(&b, "backend_url", signs_in ? "/chatdemo" : backend_url);

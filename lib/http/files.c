@@ -4,6 +4,8 @@
 #include "http/text.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -76,25 +78,32 @@ static int files_open(int dir, wkim_slice path, off_t *size)
     return -1;
 }
 
+/* Closes fd.  False: the request is answered with an error. */
+static bool files_read(struct wk_req *r, int fd, off_t size, struct wk_jsonbuf *b)
+{
+    wk_jsonbuf_init(b);
+    char *p = size ? wk_jsonbuf_room(b, (size_t)size) : NULL;
+
+    if (size && p) {
+        ssize_t n = pread(fd, p, (size_t)size, 0);
+
+        wk_jsonbuf_used(b, p + (n > 0 ? n : 0));
+    }
+    close(fd);
+    if (b->n == (size_t)size)
+        return true;
+    wk_jsonbuf_fini(b);
+    wk_answer_code(r, WKIM_ENOMEM, NULL);
+    return false;
+}
+
 static void files_serve(struct wk_req *r, int fd, off_t size, wkim_slice name, const char *policy)
 {
     int is_page = wk_text_ends(name, ".html");
     struct wk_jsonbuf b;
 
-    wk_jsonbuf_init(&b);
-    char *p = size ? wk_jsonbuf_room(&b, (size_t)size) : NULL;
-
-    if (size && p) {
-        ssize_t n = pread(fd, p, (size_t)size, 0);
-
-        wk_jsonbuf_used(&b, p + (n > 0 ? n : 0));
-    }
-    close(fd);
-    if (b.n != (size_t)size) {
-        wk_jsonbuf_fini(&b);
-        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    if (!files_read(r, fd, size, &b))
         return;
-    }
     if (policy)
         wk_answer_field(r, "Content-Security-Policy", policy);
     wk_answer_field(r, "X-Content-Type-Options", "nosniff");
@@ -125,4 +134,67 @@ int wk_files_answer(struct wk_req *r, const char *prefix, const char *folder, co
     if (fd >= 0)
         files_serve(r, fd, size, name, policy);
     return fd >= 0;
+}
+
+static bool files_takes_gzip(struct wk_req *r)
+{
+    const char *gzip = strstr(wk_req_field(r, "Accept-Encoding"), "gzip");
+
+    if (!gzip)
+        return false;
+    const char *weight = gzip + strlen("gzip");
+
+    weight += strspn(weight, "; ");
+    return strncmp(weight, "q=", 2) != 0 || strcspn(weight, "123456789") < strcspn(weight, ",");
+}
+
+/* The tag follows the content, so all nodes agree on it.  True: the client has this version. */
+static bool files_add_etag(struct wk_req *r, const struct wk_jsonbuf *b)
+{
+    uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a */
+    char tag[24];
+
+    for (size_t i = 0; i < b->n; i++)
+        hash = (hash ^ (uint8_t)b->p[i]) * UINT64_C(1099511628211);
+    (void)snprintf(tag, sizeof(tag), "\"%016" PRIx64 "\"", hash);
+    wk_answer_field(r, "ETag", tag);
+    return strstr(wk_req_field(r, "If-None-Match"), tag) != NULL;
+}
+
+bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice name,
+                            bool is_immutable)
+{
+    char packed[128];
+    struct wk_jsonbuf b;
+    off_t size = 0;
+
+    if (name.n + sizeof(".gz") > sizeof(packed) || memchr(name.p, '/', name.n))
+        return false;
+    const int dir = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (dir < 0)
+        return false;
+    (void)snprintf(packed, sizeof(packed), "%.*s.gz", (int)name.n, (const char *)name.p);
+    const int packed_fd = files_takes_gzip(r) ? files_open(dir, wk_text_slice(packed), &size) : -1;
+    const int fd = packed_fd >= 0 ? packed_fd : files_open(dir, name, &size);
+
+    close(dir);
+    if (fd < 0)
+        return false;
+    if (!files_read(r, fd, size, &b))
+        return true;
+    wk_answer_field(r, "X-Content-Type-Options", "nosniff");
+    wk_answer_field(r, "Referrer-Policy", "no-referrer");
+    wk_answer_field(r, "Vary", "Accept-Encoding");
+    wk_answer_field(r, "Cache-Control",
+                    is_immutable ? "public, max-age=31536000, immutable" : "no-cache");
+    if (!is_immutable && files_add_etag(r, &b)) {
+        wk_jsonbuf_fini(&b);
+        wk_answer_text(r, 304, NULL, "");
+        return true;
+    }
+    if (packed_fd >= 0)
+        wk_answer_field(r, "Content-Encoding", "gzip");
+    wk_answer_buf(r, 200, files_content_type(name), &b);
+    return true;
 }

@@ -1,10 +1,11 @@
 // Bundles the pages: `npm run build` writes build/web/<page>/ of the repository (WEB_OUT overrides).
 import * as esbuild from 'esbuild';
 import { createHash } from 'node:crypto';
-import { cp, mkdir, readFile, rm } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { finishPage } from './finish.mjs';
+import { gzipSync } from 'node:zlib';
+import { finishPage, writeLicences } from './finish.mjs';
 
 const here = path.dirname(fileURLToPath(import.meta.url));
 const adapter = path.join(here, '../../bindings/typescript/src');
@@ -30,30 +31,50 @@ const emojiPicker = {
   },
 };
 
+const common = {
+  absWorkingDir: here,
+  alias: { 'wkim-client': path.join(adapter, 'index.ts'), 'wkim-client/cache': path.join(adapter, 'cache/index.ts'),
+    'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts') },
+  plugins: [emojiPicker],
+  assetNames: 'emoji-[hash]',
+  bundle: true,
+  minify: true,
+  // The SDK writes message contents to the console.
+  drop: ['console', 'debugger'],
+  target: ['es2020', 'safari15'],
+  charset: 'utf8',
+  legalComments: 'none',
+  metafile: true,
+  logLevel: 'warning',
+};
+
+const nodeSettings = {
+  name: 'settings',
+  setup: (build) => build.onResolve({ filter: /^wkim-config$/ }, () => ({ path: './config.js', external: true })),
+};
+
+// <wkim-chat> lies inside the demo's folder, so whatever installs the demo installs it too. The server lets browsers keep a file
+// for good if its name has a hyphen, and sends NAME.gz to those that take it.
+async function buildElement(from, to) {
+  const options = { ...common, format: 'esm', outdir: to };
+  await esbuild.build({ ...options, entryPoints: [path.join(from, 'embed/embed.ts')] });
+  const { metafile } = await esbuild.build({ ...options, plugins: [emojiPicker, nodeSettings], splitting: true, entryNames: '[name]-[hash]',
+    entryPoints: [path.join(from, 'embed/frame.ts'), path.join(from, 'app.css')] });
+  const built = await readdir(to);
+  const page = await readFile(path.join(from, 'embed/frame.html'), 'utf8');
+  await writeFile(path.join(to, 'frame.html'), page.replace(/"(frame|app)(\.js|\.css)"/g,
+    (_, name, ending) => `"${built.find((file) => file.startsWith(`${name}-`) && file.endsWith(ending))}"`));
+  await writeLicences(to, here, Object.keys(metafile.inputs));
+  for (const file of await readdir(to)) await writeFile(path.join(to, `${file}.gz`), gzipSync(await readFile(path.join(to, file)), { level: 9 }));
+}
+
 async function buildPage(page) {
   const from = path.join(here, page);
   const to = path.join(out, page);
   await rm(to, { recursive: true, force: true });
   await mkdir(to, { recursive: true });
-  const result = await esbuild.build({
-    absWorkingDir: here,
-    entryPoints: [path.join(from, 'app.js'), path.join(from, 'app.css')],
-    alias: { 'wkim-client': path.join(adapter, 'index.ts'), 'wkim-client/cache': path.join(adapter, 'cache/index.ts'),
-      'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts') },
-    plugins: [emojiPicker],
-    assetNames: 'emoji-[hash]',
-    bundle: true,
-    minify: true,
-    // The SDK writes message contents to the console.
-    drop: ['console', 'debugger'],
-    format: 'iife',
-    target: ['es2020', 'safari15'],
-    charset: 'utf8',
-    legalComments: 'none',
-    metafile: true,
-    logLevel: 'warning',
-    outdir: to,
-  });
+  const result = await esbuild.build({ ...common, entryPoints: [path.join(from, 'app.js'), path.join(from, 'app.css')], format: 'iife', outdir: to });
+  await buildElement(from, path.join(to, 'chat'));
   await cp(path.join(from, 'favicon.svg'), path.join(to, 'favicon.svg'));
   await finishPage(path.join(from, 'index.html'), to, here, Object.keys(result.metafile.inputs));
   await buildWorker(from, to);

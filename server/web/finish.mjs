@@ -37,6 +37,10 @@ async function stamped(page, folder) {
 // Writes index.html and licences.txt into `to`. `inputs` are the bundled modules of the package in `root`.
 export async function finishPage(page, to, root, inputs) {
   await writeFile(path.join(to, 'index.html'), await stamped(page, to));
+  await writeLicences(to, root, inputs);
+}
+
+export async function writeLicences(to, root, inputs) {
   const licences = await Promise.all(packagesOf(inputs).map((name) => licenceOf(root, name)));
   await writeFile(path.join(to, 'licences.txt'), licences.join(`\n${'-'.repeat(78)}\n\n`));
 }

@@ -27,7 +27,7 @@ struct wk_client_api {
         struct wk_rates each, all;
         struct wk_rate_limit rate; /* of all together */
     } visitors;
-    bool notify_cmd, self_service, streams;
+    bool notify_cmd, self_service, streams, page;
 };
 
 int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg);
@@ -44,6 +44,11 @@ bool wk_members_want_profiles(struct wk_req *r);
 bool wk_client_cors(struct wk_req *r);
 bool wk_client_cors_for_files(struct wk_req *r); /* the same for transfer/admit.c */
 bool wk_client_lists_origin(struct wk_req *r);   /* clientApi.origins has the request's */
+/* page.c: the chat page that apps embed.  Its requests have no credentials. */
+bool wk_page_is_wanted(const struct wk_req *r);
+void wk_page_answer(struct wk_req *r);
+/* demo.c: begins a JSON object with what the node offers to the demo and to that page. */
+void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b);
 /* restrict.c: what client.def says about the request's route. */
 struct wk_client_row {
     const char *path;

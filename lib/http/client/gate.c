@@ -86,8 +86,10 @@ static void gate_admit(struct wk_req *r)
 {
     if (wk_transfer_is_wanted(r))
         wk_transfer_admit(r);
-    else
+    else if (!wk_page_is_wanted(r))
         gate_admit_call(r);
+    else if (!gate_refuse_busy(r, WK_CLASS_VISITOR))
+        wk_page_answer(r);
 }
 
 /* Only authenticated requests are charged, so that nobody can use up another user's rate. */
@@ -201,6 +203,7 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");
     c->self_service = wkim_config_int(cfg, "clientApi.selfService");
     c->streams = wkim_config_int(cfg, "clientApi.streams");
+    c->page = wkim_config_int(cfg, "clientApi.page");
     c->lists_origin = wk_client_lists_origin;
     c->takes_request = wk_demo_takes_request;
     c->takes_websocket = wk_demo_takes_websocket;

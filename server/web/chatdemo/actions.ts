@@ -39,7 +39,7 @@ export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message
   const anchor = event.currentTarget as Element;
   const emojis = h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') },
     EMOJI.map((emoji) => h('button', { class: 'tool', type: 'button', onclick: () => react(emoji) }, emoji)),
-    toolButton('plus', t('moreEmoji'), () => emojiDialog(anchor, react), { id: 'more-emoji' }));
+    toolButton('plus', t('moreEmoji'), () => emojiDialog(store, anchor, react), { id: 'more-emoji' }));
   menu(store, event, t('actions'), () => [
     writes() && choice('reply', 'reply', () => store.emit('reply', { c, m })),
     writes() && store.communities && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),

@@ -6,12 +6,13 @@ import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 import { ROOM } from './api.js';
 import { describe, FILE, references, TEXT } from './content.js';
+import { site } from './site.js';
 
 const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.
 const FILES_PAGE = 30;
-const CACHE = cache(indexedDb());
+const CACHES = {};
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
 const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
@@ -70,7 +71,7 @@ function plainFile({ key, channel, fileId, type, size, name, message }) {
 }
 
 export class Link {
-  // options: those of wkim-client.  tell: the store's listeners, as start() uses them.
+  // options: those of wkim-client, and `cached`.  tell: the store's listeners, as start() uses them.
   constructor(options, tell) {
     this.options = options;
     this.tell = tell;
@@ -104,11 +105,17 @@ export class Link {
     const response = await (this.options.fetch ?? fetch)(url, init);
     const { code, msg } = [401, 403].includes(response.status) ? await response.clone().json().catch(() => ({})) : {};
     const reason = { unauthorized: AUTH_FAIL, user_banned: BANNED }[code];
-    if (reason && !this.ended) {
+    const isRenewed = reason === AUTH_FAIL && typeof this.options.token === 'function';
+    if (reason && !isRenewed && !this.ended) {
       this.changed({ state: 'failed', reason, text: msg });
       if (!url.endsWith('/route')) this.chat.im.disconnect(); // There, wkim-client stops by itself, and drops the cached chats.
     }
     return response;
+  }
+
+  // The server has also refused the token that replaced the first.
+  refused(error) {
+    this.changed({ state: 'failed', reason: AUTH_FAIL, text: error.message });
   }
 
   changed(link) {
@@ -118,9 +125,10 @@ export class Link {
   }
 
   start() {
-    const { tell } = this;
-    const chat = this.chat = install(sdk, { ...this.options, previewBytes: PREVIEW_BYTES, fetch: (url, init) => this.fetch(url, init),
-      ...!this.options.visitor && { cache: CACHE, store: sessionStorage } }); // The store covers a reload before the cache has saved a message.
+    const { tell, options: { cached, ...options } } = this;
+    const chat = this.chat = install(sdk, { ...options, previewBytes: PREVIEW_BYTES, fetch: (url, init) => this.fetch(url, init),
+      // The store covers a reload before the cache has saved a message.
+      ...!options.visitor && { cache: cached ? CACHES[site.scope] ??= cache(indexedDb(site.scope || undefined)) : undefined, store: site.tab() } });
     this.follow(chat.observe.connection(), (link) => this.changed(link));
     this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
     this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));
@@ -247,6 +255,7 @@ export class Link {
   }
 
   retryNow() { this.chat.checkConnection(); }
+  get hasUnsent() { return this.chat.observe.unsent().getSnapshot().length > 0; }
   get people() { return this.chat.people; }
   get rooms() { return this.chat.rooms; }
   group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }

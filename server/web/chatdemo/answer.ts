@@ -3,7 +3,7 @@ import { PERSON } from './api.js';
 import { rank } from './directory.js';
 import { h, setText } from './dom.js';
 import { t } from './i18n.js';
-import { markdown } from './markdown.js';
+import { hasMarkdown, markdown } from './formatting.js';
 import type { Chat, Message, Store, Stream, View } from './model.js';
 import { originalOf } from './quote.js';
 import { textOf } from './stream.js';
@@ -41,7 +41,7 @@ export function reasoningView(m: Message): View {
 
 export function answerView(store: Store, c: Chat, m: Message): View {
   const node = h('div', { class: 'text markdown' });
-  let [drawn, restUntil, timer] = ['', 0, 0];
+  let [drawn, restUntil, timer, isFormatted] = ['', 0, 0, false];
   return {
     node,
     draw() {
@@ -50,12 +50,12 @@ export function answerView(store: Store, c: Chat, m: Message): View {
       const began = performance.now();
       node.classList.toggle('grows', !done);
       clearTimeout(timer);
-      if (text === drawn) return;
+      if (text === drawn && isFormatted === hasMarkdown()) return;
       if (began < restUntil && !done) {
         timer = setTimeout(() => store.emit('messages', c), restUntil - began);
         return;
       }
-      drawn = text;
+      [drawn, isFormatted] = [text, hasMarkdown()];
       node.replaceChildren(markdown(text));
       const spent = performance.now() - began;
       restUntil = spent < QUICK_MS ? 0 : began + spent / DRAWING_SHARE;

@@ -55,7 +55,7 @@ async function call(base, path, body, refused, headers = {}) {
   return data;
 }
 
-function checkAddress(route) {
+export function checkAddress(route) {
   const address = route?.wss_addr || route?.ws_addr;
   if (!address) throw new Error(t('noAddress'));
   if (location.protocol === 'https:' && address.startsWith('ws://')) throw new Error(t('mixed', { url: address }));

@@ -1,35 +1,25 @@
 // The demo: signs people in, and shows the chats of one of them.
 import { apiOf, defaultBase, GROUP, loadConfig, PERSON, ROOM } from './api.js';
-import { h, icon } from './dom.js';
+import { h } from './dom.js';
 import { forgetEmoji } from './emoji.js';
+import { loadMarkdown } from './formatting.js';
 import { currentLanguage, t } from './i18n.js';
 import { invitationView } from './invitation.js';
 import { forget, hasEnded, keptSession } from './kept.js';
-import { linkSpoken } from './link.js';
 import { loginView } from './login.js';
+import { announce, toast } from './notices.js';
 import { dropSession, go, isRevisited, loadSession, route, saveSession } from './session.js';
 import { sidebar } from './sidebar.js';
 import { Store } from './store.js';
 import { thread } from './thread.js';
-import { applyTheme } from './tools.js';
+import { applyLanguage, applyTheme } from './tools.js';
 
 const root = document.getElementById('app');
-const toasts = h('div', { class: 'toasts', role: 'alert' });
-const spoken = h('div', { class: 'sr', role: 'status' });
 let config;
 let session = null;
 let store = null;
 let side = null;
 let middle = null;
-
-function toast(text, sign = 'alert') {
-  const shown = [...toasts.children].find((n) => n.textContent === text);
-  if (shown) return;
-  const node = h('p', { class: `toast ${sign}` }, icon(sign), text);
-  (document.querySelector('dialog[open]') ?? document.body).append(toasts); // A dialog would cover them.
-  toasts.append(node);
-  setTimeout(() => node.remove(), 6000);
-}
 
 function clearViews() {
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
@@ -133,9 +123,7 @@ function enter(s) {
   session = s;
   if (!s.visitor) saveSession(s);
   store = new Store(apiOf(config, s), config, s);
-  store.addEventListener('problem', (e) => toast(e.detail));
-  store.addEventListener('notice', (e) => toast(e.detail, 'check'));
-  store.addEventListener('link', () => { if (store) spoken.textContent = linkSpoken(store.link); });
+  announce(store);
   store.start();
   render();
 }
@@ -223,7 +211,8 @@ function resume() {
 // Browsers have service workers only on https and on localhost, and may refuse them in a private window.
 navigator.serviceWorker?.register('worker.js').catch(() => {});
 applyTheme();
-document.body.append(toasts, spoken);
+applyLanguage();
+loadMarkdown(); // The demo is one script, which its service worker keeps.
 loadConfig().then((loaded) => {
   config = loaded;
   window.addEventListener('popstate', navigated);

@@ -50,7 +50,7 @@ function lockView(store: Store, c: Chat, onSignIn: () => void): View {
       setText(text, whyLocked(store, c));
       unblock.hidden = text.textContent !== t('youBlocked');
       rejoin.hidden = c.left === undefined || Boolean(endText(store.link));
-      signIn.hidden = text.textContent !== t('anonymous');
+      signIn.hidden = !onSignIn || text.textContent !== t('anonymous');
       node.hidden = !text.textContent;
     },
   };
@@ -74,7 +74,7 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
   const excess = h('p', { class: 'why excess', id: idIn(c, 'too-long'), role: 'alert' });
   const wait = h('p', { class: 'soft small wait', id: idIn(c, 'wait'), role: 'timer' });
   const files = store.config.files ? attacher(store, c, () => !whyLocked(store, c), () => reply(draft.reply)) : undefined;
-  const emoji = toolButton('smile', t('emoji'), () => emojiDialog(emoji, insert), { class: 'tool attach', id: idIn(c, 'emoji') });
+  const emoji = toolButton('smile', t('emoji'), () => emojiDialog(store, emoji, insert), { class: 'tool attach', id: idIn(c, 'emoji') });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
     h('div', { class: 'entry' }, names.node, replying, files?.tray.node, excess, wait,
       h('div', { class: 'row' }, field, emoji, files?.nodes)), button);

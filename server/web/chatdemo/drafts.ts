@@ -1,5 +1,6 @@
 // What a tab keeps of each chat across a reload: the draft, and the title of a group, which a removed member cannot read.
 import type { Chat } from './model.js';
+import { site } from './site.js';
 
 const CHATS_MAX = 50;
 
@@ -18,7 +19,7 @@ export class Drafts {
   constructor(uid: string) {
     this.item = `wkim.drafts:${uid}`;
     try {
-      this.kept = new Map(JSON.parse(sessionStorage.getItem(this.item) ?? '[]'));
+      this.kept = new Map(JSON.parse(site.tab().getItem(this.item) ?? '[]'));
     } catch {
       this.clear();
     }
@@ -42,7 +43,7 @@ export class Drafts {
     const keys = [...this.kept.keys()];
     if (keys.length > CHATS_MAX) this.kept.delete(keys.find((one) => !this.get(one).text) ?? keys[0]);
     try {
-      sessionStorage.setItem(this.item, JSON.stringify([...this.kept]));
+      site.tab().setItem(this.item, JSON.stringify([...this.kept]));
     } catch {
       this.kept.delete(key); // It exceeds the browser's quota, and stays in the page only.
     }
@@ -51,6 +52,6 @@ export class Drafts {
   clear(): void {
     this.kept.clear();
     this.files.clear();
-    sessionStorage.removeItem(this.item);
+    site.tab().removeItem(this.item);
   }
 }

@@ -1,34 +1,14 @@
-// The emoji picker, from emoji-picker-element. Its list of emoji is one of the page's own files, and is loaded at the first use.
-import type { EmojiClickEvent } from 'emoji-picker-element/shared';
-import chineseTexts from 'emoji-picker-element/i18n/zh_CN';
-import Picker from 'emoji-picker-element/picker';
-import englishList from 'emoji-picker-element-data/en/emojibase/data.json';
-import chineseList from 'emoji-picker-element-data/zh/emojibase-native/data.json';
-import { placeAt } from './controls.js';
-import { modal } from './dom.js';
-import { currentLanguage, t } from './i18n.js';
+// Loads the emoji picker at its first use.
+import { t } from './i18n.js';
+import type { Store } from './model.js';
 
-// The build copies the lists, and gives their addresses in place of their contents.
-const LISTS = { en: englishList, zh: chineseList } as unknown as Record<string, string>;
-
-/** Opens above the element; on a phone, at the bottom. */
-export function emojiDialog(anchor: Element, onPick: (emoji: string) => void): void {
-  const locale: string = currentLanguage();
-  const { right, top } = anchor.getBoundingClientRect();
-  const picker = new Picker({ locale, dataSource: LISTS[locale], ...locale === 'zh' && { i18n: chineseTexts } });
-  const dialog: HTMLDialogElement = modal(t('emoji'), picker);
-  dialog.className = 'menu picker';
-  placeAt(dialog, right - dialog.offsetWidth, top - dialog.offsetHeight - 12);
-  picker.addEventListener('emoji-click', ({ detail }: EmojiClickEvent) => {
-    dialog.close();
-    if (detail.unicode) onPick(detail.unicode);
-  });
-  // The search field does not get the focus on a phone, whose keyboard would cover the emoji.
-  dialog.tabIndex = -1;
-  (matchMedia('(max-width: 720px)').matches ? dialog : picker.shadowRoot?.querySelector('input'))?.focus();
+export function emojiDialog(store: Store, anchor: Element, onPick: (emoji: string) => void): void {
+  import('./emoji-picker.js').then(({ openPicker }) => {
+    if (anchor.isConnected && !document.querySelector('dialog.picker[open]')) openPicker(anchor, onPick);
+  }, () => store.emit('problem', t('notLoaded')));
 }
 
 /** The picker remembers which emoji were chosen, and would show them to the next user. */
 export function forgetEmoji(): void {
-  for (const locale of Object.keys(LISTS)) globalThis.indexedDB?.deleteDatabase(`emoji-picker-element-${locale}`);
+  for (const locale of ['en', 'zh']) globalThis.indexedDB?.deleteDatabase(`emoji-picker-element-${locale}`);
 }

@@ -1,17 +1,14 @@
 // Language, words and times as the reader expects them.
 import { REASONS, TEXTS } from './texts.js';
 
-const saved = localStorage.getItem('wkim.language');
-let language = saved === 'en' || saved === 'zh' ? saved
-  : (navigator.language ?? '').toLowerCase().startsWith('zh') ? 'zh' : 'en';
+let language = (navigator.language ?? '').toLowerCase().startsWith('zh') ? 'zh' : 'en';
 
 export function currentLanguage() {
   return language;
 }
 
-export function switchLanguage() {
-  language = language === 'en' ? 'zh' : 'en';
-  localStorage.setItem('wkim.language', language);
+export function setLanguage(next) {
+  if (next === 'en' || next === 'zh') language = next;
 }
 
 export function t(key, values) {

@@ -7,6 +7,7 @@ import { initials } from './face.js';
 import { momentText, t } from './i18n.js';
 import type { Chat, OpenChat, Store, View } from './model.js';
 import { fullName } from './person.js';
+import { site } from './site.js';
 
 const LIFE_SECONDS: Record<string, number> = { noExpiry: 0, forDay: 86_400, forWeek: 604_800 };
 
@@ -48,7 +49,7 @@ function linkDialog(store: Store, c: Chat): void {
   setText(end, t('endLink'));
   keepDrawn(store, dialog, () => {
     const invite = c.group?.invite;
-    const address = invite ? `${location.href.split('#')[0]}#/join?${new URLSearchParams({ channel: c.id, code: invite.code })}` : '';
+    const address = invite ? `${site.invitation()}${new URLSearchParams({ channel: c.id, code: invite.code })}` : '';
     if (url.value !== address) url.value = address;
     setText(about, t(!invite ? 'noLink' : invite.approval ? 'inviteAboutApproval' : 'inviteAbout'));
     setText(expiry, invite?.expires_at ? t('linkExpires', { time: momentText(invite.expires_at) }) : '');

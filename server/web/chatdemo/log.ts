@@ -207,7 +207,7 @@ export class Log {
     this.toMention.hidden = !c.mention || !c.loaded;
     this.toEnd.hidden = this.atEnd;
     setText(this.endText, t(c.unread ? 'toEnd' : 'toLatest'));
-    if (view.loading || view.error || c.target) return;
+    if (view.loading || view.error || c.target || !this.scroller.clientHeight) return;
     if (view.hasNewer && this.below < AHEAD_PX) void timeline?.newer();
     else if (view.hasOlder && this.top < AHEAD_PX) void timeline?.older();
   }

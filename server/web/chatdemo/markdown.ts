@@ -85,7 +85,7 @@ export function formatted(text: string, mark: (text: string) => (string | Node)[
 }
 
 /** The text without the signs of its formatting, for previews. */
-export function unformatted(text: string, imported?: boolean): string {
-  const tokens = !imported && parse(text);
+export function unformatted(text: string): string {
+  const tokens = parse(text);
   return tokens ? wordsOf(tokens) : text;
 }

@@ -7,7 +7,7 @@ import { rank } from './directory.js';
 import { h, icon, setText, tint } from './dom.js';
 import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
-import { formatted } from './markdown.js';
+import { formatted, hasMarkdown } from './formatting.js';
 import { labelsOf, marked } from './mentions.js';
 import { mediaView, progressView } from './pictures.js';
 import { originalOf, quoteView } from './quote.js';
@@ -63,7 +63,7 @@ export function textView(store, c, m) {
     node,
     stop: media?.stop,
     draw() {
-      const now = String([...labelsOf(store, m.mention).keys()]);
+      const now = String([hasMarkdown(), ...labelsOf(store, m.mention).keys()]);
       if (now === drawn || media) return;
       drawn = now;
       node.replaceChildren(...bodyOf(store, m));

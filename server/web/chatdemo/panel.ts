@@ -11,6 +11,7 @@ import { profileDialog } from './profile.js';
 import { moderation } from './room.js';
 import { roster } from './roster.js';
 import { blockChoice } from './safety.js';
+import { site } from './site.js';
 
 function section(title: string, ...views: View[]): View {
   return { node: h('section', null, title && h('h3', null, title), views.map(({ node }) => node)),
@@ -50,7 +51,7 @@ function groupSections(store: Store, c: Chat, onOpen: OpenChat): View[] {
 
 function roomSections(store: Store, c: Chat): View[] {
   const link = h('section', null, otherTab({ room: c.id }, icon('tab'), t('roomLink')));
-  return [forRole(store, c, 'admin', section(t('moderation'), ...moderation(store, c))), { node: link, draw: () => undefined }];
+  return [forRole(store, c, 'admin', section(t('moderation'), ...moderation(store, c))), ...site.isDemo ? [{ node: link, draw: () => undefined }] : []];
 }
 
 function blockSection(store: Store, uid: string): View {

@@ -2,7 +2,7 @@
 import { h, setText, tint } from './dom.js';
 import { handleOf, nameOf } from './face.js';
 import { t } from './i18n.js';
-import { unformatted } from './markdown.js';
+import { unformatted } from './formatting.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { textOf } from './stream.js';
 

@@ -2,7 +2,7 @@
 import { h, modal } from './dom.js';
 import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
-import { unformatted } from './markdown.js';
+import { unformatted } from './formatting.js';
 import type { Message, OpenChat, Store } from './model.js';
 import { textOf } from './stream.js';
 

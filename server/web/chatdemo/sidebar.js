@@ -9,6 +9,7 @@ import { face, handleOf, nameOf, otherTab, typingText } from './face.js';
 import { linkLine } from './link.js';
 import { summary } from './quote.js';
 import { searchDialog } from './search.js';
+import { site } from './site.js';
 import { toolButtons } from './tools.js';
 
 function digest(store, c) {
@@ -93,7 +94,7 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
     }));
     note.textContent = shown.length || !store.ready ? '' : wanted ? t('noMatch') : t('noChats');
     const { unread } = store;
-    document.title = `${unread ? `(${unread}) ` : ''}${myName.textContent} · ${t('title')}`;
+    if (site.isDemo) document.title = `${unread ? `(${unread}) ` : ''}${myName.textContent} · ${t('title')}`;
   });
 
   const causes = ['list', 'people', 'link', 'ready'];
@@ -104,7 +105,7 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
     h('header', { class: 'me' }, myFace.node,
       h('div', { class: 'me-text' }, myName, link.line),
       store.directory.writable && toolButton('sliders', t('settings'), () => accountDialog(store), { id: 'account' }),
-      h('button', { class: 'tool', type: 'button', id: 'sign-out', 'aria-label': t('signOut'),
+      site.isDemo && h('button', { class: 'tool', type: 'button', id: 'sign-out', 'aria-label': t('signOut'),
         title: t('signOut'), onclick: onSignOut }, icon('leave'))),
     h('div', { class: 'row tools' },
       h('span', { class: 'search' }, icon('search'), search),
@@ -112,7 +113,7 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
         title: t('newChat'),
         onclick: () => newChatDialog({ store, onStart: onOpen }) }, icon('plus'))),
     h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, inMessages, list, note),
-    h('footer', { class: 'row foot' },
+    site.isDemo && h('footer', { class: 'row foot' },
       h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))), toolButtons(onRedraw)));
   return {
     node,

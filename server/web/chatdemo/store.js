@@ -5,6 +5,7 @@ import { Link } from './adapter.js';
 import { errorText, GROUP, PERSON, robotUid, ROOM } from './api.js';
 import { Directory } from './directory.js';
 import { Drafts } from './drafts.js';
+import { formatting } from './formatting.js';
 import { Live } from './live.js';
 import { People } from './people.js';
 import { Updates } from './updates.js';
@@ -17,8 +18,8 @@ export const keyOf = (id, type) => `${type}:${id}`;
 
 export class Store extends EventTarget {
   // robot: uid of the account that answers, '': there is none.  visitor: an anonymous viewer of one room.
-  // room: a live room to list, although the server keeps no conversation for it.
-  constructor(api, config, { uid, token, robot, room = '', visitor = false }) {
+  // room: a live room to list, although the server keeps no conversation for it.  cached: the chats are kept on the device.
+  constructor(api, config, { uid, token, robot, room = '', visitor = false, cached = true }) {
     super();
     this.api = api;
     this.config = config;
@@ -38,7 +39,7 @@ export class Store extends EventTarget {
     this.ready = false;
     this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
-    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor }, {
+    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cached }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
@@ -69,6 +70,8 @@ export class Store extends EventTarget {
     this.onVisible = () => this.emit('list');
     document.addEventListener('visibilitychange', this.onVisible);
     window.addEventListener('focus', this.onVisible);
+    this.onFormatting = () => this.emit('people');
+    formatting.addEventListener('load', this.onFormatting);
   }
 
   stop(forGood = false) {
@@ -77,6 +80,7 @@ export class Store extends EventTarget {
     clearInterval(this.refresher);
     document.removeEventListener('visibilitychange', this.onVisible);
     window.removeEventListener('focus', this.onVisible);
+    formatting.removeEventListener('load', this.onFormatting);
     this.people.stop();
     return this.connection.stop(forGood);
   }
@@ -86,6 +90,7 @@ export class Store extends EventTarget {
   }
 
   problem(error) {
+    if (error?.code === 'unauthorized') this.connection.refused(error);
     if (!this.connection.ended) this.emit('problem', errorText(error));
   }
 

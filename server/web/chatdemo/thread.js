@@ -12,6 +12,7 @@ import { pinnedBar } from './pins.js';
 import { threadPanel } from './replies.js';
 import { noticeView } from './room.js';
 import { settingsButton } from './settings.js';
+import { site } from './site.js';
 
 // The client API hides the presence of those who have not written, so they are not called offline.
 function statusOf(store, c) {
@@ -29,7 +30,7 @@ function heading({ store, c, onBack, onInfo, onSignOut }) {
   const about = h('button', { class: 'status soft', type: 'button', id: c.type === GROUP ? 'members' : 'presence',
     title: infoTitle(c), onclick: onInfo });
   return {
-    node: h('header', { class: 'thread-head' }, !store.visitor && toolButton('back', t('back'), onBack, { class: 'tool back' }),
+    node: h('header', { class: 'thread-head' }, !store.visitor && onBack && toolButton('back', t('back'), onBack, { class: 'tool back' }),
       h('div', { class: 'row subject' }, picture.node,
         h('div', { class: 'thread-text' }, h('div', { class: 'row' }, name, handle), h('div', { class: 'about' }, about, link.line))),
       c.type === ROOM ? toolButton('sliders', t('roomInfo'), onInfo, { id: 'room-info' })
@@ -64,7 +65,7 @@ function guide(store, c) {
     draw() {
       const said = c.messages.some((m) => m.from === store.uid);
       const answered = c.messages.some((m) => m.from !== store.uid && (!m.stream || m.stream.done));
-      const wanted = !c.loaded || c.type !== PERSON ? null
+      const wanted = !site.isDemo || !c.loaded || c.type !== PERSON ? null
         : c.id !== store.robot ? (c.known ? null : absent)
           : !said ? first : answered && c.messages.length < 12 ? next : null;
       if (wanted !== shown) node.replaceChildren(...(wanted ?? []));

@@ -1,8 +1,18 @@
 // Language and theme: both are kept for the next visit.
 import { h, icon } from './dom.js';
-import { switchLanguage, t } from './i18n.js';
+import { currentLanguage, setLanguage, t } from './i18n.js';
 
 const KEY = 'wkim.theme';
+const LANGUAGE_KEY = 'wkim.language';
+
+export function applyLanguage() {
+  setLanguage(localStorage.getItem(LANGUAGE_KEY));
+}
+
+function switchLanguage() {
+  setLanguage(currentLanguage() === 'en' ? 'zh' : 'en');
+  localStorage.setItem(LANGUAGE_KEY, currentLanguage());
+}
 
 export function applyTheme() {
   const theme = localStorage.getItem(KEY);

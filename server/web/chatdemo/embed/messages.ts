@@ -1,0 +1,44 @@
+// What the element (embed.ts) and its frame (frame.ts) tell each other.
+
+export interface Session {
+  uid: string;
+  token: string;
+}
+
+/** The element sends all of this whenever a part changes. */
+export interface State {
+  /** Null for an anonymous viewer, and missing until the app has answered. A frame has one user for its whole life. */
+  session?: Session | null;
+  /** The users of all elements on the page, once they are known. What is stored of anybody else is removed. */
+  users?: string[];
+  user: string;
+  group: string;
+  room: string;
+  offline: boolean;
+  language: 'en' | 'zh';
+  theme: string;
+  /** The computed `color`, `accent-color` and `visibility` of the element. */
+  color: string;
+  accent: string;
+  visibility: string;
+  /** The address of the app's page. */
+  page: string;
+}
+
+export type ToFrame =
+  | { type: 'state'; state: State }
+  /** Answers 'renew'. The state has the new token, unless the app could not be reached. */
+  | { type: 'renewed'; failure?: string }
+  | { type: 'clear'; users: string[] };
+
+export type ToElement =
+  | { type: 'ready' | 'renew' }
+  | { type: 'unread'; total: number }
+  | { type: 'cleared'; ok: boolean }
+  /** After 'ended', the element removes the frame and shows the message. After 'refused', the frame shows it. */
+  | { type: 'ended' | 'refused'; code: string; message: string };
+
+/** `origins` is clientApi.origins, and `server` the origin of the client API. */
+export function isListed(origin: string, origins: string[], server: string): boolean {
+  return origin === server || origins.some((one) => one === '*' || one.toLowerCase() === origin);
+}

@@ -1,0 +1,13 @@
+// What the views need to know of the page around them. These are the demo's values; frame.ts sets those of <wkim-chat>.
+type Items = Pick<Storage, 'getItem' | 'setItem' | 'removeItem'>;
+
+export const site = {
+  /** Only the demo has a sign-in, links that open another user, and its own choice of language and theme. */
+  isDemo: true,
+  /** It is part of the name of each database. */
+  scope: '',
+  /** Holds drafts and unsent messages for as long as the tab lives. */
+  tab: (): Items => sessionStorage,
+  /** An invitation's link is this, followed by its parameters. */
+  invitation: (): string => `${location.href.split('#')[0]}#/join?`,
+};

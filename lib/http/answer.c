@@ -198,7 +198,7 @@ void wk_answer_too_long(struct wk_req *r)
 }
 
 /* client/cors.c has added the CORS headers. */
-static void answer_client(struct wk_req *r, int status, struct wk_jsonbuf *b)
+static void answer_client(struct wk_req *r, int status, const char *type, struct wk_jsonbuf *b)
 {
     if (r->attempt) { /* the token has not passed: the request will start over */
         wk_jsonbuf_fini(b);
@@ -214,13 +214,17 @@ static void answer_client(struct wk_req *r, int status, struct wk_jsonbuf *b)
         wk_answer_field(r, "Retry-After", "1");
     if (status == 401)
         wk_answer_field(r, "WWW-Authenticate", "Bearer");
-    answer_send_reply(r, status, "Content-Type: " WK_JSON_TYPE "\r\n", b);
+    const bool has_own_type = type && strcmp(type, WK_JSON_TYPE) != 0;
+
+    if (has_own_type)
+        wk_answer_field(r, "Content-Type", type);
+    answer_send_reply(r, status, has_own_type ? "" : "Content-Type: " WK_JSON_TYPE "\r\n", b);
 }
 
 void wk_answer_buf(struct wk_req *r, int status, const char *type, struct wk_jsonbuf *b)
 {
     if (wk_req_is_client(r)) {
-        answer_client(r, status, b);
+        answer_client(r, status, type, b);
         return;
     }
     if (type && strcmp(type, WK_JSON_TYPE) == 0) {

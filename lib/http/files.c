@@ -190,7 +190,7 @@ bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice nam
                     is_immutable ? "public, max-age=31536000, immutable" : "no-cache");
     if (!is_immutable && files_add_etag(r, &b)) {
         wk_jsonbuf_fini(&b);
-        wk_answer_text(r, 304, NULL, "");
+        wk_answer_text(r, 304, files_content_type(name), "");
         return true;
     }
     if (packed_fd >= 0)

@@ -31,11 +31,17 @@ const emojiPicker = {
   },
 };
 
+// The SDK imports all of crypto-js, and uses only AES with Base64.
+const onlyAes = {
+  name: 'aes',
+  setup: (build) => build.onLoad({ filter: /crypto-js\/index\.js$/ }, () => ({ contents: "require('./aes'); module.exports = require('./core');" })),
+};
+
 const common = {
   absWorkingDir: here,
   alias: { 'wkim-client': path.join(adapter, 'index.ts'), 'wkim-client/cache': path.join(adapter, 'cache/index.ts'),
     'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts') },
-  plugins: [emojiPicker],
+  plugins: [emojiPicker, onlyAes],
   assetNames: 'emoji-[hash]',
   bundle: true,
   minify: true,
@@ -58,7 +64,7 @@ const nodeSettings = {
 async function buildElement(from, to) {
   const options = { ...common, format: 'esm', outdir: to };
   await esbuild.build({ ...options, entryPoints: [path.join(from, 'embed/embed.ts')] });
-  const { metafile } = await esbuild.build({ ...options, plugins: [emojiPicker, nodeSettings], splitting: true, entryNames: '[name]-[hash]',
+  const { metafile } = await esbuild.build({ ...options, plugins: [...common.plugins, nodeSettings], splitting: true, entryNames: '[name]-[hash]',
     entryPoints: [path.join(from, 'embed/frame.ts'), path.join(from, 'app.css')] });
   const built = await readdir(to);
   const page = await readFile(path.join(from, 'embed/frame.html'), 'utf8');

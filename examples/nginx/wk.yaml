@@ -5,6 +5,7 @@ httpAddr: 127.0.0.1:5001
 clientApi:
   addr: 127.0.0.1:5400
   selfService: true               # users manage their profiles and groups
+  page: true                      # web apps embed the chat from /im/chat/embed.js
 manager:
   addr: 127.0.0.1:5300
 demo:

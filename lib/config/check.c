@@ -570,6 +570,8 @@ static void check_client_api(struct report *r)
         check_say(r, 1, "clientApi.addr", "needs tokenAuthOn: it knows users by their tokens");
     if (!on && check_on(r, "demo.openSignIn"))
         check_say(r, 1, "demo.openSignIn", "needs clientApi.addr");
+    if (!on && check_on(r, "clientApi.page"))
+        check_say(r, 0, "clientApi.page", "has no effect without clientApi.addr");
     for (size_t i = 0; !on && i < sizeof(keys) / sizeof(keys[0]); i++)
         if (check_filled(r, keys[i]))
             check_say(r, 0, keys[i], "has no effect without clientApi.addr");

@@ -62,6 +62,9 @@ static void banner_say_pages(struct wkim_service *s)
     }
     if (banner_has_demo(s))
         banner_say_page(s, "demo", "demo.addr", "/");
+    if (wkim_config_int(c, "clientApi.page") && !s->demo_dir)
+        wk_service_logf(s->log, WKIM_LOG_WARN, "no_chat_page",
+                        "text=\"clientApi.page has no effect without the option demo_dir\"");
 }
 
 /* Says which setting clients on other machines need when external.* is not set. */

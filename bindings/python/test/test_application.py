@@ -378,6 +378,20 @@ class Service(Folder):
             manager.request("GET", "/web/users")
             self.assertEqual(manager.getresponse().read(), b"the console")
 
+    def test_the_chat_page_is_served_from_demo_dir(self):
+        folder = pathlib.Path(self.data, "chatdemo")
+        (folder / "chat").mkdir(parents=True)
+        (folder / "chat" / "embed.js").write_text("the element")
+        file = self.file("tokenAuthOn: true\ndemo: {on: false}\nclientApi: {addr: '127.0.0.1:5400', page: true}")
+        for demo_dir, status, text in (folder, 200, b"the element"), (None, 404, b"needs demo_dir"):
+            with wkim.sync.Service(file, SMALL, demo_dir=demo_dir):
+                client_api = http.client.HTTPConnection("127.0.0.1", 5400, timeout=LIMIT)
+                self.addCleanup(client_api.close)
+                client_api.request("GET", "/chat/embed.js")
+                response = client_api.getresponse()
+                self.assertEqual(response.status, status)
+                self.assertIn(text, response.read())
+
     def test_the_service_serves_http_and_clients_and_reloads(self):
         with unittest.mock.patch.dict(os.environ, WK_HTTPADDR="127.0.0.1:6001"), \
                 wkim.sync.Service(self.file(), SMALL, on_login=lambda offer: offer.uid == "alice") as service:

@@ -38,7 +38,9 @@ class ConfigFile(NamedTuple):
 class NativeService(Native):
     """`address` is the service's node, which is replaced during the start if it joins a cluster."""
 
-    def __init__(self, owner: object, values: Mapping[str, Value], file: ConfigFile, console_dir: Optional[bytes]) -> None:
+    def __init__(self, owner: object, values: Mapping[str, Value], file: ConfigFile, console_dir: Optional[bytes],
+                 demo_dir: Optional[bytes]) -> None:
+        self._demo_dir = demo_dir
         self._console_dir = console_dir
         self._file = file
         self._service = ctypes.c_void_p()
@@ -52,7 +54,7 @@ class NativeService(Native):
     def _create(self, config: Any) -> None:
         prepare, release = (ctypes.cast(callback, ctypes.c_void_p) for callback in self._callbacks)
         options = struct(_abi.ServiceOptionsC, prepare=prepare, release=release,
-                         config_warnings=self._file.load(config), console_dir=self._console_dir)
+                         config_warnings=self._file.load(config), console_dir=self._console_dir, demo_dir=self._demo_dir)
         check(LIB.wkim_service_new(ctypes.byref(self._service), config, ctypes.byref(options)))
 
     @contextlib.contextmanager

@@ -608,6 +608,7 @@ class Service(ServiceCalls):
     Values come from the file (None: no file), then from WK_ variables unless env is false, then from config.
     The callbacks are those of Node.  The start waits for the cluster as long as cluster.startTimeout allows.
     console_dir is the folder of the built console (`make web`); without it, /web is a status page.
+    demo_dir is that of the built demo, which the demo port and clientApi.page need.
     """
 
     def __init__(self, path: Optional[Path] = None, config: Optional[Mapping[str, Value]] = None, *, env: bool = True,
@@ -620,9 +621,10 @@ class Service(ServiceCalls):
                  on_push: Optional[Hook[Push]] = None,
                  on_report: Optional[Hook[list[Report]]] = None,
                  on_group_change: Optional[Hook[list[GroupEvent]]] = None,
-                 on_stream_end: Optional[Hook[list[StreamEnd]]] = None) -> None:
+                 on_stream_end: Optional[Hook[list[StreamEnd]]] = None, demo_dir: Optional[Path] = None) -> None:
         self.__configured: set[str] = set()
         self._console_dir = None if console_dir is None else terminated(os.path.abspath(console_dir))
+        self._demo_dir = None if demo_dir is None else terminated(os.path.abspath(demo_dir))
         self._file = ConfigFile(None if path is None else os.path.abspath(path), env)
         self._setup(config or {}, _admission(on_login, on_send, admit_timeout, admit_on_failure),
                     Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push,
@@ -630,7 +632,7 @@ class Service(ServiceCalls):
                     ready_timeout)
 
     def _new_native(self) -> Native:
-        return NativeService(self, self._values, self._file, self._console_dir)
+        return NativeService(self, self._values, self._file, self._console_dir, self._demo_dir)
 
     async def _join(self) -> None:
         await super()._join()

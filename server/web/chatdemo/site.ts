@@ -8,6 +8,8 @@ export const site = {
   scope: '',
   /** Holds drafts and unsent messages for as long as the tab lives. */
   tab: (): Items => sessionStorage,
+  /** Resolves when there is an IndexedDB, which the emoji picker needs. */
+  database: async (): Promise<void> => undefined,
   /** An invitation's link is this, followed by its parameters. */
   invitation: (): string => `${location.href.split('#')[0]}#/join?`,
 };

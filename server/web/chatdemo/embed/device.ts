@@ -1,30 +1,41 @@
-// What the frame stores. Each item and database is named after the app's origin and the user, because the frame may share its
-// origin with the app, the demo and other elements. They stay until the user signs out or another user signs in.
-const NAME = 'wkim-chat ';
-const memory = new Map<string, string>();
+// What the frame stores. Where the browser denies it storage, the element keeps the drafts and unsent messages in the app's tab.
+import type { Item } from './messages.js';
+import { isOfOthers, removeItemsOfOthers, tabStorage } from './names.js';
 
-export const scopeOf = (app: string, uid: string): string => `${NAME}${app} ${encodeURIComponent(uid)} `;
+export const mayStore = Boolean(tabStorage());
+/** The frame's copy of what the element keeps. */
+const copy = new Map<string, string | null>();
+let standIn: Promise<void> | undefined;
 
-/** Undefined where the browser denies storage to frames of other sites. */
-function session(): Storage | undefined {
-  try {
-    return sessionStorage;
-  } catch {
-    return undefined;
-  }
+export function takeItem({ key, value }: Item): void {
+  copy.set(key, value);
 }
 
-export function tabItems(scope: string): Pick<Storage, 'getItem' | 'setItem' | 'removeItem'> {
-  const storage = session();
-  return {
-    getItem: (key) => (storage ? storage.getItem(scope + key) : memory.get(key) ?? null),
-    setItem: (key, value) => (storage ? storage.setItem(scope + key, value) : memory.set(key, value)),
-    removeItem: (key) => (storage ? storage.removeItem(scope + key) : memory.delete(key)),
+export function tabItems(scope: string, post: (item: Item) => void): Pick<Storage, 'getItem' | 'setItem' | 'removeItem'> {
+  if (mayStore) {
+    return {
+      getItem: (key) => sessionStorage.getItem(scope + key),
+      setItem: (key, value) => sessionStorage.setItem(scope + key, value),
+      removeItem: (key) => sessionStorage.removeItem(scope + key),
+    };
+  }
+  const setItem = (key: string, value: string | null): void => {
+    copy.set(key, value);
+    post({ type: 'item', key, value });
   };
+  return { getItem: (key) => copy.get(key) ?? null, setItem, removeItem: (key) => setItem(key, null) };
+}
+
+/** Without storage, the emoji picker gets a database in memory. */
+export async function database(): Promise<void> {
+  if (mayStore) return;
+  await (standIn ??= import('fake-indexeddb').then(({ indexedDB, IDBKeyRange }) => {
+    Object.defineProperties(window, { indexedDB: { value: indexedDB }, IDBKeyRange: { value: IDBKeyRange } });
+  }));
 }
 
 export async function removeDatabases(isGone: (name: string) => boolean): Promise<void> {
-  if (!session()) return;
+  if (!mayStore) return;
   const names = (await indexedDB.databases()).map(({ name }) => name ?? '').filter(isGone);
   await Promise.all(names.map((name) => new Promise((resolve, reject) => {
     Object.assign(indexedDB.deleteDatabase(name), { onsuccess: resolve, onerror: reject });
@@ -33,7 +44,6 @@ export async function removeDatabases(isGone: (name: string) => boolean): Promis
 
 /** Removes what is stored of all users of this app, except these. */
 export function keepOnly(app: string, users: string[]): Promise<void> {
-  const isGone = (name: string): boolean => name.includes(`${NAME}${app} `) && !users.some((uid) => name.includes(scopeOf(app, uid)));
-  for (const key of Object.keys(session() ?? {}).filter(isGone)) sessionStorage.removeItem(key);
-  return removeDatabases(isGone);
+  removeItemsOfOthers(app, users);
+  return removeDatabases((name) => isOfOthers(name, app, users));
 }

@@ -4,7 +4,8 @@
 // A frame is never navigated, which would add to the app's history.
 import { ELEMENT as en } from '../texts.en.js';
 import { ELEMENT as zh } from '../texts.zh.js';
-import { isListed, type Session, type State, type ToElement, type ToFrame } from './messages.js';
+import { isListed, type Item, type Session, type State, type ToElement, type ToFrame } from './messages.js';
+import { removeItemsOfOthers, scopeOf, tabStorage } from './names.js';
 
 type Source = string | (() => unknown);
 type Text = keyof typeof en;
@@ -64,6 +65,7 @@ function ask(source: Source): Promise<Session | null> {
 class Frame {
   readonly node = document.createElement('iframe');
   isReady = false;
+  hasItems = false;
   #timer?: ReturnType<typeof setTimeout>;
 
   /** `onSilence` is called if the browser has loaded something else than the chat, or has refused it. */
@@ -178,6 +180,7 @@ class WkimChat extends HTMLElement {
       one.#show(one.#say('signedOut'), 'signInAgain');
     }
     const clear: ToFrame = { type: 'clear', users: WkimChat.#users() };
+    removeItemsOfOthers(FOLDER.origin, clear.users);
     const cleared = new Promise<void>((resolve, reject) => {
       const end = this.#onCleared = (ok) => {
         for (const frame of [open, spare]) frame?.remove();
@@ -247,6 +250,7 @@ class WkimChat extends HTMLElement {
     const session = await ask(source);
     if (turn !== this.#turn) return;
     for (const one of elements) if (one === this || (one.#source === source && one.#session)) one.#take(session);
+    if (session && !asking.size) removeItemsOfOthers(FOLDER.origin, WkimChat.#users());
     for (const one of elements) one.#tell();
   }
 
@@ -286,6 +290,8 @@ class WkimChat extends HTMLElement {
     if (message.type === 'ready') {
       this.#told = '';
       this.#tell();
+    } else if (message.type === 'item') {
+      this.#keep(message);
     } else if (message.type === 'renew') {
       void this.#renew();
     } else if (message.type === 'unread') {
@@ -295,6 +301,27 @@ class WkimChat extends HTMLElement {
       this.#fail(message.code, message.message);
     } else if (message.type === 'refused') {
       this.#report(message.code, message.message);
+    }
+  }
+
+  #keep(item: Item): void {
+    const uid = this.#session?.uid;
+    if (!uid) return;
+    for (const one of elements) if (one !== this && one.#session?.uid === uid) one.#frame?.post(item);
+    const key = scopeOf(FOLDER.origin, uid) + item.key;
+    try {
+      sessionStorage.removeItem(key);
+      if (item.value !== null) sessionStorage.setItem(key, item.value);
+    } catch {
+      // The app's page may store nothing either, so the item lasts only as long as the frame.
+    }
+  }
+
+  #handOverItems(frame: Frame, uid: string): void {
+    const scope = scopeOf(FOLDER.origin, uid);
+    frame.hasItems = true;
+    for (const key of Object.keys(tabStorage() ?? {})) {
+      if (key.startsWith(scope)) frame.post({ type: 'item', key: key.slice(scope.length), value: sessionStorage.getItem(key) });
     }
   }
 
@@ -308,6 +335,7 @@ class WkimChat extends HTMLElement {
 
   #tell(): void {
     if (!this.#frame?.isReady) return;
+    if (this.#session && !this.#frame.hasItems) this.#handOverItems(this.#frame, this.#session.uid);
     const [user, group, room, theme, accent] = ['user', 'group', 'room', 'theme', 'accent'].map((name) => this.getAttribute(name) ?? '');
     this.#probe.style.accentColor = '';
     this.#probe.style.accentColor = accent;

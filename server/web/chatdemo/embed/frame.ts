@@ -5,16 +5,17 @@ import { h } from '../dom.js';
 import { currentLanguage, setLanguage, t } from '../i18n.js';
 import { invitationView } from '../invitation.js';
 import { endText } from '../link.js';
-import { announce } from '../notices.js';
+import { announce, toast } from '../notices.js';
 import { sidebar } from '../sidebar.js';
 import { site } from '../site.js';
 import { Store } from '../store.js';
 import { ELEMENT as en } from '../texts.en.js';
 import { ELEMENT as zh } from '../texts.zh.js';
 import { thread } from '../thread.js';
-import { keepOnly, removeDatabases, scopeOf, tabItems } from './device.js';
+import { database, keepOnly, mayStore, removeDatabases, tabItems, takeItem } from './device.js';
 import { applyLook } from './look.js';
 import { isListed, type State, type ToElement, type ToFrame } from './messages.js';
+import { scopeOf } from './names.js';
 import settings from 'wkim-config';
 
 interface Wanted {
@@ -45,6 +46,7 @@ let [isCached, hasSwept, hasEnded] = [false, false, false];
 
 const post = (message: ToElement): void => parent.postMessage(message, app === 'null' ? '*' : app);
 const say = (text: keyof typeof en, why = ''): string => (currentLanguage() === 'zh' ? zh : en)[text].replace('{why}', () => why);
+const wantsCache = (): boolean => state.offline && mayStore;
 
 function end(code: string, message: string): void {
   hasEnded = true;
@@ -155,16 +157,16 @@ function observe(of: Store): void {
   }
   if (of.ready && of.unread !== unread) post({ type: 'unread', total: unread = of.unread });
   if (open) refuse(open.outside || open.left !== undefined ? whyLocked(of, open) : '');
-  if (isCached !== state.offline) connect();
+  if (isCached !== wantsCache()) connect();
 }
 
 /** Starts the store, or starts it anew if `offline` has changed. Unsent messages are in the cache, so that stays until they have gone. */
 function connect(): void {
-  const { session, offline } = state;
+  const [{ session }, offline] = [state, wantsCache()];
   if (store && (!session || isCached === offline || (isCached && store.connection.hasUnsent))) return;
   const uid = session?.uid ?? crypto.getRandomValues(new Uint32Array(3)).join('') + config.visitor_suffix;
   const scope = scopeOf(app, session?.uid ?? '');
-  const [before, items] = [store, tabItems(scope)];
+  const [before, items] = [store, tabItems(scope, post)];
   Object.assign(site, { scope, tab: () => items });
   store = undefined;
   clearViews();
@@ -181,11 +183,13 @@ function connect(): void {
 
 function update(next: State): void {
   const isTranslated = next.language !== currentLanguage();
+  const isOfflineDenied = next.offline && !mayStore && !state?.offline;
   state = next;
   setLanguage(next.language);
   document.documentElement.lang = next.language === 'zh' ? 'zh-CN' : 'en';
   document.title = say('chat');
   applyLook(next);
+  if (isOfflineDenied) toast(t('notKept'));
   if (next.session === undefined) return;
   if (!next.session && !(next.room && config.visitor_suffix)) {
     end('no_token', say(next.room ? 'noViewers' : 'notSignedIn'));
@@ -210,10 +214,11 @@ async function clear(users: string[]): Promise<void> {
 }
 
 addEventListener('message', ({ source, origin, data }: MessageEvent<ToFrame>) => {
-  if (source !== parent || parent === window || !/^(state|renewed|clear)$/.test(data?.type)) return;
+  if (source !== parent || parent === window || !/^(state|item|renewed|clear)$/.test(data?.type)) return;
   app = origin;
   if (!isListed(origin, config.origins, location.origin)) end('origin_refused', say('originRefused', origin));
   else if (data.type === 'clear') void clear(data.users).then(() => true, () => false).then((ok) => post({ type: 'cleared', ok }));
+  else if (data.type === 'item') takeItem(data);
   else if (data.type === 'renewed') for (const done of renewals.splice(0)) done(data.failure);
   else if (!hasEnded && (!store || store.visitor || data.state.session?.uid === store.uid)) update(data.state);
 });
@@ -223,5 +228,5 @@ const { focus } = HTMLElement.prototype;
 HTMLElement.prototype.focus = function focusWithin(options) {
   if (document.hasFocus()) focus.call(this, options);
 };
-Object.assign(site, { isDemo: false, invitation: () => state.page.split('#')[0] + INVITATION });
+Object.assign(site, { isDemo: false, database, invitation: () => state.page.split('#')[0] + INVITATION });
 parent.postMessage({ type: 'ready' }, '*');

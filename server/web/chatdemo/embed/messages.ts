@@ -25,13 +25,22 @@ export interface State {
   page: string;
 }
 
+/** A change of a draft or of the unsent messages, where the frame may store nothing itself. Null removes the item. */
+export interface Item {
+  type: 'item';
+  key: string;
+  value: string | null;
+}
+
 export type ToFrame =
+  | Item
   | { type: 'state'; state: State }
   /** Answers 'renew'. The state has the new token, unless the app could not be reached. */
   | { type: 'renewed'; failure?: string }
   | { type: 'clear'; users: string[] };
 
 export type ToElement =
+  | Item
   | { type: 'ready' | 'renew' }
   | { type: 'unread'; total: number }
   | { type: 'cleared'; ok: boolean }

@@ -8,6 +8,7 @@ x-node: &node
     WK_CLIENTAPI_ORIGINS: ${APP_ORIGINS:-}
     WK_CLIENTAPI_SELFSERVICE: "true"
     WK_CLIENTAPI_STREAMS: "true"
+    WK_CLIENTAPI_PAGE: "true"
     WK_FILES_DIR: /var/lib/wkim-files
     WK_FILES_DELETEAFTER: 7d  # how long a file stays after its last message has gone
     WK_FILES_PUBLICURL: ${CLIENT_API_URL:-}

@@ -40,7 +40,7 @@ config:
   # What /route gives to clients: tcpAddr, wsAddr, wssAddr.
   external: {}
   # With addr: 0.0.0.0:5400, the service of the client ports also has the client API.
-  # Add selfService: true to let users manage their profiles and groups there.
+  # Add selfService: true to let users manage their profiles and groups there, and page: true for the element <wkim-chat>.
   clientApi: {}
   # Attachments need either the volume of `files` below, or the settings of a bucket here under s3.
   # Never give a restored copy the original's volume or bucket.

@@ -144,7 +144,7 @@ class WkimChat extends HTMLElement {
 
   set token(value: unknown) {
     this.#token = (value ?? undefined) as Source | undefined;
-    this.#start();
+    this.#sourceChanged();
   }
 
   connectedCallback(): void {
@@ -160,7 +160,8 @@ class WkimChat extends HTMLElement {
   }
 
   attributeChangedCallback(name: string): void {
-    if (name === 'token-url' || (name === 'room' && !this.#session && !this.#isSignedOut)) this.#start();
+    if (name === 'token-url') this.#sourceChanged();
+    else if (name === 'room' && !this.#session && !this.#isSignedOut) this.#start();
     else queueMicrotask(() => this.#tell()); // One attribute may go as another comes.
   }
 
@@ -215,6 +216,12 @@ class WkimChat extends HTMLElement {
     return { en, zh }[this.#language][text].replace('{why}', () => why);
   }
 
+  // An answer that is under way may still be the previous user's.
+  #sourceChanged(): void {
+    if (elements.has(this)) asking.delete(this.#source ?? '');
+    this.#start();
+  }
+
   #start(): void {
     const turn = ++this.#turn;
     clearTimeout(this.#retry);
@@ -256,11 +263,12 @@ class WkimChat extends HTMLElement {
 
   // While the app cannot be reached, the chat stays and asks again.
   async #renew(): Promise<void> {
-    const [frame, source] = [this.#frame, this.#source];
+    const [frame, source, turn] = [this.#frame, this.#source, this.#turn];
     const failure: Failure | undefined = await (source ? this.#ask(source) : undefined)?.then(() => undefined, (error) => error);
     if (frame !== this.#frame) return;
     const message = failure && this.#say(failure.text, failure.why);
-    if (message && !failure.isTemporary) this.#fail('token_failed', message);
+    if (turn !== this.#turn) await this.#renew(); // The source has changed meanwhile, so its answer was dropped.
+    else if (message && !failure.isTemporary) this.#fail('token_failed', message);
     else frame?.post({ type: 'renewed', failure: message });
   }
 
@@ -329,6 +337,7 @@ class WkimChat extends HTMLElement {
   async #explain(frame: Frame): Promise<void> {
     const config = await import(`${FOLDER}config.js?${Date.now()}`).catch(() => undefined);
     if (frame !== this.#frame || frame.isReady) return;
+    const { origin } = window;
     if (config && !isListed(origin, config.default.origins, FOLDER.origin)) this.#fail('origin_refused', this.#say('originRefused', origin));
     else this.#fail('unavailable', this.#say(config ? 'frameRefused' : 'unreachable', FOLDER.origin), !config);
   }

@@ -225,7 +225,7 @@ class WkimChat extends HTMLElement {
   #start(): void {
     const turn = ++this.#turn;
     clearTimeout(this.#retry);
-    void Promise.resolve(this.#clearing).then(() => turn === this.#turn && elements.has(this) && this.#signIn(turn));
+    void Promise.resolve(this.#clearing).then(() => (turn === this.#turn && elements.has(this) ? this.#signIn(turn) : undefined));
   }
 
   #stop(): void {

@@ -17,6 +17,7 @@
 #define DEFAULT_ROOT "wkim-dev"
 #define OWN_MARK "DEVELOPMENT"
 #define SAMPLE_MARK "SAMPLE_ADDED"
+#define PLAIN_IN_SHELL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+"
 #define EXIT_CONFIG_BAD 78
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -43,6 +44,25 @@ static bool dev_mark(const char *root, const char *name, int flags)
     const int fd = open(path, flags | O_CLOEXEC, 0644);
 
     return fd >= 0 && close(fd) == 0;
+}
+
+/* The folder is usually in a project, and holds secrets.  A .gitignore that exists stays as is. */
+static bool dev_hide_from_git(const char *root)
+{
+    char path[PATH_MAX + 32];
+
+    (void)snprintf(path, sizeof(path), "%s/.gitignore", root);
+    FILE *file = fopen(path, "wxe");
+
+    if (!file)
+        return errno == EEXIST || dev_fail(path, strerror(errno));
+    const bool is_written = fputs("*\n", file) >= 0;
+
+    if (fclose(file) == 0 && is_written)
+        return true;
+    (void)dev_fail(path, strerror(errno));
+    (void)unlink(path);
+    return false;
 }
 
 static bool dev_is_empty(const char *root)
@@ -73,6 +93,8 @@ static bool dev_claim(wkim_config *cfg, char root[PATH_MAX])
                                "data to everybody. Name a new one with --set rootDir=DIR");
     if (!dev_mark(root, OWN_MARK, O_WRONLY | O_CREAT))
         return dev_fail(given, strerror(errno));
+    if (!dev_hide_from_git(root))
+        return false;
     const bool is_free =
         wk_process_folders(cfg, &err) == WKIM_OK && wk_process_lock(cfg, &lock, &err) == WKIM_OK;
 
@@ -130,6 +152,33 @@ int wk_dev_prepare(struct wk_options *o)
     return dev_write(o, root) ? 0 : EXIT_CONFIG_BAD;
 }
 
+/* Prints text so that a shell reads it as one word. */
+static void dev_print_word(const char *text)
+{
+    if (!text[strspn(text, PLAIN_IN_SHELL)]) {
+        printf("%s", text);
+        return;
+    }
+    putchar('\'');
+    for (; *text; text++) {
+        if (*text == '\'')
+            printf("'\\''");
+        else
+            putchar(*text);
+    }
+    putchar('\'');
+}
+
+/* The program is named as the user has called it, because it may not be on the PATH. */
+static void dev_print_stop_command(const char *config)
+{
+    printf("Stop it with: ");
+    dev_print_word(program_invocation_name);
+    printf(" stop -c ");
+    dev_print_word(config);
+    putchar('\n');
+}
+
 void wk_dev_greet(const struct server *s)
 {
     static const struct {
@@ -160,7 +209,7 @@ void wk_dev_greet(const struct server *s)
             url);
     printf("Not for production: whoever reaches these ports can act as any user.\n");
     if (s->options->daemon)
-        printf("Stop it with: wkim-server stop -c %s\n", s->options->config);
+        dev_print_stop_command(s->options->config);
     else
         printf("Ctrl-C stops it.\n");
     (void)fflush(stdout);

@@ -704,7 +704,9 @@ static void conn_read(struct wk_http_conn *c)
         conn_listen(c, 0);
         return;
     }
-    const bool handed_over = !c->heard && t->http->client_api->takes_websocket(c->listener, c->fd);
+    const bool between_requests = c->phase <= HEAD && !c->in.n && !c->skip;
+    const bool handed_over =
+        between_requests && t->http->client_api->takes_websocket(c->listener, c->fd);
     ssize_t n = handed_over ? 0 : recv(c->fd, t->bytes, c->heard ? most : FIRST_READ, 0);
     c->heard = 1;
     if (n < 0 && (errno == EAGAIN || errno == EINTR))

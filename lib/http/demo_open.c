@@ -57,21 +57,38 @@ bool wk_demo_takes_websocket(const struct wk_http_listener *l, int fd)
     return true;
 }
 
+/* A forwarder that replaces Host passes the browser's in X-Forwarded-Host.  Some keep Host, and
+ * repeat only its name there, without the port. */
+static wkim_slice demo_called_host(const struct wk_req *r)
+{
+    const wkim_slice host = wk_head_field(&r->head, "Host");
+    const wkim_slice forwarded = wk_head_first_item(&r->head, "X-Forwarded-Host");
+
+    if (!forwarded.n)
+        return host.n ? host : WK_LIT("");
+    const bool lacks_port = host.n > forwarded.n && host.p[forwarded.n] == ':' &&
+                            memcmp(host.p, forwarded.p, forwarded.n) == 0;
+
+    return lacks_port ? host : forwarded;
+}
+
 const char *wk_demo_own_url(struct wk_req *r, const char *scheme, const char *path)
 {
-    const char *host = wk_req_field(r, "Host");
-    const size_t size = strlen(scheme) + sizeof("//") + strlen(host) + strlen(path);
+    const wkim_slice host = demo_called_host(r);
+    const size_t size = strlen(scheme) + sizeof("//") + host.n + strlen(path);
     char *url = wk_req_alloc(r, size);
 
     if (!url)
         return "";
-    (void)snprintf(url, size, "%s//%s%s", scheme, host, path);
+    (void)snprintf(url, size, "%s//%.*s%s", scheme, (int)host.n, (const char *)host.p, path);
+    if (!wk_answer_has_field(r, "Cache-Control"))
+        wk_answer_field(r, "Cache-Control", "no-store");
     return url;
 }
 
 void wk_demo_advertise(struct wk_req *r, const char *at[WK_ADVERTISED])
 {
-    const bool is_tls = strcmp(wk_req_field(r, "X-Forwarded-Proto"), "https") == 0;
+    const bool is_tls = wk_head_same(wk_head_first_item(&r->head, "X-Forwarded-Proto"), "https");
 
     at[WK_ADVERTISED_WS] = wk_demo_own_url(r, "ws:", WEBSOCKET_PATH);
     at[WK_ADVERTISED_WSS] = is_tls ? wk_demo_own_url(r, "wss:", WEBSOCKET_PATH) : "";

@@ -307,3 +307,12 @@ int wk_head_may_check_health(const struct wk_head *h)
     return wk_head_is_get(h) || (wk_text_equal(h->method, "OPTIONS") &&
                                  !wk_head_field(h, "Access-Control-Request-Method").p);
 }
+
+wkim_slice wk_head_first_item(const struct wk_head *h, const char *name)
+{
+    wkim_slice value = wk_head_field(h, name), first, rest;
+
+    if (wk_text_split(value, ',', &first, &rest))
+        value = first;
+    return value.n ? wk_text_trim(value) : wk_text_slice("");
+}

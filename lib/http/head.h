@@ -25,6 +25,9 @@ size_t wk_head_end(const uint8_t *p, size_t n, size_t *seen);
 int wk_head_parse(struct wk_head *h, wkim_slice text);
 /* Value of the first field of that name, whatever its case; p NULL: there is none. */
 wkim_slice wk_head_field(const struct wk_head *h, const char *name);
+/* The first item of a field's list, or "".  Each proxy may append to X-Forwarded-Host and the like,
+ * so that item is what the client used. */
+wkim_slice wk_head_first_item(const struct wk_head *h, const char *name);
 /* GET, or HEAD, which is answered like GET without the body. */
 int wk_head_is_get(const struct wk_head *h);
 /* Two names or words, whatever their case. */

@@ -115,16 +115,42 @@ class Running(unittest.TestCase):
         config = self.dev.call("demo.addr", "/chatdemo/config", Host="localhost:8080")[1]
         self.assertEqual((config["open_sign_in"], config["client_api_url"]), (1, "//localhost:8080"))
         self.assertEqual(self.dev.as_user("ben", "/route", Host="localhost:8080")["ws_addr"], "ws://localhost:8080/chatdemo/ws")
+        with socket.create_connection(("127.0.0.1", self.dev.ports["demo.addr"]), 20) as connection:
+            self.check_websocket(connection)
+
+    def check_websocket(self, connection: socket.socket) -> None:
         login = {"uid": "ben", "token": self.dev.sign_in("ben")["token"], "deviceFlag": 1}
         request = json.dumps({"id": "1", "method": "connect", "params": login}).encode()
-        with socket.create_connection(("127.0.0.1", self.dev.ports["demo.addr"]), 20) as connection:
-            connection.sendall(
-                b"GET /chatdemo/ws HTTP/1.1\r\nHost: localhost:8080\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
-                b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-            )
-            self.assertIn(b" 101 ", connection.recv(4096))
-            connection.sendall(b"\x81\xfe" + len(request).to_bytes(2) + bytes(4) + request)
-            self.assertIn(b'"reasonCode":1', connection.recv(4096))
+        connection.sendall(
+            b"GET /chatdemo/ws HTTP/1.1\r\nHost: localhost:8080\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+            b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+        )
+        self.assertIn(b" 101 ", connection.recv(4096))
+        connection.sendall(b"\x81\xfe" + len(request).to_bytes(2) + bytes(4) + request)
+        self.assertIn(b'"reasonCode":1', connection.recv(4096))
+
+    def test_a_websocket_may_follow_requests_on_a_kept_connection(self) -> None:
+        for path, body, status in ("/chatdemo/login", '{"uid": "ben"}', 200), ("/chatdemo/config", None, 200), ("/conversation/sync", "{}", 401):
+            connection = http.client.HTTPConnection("127.0.0.1", self.dev.ports["demo.addr"], timeout=20)
+            self.addCleanup(connection.close)
+            for _ in range(2):
+                connection.request("POST" if body else "GET", path, body and body.encode())
+                with connection.getresponse() as response:
+                    self.assertEqual((response.status, bool(response.read())), (status, True))
+            self.check_websocket(connection.sock)
+
+    def test_addresses_follow_a_forwarder(self) -> None:
+        for forwarded, scheme, host in (
+            ("space.example", "https", "space.example"),
+            ("space.example:8443, inner:80", "https, http", "space.example:8443"),
+            ("localhost:9000", "http", "localhost:9000"),
+            ("localhost", "http", "localhost:8080"),
+        ):
+            headers = {"Host": "localhost:8080", "X_Forwarded_Host": forwarded, "X_Forwarded_Proto": scheme}
+            self.assertEqual(self.dev.call("demo.addr", "/chatdemo/config", **headers)[1]["client_api_url"], f"//{host}")
+            route = self.dev.as_user("ben", "/route", **headers)
+            self.assertEqual(route["ws_addr"], f"ws://{host}/chatdemo/ws")
+            self.assertEqual(route["wss_addr"], f"wss://{host}/chatdemo/ws" if "https" in scheme else "")
 
     def test_clients_still_need_their_token(self) -> None:
         user = {"X_WK_Uid": "ben", "X_WK_Device_Flag": "1"}
@@ -162,6 +188,8 @@ class Running(unittest.TestCase):
                 (403, {"Host": rebound}),
                 (403, {"Host": rebound, "Origin": f"http://{rebound}"}),
                 (403, {"Host": "127.0.0.1.site.example"}),
+                (403, {"Host": rebound, "X_Forwarded_Host": own}),
+                (403, {"Origin": f"http://{rebound}", "X_Forwarded_Host": rebound}),
                 (403, {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Mode": "no-cors"}),
             ):
                 self.assertEqual(self.dev.call(key, path, body, **headers)[0], status, (path, headers))
@@ -190,6 +218,17 @@ class Starts(unittest.TestCase):
         shutil.rmtree(self.home / "wkim-dev")
         with Dev(self.home) as dev:
             self.assertNotEqual(dev.sign_in("ben")["token"], token)
+
+    def test_its_folder_is_hidden_from_git_and_its_stop_command_can_be_pasted(self) -> None:
+        project = self.home / "Anna's $HOME project"
+        project.mkdir()
+        moved = [f"--set={key}={start}127.0.0.1:{port}" for (key, start), port in zip(LISTENERS.items(), srv.free_ports(len(LISTENERS)))]
+        self.addCleanup(subprocess.run, [PROGRAM, "stop", "-c", project / "wkim-dev/wk.yaml"], capture_output=True)
+        with (self.home / "output").open("w") as output:
+            subprocess.run([PROGRAM, "dev", "-d", "--set=cluster.slotCount=4", *moved], cwd=project, env=ENVIRONMENT, stdout=output, check=True)
+        (command,) = re.findall(r"Stop it with: (.*)", (self.home / "output").read_text())
+        subprocess.run(["sh", "-c", command], env=ENVIRONMENT, capture_output=True, check=True)
+        self.assertEqual((project / "wkim-dev/.gitignore").read_text(), "*\n")
 
     def test_the_data_of_others_stays_closed(self) -> None:
         (self.home / "real").mkdir()

@@ -13,16 +13,6 @@
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 #define PART_BYTES_MAX 300
 
-/* Each proxy may append to the list, so the first item is what the client used. */
-static wkim_slice address_field(const struct wk_req *r, const char *name)
-{
-    wkim_slice value = wk_head_field(&r->head, name), first, rest;
-
-    if (wk_text_split(value, ',', &first, &rest))
-        value = first;
-    return value.n ? wk_text_trim(value) : WK_LIT("");
-}
-
 static bool address_consists_of(wkim_slice text, const char *characters)
 {
     for (size_t i = 0; i < text.n; i++)
@@ -34,10 +24,10 @@ static bool address_consists_of(wkim_slice text, const char *characters)
 const char *wk_transfer_address(struct wk_req *r)
 {
     const wkim_node *n = wk_req_node(r);
-    const wkim_slice forwarded = address_field(r, "X-Forwarded-Host");
-    const wkim_slice host = forwarded.n ? forwarded : address_field(r, "Host");
-    const wkim_slice scheme = address_field(r, "X-Forwarded-Proto");
-    wkim_slice prefix = address_field(r, "X-Forwarded-Prefix");
+    const wkim_slice forwarded = wk_head_first_item(&r->head, "X-Forwarded-Host");
+    const wkim_slice host = forwarded.n ? forwarded : wk_head_first_item(&r->head, "Host");
+    const wkim_slice scheme = wk_head_first_item(&r->head, "X-Forwarded-Proto");
+    wkim_slice prefix = wk_head_first_item(&r->head, "X-Forwarded-Prefix");
 
     if (!wk_req_is_client(r) || *wkim_config_get(n->cfg, "files.publicUrl") || !host.n)
         return wk_file_dir_address(n->file_dir);

@@ -9,6 +9,7 @@ import { withBrowser } from '../browser/browser.mjs';
 const SITE = process.env.SITE ?? 'http://127.0.0.1:3000';
 const PASSWORDS = { anna: 'apple', ben: 'banana', chen: 'cherry' };
 const SCREENSHOTS = fileURLToPath(new URL('../../build/test/guides/', import.meta.url));
+const PICTURE = fileURLToPath(new URL('../../docs/demo.png', import.meta.url));
 const PHONE = { width: 390, height: 844 };
 const WAIT_MS = 90000; // The adapter finds a lost hint within a minute.
 
@@ -90,42 +91,94 @@ class Tab {
   }
 }
 
+// A page with <wkim-chat>, in whose frame it looks for everything.
+class ElementTab extends Tab {
+  find(selector, text) {
+    return this.page.frameLocator('wkim-chat iframe').locator(selector, { hasText: text }).first();
+  }
+
+  async signIn(uid, password = PASSWORDS[uid]) {
+    await Promise.all([this.page.waitForEvent('load'), this.submit('#sign-in', { uid, password })]);
+    await this.sees('#me', uid);
+  }
+
+  choose(name) {
+    return this.find('.chat-row .name', name).click();
+  }
+
+  // The user has no profile yet, so the page asks whether the id is right.
+  async startChat(uid) {
+    await this.find('#new-chat').click();
+    await this.find('#chat-id').fill(uid);
+    for (const target of ['dialog .primary', '#confirm-unknown', 'dialog .primary']) await this.find(target).click();
+  }
+
+  async send(text) {
+    await this.find('#compose').fill(text);
+    await this.find('#compose').press('Enter');
+    await this.sees('.message[data-state="sent"]', text);
+  }
+}
+
 async function status(route, body, token = '') {
   const headers = { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` };
   return (await fetch(SITE + route, { method: 'POST', headers, body: JSON.stringify(body) })).status;
 }
 
-// The tutorial's page on the development server.
+// The tutorial's first page, which has the element, on the development server.
 async function firstPage(open) {
-  const [anna, ben] = [await open(''), await open('')];
-  await anna.signIn('anna', '');
-  await anna.click('nav button', 'Sample team');
-  await anna.sees('li', 'The release candidate is ready');
-  await anna.submit('#new', { uid: 'ben' });
+  const anna = new ElementTab((await open('')).page);
+  await anna.choose('Sample team');
+  await anna.sees('.picture[data-state="shown"]');
   await anna.send('Hello Ben');
-  await ben.signIn('ben', '');
-  await ben.click('nav button', 'Anna Berg (1)');
+  const ben = new ElementTab((await open('?as=ben')).page);
+  await ben.choose('Sample team');
+  await ben.sees('.message', 'Hello Ben');
   await ben.send('Hello Anna');
-  await anna.sees('li', 'ben Hello Anna');
+  await anna.sees('.message', 'Hello Anna');
   await anna.shoot('first-page');
 }
 
+// The element behind the token route. Tabs share the session cookie, so the users take turns in one.
+async function element(open) {
+  for (const route of ['/session', '/login']) assert.equal(await status(route, { uid: 'anna', password: 'wrong' }), 401);
+  for (const Cookie of ['', 'session=anna']) assert.equal((await fetch(`${SITE}/chat-token`, { headers: { Cookie } })).status, 401);
+  const tab = new ElementTab((await open('')).page);
+  await tab.signIn('anna');
+  await tab.startChat('ben');
+  await tab.send('Good morning');
+  await tab.signIn('ben');
+  await tab.choose('anna');
+  await tab.sees('.message', 'Good morning');
+  await tab.send('Good day');
+  await tab.shoot('element');
+}
+
+// The page of the tutorial's second part.
 async function tutorial(open) {
-  const anna = await open('');
+  const anna = await open('own.html');
   await anna.submit('#sign-in', { uid: 'anna', password: 'wrong' });
   await anna.sees('#error', 'Wrong user or password');
   await anna.signIn('anna');
   await anna.submit('#new', { uid: 'ben' });
   await anna.send('Hello <b>Ben</b>');
-  const ben = await open('', 'ben');
-  await ben.click('nav button', 'anna (1)');
+  await anna.sees('li', 'ben Good day');
+  await anna.page.setInputFiles('#picture input', PICTURE);
+  await anna.submit('#picture');
+  const ben = await open('own.html', 'ben');
+  await ben.click('nav button', /^anna \(\d\)/);
   await ben.sees('li', 'anna Hello <b>Ben</b>');
+  for (const tab of [anna, ben]) await tab.sees('li img[data-state="shown"]');
+  const picture = await ben.page.$('li img');
   await ben.sees('nav button', /^anna$/);
   await ben.send('Hello Anna');
   await anna.sees('li', 'ben Hello Anna');
+  await ben.sees('li', 'ben Hello Anna');
+  assert.ok(await picture.evaluate((image) => image.isConnected && image.naturalWidth > 0)); // A new message does not reload it.
   await anna.page.reload();
   await anna.signIn('anna');
   await anna.click('nav button', 'ben');
+  await anna.sees('li img[data-state="shown"]');
   await anna.sees('li', 'ben Hello Anna');
   await anna.shoot('tutorial');
 
@@ -336,22 +389,25 @@ async function supportDesk(open) {
 }
 
 // One visit to the public app of go-live.md. It finds the messages of all earlier visits, and adds its own.
+// Anna uses the element, and Ben the page of the tutorial's second part.
 async function goLive(open) {
   const visit = Number(process.env.VISIT);
   const backend = readFileSync('/srv/chat-app/backend.mjs', 'utf8');
   for (const [uid, password] of Object.entries(PASSWORDS)) assert.equal(await status('/login', { uid, password }), 401);
-  const [anna, ben] = [await open(''), await open('')];
-  for (const [tab, uid] of [[anna, 'anna'], [ben, 'ben']]) await tab.signIn(uid, backend.match(`'${uid}', '(\\w+)'`)[1]);
-  await anna.submit('#new', { uid: 'ben' });
+  const passwordOf = (uid) => backend.match(`'${uid}', '(\\w+)'`)[1];
+  const [anna, ben] = [new ElementTab((await open('')).page), await open('own.html')];
+  for (const [tab, uid] of [[anna, 'anna'], [ben, 'ben']]) await tab.signIn(uid, passwordOf(uid));
+  await (visit === 1 ? anna.startChat('ben') : anna.choose('ben'));
   await anna.send(`Question ${visit}`);
   await ben.click('nav button', /^anna \(\d\)/);
   await ben.send(`Answer ${visit}`);
-  for (const tab of [anna, ben]) {
-    for (let n = 1; n <= visit; n++) await Promise.all([tab.sees('li', `anna Question ${n}`), tab.sees('li', `ben Answer ${n}`)]);
+  for (let n = 1; n <= visit; n++) {
+    await Promise.all([anna.sees('.message', `Question ${n}`), anna.sees('.message', `Answer ${n}`)]);
+    await Promise.all([ben.sees('li', `anna Question ${n}`), ben.sees('li', `ben Answer ${n}`)]);
   }
 }
 
-const steps = { 'first-page': firstPage, tutorial, 'go-live': goLive, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
+const steps = { 'first-page': firstPage, element, tutorial, 'go-live': goLive, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
 
 await withBrowser(async (context) => {
   const errors = [];

@@ -161,10 +161,8 @@ receive_webhook() {
 
 # ---- start/go-live.md. All but the first run on the machines of machines.py.
 
-# Adds what the tutorial's setup leaves out. The services cannot follow links into the checkout, so it copies the packages.
-finish_tutorial() {
-    sed -n '/save: public\/index.html/,/^```$/p' "$REPOSITORY/docs/start/tutorial.md" |
-        sed '1,2d; $d; s/await signIn(.*)/await signIn()/' >public/index.html
+# The services cannot follow links into the checkout, so they get a copy of the packages.
+copy_packages() {
     rm node_modules
     tar -ch -C "$REPOSITORY/examples/app" --exclude wkim-client/node_modules node_modules | tar -x
 }

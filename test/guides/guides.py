@@ -125,6 +125,9 @@ def do(reader, language, text, link, output_follows):
         raise Wrong("a block without a language")
     elif language == "mermaid":
         pass
+    elif link and link.endswith(".md"):
+        if "```%s\n%s```" % (language, text) not in (reader.page.parent / link).read_text():
+            raise Wrong("is no block of %s" % link)
     elif not link or (reader.page.parent / link).read_text() != text:
         raise Wrong("differs from %s" % link)
 

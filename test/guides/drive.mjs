@@ -180,6 +180,7 @@ async function tutorial(open) {
   await anna.click('nav button', 'ben');
   await anna.sees('li img[data-state="shown"]');
   await anna.sees('li', 'ben Hello Anna');
+  assert.ok(await anna.page.$eval('#messages', (list) => list.scrollHeight - list.scrollTop - list.clientHeight < 2));
   await anna.shoot('tutorial');
 
   // Playwright keeps all its pages visible, so this one only says that it is hidden.

@@ -116,7 +116,7 @@ class ElementTab extends Tab {
   async send(text) {
     await this.find('#compose').fill(text);
     await this.find('#compose').press('Enter');
-    await this.sees('.message[data-state="sent"]', text);
+    await this.sees('.message:is([data-state="sent"], [data-state="read"])', text);
   }
 }
 

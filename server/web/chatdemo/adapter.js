@@ -1,8 +1,6 @@
 // The only file that knows the SDK. wkim-client (bindings/typescript) connects it and keeps it in
 // step with the server; this file turns its objects into the plain ones of the page.
 import { install } from 'wkim-client';
-import { cache } from 'wkim-client/cache';
-import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 import { ROOM } from './api.js';
 import { describe, FILE, references, TEXT } from './content.js';
@@ -12,7 +10,6 @@ const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.
 const FILES_PAGE = 30;
-const CACHES = {};
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
 const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
@@ -71,7 +68,7 @@ function plainFile({ key, channel, fileId, type, size, name, message }) {
 }
 
 export class Link {
-  // options: those of wkim-client, and `cached`.  tell: the store's listeners, as start() uses them.
+  // options: those of wkim-client.  tell: the store's listeners, as start() uses them.
   constructor(options, tell) {
     this.options = options;
     this.tell = tell;
@@ -125,10 +122,10 @@ export class Link {
   }
 
   start() {
-    const { tell, options: { cached, ...options } } = this;
+    const { tell, options: { cache, ...options } } = this;
     const chat = this.chat = install(sdk, { ...options, previewBytes: PREVIEW_BYTES, fetch: (url, init) => this.fetch(url, init),
       // The store covers a reload before the cache has saved a message.
-      ...!options.visitor && { cache: cached ? CACHES[site.scope] ??= cache(indexedDb(site.scope || undefined)) : undefined, store: site.tab() } });
+      ...!options.visitor && { cache, store: site.tab() } });
     this.follow(chat.observe.connection(), (link) => this.changed(link));
     this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
     this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));

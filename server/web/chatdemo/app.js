@@ -1,5 +1,6 @@
 // The demo: signs people in, and shows the chats of one of them.
 import { apiOf, defaultBase, GROUP, loadConfig, PERSON, ROOM } from './api.js';
+import { cacheIn } from './caching.js';
 import { h } from './dom.js';
 import { forgetEmoji } from './emoji.js';
 import { loadMarkdown } from './formatting.js';
@@ -122,7 +123,7 @@ function showChat() {
 function enter(s) {
   session = s;
   if (!s.visitor) saveSession(s);
-  store = new Store(apiOf(config, s), config, s);
+  store = new Store(apiOf(config, s), config, { ...s, cache: cacheIn() });
   announce(store);
   store.start();
   render();

@@ -1,5 +1,6 @@
 // The page inside <wkim-chat>. It shows the demo's views for the user and the chat that the element names.
 import { apiOf, checkAddress, GROUP, PERSON, ROOM } from '../api.js';
+import type * as Caching from '../caching.js';
 import { whyLocked } from '../composer.js';
 import { h } from '../dom.js';
 import { currentLanguage, setLanguage, t } from '../i18n.js';
@@ -37,6 +38,8 @@ let state: State;
 let store: Store | undefined;
 let views: Partial<Record<'side' | 'middle', { node: HTMLElement; stop(): void }>> = {};
 let shown: Wanted | undefined;
+/** Undefined until `offline` needs it, and null if it could not be loaded. */
+let caching: typeof Caching | null | undefined;
 let drawnFor = '';
 let givenToken = '';
 let tokenRefusal = '';
@@ -46,7 +49,7 @@ let [isCached, hasSwept, hasEnded] = [false, false, false];
 
 const post = (message: ToElement): void => parent.postMessage(message, app === 'null' ? '*' : app);
 const say = (text: keyof typeof en, why = ''): string => (currentLanguage() === 'zh' ? zh : en)[text].replace('{why}', () => why);
-const wantsCache = (): boolean => state.offline && mayStore;
+const wantsCache = (): boolean => state.offline && Boolean(caching);
 
 function end(code: string, message: string): void {
   hasEnded = true;
@@ -174,11 +177,17 @@ function connect(): void {
   if (isCached) removeDatabases((name) => name.startsWith(scope)).catch(() => store?.emit('problem', t('notRemoved')));
   [isCached, givenToken] = [offline, ''];
   const api = Object.assign(apiOf(config, { api: base, token: '' }), { fetch: request });
-  const next = store = new Store(api, config, { uid, token, robot: '', visitor: !session, cached: offline });
+  const next = store = new Store(api, config, { uid, token, robot: '', visitor: !session, cache: offline ? caching?.cacheIn(scope) : undefined });
   announce(next);
   for (const cause of ['list', 'link', 'ready', 'people', 'messages']) next.addEventListener(cause, () => queueMicrotask(() => observe(next)));
   next.start();
   if (before) draw(next, shown);
+}
+
+async function loadCaching(): Promise<void> {
+  caching = await import('../caching.js').catch(() => null);
+  if (!caching) toast(t('notKept'));
+  if (!hasEnded) update(state);
 }
 
 function update(next: State): void {
@@ -190,7 +199,9 @@ function update(next: State): void {
   document.title = say('chat');
   applyLook(next);
   if (isOfflineDenied) toast(t('notKept'));
-  if (next.session === undefined) return;
+  const needsCaching = next.offline && mayStore && caching === undefined;
+  if (needsCaching) void loadCaching();
+  if (next.session === undefined || (needsCaching && !store)) return;
   if (!next.session && !(next.room && config.visitor_suffix)) {
     end('no_token', say(next.room ? 'noViewers' : 'notSignedIn'));
     return;

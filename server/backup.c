@@ -23,7 +23,8 @@
 #define MISSING_SHOWN 20
 /* wkim-backup sets this variable to "folder" or "restic".  It then reads two lines from SCRIPT_FD:
  * "saved" after the messages, and "ready FOLDER" after the attachments.  The backup counts only
- * if it answers with "stored" on standard input, which it does when all is in its final place. */
+ * if it answers with "stored" on standard input, which it does when all is in its final place.
+ * check-backup writes the id of each missing attachment to SCRIPT_FD, one to a line. */
 #define SCRIPT_VARIABLE "WKIM_BACKUP_SCRIPT"
 #define SCRIPT_FD 4
 
@@ -370,6 +371,8 @@ static void backup_note_missing(void *user, const char *id)
 {
     struct loading *l = user;
 
+    if (getenv(SCRIPT_VARIABLE))
+        (void)dprintf(SCRIPT_FD, "%s\n", id);
     if (l->n_missing < MISSING_SHOWN)
         (void)snprintf(l->missing[l->n_missing++], sizeof(l->missing[0]), "%s", id);
 }

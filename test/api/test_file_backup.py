@@ -74,6 +74,25 @@ class Whole(WithBackups):
         self.assert_serves(first, large)
         self.assert_serves(second, b"second")
 
+    def test_the_script_keeps_the_last_copy_of_a_file_that_the_folder_has_lost(self) -> None:
+        self.start()
+        deleted, files = self.send(b"deleted"), [self.send(b"lost") for _ in range(21)]   # check-backup shows only 20.
+        for _ in range(2):
+            self.run_tool("wkim-backup backups 2")
+        last_copy = self.backups()[-1]
+        self.assertEqual(self.server.post("/file/delete", {"file_id": deleted})[0], 200)
+        srv.wait_for(lambda: not (self.folder / deleted).exists())
+        (self.folder / files[0]).write_bytes(b"lo")
+        for file in files[1:]:
+            (self.folder / file).unlink()
+        for _ in range(2):
+            self.assertIn(f"kept {last_copy}, which has 21 attachments", self.run_tool("wkim-backup backups 1"))
+            self.assertEqual(self.backups()[:-1], [last_copy])
+        for file in files:
+            shutil.copy(last_copy / "files" / file, self.folder / file)
+        self.run_tool("wkim-backup backups 1")
+        self.assertNotIn(last_copy, self.backups())
+
     def test_the_node_saves_files_on_request_and_restores_them_online(self) -> None:
         self.start()
         file, backups = self.send(b"one"), self.server.root / "data/backups"

@@ -37,7 +37,7 @@ KEEPS_NOTHING = {
     "/pluginconfig/:no", "/plugin/uninstall",       # need a running plugin: test/plugin
     "/cluster/backup",                              # changes nothing in the node
     "/cluster/backup/stream", "/cluster/backup/stream/read", "/cluster/backup/stream/renew",
-    "/cluster/backup/stream/close",
+    "/cluster/backup/stream/close", "/cluster/backup/stream/files",
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it
     "/cluster/verify/merge",                        # a single node has nothing to merge
     "/cluster/verify",                              # only its progress: test/cluster/test_repair.py

@@ -396,6 +396,15 @@ static bool survey_lacks_link(const struct wk_survey *s)
     return false;
 }
 
+static unsigned survey_failing_paths(const struct wk_survey *s)
+{
+    unsigned count = 0;
+
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++)
+        count += s->paths[node].is;
+    return count;
+}
+
 /* The node that reaches the most slots is never cut off, so trouble that all share stops none.
  * Counts also differ while news of a leader is late, so they prove nothing without a lost link. */
 static void survey_reach(struct wk_survey *s)
@@ -417,7 +426,7 @@ static void survey_reach(struct wk_survey *s)
     else if (s->behind_ticks < CUT_OFF_TICKS)
         s->behind_ticks++;
     /* The peers may show that before this node has judged its last path. */
-    const bool no_link_is_steady = s->best.path_us >= LOST_US;
+    const bool no_link_is_steady = s->best.path_us >= LOST_US && survey_failing_paths(s) > 1;
     const bool all_links_fail = no_link_is_steady || (s->least_path_us && !s->own.isolated);
 
     s->cut_off = s->behind_ticks == CUT_OFF_TICKS && survey_lacks_link(s) && !all_links_fail;

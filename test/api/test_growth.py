@@ -105,6 +105,7 @@ CASES = {
                    Case("changes", {"cursors": lambda node: node.feed, **LIMIT})],
     "/feed/ack": None,
     "/cluster/backup/stream/read": None,
+    "/cluster/backup/stream/files": None,
     "/manager/v1/users": [Case("all", LIMIT, scans=BY_AGE)],
     "/manager/v1/user/conversations": [Case("long chats", {**BOB, **LIMIT}),
                                        Case("many chats", {"uid": "carl", **LIMIT})],

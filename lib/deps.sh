@@ -101,4 +101,8 @@ export DEBIAN_FRONTEND=noninteractive
 # Steps of CI run side by side, so apt runs under a lock.
 # shellcheck disable=SC2086 # lists of words
 flock -o Makefile $as apt-get update -q &&
-    flock -o Makefile $as apt-get install -y -q --no-install-recommends $missing ${OPTIONAL:-}
+    flock -o Makefile $as apt-get install -y -q --no-install-recommends $missing ${OPTIONAL:-} || exit
+# Only tests need Caddy, and they start their own.  Debian's package also starts one on port 80.
+case "$missing " in
+*" caddy "*) [ ! -d /run/systemd/system ] || $as systemctl disable --now caddy ;;
+esac

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import caddy_site
 from example import DEBIAN, EXAMPLE, NODES, PROXY_TOOLS, compose_config, proxy_command
 from hosts import ROOT, run
 
@@ -35,6 +36,8 @@ class ProxyFile:
     http_api: int = 0  # the port of the HTTP API, if the file spreads its calls over the nodes
     behind_tls: bool = False  # another proxy may have ended TLS
     needs_health_check: bool = False  # uploads and WebSocket handshakes can fail until a health check has noticed a node's absence
+    redirects: bool = False  # it cannot send a body twice, so it has the client repeat a refused request
+    keeps_connections: bool = False  # to the nodes
 
 
 def shipped() -> set[str]:
@@ -81,6 +84,15 @@ def site(nginx: Path, upstreams: int = 0) -> Launcher:
     return launch
 
 
+def caddy(prefix: Path, nodes: int) -> Launcher:
+    def launch(file: Path, folder: Path, certificate: tuple[Path, Path]) -> Command:
+        hosts = list(ADDRESSES.values())[:nodes]
+        upstreams = {port: [f"{host}:{port}" for host in hosts] for port in (5200, 5400)}
+        return [], caddy_site.command(prefix / "bin/caddy", file, folder, ":443", upstreams, certificate)
+
+    return launch
+
+
 def cluster(name: str, file: str, launch: Launcher, **more: Any) -> ProxyFile:
     return ProxyFile(name, f"examples/cluster/{file}", launch, "http:15400", "", "15200/", 3, http_api=15001, behind_tls=True, **more)
 
@@ -96,4 +108,9 @@ for version, prefix in ("debian", DEBIAN), ("new", PROXY_TOOLS):
         ProxyFile(f"go-live-3-{version}", "examples/nginx/app.conf", site(prefix, 3), "https:443", "/im", "443/ws", 3, back_end="/"),
         ProxyFile(f"im-{version}", "examples/nginx/im.conf", site(prefix), "https:443", "/im", "443/", 1),
         ProxyFile(f"app-{version}", "examples/app/nginx.conf", site(prefix), "http:8080", "/im", "8080/ws", 1, back_end="/app/"),
+    ]
+    FILES += [
+        ProxyFile(f"caddy-{nodes}-{version}", "examples/caddy/Caddyfile", caddy(prefix, nodes), "https:443", "/im", "443/ws", nodes,
+                  needs_health_check=True, redirects=True, keeps_connections=True)
+        for nodes in (1, 3)
     ]

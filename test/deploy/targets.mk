@@ -12,13 +12,13 @@ export PROXY_TOOLS ?= build/proxies
 # These are the versions of the images in examples/cluster.
 .PHONY: proxy-tools
 proxy-tools:
-	@[ -x $(PROXY_TOOLS)/bin/traefik ] || { \
-	  command -v micromamba >/dev/null || { echo "install micromamba, or set PROXY_TOOLS to a conda environment with nginx 1.30 and traefik 3.7"; exit 1; }; \
-	  micromamba create -y -q -p $(abspath $(PROXY_TOOLS)) -c conda-forge nginx=1.30 traefik=3.7; }
+	@[ -x $(PROXY_TOOLS)/bin/traefik ] && [ -x $(PROXY_TOOLS)/bin/caddy ] || { \
+	  command -v micromamba >/dev/null || { echo "install micromamba, or set PROXY_TOOLS to a conda environment with nginx 1.30, traefik 3.7 and caddy"; exit 1; }; \
+	  micromamba create -y -q -p $(abspath $(PROXY_TOOLS)) -c conda-forge nginx=1.30 traefik=3.7 caddy; }
 
 .PHONY: deployment chart image image-test
-deployment: server web kubernetes-tools proxy-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Traefik, Prometheus and Chromium (root; LONG=1, SEED)
-	$(call install_deps,$(DEPS_BROWSER) curl haproxy nginx libnginx-mod-stream prometheus wget)
+deployment: server web kubernetes-tools proxy-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Traefik, Caddy, Prometheus and Chromium (root; LONG=1, SEED)
+	$(call install_deps,$(DEPS_BROWSER) caddy curl haproxy nginx libnginx-mod-stream prometheus wget)
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py" \
 	  "sh test/network.sh python3 test/deploy/test_proxy_table.py"

@@ -15,6 +15,7 @@ import struct
 import threading
 import time
 import unittest
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection, HTTPException, HTTPMessage, HTTPSConnection
 from typing import Any, NamedTuple
@@ -30,6 +31,7 @@ USER = {"Authorization": "Bearer secret", "X-WK-Uid": "anna", "X-WK-Device-Flag"
 CHAT = {"channel_id": "ben", "channel_type": 1}
 UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
 ROUND = len(ADDRESSES) + 1  # so many requests reach every node
+REDIRECTS = 20  # a browser follows so many
 
 
 class Answer(NamedTuple):
@@ -52,10 +54,14 @@ class Proxy:
         return HTTPConnection(self.address, port or self.port, timeout=120, source_address=self.source)
 
     def call(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None, port: int = 0) -> Answer:
-        with contextlib.closing(self.connect(port)) as connection:
-            connection.request(method, path, body, {"Host": HOST, **(headers or {})})
-            response = connection.getresponse()
-            return Answer(response.status, response.headers, response.read())
+        for _ in range(1 + REDIRECTS * self.file.redirects):
+            with contextlib.closing(self.connect(port)) as connection:
+                connection.request(method, path, body, {"Host": HOST, **(headers or {})})
+                response = connection.getresponse()
+                answer = Answer(response.status, response.headers, response.read())
+            if (answer.status, answer.headers["Location"]) != (307, path):
+                break
+        return answer
 
     def post(self, route: str, body: Any, headers: dict[str, str] | None = None, port: int = 0) -> Answer:
         return self.call("POST", self.file.prefix + route, json.dumps(body), {**USER, **(headers or {})}, port)
@@ -97,9 +103,10 @@ class Table(HostsTest):
                 with self.subTest(name):
                     getattr(self, name)()
 
-    def wait_for_proxies(self) -> None:
-        for proxy in self.proxies:
+    def wait_for_proxies(self, proxies: list[Proxy] | None = None) -> None:
+        for proxy in proxies or self.proxies:
             eventually(lambda p=proxy: p.call("GET", p.file.prefix + "/readyz").status == 200, proxy.file.name)
+            eventually(lambda p=proxy: p.handshake() in (101, 200) and p.transfer("GET") not in (0, 502, 503), proxy.file.name)
 
 
 class ScriptedNode(http.server.BaseHTTPRequestHandler):
@@ -109,9 +116,13 @@ class ScriptedNode(http.server.BaseHTTPRequestHandler):
     requests = 0
     server: Any
 
+    def setup(self) -> None:
+        super().setup()
+        self.server.connections.add(self.connection)
+
     def answer(self, status: int, **headers: str) -> None:
         self.requests += 1
-        if self.requests > 1:
+        if self.requests > 1 and self.path != "/readyz":
             self.server.test.reused.add(self.client_address[0])
         self.send_response(status)
         self.close_connection |= "Upgrade" in self.headers
@@ -163,6 +174,17 @@ class ScriptedNode(http.server.BaseHTTPRequestHandler):
 class Listener(http.server.ThreadingHTTPServer):
     request_queue_size = 128
     test: "ScriptedNodes"
+
+    def server_activate(self) -> None:
+        self.connections: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+        super().server_activate()
+
+    def server_close(self) -> None:
+        """A node that stops also closes the connections that a proxy has kept."""
+        super().server_close()
+        for connection in list(self.connections):
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
 
     def handle_error(self, *_: Any) -> None:
         """Health checks end with a reset."""
@@ -236,12 +258,12 @@ class ScriptedNodes(Table):
         for proxy in self.proxies:
             self.assertEqual(proxy.transfer("GET", "long-head"), 200, proxy.file.name)
 
-    def case_every_port_is_served_and_no_connection_to_a_node_is_reused(self) -> None:
+    def case_every_port_is_served_and_connections_to_nodes_are_reused_only_on_purpose(self) -> None:
         """A request on a kept connection hangs if the node's machine has gone down, and cannot be repeated."""
         asked = [(15001, "/route"), (15001, "/cluster/backup"), (15172, "/chatdemo/"), (15300, "/web")]
         self.assert_serve(self.clusters, "all nodes run")
         for proxy in self.clusters:
-            self.assertNotIn(proxy.address, self.reused, proxy.file.name)
+            self.assertEqual(proxy.address in self.reused, proxy.file.keeps_connections, proxy.file.name)
             if proxy.file.http_api:
                 for (port, path), _ in itertools.product(asked, range(ROUND)):
                     self.assertEqual(proxy.call("GET", path, port=port).status, 200, (proxy.file.name, port))
@@ -269,6 +291,7 @@ class ScriptedNodes(Table):
             self.running[address] = self.listen(address)
             self.assert_serve(self.clusters, f"{name} starts")
             self.unready = set()
+            self.wait_for_proxies([proxy for proxy in self.proxies if proxy.file.needs_health_check and proxy.file.nodes == 1])
             self.assert_serve(self.proxies, f"{name} is back")
 
     def case_without_a_ready_node_callers_get_a_nodes_answer_or_503(self) -> None:
@@ -277,11 +300,14 @@ class ScriptedNodes(Table):
             for proxy in self.proxies:
                 for port in {0, proxy.file.http_api}:
                     self.assertEqual(proxy.post("/message/send", {}, port=port).status, 503, proxy.file.name)
+                if proxy.file.redirects:
+                    eventually(lambda p=proxy: p.transfer("GET") != 307, "the health checks")
                 self.assertEqual(proxy.transfer("GET"), 503, proxy.file.name)
                 if not proxy.file.needs_health_check:
                     self.assertEqual({proxy.transfer(method, "needs-no-slot") for method in ("GET", "PUT")}, {200}, proxy.file.name)
         finally:
             self.unready = set()
+            self.wait_for_proxies()
 
     if os.environ.get("LONG"):
 

@@ -145,4 +145,12 @@ struct wk_link_status {
 };
 /* False: nothing is known of the node. */
 bool wk_links_status(struct wk_links *l, uint16_t node, struct wk_link_status *out);
+
+/* The Unix times at which this node's certificate and the authority that has signed it expire.
+ * Each is 0 without TLS, and ca_s also if the authority is not in the file. */
+struct wk_link_expiry {
+    int64_t cert_s, ca_s;
+};
+/* Loads the files if they have changed, and describes those that are then in use.  Any thread */
+struct wk_link_expiry wk_links_expiry(struct wk_links *l);
 #endif

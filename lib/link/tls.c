@@ -3,18 +3,22 @@
 #include "link/tls.h"
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <time.h>
 #include "base/mem.h"
 #include "crypto/pem.h"
 
 #define TLS_LOOK_MS 1000u
+#define TLS_AUTHORITY_LEVELS 4
 
 struct wk_link_tls_files {
     const struct wk_log *log;
     char *ca, *cert, *key;
     SSL_CTX *now;
-    uint64_t stamp; /* of the files that were read last */
+    struct wk_link_expiry expiry; /* of `now` */
+    uint64_t stamp;               /* of the files that were read last */
     uint64_t looked_ms;
     pthread_mutex_t lock;
 };
@@ -61,7 +65,59 @@ static int tls_context(SSL_CTX **out, const struct wk_link_tls_files *f, struct 
     return rc;
 }
 
-/* Changes when one of the files does. */
+static int64_t tls_end(const X509 *cert)
+{
+    struct tm end;
+
+    return ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) ? timegm(&end) : 0;
+}
+
+/* The time until which one of the authorities vouches for `cert`, or 0 if none has signed it. */
+// NOLINTNEXTLINE(misc-no-recursion): `levels` bounds it
+static int64_t tls_vouched_until(STACK_OF(X509) * authorities, X509 *cert, int levels)
+{
+    int64_t latest = 0;
+
+    for (int i = 0; levels > 0 && i < sk_X509_num(authorities); i++) {
+        X509 *ca = sk_X509_value(authorities, i);
+
+        if (X509_check_issued(ca, cert) != X509_V_OK || X509_verify(cert, X509_get0_pubkey(ca)) < 1)
+            continue;
+        const bool is_root = X509_self_signed(ca, 0) == 1;
+        const int64_t above = is_root ? 0 : tls_vouched_until(authorities, ca, levels - 1);
+        const int64_t until = above && above < tls_end(ca) ? above : tls_end(ca);
+
+        if (until > latest)
+            latest = until;
+    }
+    return latest;
+}
+
+/* While an authority is being replaced, caFile has two.  The one that has signed this node's
+ * certificate counts, and each other node watches its own. */
+static struct wk_link_expiry tls_expiry(SSL_CTX *ctx)
+{
+    STACK_OF(X509) *authorities = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
+    STACK_OF(X509) *chain = NULL;
+    X509 *own = SSL_CTX_get0_certificate(ctx);
+    struct wk_link_expiry e = { .cert_s = tls_end(own),
+                                .ca_s = tls_vouched_until(authorities, own, TLS_AUTHORITY_LEVELS) };
+
+    (void)SSL_CTX_get0_chain_certs(ctx, &chain);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *intermediate = sk_X509_value(chain, i);
+
+        if (tls_end(intermediate) < e.cert_s)
+            e.cert_s = tls_end(intermediate);
+        if (!e.ca_s)
+            e.ca_s = tls_vouched_until(authorities, intermediate, TLS_AUTHORITY_LEVELS);
+    }
+    sk_X509_pop_free(authorities, X509_free);
+    ERR_clear_error();
+    return e;
+}
+
+/* Changes when one of the files does, or its owner or mode.  A copy can keep the old mtime. */
 static uint64_t tls_stamp(const struct wk_link_tls_files *f)
 {
     const char *const files[] = { f->ca, f->cert, f->key };
@@ -70,21 +126,18 @@ static uint64_t tls_stamp(const struct wk_link_tls_files *f)
 
     for (unsigned i = 0; i < 3; i++) {
         if (stat(files[i], &st) == 0)
-            sum = sum * 31 + (uint64_t)st.st_mtim.tv_sec * 1000000000 +
-                  (uint64_t)st.st_mtim.tv_nsec;
+            sum = sum * 31 + (uint64_t)st.st_ctim.tv_sec * 1000000000 +
+                  (uint64_t)st.st_ctim.tv_nsec;
     }
     return sum;
 }
 
 /* A certificate that was renewed counts from the next connection on.  Under the lock. */
-static void tls_look(struct wk_link_tls_files *f, uint64_t now_ms)
+static void tls_reload(struct wk_link_tls_files *f)
 {
     struct wkim_error err;
     SSL_CTX *next;
 
-    if (now_ms < f->looked_ms + TLS_LOOK_MS)
-        return;
-    f->looked_ms = now_ms;
     const uint64_t stamp = tls_stamp(f);
     if (stamp == f->stamp)
         return;
@@ -97,6 +150,7 @@ static void tls_look(struct wk_link_tls_files *f, uint64_t now_ms)
     }
     SSL_CTX_free(f->now);
     f->now = next;
+    f->expiry = tls_expiry(next);
     wk_log(f->log, WK_LOG_INFO, "link", "certificate_changed", "file=%s", f->cert);
 }
 
@@ -119,11 +173,26 @@ int wk_link_tls_files_new(struct wk_link_tls_files **out, const struct wk_link_c
         f->stamp = tls_stamp(f);
         rc = tls_context(&f->now, f, err);
     }
-    if (rc == WKIM_OK)
-        *out = f;
-    else
+    if (rc != WKIM_OK) {
         wk_link_tls_files_free(f);
-    return rc;
+        return rc;
+    }
+    f->expiry = tls_expiry(f->now);
+    *out = f;
+    return WKIM_OK;
+}
+
+struct wk_link_expiry wk_links_expiry(struct wk_links *l)
+{
+    struct wk_link_expiry e = { 0 };
+
+    if (!l->tls)
+        return e;
+    pthread_mutex_lock(&l->tls->lock);
+    tls_reload(l->tls);
+    e = l->tls->expiry;
+    pthread_mutex_unlock(&l->tls->lock);
+    return e;
 }
 
 void wk_link_tls_files_free(struct wk_link_tls_files *f)
@@ -148,7 +217,10 @@ int wk_link_tls_new(struct wk_link_tls **out, struct wk_link_tls_files *f, bool 
     if (!t)
         return WKIM_ENOMEM;
     pthread_mutex_lock(&f->lock);
-    tls_look(f, now_ms);
+    if (now_ms >= f->looked_ms + TLS_LOOK_MS) {
+        f->looked_ms = now_ms;
+        tls_reload(f);
+    }
     t->ssl = SSL_new(f->now);
     pthread_mutex_unlock(&f->lock);
     t->in = BIO_new(BIO_s_mem());

@@ -7,7 +7,10 @@
 
 #define WK_CERTIFICATES 10
 
+struct wk_links;
+
 struct wk_certificates {
+    struct wk_links *links; /* NULL on a single node */
     int64_t warning_s;
     struct wk_certificate_file {
         const char *key, *label; /* in the configuration and in metrics */
@@ -17,9 +20,12 @@ struct wk_certificates {
     } of[WK_CERTIFICATES];
 };
 
-bool wk_certificates_init(struct wk_certificates *c, const wkim_config *cfg); /* false: no memory */
+/* False: no memory. */
+bool wk_certificates_init(struct wk_certificates *c, const wkim_config *cfg,
+                          struct wk_links *links);
 void wk_certificates_fini(struct wk_certificates *c);
-/* Reads the changed files of the cluster link, which reloads by itself, and of the users named. */
+/* Reads the changed files of the users named.  The links reload by themselves, and tell what they
+ * could load. */
 void wk_certificates_read(struct wk_certificates *c, bool listeners, bool outgoing);
 
 #endif

@@ -90,7 +90,8 @@ struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg,
     m->gather = gather;
     pthread_mutex_init(&m->lock, NULL);
     m->timer = event_new(h->threads[0].base, -1, EV_PERSIST, monitor_tick, m);
-    if (m->timer && event_add(m->timer, &every) == 0 && wk_certificates_init(&m->certificates, cfg))
+    if (m->timer && event_add(m->timer, &every) == 0 &&
+        wk_certificates_init(&m->certificates, cfg, h->node->links))
         return m;
     wk_monitor_free(m);
     return NULL;

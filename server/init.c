@@ -196,6 +196,9 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
         ok = init_fail(n->path, wkim_last_error()->text);
     if (ok && wkim_config_set(cfg, "files.deleteAfter", "7d", WKIM_SOURCE_FILE, "init") < 0)
         ok = init_fail(n->path, wkim_last_error()->text);
+    /* Even a file of one byte takes two blocks of a folder, with its type. */
+    if (ok && wkim_config_set(cfg, "files.minCharge", "8KiB", WKIM_SOURCE_FILE, "init") < 0)
+        ok = init_fail(n->path, wkim_last_error()->text);
     if (ok)
         (void)wkim_config_check(cfg, wk_settings_report, &problems);
     ok = ok && wk_settings_usable(in->options, &problems);

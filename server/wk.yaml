@@ -121,6 +121,7 @@ files:                            # attachments, in a folder or a bucket (docs/f
   #publicUrl: https://example.com/im  # the client API as clients reach it
   maxSize: 100MiB
   bytesPerDay: 0                  # signed upload bytes per user; 0: no limit
+  minCharge: 0                    # a smaller upload counts as this much of bytesPerDay
   deleteAfter: 0                  # the bytes stay so long after the last message; 0: for good
   linkExpire: 15m
   #s3:

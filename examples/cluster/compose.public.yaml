@@ -11,6 +11,7 @@ x-node: &node
     WK_CLIENTAPI_PAGE: "true"
     WK_FILES_DIR: /var/lib/wkim-files
     WK_FILES_DELETEAFTER: 7d  # how long a file stays after its last message has gone
+    WK_FILES_MINCHARGE: 8KiB  # a smaller upload counts as this much of its user's budget
     WK_FILES_PUBLICURL: ${CLIENT_API_URL:-}
     WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
     WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}

@@ -46,6 +46,7 @@ config:
   # Never give a restored copy the original's volume or bucket.
   files:
     deleteAfter: 7d  # how long a file stays after its last message has gone; 0: for good
+    minCharge: 8KiB  # a smaller upload counts as this much of its user's budget
 
 # The service of the client ports. The HTTP API and the console stay inside Kubernetes.
 service:

@@ -232,8 +232,17 @@ class InFolder(Life):
             self.assertEqual(self.bob.refusal("/file/list", **{**ROOM, **wrong})[0], 400, wrong)
         self.assertEqual(Owner(self.server, "cleo").refusal("/file/list", **ROOM), HIDDEN)
 
-    def test_a_tiny_file_costs_the_space_that_it_takes(self) -> None:
+    def test_a_tiny_file_costs_its_size_by_default(self) -> None:
         self.start(bytesPerDay="32KiB")
+        statuses = [self.ann.call("/file/upload", {**ROOM, "size": size, "content_type": "a/b"})[0] for size in [1] * 40 + [32728, 100]]
+        self.assertEqual(statuses, [200] * 41 + [429])
+
+    def test_a_minimum_charge_above_the_budget_admits_one_file(self) -> None:
+        self.start(bytesPerDay=1000, minCharge="8KiB")
+        self.assertEqual([self.ann.call("/file/upload", {**ROOM, "size": 1, "content_type": "a/b"})[0] for _ in range(2)], [200, 429])
+
+    def test_a_tiny_file_costs_the_minimum_charge(self) -> None:
+        self.start(bytesPerDay="32KiB", minCharge="8KiB")
         statuses = [self.ann.call("/file/upload", {**ROOM, "size": 1, "content_type": "a/b"})[0] for _ in range(5)]
         self.assertEqual(statuses, [200] * 4 + [429])
         self.bob.ask(32768)

@@ -20,9 +20,6 @@
 #include "node/level.h"
 #include "node/people.h"
 
-/* The least space that a file takes: two blocks in a folder, or its record beside a bucket. */
-#define FOLDER_BYTES_MIN 8192
-#define RECORD_BYTES_MIN 1024
 /* An upload may begin until its URL expires, and goes on while it averages a byte a millisecond. */
 #define UPLOAD_SPARE_MS 3600000
 
@@ -111,11 +108,12 @@ static struct im_charge file_charge(const struct asking *s)
 {
     const wkim_node *n = s->target.node;
     const uint64_t limit = im_quota_of(n->im, s->payer)->budgets[WK_BUDGET_UPLOAD_BYTES];
-    const uint64_t least = n->file_dir ? FOLDER_BYTES_MIN : RECORD_BYTES_MIN;
+    const uint64_t wanted = (uint64_t)wkim_config_int(n->cfg, "files.minCharge");
+    /* A charge above the budget would admit no file at all. */
+    const uint64_t least = wanted < limit ? wanted : limit;
     uint64_t count = s->charged_bytes;
 
-    /* A budget below that space would admit no file at all, so it counts only the bytes. */
-    if (count && count < least && least <= limit)
+    if (count && count < least)
         count = least;
     return (struct im_charge){
         .uid = s->payer, .budget = WK_BUDGET_UPLOAD_BYTES, .count = count, .limit = limit

@@ -3,7 +3,6 @@
 #ifndef WKIM_IMPORT_HPP
 #define WKIM_IMPORT_HPP
 
-#include <concepts>
 #include <exception>
 
 #include "service.hpp"
@@ -213,28 +212,21 @@ inline Result<wkim_import_changes> import_continue(const Options &node, ImportOp
     return import_continue_with(node, std::move(from), {});
 }
 
-// The same four for the data of a Service, with the options that it starts with afterwards. They
-// are templates so that a list in braces still means Options.
-template <std::same_as<ServiceOptions> S>
-Result<wkim_import_counts> import_bundle(const S &service, const ImportOptions &from)
+// The same for the data of a Service, with the options that it starts with afterwards.
+inline Result<wkim_import_counts> import_bundle_for(const ServiceOptions &service,
+                                                    const ImportOptions &from)
 {
     return detail::import_with(wkim_import_bundle, service, from);
 }
-template <std::same_as<ServiceOptions> S>
-Result<wkim_import_counts> import_v2(const S &service, const ImportOptions &from)
+inline Result<wkim_import_counts> import_v2_for(const ServiceOptions &service,
+                                                const ImportOptions &from)
 {
     return detail::import_with(wkim_import_v2, service, from);
 }
-template <std::same_as<ServiceOptions> S>
-Result<wkim_import_changes> import_continue_with(const S &service, ImportOptions from,
-                                                 const ContinueOptions &more)
+inline Result<wkim_import_changes>
+import_continue_for(const ServiceOptions &service, ImportOptions from, const ContinueOptions &more)
 {
     return detail::continue_with(service, std::move(from), more);
-}
-template <std::same_as<ServiceOptions> S>
-Result<wkim_import_changes> import_continue(const S &service, ImportOptions from)
-{
-    return detail::continue_with(service, std::move(from), {});
 }
 
 // Check left_out in the result: a member of a cluster may have only some of the slots.

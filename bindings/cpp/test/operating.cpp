@@ -162,6 +162,10 @@ static void import_takes_the_programs_options_and_reports_conflicts()
     }
 }
 
+// A released function gets no overloads, because programs may take its address.
+static_assert(std::is_same_v<decltype(&import_bundle), decltype(&import_v2)>);
+static_assert(std::is_pointer_v<decltype(&import_continue)>);
+
 // Uses the bundles of the test above.
 static void import_takes_the_file_of_a_service()
 {
@@ -169,10 +173,11 @@ static void import_takes_the_file_of_a_service()
                                 "wsAddr: ws://127.0.0.1:0\nmanager.on: false\ndemo.on: false\n"
                                 "cluster.slotCount: 8\n";
     const ServiceOptions service{.config_file = "wk.yaml"};
-    CHECK(!import_bundle(ServiceOptions{.config_file = "none.yaml"}, {.dirs = {"bundle"}}));
-    CHECK(import_v2(service, {.dirs = {"bundle"}, .dry_run = true}).error().code == WKIM_ENOTFOUND);
-    CHECK(import_bundle(service, {.dirs = {"bundle"}})->messages == 1);
-    CHECK(import_continue(service, {.dirs = {"chats"}, .dry_run = true})->refused_chats == 0);
+    CHECK(!import_bundle_for({.config_file = "none.yaml"}, {.dirs = {"bundle"}}));
+    CHECK(import_v2_for(service, {.dirs = {"bundle"}, .dry_run = true}).error().code ==
+          WKIM_ENOTFOUND);
+    CHECK(import_bundle_for(service, {.dirs = {"bundle"}})->messages == 1);
+    CHECK(import_continue_for(service, {.dirs = {"chats"}, .dry_run = true}, {})->added == 0);
     Service started = Service::start(service).value();
     CHECK(Cluster(started).status()->slots.size() == 8 && started.send(hello).get().seq == 2);
 }

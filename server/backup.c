@@ -386,8 +386,9 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
     if (files->left_out == WKIM_LEFT_OUT_BUCKET)
         fprintf(stderr, "%s: the attachments in the bucket are not included\n", command);
     else if (files->left_out)
-        fprintf(stderr, "%s: attachments are not included. That needs a backup with files, and a "
-                        "configuration whose files.dir this host can see\n", command);
+        fprintf(stderr, "%s: attachments are not included. That needs a backup with files, a "
+                        "configuration whose files.dir this host can see, and --files-from beside "
+                        "--data. You can still copy them: cp -r BACKUP/files/. FOLDER\n", command);
     if (files->missing)
         fprintf(stderr, "%s: the backup lacks %llu attachments that messages carry%s\n", command,
                 (unsigned long long)files->missing,

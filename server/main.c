@@ -174,7 +174,8 @@ int main(int argc, char **argv)
         return wk_restore_command(NULL, &options, NULL, NULL);
     const bool has_settings = options.config || options.n_sets; /* they may name files.dir */
 
-    if (options.command == WK_COMMAND_RESTORE && options.data && !has_settings)
+    /* A restore with --data may be a trial, which must not write into a live node's files.dir. */
+    if (options.command == WK_COMMAND_RESTORE && options.data && !options.files_from)
         return wk_restore_command(NULL, &options, options.data, NULL);
     if (options.data &&
         (options.command == WK_COMMAND_CHECK_DATA || options.command == WK_COMMAND_REPAIR_DATA))

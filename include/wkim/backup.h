@@ -171,8 +171,10 @@ typedef struct wkim_restore_options {
     uint64_t skip_seq;
     wkim_backup_progress_fn progress; /* may be NULL */
     void *user;
-    /* The attachments go into this configuration's files.dir.  NULL: that of an embedded node.  A
-     * running node's folder must be visible here.  Otherwise they are left out. */
+    /* The attachments go into this configuration's files.dir.  NULL: that of an embedded node.  If
+     * a running node's folder is not mounted here, the restore fails with WKIM_EIO before it
+     * begins.  A host that has neither that path nor dataDir leaves them out, unless files_from is
+     * set. */
     const wkim_config *config;
     const char *files_from;   /* the saved attachments; NULL: the subfolder `files` of dir */
     wkim_backup_files *files; /* gets the result, and needs its size; may be NULL */

@@ -31,7 +31,15 @@ static int files_find_source(struct wk_restore_files *f, bool is_folder, wkim_er
     return rc;
 }
 
-/* A running node has made meta/, so a folder without it is not the one that the node sees. */
+/* A host without the node's data and without any trace of the folder only drives the restore. */
+static bool files_are_elsewhere(const struct wk_restore_files *f)
+{
+    return !f->o->files_from && wk_folder_has(f->to) == 0 &&
+           wk_folder_has(wkim_config_get(f->o->config, "dataDir")) == 0;
+}
+
+/* A running node has made meta/, so a folder without it is not the one that the node needs.  That
+ * must be found before the restore begins, because a finished one cannot be repeated. */
 static int files_find_target(struct wk_restore_files *f, wkim_error *err)
 {
     f->to = wk_files_root(f->o->config);
@@ -39,6 +47,11 @@ static int files_find_target(struct wk_restore_files *f, wkim_error *err)
         return wk_fail(err, WKIM_ENOMEM, "no memory to restore attachments");
     const int is_usable = f->o->node ? wk_files_are_in(f->to, err) : 1;
 
+    if (is_usable == 0 && !files_are_elsewhere(f))
+        return wk_fail(err, WKIM_EIO,
+                       "%.100s has no subfolder meta, so its volume may not be mounted. Nothing "
+                       "was restored: mount it and repeat this, or give --no-files",
+                       f->to);
     if (is_usable <= 0) {
         wk_free(f->to);
         f->to = NULL;

@@ -112,6 +112,44 @@ class Whole(WithBackups):
         (backups / "one/files" / file).unlink()
         self.assertIn(file, self.shell(f"wkim-server check-backup {backups}/one"))
 
+    def test_an_online_restore_waits_for_a_missing_share(self) -> None:
+        self.start()
+        file = self.send(b"one")
+        self.run_tool("wkim-backup backups 1")
+        restore = f"wkim-server restore {self.backups()[0]} --online"
+        self.lose_everything()
+        self.server.start()
+        srv.wait_for((self.folder / "meta/key").exists)
+        self.folder.rename(self.dir / "away")
+        self.assertIn("may not be mounted", self.run_tool(restore, 1))
+        elsewhere = f"{restore} --set rootDir={self.dir}/elsewhere --set dataDir={self.dir}/elsewhere/data"
+        self.run_tool(f"{elsewhere} --files-from {self.backups()[0]}/files", 1)
+        self.folder.mkdir()   # This is the empty mount point.
+        self.run_tool(elsewhere, 1)
+        (self.dir / "away").rename(self.folder)
+        self.assertIn("1 attachments", self.run_tool(restore))
+        self.assert_serves(file, b"one")
+
+    def test_another_host_restores_the_messages_and_says_so(self) -> None:
+        self.start()
+        self.send(b"one")
+        self.run_tool("wkim-backup backups 1")
+        self.lose_everything()
+        self.server.start()
+        elsewhere = f"--set dataDir={self.dir}/elsewhere/data --set files.dir={self.dir}/elsewhere/files"
+        self.assertIn("attachments are not included", self.run_tool(f"wkim-server restore {self.backups()[0]} --online {elsewhere}"))
+
+    def test_a_restore_into_another_directory_leaves_the_folder_alone(self) -> None:
+        self.start()
+        erased = self.bob.store(b"bob")
+        self.run_tool("wkim-backup backups 1")
+        [backup] = self.backups()
+        erase(self.server, "bob")
+        self.assertIn("attachments are not included", self.run_tool(f"wkim-server restore {backup} --data trial"))
+        self.assertFalse((self.folder / erased).exists())
+        self.run_tool(f"wkim-server restore {backup} --data second --files-from {backup}/files --set files.dir={self.dir}/copy")
+        self.assertEqual((self.dir / "copy" / erased).read_bytes(), b"bob")
+
     def test_a_stream_hands_out_only_attachments(self) -> None:
         self.start()
         stream = self.server.post("/cluster/backup/stream?files=1", {})[1]["stream_id"]

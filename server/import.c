@@ -271,6 +271,33 @@ static void import_init(struct import *i, const char *name, const struct wk_opti
     i->began_ms = i->line_ms = import_now_ms();
 }
 
+/* Whether the export says that it begins at some time, as `wkim-convert --since` does. */
+static bool import_has_beginning(const char *bundle)
+{
+    char path[4200];
+
+    (void)snprintf(path, sizeof(path), "%s/manifest.json", bundle);
+    json_t *manifest = json_load_file(path, 0, NULL);
+    const bool has = json_integer_value(json_object_get(manifest, "since_ms")) > 0;
+
+    json_decref(manifest);
+    return has;
+}
+
+/* Nothing tells a quiet time from one whose stage was refused or skipped, so an export of a part of
+ * the history cannot vouch for the rest. */
+static void import_print_stored(const struct import *i, const wkim_import_counts *c)
+{
+    const struct wk_options *o = i->options;
+
+    if (o->continues && (i->kept || import_has_beginning(o->bundles[0])))
+        printf("this export covers only a part of the history. If an earlier stage was refused or "
+               "skipped, its messages are still missing: continue with a complete export\n"
+               "%sthis export is stored: start the server\n", c->left_out ? "the rest of " : "");
+    else
+        printf("everything%s is stored: start the server\n", c->left_out ? " else" : "");
+}
+
 int wk_import(wkim_config *cfg, const struct wk_options *o)
 {
     wkim_import_counts c = {.size = sizeof(c)};
@@ -292,7 +319,7 @@ int wk_import(wkim_config *cfg, const struct wk_options *o)
     if (!o->dry_run && o->n_bundles)
         printf("users who were erased after the export are back:\n  " WK_ERASE_AGAIN "\n");
     if (!o->dry_run && !wk_process_warn_if_not_kept())
-        printf("everything%s is stored: start the server\n", c.left_out ? " else" : "");
+        import_print_stored(&i, &c);
     return i.left_out ? 1 : 0;
 }
 

@@ -146,6 +146,28 @@ class Coverage(Staged):
         self.assertIn("take a complete export", self.rehearse_and_take(1))
         self.assertEqual(self.texts(), ["0", "4", "6"])
 
+    def test_a_partial_export_does_not_claim_what_an_earlier_stage_refused(self) -> None:
+        old = [said(day * DAY, text=str(day)) for day in range(0, 8, 2)]
+        self.new_node()
+        self.slack(old[:1])
+        self.take(0)
+        self.node.start()
+        self.ok("/channel/subscriber_add", channel_id="C1", channel_type=2, subscribers=["late"])
+        self.assertEqual(self.node.stop(), 0)
+        self.slack(old[1:2], "--since", "2024-01-04")
+        self.assertIn("chats: 1 refused", self.take(1, "--continue"))
+        for words in ("--since", "2024-01-06"), ():
+            self.slack(old[2:], *words, members=["U1", "U2", "U3", "late"])
+            self.assertIn("earlier stage", output := self.take(0, "--continue"))
+            self.assertNotIn("everything", output)
+        self.assertEqual(self.texts(), ["0", "4", "6"])
+        self.slack(old, members=["U1", "U2", "U3", "late"])
+        self.assertIn("everything is stored", self.take(0, "--continue"))
+        self.assertEqual(self.texts(), ["0", "2", "4", "6"])
+        self.new_node()  # A chat that was refused in its first stage has no older message to keep.
+        self.slack(old[2:], "--since", "2024-01-06")
+        self.assertNotIn("everything", self.take(0, "--continue"))
+
     def test_an_unreadable_row_is_no_deletion(self) -> None:
         table = rows(*itertools.product(range(4), ["team"]))
         self.new_node()

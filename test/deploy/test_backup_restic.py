@@ -15,6 +15,7 @@ from backups import Backups, recipe, srv
 # isort: split
 import wkproto
 from file_store import in_folder, start
+from updates import User
 
 CHANNELS, ROUNDS, SIZE = 2000, 100, 1000
 WINDOW = 200
@@ -72,6 +73,19 @@ class Restic(Backups, unittest.TestCase):
         self.assertEqual(list((folder / "meta").iterdir()), [])
         node.start()
         self.assertEqual(srv.eventually(lambda: ann.read(file)), (200, b"kept"))
+
+    def test_the_last_copy_of_a_lost_attachment_is_tagged(self) -> None:
+        folder = self.dir / "files"
+        cluster, ann, _ = start(self, in_folder(folder), count=1)
+        file, node = ann.store(b"kept"), cluster.nodes[0]
+        User(node, "ann").send(json.dumps({"type": 8, "url": file}))
+        repository = f"-r {self.dir}/other"
+        nightly = f"wkim-backup --restic -c wk.json -- {repository} --tag=nightly --no-cache; restic {repository} forget --keep-last 1 --keep-tag wkim-last-copy"
+        self.shell(node, f"restic {repository} init; {nightly}; rm {folder}/{file}; {nightly}; {nightly}")
+        self.shell(node, f"restic {repository} restore latest --tag wkim-last-copy --include {folder}/{file} --target /")
+        self.assertEqual((folder / file).read_bytes(), b"kept")
+        self.shell(node, nightly)
+        self.assertEqual([each["tags"] for each in json.loads(self.shell(node, f"restic {repository} snapshots --json"))], [["nightly"]] * 2)
 
     def test_a_host_without_the_folder_fetches_the_attachments(self) -> None:
         folder = self.dir / "files"

@@ -168,6 +168,10 @@ typedef struct wkim_conversation_change {
     uint8_t channel_type;
     uint8_t enforce;       /* 1: WKIM_EDENIED unless uid may read the channel (access.h) */
     uint8_t reserved[4];
+    /* Not 0: the change may wait up to 400 ms, to share a write with others.  As always, it is
+     * stored and visible when the reply comes. */
+    int32_t can_wait;
+    int32_t reserved2;
 } wkim_conversation_change;
 /* Changes the settings that `fields` names.  Muting affects only push and the unread total. */
 WKIM_API int wkim_conversation_configure(wkim_node *n, const wkim_conversation_change *c,

@@ -51,7 +51,7 @@ struct wk_call {
     uint64_t term, round;     /* private: of the leadership that handles it; confirms it */
     uint64_t witness;         /* private: the member that confirms the answer on arrival; 0 */
     uint8_t stage;            /* of multi-step calls */
-    bool rides;               /* bookkeeping: its command waits for others (options.ride_ms) */
+    bool rides;               /* its command waits for others (options.ride_ms) */
     uint16_t node;            /* of wk_call_send_node; its handler reads which node asks */
     /* The answer rests on no state that a later leader may have changed.  Handlers set it. */
     bool confirmed;

@@ -22,6 +22,16 @@ static struct wk_remote *remote_of(const struct wk_call *c)
 
 /* ---- out ------------------------------------------------------------------------------------- */
 
+/* A leader that does not know this item proposes the command at once. */
+static void remote_announce_ride(const struct wk_remote_call *r, struct wk_shard *s,
+                                 enum wk_link_class class)
+{
+    struct wk_wire *w = r->call->cluster->wire;
+
+    wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_RIDES, r->call->slot), r->number);
+    wk_wire_end(w, s);
+}
+
 static void remote_write(const struct wk_remote_call *r, uint64_t term)
 {
     const struct wk_call *c = r->call;
@@ -33,6 +43,8 @@ static void remote_write(const struct wk_remote_call *r, uint64_t term)
         wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_CAN_WAIT, c->slot), r->number);
         wk_wire_end(w, s);
     }
+    if (c->rides)
+        remote_announce_ride(r, s, class);
     struct wk_buf *b =
         wk_wire_begin(w, s, r->node, class, r->witness ? WK_WIRE_READ : WK_WIRE_CALL, c->slot);
     if (r->witness)

@@ -27,6 +27,7 @@ struct wk_served {
 struct wk_serve {
     size_t bytes[WK_NODES_MAX]; /* of requests under way, by the node that asks */
     uint64_t can_wait[WK_NODES_MAX]; /* the number of its next call, if that caller can wait */
+    uint64_t rides[WK_NODES_MAX];    /* the same, if its command can */
 };
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -172,6 +173,7 @@ int wk_serve_here(struct wk_remote_call *r, uint64_t term)
     sv->call.nested = c->nested && r->reads;
     sv->call.waiting = c->waiting;
     sv->call.memory = c->memory;
+    sv->call.rides = c->rides;
     r->served = sv;
     serve_run(s, sv);
     return WKIM_OK;
@@ -192,6 +194,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     struct wk_slot *s = wk_slot_at(cl, slot);
     size_t *under_way = &cl->serve[s->shard->index].bytes[node];
     uint64_t *announced = &cl->serve[s->shard->index].can_wait[node];
+    uint64_t *rider = &cl->serve[s->shard->index].rides[node];
     struct wk_cursor cur = wk_cursor(bytes);
     const uint64_t witness = witnessed ? wk_cursor_u64(&cur) : 0;
     const uint64_t number = wk_cursor_u64(&cur);
@@ -200,8 +203,9 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     const uint16_t op = wk_cursor_u16(&cur);
     const wkim_slice in = wk_cursor_rest(&cur);
     const bool can_wait = number && *announced == number;
+    const bool rides = number && *rider == number;
 
-    *announced = 0;
+    *announced = *rider = 0;
     if (cur.bad)
         return;
     if (*under_way > 2 * WK_REMOTE_BYTES_MAX) { /* more than a node asks at once */
@@ -219,6 +223,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     atomic_init(&sv->waiting, waiting);
     sv->call.waiting = &sv->waiting;
     sv->call.memory = can_wait ? cl->opt.read_memory : NULL;
+    sv->call.rides = rides;
     sv->call.node = node;
     sv->call.witness = witness;
     *under_way += sv->bytes;
@@ -242,6 +247,13 @@ static void serve_on_can_wait(struct wk_cluster *cl, uint32_t slot, uint16_t nod
     cl->serve[wk_slot_at(cl, slot)->shard->index].can_wait[node] = wk_cursor_u64(&cur);
 }
 
+static void serve_on_rides(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    struct wk_cursor cur = wk_cursor(bytes);
+
+    cl->serve[wk_slot_at(cl, slot)->shard->index].rides[node] = wk_cursor_u64(&cur);
+}
+
 /* ---- life ------------------------------------------------------------------------------------ */
 
 int wk_serve_new(struct wk_cluster *c)
@@ -250,6 +262,7 @@ int wk_serve_new(struct wk_cluster *c)
     wk_wire_take(c->wire, WK_WIRE_CALL, serve_on_call);
     wk_wire_take(c->wire, WK_WIRE_READ, serve_on_read);
     wk_wire_take(c->wire, WK_WIRE_CAN_WAIT, serve_on_can_wait);
+    wk_wire_take(c->wire, WK_WIRE_RIDES, serve_on_rides);
     wk_confirm_listen(c);
     return c->serve ? WKIM_OK : WKIM_ENOMEM;
 }

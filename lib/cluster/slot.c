@@ -105,10 +105,12 @@ void wk_slot_lead_ends(struct wk_slot *s)
     wk_slot_watch(s);
 }
 
-/* ---- bookkeeping ----------------------------------------------------------------------------- */
+/* ---- commands that can wait ------------------------------------------------------------------ */
 
 /* A command that rides has its place in the batch, but starts no entry.  If its slot gets no other
- * command, it leaves with the riders of the whole shard, so that they share a sync and a frame. */
+ * command, it leaves when the wall clock reaches a multiple of ride_ms.  So the riders of all
+ * shards and nodes leave together, and share syncs, frames and wake-ups.  The clock only chooses
+ * the moment: whatever it shows, no command waits longer than ride_ms. */
 
 void wk_slot_propose_riders(struct wk_slot_runner *r)
 {
@@ -143,10 +145,11 @@ void wk_cluster_end_rides(struct wk_cluster *c)
 static bool slot_ride(struct wk_slot *s)
 {
     struct wk_slot_runner *r = wk_slot_runner(s);
-    const uint64_t wait_ms = s->cluster->opt.ride_ms;
+    const uint64_t ride_ms = s->cluster->opt.ride_ms;
 
-    if (!wait_ms || s->cluster->rides_ended || s->handover.parks || s->batch.n >= RIDE_BYTES_MAX)
+    if (!ride_ms || s->cluster->rides_ended || s->handover.parks || s->batch.n >= RIDE_BYTES_MAX)
         return false;
+    const uint64_t wait_ms = ride_ms - s->shard->wall_ms % ride_ms;
     r->ride.fire = slot_riders_due;
     if (wk_list_empty(&r->riding) &&
         wk_timer_arm(&s->shard->timers, &r->ride, s->shard->now_ms + wait_ms) != WKIM_OK)
@@ -154,16 +157,6 @@ static bool slot_ride(struct wk_slot *s)
     if (wk_list_empty(&s->ride_link))
         wk_list_push(&r->riding, &s->ride_link);
     return true;
-}
-
-/* In the last quarter of their wait, the riders of other slots share this entry's sync. */
-static void slot_propose_soon(struct wk_slot *s)
-{
-    struct wk_slot_runner *r = wk_slot_runner(s);
-
-    wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->propose);
-    if (r->ride.pos && r->ride.at_ms <= s->shard->now_ms + s->cluster->opt.ride_ms / 4)
-        wk_slot_propose_riders(r);
 }
 
 /* ---- calls ----------------------------------------------------------------------------------- */
@@ -243,7 +236,7 @@ void wk_slot_batch(struct wk_slot *s, struct wk_call *c)
     if (++s->batch_n >= COMMANDS_MAX)
         wk_slot_propose_stage(s->shard, &s->propose);
     else if (!c->rides || !slot_ride(s))
-        slot_propose_soon(s);
+        wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->propose);
 }
 
 /* What a slot that does not serve answers. */

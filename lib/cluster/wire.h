@@ -36,6 +36,7 @@ enum wk_wire_kind {
     WK_WIRE_FOLLOWS = 26, /* the same, u64 member: it does */
     WK_WIRE_STANDING = 27, /* of the sender's replicas (standing.c); earlier releases ignore it */
     WK_WIRE_CAN_WAIT = 28, /* u64 number of the next call (wk_call.memory); likewise ignored */
+    WK_WIRE_RIDES = 29,    /* u64 number of the next call (wk_call.rides); likewise ignored */
     WK_WIRE_KINDS
 };
 

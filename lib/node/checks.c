@@ -124,6 +124,7 @@ static void checks_ask(struct checks *x, struct wk_call *c, uint16_t op, uint32_
     c->origin = x->shard;
     c->waiting = wk_queue_waiting(x->queue);
     c->memory = wk_queue_memory(x->queue);
+    c->rides = x->api->call.rides && im_op_in_log(op);
     c->code = checks_readiness(x, in_take);
     x->pending++;
     if (c->code == WKIM_OK)

@@ -10,7 +10,7 @@ struct state_body {
     wkim_slice uid, channel_id, extra;
     struct wk_decimal message_seq;
     int64_t mute_until;
-    const json_t *enforce, *pinned;
+    const json_t *enforce, *pinned, *can_wait;
     uint8_t channel_type;
 };
 
@@ -20,9 +20,13 @@ struct state_body {
 static const struct wk_field settings_fields[] = { USER, CHANNEL, F(mute_until, I64),
                                                    F(pinned, BOOL), F(extra, STR) };
 static const struct wk_field position_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL) };
+static const struct wk_field read_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL),
+                                               WK_FIELD_WITH(struct state_body, can_wait, BOOL,
+                                                             WK_FIELD_ADDED(9)) };
 static const struct wk_field unread_fields[] = { USER };
 WK_BODY(conversation_settings, "conversation_settings", settings_fields);
 WK_BODY(conversation_position, "conversation_position", position_fields);
+WK_BODY(conversation_read, "conversation_position", read_fields);
 WK_BODY(conversation_unread, "conversation_unread", unread_fields);
 
 #define MUTE_ABSENT INT64_MIN
@@ -50,6 +54,7 @@ static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
         .mute_until = mutes ? b.mute_until : 0,
         .pinned = json_is_true(b.pinned),
         .extra = b.extra,
+        .can_wait = json_is_true(b.can_wait),
     };
 
     wk_coded_call(r, wk_coded_then_ok,

@@ -2,6 +2,7 @@
 #include "node/api/target.h"
 #include "im/refusal.h"
 #include "im/state_requests.h"
+#include "node/checks.h"
 #include "node/level.h"
 #include "config/compat.h"
 
@@ -112,8 +113,18 @@ static int state_send(wkim_node *n, enum im_conv_action action,
                                      .pinned = c.pinned != 0,
                                      .extra = action == IM_CONV_CONFIGURE ? c.extra : WK_LIT("") };
     im_conv_state_encode(&t.request, &r);
-    t.slot = wk_api_slot(n, c.uid);
-    return wk_api_target_send(&t, IM_CONV_STATE, WK_REPLY_NONE, state_fill, q, tag);
+    wk_buf_fini(&t.id);
+    struct wk_api_call *a = NULL;
+    rc =
+        wk_api_prepare(&a, n, IM_CONV_STATE, wk_api_slot(n, c.uid), &t.request, WK_LIT(""), q, tag);
+    if (!a)
+        return rc;
+    a->layout = WK_REPLY_NONE;
+    a->fill = state_fill;
+    a->call.rides = c.can_wait != 0;
+    if (!wk_checks_take(a, false))
+        wk_call_send(n->cluster, &a->call);
+    return WKIM_OK;
 }
 
 int wkim_conversation_configure(wkim_node *n, const wkim_conversation_change *c, wkim_queue *q,

@@ -15,6 +15,12 @@ static struct wk_slot *slot_at(unsigned node, uint32_t slot)
     return wk_cluster_slot(n.node[node].cluster, slot);
 }
 
+/* Riders that come now have the longest wait. */
+static void pass_to_departure(void)
+{
+    nodes_pass(&n, WK_RIDE_MS - (unsigned)(n.node[leader].wall_ms % WK_RIDE_MS));
+}
+
 static int start(void **state)
 {
     const struct cl_options o = {
@@ -28,17 +34,31 @@ static int start(void **state)
     (void)wk_slot_hand_over(slot_at((unsigned)nodes_leader(&n, 2), 2), (uint16_t)(leader + 1));
     nodes_pass(&n, 500);
     assert_int_equal(nodes_leader(&n, 2), leader);
+    pass_to_departure();
     return 0;
 }
 
-static void ride(struct cl_call *call, uint32_t slot)
+static void prepare_rider(struct cl_call *call)
 {
     static const uint8_t one[8] = { [7] = 1 };
 
     call->done = false;
     wk_call_init(&call->call, OP_ADD, wk_blob_copy(one, sizeof(one)), on_done);
     call->call.rides = true;
+}
+
+static void ride(struct cl_call *call, uint32_t slot)
+{
+    prepare_rider(call);
     wk_slot_send(slot_at(leader, slot), &call->call);
+    nodes_rest(&n);
+}
+
+static void ride_through(struct cl_call *call, unsigned node, uint32_t slot)
+{
+    prepare_rider(call);
+    call->call.slot = slot;
+    wk_call_send(n.node[node].cluster, &call->call);
     nodes_rest(&n);
 }
 
@@ -78,14 +98,59 @@ static void all_riders_leave_when_the_first_is_due(void **state)
     expect_end(&second, WKIM_OK);
 }
 
-static void a_rider_that_is_nearly_due_shares_the_sync_of_another_slot(void **state)
+static void riders_of_all_shards_and_nodes_leave_together(void **state)
+{
+    struct cl_call riders[4];
+    (void)state;
+
+    for (uint32_t slot = 0; slot < 4; slot++) {
+        nodes_pass(&n, WK_RIDE_MS / 5);
+        ride_through(&riders[slot], 0, slot);
+    }
+    for (uint32_t slot = 0; slot < 4; slot++)
+        assert_false(riders[slot].done);
+    pass_to_departure();
+    for (uint32_t slot = 0; slot < 4; slot++)
+        expect_end(&riders[slot], WKIM_OK);
+}
+
+static void riders_from_every_node_share_one_entry(void **state)
+{
+    const uint64_t before = slot_at(leader, 0)->applied;
+    struct cl_call riders[3];
+    (void)state;
+
+    for (unsigned node = 0; node < 3; node++)
+        ride_through(&riders[node], node, 0);
+    assert_int_equal(slot_at(leader, 0)->applied, before);
+    pass_to_departure();
+    for (unsigned node = 0; node < 3; node++)
+        expect_end(&riders[node], WKIM_OK);
+    assert_int_equal(slot_at(leader, 0)->applied, before + 1);
+}
+
+static void the_next_call_of_a_node_does_not_wait_as_its_rider_did(void **state)
+{
+    const unsigned other = (leader + 1) % 3;
+    struct cl_call rider, next;
+    struct wk_buf in = number(10);
+    (void)state;
+
+    ride_through(&rider, other, 0);
+    cl_begin(&n.node[other], &next, OP_ADD, 0, &in);
+    expect_end(&next, WKIM_OK);
+    assert_int_equal(next.call.number[0], 11);
+    expect_end(&rider, WKIM_OK);
+}
+
+static void a_clock_that_goes_back_holds_no_rider(void **state)
 {
     struct cl_call rider;
     (void)state;
 
     ride(&rider, 0);
-    nodes_pass(&n, WK_RIDE_MS - 80);
-    (void)add(2, 1);
+    n.node[leader].wall_ms -= 60000;
+    nodes_pass(&n, WK_RIDE_MS);
     expect_end(&rider, WKIM_OK);
 }
 
@@ -131,7 +196,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIDE(a_rider_goes_first_in_the_next_entry_of_its_slot),
         RIDE(all_riders_leave_when_the_first_is_due),
-        RIDE(a_rider_that_is_nearly_due_shares_the_sync_of_another_slot),
+        RIDE(riders_of_all_shards_and_nodes_leave_together),
+        RIDE(riders_from_every_node_share_one_entry),
+        RIDE(the_next_call_of_a_node_does_not_wait_as_its_rider_did),
+        RIDE(a_clock_that_goes_back_holds_no_rider),
         RIDE(a_hand_over_does_not_wait_and_loses_no_rider),
         RIDE(nothing_waits_once_the_node_stops),
         RIDE(a_rider_ends_with_its_node),

@@ -136,13 +136,18 @@ class ScriptedNode(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def refuses(self) -> bool:
+        if self.server.server_address[0] == self.server.test.hanging:
+            if self.path == "/readyz":
+                self.server.test.released.wait()
+            self.answer(500)  # so that the test need not wait for the other requests to time out
+            return True
         if self.server.server_address[0] not in self.server.test.unready or self.path in ("/livez", "/files/needs-no-slot"):
             return False
         self.answer(503 if self.path == "/readyz" else int(self.headers.get("X-WK-Retry", 503)))
         return True
 
     def do_GET(self) -> None:
-        if self.path == "/files/broken":
+        if self.path.startswith("/files/broken"):
             self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             self.close_connection = True
             return
@@ -197,6 +202,8 @@ class ScriptedNodes(Table):
         self.handled: dict[str, list[tuple[str, Any]]] = {proxy.address: [] for proxy in self.proxies}
         self.reused: set[str] = set()
         self.unready: set[str] = set()
+        self.hanging, self.released = "", threading.Event()
+        self.caddies = [proxy for proxy in self.proxies if proxy.file.path.endswith("Caddyfile")]
         self.running = {address: self.listen(address) for address in ADDRESSES.values()}
         self.run_cases()
 
@@ -308,6 +315,46 @@ class ScriptedNodes(Table):
         finally:
             self.unready = set()
             self.wait_for_proxies()
+
+    def case_caddy_avoids_a_node_that_hangs(self) -> None:
+        def statuses(proxy: Proxy) -> set[int]:
+            rounds = [(proxy.handshake(), proxy.transfer("GET"), proxy.post("/route", {"status": 200}).status) for _ in range(5 * ROUND)]
+            return set(itertools.chain(*rounds))
+
+        self.hanging = ADDRESSES["node2"]
+        try:
+            for proxy in (proxy for proxy in self.caddies if proxy in self.clusters):
+                eventually(lambda p=proxy: statuses(p) == {200}, proxy.file.name)
+        finally:
+            self.hanging = ""
+            self.released.set()
+
+    def case_caddy_publishes_nothing_else_and_names_the_client_of_a_websocket(self) -> None:
+        for proxy in self.caddies:
+            for path in "/", "/api/user/token", "/user/token", "/web/", "/metrics", "/ws/x":
+                self.assertEqual(proxy.call("GET", path).status, 404, (proxy.file.name, path))
+            told = json.loads(proxy.call("GET", "/ws", None, {**UPGRADE, "X-Forwarded-For": "203.0.113.7"}).body)
+            self.assertEqual(told["x-forwarded-for"], CLIENT, proxy.file.name)
+
+    def case_caddy_logs_no_token_and_no_signed_link(self) -> None:
+        def fail(proxy: Proxy) -> set[int]:
+            sent = proxy.post("/message/send", {"status": None}).status
+            return {sent, *(proxy.transfer(method, "broken?signature=secret") for method in ("GET", "PUT"))}
+
+        first = ADDRESSES["node1"]
+        for proxy in self.caddies:
+            self.assertLessEqual(fail(proxy), {0, 502}, proxy.file.name)
+        self.running[first].close()
+        try:
+            for proxy in (proxy for proxy in self.caddies if proxy not in self.clusters):
+                eventually(lambda p=proxy: fail(p) == {502, 503}, f"{proxy.file.name} to miss its node")
+        finally:
+            self.running[first] = self.listen(first)
+            self.wait_for_proxies()
+        for proxy in self.caddies:
+            log = (self.logs / f"{proxy.file.name}.log").read_text()
+            self.assertIn("health_checker", log)
+            self.assertNotIn("secret", log, proxy.file.name)
 
     if os.environ.get("LONG"):
 

@@ -4,6 +4,7 @@ import asyncio
 import base64
 import collections
 import contextlib
+import gzip
 import json
 import os
 import ssl
@@ -21,7 +22,7 @@ TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 KEY = os.urandom(32)
 PUBLIC_KEY = base64.b64encode(wkproto.public_key(KEY))
-UPGRADE = (b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+UPGRADE = (b"GET %b HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
            b"Sec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\nSec-WebSocket-Version: 13\r\n\r\n")
 VERSION = 5
 
@@ -43,6 +44,18 @@ class Times(collections.defaultdict[str, list[float]]):
         self[kind].append(1000 * (time.monotonic() - began))
 
 
+async def read_body(reader: asyncio.StreamReader, head: bytes) -> bytes:
+    """A proxy compresses larger answers, and sends the largest in chunks."""
+    fields, body = head.lower(), b""
+    if b"transfer-encoding: chunked" in fields:
+        while size := int(await reader.readuntil(b"\r\n"), 16):
+            body += (await reader.readexactly(size + 2))[:-2]
+        await reader.readexactly(2)
+    else:
+        body = await reader.readexactly(int(fields.partition(b"content-length:")[2].split()[0]))
+    return gzip.decompress(body) if b"content-encoding: gzip" in fields else body
+
+
 class Link:
     """The binary protocol over WSS, or over TCP if the node has no certificate."""
 
@@ -56,8 +69,11 @@ class Link:
         host, port = node.listeners["wss" if secure else "tcp"].split(":")
         link = cls(*await asyncio.open_connection(host, port, ssl=TLS if secure else None), secure)
         if secure:
-            link.writer.write(UPGRADE)
-            await link.reader.readuntil(b"\r\n\r\n")
+            link.writer.write(UPGRADE % node.WS_PATH.encode())
+            status = (await link.reader.readuntil(b"\r\n\r\n")).split()[1]
+            if status != b"101":
+                link.writer.transport.abort()
+                raise Unavailable(f"the handshake got {status.decode()}")
         return link
 
     def write(self, packet: bytes) -> None:
@@ -104,11 +120,11 @@ class Device:
                                                                 key=PUBLIC_KEY))
         self.turn = asyncio.Lock()  # one request at a time
         self.keys: wkproto.Keys | None = None  # derived at the first send: that takes longer than the login
-        self.api_port = node.client_api
+        self.entrance = node
         await self.connect_api()
 
     async def connect_api(self) -> None:
-        self.api = await asyncio.open_connection("127.0.0.1", self.api_port)
+        self.api = await asyncio.open_connection("127.0.0.1", self.entrance.client_api, ssl=TLS if self.entrance.API_HAS_TLS else None)
         self.writers.append(self.api[1])
 
     def disconnect(self) -> None:
@@ -161,14 +177,15 @@ class Device:
                 await self.connect_api()
             reader, writer = self.api
             with self.times.of(kind):
-                writer.write(f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {self.token}\r\n"
+                writer.write(f"{method} {self.entrance.API_PREFIX}{path} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                             f"Accept-Encoding: gzip\r\nAuthorization: Bearer {self.token}\r\n"
                              f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"
                              f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
                 head = await reader.readuntil(b"\r\n\r\n")
-                answer = await reader.readexactly(int(head.lower().partition(b"content-length:")[2].split()[0]))
+                answer = await read_body(reader, head)
                 status = int(head.split()[1])
                 if status != 200:
-                    raise (Unavailable if status in (429, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
+                    raise (Unavailable if status in (307, 429, 502, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
         return json.loads(answer)
 
     async def call(self, kind: str, path: str, body: Json) -> Json:

@@ -104,6 +104,7 @@ class Api:
 class Node(Program):
     """A server that may not be ready yet."""
     READY, IN_ORDER = "/readyz", True
+    WS_PATH, API_PREFIX, API_HAS_TLS = "/", "", False
 
     def __init__(self, folder, ports, more=(), program=SERVER):
         tcp, self.http, ws, self.manager, cluster = ports

@@ -1,25 +1,29 @@
-"""The cluster of the app load: three nodes from `wkim-server init`, and the data of their users."""
+"""The cluster of the app load: nodes from `wkim-server init`, their proxy, and the data of their users."""
 
 import base64
 import concurrent.futures
+import contextlib
+import http.client
 import json
 import os
 import pathlib
 import random
 import re
 import shutil
+import ssl
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from growth import settle
-from programs import ROOT, Api, Failed, Node, Wkim, srv
+from programs import PORTS, ROOT, Api, Failed, Node, Program, Wkim, srv
 from rows_cold import link_or_copy
 
-sys.path.append(str(ROOT / "test" / "fulltext"))
+sys.path += [str(ROOT / "test" / folder) for folder in ("deploy", "fulltext")]
+import caddy_site
 from bench import words
 
 PEERS = 40  # a user's direct chats
@@ -81,17 +85,46 @@ class NodeFromInit(Node):
     """Reads the file that its own program's `init` has written. The options move it to free ports."""
 
     def arguments(self, folder: pathlib.Path, options: Mapping[str, Any]) -> list[str]:
-        self.config = folder.parent / f"node{options['cluster.nodeId']}.yaml"
+        members = [options["cluster.initNodes"]] if "cluster.initNodes" in options else []
+        self.config = folder.parent / (f"node{options['cluster.nodeId']}.yaml" if members else "wk.yaml")
         if not self.config.exists():
-            subprocess.run([self.program, "init", options["cluster.initNodes"], "--out", folder.parent], check=True,
-                           stdout=subprocess.DEVNULL)
+            subprocess.run([self.program, "init", *members, "--out", folder.parent], check=True, stdout=subprocess.DEVNULL)
         return ["--config", str(self.config), *super().arguments(folder, options)[2:]]
+
+
+class Proxy(Node):
+    """Caddy with the site that we ship.  A device connects to it as to a node."""
+
+    WS_PATH, API_PREFIX, API_HAS_TLS = "/ws", "/im", True
+
+    def __init__(self, folder: pathlib.Path, nodes: Sequence[Node]) -> None:
+        (self.client_api,) = srv.free_ports(1, PORTS)
+        self.listeners = {"wss": f"127.0.0.1:{self.client_api}"}
+        upstreams = {5200: [node.listeners["ws"] for node in nodes], 5400: [f"127.0.0.1:{node.client_api}" for node in nodes]}
+        self.certificate = srv.certificate(folder)
+        command = caddy_site.command(pathlib.Path(os.environ.get("CADDY", "caddy")), ROOT / "examples/caddy/Caddyfile", folder,
+                                     f":{self.client_api}", upstreams, self.certificate)
+        Program.__init__(self, command, folder / "caddy.log")
+
+    def wait(self, seconds: float = 20) -> None:
+        context = ssl.create_default_context(cafile=self.certificate[0])
+        context.check_hostname = False
+
+        def is_ready() -> bool:
+            self.check()
+            connection = http.client.HTTPSConnection("127.0.0.1", self.client_api, timeout=seconds, context=context)
+            with contextlib.closing(connection), contextlib.suppress(OSError):
+                connection.request("GET", self.API_PREFIX + self.READY)
+                return connection.getresponse().status == 200
+            return False
+
+        srv.wait_for(is_ready, seconds, "Caddy")
 
 
 class AppCluster:
     """Writes its data once, and starts each measurement on a copy. The data holds the nodes' ports."""
 
-    def __init__(self, program: pathlib.Path, users: int) -> None:
+    def __init__(self, program: pathlib.Path, users: int, nodes: int) -> None:
         self.temporary = tempfile.TemporaryDirectory(prefix="wkim-perf-")
         folder = pathlib.Path(self.temporary.name)
         self.uids = [f"user{i}" for i in range(users)]
@@ -103,9 +136,8 @@ class AppCluster:
         openssl("genrsa", "-out", private, "2048")
         openssl("rsa", "-in", private, "-pubout", "-out", folder / "jwt.pem")
         self.jwts = {uid: sign(private, uid) for uid in self.uids}
-        certificate, key = srv.certificate(folder)
-        self.server = Wkim(folder, "cluster", 3, program, NodeFromInit, {
-            "wssConfig.certFile": certificate, "wssConfig.keyFile": key, "clientApi.addr": "", "search.on": "true",
+        self.server = Wkim(folder, "cluster", nodes, program, NodeFromInit, {
+            "clientApi.addr": "", "search.on": "true",
             "clientJwt.keys": f"app:RS256:{folder / 'jwt.pem'}", "clientJwt.audience": "chat"})
         self.nodes = self.server.nodes
         self.commands = [node.command for node in self.nodes]

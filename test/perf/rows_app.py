@@ -14,8 +14,8 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from app_cluster import (ACTIVE, GROUP_SIZES, OVERLAP_S, PEERS, SEARCH, AppCluster, T, in_parallel, message, payload, post_all,
-                         registration, words)
+from app_cluster import (ACTIVE, GROUP_SIZES, OVERLAP_S, PEERS, SEARCH, AppCluster, Proxy, T, in_parallel, message, payload,
+                         post_all, registration, words)
 from app_user import AppUser, Key
 from counts import Counts
 from device import Device, Times, Unavailable
@@ -26,8 +26,11 @@ from programs import Api, Failed, Node
 
 from receiver import Endpoint  # programs.py has put test/api on the path
 
-USERS = 2000
-SESSIONS, SESSIONS_PER_S = 1000, 20
+USERS = 1000
+SESSIONS, SESSIONS_PER_S = 500, 10  # two cores carry this rate with room to spare
+# The threads that a node starts on four cores, whatever this machine has.
+FOUR_CORES = {"limits.shards": "3", "limits.wsThreads": "2", "limits.httpThreads": "2", "storage.writeThreads": "1"}
+ONE_SHARD, ONE_NODE = "one-shard", "one-node"  # sides that run this build with that one difference
 SESSION_EVERY_S = 600  # how often a user opens the app, for users_per_core
 POLL_S = 60  # how often the adapter asks for changes
 OPENED = 3  # conversations in a session, beside the active group
@@ -72,16 +75,15 @@ async def for_each(what: str, devices: Sequence[T], step: Callable[[T], Coroutin
 
 
 class App:
-    def __init__(self, cluster: AppCluster) -> None:
-        self.cluster, self.times, self.random = cluster, Times(), random.Random(1)
+    def __init__(self, cluster: AppCluster, proxy: Proxy) -> None:
+        self.cluster, self.proxy, self.times, self.random = cluster, proxy, Times(), random.Random(1)
         self.devices = [AppUser(uid, cluster.jwts[uid], self.times) for uid in cluster.uids]
         self.random.shuffle(self.devices)
-        self.home = {device: cluster.nodes[i % len(cluster.nodes)] for i, device in enumerate(self.devices)}
         self.active_groups = [name for name, members in cluster.groups.items() if len(members) == ACTIVE]
         self.active = {uid: (name, 2) for name in self.active_groups for uid in cluster.groups[name]}
 
     async def sign_in(self, device: AppUser) -> None:
-        await device.sign_in(self.home[device])
+        await device.sign_in(self.proxy)
         if len(device.rows) != PEERS + len(GROUP_SIZES):
             raise Failed(f"{device.uid} has {len(device.rows)} conversations")
 
@@ -142,7 +144,7 @@ class App:
             if device.failure:
                 raise Failed(f"{device.uid}: {device.failure!r}")
 
-    async def catch_up(self, device: AppUser, survivors: Sequence[Node]) -> None:
+    async def catch_up(self, device: AppUser) -> None:
         """Until it has the message that follows the kill, live or from history."""
         coverage = device.coverage
         while not device.online or AFTER_KILL not in device.received:
@@ -152,7 +154,7 @@ class App:
                 continue
             try:
                 device.coverage = coverage
-                await device.sign_in(self.random.choice(survivors))
+                await device.sign_in(self.proxy)
             except (Unavailable, EOFError, OSError):
                 device.disconnect()
                 await asyncio.sleep(0.25)
@@ -179,7 +181,7 @@ class App:
         began, cpu = time.monotonic(), sum(node.cpu_s() for node in survivors)
         victim.stop(signal.SIGKILL)
         await finish("catching up", [asyncio.to_thread(self.announce, survivors[0]),
-                                     *(self.catch_up(device, survivors) for device in self.devices)])
+                                     *(self.catch_up(device) for device in self.devices)])
         return {"caught_up_s": time.monotonic() - began, "failover_cpu_s": sum(node.cpu_s() for node in survivors) - cpu}
 
     async def settle(self) -> None:
@@ -199,15 +201,18 @@ class App:
         await self.settle()
         self.times.clear()
         counts = Counts(self.cluster.nodes, self.cluster.token)
-        began, cpu, own = time.monotonic(), server.cpu_s(), time.process_time()
+        began, cpu, proxy_cpu, own = time.monotonic(), server.cpu_s(), self.proxy.cpu_s(), time.process_time()
         await self.sessions(self.devices[:online], self.devices[online:], sessions)
-        figures["client_cores"] = (time.process_time() - own) / (time.monotonic() - began)
+        seconds, own = time.monotonic() - began, time.process_time() - own
         await asyncio.to_thread(settle, self.cluster.nodes[0])  # the last webhooks and notifications
-        each_s = (server.cpu_s() - cpu) / sessions
-        figures = {"us_each": 1e6 * each_s, "users_per_core": SESSION_EVERY_S / each_s, **counts.per(sessions),
+        cpu, proxy_cpu = server.cpu_s() - cpu, self.proxy.cpu_s() - proxy_cpu
+        figures |= {"client_cores": own / seconds, "busy_cores": (cpu + proxy_cpu + own) / seconds}
+        figures = {"us_each": 1e6 * cpu / sessions, "proxy_us_each": 1e6 * proxy_cpu / sessions,
+                   "users_per_core": SESSION_EVERY_S * sessions / (cpu + proxy_cpu),
+                   "send_p50_ms": statistics.median(self.times["send"] + self.times["group_send"]), **counts.per(sessions),
                    "requests_each": sum(len(self.times[kind]) for kind in self.times.keys() - NO_REQUESTS) / sessions, **figures}
         figures |= {f"{kind}_p99_ms": sorted(ms)[math.ceil(0.99 * len(ms)) - 1] for kind, ms in sorted(self.times.items())}
-        return figures | await self.failover()
+        return figures
 
 
 def whole_app(run: Run) -> Figures:
@@ -220,18 +225,22 @@ def whole_app(run: Run) -> Figures:
             counts["badges"] += sum("badge" in device for device in body["devices"])
 
     async def main() -> Figures:
-        app = App(cluster)
+        app = App(cluster, proxy)
         try:
-            return await app.measure(run.scaled(SESSIONS))
+            figures = await app.measure(run.scaled(SESSIONS))
+            return figures if run.side in (ONE_SHARD, ONE_NODE) else figures | await app.failover()
         finally:
             for device in app.devices:
                 device.disconnect()
 
     random.seed(1)
-    cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)))
+    cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)), 1 if run.side == ONE_NODE else 3)
+    threads = FOUR_CORES | ({"limits.shards": "1"} if run.side == ONE_SHARD else {})
     with back_end(take) as url:
         try:
-            cluster.start({"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m"})
+            cluster.start({"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m", **threads})
+            proxy = Proxy(run.folder, cluster.nodes)
+            proxy.wait()
             figures = asyncio.run(main())
             cluster.server.check()
         finally:
@@ -312,10 +321,13 @@ def badges(run: Run) -> Figures:
 
 RECONNECT = "login, list and total with 200 conversations and nothing new"
 ROWS = {
-    "app": Row("a whole app on three nodes, then kill -9 of one", whole_app,
-               targets={"us_each": "<= 1.1", "requests_each": "<= 1.05", "raft_each": "<= 1.1, build <= 520",
+    "app": Row("a whole app on three nodes with three shards each, behind Caddy, then kill -9 of one", whole_app,
+               targets={"us_each": "<= 0.6", "send_p50_ms": "<= 1", "requests_each": "<= 1.05", "raft_each": "<= 1.1, build <= 520",
                         "syncs_each": "<= 1.1, build <= 45", "rows_read_each": "<= 1.1, build <= 1600",
-                        "wake_ups_each": "<= 1.15, build <= 1200", "badge_percent": "build 100"}),
+                        "wake_ups_each": "<= 1.15", "badge_percent": "build 100"}),
+    "app-shards": Row("the app with three shards a node and with one", whole_app, reference=ONE_SHARD,
+                      targets={"us_each": "<= 1.15", "wake_ups_each": "one-shard <= 1200"}),
+    "app-single": Row("the app on one node and on three", whole_app, side=ONE_NODE, reference="build"),
     "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 1.1"}),
     "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),
                              targets={"us_each": "<= 1.1"}),

@@ -32,7 +32,7 @@ perf-moderation: all $(B)/test/perf/allow_endpoint $(PERF_BASELINE) ## cost of t
 	@sh test/network.sh python3 test/perf/moderation.py $(PERF_BASELINE) $(ARGS)
 
 perf: server load $(PERF_BASELINE) ## speed as ratios to release 107f96da, Redis, NATS and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
-	$(call install_deps,$(DEPS_PERF) nats-server)
+	$(call install_deps,$(DEPS_PERF) caddy nats-server)
 	@WKIM_BUILD=$(B) sh test/perf/run.sh --baseline $(PERF_BASELINE) $(ARGS)
 
 .PHONY: perf-features

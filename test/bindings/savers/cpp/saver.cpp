@@ -47,7 +47,7 @@ try {
     else if (action == "export-no-files")
         report(wkim::export_bundle_with(what, { files_dir, true }).value().files);
     else if (action == "import")
-        return wkim::import_bundle(options, { .dirs = { place } }).value().left_out > 0;
+        return wkim::import_bundle_for(options, { .dirs = { place } }).value().left_out > 0;
     else if (action == "check")
         report(wkim::check_backup_with(place, missing).value().files);
     else if (action == "restore")

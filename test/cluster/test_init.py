@@ -48,6 +48,7 @@ class Init(unittest.TestCase):
         self.init("-c", "other.yaml")
         self.assertNotEqual(self.secrets("wk.yaml"), self.secrets("other.yaml"))
         self.assertEqual((self.dir / "wk.yaml").stat().st_mode & 0o777, 0o600)
+        self.assertIn('files.minCharge: "8KiB"', (self.dir / "wk.yaml").read_text())
         self.assert_starts("wk.yaml")
 
     def test_three_nodes_on_one_machine(self):

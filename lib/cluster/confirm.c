@@ -9,12 +9,19 @@
  *     the voter drops it unless it still follows in that term when it arrives (remote.c).
  *   - The leader asks its voters.  One frame to a node has the questions of all slots of a shard's
  *     round.  The shard that casts a slot's votes answers, and the group stays quiet.
- *   - A heartbeat round, if that has brought no quorum.  It is repeated, or ends the leadership. */
+ *   - A heartbeat round, if that has brought no quorum.  It is repeated, or ends the leadership.
+ *
+ * Where one voter is a quorum with the leader, asking the others only wakes them.  So for reads a
+ * shard asks just the node that answered first when it last asked all, which it does once a second.
+ * Whom it asks never changes what an answer proves, only how soon one comes. */
 #include "cluster/confirm.h"
 #include "base/cursor.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
+
+#define QUICKEST_MS 1000 /* A node that has answered first is asked alone for this long. */
+#define ASK_ALL_MS 5000  /* All are asked for this long after a question without an answer. */
 
 /* The controller's group decides for itself whom it hears (machine.admits). */
 static bool confirm_has_witnesses(const struct wk_slot *s)
@@ -67,6 +74,16 @@ static void confirm_on_question(struct wk_cluster *c, uint32_t slot, uint16_t no
         confirm_send(s, node, WK_WIRE_FOLLOWS, term, round);
 }
 
+static void confirm_note_first_answer(struct wk_slot *s, uint16_t node)
+{
+    struct wk_slot_runner *r = wk_slot_runner(s);
+
+    if (s->shard->now_ms < r->quickest_ms)
+        return;
+    r->quickest = node;
+    r->quickest_ms = s->shard->now_ms + QUICKEST_MS;
+}
+
 /* Rounds begin anew after a restart, but then in a later term. */
 static void confirm_on_answer(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
@@ -79,6 +96,8 @@ static void confirm_on_answer(struct wk_cluster *c, uint32_t slot, uint16_t node
         !confirm_has_witnesses(s) || !confirm_is_member(s, node, member))
         return;
     const uint64_t reached = wk_raft_witnessed(s->raft, member, term, round);
+    if (reached == s->round_of_all && reached > s->confirmed_round)
+        confirm_note_first_answer(s, node);
     if (reached)
         wk_confirm_heard(s, &(struct wk_raft_read_state){ .tag = reached, .code = WKIM_OK }, 1);
 }
@@ -104,6 +123,8 @@ bool wk_confirm_look(struct wk_slot *s)
         return false;
     const uint64_t oldest = WK_CONTAINER(s->confirming.next, struct wk_call, link)->round;
     if (oldest <= s->looked_round && oldest > s->beat_round) {
+        wk_slot_runner(s)->quickest = 0;
+        wk_slot_runner(s)->quickest_ms = s->shard->now_ms + ASK_ALL_MS;
         s->rounds++;
         confirm_by_heartbeats(s);
     }
@@ -188,28 +209,67 @@ bool wk_confirm_first(struct wk_call *c)
     return true;
 }
 
+/* A step of a change, such as the check of a SEND, should never wait for one slow node. */
+static bool confirm_is_read(const struct wk_slot *s, const struct wk_call *c)
+{
+    const struct wk_slot_machine *m = s->machine;
+
+    return m->kind && m->kind(m->user, c->op, wk_blob_slice(c->in)) == WK_CALL_READS;
+}
+
+/* The one node that is enough to ask, or 0. */
+static uint16_t confirm_quickest(const struct wk_slot *s)
+{
+    const struct wk_slot_runner *r = wk_slot_runner(s);
+
+    if (!r->quickest || s->shard->now_ms >= r->quickest_ms ||
+        !wk_wire_link(s->cluster->wire, s->shard, r->quickest))
+        return 0;
+    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
+        const uint64_t voter = s->conf.voters[i];
+        if (confirm_is_member(s, r->quickest, voter) && wk_raft_witness_suffices(s->raft, voter))
+            return r->quickest;
+    }
+    return 0;
+}
+
+static void confirm_ask_voters(struct wk_slot *s, bool only_reads)
+{
+    const uint16_t quickest = only_reads ? confirm_quickest(s) : 0;
+
+    if (quickest) {
+        confirm_send(s, quickest, WK_WIRE_CONFIRM, s->hard_term, s->rounds);
+        return;
+    }
+    s->round_of_all = s->rounds;
+    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
+        const uint16_t node = wk_member_node(s->conf.voters[i]);
+        if (s->conf.voters[i] != s->member && node < WK_NODES_MAX)
+            confirm_send(s, node, WK_WIRE_CONFIRM, s->hard_term, s->rounds);
+    }
+}
+
 void wk_confirm_stage(struct wk_shard *sh, struct wk_deferred *h)
 {
     struct wk_slot *s = WK_CONTAINER(h, struct wk_slot, confirm);
     struct wk_list *n;
+    bool only_reads = true;
     (void)sh;
 
     if (wk_list_empty(&s->unconfirmed))
         return; /* the leadership ended, and they with it */
     s->rounds++;
     while ((n = wk_list_pop(&s->unconfirmed))) {
-        WK_CONTAINER(n, struct wk_call, link)->round = s->rounds;
+        struct wk_call *c = WK_CONTAINER(n, struct wk_call, link);
+        c->round = s->rounds;
+        only_reads &= confirm_is_read(s, c);
         wk_list_push(&s->confirming, n);
     }
     if (!confirm_has_witnesses(s)) {
         confirm_by_heartbeats(s);
         return;
     }
-    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
-        const uint16_t node = wk_member_node(s->conf.voters[i]);
-        if (s->conf.voters[i] != s->member && node < WK_NODES_MAX)
-            confirm_send(s, node, WK_WIRE_CONFIRM, s->hard_term, s->rounds);
-    }
+    confirm_ask_voters(s, only_reads);
     wk_slot_watch(s);
 }
 

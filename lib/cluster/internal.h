@@ -166,6 +166,7 @@ struct wk_slot {
     uint64_t rounds;            /* numbers of them */
     uint64_t confirmed_round;   /* the latest that a call has waited for with success */
     uint64_t looked_round, beat_round; /* the latest at the last look; the latest with heartbeats */
+    uint64_t round_of_all;      /* The latest in which all voters were asked. */
     struct wk_handover handover;
     struct wk_prefetch prefetch;
     struct wk_seed *seed;       /* its rows become those of another replica; NULL */
@@ -243,6 +244,8 @@ struct wk_slot_runner {
     uint64_t said_ms;           /* when a message was last refused aloud */
     uint32_t ticks;
     uint32_t confirm_sent[WK_NODES_MAX]; /* the shard's round of the last such item (confirm.c) */
+    uint16_t quickest;          /* The only node that is asked to confirm reads; 0: all are. */
+    uint64_t quickest_ms;       /* That choice holds until then. */
     uint64_t fled_ms;           /* a leadership that leaves this disk is told again by then */
     uint64_t fit_ms;            /* when the node was last fit to lead */
     uint64_t slow_ms, sick_told_ms; /* the disk counts as slow until; WK_WIRE_SICK was sent at */

@@ -6,10 +6,12 @@
 #define SLOTS 12
 #define QUIET_MS 2500
 
+static enum wk_call_kind kind_of_get;
+
 static enum wk_call_kind kind_of(void *user, uint16_t op, wkim_slice in)
 {
     (void)user, (void)in;
-    return op == OP_GET ? WK_CALL_READS : WK_CALL_CHANGES;
+    return op == OP_GET ? kind_of_get : WK_CALL_CHANGES;
 }
 
 static bool keeps_next;
@@ -33,6 +35,7 @@ static unsigned start(unsigned count)
 {
     static struct wk_slot_machine reading;
 
+    kind_of_get = WK_CALL_READS;
     reading = machine;
     reading.kind = kind_of;
     reading.handle = handle_or_keep;
@@ -109,11 +112,68 @@ static void one_exchange_confirms_all_slots_and_wakes_none(void **state)
     assert_int_equal(counters().quiet_slots, 3 * SLOTS);
 }
 
+/* Makes `node` the voter that has answered the leader first. */
+static void let_answer_first(unsigned leader, unsigned node)
+{
+    const unsigned other = 3 - leader - node;
+
+    hold(leader, other, true);
+    (void)cost_of_reads(leader, 1);
+    hold(leader, other, false);
+    nodes_rest(&n);
+}
+
+static void only_the_quickest_voter_confirms_reads_for_a_second(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3);
+
+    for (unsigned i = 1; i < 3; i++) {
+        const unsigned quick = (leader + i) % 3, other = 3 - leader - quick;
+
+        let_answer_first(leader, quick);
+        assert_int_equal(cost_of_reads(leader, SLOTS), 2);
+        hold(leader, other, true);
+        assert_int_equal(cost_of_reads(leader, 1), 2);
+        hold(leader, other, false);
+        nodes_pass(&n, 1000);
+    }
+}
+
+static void after_a_missing_answer_all_voters_are_asked(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3), quick = (leader + 1) % 3;
+    struct cl_call call;
+
+    let_answer_first(leader, quick);
+    hold(leader, quick, true);
+    read_begin(&call, leader, 0);
+    nodes_pass(&n, 300);
+    assert_read(&call, 1);
+    hold(leader, quick, false);
+    nodes_pass(&n, QUIET_MS);
+    for (unsigned i = 0; i < 2; i++)
+        assert_int_equal(cost_of_reads(leader, 1), 2 * 2);
+}
+
+static void a_question_for_a_change_goes_to_all_voters(void **state)
+{
+    (void)state;
+    const unsigned leader = start(3), quick = (leader + 1) % 3;
+
+    let_answer_first(leader, quick);
+    hold(leader, quick, true);
+    kind_of_get = WK_CALL_ASKS;
+    assert_int_equal(cost_of_reads(leader, 1), 2 + 1);
+}
+
 static void five_nodes_need_one_exchange_for_each_pair(void **state)
 {
     (void)state;
     assert_in_range(cost_of_reads(start(5), SLOTS), 4 * 2, 5 * 4 * 2);
     assert_int_equal(counters().quiet_slots, 5 * SLOTS);
+    assert_int_equal(cost_of_reads((unsigned)nodes_leader(&n, 0), 1), 4 * 2); /* One is too few. */
 }
 
 static void below_level_5_heartbeats_confirm(void **state)
@@ -325,6 +385,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_voter_of_three_confirms_its_own_read, gone),
         cmocka_unit_test_teardown(one_exchange_confirms_all_slots_and_wakes_none, gone),
+        cmocka_unit_test_teardown(only_the_quickest_voter_confirms_reads_for_a_second, gone),
+        cmocka_unit_test_teardown(after_a_missing_answer_all_voters_are_asked, gone),
+        cmocka_unit_test_teardown(a_question_for_a_change_goes_to_all_voters, gone),
         cmocka_unit_test_teardown(five_nodes_need_one_exchange_for_each_pair, gone),
         cmocka_unit_test_teardown(below_level_5_heartbeats_confirm, gone),
         cmocka_unit_test_teardown(heartbeats_replace_lost_questions, gone),

@@ -257,9 +257,10 @@ examples: lib ## build examples/ against an installed copy
 	  sh -c "$(CC) -std=c11 -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
 
 AT := $(DESTDIR)$(PREFIX)
-# The pages and wkim-mirror need packages beyond those of make deps. Without them, the last lines say what was left out.
+# The pages, wkim-mirror and the tools in Python need packages beyond those of make deps. Without them, the last lines say what was left out.
 install: deps ## install what is missing, build, install all of it (PREFIX, SYSCONFDIR, DESTDIR)
 	$(call install_deps,libpq-dev) || true
+	$(call install_deps,python3) || true
 	@$(MAKE) -j$(JOBS) --no-print-directory all
 	@$(MAKE) --no-print-directory web || true
 	@$(MAKE) --no-print-directory install-lib install-server
@@ -292,6 +293,9 @@ install-server: server load
 	install -m 755 server/tools/compare.py $(AT)/bin/wkim-compare
 	install -m 755 server/tools/capacity.py $(AT)/bin/wkim-capacity
 	install -m 755 server/tools/convert.py $(AT)/bin/wkim-convert
+	install -m 755 server/tools/setup_server.py $(AT)/bin/wkim-setup
+	install -D -m 644 -t $(AT)/share/wkim/wkim_setup server/tools/wkim_setup/*.py
+	install -m 644 server/wk.yaml examples/caddy/Caddyfile examples/monitoring/alerts.yml $(AT)/share/wkim/
 	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/tools/wkim_convert/*.py
 	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
 	install -m 644 pkgconfig/systemd/wkim-user.service pkgconfig/systemd/wkim-backup.timer $(AT)/lib/systemd/system/
@@ -301,7 +305,7 @@ install-server: server load
 uninstall: ## remove what install put there, but the configuration
 	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim
 	rm -f $(LIBRARIES:%=$(AT)/lib/lib%.*) $(LIBRARIES:%=$(AT)/lib/pkgconfig/%.pc) $(AT)/lib/systemd/system/wkim.service $(AT)/lib/systemd/system/wkim-user.service $(AT)/bin/wkim-server $(AT)/bin/wkload
-	rm -f $(AT)/bin/wkim-from-v3 $(AT)/bin/wkim-convert $(AT)/bin/wkim-compare $(AT)/bin/wkim-capacity $(AT)/bin/wkim-backup $(AT)/lib/systemd/system/wkim-backup.service $(AT)/lib/systemd/system/wkim-backup.timer
+	rm -f $(AT)/bin/wkim-setup $(AT)/bin/wkim-from-v3 $(AT)/bin/wkim-convert $(AT)/bin/wkim-compare $(AT)/bin/wkim-capacity $(AT)/bin/wkim-backup $(AT)/lib/systemd/system/wkim-backup.service $(AT)/lib/systemd/system/wkim-backup.timer
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
 wheel: deps ## Python package with all libraries in it (build/wheels)

@@ -41,6 +41,12 @@ cp server/tools/wkim-backup "$tree/bin/"
 cp server/tools/from_v3.py "$tree/bin/wkim-from-v3"
 cp server/tools/compare.py "$tree/bin/wkim-compare"
 install -m 755 server/tools/convert.py "$tree/bin/wkim-convert"
+install -m 755 server/tools/setup_server.py "$tree/bin/wkim-setup"
+install -D -m 644 -t "$tree/share/wkim/wkim_setup" server/tools/wkim_setup/*.py
+install -m 644 examples/caddy/Caddyfile examples/monitoring/alerts.yml "$tree/share/wkim/"
+for unit in pkgconfig/systemd/*; do
+    install -D -m 644 "$unit" "$tree/share/wkim/systemd/$(basename "$unit" .in)" # wkim-setup fills them in
+done
 install -D -m 644 -t "$tree/share/wkim/wkim_convert" server/tools/wkim_convert/*.py
 install -D -m 644 -t "$tree/share/wkim/wkim_from_v3" server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
 cp -R build/web/console build/web/chatdemo server/wk.yaml "$tree/share/wkim/"

@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""Makes this machine a public chat server, brings a lost one back, or grows it into a cluster.
+See docs/start/go-live.md.
+
+Exit status: 0 done, 1 refused or failed, 2 wrong arguments."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import signal
+import sys
+from pathlib import Path
+
+# The package lies beside this file in a checkout, and in ../share/wkim once installed.
+sys.path.insert(1, str(Path(__file__).resolve().parent.parent / "share" / "wkim"))
+sys.dont_write_bytecode = True  # or removing the installation would leave files behind
+
+from wkim_setup import arguments, backups, checks, cluster, node, restore, server, system
+from wkim_setup.layout import Layout
+from wkim_setup.plan import Plan
+from wkim_setup.state import State
+
+COMMANDS = {"restore": restore.plan_restore, "grow": cluster.plan_grow, "join": cluster.plan_join}
+
+
+def carry_out(args: argparse.Namespace) -> None:
+    checks.machine()
+    layout = Layout(Path(__file__).resolve().parent.parent)
+    if args.command == "save-settings":
+        backups.save_settings(layout, State.load())  # It takes no lock, because a set-up waits for its first backup.
+        return
+    system.lock(layout.share)
+    plan = Plan(layout, State.load())
+    node.refuse_foreign_config(plan)
+    if plan.state.restore and args.command != "restore":
+        raise system.Failure("a restore has not ended. Repeat `wkim-setup restore`")
+    COMMANDS.get(args.command, server.plan_setup)(plan, args)
+    plan.show()
+    if args.dry_run:
+        print("Nothing was changed: this was a dry run.")
+    else:
+        plan.carry_out()
+
+
+def main() -> int:
+    args = arguments.parse(sys.argv[1:], __doc__)
+    os.umask(0o022)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        carry_out(args)
+    except KeyboardInterrupt:
+        failure = "interrupted. Repeat the command to go on"
+    except (system.Failure, OSError) as error:
+        failure = str(error)
+    else:
+        return 0
+    sys.stdout.flush()
+    print(f"wkim-setup: {failure}", file=sys.stderr)
+    return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

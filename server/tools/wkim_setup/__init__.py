@@ -1,0 +1,1 @@
+"""The parts of wkim-setup. server/tools/README lists them."""

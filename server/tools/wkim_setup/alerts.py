@@ -1,0 +1,77 @@
+"""Prometheus with our rules, and Alertmanager with the operator's receivers. Both listen on loopback only."""
+
+from __future__ import annotations
+
+import json
+import tempfile
+from pathlib import Path
+
+from . import checks, probe, system
+from .bundle import File
+from .config import MANAGER_PORT
+from .plan import Phase, Plan
+
+PACKAGES = ["prometheus", "prometheus-alertmanager"]
+PROMETHEUS, ALERTMANAGER = "prometheus.service", "prometheus-alertmanager.service"
+PROMETHEUS_PORT, ALERTMANAGER_PORT = 9090, 9093
+FOLDER = Path("/etc/prometheus")
+RECEIVERS = FOLDER / "alertmanager.yml"
+ADVICE = "If you run Prometheus yourself, add the node to it as docs/operations/monitoring.md says"
+SETTINGS = """global: {{scrape_interval: 5s, evaluation_interval: 15s}}
+rule_files: [wkim-alerts.yml]
+alerting:
+  alertmanagers: [{{static_configs: [{{targets: ["127.0.0.1:{port}"]}}]}}]
+scrape_configs:
+  - job_name: wkim
+    static_configs: [{{targets: {targets}}}]
+"""
+
+
+def check_receivers(source: Path, content: bytes) -> None:
+    with tempfile.NamedTemporaryFile(prefix="wkim-setup-") as draft:
+        draft.write(content)
+        draft.flush()
+        result = system.attempt("amtool", "check-config", draft.name)
+    if result.returncode != 0:
+        raise system.Failure(f"Alertmanager refuses {source}\n{result.stdout.replace(draft.name, str(source))}".rstrip())
+
+
+def rehearse() -> None:
+    def unread() -> str:
+        answer = system.attempt("promtool", "query", "instant", f"http://127.0.0.1:{PROMETHEUS_PORT}", "wkim_ready").stdout
+        return "" if "=> 1" in answer else answer.strip() or "it has no metric of the node"
+
+    system.wait("Prometheus to read the node", 120, unread)
+    system.wait("Alertmanager", 120, lambda: probe.obstacle(f"http://127.0.0.1:{ALERTMANAGER_PORT}/-/ready"))
+    system.run("amtool", "alert", "add", "Rehearsal", f"--alertmanager.url=http://127.0.0.1:{ALERTMANAGER_PORT}")
+
+
+def plan_alerts(plan: Plan, receivers: Path | None) -> None:
+    checks.ports_are_free([PROMETHEUS_PORT], PROMETHEUS)
+    checks.ports_are_free([ALERTMANAGER_PORT], ALERTMANAGER)
+    targets = json.dumps([f"{host}:{MANAGER_PORT}" for host in plan.state.hosts])
+    for path, text, service in (
+        (FOLDER / "prometheus.yml", SETTINGS.format(port=ALERTMANAGER_PORT, targets=targets), PROMETHEUS),
+        (FOLDER / "wkim-alerts.yml", (plan.layout.share / "alerts.yml").read_text(), PROMETHEUS),
+        (Path("/etc/default/prometheus"), f'ARGS="--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}"\n', PROMETHEUS),
+        (Path("/etc/default/prometheus-alertmanager"),
+         f'ARGS="--web.listen-address=127.0.0.1:{ALERTMANAGER_PORT} --cluster.listen-address="\n', ALERTMANAGER),
+    ):
+        plan.file(path, File(text.encode(), 0o644), service, ADVICE)
+    if receivers:
+        content = receivers.read_bytes()
+        # A wrong file is refused before any change, unless the program that checks it has yet to be installed.
+        if system.is_installed("prometheus-alertmanager"):
+            check_receivers(receivers, content)
+        else:
+            plan.add(Phase.PREPARE, f"check {receivers}", lambda: check_receivers(receivers, content))
+        plan.file(RECEIVERS, File(content, 0o640, "prometheus"), ALERTMANAGER, ADVICE)
+        plan.add(Phase.FINISH, "wait until Prometheus reads the node, and raise the alert Rehearsal", rehearse)
+        plan.closing.append("The alert Rehearsal should reach you within a minute. If it does not, "
+                            "`journalctl -u prometheus-alertmanager` says why.")
+    elif not plan.owns(RECEIVERS):
+        if RECEIVERS not in plan.brought.files:
+            raise system.Failure("the alerts have no receiver yet. Repeat the command with --alerts FILE")
+        plan.file(RECEIVERS, plan.brought.files[RECEIVERS], ALERTMANAGER, ADVICE)
+    plan.service(PROMETHEUS)
+    plan.service(ALERTMANAGER)

@@ -1,0 +1,83 @@
+"""The command line. Its values end up in configuration files, so each is checked strictly."""
+
+from __future__ import annotations
+
+import argparse
+import ipaddress
+import os
+import re
+from pathlib import Path
+from urllib.parse import urlsplit
+
+USAGE = """%(prog)s NAME --origin URL --backups DIR [--alerts FILE] [--no-proxy]
+       %(prog)s restore DIR [--alone]
+       %(prog)s grow ADDRESS... [--files DIR]
+       %(prog)s join FILE
+       %(prog)s save-settings"""
+LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
+
+
+def dns_name(text: str) -> str:
+    name = text.lower().removesuffix(".")
+    if len(name) > 253 or not re.fullmatch(rf"({LABEL}\.)+(?![0-9]+$){LABEL}", name):
+        raise argparse.ArgumentTypeError(f"{text!r} is neither a command nor a DNS name such as chat.example.com")
+    return name
+
+
+def origin(text: str) -> str:
+    """Returns the origin as a browser sends it."""
+    url = text.lower().removesuffix("/")
+    if not re.fullmatch(r"[a-z][a-z0-9+.-]*://([a-z0-9_.-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?", url):
+        raise argparse.ArgumentTypeError(f"{text!r} is no origin such as https://app.example.com, which has no path")
+    return url.removesuffix({"https": ":443", "http": ":80"}.get(urlsplit(url).scheme, ""))
+
+
+def folder(text: str) -> Path:
+    path = os.path.abspath(text)
+    if not text or not re.fullmatch(r"[\w/.+@:=-]+", path):
+        raise argparse.ArgumentTypeError(f"{text!r} must be a path of letters, digits and the signs /._+@:=-")
+    return Path(path)
+
+
+def private_address(text: str) -> str:
+    try:
+        address = ipaddress.IPv4Address(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"{text!r} is no IPv4 address") from None
+    if address.is_global or address.is_loopback or address.is_unspecified or address.is_multicast:
+        raise argparse.ArgumentTypeError(f"{text} is not the address of a machine in a private network")
+    return text
+
+
+def parse(words: list[str], description: str) -> argparse.Namespace:
+    first = next((word for word in words if word != "--dry-run"), "")
+    command = first if first in ("restore", "grow", "join", "save-settings") else ""
+    if command:
+        words.remove(command)
+        parser = argparse.ArgumentParser(prog=f"wkim-setup {command}")
+    else:
+        parser = argparse.ArgumentParser(prog="wkim-setup", usage=USAGE, description=description,
+                                         epilog="A later run keeps what you leave out. Each command has its own --help.")
+    parser.allow_abbrev = False
+    parser.set_defaults(command=command)
+    add = parser.add_argument
+    if command == "save-settings":
+        parser.description = "Saves the settings and secrets on the backup volume, as each nightly backup does."
+        return parser.parse_args(words)
+    if command == "restore":
+        add("source", type=folder, metavar="DIR", help="the backup volume, or one backup on it in place of the newest")
+        add("--alone", action="store_true", help="the cluster's other nodes are lost too: come back as a single node")
+    elif command == "grow":
+        add("addresses", type=private_address, nargs="*", metavar="ADDRESS",
+            help="the private addresses of all nodes, with this one; none: only renew the certificates")
+        add("--files", type=folder, metavar="DIR", help="a folder that all machines share, for the attachments")
+    elif command == "join":
+        add("file", type=Path, metavar="FILE", help="the file that `wkim-setup grow` wrote")
+    else:
+        add("name", type=dns_name, nargs="?", metavar="NAME", help="the DNS name that leads to this machine")
+        add("--origin", type=origin, action="append", metavar="URL", help="the origin of your app; may be repeated")
+        add("--backups", type=folder, metavar="DIR", help="a volume that outlasts this machine")
+        add("--alerts", type=Path, metavar="FILE", help="add Prometheus, and Alertmanager with this configuration")
+        add("--no-proxy", action="store_true", help="leave TLS and the proxy to you")
+    add("--dry-run", action="store_true", help="check, print the plan, and change nothing")
+    return parser.parse_args(words)

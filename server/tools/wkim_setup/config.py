@@ -1,0 +1,125 @@
+"""The keys of wk.yaml that wkim-setup sets. It changes their lines alone, so the rest of the file is the operator's.
+
+The server remains the judge of the file: `check` asks it whether the result is valid and means what was intended.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from . import system
+from .layout import ROOT_DIR, Layout
+from .state import State
+
+TCP_PORT, WEBSOCKET_PORT, API_PORT, MANAGER_PORT, CLIENT_API_PORT, CLUSTER_PORT = 5100, 5200, 5001, 5300, 5400, 11110
+ENTRY = re.compile(r"( *)([\w.]+):(?=\s|$)(.*)")
+
+
+def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
+    host = state.address or "127.0.0.1"
+    keys: dict[str, Any] = {
+        "rootDir": str(ROOT_DIR),
+        "addr": f"tcp://127.0.0.1:{TCP_PORT}",
+        "wsAddr": f"ws://{host}:{WEBSOCKET_PORT}",
+        "clientApi.addr": f"{host}:{CLIENT_API_PORT}",
+        "manager.addr": f"{host}:{MANAGER_PORT}",
+        "proxyProtocol.trusted": [min(state.hosts, key=lambda address: state.nodes.get(address, 1))],
+        "cluster.nodeId": state.nodes.get(host, 1),
+        "clientJwt.keys": [f"app:HS256:{layout.app_key}"],
+        "clientJwt.audience": "chat",
+        "clientApi.origins": state.origins,
+        "external.wssAddr": f"wss://{state.name}/ws",
+        "files.publicUrl": f"https://{state.name}/im",
+        "files.dir": state.shared_folder or "files",
+    }
+    if state.nodes:
+        keys.update({
+            "cluster.addr": f"tcp://{host}:{CLUSTER_PORT}",
+            "cluster.serverAddr": f"{host}:{CLUSTER_PORT}",
+            "cluster.seed": state.peers,
+            "cluster.joinToken": state.join_token,
+            "cluster.tls.caFile": str(layout.authority),
+            "cluster.tls.certFile": str(layout.certificate),
+            "cluster.tls.keyFile": str(layout.certificate),
+        })
+    return keys
+
+
+def items(value: object) -> list[str]:
+    """A value as a list of words, so that it compares equal however it is written."""
+    return [] if value is None else [word for word in re.findall(r"""[^\s"',\[\]]+""", str(value)) if word != "-"]
+
+
+class Config:
+    def __init__(self, content: bytes) -> None:
+        self.lines = content.decode(errors="surrogateescape").splitlines()
+
+    def encode(self) -> bytes:
+        return "".join(line + "\n" for line in self.lines).encode(errors="surrogateescape")
+
+    def find(self, key: str) -> tuple[range, re.Match[str]] | None:
+        """The lines of a key, which may be dotted or stand in sections. The last one wins, as in the server."""
+        sections: list[tuple[int, str]] = []
+        found = None
+        for number, line in enumerate(self.lines):
+            if entry := ENTRY.match(line):
+                depth = len(entry[1])
+                sections = [section for section in sections if section[0] < depth] + [(depth, entry[2])]
+                if ".".join(name for _, name in sections).lower() == key.lower():
+                    end = number + 1
+                    while end < len(self.lines) and re.match(rf" {{{depth}}}( +[^ #]|- )", self.lines[end]):
+                        end += 1
+                    found = range(number, end), entry
+        return found
+
+    def get(self, key: str) -> str:
+        found = self.find(key)
+        lines = [found[1][3], *self.lines[found[0].start + 1 : found[0].stop]] if found else []
+        return " ".join(re.sub(r"\s#.*", "", line) for line in lines).strip().strip("\"'")
+
+    def set(self, key: str, value: object) -> None:
+        """None removes the key."""
+        place, name = range(len(self.lines), len(self.lines)), key
+        if found := self.find(key):
+            place, name = found[0], found[1][1] + found[1][2]
+        self.lines[place.start : place.stop] = [] if value is None else [f"{name}: {json.dumps(value, ensure_ascii=False)}"]
+
+    @property
+    def root_dir(self) -> Path:
+        return Path(self.get("rootDir") or ROOT_DIR)
+
+    @property
+    def data_dir(self) -> Path:
+        return Path(self.get("dataDir") or self.root_dir / "data")
+
+    @property
+    def files_dir(self) -> Path | None:
+        """The folder of the attachments, unless they are in a bucket or are off."""
+        if self.get("files.s3.publicUrl") or not self.get("files.dir"):
+            return None
+        return self.root_dir / self.get("files.dir")
+
+
+def from_init(layout: Layout, keys: dict[str, Any]) -> Config:
+    with tempfile.TemporaryDirectory(prefix="wkim-setup-") as folder:
+        options = [word for key, value in keys.items() for word in ("--set", f"{key}={','.join(items(value))}")]
+        system.run(layout.server, "init", "--out", folder, *options)
+        return Config(Path(folder, "wk.yaml").read_bytes())
+
+
+def check(layout: Layout, config: Config, changed: dict[str, Any], strict: bool) -> None:
+    with tempfile.NamedTemporaryFile(prefix="wkim-setup-", suffix=".yaml") as draft:
+        draft.write(config.encode())
+        draft.flush()
+        result = system.attempt(layout.server, "check-config", "-c", draft.name, *(["--strict-config"] if strict else []))
+        if result.returncode != 0:
+            raise system.Failure(f"the server would refuse {layout.config}\n{result.stdout}".rstrip())
+        effective = Config(system.run(layout.server, "check-config", "-v", "-c", draft.name).encode())
+    for key, value in changed.items():
+        is_shown = value is not None and key != "cluster.joinToken"
+        if is_shown and items(effective.get(key)) != items(value):
+            raise system.Failure(f"cannot set {key} in {layout.config}. Write that key on a line of its own")

@@ -1,0 +1,173 @@
+"""The node of this machine: its user, its configuration and its service."""
+
+from __future__ import annotations
+
+import grp
+import os
+import pwd
+import secrets
+import shutil
+from pathlib import Path
+from typing import Any
+
+from . import checks, config, probe, system
+from .bundle import File
+from .config import Config, items
+from .layout import LOCAL_UNITS, ROOT_DIR
+from .plan import Decision, Phase, Plan, decide
+from .system import USER, Failure
+
+# The same id on all machines lets them share the attachments and the backups.
+USER_ID = 10001
+SERVICE = "wkim.service"
+START_SECONDS = 600
+# While this file exists, the node cannot start without the restored data.
+RESTORE_GATE = LOCAL_UNITS / f"{SERVICE}.d/wkim-restore.conf"
+
+
+def plan_user(plan: Plan) -> None:
+    users = {user.pw_name: user.pw_uid for user in pwd.getpwall()}
+    id_is_free = USER_ID not in users.values()
+    if USER not in users:
+        group = ["--gid", USER] if any(group.gr_name == USER for group in grp.getgrall()) else ["--user-group"]
+        number = ["--uid", str(USER_ID)] if id_is_free else ["--system"]
+        plan.add(Phase.PREPARE, f"create the user {USER}", lambda: system.run(
+            "useradd", *number, *group, "--no-create-home", "--home-dir", ROOT_DIR.parent, "--shell", "/usr/sbin/nologin", USER))
+    elif id_is_free and not plan.owns(plan.layout.config):
+        plan.add(Phase.PREPARE, f"give the user {USER} the id {USER_ID}, which is the same on all machines",
+                 lambda: system.run("usermod", "--uid", USER_ID, USER))
+
+
+def make_folder(path: Path, mode: int = 0o750) -> None:
+    path.mkdir(mode=mode, parents=True, exist_ok=True)
+    if path.stat().st_uid != pwd.getpwnam(USER).pw_uid:
+        shutil.chown(path, USER, USER)
+
+
+def refuse_foreign_config(plan: Plan) -> None:
+    path = plan.layout.config
+    if not plan.is_vacant(path) and not plan.owns(path):
+        raise Failure(f"{path} is not the installed sample, and wkim-setup did not write it. If it belongs to a server, "
+                      "go on running that without wkim-setup. Otherwise move the file aside")
+
+
+def new_config(plan: Plan, wanted: dict[str, Any]) -> Config:
+    """The file for a machine that has none of ours. It refuses a machine that has a server of somebody else."""
+    layout = plan.layout
+    if brought := plan.brought.files.get(layout.config):
+        result = Config(brought.content)
+    else:
+        result = config.from_init(layout, wanted)
+        if not plan.owns(layout.app_key):
+            plan.file(layout.app_key, File(secrets.token_hex(32).encode() + b"\n", 0o640, USER))
+    if checks.has_entries(result.data_dir):
+        raise Failure(f"{result.data_dir} has data of a server whose configuration wkim-setup does not have. If you "
+                      f"do not need it, stop that server and move {result.root_dir} aside")
+    if system.is_running(SERVICE):
+        raise Failure(f"{SERVICE} is running with a configuration that wkim-setup did not write")
+    return result
+
+
+def keys_to_change(plan: Plan, present: Config, wanted: dict[str, Any], is_copy: bool) -> dict[str, Any]:
+    """A copy of another machine's file replaces nothing here, so its edits give way where a key has to change."""
+    changes = {}
+    for key in {**plan.state.keys, **wanted}:
+        has, needs = items(present.get(key)), items(wanted.get(key))
+        decision = decide(has, [items(plan.state.keys.get(key))], needs)
+        is_longer_list = isinstance(wanted.get(key), list) and set(needs) <= set(has)
+        if decision is Decision.WRITE or (decision is Decision.CONFLICT and is_copy):
+            changes[key] = wanted.get(key)
+        elif decision is Decision.CONFLICT and not is_longer_list:
+            remedy = f"Set it to {', '.join(needs)}" if needs and key != "cluster.joinToken" else "Remove it"
+            raise Failure(f"{key} has to change, but it was edited in {plan.layout.config}. {remedy}, and repeat the command")
+    return changes
+
+
+def plan_config(plan: Plan) -> Config:
+    """Returns the configuration as it will be."""
+    path, state = plan.layout.config, plan.state
+    wanted = config.wanted_keys(plan.layout, state)
+    is_new = not plan.owns(path)
+    result = new_config(plan, wanted) if is_new else Config(path.read_bytes())
+    old_files, old_content = result.files_dir, result.encode()
+    changes = keys_to_change(plan, result, wanted, is_new)
+    for key, value in changes.items():
+        result.set(key, value)
+    plan.planned.add(path)
+    moves_files = not is_new and "files.dir" in changes and bool(state.shared_folder)
+
+    def write() -> None:
+        config.check(plan.layout, result, changes, strict=is_new and not plan.brought.files)
+        if moves_files:
+            system.systemctl("stop", SERVICE)
+            system.run("cp", "-r", f"{old_files}/.", state.shared_folder, as_user=True)
+            system.run("sync", "-f", state.shared_folder, as_user=True)
+        if not is_new and Config(path.read_bytes()).encode() != old_content:
+            raise Failure(f"{path} was edited just now. Repeat the command")
+        # Only an empty node reads its seeds.
+        needs_restart = set(changes) != {"cluster.seed"}
+        plan.write(path, File(result.encode(), 0o640, USER), SERVICE if needs_restart else "")
+        state.keys = wanted
+        state.save()
+
+    if moves_files:
+        plan.add(Phase.DATA, f"stop the node, copy {old_files} to {state.shared_folder}, and set in {path}: {', '.join(changes)}", write)
+        plan.closing.append(f"The node no longer uses {old_files}. Delete it, because no erasure of a user reaches it.")
+    elif is_new or changes:
+        plan.add(Phase.DATA, f"write {path}" if is_new else f"set in {path}: {', '.join(changes)}", write)
+    else:
+        state.keys = wanted
+    return result
+
+
+def plan_node(plan: Plan) -> Config:
+    """Plans all but the start."""
+    layout = plan.layout
+    if not all(path.stat().st_mode & os.X_OK for path in layout.server.parents):
+        raise Failure(f"the user {USER} cannot reach {layout.server}. Install it elsewhere, such as below /opt")
+    result = plan_config(plan)
+    ports = [result.get(key).rpartition(":")[2] for key in ("addr", "wsAddr", "httpAddr", "clientApi.addr", "manager.addr", "cluster.addr")]
+    checks.ports_are_free([int(port) for port in ports if port.isdigit()], SERVICE)
+    plan_user(plan)
+    if not layout.systemd_finds_units:
+        for name, text in layout.units.items():
+            plan.file(LOCAL_UNITS / name, File(text.encode(), 0o644), SERVICE if name == SERVICE else "")
+    disk = f"[Unit]\n# Without its disk, a single node would serve an empty history.\nRequiresMountsFor={result.data_dir}\n"
+    plan.file(LOCAL_UNITS / f"{SERVICE}.d/wkim-setup.conf", File(disk.encode(), 0o644))
+
+    def make_folders() -> None:
+        make_folder(ROOT_DIR.parent)
+        make_folder(result.root_dir)
+
+    if not plan.owns(layout.config) or not result.root_dir.exists():
+        plan.add(Phase.PREPARE, f"make {result.root_dir} for the data and the logs", make_folders)
+    return result
+
+
+def status(plan: Plan, *options: str) -> str:
+    """Returns nothing if `wkim-server status` is content, and otherwise what it says."""
+    result = system.attempt(plan.layout.server, "status", *options, "-c", plan.layout.config)
+    return result.stdout if result.returncode else ""
+
+
+def plan_start(plan: Plan, settings: Config) -> None:
+    api = probe.local_api(settings)
+
+    def not_ready() -> str:
+        if system.unit_property(SERVICE, "SubState") == "auto-restart":
+            raise Failure(f"the node does not start. Correct the cause, and repeat the command\n{system.journal(SERVICE)}")
+        is_up = system.unit_property(SERVICE, "ActiveState") == "active"
+        return "" if is_up and not probe.obstacle(f"{api.url}/readyz") else status(plan) or "it is not ready"
+
+    def start() -> None:
+        system.run("systemctl", "daemon-reload")
+        system.systemctl("enable", SERVICE)
+        if SERVICE in plan.state.stale and system.is_running(SERVICE):
+            if not probe.obstacle(f"{api.url}/readyz") and len(api.members()) >= 3:
+                system.wait("the cluster to do without this node", START_SECONDS, lambda: status(plan, "--ok-to-stop"))
+            system.systemctl("stop", SERVICE)
+        plan.mark_current(SERVICE)
+        system.run("systemctl", "start", "--no-block", SERVICE)
+        system.wait("the node, whose `wkim-server status` follows", START_SECONDS, not_ready)
+
+    plan.add(Phase.START, f"run {SERVICE}, and wait until it is ready", start)

@@ -1,0 +1,89 @@
+"""The plan for the first machine, which every command but `join` ends in."""
+
+from __future__ import annotations
+
+import argparse
+import secrets
+from pathlib import Path
+
+from . import alerts, backups, checks, node, probe, proxy, system
+from .config import CLIENT_API_PORT, WEBSOCKET_PORT, Config
+from .plan import Phase, Plan
+from .system import Failure
+
+CERTIFICATE_SECONDS = 120
+
+
+def plan_packages(plan: Plan) -> None:
+    state = plan.state
+    needed = ["ca-certificates", "openssl", *(["caddy"] if state.proxy else []), *(alerts.PACKAGES if state.alerts else [])]
+    missing = [package for package in needed if not system.is_installed(package)]
+    if missing:
+        plan.add(Phase.PREPARE, f"install with apt: {', '.join(missing)}", lambda: system.install(missing))
+
+
+def plan_public_test(plan: Plan, config: Config) -> None:
+    name = plan.state.name
+
+    def unreachable() -> str:
+        reason = probe.obstacle(f"https://{name}/im/readyz")
+        advice = "The name must lead to this machine, and the firewall must admit the ports 80 and 443."
+        return reason and f"{reason}\n{advice} `journalctl -u caddy` says whether Caddy got its certificate."
+
+    def test() -> None:
+        system.wait(f"https://{name}", CERTIFICATE_SECONDS, unreachable)
+        probe.pass_through_public_address(name, config)
+        if config.get("clientApi.page") == "true":
+            probe.request(f"https://{name}/im/chat/embed.js")
+
+    plan.add(Phase.FINISH, f"send a message and a file through https://{name}", test)
+
+
+def plan_first_machine(plan: Plan, receivers: Path | None = None) -> Config:
+    state = plan.state
+    checks.name_resolves(state.name)
+    if not (plan.layout.share / "chatdemo").is_dir():
+        raise Failure("this installation lacks the chat's pages. Install Node.js 18 or later, and repeat `make install`")
+    plan_packages(plan)
+    config = node.plan_node(plan)
+    node.plan_start(plan, config)
+    backups.plan_backups(plan, config)
+    if state.alerts:
+        alerts.plan_alerts(plan, receivers)
+    if state.proxy:
+        proxy.plan_proxy(plan)
+    # With the operator's proxy, the test runs as soon as that answers.
+    if state.proxy or not probe.obstacle(f"https://{state.name}/im/readyz"):
+        plan_public_test(plan, config)
+        plan.closing.append(f"A message and a file have passed through https://{state.name}.")
+    else:
+        websockets, apis = (", ".join(f"{host}:{port}" for host in state.hosts) for port in (WEBSOCKET_PORT, CLIENT_API_PORT))
+        plan.closing.append(f"The chat is not public yet. Let your proxy send https://{state.name}/ws to {websockets}, and "
+                            f"/im/ to {apis}.\nThen run `wkim-setup` again, which tests it.")
+    return config
+
+
+def plan_setup(plan: Plan, args: argparse.Namespace) -> None:
+    state = plan.state
+    if not state.is_first:
+        raise Failure("this machine has joined a cluster. Run wkim-setup on the first machine")
+    if not state.server and not (args.name and args.origin and args.backups):
+        raise Failure("a new server needs its name, --origin and --backups. See `wkim-setup --help`")
+    before = state.name, state.origins
+    state.server = state.server or secrets.token_hex(16)
+    state.name = args.name or state.name
+    state.origins = list(dict.fromkeys(args.origin or state.origins))
+    state.backups = str(args.backups or state.backups)
+    state.alerts = state.alerts or bool(args.alerts)
+    # A command that names the server describes it anew, so it can also return to Caddy.
+    state.proxy = not args.no_proxy and (state.proxy or bool(args.name))
+    config = plan_first_machine(plan, args.alerts)
+    if state.nodes and before != (state.name, state.origins):
+        plan.closing.append("To give this change to the other nodes, run `wkim-setup grow`, and then `join` on each.")
+    plan.closing.append(f"""Put these two lines into a page of {" or ".join(state.origins)}:
+
+  <script type="module" src="https://{state.name}/im/chat/embed.js"></script>
+  <wkim-chat token-url="/chat-token" style="height: 32em"></wkim-chat>
+
+Your back-end signs the tokens with the key in {plan.layout.app_key} (HS256, audience "chat").
+The settings are in {plan.layout.config}, and the data in {config.root_dir}.""")

@@ -1,7 +1,10 @@
 // Does the "Try it" steps of the tutorial or of a guide in Chromium. manual.py has saved that page's code blocks into
 // the current directory, and has started its node and back-end.  usage: drive.mjs NAME
 import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createServer } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { withBrowser } from '../browser/browser.mjs';
@@ -111,6 +114,10 @@ class ElementTab extends Tab {
     await this.find('#new-chat').click();
     await this.find('#chat-id').fill(uid);
     for (const target of ['dialog .primary', '#confirm-unknown', 'dialog .primary']) await this.find(target).click();
+  }
+
+  attach(file) {
+    return this.find('input[type=file]').setInputFiles(file);
   }
 
   async send(text) {
@@ -389,23 +396,34 @@ async function supportDesk(open) {
   while (String(await stored()) !== '0,0') await sleep(100); // manual.py limits the time.
 }
 
-// One visit to the public app of go-live.md. It finds the messages of all earlier visits, and adds its own.
-// Anna uses the element, and Ben the page of the tutorial's second part.
+// The reader's own app: it has the two lines that go-live.md shows, and signs tokens with the server's key.
+function serveApp() {
+  const lines = readFileSync(new URL('../../docs/start/go-live.md', import.meta.url), 'utf8').match(/^ {2}<script.*\n.*/m)[0];
+  const key = readFileSync('/mnt/page/app.key', 'utf8').trim();
+  const part = (object) => Buffer.from(JSON.stringify(object)).toString('base64url');
+  return createServer({ key: readFileSync('app.pem'), cert: readFileSync('app.crt') }, (request, response) => {
+    if (request.url !== '/chat-token') return response.setHeader('Content-Type', 'text/html').end(`<!doctype html>${lines}`);
+    const [uid, iat] = [new URL(request.headers.referer).pathname.slice(1), Math.floor(Date.now() / 1000)];
+    const signed = `${part({ alg: 'HS256' })}.${part({ sub: uid, aud: 'chat', iat, exp: iat + 3600 })}`;
+    return response.end(JSON.stringify({ uid, token: `${signed}.${createHmac('sha256', key).update(signed).digest('base64url')}` }));
+  }).listen(3443, '127.0.0.1').unref();
+}
+
+// One visit to that app. It finds the messages of all earlier visits and the picture of the first, and adds its own messages.
 async function goLive(open) {
   const visit = Number(process.env.VISIT);
-  const backend = readFileSync('/srv/chat-app/backend.mjs', 'utf8');
-  for (const [uid, password] of Object.entries(PASSWORDS)) assert.equal(await status('/login', { uid, password }), 401);
-  const passwordOf = (uid) => backend.match(`'${uid}', '(\\w+)'`)[1];
-  const [anna, ben] = [new ElementTab((await open('')).page), await open('own.html')];
-  for (const [tab, uid] of [[anna, 'anna'], [ben, 'ben']]) await tab.signIn(uid, passwordOf(uid));
+  await once(serveApp(), 'listening');
+  const [anna, ben] = [new ElementTab((await open('anna')).page), new ElementTab((await open('ben')).page)];
+  await Promise.all([anna.sees('#me', 'anna'), ben.sees('#me', 'ben')]);
   await (visit === 1 ? anna.startChat('ben') : anna.choose('ben'));
   await anna.send(`Question ${visit}`);
-  await ben.click('nav button', /^anna \(\d\)/);
+  if (visit === 1) await anna.attach(PICTURE);
+  await ben.choose('anna');
   await ben.send(`Answer ${visit}`);
   for (let n = 1; n <= visit; n++) {
-    await Promise.all([anna.sees('.message', `Question ${n}`), anna.sees('.message', `Answer ${n}`)]);
-    await Promise.all([ben.sees('li', `anna Question ${n}`), ben.sees('li', `ben Answer ${n}`)]);
+    await Promise.all([anna, ben].flatMap((tab) => [tab.sees('.message', `Question ${n}`), tab.sees('.message', `Answer ${n}`)]));
   }
+  await ben.find('.message img[src*="/im/files/"]').evaluate((picture) => Object.assign(picture, { loading: 'eager' }).decode());
 }
 
 const steps = { 'first-page': firstPage, element, tutorial, 'go-live': goLive, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];

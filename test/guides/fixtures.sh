@@ -159,26 +159,74 @@ receive_webhook() {
     until grep -s 'anna.*Hello' received.txt; do sleep 0.2; done
 }
 
-# ---- start/go-live.md. All but the first run on the machines of machines.py.
+# ---- start/go-live.md and the cases of wkim-setup. These run on the machines of machines.py.
 
-# The services cannot follow links into the checkout, so they get a copy of the packages.
-copy_packages() {
-    rm node_modules
-    tar -ch -C "$REPOSITORY/examples/app" --exclude wkim-client/node_modules node_modules | tar -x
-}
+AUTHORITY=/mnt/page/authority
+SETUP=(wkim-setup chat.example.com --origin https://app.example.com --backups /srv/backups)
 
-# Debian starts nginx when it is installed.
-prepare_first_machine() {
+# Makes this copy of the host look like a bare machine, on which the packages are missing.
+prepare_machine() {
     echo '10.0.0.1 chat.example.com mail.example.com' >>/etc/hosts
-    mkdir /srv/backups
-    ln -s "$(command -v node)" /usr/local/sbin/node
-    systemctl start nginx
+    rm -rf /usr/local/etc/wkim /var/lib/caddy/.local /var/lib/caddy/.config
+    use_local_authority
+    mkdir /var/lib/hidden
+    cp /var/lib/dpkg/status /var/lib/hidden/
+    mv /etc/caddy/Caddyfile /var/lib/hidden/
+    hide_packages 'caddy|prometheus|prometheus-alertmanager'
+    printf '#!/bin/bash\n. %s/test/guides/fixtures.sh\napt_stand_in "$@"\n' "$REPOSITORY" >/usr/local/sbin/apt-get
+    chmod +x /usr/local/sbin/apt-get
 }
 
-install_server() {
-    ln -s "$REPOSITORY" ~/libwkim
-    rm -rf /usr/local/etc/wkim
-    make -s -C ~/libwkim -o server -o load install-server B="$BUILD"
+hide_packages() { # PATTERN
+    echo "$1" >/var/lib/hidden/names
+    awk -v RS= -v ORS='\n\n' -v hidden="^Package: ($1)\n" '$0 !~ hidden' /var/lib/hidden/status >/var/lib/dpkg/status
+}
+
+# As Debian does, it starts a service when it has installed it.
+apt_stand_in() {
+    [ "$1" = install ] || return 0
+    for word; do
+        tr '|' '\n' </var/lib/hidden/names | grep -qxF -e "$word" || continue
+        hide_packages "$(tr '|' '\n' </var/lib/hidden/names | grep -vxF "$word" | paste -sd '|')"
+        [ "$word" != caddy ] || cp -n /var/lib/hidden/Caddyfile /etc/caddy/
+        systemctl start "$word"
+    done
+}
+
+# Stands in for Let's Encrypt: Caddy runs the machine's Caddyfile, but signs with the only authority that the machine trusts.
+use_local_authority() {
+    [ -e $AUTHORITY.pem ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test \
+        -addext keyUsage=keyCertSign -keyout $AUTHORITY.key -out $AUTHORITY.pem
+    cp $AUTHORITY.pem /etc/ssl/certs/ca-certificates.crt
+    install -m 644 $AUTHORITY.pem $AUTHORITY.key /etc/ssl/
+    cat >/etc/ssl/local.caddy <<'END'
+{
+    local_certs
+    skip_install_trust
+    pki {
+        ca local {
+            root {
+                cert /etc/ssl/authority.pem
+                key /etc/ssl/authority.key
+            }
+        }
+    }
+}
+import /etc/caddy/Caddyfile
+END
+    mkdir -p /etc/systemd/system/caddy.service.d
+    cat >/etc/systemd/system/caddy.service.d/local.conf <<'END'
+[Service]
+ExecStart=
+ExecStart=/usr/bin/caddy run --adapter caddyfile --config /etc/ssl/local.caddy
+ExecReload=
+ExecReload=/usr/bin/caddy reload --adapter caddyfile --config /etc/ssl/local.caddy --force
+END
+    systemctl daemon-reload
+}
+
+install_server() { # [VARIABLE=VALUE...]
+    make -s -C "$REPOSITORY" -o server -o load install-server B="$BUILD" "$@"
 }
 
 # The node's port is taken for its first starts, and systemd has no limit at which it would give up.
@@ -193,28 +241,20 @@ unit_keeps_trying() {
     until systemctl is-active -q wkim; do sleep 0.1; done
 }
 
-# Stands in for certbot. curl trusts the certificate as the machine's only authority, and Chromium by its key.
-make_certificate() {
-    local folder=/etc/letsencrypt/live/chat.example.com key
-    mkdir -p $folder /var/www/html/.well-known/acme-challenge
-    echo proof >/var/www/html/.well-known/acme-challenge/test
-    curl -fsS http://chat.example.com/.well-known/acme-challenge/test | grep proof
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=chat.example.com \
-        -addext subjectAltName=DNS:chat.example.com -keyout $folder/privkey.pem -out $folder/fullchain.pem
-    cp $folder/fullchain.pem /etc/ssl/certs/ca-certificates.crt
-    key=$(openssl pkey -in $folder/privkey.pem -pubout -outform der | openssl dgst -sha256 -binary | base64)
-    printf '#!/bin/sh\nexec %s --ignore-certificate-errors-spki-list=%s "$@"\n' "${CHROMIUM:-/usr/bin/chromium}" "$key" >~/chromium
-    chmod +x ~/chromium
-}
-
+# drive.mjs serves the app. It keeps the key of its first visit, as a real back-end would.
 drive_public() { # VISIT
-    until curl -fsS -o /dev/null https://chat.example.com/; do sleep 0.2; done
-    SITE=https://chat.example.com VISIT=$1 CHROMIUM=~/chromium NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt drive go-live
+    cp -n {/usr/local,}/etc/wkim/app.key /mnt/page/ 2>/dev/null || [ -e /mnt/page/app.key ]
+    openssl req -x509 -CA $AUTHORITY.pem -CAkey $AUTHORITY.key -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+        -subj /CN=app -addext subjectAltName=DNS:app.example.com -addext basicConstraints=CA:FALSE -keyout ~/app.pem -out ~/app.crt
+    mkdir -p ~/.pki/nssdb
+    certutil -d sql:"$HOME/.pki/nssdb" -A -t C -n test -i $AUTHORITY.pem
+    printf '#!/bin/sh\nexec %s --host-resolver-rules="MAP app.example.com 127.0.0.1:3443" "$@"\n' "${CHROMIUM:-/usr/bin/chromium}" >~/chromium
+    chmod +x ~/chromium
+    SITE=https://app.example.com VISIT=$1 CHROMIUM=~/chromium drive go-live
 }
 
-only_nginx_is_public() {
+only_caddy_is_public() {
     [ "$(ss -Hltn | awk '$4 !~ /^127\./ { sub(/.*:/, "", $4); print $4 }' | sort -nu | xargs)" = '80 443' ]
-    curl -fsS http://chat.example.com/.well-known/acme-challenge/test | grep proof
     curl -fsS https://chat.example.com/im/readyz
 }
 
@@ -223,14 +263,62 @@ prometheus_reads() { # NODES
 }
 
 alerts_are_wired() {
-    curl -fsS 127.0.0.1:9090/api/v1/rules | grep -o WkimBackupOld
-    curl -fsS 127.0.0.1:9090/api/v1/alertmanagers | jq -e '.data.activeAlertmanagers[0]'
-    amtool alert query --alertmanager.url=http://127.0.0.1:9093 | grep Rehearsal
-    only_nginx_is_public
+    until curl -fsS 127.0.0.1:9090/api/v1/rules | grep -o WkimBackupOld; do sleep 0.2; done
+    until curl -fsS 127.0.0.1:9090/api/v1/alertmanagers | jq -e '.data.activeAlertmanagers[0]'; do sleep 0.2; done
+    curl -fsS 127.0.0.1:9093/api/v2/status | grep -o you@example.com
+    only_caddy_is_public
 }
 
 # These two stand in for scp.
-send_settings() { cp -p /usr/local/etc/wkim/{app.key,node[23].yaml} ~/chat-app/machines; }
-receive_settings() {
-    cp -p ~/chat-app/machines/{app.key,"node$(ip -4 -o address show host0 | sed 's|.*10.0.0.\(.\)/.*|\1|').yaml"} /usr/local/etc/wkim
+send_join_file() { cp /var/lib/wkim-setup/wkim-join.tar.gz /mnt/page/; }
+receive_join_file() { cp /mnt/page/wkim-join.tar.gz ~; }
+
+config_file() { systemctl cat wkim | sed -n 's/^ExecStart=.* --config //p'; }
+
+survives_without_this_node() { # VISIT
+    until wkim-server status --ok-to-stop -c "$(config_file)"; do sleep 0.5; done
+    systemctl stop wkim
+    drive_public "$1"
+    systemctl start wkim
+}
+
+# Everything that wkim-setup could change, apart from the data of a running node.
+machine_state() {
+    find /etc/{wkim*,caddy,prometheus,default,systemd/system,passwd} /usr/local/etc /var/lib/{wkim-setup,dpkg/status} /srv/backups \
+        -printf '%p %u %m %s %T@\n' 2>/dev/null || true
+    ls -A /mnt/share
+    systemctl show -p MainPID -p ActiveState wkim caddy nginx prometheus
+}
+
+changes_nothing() { # COMMAND...
+    local before
+    before=$(machine_state)
+    "$@"
+    diff <(echo "$before") <(machine_state)
+}
+
+fails_with() { # TEXT COMMAND...
+    local output
+    if output=$("${@:2}" 2>&1); then echo "it did not fail: $output"; return 1; fi
+    echo "$output"
+    [[ $output == *"$1"* ]]
+}
+
+refuses() { changes_nothing fails_with "$@"; }
+
+# Kills the command and its programs as soon as it prints the step with this text.
+kill_at() { # TEXT COMMAND...
+    local line process
+    exec 3< <(exec setsid "${@:2}" 2>&1)
+    process=$!
+    while read -r line <&3 && [[ $line != \[*"$1"* ]]; do echo "$line"; done
+    [ -n "$line" ]
+    kill -KILL -- "-$process"
+    cat <&3
+}
+
+# Sends a message, and prints its sequence number.
+next_seq() {
+    api "$(config_file)" /message/send -d '{"from_uid": "anna", "channel_id": "team", "channel_type": 2, "payload": "aGk="}' >&2
+    api "$(config_file)" '/channel/max_message_seq?channel_id=team&channel_type=2' | jq .message_seq
 }

@@ -1,14 +1,16 @@
 """Servers for a page that installs services: copies of this machine that boot systemd, as in run.sh.
 
 What a copy changes is kept in memory and goes with it.  Machine N has the address 10.0.0.N on a bridge in the
-caller's network namespace, which leads nowhere else.  The page's directory is ~/chat-app on each machine, and its
-subfolder `share` is /mnt/share, where it stands in for a network file system.
+caller's network namespace, which leads nowhere else.  The page's directory is /mnt/page on each machine.  Its
+subfolders `share` and `backups` are /mnt/share and /srv/backups, and stand in for volumes that outlast a machine.
 """
 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -23,6 +25,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 BRIDGE = "lan"
 HOME = Path("~root").expanduser()
+SERIALS = itertools.count(1)
 
 
 def can_start() -> bool:
@@ -68,16 +71,18 @@ def init_process(nspawn: subprocess.Popen[bytes], console: Path) -> str:
 @contextlib.contextmanager
 def machine(number: int, home: Path) -> Iterator[list[str]]:
     """Yields the words that run a command on the machine, as root."""
-    name = f"wkim-{os.getpid()}-{number}"
-    root, share = home / "machines" / name, home / "share"
-    root.mkdir(parents=True)
-    share.mkdir(exist_ok=True)
-    if number == 1:
+    serial = next(SERIALS)
+    name = f"wkim-{os.getpid()}-{serial}"
+    root, share, backups = home / "machines" / name, home / "share", home / "backups"
+    for folder in root, share, backups:
+        folder.mkdir(parents=True, exist_ok=True)
+    if serial == 1:
         subprocess.run(["ip", "link", "add", BRIDGE, "up", "type", "bridge"], check=True)
     with own_cgroups(name) as groups:
         options = ["-q", "-D", str(root), "-M", name, "--volatile=overlay", "--link-journal=no", "--console=pipe",
                    f"--network-bridge={BRIDGE}", f"--overlay={ROOT}::{ROOT}", f"--bind={share}:/mnt/share",
-                   f"--bind={home}:{HOME}/chat-app", *(["--register=no", "--keep-unit"] if groups else [])]
+                   f"--bind={backups}:/srv/backups", f"--bind={home}:/mnt/page",
+                   *(["--register=no", "--keep-unit"] if groups else [])]
         boot = ["-b", "systemd.unit=basic.target", "systemd.mask=systemd-tmpfiles-setup.service"]
         script = [f"echo $$ >{group}/cgroup.procs" for group in groups]
         script += ["mount --mkdir -t tmpfs tmpfs /run/systemd/nspawn", f"mount --bind / {root}",
@@ -107,25 +112,41 @@ class Operator(guides.Reader):
 
     def __init__(self, page: Path) -> None:
         super().__init__(page)
-        self.stack = contextlib.ExitStack()
+        self.stacks: dict[int, contextlib.ExitStack] = {}
         self.machines: dict[int, list[str]] = {}
         self.current: list[int] = []
+        self.typed = 0
 
     def go_to(self, numbers: list[int]) -> None:
         for number in numbers:
             if number not in self.machines:
-                self.machines[number] = self.stack.enter_context(machine(number, Path.cwd()))
+                self.stacks[number] = contextlib.ExitStack()
+                self.machines[number] = self.stacks[number].enter_context(machine(number, Path.cwd()))
         self.current = numbers
+
+    def lose(self, numbers: list[int]) -> None:
+        """Cuts the machines' power, and goes to a new one that has the address of the first."""
+        for number in numbers:
+            del self.machines[number]
+            self.stacks.pop(number).close()
+        self.go_to(numbers[:1])
+
+    def count(self, block: str) -> None:
+        """Counts the commands that the reader types, on all current machines.  A here-document is part of its command."""
+        commands = re.split(r"\n|;|&&|\|+", re.sub(r"(?s)<<'END'\n.*?\nEND|\\\n", "", block).strip())
+        self.typed += len(commands) * len(self.current)
 
     def start(self, commands: str) -> None:
         remote = [shlex.join([*self.machines[number], "bash", "-ec", commands]) for number in self.current]
         super().start("\n".join(remote) or commands)
 
     def close(self) -> None:
-        self.stack.close()
+        with contextlib.ExitStack() as all_machines:
+            for stack in self.stacks.values():
+                all_machines.push(stack)
 
     def journals(self) -> str:
         """The last lines of the services on the current machines, for the report of a failure."""
-        command = ["journalctl", "--no-pager", "-q", "-n", "25", "-u", "wkim*", "-u", "chat-app", "-u", "nginx", "-u", "prometheus*"]
+        command = ["journalctl", "--no-pager", "-q", "-n", "25", "-u", "wkim*", "-u", "caddy", "-u", "nginx", "-u", "prometheus*"]
         return "".join(subprocess.run([*self.machines[number], *command], capture_output=True, text=True, check=False).stdout
                        for number in self.current)

@@ -18,7 +18,6 @@ import machines
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
-    "start/go-live",
     "start/tutorial",
     "start/development",
     "guides/community",
@@ -45,7 +44,9 @@ PAGES = [
     "features/people",
     "features/rooms",
 ]
-STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt|on): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
+# The first follows start/go-live.md before its own cases.
+CASES = ["test/guides/setup-cluster.md", "test/guides/setup.md"]
+STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt|on|lose|commands): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 240
 
 
@@ -59,21 +60,29 @@ def run_fixture(reader, commands):
 
 
 def follow_steps(reader, page, text):
-    """The directives are described in README.  All but `test`, `setup`, `interrupt` and `on` apply to the next block."""
+    """The directives are described in README.  `save`, `serve` and `instead` apply to the next block."""
     pending, value = None, ""
     for step in STEP.finditer(text):
         directive, argument, language, block = step.groups()
+        if language == "sh":
+            reader.count(block)
         try:
             if directive == "test":
                 run_fixture(reader, argument)
             elif directive == "setup":
-                other = page.parent / argument
+                other = (page.parent / argument).resolve()
                 setup = other.read_text().split("<!-- end of setup -->")[0]
                 follow_steps(reader, other, re.sub(r"(?s)<!-- pause setup -->.*?<!-- resume setup -->", "", setup))
             elif directive == "interrupt":
                 reader.leave()
             elif directive == "on":
                 reader.go_to([int(number) for number in argument.split()])
+            elif directive == "lose":
+                reader.lose([int(number) for number in argument.split()])
+            elif directive == "commands":
+                if not 0 < reader.typed <= int(argument):
+                    raise guides.Wrong(f"it takes {reader.typed} commands, and {argument} are allowed")
+                reader.typed = 0
             elif directive:
                 pending, value = directive, argument
                 continue
@@ -85,7 +94,7 @@ def follow_steps(reader, page, text):
                 reader.start(block)
                 reader.expect(value)
             elif language == "sh":
-                run(reader, block)
+                (run_fixture if page.is_relative_to(ROOT / "test") else run)(reader, block)
             elif language == "text":
                 reader.expect(block)
             elif language not in ("mermaid", "json", "http", "ts"):
@@ -168,7 +177,7 @@ def main():
         no_proxy="*",
         npm_config_offline="true",
     )
-    names = sys.argv[2:] or ["server/run-cluster.sh", "examples/app/README.md", *(f"docs/{page}.md" for page in PAGES)]
+    names = sys.argv[2:] or [*CASES, "server/run-cluster.sh", "examples/app/README.md", *(f"docs/{page}.md" for page in PAGES)]
     skipped = [name for name in names if "<!-- on: " in (ROOT / name).read_text() and not machines.can_start()]
     for name in skipped:
         print(f"skipped: {name} needs root and systemd-nspawn")

@@ -11,7 +11,7 @@ from .config import CLIENT_API_PORT, WEBSOCKET_PORT, Config
 from .plan import Phase, Plan
 from .system import Failure
 
-CERTIFICATE_SECONDS = 120
+PUBLIC_SECONDS = 120
 
 
 def plan_packages(plan: Plan) -> None:
@@ -25,18 +25,19 @@ def plan_packages(plan: Plan) -> None:
 def plan_public_test(plan: Plan, config: Config) -> None:
     name = plan.state.name
 
-    def unreachable() -> str:
-        reason = probe.obstacle(f"https://{name}/im/readyz")
-        advice = "The name must lead to this machine, and the firewall must admit the ports 80 and 443."
-        return reason and f"{reason}\n{advice} `journalctl -u caddy` says whether Caddy got its certificate."
+    # Caddy may still be getting its certificate, or finding out which nodes are ready.
+    def obstacle() -> str:
+        if reason := probe.obstacle(f"https://{name}/im/readyz"):
+            return (f"{reason}\nThe name must lead to this machine, and the firewall must admit the ports 80 and 443. "
+                    "`journalctl -u caddy` says whether Caddy has its certificate.")
+        try:
+            probe.pass_through_public_address(name, config)
+        except Failure as error:
+            return f"{error}\nDoes the name still lead to another server?"
+        return probe.obstacle(f"https://{name}/im/chat/embed.js") if config.get("clientApi.page") == "true" else ""
 
-    def test() -> None:
-        system.wait(f"https://{name}", CERTIFICATE_SECONDS, unreachable)
-        probe.pass_through_public_address(name, config)
-        if config.get("clientApi.page") == "true":
-            probe.request(f"https://{name}/im/chat/embed.js")
-
-    plan.add(Phase.FINISH, f"send a message and a file through https://{name}", test)
+    plan.add(Phase.FINISH, f"send a message and a file through https://{name}",
+             lambda: system.wait(f"https://{name}", PUBLIC_SECONDS, obstacle))
 
 
 def plan_first_machine(plan: Plan, receivers: Path | None = None) -> Config:

@@ -5,7 +5,8 @@ COMPAT_TESTS := test_rolling test_given_up test_programs test_data test_bindings
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv btrfs-progs e2fsprogs xfsprogs)
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv btrfs-progs e2fsprogs xfsprogs \
+	  $(DEPS_GUIDES) nginx caddy prometheus prometheus-alertmanager curl jq)
 	@$(MAKE) -j$(JOBS) --no-print-directory all mirror $(B)/test/fault/shim.so
 	@JOBS=$(JOBS) python3 test/compat/releases.py
 	@python3 test/compat/test_bindings.py
@@ -15,6 +16,7 @@ compat: compat-builds app-packages ## data, programs and clusters of earlier rel
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
 	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh \
 	  $(if $(ONLY),,"python3 test/compat/previous.py $(if $(LONG),--long)") --parallel \
+	  $(if $(ONLY),,"sh test/network.sh python3 test/guides/manual.py $(B) test/compat/setup.md") \
 	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
 
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature, field and behaviour

@@ -117,7 +117,7 @@ class ElementTab extends Tab {
   }
 
   attach(file) {
-    return this.find('input[type=file]').setInputFiles(file);
+    return this.find('input[type=file][multiple]').setInputFiles(file);
   }
 
   async send(text) {
@@ -423,7 +423,8 @@ async function goLive(open) {
   for (let n = 1; n <= visit; n++) {
     await Promise.all([anna, ben].flatMap((tab) => [tab.sees('.message', `Question ${n}`), tab.sees('.message', `Answer ${n}`)]));
   }
-  await ben.find('.message img[src*="/im/files/"]').evaluate((picture) => Object.assign(picture, { loading: 'eager' }).decode());
+  await ben.find('.picture').scrollIntoViewIfNeeded();
+  await ben.sees('.picture[data-state="shown"]');
 }
 
 const steps = { 'first-page': firstPage, element, tutorial, 'go-live': goLive, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];

@@ -162,6 +162,7 @@ receive_webhook() {
 # ---- start/go-live.md and the cases of wkim-setup. These run on the machines of machines.py.
 
 AUTHORITY=/mnt/page/authority
+# shellcheck disable=SC2034 # The cases use it.
 SETUP=(wkim-setup chat.example.com --origin https://app.example.com --backups /srv/backups)
 
 # Makes this copy of the host look like a bare machine, on which the packages are missing.
@@ -171,7 +172,7 @@ prepare_machine() {
     use_local_authority
     mkdir /var/lib/hidden
     cp /var/lib/dpkg/status /var/lib/hidden/
-    mv /etc/caddy/Caddyfile /var/lib/hidden/
+    tar -c --remove-files -f /var/lib/hidden/files.tar -P /etc/caddy/Caddyfile /etc/{default/prometheus*,prometheus/*.yml}
     hide_packages 'caddy|prometheus|prometheus-alertmanager'
     printf '#!/bin/bash\n. %s/test/guides/fixtures.sh\napt_stand_in "$@"\n' "$REPOSITORY" >/usr/local/sbin/apt-get
     chmod +x /usr/local/sbin/apt-get
@@ -188,7 +189,9 @@ apt_stand_in() {
     for word; do
         tr '|' '\n' </var/lib/hidden/names | grep -qxF -e "$word" || continue
         hide_packages "$(tr '|' '\n' </var/lib/hidden/names | grep -vxF "$word" | paste -sd '|')"
-        [ "$word" != caddy ] || cp -n /var/lib/hidden/Caddyfile /etc/caddy/
+        dpkg-query -W -f '${Conffiles}\n' "$word" | while read -r file _; do
+            [ -e "$file" ] || tar -xPf /var/lib/hidden/files.tar "$file"
+        done
         systemctl start "$word"
     done
 }

@@ -36,6 +36,19 @@ def check_receivers(source: Path, content: bytes) -> None:
         raise system.Failure(f"Alertmanager refuses {source}\n{result.stdout.replace(draft.name, str(source))}".rstrip())
 
 
+def check_after_install(plan: Plan, source: Path, content: bytes) -> None:
+    try:
+        check_receivers(source, content)
+    except system.Failure:
+        # Debian has started the services that it has just installed, and they listen on all interfaces.
+        for service in PROMETHEUS, ALERTMANAGER:
+            if plan.is_vacant(Path("/etc/default", service.removesuffix(".service"))):
+                system.run("systemctl", "disable", "--now", service)
+        plan.state.alerts = plan.owns(RECEIVERS)
+        plan.state.save()
+        raise
+
+
 def rehearse() -> None:
     def unread() -> str:
         answer = system.attempt("promtool", "query", "instant", f"http://127.0.0.1:{PROMETHEUS_PORT}", "wkim_ready").stdout
@@ -64,7 +77,7 @@ def plan_alerts(plan: Plan, receivers: Path | None) -> None:
         if system.is_installed("prometheus-alertmanager"):
             check_receivers(receivers, content)
         else:
-            plan.add(Phase.PREPARE, f"check {receivers}", lambda: check_receivers(receivers, content))
+            plan.add(Phase.PREPARE, f"check {receivers}", lambda: check_after_install(plan, receivers, content))
         plan.file(RECEIVERS, File(content, 0o640, "prometheus"), ALERTMANAGER, ADVICE)
         plan.add(Phase.FINISH, "wait until Prometheus reads the node, and raise the alert Rehearsal", rehearse)
         plan.closing.append("The alert Rehearsal should reach you within a minute. If it does not, "

@@ -77,6 +77,15 @@ def plan_backups(plan: Plan, config: Config) -> None:
         if value.strip(b"\"' ") != bytes(folder):
             raise Failure(f"{ENVIRONMENT} sends the backups elsewhere. Remove its BACKUP_DIR")
 
+    # A restore makes one backup however often it is repeated, because each would prune an older one.
+    names = [backup.name for backup in complete_backups(volume)]
+    if plan.state.restore:
+        plan.state.restore.setdefault("newest", names[-1:])
+    needs_backup = not names or plan.state.restore.get("newest") == names[-1:]
+    if names and not plan.state.restore and not plan.state.nodes and not checks.has_entries(config.data_dir):
+        raise Failure(f"{config.data_dir} has no data, and the node would serve an empty history. Mount its disk, or "
+                      f"run `wkim-setup restore {volume}`")
+
     def prepare() -> None:
         # The user of a lost machine may have had another id.
         if folder.exists() and folder.stat().st_uid != pwd.getpwnam(USER).pw_uid:
@@ -87,12 +96,12 @@ def plan_backups(plan: Plan, config: Config) -> None:
 
     def back_up() -> None:
         save_settings(layout, plan.state)
-        if plan.state.restore or not complete_backups(volume):
+        if needs_backup:
             system.systemctl("start", "wkim-backup.service")
 
     plan.add(Phase.PREPARE, f"give {folder} to the user {USER}", prepare)
     drop_in = DROP_IN.format(volume=volume, prefix=layout.prefix)
     plan.file(LOCAL_UNITS / "wkim-backup.service.d/wkim-setup.conf", File(drop_in.encode(), 0o644))
     plan.service("wkim-backup.timer")
-    now = ", and make a backup" if plan.state.restore or not complete_backups(volume) else ""
+    now = ", and make a backup" if needs_backup else ""
     plan.add(Phase.FINISH, f"save the settings and secrets in {volume / SETTINGS}{now}", back_up)

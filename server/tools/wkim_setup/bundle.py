@@ -6,7 +6,9 @@ ever read into memory, and the plan decides which of its files are written.
 
 from __future__ import annotations
 
+import grp
 import io
+import pwd
 import tarfile
 import time
 import zlib
@@ -23,6 +25,7 @@ class File:
     content: bytes
     mode: int = 0o600
     group: str = "root"
+    owner: str = "root"
 
 
 @dataclass
@@ -36,11 +39,10 @@ class Bundle:
         """Adds a file, or all files below a folder. Links are followed."""
         for file in sorted(path.rglob("*")) if path.is_dir() else [path]:
             if file.is_file() and not file.name.endswith(".draft"):
-                try:
-                    group = file.group()
-                except KeyError:
-                    group = "root"
-                self.files[file] = File(file.read_bytes(), file.stat().st_mode & 0o777, group)
+                found = file.stat()
+                owner = next((user.pw_name for user in pwd.getpwall() if user.pw_uid == found.st_uid), "root")
+                group = next((group.gr_name for group in grp.getgrall() if group.gr_gid == found.st_gid), "root")
+                self.files[file] = File(file.read_bytes(), found.st_mode & 0o777, group, owner)
 
     def write(self, path: Path, layout: Layout) -> None:
         members = {name: File(content) for name, content in {"state.json": self.state.encode(), **self.extras}.items()}
@@ -53,7 +55,8 @@ class Bundle:
         with tarfile.open(fileobj=packed, mode="w:gz") as archive:
             for name, file in members.items():
                 info = tarfile.TarInfo(name)
-                info.size, info.mode, info.gname, info.mtime = len(file.content), file.mode, file.group, int(time.time())
+                info.size, info.mtime = len(file.content), int(time.time())
+                info.mode, info.uname, info.gname = file.mode, file.owner, file.group
                 archive.addfile(info, io.BytesIO(file.content))
         system.write(path, packed.getvalue(), 0o600)
 
@@ -70,7 +73,7 @@ def read(path: Path, layout: Layout) -> Bundle:
                 if not stream or name.startswith("/") or ".." in name.split("/"):
                     raise tarfile.TarError(f"it has the unexpected entry {info.name}")
                 if place in places:
-                    files[places[place] / name] = File(stream.read(), info.mode & 0o777, info.gname)
+                    files[places[place] / name] = File(stream.read(), info.mode & 0o777, info.gname, info.uname)
                 else:
                     extras[info.name] = stream.read()
         if "state.json" not in extras or layout.config not in files:

@@ -60,14 +60,18 @@ def ports_are_free(ports: list[int], service: str, advice: str = "") -> None:
 def volume_is_there(folder: Path) -> None:
     if not folder.is_dir():
         raise Failure(f"there is no folder {folder}. Mount the volume there")
+    is_mounted(folder)
+    if os.statvfs(folder).f_flag & os.ST_RDONLY:
+        raise Failure(f"{folder} is read-only")
+
+
+def is_mounted(folder: Path) -> None:
     real = folder.resolve()
     for line in (system.read(Path("/etc/fstab")) or b"").decode(errors="replace").splitlines():
         fields = line.partition("#")[0].split()
         is_above = len(fields) > 1 and real.is_relative_to(fields[1])
         if is_above and system.attempt("mountpoint", "-q", fields[1]).returncode != 0:
             raise Failure(f"/etc/fstab has a volume for {fields[1]}, which is not mounted")
-    if os.statvfs(folder).f_flag & os.ST_RDONLY:
-        raise Failure(f"{folder} is read-only")
 
 
 def on_one_disk(one: Path, other: Path) -> bool:

@@ -40,12 +40,13 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
         keys.update({
             "cluster.addr": f"tcp://{host}:{CLUSTER_PORT}",
             "cluster.serverAddr": f"{host}:{CLUSTER_PORT}",
-            "cluster.seed": state.peers,
             "cluster.joinToken": state.join_token,
             "cluster.tls.caFile": str(layout.authority),
             "cluster.tls.certFile": str(layout.certificate),
             "cluster.tls.keyFile": str(layout.certificate),
         })
+    if state.is_cluster:
+        keys["cluster.seed"] = state.peers
     return keys
 
 

@@ -83,6 +83,17 @@ def keys_to_change(plan: Plan, present: Config, wanted: dict[str, Any], is_copy:
     return changes
 
 
+def copy_attachments(source: Path | None, target: str) -> None:
+    """Leaves the node stopped, unless the copy fails."""
+    system.systemctl("stop", SERVICE)
+    try:
+        system.run("cp", "-r", f"{source}/.", target, as_user=True)
+        system.run("sync", "-f", target, as_user=True)
+    except (Failure, KeyboardInterrupt):
+        system.attempt("systemctl", "start", "--no-block", SERVICE)
+        raise
+
+
 def plan_config(plan: Plan) -> Config:
     """Returns the configuration as it will be."""
     path, state = plan.layout.config, plan.state
@@ -99,9 +110,7 @@ def plan_config(plan: Plan) -> Config:
     def write() -> None:
         config.check(plan.layout, result, changes, strict=is_new and not plan.brought.files)
         if moves_files:
-            system.systemctl("stop", SERVICE)
-            system.run("cp", "-r", f"{old_files}/.", state.shared_folder, as_user=True)
-            system.run("sync", "-f", state.shared_folder, as_user=True)
+            copy_attachments(old_files, state.shared_folder)
         if not is_new and Config(path.read_bytes()).encode() != old_content:
             raise Failure(f"{path} was edited just now. Repeat the command")
         # Only an empty node reads its seeds.
@@ -126,6 +135,7 @@ def plan_node(plan: Plan) -> Config:
     if not all(path.stat().st_mode & os.X_OK for path in layout.server.parents):
         raise Failure(f"the user {USER} cannot reach {layout.server}. Install it elsewhere, such as below /opt")
     result = plan_config(plan)
+    checks.is_mounted(result.data_dir)
     ports = [result.get(key).rpartition(":")[2] for key in ("addr", "wsAddr", "httpAddr", "clientApi.addr", "manager.addr", "cluster.addr")]
     checks.ports_are_free([int(port) for port in ports if port.isdigit()], SERVICE)
     plan_user(plan)
@@ -150,6 +160,14 @@ def status(plan: Plan, *options: str) -> str:
     return result.stdout if result.returncode else ""
 
 
+def add_seeds(plan: Plan) -> None:
+    plan.state.is_cluster = True
+    rest = Plan(plan.layout, plan.state)
+    plan_config(rest)
+    for _, _, action in rest.steps:
+        action()
+
+
 def plan_start(plan: Plan, settings: Config) -> None:
     api = probe.local_api(settings)
 
@@ -171,3 +189,6 @@ def plan_start(plan: Plan, settings: Config) -> None:
         system.wait("the node, whose `wkim-server status` follows", START_SECONDS, not_ready)
 
     plan.add(Phase.START, f"run {SERVICE}, and wait until it is ready", start)
+    if plan.state.nodes and not plan.state.is_cluster:
+        plan.add(Phase.START, "list the other nodes in cluster.seed, so that this one finds them if it loses its disk",
+                 lambda: add_seeds(plan))

@@ -11,7 +11,6 @@ Two rules hold for every command:
 from __future__ import annotations
 
 import enum
-import grp
 import hashlib
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -129,8 +128,7 @@ class Plan:
         if service and service not in self.state.stale:
             self.state.stale.append(service)
         self.state.save()
-        known = any(group.gr_name == file.group for group in grp.getgrall())
-        system.write(path, file.content, file.mode, file.group if known else "root")
+        system.write(path, file.content, file.mode, file.group, file.owner)
         self.state.written[str(path)] = [mark]
         self.state.save()
 

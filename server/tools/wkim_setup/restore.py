@@ -55,6 +55,7 @@ def leave_cluster(plan: Plan) -> None:
         raise Failure(f"the node at {running[0]} still runs, and may have newer data. Leave out --alone to join it. "
                       "To go back to the backup, stop all nodes first")
     state.nodes, state.address, state.join_token, state.shared_folder = {}, "", "", ""
+    state.is_cluster = False
 
 
 def plan_rejoin(plan: Plan) -> None:
@@ -64,7 +65,8 @@ def plan_rejoin(plan: Plan) -> None:
                       "Start them, and nothing is lost. If their data is gone too, repeat the command with --alone")
     if not checks.is_own_address(state.address):
         raise Failure(f"the other nodes know this machine as {state.address}. Give it that private address")
-    state.restore = {"joins": True}
+    if not state.restore.get("joins"):
+        state.restore = {"joins": True}
     config = server.plan_first_machine(plan)
     cluster.check_shared_folder(config)
     cluster.plan_copy(plan)

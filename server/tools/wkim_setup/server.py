@@ -53,6 +53,8 @@ def plan_first_machine(plan: Plan, receivers: Path | None = None) -> Config:
         alerts.plan_alerts(plan, receivers)
     if state.proxy:
         proxy.plan_proxy(plan)
+    elif plan.owns(proxy.SITE):
+        plan.notes.append(f"Caddy and {proxy.SITE} stay as they are, and are yours to change or remove.")
     # With the operator's proxy, the test runs as soon as that answers.
     if state.proxy or not probe.obstacle(f"https://{state.name}/im/readyz"):
         plan_public_test(plan, config)

@@ -27,6 +27,8 @@ class State:
     nodes: dict[str, int] = field(default_factory=dict)
     highest_id: int = 1
     address: str = ""
+    # The first node has started as a cluster. Before that, it refuses to start with cluster.seed.
+    is_cluster: bool = False
     join_token: str = ""
     shared_folder: str = ""
 

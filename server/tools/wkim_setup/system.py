@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import fcntl
+import grp
 import os
 import pwd
 import shlex
-import shutil
 import subprocess
 import time
 from collections.abc import Callable
@@ -61,20 +61,19 @@ def sync_folder(path: Path) -> None:
         os.close(descriptor)
 
 
-def draft_of(path: Path) -> Path:
-    return path.with_name(f".{path.name}.draft")
-
-
-def write(path: Path, content: bytes, mode: int, group: str = "root") -> None:
-    """After a crash, the file is either the old or the new one."""
-    draft = draft_of(path)
+def write(path: Path, content: bytes, mode: int, group: str = "root", owner: str = "root") -> None:
+    """After a crash, the file is either the old or the new one. Root stands in for names that this machine lacks."""
+    uid = next((entry.pw_uid for entry in pwd.getpwall() if entry.pw_name == owner), 0)
+    gid = next((entry.gr_gid for entry in grp.getgrall() if entry.gr_name == group), 0)
+    draft = path.with_name(f".{path.name}.draft")
     path.parent.mkdir(parents=True, exist_ok=True)
     draft.unlink(missing_ok=True)
     with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        if group != "root":
-            shutil.chown(draft, group=group)
+        # A backup volume may allow neither call, and its files need neither.
+        if uid or gid:
+            os.fchown(file.fileno(), uid, gid)
         if mode != 0o600:
-            draft.chmod(mode)
+            os.fchmod(file.fileno(), mode)
         file.write(content)
         file.flush()
         os.fsync(file.fileno())

@@ -79,6 +79,7 @@ def plan_data(plan: Plan, config: Config, volume: Path, backup: Path) -> None:
     files = config.files_dir
     if files and not files.is_relative_to(config.root_dir) and not files.is_dir():
         raise Failure(f"there is no folder {files}, which had the attachments. Mount or make it, for the user wkim")
+    files_from = ["--files-from", backup / "files"] if files and (backup / "files").is_dir() else []
 
     def close_gate() -> None:
         gate = f"[Unit]\n# `wkim-setup restore` removes this file when it has ended.\nAssertDirectoryNotEmpty={data}\n"
@@ -93,7 +94,7 @@ def plan_data(plan: Plan, config: Config, volume: Path, backup: Path) -> None:
             if draft.exists():
                 shutil.rmtree(draft)
             system.run(plan.layout.server, "restore", backup, "--data", draft, "--skip-seq", state.restore["skip"],
-                       "-c", plan.layout.config, as_user=True, show=True)
+                       *files_from, "-c", plan.layout.config, as_user=True, show=True)
             state.restore["whole"] = True
             state.save()
         if draft.exists():

@@ -18,6 +18,7 @@ import machines
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
+    "start/go-live",
     "start/tutorial",
     "start/development",
     "guides/community",
@@ -44,8 +45,6 @@ PAGES = [
     "features/people",
     "features/rooms",
 ]
-# The first follows start/go-live.md before its own cases.
-CASES = ["test/guides/setup-cluster.md", "test/guides/setup.md"]
 STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt|on|lose|commands): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 240
 
@@ -70,7 +69,7 @@ def follow_steps(reader, page, text):
             if directive == "test":
                 run_fixture(reader, argument)
             elif directive == "setup":
-                other = (page.parent / argument).resolve()
+                other = page.parent / argument
                 setup = other.read_text().split("<!-- end of setup -->")[0]
                 follow_steps(reader, other, re.sub(r"(?s)<!-- pause setup -->.*?<!-- resume setup -->", "", setup))
             elif directive == "interrupt":
@@ -177,7 +176,7 @@ def main():
         no_proxy="*",
         npm_config_offline="true",
     )
-    names = sys.argv[2:] or [*CASES, "server/run-cluster.sh", "examples/app/README.md", *(f"docs/{page}.md" for page in PAGES)]
+    names = sys.argv[2:] or ["server/run-cluster.sh", "examples/app/README.md", *(f"docs/{page}.md" for page in PAGES)]
     skipped = [name for name in names if "<!-- on: " in (ROOT / name).read_text() and not machines.can_start()]
     for name in skipped:
         print(f"skipped: {name} needs root and systemd-nspawn")

@@ -42,3 +42,8 @@ guides: lib server load web app-packages ## check the manual's links and run its
 	@sh test/browser/run.sh --version >/dev/null
 	@sh bindings/python/stage.sh $(B)
 	@sh test/suites.sh "python3 test/guides/pages.py" "sh test/network.sh python3 test/guides/manual.py $(B) $(PAGES)"
+
+.PHONY: setup-test
+setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root)
+	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager $(DEPS_GUIDES))
+	@sh test/suites.sh "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-cluster.md test/guides/setup.md"

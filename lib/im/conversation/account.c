@@ -1,24 +1,26 @@
 /* Opens accounts.  Their rows share the cache of the channels' summaries, and apply keeps them
- * current there.  Of an account that is too large for that, the cache has the names and positions
- * of the newest rows, which are all that the first pages of a sync need, and the rows that its
- * total counts (counted.c). */
+ * current there.  Of an account that is too large for that, the cache holds the awake rows, the
+ * newest ones and those that have changed lately.  They are all that the first pages of a sync and
+ * a poll for changes need.  It also has the rows that the total counts (counted.c). */
 #include "im/conversation/account.h"
+#include <stdlib.h>
+#include <sys/param.h>
 #include "im/channel/cache.h"
 #include "im/channel/summary.h"
 #include "im/level.h"
 
 #define ROWS_BYTES_MAX (192U << 10)   /* of an account that is cached: about 1,500 rows */
 #define OPENED_BYTES_MAX (512U << 10) /* after these, no other account is opened */
-#define NEWEST_ROWS 256               /* dormant ones that are cached of a larger account */
-#define NEWEST_BYTES_MAX (64U << 10)  /* of these and the awake ones */
+#define HELD_ROWS 256                 /* dormant ones of an order that a larger account keeps */
 #define TIDY_PAUSE_MS 10000
 #define TIDY_PAUSE_ROW_MS 50 /* more for each awake row of a cached account */
 #define TIDY_PAUSE_IDLE_MS (UINT64_C(4) * 3600 * 1000)
 
-/* The entry's list is im_account.rows if `whole`, and otherwise im_account.newest. */
+/* The entry's list is im_account.rows. */
 struct cached {
     uint64_t version; /* changes with the rows; 0 in a new entry */
-    uint64_t tidied_ms, newest_from;
+    uint64_t tidied_ms;
+    uint64_t held[IM_ORDERS];
     uint64_t counted; /* the number of its copy in counted.c; 0: none */
     bool loaded, whole, indexed;
     bool tidied; /* the pass that began at tidied_ms has succeeded */
@@ -61,6 +63,11 @@ static size_t account_bytes_max(const struct im *im)
     return im_account_awake_max(im) ? ROWS_BYTES_MAX : 0;
 }
 
+static size_t account_held_rows(const struct im *im)
+{
+    return im->opt.eager_dormancy ? HELD_ROWS / 16 : HELD_ROWS;
+}
+
 /* False: the rows cannot stay cached. */
 static bool account_replace(struct wk_buf *rows, const struct wk_channel_key *key,
                             const struct wk_row_conversation *row)
@@ -74,6 +81,8 @@ static bool account_replace(struct wk_buf *rows, const struct wk_channel_key *ke
     while (im_account_row_next(&c, &name, NULL) && wk_slice_cmp(name, changed) < 0)
         at = rows->n - wk_cursor_left(&c);
     const size_t end = !c.bad && wk_slice_eq(name, changed) ? rows->n - wk_cursor_left(&c) : at;
+    if (!row && end == at)
+        return true;
     if (row && end > at) {
         memcpy(rows->p + end - sizeof(*row), row, sizeof(*row));
         return true;
@@ -89,45 +98,17 @@ static bool account_replace(struct wk_buf *rows, const struct wk_channel_key *ke
     return !failed;
 }
 
-/* False: the newest rows have to be loaded again. */
-static bool account_replace_newest(struct im_cached *e, const struct wk_channel_key *key,
-                                   const struct wk_row_conversation *row)
-{
-    const struct cached *s = account_cached(e);
-    const uint64_t position =
-        row ? im_index_position(IM_ORDER_NEWEST, im_key_id(key).command, &row->dormancy) : 0;
-    struct wk_buf *list = &e->list;
-    struct wk_key k;
-    const wkim_slice changed = im_conv_name(&k, key);
-
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(list)); !c.bad && wk_cursor_left(&c);) {
-        const size_t at = list->n - wk_cursor_left(&c);
-        const wkim_slice name = wk_cursor_str(&c);
-        (void)wk_cursor_bytes(&c, sizeof(position));
-        if (wk_slice_eq(name, changed)) {
-            memmove(list->p + at, list->p + list->n - wk_cursor_left(&c), wk_cursor_left(&c));
-            list->n = at + wk_cursor_left(&c);
-            break;
-        }
-    }
-    if (position >= s->newest_from) {
-        wk_buf_str(list, changed);
-        wk_buf_bytes(list, &position, sizeof(position));
-    }
-    return !list->oom && list->n <= NEWEST_BYTES_MAX;
-}
-
 /* False: the entry has to be loaded again.  An account that outgrows it is due for tidying. */
 static bool account_follow(struct im_slot *is, struct im_cached *e,
                            const struct wk_channel_key *key, const struct wk_row_conversation *row)
 {
     struct cached *s = account_cached(e);
 
-    if (!s->whole && !s->newest_from) /* if too many were awake, they may fit now */
+    if (!s->whole && !s->held[IM_ORDER_NEWEST]) /* if too many were awake, they may fit now */
         return !row || row->dormancy.state == IM_AWAKE;
-    const bool fits =
-        s->whole ? account_replace(&e->list, key, row) && e->list.n <= account_bytes_max(is->im)
-                 : account_replace_newest(e, key, row);
+    const bool is_held = row && (s->whole || im_account_reaches(s->held, row));
+    const bool fits = account_replace(&e->list, key, is_held ? row : NULL) &&
+                      e->list.n <= (s->whole ? account_bytes_max(is->im) : ROWS_BYTES_MAX);
     if (!fits)
         s->tidied_ms = 0;
     return fits;
@@ -196,7 +177,9 @@ static uint64_t account_tidy_pause_ms(const struct im_account *a, bool tidied, s
 {
     if (!im_account_awake_max(a->is->im))
         return 0;
-    if (tidied && a->whole && a->indexed && awake <= IM_ACCOUNT_CROWDED &&
+    if (!a->whole)
+        return TIDY_PAUSE_MS;
+    if (tidied && a->indexed && awake <= IM_ACCOUNT_CROWDED &&
         a->n_rows - awake < IM_ACCOUNT_CROWDED)
         return TIDY_PAUSE_IDLE_MS;
     return TIDY_PAUSE_MS + awake * TIDY_PAUSE_ROW_MS;
@@ -205,8 +188,9 @@ static uint64_t account_tidy_pause_ms(const struct im_account *a, bool tidied, s
 static void account_tidy_if_due(const struct im_account *a, size_t awake)
 {
     struct im_slot *is = a->is;
+    const bool knows_awake = a->whole || a->held[IM_ORDER_NEWEST];
 
-    if ((a->whole && awake <= im_account_awake_max(is->im)) || im_shard_of(is)->tidying ||
+    if ((knows_awake && awake <= im_account_awake_max(is->im)) || im_shard_of(is)->tidying ||
         im_level(is->im) < WK_LEVEL_5)
         return;
     struct im_cached *e = im_summary_enter_account(is, a->uid, sizeof(struct cached));
@@ -231,23 +215,116 @@ static void account_tidy_if_due(const struct im_account *a, size_t awake)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* Copies what the cache has.  Otherwise it sets a->version. */
-static void account_look_up(struct im_slot *is, struct im_account *a)
+static int account_descending(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x < y) - (x > y);
+}
+
+/* Returns the lowest position from which `rows` has fewer than `count` dormant ones in an order. */
+static uint64_t account_top_of(const struct wk_buf *rows, enum im_order order, size_t count)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(rows));
+    struct wk_row_conversation row;
+    uint64_t *positions = wk_calloc(rows->n / sizeof(row) + 1, sizeof(*positions));
+    wkim_slice name;
+    size_t n = 0;
+
+    while (positions && im_account_row_next(&c, &name, &row)) {
+        if (row.dormancy.state != IM_AWAKE)
+            positions[n++] = im_index_position(order, row.kind == 1, &row.dormancy);
+    }
+    if (n >= count)
+        qsort(positions, n, sizeof(*positions), account_descending);
+    const uint64_t top = n >= count ? positions[count - 1] + 1 : 1;
+    wk_free(positions);
+    return top;
+}
+
+/* Every row that changes joins the held ones.  A poll drops the oldest of those that it does not
+ * need, so that the entry neither overflows nor has to be loaded again. */
+static void account_trim(struct im_cached *e, size_t count, uint64_t polled_ms)
+{
+    const uint64_t newest = account_top_of(&e->list, IM_ORDER_NEWEST, count);
+    const uint64_t changed = account_top_of(&e->list, IM_ORDER_CHANGED, count);
+    uint64_t *held = account_cached(e)->held;
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&e->list));
+    struct wk_row_conversation row;
+    wkim_slice name;
+    size_t kept = 0;
+
+    WK_ASSERT(held[IM_ORDER_NEWEST] && held[IM_ORDER_CHANGED]);
+    held[IM_ORDER_NEWEST] = MAX(held[IM_ORDER_NEWEST], newest);
+    held[IM_ORDER_CHANGED] = MAX(held[IM_ORDER_CHANGED], MIN(changed, polled_ms));
+    for (size_t at = 0, end; im_account_row_next(&c, &name, &row); at = end) {
+        end = e->list.n - wk_cursor_left(&c);
+        if (im_account_reaches(held, &row)) {
+            memmove(e->list.p + kept, e->list.p + at, end - at);
+            kept += end - at;
+        }
+    }
+    e->list.n = kept;
+}
+
+/* Copies what the cache has.  Otherwise it sets a->version.  polled_ms: 0, or the account's. */
+static void account_look_up(struct im_slot *is, struct im_account *a, uint64_t polled_ms)
 {
     struct im_cached *e = im_summary_enter_account(is, a->uid, sizeof(struct cached));
     struct cached *s = account_cached(e);
+    const bool polls_part = polled_ms && s && s->loaded && s->held[IM_ORDER_NEWEST];
+    const bool lacks_changes =
+        polls_part && (!s->held[IM_ORDER_CHANGED] || s->held[IM_ORDER_CHANGED] > polled_ms);
 
     im_account_fini(a);
     a->is = is;
-    if (s && s->loaded) {
-        wk_buf_bytes(s->whole ? &a->rows : &a->newest, e->list.p, e->list.n);
-        a->newest_from = a->newest.oom ? 0 : s->newest_from;
+    if (s && s->loaded && !lacks_changes) {
+        if (polls_part && e->list.n > account_bytes_max(is->im) / 2)
+            account_trim(e, account_held_rows(is->im), polled_ms);
+        wk_buf_bytes(&a->rows, e->list.p, e->list.n);
+        if (!a->rows.oom)
+            memcpy(a->held, s->held, sizeof(a->held));
         a->whole = s->whole && !a->rows.oom;
         a->indexed = s->indexed;
     } else if (s) {
         a->version = s->version = s->version ? s->version : ++im_shard_of(is)->summary_serial;
     }
     im_cache_leave(im_shard_of(is)->summaries, e);
+}
+
+/* The cache takes no entry above this size, whole or not. */
+static size_t account_entry_bytes_max(struct im_slot *is)
+{
+    return MIN(ROWS_BYTES_MAX, im_shard_of(is)->summaries->bytes_max / 4);
+}
+
+static int account_hold_row(void *arg, const struct wk_channel_key *key,
+                            const struct wk_row_conversation *row)
+{
+    struct im_account *a = arg;
+    const int rc = account_append(&a->rows, key, row);
+
+    return rc != WKIM_OK ? rc : a->rows.n > account_entry_bytes_max(a->is);
+}
+
+/* Sets `rows` and `held` of a large account from its index, unless that is too much to cache. */
+static int account_load_held(struct im_account *a, uint64_t polled_ms)
+{
+    struct im_account part = { .uid = a->uid, .is = a->is, .indexed = true, .suspended_too = true };
+    int rc = im_account_top(&part, IM_ORDER_NEWEST, account_held_rows(a->is->im));
+
+    /* Any number of rows can share the last position, so that one is left out. */
+    part.from[IM_ORDER_NEWEST] += part.from[IM_ORDER_NEWEST] > 1;
+    part.from[IM_ORDER_COMMANDS] = IM_FRONT;
+    part.from[IM_ORDER_CHANGED] = polled_ms;
+    if (rc == WKIM_OK)
+        rc = im_account_next(&part, SIZE_MAX, account_hold_row, a);
+    if (rc == WKIM_OK && a->rows.n <= account_entry_bytes_max(a->is))
+        memcpy(a->held, part.from, sizeof(a->held));
+    else
+        wk_buf_fini(&a->rows);
+    im_account_fini(&part);
+    return rc;
 }
 
 static int account_load_row(void *arg, const struct wk_channel_key *key,
@@ -260,9 +337,8 @@ static int account_load_row(void *arg, const struct wk_channel_key *key,
     return !a->whole;
 }
 
-static int account_load(struct im_account *a)
+static int account_load(struct im_account *a, uint64_t polled_ms)
 {
-    const struct im_options *opt = &a->is->im->opt;
     struct im_index_head head = { .complete = false };
     struct wk_buf row = WK_BUF_INIT;
 
@@ -274,11 +350,20 @@ static int account_load(struct im_account *a)
     a->indexed = head.complete;
     if (!a->whole)
         wk_buf_fini(&a->rows);
-    if (rc >= 0 && !a->whole && a->indexed && opt->summary_bytes)
-        rc = im_account_load_newest(a, opt->eager_dormancy ? NEWEST_ROWS / 16 : NEWEST_ROWS,
-                                    NEWEST_BYTES_MAX);
+    const bool in_part = !a->whole && a->indexed && a->is->im->opt.summary_bytes;
+    if (rc >= 0 && in_part && polled_ms)
+        rc = account_load_held(a, polled_ms);
+    if (rc >= 0 && in_part && !a->held[IM_ORDER_NEWEST])
+        rc = account_load_held(a, 0);
     wk_buf_fini(&row);
     return rc < 0 ? rc : WKIM_OK;
+}
+
+/* Finding the changed rows takes a read of all unread ones.  So a poll leaves that to its second
+ * look-up, after IM_WAKES, whose rows it uses also if the cache does not take them. */
+static uint64_t account_polled_ms(const struct opening *o, const struct im_account *a)
+{
+    return o->wakes ? a->polled_ms : 0;
 }
 
 static void account_load_all(struct im_slot *is, struct wk_call *c)
@@ -290,8 +375,8 @@ static void account_load_all(struct im_slot *is, struct wk_call *c)
     for (size_t bytes = 0; c->code == WKIM_OK && n < *o->n && bytes < OPENED_BYTES_MAX; n++) {
         struct im_account *a = &o->accounts[n];
         if (a->version)
-            c->code = account_load(a);
-        bytes += a->whole ? a->rows.n : ROWS_BYTES_MAX / 8 + a->newest.n;
+            c->code = account_load(a, account_polled_ms(o, a));
+        bytes += a->whole ? a->rows.n : ROWS_BYTES_MAX / 8 + a->rows.n;
     }
     *o->n = n;
 }
@@ -301,15 +386,15 @@ static void account_adopt(const struct im_account *a)
     struct im_cache *cache = im_shard_of(a->is)->summaries;
     struct im_cached *e = im_summary_enter_account(a->is, a->uid, 0);
     struct cached *s = account_cached(e);
-    const struct wk_buf *list = a->whole ? &a->rows : &a->newest;
+    const bool adds = s && (!s->loaded || a->held[IM_ORDER_CHANGED]);
 
-    if (s && s->version == a->version && !s->loaded && list->n <= cache->bytes_max / 4) {
+    if (adds && s->version == a->version && a->rows.n <= account_entry_bytes_max(a->is)) {
         wk_buf_clear(&e->list);
-        wk_buf_bytes(&e->list, list->p, list->n);
+        wk_buf_bytes(&e->list, a->rows.p, a->rows.n);
         s->loaded = !e->list.oom;
         s->whole = a->whole;
         s->indexed = a->indexed;
-        s->newest_from = a->newest_from;
+        memcpy(s->held, a->held, sizeof(s->held));
     }
     im_cache_leave(cache, e);
 }
@@ -405,8 +490,8 @@ static void account_look_up_all(struct opening *o)
     size_t n = 0, missing = 0;
 
     for (size_t bytes = 0; n < *o->n && bytes < OPENED_BYTES_MAX; n++) {
-        account_look_up(o->is, &o->accounts[n]);
-        bytes += o->accounts[n].rows.n + o->accounts[n].newest.n;
+        account_look_up(o->is, &o->accounts[n], account_polled_ms(o, &o->accounts[n]));
+        bytes += o->accounts[n].rows.n;
         missing += o->accounts[n].version != 0;
     }
     *o->n = n;
@@ -447,6 +532,9 @@ void im_account_open_counted(struct im_account *a)
     if (e)
         account_cached(e)->counted = next;
     im_cache_leave(shard->summaries, e);
+    /* The held rows may be older than the notes of the new copy, so they must not go into it. */
+    wk_buf_fini(&a->rows);
+    memset(a->held, 0, sizeof(a->held));
     im_counted_begin(&a->counted, a->is, next);
 }
 

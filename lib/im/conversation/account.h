@@ -12,18 +12,18 @@
  * awake rows, or as many dormant ones.  Its rows then become dormant without a day of idleness. */
 #define IM_ACCOUNT_CROWDED 1024
 
-/* Zeros, and the uid. */
+/* Zeros, the uid, and perhaps polled_ms. */
 struct im_account {
     wkim_slice uid; /* borrowed */
     struct im_slot *is;
+    uint64_t polled_ms; /* if not 0, the cache should hold the rows that have changed since then */
     bool whole;         /* `rows` has them all, so that reads need no reader thread */
     bool has_extra;     /* ... except for the `extra` of some */
     bool indexed;       /* dormant rows can be left out */
     struct wk_buf rows; /* (str name, struct wk_row_conversation)*, sorted */
     size_t n_rows;
-    /* Without `whole`: what IM_ORDER_NEWEST has from position `newest_from` up (0: not known). */
-    struct wk_buf newest; /* (str name, uint64_t position)*, in no order */
-    uint64_t newest_from;
+    /* Without `whole`, `rows` has each order from this position up.  0: not all of it. */
+    uint64_t held[IM_ORDERS];
     struct im_counted counted; /* of a total, without `whole` */
     struct wk_scatter *wakes;  /* if a slot has failed to answer IM_WAKES; its rows are all read */
     /* What im_account_next selects: the rows from these positions up (0: none), and named ones. */
@@ -39,7 +39,7 @@ struct im_account {
  * set, perhaps before it returns.  partial, for one account: a slot may fail. */
 void im_accounts_open(struct im_slot *is, struct wk_call *c, struct im_account *accounts, size_t *n,
                       bool partial, im_read_fn opened);
-/* For a total, before it reads an open account.  It selects IM_ORDER_CHANGED from IM_FRONT only,
+/* For a total, before it reads an open account.  It selects IM_ORDER_UNREAD from IM_FRONT only,
  * and calls im_counted_keep before im_account_fini. */
 void im_account_open_counted(struct im_account *a);
 /* Runs read(), on a reader thread if it needs the store, and then after(), also on failure. */
@@ -65,8 +65,8 @@ int im_account_top(struct im_account *a, enum im_order order, size_t count);
 int im_account_next(struct im_account *a, size_t max, wk_conversation_each each, void *arg);
 int im_account_get(const struct im_account *a, const struct wk_channel_key *key,
                    struct wk_row_conversation *out);
-/* Sets `newest` from the index, with `count` dormant rows or more, if that fits bytes_max. */
-int im_account_load_newest(struct im_account *a, size_t count, size_t bytes_max);
+/* Whether a row stands at or above one of these positions. */
+bool im_account_reaches(const uint64_t from[IM_ORDERS], const struct wk_row_conversation *row);
 /* The next of `rows`; false at their end.  row may be NULL. */
 bool im_account_row_next(struct wk_cursor *c, wkim_slice *name, struct wk_row_conversation *row);
 #endif

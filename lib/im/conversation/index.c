@@ -25,14 +25,15 @@ uint64_t im_index_position(enum im_order order, bool command, const struct wk_do
         [IM_ORDER_LISTED] = { IM_DORMANT_READ, IM_DORMANT_READ },
         [IM_ORDER_NEWEST] = { IM_AWAKE, IM_DORMANT_READ },
         [IM_ORDER_AHEAD] = { IM_AWAKE, IM_DORMANT_AHEAD },
-        [IM_ORDER_CHANGED] = { IM_DORMANT_UNREAD, IM_DORMANT_EMPTY },
+        [IM_ORDER_UNREAD] = { IM_DORMANT_UNREAD, IM_DORMANT_EMPTY },
+        [IM_ORDER_CHANGED] = { IM_AWAKE, IM_DORMANT_EMPTY },
     };
 
     if (command != (order == IM_ORDER_COMMANDS) || d->state > orders[order].last)
         return 0;
     if (d->state <= orders[order].front)
         return IM_FRONT;
-    return (order == IM_ORDER_CHANGED ? d->changed_ms : d->rank_ms) + 1;
+    return (order >= IM_ORDER_UNREAD ? d->changed_ms : d->rank_ms) + 1;
 }
 
 static wkim_slice index_prefix(struct wk_key *k, wkim_slice uid)
@@ -48,6 +49,7 @@ static wkim_slice index_key(struct wk_key *k, wkim_slice uid, enum im_order orde
 {
     const struct wk_channel_key key = im_conv_name_key(name);
 
+    WK_ASSERT(order < IM_ORDERS_STORED);
     (void)index_prefix(k, uid);
     wk_key_u8(k, (uint8_t)order);
     wk_key_u64(k, ~position);
@@ -139,7 +141,7 @@ void im_index_move(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
     struct wk_key k, name_bytes;
     const wkim_slice name = im_conv_name(&name_bytes, key);
 
-    for (enum im_order o = 0; o < IM_ORDERS; o++) {
+    for (enum im_order o = 0; o < IM_ORDERS_STORED; o++) {
         const uint64_t before = from->generation ? im_index_position(o, command, from) : 0;
         const uint64_t after = to->generation ? im_index_position(o, command, to) : 0;
         if (before && before != after)

@@ -16,7 +16,10 @@ enum im_order {
     IM_ORDER_LISTED,   /* by name, without the empty ones */
     IM_ORDER_NEWEST,   /* the same by their last message */
     IM_ORDER_AHEAD,    /* likewise, without IM_DORMANT_READ */
-    IM_ORDER_CHANGED,  /* all by their last change; unread ones stand with the awake */
+    IM_ORDER_UNREAD,   /* all by their last change; unread ones stand with the awake */
+    IM_ORDERS_STORED,
+    /* All by their last change.  A scan of IM_ORDER_UNREAD finds these rows among others. */
+    IM_ORDER_CHANGED = IM_ORDERS_STORED,
     IM_ORDERS
 };
 #define IM_FRONT UINT64_MAX
@@ -33,7 +36,8 @@ uint64_t im_index_position(enum im_order order, bool command, const struct wk_do
 /* Without a valid index, only `epoch` is set.  *out borrows from *row. */
 int im_index_read(struct im_slot *is, wkim_slice uid, struct im_index_head *out,
                   struct wk_buf *row);
-/* In descending positions, from this position and name on, until each() returns non-zero. */
+/* A stored order in descending positions, from this position and name on, until each() returns
+ * non-zero. */
 typedef int (*im_index_each)(void *arg, uint64_t position, wkim_slice name);
 int im_index_scan(struct im_slot *is, wkim_slice uid, enum im_order order, uint64_t position,
                   wkim_slice name, im_index_each each, void *arg);

@@ -264,6 +264,7 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     c->mark = l;
     c->code = list_decode(l, wk_blob_slice(c->in));
     if (c->code == WKIM_OK && !l->n_named) {
+        l->view.account.polled_ms = l->after.id.n ? 0 : l->view.since_ms;
         im_conv_view_open(&l->view, list_opened);
         return WK_CALL_PENDING;
     }

@@ -14,7 +14,9 @@ struct selection {
     struct wk_buf names; /* (str)* */
     wkim_slice *sorted;  /* the same */
     size_t n_sorted, n_done;
+    struct wk_cursor held; /* the rows of the account that are not before the next name */
     bool more;
+    bool cut;      /* `names` may lack some that follow the first `left` */
     uint64_t from; /* of the order that is being scanned */
     size_t found;  /* likewise */
 };
@@ -23,11 +25,10 @@ void im_account_fini(struct im_account *a)
 {
     wk_scatter_free(a->wakes);
     wk_buf_fini(&a->rows);
-    wk_buf_fini(&a->newest);
     im_counted_fini(&a->counted);
     wk_buf_fini(&a->named);
     wk_buf_fini(&a->after);
-    *a = (struct im_account){ .uid = a->uid };
+    *a = (struct im_account){ .uid = a->uid, .polled_ms = a->polled_ms };
 }
 
 void im_account_name(struct im_account *a, const struct wk_channel_key *key)
@@ -100,43 +101,13 @@ int im_account_top(struct im_account *a, enum im_order order, size_t count)
     return rc;
 }
 
-struct loading {
-    struct im_account *account;
-    size_t left, bytes_max;
-    uint64_t last; /* the position of the latest row */
-};
-
-/* Rows that share a position are taken together. */
-static int select_load(void *arg, uint64_t position, wkim_slice name)
+bool im_account_reaches(const uint64_t from[IM_ORDERS], const struct wk_row_conversation *row)
 {
-    struct loading *l = arg;
-    struct im_account *a = l->account;
-
-    if (!l->left && position < l->last) {
-        a->newest_from = l->last;
-        return 1;
+    for (enum im_order o = 0; o < IM_ORDERS; o++) {
+        if (from[o] && im_index_position(o, row->kind == 1, &row->dormancy) >= from[o])
+            return true;
     }
-    l->left -= l->left && position != IM_FRONT;
-    l->last = position;
-    wk_buf_str(&a->newest, name);
-    wk_buf_bytes(&a->newest, &position, sizeof(position));
-    if (a->newest.oom || a->newest.n > l->bytes_max)
-        a->newest_from = 0;
-    return !a->newest_from;
-}
-
-int im_account_load_newest(struct im_account *a, size_t count, size_t bytes_max)
-{
-    struct loading l = { .account = a, .left = count, .bytes_max = bytes_max };
-
-    a->newest_from = 1;
-    const int rc =
-        im_index_scan(a->is, a->uid, IM_ORDER_NEWEST, IM_FRONT, WK_LIT(""), select_load, &l);
-    if (rc != WKIM_OK || !a->newest_from) {
-        a->newest_from = 0;
-        wk_buf_fini(&a->newest);
-    }
-    return rc;
+    return false;
 }
 
 static int select_sort(struct selection *s)
@@ -226,7 +197,24 @@ static int select_from_rows(struct selection *s)
     return rc;
 }
 
-/* Goes on with the sorted names up to `last`, or with all of them if that is NULL. */
+/* Names are asked for in ascending order.  The store has the rows that the cache does not hold. */
+static int select_get(struct selection *s, wkim_slice name, struct wk_row_conversation *row)
+{
+    const struct wk_channel_key key = im_conv_name_key(name);
+    wkim_slice held;
+
+    for (struct wk_cursor c = s->held; im_account_row_next(&c, &held, row); s->held = c) {
+        const int order = wk_slice_cmp(held, name);
+        if (order == 0)
+            return WKIM_OK;
+        if (order > 0)
+            break;
+    }
+    return im_account_get(s->account, &key, row);
+}
+
+/* Goes on with the sorted names up to `last`, or with all of them if that is NULL.  If the names
+ * were cut, unwanted rows take room too, so that the selection ends before the missing ones. */
 static int select_from_names(struct selection *s, const wkim_slice *last)
 {
     int rc = WKIM_OK;
@@ -238,13 +226,14 @@ static int select_from_names(struct selection *s, const wkim_slice *last)
         struct wk_row_conversation row;
         if (wk_slice_cmp(name, s->after) <= 0)
             continue;
-        if (!select_has_room(s, &key))
+        rc = select_get(s, name, &row);
+        const bool wanted = rc == WKIM_OK && select_wants(s, &key, &row);
+        rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+        if ((wanted || s->cut) && !select_has_room(s, &key))
             break;
         s->after = name;
-        rc = im_account_get(s->account, &key, &row);
-        if (rc == WKIM_OK && select_wants(s, &key, &row))
+        if (wanted)
             rc = select_give(s, &key, &row);
-        rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     }
     return rc;
 }
@@ -281,24 +270,25 @@ static int select_collect(void *arg, uint64_t position, wkim_slice name)
     if (wk_slice_cmp(name, s->after) <= 0)
         return 0;
     wk_buf_str(&s->names, name);
-    return s->from == IM_FRONT && s->found++ == s->left;
+    const bool enough = s->from == IM_FRONT && s->found++ == s->left;
+    s->cut |= enough;
+    return enough;
 }
 
 /* A scan of the index steps over a deleted entry for each row that has been awake since the store
- * was last compacted.  The copy of the newest rows spares the usual page that cost. */
+ * was last compacted, and a scan for changes finds every unread row too.  The rows that the cache
+ * holds spare the usual page and the usual poll that cost. */
 static int select_collect_order(struct selection *s, enum im_order order)
 {
     const struct im_account *a = s->account;
-    uint64_t position;
+    const enum im_order stored = order == IM_ORDER_CHANGED ? IM_ORDER_UNREAD : order;
+    struct wk_row_conversation row;
+    wkim_slice name;
 
-    if (order != IM_ORDER_NEWEST || !a->newest_from || s->from < a->newest_from)
-        return im_index_scan(a->is, a->uid, order, IM_FRONT, s->after, select_collect, s);
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&a->newest)); wk_cursor_left(&c);) {
-        const wkim_slice name = wk_cursor_str(&c), bytes = wk_cursor_bytes(&c, sizeof(position));
-        if (c.bad)
-            return WKIM_ECORRUPT;
-        memcpy(&position, bytes.p, sizeof(position));
-        if (position >= s->from)
+    if (!a->held[order] || s->from < a->held[order])
+        return im_index_scan(a->is, a->uid, stored, IM_FRONT, s->after, select_collect, s);
+    for (struct wk_cursor c = s->held; im_account_row_next(&c, &name, &row);) {
+        if (im_index_position(order, row.kind == 1, &row.dormancy) >= s->from)
             wk_buf_str(&s->names, name);
     }
     return WKIM_OK;
@@ -312,6 +302,7 @@ int im_account_next(struct im_account *a, size_t max, wk_conversation_each each,
     int rc = after.oom ? WKIM_ENOMEM : WKIM_OK;
 
     a->after = (struct wk_buf)WK_BUF_INIT;
+    s.held = wk_cursor(wk_buf_slice(&a->rows));
     if (!after.n)
         im_counted_rewind(&a->counted);
     for (enum im_order o = 0; by_index && rc == WKIM_OK && o < IM_ORDERS; o++) {

@@ -80,6 +80,16 @@ static bool sync_needs_unread(const struct sync *s)
     return s->view.followed && !s->view.since_ms && sync_end(s) >= sync_cap(s);
 }
 
+/* The position from which changed rows are shown, or 0 if a change makes no difference. */
+static uint64_t sync_changes_from(const struct sync *s)
+{
+    const struct im_conv_view *v = &s->view;
+
+    if (s->only_unread || !(v->followed ? v->since_ms : s->version))
+        return 0;
+    return (v->followed ? v->since_ms : s->version / NS_PER_MS) + 1;
+}
+
 /* Selects the dormant rows that sync_shows can accept. */
 static int sync_select(struct sync *s)
 {
@@ -93,9 +103,8 @@ static int sync_select(struct sync *s)
     s->order = all ? IM_ORDER_NEWEST : IM_ORDER_AHEAD;
     s->top = sync_depth(s);
     if (sync_needs_unread(s))
-        a->from[IM_ORDER_CHANGED] = IM_FRONT;
-    else if (!all && !s->only_unread)
-        a->from[IM_ORDER_CHANGED] = (v->followed ? v->since_ms : s->version / NS_PER_MS) + 1;
+        a->from[IM_ORDER_UNREAD] = IM_FRONT;
+    a->from[IM_ORDER_CHANGED] = sync_changes_from(s);
     for (struct wk_cursor c = wk_cursor(s->listed); a->indexed && wk_cursor_left(&c) && !c.bad;) {
         struct wk_channel_key key;
         im_channel_key_decode(&c, &key);
@@ -571,6 +580,7 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
     }
     c->mark = s;
     if (c->code == WKIM_OK && !s->by_channels) {
+        s->view.account.polled_ms = s->page <= 1 ? sync_changes_from(s) : 0;
         im_conv_view_open(&s->view, sync_read_on);
         return WK_CALL_PENDING;
     }

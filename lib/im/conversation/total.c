@@ -76,7 +76,7 @@ static int total_read_chunk(struct total *t, struct im_account *a)
     t->view.uid = a->uid;
     if (!a->after.n) {
         t->n_rows = t->has_new = false;
-        a->from[IM_ORDER_CHANGED] = IM_FRONT;
+        a->from[IM_ORDER_UNREAD] = IM_FRONT;
         if (t->request.new_seq)
             im_account_name(a, &t->request.new_key);
     }

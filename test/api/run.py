@@ -64,6 +64,7 @@ SUITES = [
     ("test_visibility", ["Coverage", "LiveEvents"], [], 300),
     ("test_long_lists", None, [], 300),
     ("test_pins", None, [], 300),
+    ("test_polls", None, [], 300),
     ("test_readers", None, [], 300),
     ("test_offline_commands", None, [], 300),
     ("test_webhook_receivers", ["Answers"], [], 300),

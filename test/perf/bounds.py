@@ -18,6 +18,7 @@ SETTINGS = {"defaults": "0.7", "storage.sync": "false", "clientApi.addr": "", "c
             "cluster.slotCount": 4}
 FEW, MANY = 400, 4000  # a group has room for about 5,000 UUIDs
 LIST_RATIO_MAX, THREAD_RATIO_MAX, BATCHES_MIB_MAX = 15, 3, 64
+POLL_RATIO_MAX = 2
 LISTINGS = 10
 
 Body = dict[str, Any]
@@ -154,6 +155,7 @@ class Shop:
 
     def __init__(self, rig: Rig, chats: int) -> None:
         self.rig, self.uid, self.chats, self.unread = rig, f"shop{chats}", chats, 0
+        self.coverage = 0
         for _ in range(chats):
             self.hear()
 
@@ -175,6 +177,18 @@ class Shop:
         if listed != self.chats:
             raise Failed(f"the list has {listed} of {self.chats}")
 
+    def poll(self) -> int:
+        """Returns the number of changed chats. The coverage has no overlap, so a change is told once."""
+        since, self.coverage = self.coverage, int(time.time() * 1000) + 1
+        page: Body = {"done": False, "next_cursor": ""}
+        listed = 0
+        while not page["done"]:
+            page = self.rig.api.post("/conversation/list", {"uid": self.uid, "enforce": True, "limit": 200,
+                                                            "completed_coverage": since, "cursor": page["next_cursor"]})
+            listed += len(page["conversations"])
+        time.sleep(0.002)
+        return listed
+
     def cost(self, read: Callable[[], None]) -> float:
         """The CPU time of a read that follows a new message."""
         self.hear()
@@ -194,4 +208,35 @@ def many_chats(folder: pathlib.Path) -> Iterator[Figure]:
             yield f"chats_{name}_ratio", many / few, LIST_RATIO_MAX
 
 
-ROWS = {"chats": many_chats, "lists": lists, "expired": expired_replies, "batches": oversized_batches}
+def poll_costs(server: Wkim, shop: Shop) -> list[float]:
+    """The CPU time of all nodes for a poll without a change, for one after three messages, and for the total then."""
+    def cpu_s(read: Callable[[], int | None], expected: int | None) -> float:
+        time.sleep(0.02)  # The nodes finish the work of the last request.
+        before = sum(node.cpu_s() for node in server.nodes)
+        if (listed := read()) != expected:
+            raise Failed(f"a poll has {listed} chats, not {expected}")
+        return float(sum(node.cpu_s() for node in server.nodes) - before)
+
+    idle = cpu_s(shop.poll, 0)
+    for _ in range(3):
+        shop.hear()
+    return [idle, cpu_s(shop.poll, 3), cpu_s(shop.total, None)]
+
+
+def polls(folder: pathlib.Path) -> Iterator[Figure]:
+    """5,000 unread chats and 500. The medians leave out the first polls, which make chats dormant in the background."""
+    for count in 1, 3:
+        server = Wkim(folder, f"polls{count}", count, settings={**SETTINGS, "cluster.slotCount": 16})
+        rig = Rig(server.nodes[0])
+        shops = Shop(rig, 500), Shop(rig, 5000)
+        for shop in shops:
+            shop.poll()
+        rounds = [[poll_costs(server, shop) for shop in shops] for _ in range(60)]
+        for i, name in enumerate(["idle_poll", "poll", "total"]):
+            few, many = (statistics.median(costs[size][i] for costs in rounds) for size in (0, 1))
+            print(f"{name} on {count} node(s): {1000 * few:.2f} ms with 500 chats, {1000 * many:.2f} ms with 5,000", flush=True)
+            yield f"{name}_{count}_ratio", many / few, POLL_RATIO_MAX
+        server.stop()
+
+
+ROWS = {"chats": many_chats, "polls": polls, "lists": lists, "expired": expired_replies, "batches": oversized_batches}

@@ -13,6 +13,7 @@
 #include <sys/param.h>
 #include "cluster/lossy.h"
 #include "cluster/scatter.h"
+#include "im/channel/summary.h"
 #include "im/outbox.h"
 
 #define STEP_CHANNELS 64
@@ -67,6 +68,11 @@ static int heal_get_marks(struct wk_store *store, uint32_t slot, struct marks *o
     if (rc == WKIM_OK)
         rc = heal_get_mark(store, slot, SOURCE_HEALED, &out->healed);
     return rc;
+}
+
+int im_heal_last_repair(struct wk_store *store, uint32_t slot, uint64_t *time_ms)
+{
+    return heal_get_mark(store, slot, SOURCE_TOLD, time_ms);
 }
 
 void im_heal_prefetch(struct wk_store *store, uint32_t slot)
@@ -550,6 +556,8 @@ bool im_heal_effects_applied(struct im_slot *is, const struct im_command *cmd)
     struct wk_cursor c = wk_cursor(cmd->in);
     const uint32_t source = wk_cursor_u32(&c);
 
+    if (source == SOURCE_TOLD) /* The accounts' indexes count no longer (conversation/index.h). */
+        im_summaries_reset(is);
     if (source == SOURCE_TOLD || source == SOURCE_HEALED)
         im_heal_start(is);
     if (source == SOURCE_HEALED && !is->heal)

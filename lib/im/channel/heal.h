@@ -13,6 +13,8 @@ enum wk_call_result im_heal_handle(struct im_slot *is, struct wk_call *c);
 /* Follows IM_EFFECTS, by which other slots ask for a pass. */
 bool im_heal_effects_applied(struct im_slot *is, const struct im_command *cmd);
 
+/* Any thread.  The latest time of a repair in the cluster that this slot knows of, or 0. */
+int im_heal_last_repair(struct wk_store *store, uint32_t slot, uint64_t *time_ms);
 /* Any thread.  Reads what im_heal_start does. */
 void im_heal_prefetch(struct wk_store *store, uint32_t slot);
 /* For a repair, while the slot does not serve: records that it has lost rows for good. */

@@ -1,7 +1,7 @@
 /* Opens accounts.  Their rows share the cache of the channels' summaries, and apply keeps them
  * current there.  Of an account that is too large for that, the cache holds the awake rows, the
  * newest ones and those that have changed lately.  They are all that the first pages of a sync and
- * a poll for changes need.  It also has the rows that the total counts (counted.c). */
+ * a poll for changes need.  It also has what the total has counted (counted.c). */
 #include "im/conversation/account.h"
 #include <stdlib.h>
 #include <sys/param.h>
@@ -21,7 +21,7 @@ struct cached {
     uint64_t version; /* changes with the rows; 0 in a new entry */
     uint64_t tidied_ms;
     uint64_t held[IM_ORDERS];
-    uint64_t counted; /* the number of its copy in counted.c; 0: none */
+    uint64_t counted[2]; /* the numbers of its copies in counted.c, by `enforce`; 0: none */
     bool loaded, whole, indexed;
     bool tidied; /* the pass that began at tidied_ms has succeeded */
 };
@@ -126,10 +126,12 @@ void im_account_changed(struct im_slot *is, wkim_slice uid, const struct wk_chan
     }
     if (s)
         s->version = ++im_shard_of(is)->summary_serial;
-    const uint64_t counted = s ? s->counted : 0;
+    const uint64_t counted[] = { s ? s->counted[0] : 0, s ? s->counted[1] : 0 };
     im_cache_leave(im_shard_of(is)->summaries, e);
-    if (counted)
-        im_counted_changed(is, counted, key);
+    for (size_t i = 0; i < 2; i++) {
+        if (counted[i])
+            im_counted_changed(is, counted[i], key);
+    }
 }
 
 /* ---- tidying: one account at a time on a shard, in steps of IM_CONV_TIDY --------------------- */
@@ -516,26 +518,26 @@ void im_accounts_open(struct im_slot *is, struct wk_call *c, struct im_account *
     account_look_up_all(o);
 }
 
-void im_account_open_counted(struct im_account *a)
+void im_account_open_counted(struct im_account *a, bool enforce, uint64_t now_ms)
 {
     struct im_shard *shard = im_shard_of(a->is);
 
     if (a->whole || !a->indexed || a->wakes || !a->is->im->opt.summary_bytes)
         return;
     struct im_cached *e = im_summary_enter_account(a->is, a->uid, 0);
-    const uint64_t number = e ? account_cached(e)->counted : 0;
+    const uint64_t number = e ? account_cached(e)->counted[enforce] : 0;
     im_cache_leave(shard->summaries, e);
-    if (number && im_counted_open(&a->counted, a->is, number, &a->named))
+    if (number && im_counted_open(&a->counted, a->is, number, now_ms, &a->named))
         return;
     e = im_summary_enter_account(a->is, a->uid, 0);
     const uint64_t next = ++shard->summary_serial;
     if (e)
-        account_cached(e)->counted = next;
+        account_cached(e)->counted[enforce] = next;
     im_cache_leave(shard->summaries, e);
     /* The held rows may be older than the notes of the new copy, so they must not go into it. */
     wk_buf_fini(&a->rows);
     memset(a->held, 0, sizeof(a->held));
-    im_counted_begin(&a->counted, a->is, next);
+    im_counted_begin(&a->counted, a->is, next, now_ms);
 }
 
 void im_account_read(const struct im_account *a, struct wk_call *c, bool needs_store,

@@ -41,7 +41,7 @@ void im_accounts_open(struct im_slot *is, struct wk_call *c, struct im_account *
                       bool partial, im_read_fn opened);
 /* For a total, before it reads an open account.  It selects IM_ORDER_UNREAD from IM_FRONT only,
  * and calls im_counted_keep before im_account_fini. */
-void im_account_open_counted(struct im_account *a);
+void im_account_open_counted(struct im_account *a, bool enforce, uint64_t now_ms);
 /* Runs read(), on a reader thread if it needs the store, and then after(), also on failure. */
 void im_account_read(const struct im_account *a, struct wk_call *c, bool needs_store,
                      im_read_fn read, im_read_fn after);

@@ -7,6 +7,7 @@
 #include "im/conversation/counts.h"
 #include "cluster/scatter.h"
 #include "im/conversation/state.h"
+#include "im/dormancy_requests.h"
 
 #define SHARED_COUNTS_MAX 4096 /* of a round that others may join */
 
@@ -29,6 +30,7 @@ int im_counts_add(struct im_counts *c, uint8_t user, const struct wk_channel_key
     }
     c->all[c->n++] = (struct im_count){ .user = user,
                                         .muted = muted,
+                                        .dormant = row->dormancy.state != IM_AWAKE,
                                         .type = key->type,
                                         .slot = im_channel_slot(wk_slot_cluster(c->is->slot),
                                                                 key->type, key->id),
@@ -39,6 +41,12 @@ int im_counts_add(struct im_counts *c, uint8_t user, const struct wk_channel_key
                                         .hidden = row->deleted_seq };
     wk_buf_bytes(&c->ids, key->id.p, key->id.n);
     return c->ids.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+struct wk_channel_key im_counts_key(const struct im_counts *c, const struct im_count *count)
+{
+    return (struct wk_channel_key){ count->type,
+                                    wk_slice(c->ids.p + count->id_at, count->id_bytes) };
 }
 
 void im_counts_clear(struct im_counts *c)
@@ -136,10 +144,10 @@ static void counts_encode(const struct im_count *first, struct wk_buf *request)
     }
     counts_put_head(request, head, &uids);
     for (const struct im_count *q = first; q; q = q->next) {
-        const wkim_slice id = wk_slice(q->of->ids.p + q->id_at, q->id_bytes);
-        const struct im_state_item item = {
-            .key = { q->type, id }, .read = q->read, .forced = q->forced, .hidden = q->hidden
-        };
+        const struct im_state_item item = { .key = im_counts_key(q->of, q),
+                                            .read = q->read,
+                                            .forced = q->forced,
+                                            .hidden = q->hidden };
         WK_ASSERT(user < IM_UNREAD_USERS_MAX);
         im_counts_put_item(request, user, &item);
         user += counts_ends_user(q);

@@ -9,6 +9,7 @@ struct im_count {
     uint64_t unread; /* the answer, or IM_UNDECIDED */
     uint8_t user;    /* index of im_counts.uids */
     bool muted;      /* for the caller */
+    bool dormant;    /* as its row says */
     /* private */
     uint8_t type;
     bool first_of_slot;
@@ -38,6 +39,7 @@ struct im_counts {
 /* Any thread.  The conversations of one user are added one after the other. */
 int im_counts_add(struct im_counts *c, uint8_t user, const struct wk_channel_key *key,
                   const struct wk_row_conversation *row, bool muted);
+struct wk_channel_key im_counts_key(const struct im_counts *c, const struct im_count *count);
 void im_counts_clear(struct im_counts *c); /* any thread */
 void im_counts_fini(struct im_counts *c);
 /* Sets `unread` of all and calls done(), perhaps before it returns.  It fails only if a slot fails

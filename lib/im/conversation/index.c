@@ -1,4 +1,6 @@
 #include "im/conversation/index.h"
+#include "im/channel/heal.h"
+#include "im/channel/state.h"
 
 wkim_slice im_conv_name(struct wk_key *k, const struct wk_channel_key *key)
 {
@@ -69,13 +71,16 @@ int im_index_read(struct im_slot *is, wkim_slice uid, struct im_index_head *out,
 {
     struct wk_store *store = wk_slot_store(is->slot);
     const uint32_t slot = wk_slot_id(is->slot);
-    uint64_t epoch = 0;
+    uint64_t epoch = 0, repair_ms = 0;
     struct wk_key k;
     int rc = wk_row_get(store, slot, IM_TABLE_CONV_INDEX, index_prefix(&k, uid), row);
 
     rc = index_decode(rc, row, out);
     if (rc == WKIM_OK)
         rc = im_epoch_get(store, slot, &epoch);
+    if (rc == WKIM_OK)
+        rc = im_heal_last_repair(store, slot, &repair_ms);
+    epoch += repair_ms + im_state_has_source(is->im);
     if (out->epoch != epoch)
         *out = (struct im_index_head){ .epoch = epoch };
     return rc;

@@ -24,7 +24,10 @@ enum im_order {
 };
 #define IM_FRONT UINT64_MAX
 
-/* It counts in this content epoch only.  Until it is complete, it has the names up to `after`. */
+/* A restore or a repair can take a user off a channel's sleepers, and a new data source wakes
+ * nobody.  So `epoch` is the content epoch, plus the time of the last repair, plus 1 with a source.
+ * The index counts only while that sum is the same.  Until it is complete, it has the names up to
+ * `after`. */
 #define IM_INDEX_HEAD_FIELDS(X) X(u64, generation) X(u64, epoch) X(flag, complete) X(str, after)
 IM_REQUEST(im_index_head, IM_INDEX_HEAD_FIELDS)
 

@@ -13,7 +13,8 @@ struct selection {
     wkim_slice after;
     struct wk_buf names; /* (str)* */
     wkim_slice *sorted;  /* the same */
-    size_t n_sorted, n_done;
+    wkim_slice *named;   /* those of im_account.named, which are wanted at any position */
+    size_t n_sorted, n_named, n_done;
     struct wk_cursor held; /* the rows of the account that are not before the next name */
     bool more;
     bool cut;      /* `names` may lack some that follow the first `left` */
@@ -110,20 +111,21 @@ bool im_account_reaches(const uint64_t from[IM_ORDERS], const struct wk_row_conv
     return false;
 }
 
-static int select_sort(struct selection *s)
+/* The caller frees *sorted, which borrows from `names`. */
+static int select_sort(const struct wk_buf *names, wkim_slice **sorted, size_t *n)
 {
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&s->names));
+    struct wk_cursor c = wk_cursor(wk_buf_slice(names));
 
-    if (s->names.oom || s->account->named.oom)
+    if (names->oom)
         return WKIM_ENOMEM;
-    for (struct wk_cursor all = c; wk_cursor_left(&all); s->n_sorted++)
+    for (struct wk_cursor all = c; wk_cursor_left(&all); ++*n)
         (void)wk_cursor_str(&all);
-    s->sorted = wk_calloc(s->n_sorted + 1, sizeof(*s->sorted));
-    if (!s->sorted)
+    *sorted = wk_calloc(*n + 1, sizeof(**sorted));
+    if (!*sorted)
         return WKIM_ENOMEM;
-    for (size_t i = 0; i < s->n_sorted; i++)
-        s->sorted[i] = wk_cursor_str(&c);
-    qsort(s->sorted, s->n_sorted, sizeof(*s->sorted), wk_slice_order);
+    for (size_t i = 0; i < *n; i++)
+        (*sorted)[i] = wk_cursor_str(&c);
+    qsort(*sorted, *n, sizeof(**sorted), wk_slice_order);
     return WKIM_OK;
 }
 
@@ -147,7 +149,7 @@ static bool select_wants(const struct selection *s, const struct wk_channel_key 
     if (!of_kind)
         return false;
     const wkim_slice name = im_conv_name(&k, key);
-    return bsearch(&name, s->sorted, s->n_sorted, sizeof(name), wk_slice_order) ||
+    return bsearch(&name, s->named, s->n_named, sizeof(name), wk_slice_order) ||
            im_account_slot_code(a, key) != WKIM_OK;
 }
 
@@ -242,12 +244,16 @@ static int select_from_names(struct selection *s, const wkim_slice *last)
 static int select_from_counted(struct selection *s)
 {
     struct im_counted *counted = &s->account->counted;
-    const struct wk_blob *rows = counted->rows;
+    const wkim_slice *rows = &counted->rows;
     struct wk_cursor c = wk_cursor(wk_slice(rows->p + counted->at, rows->n - counted->at));
     struct wk_row_conversation row;
     wkim_slice name;
     int rc = WKIM_OK;
 
+    for (size_t i = 0; !s->after.n && i < s->n_sorted; i++) {
+        if (!i || !wk_slice_eq(s->sorted[i - 1], s->sorted[i]))
+            im_counted_leave_out(counted, s->sorted[i]);
+    }
     for (; im_account_row_next(&c, &name, &row); counted->at = rows->n - wk_cursor_left(&c)) {
         const struct wk_channel_key key = im_conv_name_key(name);
 
@@ -298,7 +304,7 @@ int im_account_next(struct im_account *a, size_t max, wk_conversation_each each,
 {
     struct wk_buf after = a->after;
     struct selection s = { a, each, arg, max, .after = wk_buf_slice(&after) };
-    bool by_index = a->indexed && !a->whole && !a->wakes && !a->counted.rows;
+    bool by_index = a->indexed && !a->whole && !a->wakes && !a->counted.copy;
     int rc = after.oom ? WKIM_ENOMEM : WKIM_OK;
 
     a->after = (struct wk_buf)WK_BUF_INIT;
@@ -316,15 +322,17 @@ int im_account_next(struct im_account *a, size_t max, wk_conversation_each each,
         wk_buf_clear(&s.names);
     wk_buf_bytes(&s.names, a->named.p, a->named.n);
     if (rc == WKIM_OK)
-        rc = select_sort(&s);
-    if (rc == WKIM_OK && a->counted.rows)
+        rc = select_sort(&a->named, &s.named, &s.n_named);
+    if (rc == WKIM_OK)
+        rc = select_sort(&s.names, &s.sorted, &s.n_sorted);
+    if (rc == WKIM_OK && a->counted.copy)
         rc = select_from_counted(&s);
     else if (rc == WKIM_OK)
         rc = by_index ? select_from_names(&s, NULL) : select_from_rows(&s);
-    a->counted.complete = rc == WKIM_OK && !s.more;
     if (!s.more)
         wk_buf_clear(&a->after);
     wk_free(s.sorted);
+    wk_free(s.named);
     wk_buf_fini(&s.names);
     wk_buf_fini(&after);
     return rc < 0 ? rc : a->after.oom ? WKIM_ENOMEM : WKIM_OK;

@@ -46,8 +46,16 @@ static void total_finish(struct total *t, int rc)
 {
     struct wk_call *c = t->view.call;
 
-    for (uint8_t i = 0; i < t->n_users; i++)
+    for (uint8_t i = 0; i < t->n_users; i++) {
+        struct im_counted *counted = &t->accounts[i].counted;
+
+        t->sums[i].total += counted->sums.total;
+        t->sums[i].muted += counted->sums.muted;
         im_conv_total_encode(&c->out, &t->sums[i]);
+        counted->complete &= rc == WKIM_OK;
+    }
+    for (size_t i = t->n_users; i < t->n_accounts; i++)
+        t->accounts[i].counted.complete = false;
     c->code = c->out.oom ? WKIM_ENOMEM : rc;
     total_free(t);
     wk_call_finish(c);
@@ -85,6 +93,8 @@ static int total_read_chunk(struct total *t, struct im_account *a)
         return rc;
     if (t->request.new_seq && !t->has_new)
         rc = total_add_row(t, &t->request.new_key, &row);
+    /* A copy hides how many rows there are, so an account that could reach the limit gets none. */
+    a->counted.complete = t->n_rows < ROWS_MAX / 2;
     t->sums[t->n_users++].partial = a->after.n != 0;
     return rc;
 }
@@ -111,17 +121,30 @@ static void total_continue(struct total *t, int rc)
         total_finish(t, rc);
 }
 
+static void total_add_answer(struct total *t, const struct wk_channel_key *key,
+                             const struct im_count *count)
+{
+    struct im_conv_total *sum = &t->sums[count->user];
+
+    *(count->muted ? &sum->muted : &sum->total) += count->unread;
+    if (count->dormant)
+        im_counted_add_answer(&t->accounts[count->user].counted, key, count->unread, count->muted);
+}
+
 static void total_viewed(struct im_conv_view *v)
 {
     struct total *t = total_of(v);
-    struct im_conv_total *sum = t->sums;
 
     for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
+        const struct im_conv_item *it = &v->items[i];
         struct im_conv_row row;
-        if (v->items[i].omit)
+        if (it->omit)
             continue;
-        im_conv_view_row(v, &v->items[i], &row);
-        *(im_conv_is_muted(&v->items[i].row, t->now_ms) ? &sum->muted : &sum->total) += row.unread;
+        im_conv_view_row(v, it, &row);
+        total_add_answer(t, &(struct wk_channel_key){ it->type, row.stored_id },
+                         &(struct im_count){ .unread = row.unread,
+                                             .muted = im_conv_is_muted(&it->row, t->now_ms),
+                                             .dormant = it->row.dormancy.state != IM_AWAKE });
     }
     total_continue(t, v->rc);
 }
@@ -141,7 +164,8 @@ static void total_counted(struct im_counts *counts, int rc)
             wk_buf_clear(&t->accounts[count->user].after);
             break;
         }
-        *(count->muted ? &sum->muted : &sum->total) += count->unread;
+        const struct wk_channel_key key = im_counts_key(counts, count);
+        total_add_answer(t, &key, count);
     }
     total_continue(t, rc);
 }
@@ -176,7 +200,7 @@ static void total_opened(struct im_slot *is, struct wk_call *c)
     struct total *t = c->mark;
 
     for (size_t i = 0; c->code == WKIM_OK && i < t->n_open; i++)
-        im_account_open_counted(&t->accounts[i]);
+        im_account_open_counted(&t->accounts[i], t->request.enforce, t->now_ms);
     total_read_on(is, c);
 }
 

@@ -453,6 +453,7 @@ static int import_epoch(struct import *i)
     if (i->row.bad || epoch > INT64_MAX)
         return WKIM_EPROTO;
     im_epoch_put_imported(i->txn, wk_slot_id(i->is->slot), epoch);
+    im_summaries_reset(i->is); /* The accounts' indexes count no longer (conversation/index.h). */
     return WKIM_OK;
 }
 

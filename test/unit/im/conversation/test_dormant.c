@@ -2,6 +2,8 @@
  * level 4 without a cache, where every row is read, and at level 5.  Level 6 is compared with
  * level 5 in the same way: its one round of IM_CHANNEL_STATE changes no answer either. */
 #include "im/conversation/account.h"
+#include <wkim/conversation.h>
+#include "im/channel/heal.h"
 #include "im/history_requests.h"
 #include "im/level.h"
 #include "im/state_requests.h"
@@ -24,6 +26,7 @@ static struct chat {
 static unsigned n_chats;
 static uint64_t cache_bytes;
 static bool all_large; /* also with a cache that could hold the account */
+static bool polls;     /* a poll and the totals follow single changes */
 static _Atomic uint64_t wall_ms;
 static struct wk_rng rng;
 static struct wk_buf request, transcript;
@@ -138,13 +141,14 @@ static void change_something(void)
         im_trim_encode(&request, &(struct im_trim){ .key = ch->key, .through = ch->last });
         tell_channel(ch, IM_TRIM);
     } else if (what == 7) {
+        const uint64_t mute_until = ch->key.type == GROUP ? UINT64_MAX : wall_ms / 1000 + 3;
         im_conv_state_encode(&request, &(struct im_conv_state){ .uid = ME,
                                                                 .key = ch->key,
                                                                 .action = coin ? IM_CONV_CONFIGURE
                                                                                : IM_CONV_CLEAR_TO,
                                                                 .seq = ch->last,
                                                                 .fields = 7,
-                                                                .mute_until = UINT64_MAX,
+                                                                .mute_until = mute_until,
                                                                 .extra = WK_LIT("draft") });
         assert_int_equal(cl_do_code(&c, IM_CONV_STATE, cl_slot(&c, "me"), &request), WKIM_OK);
     } else if (what == 8 && ch->key.type == GROUP) {
@@ -153,7 +157,9 @@ static void change_something(void)
         (void)cl_list(&c, GROUP, ch->name, what == 9 ? WK_LIST_DENY : WK_LIST_SUBSCRIBER,
                       coin ? WKIM_LIST_OP_ADD : WKIM_LIST_OP_REMOVE, "me");
     } else {
-        say(ch, coin, what == 11 && n_chats < CHATS_MAX && !coin ? 3 * 86400 : 0);
+        /* When a hidden message expires, only an awake row repeats that the chat is deleted. */
+        const bool expires = what == 11 && n_chats < CHATS_MAX && !coin && !polls;
+        say(ch, coin, expires ? 3 * 86400 : 0);
     }
 }
 
@@ -277,6 +283,22 @@ static unsigned states(void)
     return found;
 }
 
+/* With so few changes in between, a read finds what the last one has left in the cache.  The second
+ * poll is that of a device which is further behind. */
+static void note_polls(uint64_t since_ms)
+{
+    for (unsigned i = 0; i < 12; i++) {
+        const uint64_t before_ms = wall_ms;
+        change_something();
+        pass(400);
+        const uint64_t totals[] = { total(false), total(true) };
+        note("totals", i, wk_slice(totals, sizeof(totals)));
+        note_list(IM_CONV_LIST, before_ms);
+        if (i % 4 == 3)
+            note_list(IM_CONV_LIST, since_ms);
+    }
+}
+
 static char *play(uint32_t level, uint64_t cache, unsigned n)
 {
     unsigned seen = 0;
@@ -295,8 +317,11 @@ static char *play(uint32_t level, uint64_t cache, unsigned n)
             cl_restart(&c, true);
         pass(0);
         note_answers(since_ms);
+        if (polls)
+            note_polls(since_ms);
     }
     const bool sleeps = level > WK_LEVEL_4 && n > im_account_awake_max(c.im);
+    seen |= (unsigned)polls << IM_AWAKE; /* Only an expiring message is sure to keep a row awake. */
     assert_int_equal(seen, sleeps ? (1U << IM_FORGOTTEN) - 1 : 1);
     cl_free(&c);
     wk_buf_u8(&transcript, 0);
@@ -331,6 +356,14 @@ static void the_cached_newest_rows_give_the_same_answers(void **state)
     all_large = true;
     compare(WK_LEVEL_6, 64 << 20, 60);
     all_large = false;
+}
+
+static void the_held_changes_and_cached_counts_give_the_same_answers(void **state)
+{
+    (void)state;
+    all_large = polls = true;
+    compare(WK_LEVEL_5, 64 << 20, 60);
+    all_large = polls = false;
 }
 
 static void the_cache_gives_the_same_answers(void **state)
@@ -480,6 +513,72 @@ static void a_new_epoch_trusts_no_dormant_row(void **state)
     assert_int_equal(total(false), 1);
 }
 
+static bool has_healed(void *arg)
+{
+    (void)arg;
+    return total(false) == 2;
+}
+
+static void start_with_an_unread_chat(void)
+{
+    all_large = true;
+    start(WK_LEVEL_6, 64 << 20, 1);
+    say(chats, false, 0);
+    tidy();
+    cl_settle(&c);
+}
+
+static int gone_large(void **state)
+{
+    all_large = false;
+    return gone(state);
+}
+
+/* The channel's slot has lost its sleepers, and the user's slot has lost nothing. */
+static void a_repair_trusts_no_dormant_row(void **state)
+{
+    struct wk_txn *txn;
+    (void)state;
+
+    start_with_an_unread_chat();
+    assert_int_equal(states(), 1U << IM_DORMANT_UNREAD);
+    assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
+    wk_row_delete_prefix(txn, cl_slot(&c, "g0"), IM_TABLE_SLEEPERS, WK_LIT(""));
+    assert_int_equal(im_heal_note_loss(c.store, txn, cl_slot(&c, "g0"), wall_ms), WKIM_OK);
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    cl_restart(&c, false);
+    (void)total(false);
+    say(chats, false, 0);
+    cl_until(&c, has_healed, NULL);
+}
+
+static void a_cached_count_follows_the_end_of_a_mute(void **state)
+{
+    (void)state;
+    start_with_an_unread_chat();
+    const uint64_t end_ms = wall_ms + 30 * DAY_MS;
+    im_conv_state_encode(&request, &(struct im_conv_state){ .uid = ME,
+                                                            .key = chats->key,
+                                                            .action = IM_CONV_CONFIGURE,
+                                                            .fields = WKIM_CONVERSATION_MUTE,
+                                                            .mute_until = end_ms / 1000 });
+    assert_int_equal(cl_do_code(&c, IM_CONV_STATE, cl_slot(&c, "me"), &request), WKIM_OK);
+    tidy();
+    cl_settle(&c);
+    cl_restart(&c, false);
+    assert_int_equal(states(), 1U << IM_DORMANT_UNREAD);
+    assert_int_equal(total(false), UINT64_C(1) << 32);
+    const uint64_t asked = questions(false);
+    pass(end_ms - 1 - wall_ms);
+    assert_int_equal(total(false), UINT64_C(1) << 32);
+    assert_int_equal(questions(false), asked);
+    pass(1);
+    assert_int_equal(total(false), 1);
+    c.wall_ms = wall_ms -= 1;
+    assert_int_equal(total(false), UINT64_C(1) << 32);
+}
+
 static void an_erasure_leaves_no_index_and_no_sleeper(void **state)
 {
     (void)state;
@@ -501,12 +600,15 @@ int main(void)
     const struct CMUnitTest all[] = {
         cmocka_unit_test(the_index_gives_the_same_answers),
         cmocka_unit_test(the_cached_newest_rows_give_the_same_answers),
+        cmocka_unit_test(the_held_changes_and_cached_counts_give_the_same_answers),
         cmocka_unit_test(the_cache_gives_the_same_answers),
         cmocka_unit_test(one_round_gives_the_same_answers),
         cmocka_unit_test(a_list_or_catch_up_asks_each_slot_once),
         cmocka_unit_test(busy_chats_are_not_examined_at_every_read),
         cmocka_unit_test_teardown(a_message_counts_before_its_notice_arrives, gone),
         cmocka_unit_test_teardown(a_new_epoch_trusts_no_dormant_row, gone),
+        cmocka_unit_test_teardown(a_repair_trusts_no_dormant_row, gone_large),
+        cmocka_unit_test_teardown(a_cached_count_follows_the_end_of_a_mute, gone_large),
         cmocka_unit_test_teardown(an_erasure_leaves_no_index_and_no_sleeper, gone),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

@@ -233,12 +233,13 @@ static uint64_t account_top_of(const struct wk_buf *rows, enum im_order order, s
     wkim_slice name;
     size_t n = 0;
 
-    while (positions && im_account_row_next(&c, &name, &row)) {
+    if (!positions) /* Nothing is dropped then. */
+        return 1;
+    while (im_account_row_next(&c, &name, &row)) {
         if (row.dormancy.state != IM_AWAKE)
             positions[n++] = im_index_position(order, row.kind == 1, &row.dormancy);
     }
-    if (n >= count)
-        qsort(positions, n, sizeof(*positions), account_descending);
+    qsort(positions, n, sizeof(*positions), account_descending);
     const uint64_t top = n >= count ? positions[count - 1] + 1 : 1;
     wk_free(positions);
     return top;

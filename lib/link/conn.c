@@ -159,10 +159,17 @@ static void conn_write(struct wk_link_conn *c)
 static void conn_flush(struct wk_shard *s, struct wk_deferred *d)
 {
     struct wk_link_conn *c = WK_CONTAINER(d, struct wk_link_conn, flush);
-    (void)s;
 
-    if (c->ended)
+    if (c->ended) {
         wk_link_conn_free(c);
+        return;
+    }
+
+    /* Shards that this thread runs next may add frames. They then share one write, and one wake-up
+     * of the other node. */
+    c->flush_waits = !c->flush_waits && wk_loop_runs_siblings_next();
+    if (c->flush_waits)
+        wk_shard_defer(s, WK_STAGE_END, d);
     else
         conn_after(c);
 }

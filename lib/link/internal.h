@@ -49,6 +49,7 @@ struct wk_link_conn {
     struct wkim_error why; /* it ended before there was a peer */
     uint8_t cluster[16];   /* in this side's hello */
     bool dials, opened, ended;
+    bool flush_waits; /* The flush was put off for one round. */
     bool expected; /* it comes from where a node is */
 };
 

@@ -13,18 +13,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/thread.h"
-
-struct wk_loop {
-    struct wk_shard *shard;
-    struct event_base *base;
-    struct event *wake_event, *timer_event;
-    uint64_t timer_at_ms; /* UINT64_MAX: not set */
-    int wake_fd, timer_fd;
-    pthread_t thread;
-    bool started;
-    bool slept;          /* the shard's clock was read before the last wait: it is stale */
-    _Atomic bool stop;
-};
+#include "loop/internal.h"
 
 int wk_loop_check_libevent(struct wkim_error *err)
 {
@@ -36,19 +25,12 @@ int wk_loop_check_libevent(struct wkim_error *err)
                    "link -Wl,--no-as-needed -levent_core before -lev");
 }
 
-static void loop_wake(void *user)
-{
-    const struct wk_loop *l = user;
-    uint64_t one = 1;
-    ssize_t rc = write(l->wake_fd, &one, sizeof(one));
-    (void)rc; /* the write fails only when the counter is full, and then the loop wakes anyway */
-}
-
 static void loop_on_wake(evutil_socket_t fd, short what, void *user)
 {
     uint64_t n;
     (void)what;
     (void)user;
+    (void)wk_borrow_wake_up();
     ssize_t rc = read(fd, &n, sizeof(n));
     (void)rc;
 }
@@ -68,6 +50,8 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
     if (!l)
         return wk_fail(err, WKIM_ENOMEM, "event loop: out of memory");
     l->shard = shard;
+    pthread_mutex_init(&l->shard_lock, NULL);
+    pthread_mutex_init(&l->base_lock, NULL);
     l->timer_at_ms = UINT64_MAX;
     l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
@@ -87,20 +71,10 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
         wk_loop_free(l);
         return wk_fail(err, WKIM_EIO, "event loop: %s", strerror(errno));
     }
-    wk_shard_set_wake(shard, loop_wake, l);
+    shard->borrows = true;
+    wk_shard_set_wake(shard, wk_borrow_wake, l);
     *out = l;
     return WKIM_OK;
-}
-
-/* libevent's timers follow the kernel's tick, up to 10 ms, unless each round pays a system call.
- * A timer that is set for an earlier time stays: it costs one empty round. */
-static void loop_arm(struct wk_loop *l, uint64_t at_ms)
-{
-    const struct itimerspec at = { .it_value = { (time_t)(at_ms / 1000),
-                                                 (long)(at_ms % 1000 * 1000000) } };
-
-    if (at_ms < l->timer_at_ms && timerfd_settime(l->timer_fd, TFD_TIMER_ABSTIME, &at, NULL) == 0)
-        l->timer_at_ms = at_ms;
 }
 
 /* Descriptors, timers and unhurried posts wait; any other post ends the rest. */
@@ -126,24 +100,29 @@ static void *loop_run(void *arg)
     struct wk_loop *l = arg;
     struct wk_shard *s = l->shard;
 
-    wk_shard_own(s);
+    wk_borrow_thread_begins(l);
     while (!atomic_load_explicit(&l->stop, memory_order_relaxed)) {
         s->now_us = wk_now_us();
         uint64_t now = s->now_us / 1000;
         uint64_t next = wk_shard_poll(s, now, wk_clock_wall_ms(s->clock));
 
-        if (next > now && now < s->rest_until_ms)
+        if (next > now && now < s->rest_until_ms) {
+            wk_borrow_wake_all(l);
             loop_rest(l);
-        if (next <= now || !wk_shard_sleep(s)) {
+        }
+        if (next > now)
+            wk_loop_arm(l, next);
+        if (next <= now || !wk_borrow_fall_asleep(l)) {
+            wk_borrow_between_rounds(l);
             /* Without EVLOOP_ONCE the call would not return while clients keep sending. */
             event_base_loop(l->base, EVLOOP_NONBLOCK | EVLOOP_ONCE);
         } else {
-            loop_arm(l, next);
-            l->slept = true;
             event_base_loop(l->base, EVLOOP_ONCE);
+            (void)wk_borrow_wake_up();
         }
         wk_shard_awake(s);
     }
+    wk_borrow_thread_ends(l);
     return NULL;
 }
 
@@ -175,7 +154,7 @@ void wk_loop_stop(struct wk_loop *l)
     if (!l || !l->started)
         return;
     atomic_store(&l->stop, true);
-    loop_wake(l);
+    wk_loop_signal(l);
     pthread_join(l->thread, NULL);
     l->started = false;
 }
@@ -195,6 +174,8 @@ void wk_loop_free(struct wk_loop *l)
         close(l->wake_fd);
     if (l->timer_fd >= 0)
         close(l->timer_fd);
+    pthread_mutex_destroy(&l->shard_lock);
+    pthread_mutex_destroy(&l->base_lock);
     wk_free(l);
 }
 
@@ -212,9 +193,11 @@ static void loop_look_at_clock(struct wk_loop *l)
 static void loop_on_read(evutil_socket_t fd, short what, void *user)
 {
     struct wk_io *io = user;
-    struct wk_shard *s = io->loop->shard;
     (void)fd;
     (void)what;
+    if (!wk_borrow_wake_up())
+        return;
+    struct wk_shard *s = io->loop->shard;
     loop_look_at_clock(io->loop);
     /* A round follows, so posts need no wake-up, unless it has the next rest to end. */
     if (s->now_ms >= s->rest_until_ms)
@@ -227,6 +210,8 @@ static void loop_on_write(evutil_socket_t fd, short what, void *user)
     struct wk_io *io = user;
     (void)fd;
     (void)what;
+    if (!wk_borrow_wake_up())
+        return;
     loop_look_at_clock(io->loop);
     io->ready(io, WK_IO_WRITE);
 }
@@ -235,6 +220,7 @@ int wk_io_open(struct wk_io *io, struct wk_loop *l, int fd,
                void (*ready)(struct wk_io *io, int what))
 {
     *io = (struct wk_io){ .loop = l, .fd = fd, .ready = ready };
+    wk_borrow_base(l);
     io->read_event = event_new(l->base, fd, EV_READ | EV_PERSIST, loop_on_read, io);
     return io->read_event ? WKIM_OK : WKIM_ENOMEM;
 }
@@ -243,6 +229,8 @@ int wk_io_want(struct wk_io *io, int what)
 {
     int change = (io->want ^ what);
 
+    if (change)
+        wk_borrow_base(io->loop);
     if (change & WK_IO_READ) {
         int rc = what & WK_IO_READ ? event_add(io->read_event, NULL) : event_del(io->read_event);
         if (rc != 0)
@@ -267,6 +255,8 @@ int wk_io_want(struct wk_io *io, int what)
 
 void wk_io_close(struct wk_io *io)
 {
+    if (io->read_event || io->write_event)
+        wk_borrow_base(io->loop);
     if (io->read_event)
         event_free(io->read_event);
     if (io->write_event)

@@ -12,6 +12,10 @@ int wk_loop_start(struct wk_loop *l, struct wkim_error *err); /* its own thread 
 void wk_loop_stop(struct wk_loop *l);
 void wk_loop_free(struct wk_loop *l); /* stops it first */
 
+/* Whether the calling thread will run other shards before the next round of the one that it is
+ * running (borrow.c). */
+bool wk_loop_runs_siblings_next(void);
+
 enum { WK_IO_READ = 1, WK_IO_WRITE = 2 };
 
 /* A watched descriptor; lives in its owner.  ready() is called on the shard thread. */

@@ -11,6 +11,7 @@ void wk_shard_init(struct wk_shard *s, uint32_t index, uint32_t count)
     atomic_init(&s->inbox, NULL);
     atomic_init(&s->sleeping, false);
     atomic_init(&s->resting, false);
+    atomic_init(&s->to_wake, 0);
 }
 
 void wk_shard_fini(struct wk_shard *s)
@@ -27,6 +28,11 @@ void wk_shard_set_wake(struct wk_shard *s, void (*wake)(void *user), void *user)
 void wk_shard_own(struct wk_shard *s)
 {
     __atomic_store_n(&s->owner_thread, (uint64_t)pthread_self(), __ATOMIC_RELAXED);
+}
+
+void wk_shard_disown(struct wk_shard *s)
+{
+    __atomic_store_n(&s->owner_thread, 0, __ATOMIC_RELAXED);
 }
 
 bool wk_shard_is_owner(const struct wk_shard *s)
@@ -55,14 +61,43 @@ void wk_shard_hold(void)
     held.depth++;
 }
 
+bool wk_shard_is_sibling(const struct wk_shard *a, const struct wk_shard *b)
+{
+    return a - a->index == b - b->index;
+}
+
+/* One sleeping shard is woken and wakes its siblings, so that its thread may borrow them. */
 void wk_shard_release(void)
 {
+    struct wk_shard *first = NULL;
+    uint64_t siblings = 0;
+
     WK_ASSERT(held.depth > 0);
     if (--held.depth > 0)
         return;
-    for (unsigned i = 0; i < held.n; i++)
-        shard_wake_sleeping(held.shards[i]);
+    for (unsigned i = 0; i < held.n; i++) {
+        struct wk_shard *s = held.shards[i];
+
+        if (!first && s->borrows && atomic_load(&s->sleeping))
+            first = s;
+        else if (first && s->index < 64 && wk_shard_is_sibling(first, s))
+            siblings |= UINT64_C(1) << s->index;
+        else
+            shard_wake_sleeping(s);
+    }
     held.n = 0;
+    if (siblings)
+        atomic_fetch_or(&first->to_wake, siblings);
+    if (first)
+        shard_wake_sleeping(first);
+}
+
+static void shard_wake_siblings(struct wk_shard *s)
+{
+    if (!atomic_load_explicit(&s->to_wake, memory_order_relaxed))
+        return;
+    for (uint64_t left = atomic_exchange(&s->to_wake, 0); left; left &= left - 1)
+        shard_wake_sleeping(s - s->index + __builtin_ctzll(left));
 }
 
 /* 1: the shard is woken at the release instead of now. */
@@ -159,6 +194,7 @@ uint64_t wk_shard_poll(struct wk_shard *s, uint64_t now_ms, uint64_t wall_ms)
         s->now_us = now_ms * 1000;
     s->wall_ms = wall_ms;
     s->rounds++;
+    shard_wake_siblings(s);
     shard_run_posts(s);
     wk_timers_run(&s->timers, now_ms);
     for (int i = 0; i < WK_STAGES; i++)
@@ -174,7 +210,7 @@ uint64_t wk_shard_poll(struct wk_shard *s, uint64_t now_ms, uint64_t wall_ms)
 bool wk_shard_sleep(struct wk_shard *s)
 {
     atomic_store(&s->sleeping, true);
-    if (atomic_load(&s->inbox) == NULL)
+    if (atomic_load(&s->inbox) == NULL && atomic_load(&s->to_wake) == 0)
         return true;
     atomic_store(&s->sleeping, false);
     return false;

@@ -52,6 +52,8 @@ struct wk_shard {
     /* Until rest_until_ms the driver rests between rounds, so that each has more to do: it polls
      * descriptors rest_us after the start of a round at the earliest. */
     uint64_t rest_until_ms, rest_us;
+    /* The driver sets this if one thread may run the rounds of several siblings. */
+    bool borrows;
     /* private */
     struct wk_deferred *hooks[WK_STAGES], **hooks_tail[WK_STAGES];
     void (*wake)(void *user);
@@ -61,6 +63,7 @@ struct wk_shard {
     _Atomic(struct wk_post *) inbox;
     _Atomic bool sleeping;
     _Atomic bool resting; /* set by the driver; it checks the inbox after it has cleared this */
+    _Atomic uint64_t to_wake; /* The next round wakes the siblings whose bits are set. */
 };
 
 void wk_shard_init(struct wk_shard *s, uint32_t index, uint32_t count);
@@ -86,6 +89,9 @@ void wk_shard_awake(struct wk_shard *s);
 void wk_shard_set_wake(struct wk_shard *s, void (*wake)(void *user), void *user);
 /* The calling thread becomes the owner; WK_ASSERT_SHARD checks it. */
 void wk_shard_own(struct wk_shard *s);
+void wk_shard_disown(struct wk_shard *s);
+/* Whether both belong to one node, whose shards are an array. */
+bool wk_shard_is_sibling(const struct wk_shard *a, const struct wk_shard *b);
 bool wk_shard_is_owner(const struct wk_shard *s);
 #define WK_ASSERT_SHARD(s) WK_ASSERT(wk_shard_is_owner(s))
 #endif

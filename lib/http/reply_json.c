@@ -215,3 +215,16 @@ json_t *wk_reply_json_rows(const wkim_reply *reply)
     json_decref(rows);
     return NULL;
 }
+
+void wk_reply_json_reads(struct wk_jsonbuf *b, const wkim_updates *page)
+{
+    wk_jsonbuf_lit(b, "\"reads\":[");
+    for (size_t i = 0; i < page->n_receipts; i++) {
+        wk_jsonbuf_lit(b, "{\"uid\":");
+        wk_jsonbuf_str(b, page->receipts[i].uid);
+        wk_jsonbuf_lit_u64(b, ",\"message_seq\":\"", page->receipts[i].message_seq);
+        wk_jsonbuf_lit(b, "\"},");
+    }
+    wk_jsonbuf_chop(b, ',');
+    wk_jsonbuf_char(b, ']');
+}

@@ -38,5 +38,7 @@ void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char
 json_t *wk_reply_json_rows(const wkim_reply *reply);
 /* ,"mute_until":...,"pinned":...,"extra":... */
 void wk_reply_json_settings(struct wk_jsonbuf *b, const wkim_conversation_settings *s);
+/* The member "reads", with the receipts of a page. */
+void wk_reply_json_reads(struct wk_jsonbuf *b, const wkim_updates *page);
 
 #endif

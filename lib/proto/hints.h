@@ -9,11 +9,16 @@
 /* The id of a hint whose change WK_HINTS_CHANGES carries too.  A room's is seen only inside the
  * cluster. */
 #define WK_HINT_CARRIED "carried"
+/* With a sequence number behind it, the id of a conversation_updated whose only change is that the
+ * read position has advanced to there. */
+#define WK_HINT_READ "read:"
 /* Inside the cluster, the ids of a WK_HINTS_CHANGES that comes in two forms. */
 #define WK_CHANGES_FOR_USERS "users"
 #define WK_CHANGES_FOR_VISITORS "visitors"
 
 enum wk_hints_wanted { WK_HINTS_OFF, WK_HINTS_PLAIN, WK_HINTS_WITH_CHANGES };
+/* A flag beside these: the connection wants the ids that begin with WK_HINT_READ. */
+#define WK_HINTS_POSITIONS 0x80
 
 /* True if `e` is a valid WK_HINTS_ENABLE event; only then is *wanted set. */
 bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted);

@@ -256,7 +256,7 @@ int wk_session_event(struct wk_session *s, const struct wk_event *e)
 
 bool wk_session_wants_changes(const struct wk_session *s)
 {
-    return s->hints == WK_HINTS_WITH_CHANGES;
+    return (s->hints & ~WK_HINTS_POSITIONS) == WK_HINTS_WITH_CHANGES;
 }
 
 void wk_session_warn(struct wk_session *s, uint8_t reason, wkim_slice text)

@@ -69,7 +69,7 @@ async function requestsOfReads(name, reads) {
   const pages = await crowdOf(name, FEW, { reads });
   const seq = await readByAll(pages, 1500);
   if (reads) await eventually('all have all receipts', () => pages.every(({ seen }) => pages.every(({ uid }) => seen.get(uid) === seq)));
-  figure(name, await settled(pages), 120);
+  figure(name, await settled(pages), 60);
 }
 
 async function requestsOfRecalls() {

@@ -59,7 +59,7 @@ async function needsNoRequest(uid, type) {
 const CASES = {
   'a shown group needs a request only for its preview': (uid) => needsNoRequest(uid, 2),
   'so does a direct chat': (uid) => needsNoRequest(uid, 1),
-  async 'receipts come only on request, also after a reconnect, and an own read costs two requests'(uid) {
+  async 'receipts come only on request, also after a reconnect, and an own read costs one request'(uid) {
     const chat = await chatOf(uid, ['a', 'b']);
     const [w, updates] = [await Watcher.of(server, uid), []];
     w.chat.show(chat.of(w), (update) => updates.push(update), { reads: true });
@@ -70,8 +70,8 @@ const CASES = {
     await chat.read(2);
     await w.chat.read(chat.of(w), 2);
     await heardRead(updates, 2);
-    await eventually('the own receipt', () => updates.some(({ reads }) => reads.get(uid) === 2) && w.requests.includes(LIST));
-    assert.deepEqual(new Set(w.requests), new Set(['/conversations/read', LIST]));
+    await eventually('the own receipt', () => updates.some(({ reads }) => reads.get(uid) === 2));
+    assert.deepEqual([w.requests, w.sdk.conversationManager.findConversation(chat.of(w)).unread], [['/conversations/read'], 0]);
     assert.throws(() => w.chat.show('team', () => {}), /Channel and a function/);
   },
   async 'no receipt is lost while a chat opens'(uid) {
@@ -89,6 +89,7 @@ const CASES = {
     };
     await chat.read(1);
     await w.idle();
+    w.chat.sync.history.lacksState = true; // Otherwise one request has all of it.
     w.chat.show(chat.of(w), (update) => draw(update.reads), { reads: true });
     await Promise.all([w.chat.reads(chat.of(w)).then(draw), open(w, chat)]);
     await eventually('the receipt', () => reads.get('ann') === 2);

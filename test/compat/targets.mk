@@ -1,7 +1,7 @@
 COMPAT_TESTS := test_rolling test_given_up test_programs test_data test_bindings test_consumers test_names test_backup_levels \
   test_search_levels test_level_3 test_level_4 test_level_5 test_level_8 test_enforce test_switches test_defaults test_0_5 \
   test_0_5_streams test_0_6 test_erasures test_wrong_clock test_full_folder \
-  test_conversion test_examples test_repeated file_model.InFolder $(if $(LONG),test_between)
+  test_adapter test_conversion test_examples test_repeated file_model.InFolder $(if $(LONG),test_between)
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps

@@ -8,6 +8,7 @@ marks each message there as seen.
 """
 
 import asyncio
+import contextlib
 import json
 from collections.abc import Callable, Coroutine
 from typing import Any
@@ -18,7 +19,7 @@ from programs import Failed, Node
 import wkproto  # programs.py has put test/api on the path
 
 HINT_S, READ_S = 0.2, 0.5  # so long the adapter gathers hints, and read positions
-PAGE, GAP_PAGE, LIST_PAGE = 60, 200, 200
+PAGE, GAP_PAGE, LIST_PAGE, BATCH_CHATS = 60, 200, 200, 50
 REVISION = 16  # the characters of an update cursor that pushed pages compare with
 Key = tuple[str, int]
 
@@ -35,10 +36,16 @@ def last_seq(row: Json) -> int:
     return int((row.get("last_message") or {}).get("message_seq", row.get("deleted_to_seq", 0)))
 
 
+def first_page(row: Json) -> Json:
+    start = max(1, row["read_seq"] + 1 - PAGE // 2) if row["unread"] else 0
+    return {"start_message_seq": start, "pull_mode": int(start > 0), "limit": PAGE}
+
+
 class AppUser(Device):
     def __init__(self, uid: str, token: str, times: Times) -> None:
         super().__init__(uid, token, times)
         self.rows: dict[Key, Json] = {}
+        self.tips: dict[Key, int] = {}  # the newest message that the row has counted
         self.through: dict[Key, int] = {}  # the app has been given the messages up to this one
         self.cursors: dict[Key, str] = {}  # of the chats that were ever open
         self.held: dict[Key, list[Json]] = {}  # pushed pages that wait for a read of their chat's cursor
@@ -46,6 +53,8 @@ class AppUser(Device):
         self.stale_history: set[Key] = set()
         self.shown: Key | None = None
         self.seen = 0  # in the shown chat, if the server does not know it yet
+        self.marks: list[tuple[Key, int]] = []  # that are on their way
+        self.lacks_state = False  # the server does not know include_state
         self.timers: dict[str, asyncio.TimerHandle] = {}
         self.tasks: set[asyncio.Task[None]] = set()
         self.serial = asyncio.Lock()
@@ -56,7 +65,7 @@ class AppUser(Device):
     async def sign_in(self, node: Node) -> None:
         await self.connect(node)
         await self.post("route", "/route", None)
-        self.tell("message_updates.enable", {"enabled": True, "changes": True})
+        self.tell("message_updates.enable", {"enabled": True, "changes": True, "positions": True})
         self.show(self.shown)
         await self.catch_up(lists=True)
         await self.total()
@@ -64,19 +73,24 @@ class AppUser(Device):
     async def open(self, key: Key) -> None:
         self.close()
         self.show(key)
-        known = key in self.cursors
-        await self.call("receipts", "/channel/reads", fields_of(key))
-        row = (await self.call("row", "/conversation/retry", {"channels": [fields_of(key)], "preview_bytes": 1024}))["conversations"][0]
+        known, part = key in self.cursors, first_page(self.rows[key])
         if known:
             self.stale_history.add(key)
             self.soon("sync", HINT_S, self.catch_up)
-        else:
+        page = None if self.lacks_state else await self.page_with_state(key, part)
+        state = page.get("state", {}) if page else {}
+        if key not in self.cursors:
             await self.follow(key)
-        start = max(1, row["read_seq"] + 1 - PAGE // 2) if row["unread"] else 0
-        page = await self.page(key, {"start_message_seq": start, "pull_mode": int(start > 0), "limit": PAGE})
+            page, state = None, {}
+        if "reads" not in state:
+            await self.call("receipts", "/channel/reads", fields_of(key))
+        row = state.get("conversation") or (await self.call(
+            "row", "/conversation/retry", {"channels": [fields_of(key)], "preview_bytes": 1024}))["conversations"][0]
+        if not page or first_page(row) != part:
+            page = await self.page(key, first_page(row))
         if not page["messages"]:
             raise Failed(f"{self.uid} gets no history of {key}")
-        while start and page["more"]:  # the user scrolls to the end
+        while row["unread"] and page["more"]:  # the user scrolls to the end
             page = await self.page(key, {"start_message_seq": page["messages"][-1]["message_seq"] + 1, "pull_mode": 1, "limit": PAGE})
         self.see(page["messages"][-1]["message_seq"])
 
@@ -116,6 +130,7 @@ class AppUser(Device):
         for task in self.tasks:
             task.cancel()
         self.held.clear()
+        self.marks.clear()
         super().disconnect()
 
     # ---- what the server says
@@ -128,6 +143,7 @@ class AppUser(Device):
             self.arrived(key, packet["messageSeq"])
 
     def arrived(self, key: Key, seq: int) -> None:
+        self.tips[key] = max(self.tips[key], seq)
         if seq == self.through[key] + 1:
             self.through[key] = seq
         if key == self.shown and key in self.cursors:
@@ -136,6 +152,10 @@ class AppUser(Device):
     def hinted(self, name: str, event_id: str, data: Json) -> None:
         if name == "messages_changed":
             self.take_page(key_of(data), data)
+        elif name == "conversation_updated" and event_id.startswith("read:"):
+            key, seq = key_of(data), int(event_id.removeprefix("read:"))
+            if not any(key == chat and marked >= seq for chat, marked in self.marks):
+                self.start(self.read_to(key, seq, self.rows.get(key)))
         elif name in ("message_updated", "channel_updated", "conversation_updated"):
             key = key_of(data)
             if name != "channel_updated" or data.get("removed"):
@@ -199,8 +219,22 @@ class AppUser(Device):
         self.soon("read", READ_S, report)
 
     async def mark_read(self, key: Key, seq: int) -> None:
-        await self.call("read", "/conversations/read", fields_of(key) | {"message_seq": seq})
-        self.touch(key)
+        row, counts = self.rows[key], {"include_state": ["conversation"]} if seq != self.tips[key] else {}
+        self.marks.append((key, seq))
+        answer = await self.call("read", "/conversations/read", fields_of(key) | {"message_seq": seq} | counts)
+        self.marks.remove((key, seq))
+        await self.read_to(key, seq, row, answer.get("state", {}).get("conversation"))
+
+    async def read_to(self, key: Key, seq: int, before: Json | None, positions: Json | None = None) -> None:
+        """`before` is the row at the time of the mark or the hint."""
+        async with self.serial:
+            row, positions = self.rows.get(key), positions or {"read_seq": seq, "unread": 0, "last_msg_seq": seq}
+            if row and row["read_seq"] >= seq:
+                return
+            if row and row is before and positions["last_msg_seq"] == self.tips[key]:
+                row.update(read_seq=positions["read_seq"], unread=positions["unread"])
+            else:
+                self.touch(key)
 
     async def catch_up(self, lists: bool = False) -> None:
         async with self.serial:
@@ -209,7 +243,9 @@ class AppUser(Device):
             if rows:
                 changed += await self.read_rows("row", "/conversation/retry", {"channels": list(map(fields_of, rows))})
             stale, self.stale_history = self.stale_history, set()
-            for key in dict.fromkeys([*changed, *stale]):
+            chats = list(dict.fromkeys([*changed, *stale]))
+            await self.fill_short_gaps(chats)
+            for key in chats:
                 await self.fill_gap(key)
                 if key == self.shown and key in self.cursors and (key in stale or lists):
                     await self.follow(key)
@@ -230,7 +266,7 @@ class AppUser(Device):
         if self.listed["unresolved"]:
             raise Unavailable(f"{len(self.listed['unresolved'])} conversations of {self.uid} are unresolved")
         for row in self.listed["conversations"]:
-            self.rows[key_of(row)] = row
+            self.rows[key_of(row)], self.tips[key_of(row)] = row, last_seq(row)
             self.through.setdefault(key_of(row), row["read_seq"] if self.coverage else last_seq(row))  # the first list is not "missed"
         return list(map(key_of, self.listed["conversations"]))
 
@@ -239,11 +275,40 @@ class AppUser(Device):
         self.received.update(message["client_msg_no"] for message in page["messages"])
         return page
 
+    async def page_with_state(self, key: Key, part: Json) -> Json:
+        known, self.held[key] = key in self.cursors, []
+        page = await self.page(key, part | {"include_state": ["conversation", *["update_cursor"] * (not known), "reads"]})
+        self.lacks_state = "state" not in page
+        if "update_cursor" in page.get("state", {}):
+            self.cursors[key] = page["state"]["update_cursor"]
+        for pushed in self.held.pop(key, []):
+            self.take_page(key, pushed)
+        return page
+
+    async def fill_short_gaps(self, chats: list[Key]) -> None:
+        batches: list[list[Json]] = []
+        room = 0
+        for key in chats:
+            if 0 < (gap := last_seq(self.rows[key]) - self.through[key]) <= GAP_PAGE:
+                if gap > room or len(batches[-1]) == BATCH_CHATS:
+                    batches.append([])
+                    room = GAP_PAGE
+                batches[-1].append(fields_of(key) | {"start_message_seq": self.through[key] + 1, "limit": gap, "pull_mode": 1})
+                room -= gap
+        for items in (batch for batch in batches if len(batch) > 1):
+            with contextlib.suppress(Unavailable):
+                for item in (await self.call("gaps", "/channel/messagesyncbatch", {"include": ["reactions"], "items": items}))["items"]:
+                    self.received.update(message["client_msg_no"] for message in item["messages"])
+                    self.deliver(key_of(item), item["messages"])
+
+    def deliver(self, key: Key, messages: list[Json]) -> None:
+        self.through[key] = max([self.through[key], *(message["message_seq"] for message in messages)])
+
     async def fill_gap(self, key: Key) -> None:
         """The app's listeners get the messages that came while it was away."""
         while self.through[key] < last_seq(self.rows[key]):
             page = await self.page(key, {"start_message_seq": self.through[key] + 1, "limit": GAP_PAGE, "pull_mode": 1})
-            self.through[key] = max([self.through[key], *(message["message_seq"] for message in page["messages"])])
+            self.deliver(key, page["messages"])
             if not page["more"]:
                 return
 

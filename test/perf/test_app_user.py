@@ -8,6 +8,7 @@ import asyncio
 import base64
 import collections
 import json
+import os
 import pathlib
 import tempfile
 import unittest
@@ -16,8 +17,9 @@ from typing import Any
 
 from app_user import AppUser, Key, fields_of
 from device import Json, Times
-from programs import ROOT, Api, Node, Wkim, stop_all
+from programs import ROOT, SERVER, Api, Node, Wkim, stop_all
 
+OLDER = os.environ.get("OLDER_SERVER")  # a program without include_state, for ../compat/test_adapter.py
 TOKEN, LIMIT_S = "made-up", 60
 TEXT = json.dumps({"type": 1, "content": "text"}).encode()
 POSITIONS = ("completed_coverage", "update_cursor")  # whose values only count as set or not
@@ -96,7 +98,7 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
         folder = tempfile.TemporaryDirectory(prefix="wkim-perf-")
         self.addCleanup(folder.cleanup)
         self.addCleanup(stop_all)
-        node = Wkim(pathlib.Path(folder.name), "node", settings={
+        node = Wkim(pathlib.Path(folder.name), "node", program=OLDER or SERVER, settings={
             "defaults": "0.7", "tokenAuthOn": "true", "clientApi.addr": "", "storage.sync": "false", "external.ip": "127.0.0.1"}).nodes[0]
         self.api, real, simulated = Api(node.http), Real("real"), Simulated("simulated", node)
         await real.start(node)
@@ -148,8 +150,10 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
 
         await step("signing in", lambda side: side.do("sign_in"))
         opening = await step("opening a group", lambda side: side.do("open", side.group), read)
-        self.assertEqual(opening["/conversations/read"], 1)
-        await step("a message in it", lambda side: self.peer_sends(side, side.group), "message", read)
+        if not OLDER:
+            self.assertEqual([path for path in sorted(opening.elements()) if path[0] == "/"], ["/channel/messagesync", "/conversations/read"])
+        reading = await step("a message in it", lambda side: self.peer_sends(side, side.group), "message", read)
+        self.assertEqual((reading["/conversations/read"], reading["/conversation/retry"] > 0), (1, bool(OLDER)))
         await step("another member reads it", peer_changes("/conversations/read", "group", message_seq=2), "messages_changed")
         await step("a reaction", peer_changes("/message/reaction", "group", emoji="+", on=True), "messages_changed")
         await step("a recall", peer_changes("/message/revoke", "group"), "message_updated")
@@ -157,13 +161,18 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
         await step("a recall there", peer_changes("/message/revoke", "other"), "message_updated")
         await step("writing", lambda side: side.do("write"), read)
         await step("the poll", lambda side: side.do("poll"))
-        await step("opening a direct chat", lambda side: side.do("open", side.direct), read)
+        opening = await step("opening a direct chat", lambda side: side.do("open", side.direct), read)
+        self.assertEqual(opening["/channel/messagesync"], 1)
         await step("opening the group again", lambda side: side.do("open", side.group))
         await step("going back to the list", lambda side: side.do("leave"))
         await step("disconnecting", lambda side: side.do("disconnect"))
         await step("a message meanwhile", lambda side: self.peer_sends(side, side.other))
         returning = await step("signing in again", lambda side: side.do("sign_in"))
         self.assertEqual(returning["/channel/messagesync"], 1)
+        await step("disconnecting again", lambda side: side.do("disconnect"))
+        await step("messages in two chats", lambda side: self.peer_sends(side, side.other) or self.peer_sends(side, side.direct))
+        returning = await step("signing in a third time", lambda side: side.do("sign_in"))
+        self.assertEqual((returning["/channel/messagesyncbatch"], returning["/channel/messagesync"]), (1, 0))
 
 
 if __name__ == "__main__":

@@ -135,7 +135,7 @@ export class Connection {
     if (status === Connected) {
       this.failures = 0;
       this.tokenRefused = false;
-      this.manager.send(eventFrame('message_updates.enable', '{"enabled":true,"changes":true}'));
+      this.manager.send(eventFrame('message_updates.enable', '{"enabled":true,"changes":true,"positions":true}'));
       this.enter({ state: 'online' });
     } else if (status === ConnectFail || status === ConnectKick) {
       this.manager.needReconnect = RETRIED_REASONS.includes(reason) && !(reason === AUTH_FAIL && this.tokenRefused);

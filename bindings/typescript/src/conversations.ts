@@ -2,7 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import { type ChannelFields, type Context, channelFields } from './context.js';
 import { Mentions } from './mentions.js';
-import { type MessageRow, toMessage } from './messages.js';
+import { type MessageRow, type ReadRow, toMessage } from './messages.js';
 import { PREVIEW_BYTES_MIN, Previews } from './previews.js';
 import type { ProfileRow, Profiles } from './profiles.js';
 
@@ -31,6 +31,18 @@ export interface ConversationRow extends ChannelFields, Partial<Settings> {
   sender_profile?: ProfileRow;
 }
 
+/** The numbers of a conversation. */
+export interface Positions extends Pick<ConversationRow, 'read_seq' | 'deleted_to_seq' | 'unread' | 'mention_seq'> {
+  last_msg_seq: number;
+}
+
+/** What `include_state` adds to a response. An older server has no such member, and a newer one may leave out any part. */
+export interface ChatState {
+  conversation?: Positions;
+  update_cursor?: string;
+  reads?: ReadRow[];
+}
+
 interface Page {
   conversations: ConversationRow[];
   deletes: ConversationRow[];
@@ -53,9 +65,15 @@ export function lastSeq(row?: ConversationRow): number {
   return Number(row?.last_message?.message_seq ?? row?.deleted_to_seq ?? 0);
 }
 
+export function positionsOf(row?: ConversationRow): Positions | undefined {
+  return row && { ...row, last_msg_seq: lastSeq(row) };
+}
+
 export class Conversations {
   private readonly manager: wk.ConversationManager;
   private readonly rows = new Map<string, ConversationRow>();
+  /** By chat, the newest stored message that its conversation has taken. Each row from the server brings a new object. */
+  private readonly tips = new Map<string, { seq: number }>();
   private readonly mentions: Mentions;
   private readonly previews: Previews;
   /** The newest stored message of a conversation whose preview shows an unsent one. */
@@ -76,7 +94,9 @@ export class Conversations {
     context.replace(this.manager, 'updateOrAddConversation', (message) => {
       if (message.header.noPersist || message.header.syncOnce || context.isRoom(message.channel)) return;
       if (!message.channel.channelID) return; // The server keeps no conversation with the system account.
-      if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
+      const row = this.rows.get(message.channel.getChannelKey());
+      if (message.messageSeq && message.messageSeq <= Math.max(lastSeq(row), row?.read_seq ?? 0)) return;
+      this.advanceTip(message);
       this.meanwhile?.push(message);
       this.followReply(message);
       if (this.previews.takes(message)) return;
@@ -108,9 +128,43 @@ export class Conversations {
   stored(message: wk.Message): void {
     const shown = this.manager.findConversation(message.channel)?.lastMessage;
     this.cover(message);
+    this.advanceTip(message);
     this.followReply(message);
     if (shown && (shown === message || !shown.messageSeq)) this.meanwhile?.push(message);
     else if (!shown || shown.messageSeq < message.messageSeq) this.manager.updateOrAddConversation(message);
+  }
+
+  /** Undefined unless the chat's row has come from the server. */
+  tipOf(channel: wk.Channel): Readonly<{ seq: number }> | undefined {
+    return this.tips.get(channel.getChannelKey());
+  }
+
+  /** What the server would probably say now. A send of the user or a lost hint may have moved the read position. */
+  expected(channel: wk.Channel): Positions | undefined {
+    const [row, tip] = [this.rows.get(channel.getChannelKey()), this.tipOf(channel)];
+    return row && tip && { ...row, unread: this.manager.findConversation(channel)?.unread, last_msg_seq: tip.seq };
+  }
+
+  /**
+   * Takes a read position that the server has stored, and the `positions` after it if they are known. `tip` is the chat's from
+   * the moment of the mark or the hint. Returns false if only a new row can tell what is unread.
+   */
+  readTo(channel: wk.Channel, seq: number, tip?: object, positions?: Positions): boolean {
+    const [row, now, conversation] = [this.rows.get(channel.getChannelKey()), this.tipOf(channel), this.manager.findConversation(channel)];
+    if (!row || !now || !conversation) return false;
+    if ((row.read_seq ?? 0) >= seq && !positions) return true;
+    // A row that has come meanwhile may show a later change, such as "mark as unread".
+    if (now !== tip) return (row.read_seq ?? 0) >= seq;
+    const { read_seq, unread, mention_seq, last_msg_seq } = positions ?? { read_seq: seq, unread: 0, last_msg_seq: seq };
+    if (last_msg_seq !== now.seq || (mention_seq && this.context.blocks.hidden)) return false;
+    if ((read_seq ?? 0) < (row.read_seq ?? 0)) return false; // The response was overtaken.
+    const extra = { ...row, read_seq, unread, mention_seq };
+    if (!mention_seq) delete extra.mention_seq;
+    this.rows.set(channel.getChannelKey(), extra);
+    Object.assign(conversation, { unread, extra });
+    this.mentions.set(channel, Number(mention_seq ?? 0));
+    this.manager.notifyConversationListeners(conversation, this.context.sdk.ConversationAction.update);
+    return true;
   }
 
   /** Takes a message that is no longer among the channel's `unsent` ones out of the preview. */
@@ -174,6 +228,11 @@ export class Conversations {
     if (messageSeq && fromUID === this.context.im.config.uid && this.manager.findConversation(channel)?.unread) this.observer.outdated(channel);
   }
 
+  private advanceTip({ channel, messageSeq }: wk.Message): void {
+    const tip = this.tips.get(channel.getChannelKey());
+    if (tip && messageSeq > tip.seq) tip.seq = messageSeq;
+  }
+
   private cover(message?: wk.Message): void {
     const conversation = message && this.manager.findConversation(message.channel);
     if (conversation && message.messageSeq > (this.covered.get(conversation)?.messageSeq ?? 0)) this.covered.set(conversation, message);
@@ -228,6 +287,8 @@ export class Conversations {
       extra: row,
     }, restored);
     this.rows.set(channel.getChannelKey(), row);
+    if (restored) this.tips.delete(channel.getChannelKey());
+    else this.tips.set(channel.getChannelKey(), { seq: lastSeq(row) });
     this.covered.delete(conversation);
     if (!known) this.manager.conversations.push(conversation);
     this.mentions.set(channel, Number(row.mention_seq ?? 0));
@@ -241,6 +302,7 @@ export class Conversations {
     this.context.checkOpen();
     const channel = this.channel(row);
     this.rows.delete(channel.getChannelKey());
+    this.tips.delete(channel.getChannelKey());
     this.observer.changed(channel, row);
     this.mentions.set(channel, 0);
     this.manager.removeConversation(channel);

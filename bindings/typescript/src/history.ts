@@ -2,14 +2,16 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { RoomChanges } from './changes.js';
-import { type Context, LIVE, type Update } from './context.js';
-import { type ConversationRow, lastSeq } from './conversations.js';
+import { type Context, LIVE, type Update, channelFields } from './context.js';
+import { type ChatState, type ConversationRow, lastSeq } from './conversations.js';
 import { Expiry } from './expiry.js';
 import { type MessageRow, type ReadRow, detailsOf, readPositions, timestampOf, toMessage } from './messages.js';
 import { Shown } from './shown.js';
 import { type Page, isStored } from './window.js';
 
 const GAP_MAX = 1000; // A longer gap is not replayed; the app reloads the channel.
+const GAP_PAGE = 200;
+const BATCH_CHATS = 50; // They share the bytes of one page.
 const SEEN_MAX = 10_000;
 
 interface Position {
@@ -25,6 +27,8 @@ interface Position {
   ahead?: boolean;
 }
 
+const gapOf = ({ newest = 0, through }: Position): number => newest - through;
+
 interface UpdatePage {
   updates: MessageRow[];
   next_update_cursor: string;
@@ -36,6 +40,9 @@ interface UpdatePage {
   pins_changed?: boolean;
 }
 
+/** A page, and the parts of the chat's state that came with it. */
+type PageWithState = Page & { state?: ChatState };
+
 export class History {
   /** Whether the first list of conversations is complete. What it held is not "missed". */
   started = false;
@@ -45,6 +52,10 @@ export class History {
   readonly shown: Shown;
   private readonly positions = new Map<string, Position>();
   private readonly firstCursors = new Map<string, Promise<string>>();
+  /** By channel, the calls of `reads` in this turn, which `open` can answer. Undefined leaves them to ask by themselves. */
+  private readonly wantedReads = new Map<string, ((reads?: ReadRow[]) => void)[]>();
+  /** A response has shown that the server does not know `include_state`. */
+  private lacksState = false;
   private readonly seen = new Set<string>();
   /** Apart, so that a busy room does not push out the chats' messages. */
   private readonly seenInRooms = new Set<string>();
@@ -137,9 +148,62 @@ export class History {
     }
   }
 
-  async page(channel: wk.Channel, range: object): Promise<Page> {
+  /** Delivers the missed messages of many chats with few requests. `catchUp` reads what is left, and meets the errors. */
+  async fillShortGaps(channels: wk.Channel[]): Promise<void> {
+    const batches: Position[][] = [];
+    let room = 0;
+    for (const channel of channels) {
+      const position = this.positions.get(channel.getChannelKey());
+      const gap = position && !this.context.isRoom(channel) ? gapOf(position) : 0;
+      if (!position || gap < 1 || gap > GAP_PAGE) continue;
+      if (gap > room || batches[batches.length - 1].length === BATCH_CHATS) {
+        batches.push([]);
+        room = GAP_PAGE;
+      }
+      batches[batches.length - 1].push(position);
+      room -= gap;
+    }
+    for (const batch of batches.filter(({ length }) => length > 1)) {
+      const items = batch.map((position) =>
+        ({ ...channelFields(position.channel), start_message_seq: position.through + 1, limit: Math.max(1, gapOf(position)), pull_mode: 1 }));
+      const answer = await this.context.post<{ items: { messages: MessageRow[] }[] }>('/channel/messagesyncbatch', null,
+        { include: ['reactions'], items }, 1).catch(() => this.context.checkOpen());
+      answer?.items.forEach(({ messages }, i) => this.deliver(batch[i], this.messagesOf(batch[i].channel, messages)));
+    }
+  }
+
+  /** Whether `open` saves requests. A live channel has no state. */
+  canOpen(channel: wk.Channel): boolean {
+    return !this.lacksState && channel.channelType !== LIVE && this.positions.get(channel.getChannelKey())?.newest !== undefined;
+  }
+
+  /** Does `watch` and then `page` with one request, which also brings the receipts if they are wanted, and the conversation. */
+  async open(channel: wk.Channel, range: object, wantsConversation: boolean): Promise<PageWithState> {
+    const key = channel.getChannelKey();
+    const readers = this.wantedReads.get(key)?.splice(0) ?? [];
+    let reads: ReadRow[] | undefined;
+    try {
+      this.shown.load(channel);
+      let cursor = await this.knownCursor(channel);
+      if (!cursor && this.firstCursors.has(key)) cursor = await this.firstCursor(channel);
+      const wanted = { conversation: wantsConversation, update_cursor: !cursor, reads: readers.length > 0 };
+      const words = (Object.keys(wanted) as (keyof ChatState)[]).filter((word) => wanted[word]);
+      const read = this.page(channel, words.length ? { ...range, include_state: words } : range);
+      if (!cursor) void this.firstCursor(channel, read.then(({ state }) => state?.update_cursor, () => undefined));
+      const [page] = await Promise.all([read, this.watch(channel)]);
+      if (words.length) this.lacksState = !page.state;
+      // A cursor that was read after the page would miss the changes between them.
+      if (!cursor && !page.state?.update_cursor) return await this.page(channel, range);
+      reads = page.state?.reads;
+      return page;
+    } finally {
+      readers.forEach((give) => give(reads));
+    }
+  }
+
+  async page(channel: wk.Channel, range: object): Promise<PageWithState> {
     this.context.checkOpen();
-    const read = this.context.post<{ messages: MessageRow[]; more: number; through_seq?: number }>(
+    const read = this.context.post<{ messages: MessageRow[]; more: number; through_seq?: number; state?: ChatState }>(
       '/channel/messagesync', channel, { include: ['reactions'], ...range });
     // A chat's changes wait only until there is a cursor to compare them with.
     const page = await (channel.channelType === LIVE || !this.loaded(channel) ? this.changes.during(channel, read) : read);
@@ -147,7 +211,7 @@ export class History {
     if ('view' in range && page.through_seq === undefined) {
       throw new ApiError(400, 'invalid_request', 'pins and threads need a server of version 0.6.0 or later');
     }
-    return { messages: this.messagesOf(channel, page.messages), more: Boolean(page.more), through: page.through_seq };
+    return { messages: this.messagesOf(channel, page.messages), more: Boolean(page.more), through: page.through_seq, state: page.state };
   }
 
   /** Tells the listener when the channel's pins may have changed. Returns a function that stops it. */
@@ -192,10 +256,27 @@ export class History {
     this.position(channel, through).cursor ||= cursor;
   }
 
-  /** If their changes are wanted, the cursor comes first, so that none falls between the two. */
-  async reads(channel: wk.Channel): Promise<Map<string, number>> {
-    if (this.shown.hasReads(channel)) await this.cursor(channel);
+  /** If their changes are wanted, the cursor comes first, so that none falls between the two. `watches` also does `watch`. */
+  async reads(channel: wk.Channel, watches: boolean = false): Promise<Map<string, number>> {
+    const shared = this.canOpen(channel) && await this.readsOfOpen(channel);
+    if (shared) return readPositions(shared);
+    if (watches) await this.watch(channel);
+    else if (this.shown.hasReads(channel)) await this.cursor(channel);
     return readPositions((await this.context.post<{ reads: ReadRow[] }>('/channel/reads', channel)).reads);
+  }
+
+  /** An app asks for the receipts when it opens a chat, so this waits for the end of the turn. */
+  private readsOfOpen(channel: wk.Channel): Promise<ReadRow[] | undefined> {
+    const key = channel.getChannelKey();
+    const readers = this.wantedReads.get(key) ?? [];
+    if (!this.wantedReads.has(key)) {
+      this.wantedReads.set(key, readers);
+      setTimeout(() => {
+        this.wantedReads.delete(key);
+        readers.forEach((give) => give());
+      }, 0);
+    }
+    return new Promise((resolve) => readers.push(resolve));
   }
 
   /** Takes each message that the app gets. */
@@ -214,14 +295,21 @@ export class History {
 
   private async cursor(channel: wk.Channel): Promise<string> {
     this.shown.load(channel);
-    return this.positions.get(channel.getChannelKey())?.cursor || (this.context.device && await this.context.device.cursor(channel))
-      || this.firstCursor(channel);
+    return await this.knownCursor(channel) || this.firstCursor(channel);
   }
 
-  /** All reads of a chat share it, because following must begin before the earliest of them. Empty if it cannot be had. */
-  private firstCursor(channel: wk.Channel): Promise<string> {
+  private async knownCursor(channel: wk.Channel): Promise<string | undefined> {
+    return this.cursorOf(channel) || this.context.device?.cursor(channel);
+  }
+
+  /**
+   * All reads of a chat share it, because following must begin before the earliest of them. Empty if it cannot be had.
+   * It needs no request of its own if it comes as `offered`.
+   */
+  private firstCursor(channel: wk.Channel, offered?: Promise<string | undefined>): Promise<string> {
     const key = channel.getChannelKey();
-    const cursor = this.firstCursors.get(key) ?? this.updates(channel, '', 1).then((page) => page.next_update_cursor, () => {
+    const read = async (): Promise<string> => (offered && await offered) || (await this.updates(channel, '', 1)).next_update_cursor;
+    const cursor = this.firstCursors.get(key) ?? read().catch(() => {
       this.firstCursors.delete(key);
       return '';
     });
@@ -255,20 +343,20 @@ export class History {
 
   // The cursor comes first, so that no change falls between the two. Without one, following starts with a reset.
   private async load(channel: wk.Channel, options: wk.SyncOptions): Promise<wk.Message[]> {
+    const range = { start_message_seq: options.startMessageSeq, end_message_seq: options.endMessageSeq, limit: options.limit, pull_mode: options.pullMode };
     this.shown.copyOf(channel);
+    if (this.canOpen(channel)) return (await this.open(channel, range, false)).messages;
     const cursor = await this.cursor(channel);
-    const { messages } = await this.page(channel, { start_message_seq: options.startMessageSeq,
-      end_message_seq: options.endMessageSeq, limit: options.limit, pull_mode: options.pullMode });
+    const { messages } = await this.page(channel, range);
     this.position(channel, messages[messages.length - 1]?.messageSeq ?? 0).cursor ||= cursor;
     return messages;
   }
 
   private async fillGap(position: Position): Promise<void> {
-    const { sdk, im: { chatManager } } = this.context;
     const { channel, newest, through: start } = position;
     let more = newest === undefined ? position.cursor !== undefined : newest > start;
     for (let read = 0; more;) {
-      const page = await this.page(channel, { start_message_seq: position.through + 1, limit: 200, pull_mode: 1 });
+      const page = await this.page(channel, { start_message_seq: position.through + 1, limit: GAP_PAGE, pull_mode: 1 });
       // Sequence numbers only estimate the rest: a restore may have skipped many.
       const last = page.messages[page.messages.length - 1]?.messageSeq ?? start;
       read += page.messages.length;
@@ -276,13 +364,18 @@ export class History {
         position.through = newest ?? (await this.page(channel, { limit: 1 })).messages[0]?.messageSeq ?? start;
         return this.announce(position, { reset: true });
       }
-      for (const message of page.messages) {
-        this.context.checkOpen();
-        position.through = Math.max(position.through, message.messageSeq);
-        if (message.contentType === sdk.MessageContentType.cmd) chatManager.notifyCMDListeners(message);
-        else chatManager.notifyMessageListeners(message);
-      }
+      this.deliver(position, page.messages);
       more = page.more && page.messages.length > 0 && position.through < (newest ?? Infinity);
+    }
+  }
+
+  private deliver(position: Position, messages: wk.Message[]): void {
+    const { sdk, im: { chatManager } } = this.context;
+    for (const message of messages) {
+      this.context.checkOpen();
+      position.through = Math.max(position.through, message.messageSeq);
+      if (message.contentType === sdk.MessageContentType.cmd) chatManager.notifyCMDListeners(message);
+      else chatManager.notifyMessageListeners(message);
     }
   }
 

@@ -47,9 +47,8 @@ export function followReceipts(context: Context, history: History, channel: wk.C
     const changes: Change[] = meanwhile = [];
     clearTimeout(timer);
     try {
-      await history.watch(channel);
-      const positions = meanwhile === changes && await history.reads(channel);
-      if (positions && meanwhile === changes) set(withChanges(positions, changes));
+      const positions = await history.reads(channel, true);
+      if (meanwhile === changes) set(withChanges(positions, changes));
     } catch (error) {
       const refused = error instanceof ApiError && !error.temporary;
       if (meanwhile !== changes) return;

@@ -5,6 +5,7 @@ import type { ChannelFields, Context } from './context.js';
 import { Conversations } from './conversations.js';
 import type { GroupChange } from './groups.js';
 import { History } from './history.js';
+import { Marks } from './marks.js';
 import { type MessageRow, toMessage } from './messages.js';
 import type { Profiles } from './profiles.js';
 
@@ -50,6 +51,7 @@ export class Sync {
   readonly pollListeners: (() => void)[] = [];
   /** Run at the end of each complete catch-up, before the next one starts. One that fails repeats the catch-up. */
   readonly lastSteps: (() => Promise<void>)[] = [];
+  private readonly marks: Marks;
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
   /** Their rows have changed for a reason that needs no read of the cursor. */
@@ -96,6 +98,7 @@ export class Sync {
       outdated: (channel) => this.touchRow(channel),
       reset: () => this.history.rewind(),
     });
+    this.marks = new Marks(context, this.conversations, { serial: (work) => this.serial(work), outdated: (channel) => this.touchRow(channel) });
     context.replace(config.provider, 'syncConversationsCallback', async () => {
       await this.serial(() => this.list());
       context.checkOpen();
@@ -143,9 +146,8 @@ export class Sync {
     return this.context.device?.read(channel, seq) ?? this.postRead(channel, seq);
   }
 
-  async postRead(channel: wk.Channel, seq: number): Promise<void> {
-    await this.context.post('/conversations/read', channel, { message_seq: seq });
-    this.touchRow(channel);
+  postRead(channel: wk.Channel, seq: number): Promise<void> {
+    return this.marks.post(channel, seq);
   }
 
   /** Follows the user's own change of a message. In a room, the server's event brings it. */
@@ -194,6 +196,7 @@ export class Sync {
     if (type === 'group_updated' && data.history) this.historyIs(channel, data.history, true);
     if (type === 'group_updated') return this.touchGroup({ channel, members, count, settings: !members?.length });
     if (type === 'messages_changed') return this.history.changes.receive(channel, data);
+    if (type === 'conversation_updated' && /^read:\d+$/.test(id)) return this.marks.hinted(channel, Number(id.split(':')[1]));
     if (type === 'conversation_updated') return this.touchRow(channel);
     if (type === 'message_updated' || data.removed) this.pauseRow(channel);
     if (id !== 'carried' && this.history.shown.has(channel)) this.catchUp(channel);
@@ -272,6 +275,7 @@ export class Sync {
     if (reconnected || polls) await this.list();
     if (!context.visitor) await this.refreshRows(rows);
     if (reconnected) this.history.unlisted().forEach((channel) => this.staleHistory.add(channel));
+    await this.history.fillShortGaps([...new Map([...this.staleHistory, ...this.staleMessages]).values()]);
     // A channel that fails goes to the end, so that it cannot hold up the others.
     for (const channel of [...this.staleHistory.values()]) {
       await this.staleHistory.process([channel], () => this.history.catchUp(channel));

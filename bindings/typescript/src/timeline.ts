@@ -3,7 +3,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { type Context, type Update, channelFields } from './context.js';
-import { type ConversationRow, lastSeq } from './conversations.js';
+import { type ConversationRow, type Positions, lastSeq, positionsOf } from './conversations.js';
 import type { CachedView } from './device.js';
 import type { Expired } from './expiry.js';
 import { mentionsUser } from './mentions.js';
@@ -15,7 +15,7 @@ import { type Row, type TimelineMessage, type TimelineSnapshot, keyOf, nextSnaps
 import type { Sync } from './sync.js';
 import { standIn } from './threads.js';
 import { MainView, PinnedView, ReplyCounts, ThreadView, View, type ViewName, leavesOut, noticeSenders } from './views.js';
-import { type Filter, MessageWindow, isStored } from './window.js';
+import { type Filter, MessageWindow, type Page, isStored } from './window.js';
 
 const PAGE_MAX = 200; // of the client API
 const PAGE_BYTES_MIN = 4096;
@@ -49,6 +49,14 @@ interface Load {
   kind: TimelineSnapshot['loading'];
   updates: Update[];
   done: Promise<void>;
+}
+
+/** Reads a view's page. */
+type Pager = (range: object) => Promise<Page>;
+
+/** The number after the read position, if anything is unread. */
+function unreadOf(row?: Positions): number | undefined {
+  return row?.unread ? Math.max(row.read_seq ?? 0, row.deleted_to_seq ?? 0) + 1 : undefined;
 }
 
 export function checkInteger(name: string, value: unknown, min: number, max: number = Number.MAX_SAFE_INTEGER): void {
@@ -202,9 +210,12 @@ export class Timeline {
     return this.options.view === 'pinned';
   }
 
-  private viewFrom(unreadFrom: number): View {
+  /** `first` reads its first page. */
+  private viewFrom(unreadFrom: number, first?: Pager): View {
     const { channel, sync, options: { view, rootSeq, pageBytes } } = this;
-    const history = { page: (of: wk.Channel, range: object) => sync.history.page(of, { ...range, page_bytes: pageBytes }) };
+    const pagers = first ? [first] : [];
+    const next: Pager = (range) => sync.history.page(channel, range);
+    const history = { page: (_: wk.Channel, range: object) => (pagers.pop() ?? next)({ ...range, page_bytes: pageBytes }) };
     if (view === 'main') return new MainView(history, channel, unreadFrom);
     if (view === 'thread') return new ThreadView(history, channel, rootSeq as number);
     return new (view ? PinnedView : View)(history, channel);
@@ -505,13 +516,34 @@ export class Timeline {
     };
   }
 
+  /** The listed conversation is nearly always right. So the window is read from there, and its first page brings the proof. */
   private async open(at: Place): Promise<() => void> {
+    const { channel, sync: { history, conversations } } = this;
     const main = this.options.view === 'main';
-    if (this.pinned) this.stopPins = this.sync.history.followPins(this.channel, this.pinsChanged);
-    const [row] = await Promise.all([at === 'unread' || main ? this.conversation() : undefined, this.sync.history.watch(this.channel),
-      this.options.hideBlocked && this.context.blocks.load()]);
-    const unread = row?.unread ? Math.max(row.read_seq ?? 0, row.deleted_to_seq ?? 0) + 1 : undefined;
-    const view = this.viewFrom(main ? unread ?? await this.nextSeq(row) : 1);
+    const needsRow = at === 'unread' || main;
+    const readRow = async (): Promise<Positions | undefined> => (needsRow ? positionsOf(await this.conversation()) : undefined);
+    const loadBlocks = (): unknown => this.options.hideBlocked && this.context.blocks.load();
+    const expected = history.canOpen(channel) ? conversations.expected(channel) : undefined;
+    let row: Positions | undefined;
+    if (this.pinned) this.stopPins = history.followPins(channel, this.pinsChanged);
+    if (!expected) {
+      [row] = await Promise.all([readRow(), history.watch(channel), loadBlocks()]);
+      return this.readWindow(at, row);
+    }
+    const step = await this.readWindow(at, expected, async (range) => {
+      const [page] = await Promise.all([history.open(channel, range, needsRow), loadBlocks()]);
+      row = page.state?.conversation ?? await readRow();
+      return page;
+    });
+    // Without unread messages, the main view needs to know where the later ones begin.
+    const isSame = unreadOf(row) === unreadOf(expected) && (!main || unreadOf(row) || row?.last_msg_seq === expected.last_msg_seq);
+    return !needsRow || isSame ? step : this.readWindow(at, row);
+  }
+
+  private async readWindow(at: Place, row?: Positions, first?: Pager): Promise<() => void> {
+    const main = this.options.view === 'main';
+    const unread = unreadOf(row);
+    const view = this.viewFrom(main ? unread ?? await this.nextSeq(row) : 1, first);
     const { doubts } = this;
     const recounted = this.counts?.mark();
     const seq = at === 'unread' ? unread : at === 'newest' ? undefined : at;
@@ -559,8 +591,8 @@ export class Timeline {
   }
 
   /** The number after the chat's newest message. A room has no conversation to tell it. */
-  private async nextSeq(row?: ConversationRow): Promise<number> {
-    return 1 + (row ? lastSeq(row) : (await this.sync.history.page(this.channel, { limit: 1 })).messages[0]?.messageSeq ?? 0);
+  private async nextSeq(row?: Positions): Promise<number> {
+    return 1 + (row ? row.last_msg_seq : (await this.sync.history.page(this.channel, { limit: 1 })).messages[0]?.messageSeq ?? 0);
   }
 
   /** Undefined if the history ends before `seq`. */

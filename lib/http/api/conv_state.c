@@ -1,5 +1,6 @@
 /* /conversations/settings, clear, read and unread. */
 #include "http/answer.h"
+#include "http/api/chat_state.h"
 #include "http/api/coded.h"
 #include "http/decode.h"
 #include "http/route.h"
@@ -9,6 +10,7 @@
 struct state_body {
     wkim_slice uid, channel_id, extra;
     struct wk_decimal message_seq;
+    struct wk_strs include_state;
     int64_t mute_until;
     const json_t *enforce, *pinned, *can_wait;
     uint8_t channel_type;
@@ -20,9 +22,11 @@ struct state_body {
 static const struct wk_field settings_fields[] = { USER, CHANNEL, F(mute_until, I64),
                                                    F(pinned, BOOL), F(extra, STR) };
 static const struct wk_field position_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL) };
-static const struct wk_field read_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL),
-                                               WK_FIELD_WITH(struct state_body, can_wait, BOOL,
-                                                             WK_FIELD_ADDED(9)) };
+static const struct wk_field read_fields[] = {
+    USER, CHANNEL, F(message_seq, DECIMAL),
+    WK_FIELD_WITH(struct state_body, can_wait, BOOL, WK_FIELD_ADDED(9)),
+    WK_FIELD_WITH(struct state_body, include_state, STRS, WK_FIELD_ADDED(9))
+};
 static const struct wk_field unread_fields[] = { USER };
 WK_BODY(conversation_settings, "conversation_settings", settings_fields);
 WK_BODY(conversation_position, "conversation_position", position_fields);
@@ -33,13 +37,53 @@ WK_BODY(conversation_unread, "conversation_unread", unread_fields);
 
 typedef int change_fn(wkim_node *n, const wkim_conversation_change *c, wkim_queue *q, uint64_t tag);
 
+struct change {
+    struct wk_chat chat;
+    struct wk_chat_state after;
+};
+
+static void state_free_change(void *state)
+{
+    wk_chat_state_fini(&((struct change *)state)->after);
+}
+
+static void state_answer(struct wk_req *r)
+{
+    const struct change *x = r->state;
+    struct wk_jsonbuf b;
+
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"status\":200");
+    wk_chat_state_put(&b, &x->after);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_json(r, &b);
+}
+
+static void state_on_changed(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct change *x = c->req->state;
+
+    if (!x->after.asked)
+        wk_coded_then_ok(c, reply);
+    else if (!wk_coded_failed(c, reply))
+        wk_chat_state_read(c->req, &x->after, &x->chat, state_answer);
+}
+
 static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
 {
     struct state_body b = { .mute_until = MUTE_ABSENT };
+    struct change *x = r->state = wk_req_alloc(r, sizeof(*x));
 
+    if (!x) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return;
+    }
+    r->state_free = state_free_change;
     if (wk_decode_object(r, r->route->body, &b) != WKIM_OK ||
         !wk_coded_require(r, !needs_seq || b.message_seq.present, "message_seq is required"))
         return;
+    wk_chat_state_choose(&x->after, &b.include_state, WK_STATE_CONVERSATION + 1);
+    x->chat = (struct wk_chat){ b.uid, b.channel_id, b.channel_type, json_is_true(b.enforce) };
     const bool mutes = b.mute_until != MUTE_ABSENT;
     const wkim_conversation_change change = {
         .size = sizeof(change),
@@ -57,7 +101,7 @@ static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
         .can_wait = json_is_true(b.can_wait),
     };
 
-    wk_coded_call(r, wk_coded_then_ok,
+    wk_coded_call(r, state_on_changed,
                   call(wk_req_node(r), &change, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 

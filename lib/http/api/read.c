@@ -3,6 +3,7 @@
 #include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
+#include "http/api/chat_state.h"
 #include "http/api/reactions.h"
 #include "http/api/view.h"
 #include "http/client/client.h"
@@ -30,7 +31,7 @@ struct range_body {
     wkim_slice login_uid, channel_id, event_summary_mode, view;
     uint64_t start_message_seq, end_message_seq, root_seq;
     int64_t limit, pull_mode, include_event_meta;
-    struct wk_strs include;
+    struct wk_strs include, include_state;
     const json_t *enforce;
     uint32_t page_bytes;
     uint8_t channel_type;
@@ -48,6 +49,7 @@ static const struct wk_field range_fields[] = {
     WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED(2)),
     WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED(2)),
     WK_FIELD_WITH(struct range_body, page_bytes, U32, WK_FIELD_ADDED(8)),
+    WK_FIELD_WITH(struct range_body, include_state, STRS, WK_FIELD_ADDED(9)),
 };
 #undef F
 WK_BODY(messagesync, "channelMessageSyncReq", range_fields);
@@ -57,12 +59,15 @@ struct range_state {
     struct range_body body; /* of /channel/messagesync */
     struct wk_view chosen;
     struct wk_reactions reactions;
+    struct wk_chat_state chat;
+    wkim_message_range range; /* is read after `chat` */
     const wkim_message **sorted; /* of /messages, with the preset wukongim3 */
 };
 
 static void read_free_range(void *state)
 {
     wk_reactions_fini(&((struct range_state *)state)->reactions);
+    wk_chat_state_fini(&((struct range_state *)state)->chat);
 }
 
 /* reply NULL: there are no messages. */
@@ -77,6 +82,7 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
     const uint64_t cut_at = wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts,
                                                 wk_req_reader(c->req, s->body.login_uid), limit);
     wk_view_put_through(b, s->chosen, reply, cut_at);
+    wk_chat_state_put(b, &s->chat);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -138,6 +144,14 @@ static uint8_t read_without_snapshots(wkim_slice mode)
                       strncasecmp((const char *)mode.p, full, sizeof(full) - 1) != 0);
 }
 
+static void read_ask_range(struct wk_req *r)
+{
+    const struct range_state *s = r->state;
+
+    wk_req_call(&r->call, read_on_range,
+                wkim_message_sync(wk_req_node(r), &s->range, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
 void wk_api_messagesync(struct wk_req *r)
 {
     struct range_body b = {0};
@@ -184,14 +198,17 @@ void wk_api_messagesync(struct wk_req *r)
 
     if (!wk_view_choose(r, &s->chosen, b.view, b.root_seq))
         return;
+    wk_chat_state_choose(&s->chat, &b.include_state, WK_STATE_PARTS);
     wk_view_apply(r, &range, s->chosen, &b.include);
     if (!enforce && ((b.channel_type == WKIM_CHANNEL_PERSON && stored) ||
                      (b.channel_type == WKIM_CHANNEL_AGENT && !stored))) {
         read_answer_empty_range(r);
         return;
     }
-    wk_req_call(&r->call, read_on_range,
-                wkim_message_sync(wk_req_node(r), &range, wk_req_queue(r), WKIM_TAG(&r->call)));
+    s->range = range;
+    wk_chat_state_read(r, &s->chat, &(struct wk_chat){ b.login_uid, b.channel_id, b.channel_type,
+                                                       enforce },
+                       read_ask_range);
 }
 
 static void read_on_max_seq(struct wk_http_call *c, const wkim_reply *reply)

@@ -6,6 +6,7 @@
 #include "http/api/reactions.h"
 #include "http/render.h"
 #include "http/message_json.h"
+#include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -252,19 +253,6 @@ void wk_api_channel_read(struct wk_req *r)
                                        b->message_seq.value, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
-static void update_put_reads(struct wk_jsonbuf *b, const wkim_updates *page)
-{
-    wk_jsonbuf_lit(b, "\"reads\":[");
-    for (size_t i = 0; i < page->n_receipts; i++) {
-        wk_jsonbuf_lit(b, "{\"uid\":");
-        wk_jsonbuf_str(b, page->receipts[i].uid);
-        wk_jsonbuf_lit_u64(b, ",\"message_seq\":\"", page->receipts[i].message_seq);
-        wk_jsonbuf_lit(b, "\"},");
-    }
-    wk_jsonbuf_chop(b, ',');
-    wk_jsonbuf_char(b, ']');
-}
-
 static void update_on_reads(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_jsonbuf b;
@@ -273,7 +261,7 @@ static void update_on_reads(struct wk_http_call *c, const wkim_reply *reply)
         return;
     wk_jsonbuf_init(&b);
     wk_jsonbuf_char(&b, '{');
-    update_put_reads(&b, wkim_reply_updates(reply));
+    wk_reply_json_reads(&b, wkim_reply_updates(reply));
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
 }
@@ -332,7 +320,7 @@ static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *
                        page->pins_changed ? ",\"pins_changed\":true" : ",\"pins_changed\":false");
     if (include & WKIM_INCLUDE_RECEIPTS) {
         wk_jsonbuf_char(b, ',');
-        update_put_reads(b, page);
+        wk_reply_json_reads(b, page);
     }
     wk_jsonbuf_char(b, '}');
 }

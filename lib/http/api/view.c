@@ -39,9 +39,11 @@ void wk_view_apply(const struct wk_req *r, wkim_message_range *range, struct wk_
     range->view = chosen.view;
     range->root_seq = chosen.root_seq;
     /* Below level 6 no message is a reply, so the plain page is the right answer. */
-    range->with_threads =
-        bits & WK_INCLUDE_THREADS && wkim_node_level(wk_req_node(r)) >= WK_LEVEL_6;
-    range->with_reactions = (range->view || range->with_threads) && bits & WKIM_INCLUDE_REACTIONS;
+    const bool has_views = wkim_node_level(wk_req_node(r)) >= WK_LEVEL_6;
+    range->with_threads = bits & WK_INCLUDE_THREADS && has_views;
+    /* A client's page is short, so looking up each message costs less than a second call. */
+    const bool in_one_call = range->view || range->with_threads || (r->user.n && has_views);
+    range->with_reactions = in_one_call && bits & WKIM_INCLUDE_REACTIONS;
 }
 
 void wk_view_put_through(struct wk_jsonbuf *b, struct wk_view chosen, const wkim_reply *reply,

@@ -7,6 +7,7 @@
  * and deletes the hint rows. */
 #include "im/update/update.h"
 #include <inttypes.h>
+#include <stdio.h>
 #include "im/actor.h"
 #include "im/channel/channel.h"
 #include "im/channel/pins.h"
@@ -338,8 +339,9 @@ void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key 
 }
 
 /* Reads a uid and a channel key, and sends that user conversation_updated.  moved: its unread
- * count or its visibility may have changed. */
-static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool moved)
+ * count or its visibility may have changed.  event_id may be empty. */
+static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool moved,
+                              wkim_slice event_id)
 {
     const wkim_slice uid = wk_cursor_str(in);
     struct wk_buf command = WK_BUF_INIT;
@@ -356,6 +358,7 @@ static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool mov
     wk_buf_printf(&command, "}}");
     if (!command.oom) {
         const struct wk_event e = { .timestamp = (int64_t)im_wall_ms(is->im),
+                                    .id = event_id,
                                     .type = WK_LIT("conversation_updated"),
                                     .data = wk_slice(command.p + param, command.n - param - 1) };
         im_fanout_event(is, WKIM_CHANNEL_PERSON, uid, uid, &e);
@@ -371,12 +374,17 @@ bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct wk_cursor in = wk_cursor(wk_blob_slice(cmd->call->in));
     struct im_conv_state state;
-    const bool configured = cmd->op == IM_CONV_STATE &&
-                            im_conv_state_decode(&state, wk_blob_slice(cmd->call->in)) == WKIM_OK &&
-                            state.action == IM_CONV_CONFIGURE;
+    const bool decoded = cmd->op == IM_CONV_STATE &&
+                         im_conv_state_decode(&state, wk_blob_slice(cmd->call->in)) == WKIM_OK;
+    const bool configured = decoded && state.action == IM_CONV_CONFIGURE;
+    char id[32] = "";
 
+    /* An older gateway node would show this id to connections that have not asked for it. */
+    if (decoded && state.action == IM_CONV_READ_TO && im_level(is->im) >= WK_LEVEL_8)
+        (void)snprintf(id, sizeof(id), WK_HINT_READ "%" PRIu64,
+                       state.seq < state.last_seq ? state.seq : state.last_seq);
     if (cmd->call->stage)
-        hint_conversation(is, &in, !configured);
+        hint_conversation(is, &in, !configured, wk_str(id));
     return true;
 }
 
@@ -395,7 +403,7 @@ void im_hints_announce(struct im_slot *is)
     wk_buf_fini(&is->announcements);
     all = wk_cursor(wk_buf_slice(&is->departures));
     while (!is->departures.oom && !all.bad && wk_cursor_left(&all))
-        hint_conversation(is, &all, true);
+        hint_conversation(is, &all, true, WK_LIT(""));
     wk_buf_fini(&is->departures);
 }
 

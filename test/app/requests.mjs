@@ -46,12 +46,15 @@ async function open(w, group, options) {
   return timeline.getSnapshot();
 }
 
-// Holds back the responses to marks. Returns a function that lets them through.
-function holdMarks(w) {
+// Holds back the responses of a route. Returns a function that lets them through.
+function hold(w, route) {
   const post = w.chat.context.post.bind(w.chat.context);
   let release;
   const released = new Promise((resolve) => { release = resolve; });
-  w.chat.context.post = (path, ...rest) => post(path, ...rest).finally(() => path === MARK && released);
+  w.chat.context.post = (path, ...rest) => post(path, ...rest).finally(() => {
+    w.held = (w.held ?? 0) + Number(path === route);
+    return path === route && released;
+  });
   return release;
 }
 
@@ -77,6 +80,23 @@ const CASES = {
       const { firstUnread, messages } = await open(w, group, { view, pageSize: 2 });
       assert.deepEqual([firstUnread, messages.map(({ messageSeq }) => messageSeq)], [7, [6, 7]]);
     }
+  },
+  async 'changes that overtake the first page are not lost'(uid) {
+    const group = await groupOf(uid, 2);
+    const { data: { message_idstr: id } } = await group.say();
+    const w = await watcherOf(uid);
+    const { connectManager } = w.sdk;
+    const send = connectManager.send.bind(connectManager);
+    connectManager.send = (frame) => Buffer.from(frame).includes('message_updates.show') || send(frame); // so that only hints come
+    const release = hold(w, PAGE);
+    let text;
+    w.timeline(group.of(w), (now) => { text = now; });
+    await eventually('the page is read', () => w.held);
+    await group.post('/message/revoke', { login_uid: 'ann', message_id: id });
+    await group.post('/conversations/clear', { message_seq: 1 });
+    await requestsOf(w, 1);
+    release();
+    await eventually('both show', () => text === 'text recalled');
   },
   async 'a mark costs one request, and none on another device that has read as far'(uid) {
     const group = await groupOf(uid, 2);
@@ -108,7 +128,7 @@ const CASES = {
   async 'a late response to a mark undoes neither a new message nor "mark as unread", and holds up no later mark'(uid) {
     const [first, second, third] = [await groupOf(uid, 2), await groupOf(uid, 2), await groupOf(uid, 2)];
     const w = await watcherOf(uid);
-    const release = holdMarks(w);
+    const release = hold(w, MARK);
     const marks = [[first, 2], [second, 2], [third, 1], [third, 2]].map(([group, seq]) => w.chat.read(group.of(w), seq));
     await eventually('they are stored', () => w.hints === 4);
     await Promise.all([first.say(), second.post('/conversations/setUnread', { unread: 1 })]);

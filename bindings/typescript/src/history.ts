@@ -25,6 +25,10 @@ interface Position {
   cursor?: string;
   /** `through` may be ahead of the server, until the channel is listed again. */
   ahead?: boolean;
+  /** The calls of `open` that are under way. A change can overtake their page, and the first cursor with it. */
+  opening: number;
+  /** The cursor must be read as soon as it is there. */
+  behind?: boolean;
 }
 
 const gapOf = ({ newest = 0, through }: Position): number => newest - through;
@@ -63,7 +67,7 @@ export class History {
   private readonly pinListeners = new Map<string, Set<() => void>>();
 
   /** `missed` is told of a channel that has to catch up. */
-  constructor(private readonly context: Context, missed: (channel: wk.Channel) => void) {
+  constructor(private readonly context: Context, private readonly missed: (channel: wk.Channel) => void) {
     const { chatManager, config } = context.im;
     const positionOf = (channel: wk.Channel): Position | undefined => this.positions.get(channel.getChannelKey());
     this.shown = new Shown(context, (channel) => this.loaded(channel) && missed(channel));
@@ -138,13 +142,14 @@ export class History {
     if (!position) return;
     try {
       if (!this.context.isRoom(channel)) await this.fillGap(position); // A room's timeline reads only what it can show.
+      if (withChanges && position.cursor === undefined && position.opening) position.behind = true;
       while (withChanges && position.cursor !== undefined && this.shown.has(channel) && await this.follow(position));
     } catch (error) {
       if (!(error instanceof ApiError && error.code === 'channel_not_accessible')) throw error;
       if (this.context.keepsTranscript(channel)) return;
       this.positions.delete(channel.getChannelKey());
       this.firstCursors.delete(channel.getChannelKey());
-      if (position.cursor) this.announce(position, { reset: true });
+      if (position.cursor || position.opening) this.announce(position, { reset: true });
     }
   }
 
@@ -177,11 +182,13 @@ export class History {
     return !this.lacksState && channel.channelType !== LIVE && this.positions.get(channel.getChannelKey())?.newest !== undefined;
   }
 
-  /** Does `watch` and then `page` with one request, which also brings the receipts if they are wanted, and the conversation. */
+  /** For a chat that `canOpen`. Does `watch` and then `page` with one request, which can also bring the receipts and the conversation. */
   async open(channel: wk.Channel, range: object, wantsConversation: boolean): Promise<PageWithState> {
     const key = channel.getChannelKey();
     const readers = this.wantedReads.get(key)?.splice(0) ?? [];
+    const position = this.position(channel, 0);
     let reads: ReadRow[] | undefined;
+    position.opening++;
     try {
       this.shown.load(channel);
       let cursor = await this.knownCursor(channel);
@@ -197,6 +204,7 @@ export class History {
       reads = page.state?.reads;
       return page;
     } finally {
+      position.opening--;
       readers.forEach((give) => give(reads));
     }
   }
@@ -253,7 +261,10 @@ export class History {
   async watch(channel: wk.Channel): Promise<void> {
     const [cursor, through] = await Promise.all([this.cursor(channel), this.positions.get(channel.getChannelKey())?.through
       ?? this.page(channel, { limit: 1 }).then(({ messages }) => messages[0]?.messageSeq ?? 0)]);
-    this.position(channel, through).cursor ||= cursor;
+    const position = this.position(channel, through);
+    position.cursor ||= cursor;
+    if (position.behind) this.missed(channel);
+    position.behind = false;
   }
 
   /** If their changes are wanted, the cursor comes first, so that none falls between the two. `watches` also does `watch`. */
@@ -318,13 +329,13 @@ export class History {
   }
 
   private position(channel: wk.Channel, through: number): Position {
-    const position = this.positions.get(channel.getChannelKey()) ?? { channel, through, deletedTo: 0 };
+    const position = this.positions.get(channel.getChannelKey()) ?? { channel, through, deletedTo: 0, opening: 0 };
     this.positions.set(channel.getChannelKey(), position);
     return position;
   }
 
-  private announce({ channel, cursor }: Position, update: Partial<Update>): void {
-    if (cursor === undefined) return;
+  private announce({ channel, cursor, opening }: Position, update: Partial<Update>): void {
+    if (cursor === undefined && !opening) return;
     this.context.emit('update',
       { channel, messages: [], deletedSeqs: [], deletedToSeq: 0, reads: new Map(), reset: false, ...update });
   }

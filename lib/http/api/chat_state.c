@@ -24,8 +24,8 @@ static const char *const names[] = {
 void wk_chat_state_choose(struct wk_chat_state *s, const struct wk_strs *words, size_t offered)
 {
     for (size_t i = 0; i < words->n; i++) {
-        for (size_t part = 0; part < offered; part++) {
-            if (wk_text_equal(words->p[i], names[part]))
+        for (size_t part = 0; part < WK_STATE_PARTS; part++) {
+            if (part < offered && wk_text_equal(words->p[i], names[part]))
                 s->missing |= 1U << part;
         }
     }

@@ -64,6 +64,8 @@ static int checksum_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
         checked->methods.xWrite = checksum_write;
         file->pMethods = &checked->methods;
     }
+    if (rc == SQLITE_OK && flags & SQLITE_OPEN_WAL)
+        ft_frames_collect(file);
     return rc;
 }
 

@@ -8,16 +8,22 @@
 
 #include "node/feed.h"
 #include "node/node.h"
+#include "proto/content.h"
 
 #define PAGE_BYTES (256 * 1024)
-/* New entries wait for the next pass over the slots, unless a search asks for them.  The bound in
- * bytes of log keeps what that search has to wait for small. */
-#define PASS_US 2000000
-#define PASS_BYTES (UINT64_C(128) * 1024)
+/* New entries wait for the next pass over the slots, unless a search asks for them.  Each pass
+ * writes a segment and a page for each channel, so rare passes are cheaper.  The bound in bytes of
+ * log keeps what that search has to wait for small.  The capacity tool allows a lag of 5 s. */
+#define PASS_US 4000000
+#define PASS_BYTES (UINT64_C(512) * 1024)
 #define ANSWER_MS 50    /* later answers belong to a later round */
 #define POLL_US 1000000 /* for a slot without a replica here */
 #define RETRY_US 200000
-#define FAR_BEHIND 5000 /* changes; a search does not wait for so many */
+#define FAR_BEHIND 8000 /* changes; a search does not wait for so many */
+
+enum { CURSOR, LAG, COPYING, MORE, EXPIRED, EPOCH_CHANGED, CHANGES, PAGE_MEMBERS };
+static const char *const page_names[PAGE_MEMBERS] = { "cursor",  "lag",           "copying", "more",
+                                                      "expired", "epoch_changed", "changes" };
 
 static void follow_discard(struct wk_fulltext *f, uint32_t slot)
 {
@@ -25,25 +31,31 @@ static void follow_discard(struct wk_fulltext *f, uint32_t slot)
     ft_run(&f->writer, FT_SET_CURSOR, "is", (int64_t)slot, WK_LIT(""));
 }
 
-static void follow_on_page(struct wk_fulltext *f, uint32_t slot, const json_t *page)
+static bool follow_is_true(wkim_slice value)
 {
-    const json_t *changes = json_object_get(page, "changes");
+    return wk_slice_eq(value, WK_LIT("true"));
+}
+
+static void follow_on_page(struct wk_fulltext *f, uint32_t slot, const wkim_slice *page)
+{
     struct ft_slot *s = &f->slots[slot];
+    wkim_slice rest = page[CHANGES];
+    size_t changes = 0;
     int deleted = 0;
 
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        deleted += ft_change_apply(f, slot, json_array_get(changes, i));
+    for (wkim_slice change; (change = wk_content_item(&rest)).n; changes++) {
+        deleted += ft_change_apply(f, slot, change);
         /* A transaction needs space for all that it deletes.  The next one repeats this page. */
         if (deleted >= FT_DELETE_ROWS) {
             s->read.more = true;
             return;
         }
     }
-    ft_run(&f->writer, FT_SET_CURSOR, "is", (int64_t)slot, wk_json_member(page, "cursor"));
-    s->read.more = json_is_true(json_object_get(page, "more"));
+    ft_run(&f->writer, FT_SET_CURSOR, "is", (int64_t)slot,
+           wk_slice(page[CURSOR].p + 1, page[CURSOR].n - 2)); /* a cursor has no escapes */
+    s->read.more = follow_is_true(page[MORE]);
     s->written.far_behind =
-        ft_number(page, "lag") > FAR_BEHIND ||
-        (json_is_true(json_object_get(page, "copying")) && json_array_size(changes) > 1);
+        ft_integer(page[LAG]) > FAR_BEHIND || (follow_is_true(page[COPYING]) && changes > 1);
     if (s->read.more)
         return;
     s->written.applied = s->read.applied;
@@ -55,13 +67,16 @@ static void follow_on_reply(struct wk_fulltext *f, const wkim_reply *reply)
 {
     const uint32_t slot = (uint32_t)wkim_reply_tag(reply);
     struct ft_read *read = &f->slots[slot].read;
-    json_t *page = wkim_reply_code(reply) == WKIM_OK ? ft_parse(wkim_reply_json(reply)) : NULL;
-    const bool invalid = wkim_reply_code(reply) == WKIM_EINVAL ||
-                         json_is_true(json_object_get(page, "expired")) ||
-                         json_is_true(json_object_get(page, "epoch_changed"));
+    const wkim_slice json = wkim_reply_code(reply) == WKIM_OK ? wkim_reply_json(reply) : WK_LIT("");
+    wkim_slice page[PAGE_MEMBERS];
+
+    (void)wk_content_members(json, page_names, PAGE_MEMBERS, page);
+    const bool whole = page[CURSOR].n > 2 && wk_slice_ends_with(page[CHANGES], WK_LIT("]"));
+    const bool invalid = wkim_reply_code(reply) == WKIM_EINVAL || follow_is_true(page[EXPIRED]) ||
+                         follow_is_true(page[EPOCH_CHANGED]);
 
     read->waiting = false;
-    if (page && !invalid) {
+    if (whole && !invalid) {
         follow_on_page(f, slot, page);
     } else if (read->local) {
         read->replica_failed = read->more = true;
@@ -70,7 +85,6 @@ static void follow_on_reply(struct wk_fulltext *f, const wkim_reply *reply)
         if (invalid)
             follow_discard(f, slot);
     }
-    json_decref(page);
 }
 
 static void follow_ask(struct wk_fulltext *f, uint32_t slot, wkim_slice cursor)

@@ -6,7 +6,7 @@
 #include "base/fold.h"
 #include "crypto/crypto.h"
 
-#define FORMAT 5 /* raise it when the schema or the tokens change */
+#define FORMAT 6 /* raise it when the schema or the tokens change */
 
 /* No message of a span is more than `skew` milliseconds later than one with a higher seq.  `source`
  * has the terms that FTS5 needs to delete a row; it is separate to keep `message` small. */
@@ -18,8 +18,7 @@ static const char schema[] =
     "CREATE INDEX span_slot ON span(slot);"
     "CREATE TABLE message(id INTEGER PRIMARY KEY, source, data);"
     "CREATE TABLE source(id INTEGER PRIMARY KEY, message, text);"
-    "CREATE VIRTUAL TABLE terms USING fts5(text, content='', tokenize=ascii, columnsize=0,"
-    " prefix='2 3 4 5 6 7');"
+    "CREATE VIRTUAL TABLE terms USING fts5(text, content='', tokenize=prefixes, columnsize=0);"
     "CREATE TRIGGER message_removed AFTER DELETE ON message BEGIN"
     " INSERT INTO terms(terms, rowid, text)"
     "  SELECT 'delete', old.id, text FROM source WHERE id = old.source;"
@@ -39,7 +38,8 @@ static const char clear_messages[] =
 
 static const char neighbours[] =
     "SELECT (SELECT data FROM message WHERE id > ?1 AND id <= (?1 | 0xffffffff) ORDER BY id),"
-    " (SELECT data FROM message WHERE id < ?1 AND id >= (?1 & ~0xffffffff) ORDER BY id DESC)";
+    " (SELECT data FROM message WHERE id < ?1 AND id >= (?1 & ~0xffffffff) ORDER BY id DESC),"
+    " (SELECT 1 FROM message WHERE id = ?1)";
 
 /* FTS5 starts a new segment whenever the row id goes down. */
 static const char add_terms[] =
@@ -211,6 +211,8 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
                 "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 1048576;"
                 "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY;"
                 "PRAGMA secure_delete = ON");
+    if (!db->error)
+        db->error = ft_prefixes_register(db->sql);
     index_check_schema(db, f);
     ft_exec(db, "CREATE TABLE IF NOT EXISTS compaction(begun INTEGER PRIMARY KEY, at)");
     for (size_t i = 0; i < FT_STATEMENTS; i++)

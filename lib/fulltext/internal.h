@@ -24,6 +24,10 @@
 #define FT_PAGE_BYTES 4096
 #define FT_CHECKSUM_BYTES 4
 #define FT_CALLS_MAX 64
+#define FT_PREFIX_MAX 6 /* each beginning of a word, up to so many letters, has its own list */
+/* In a message's terms, one of these stands before each token. */
+#define FT_BEFORE_WORD ' '
+#define FT_BEFORE_PAIR '+' /* of unspaced letters, or the last of them */
 
 /* A span is 2^32 consecutive sequence numbers of a channel, and `top` is the highest.  A message's
  * row id is (span number << 32) + (top - seq), so a span's rows are adjacent and newest first. */
@@ -186,6 +190,14 @@ struct ft_query {
     bool partial;
 };
 
+struct ft_payload {
+    int64_t type;
+    wkim_slice texts[FT_FIELDS_MAX]; /* they borrow from the payload's bytes, or from below */
+    struct wk_buf copies[FT_FIELDS_MAX];
+    json_t *tree;
+    bool oom;
+};
+
 /* The order of the results: whether a comes after b. */
 static inline bool ft_is_older(const struct ft_hit *a, const struct ft_hit *b)
 {
@@ -219,7 +231,7 @@ int64_t ft_channel_key(wkim_slice stored_id, uint8_t type);
 
 /* rows.c: changes need a transaction, and ft_flush before it commits. */
 void ft_add(struct ft_db *db, const struct ft_channel *channel, int64_t seq,
-            const struct ft_row *row, wkim_slice terms); /* the seq must be absent */
+            const struct ft_row *row, wkim_slice terms); /* replaces a row with that seq */
 /* Returns how many rows it deleted, FT_DELETE_ROWS at most. */
 #define FT_DELETE_ROWS 2000
 int ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to);
@@ -235,6 +247,15 @@ void ft_terms(struct wk_buf *out, size_t field, wkim_slice text);
 void ft_expression(struct wk_buf *out, size_t field, wkim_slice query);
 void ft_highlight(struct wk_buf *out, wkim_slice text, const wkim_slice *queries, size_t n);
 
+/* prefixes.c: gives the connection the tokenizer that the schema names.  Returns an SQLite code. */
+int ft_prefixes_register(sqlite3 *sql);
+
+/* payload.c */
+/* Returns whether it is a JSON object.  Call ft_payload_fini in either case. */
+bool ft_payload_read(struct ft_payload *out, const struct wk_fulltext *f, wkim_slice bytes);
+void ft_payload_fini(struct ft_payload *p);
+int64_t ft_integer(wkim_slice value); /* 0 unless the JSON value is an integer of 64 bits */
+
 /* calls.c: runs `count` calls, FT_CALLS_MAX at a time.  `start` uses i as the tag.  The first error
  * of `start` or `finish` ends the run, and so does f->stop. */
 int ft_calls(const struct wk_fulltext *f, size_t count,
@@ -244,6 +265,9 @@ int ft_calls(const struct wk_fulltext *f, size_t count,
 
 /* checksum.c */
 bool ft_vfs_register(struct ft_vfs *v);
+
+/* frames.c: from now on the open file writes several frames at a time. */
+void ft_frames_collect(sqlite3_file *wal);
 
 /* indexer.c: reopening and repairing need write_lock. */
 void *ft_indexer_run(void *fulltext);
@@ -256,7 +280,7 @@ bool ft_follow(struct wk_fulltext *f, size_t pages); /* one transaction; true: m
 bool ft_follow_has_work(const struct wk_fulltext *f);
 void ft_follow_restart(struct wk_fulltext *f); /* forgets all progress and unanswered reads */
 /* Returns how many rows it deleted below the floor of a channel. */
-int ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change);
+int ft_change_apply(struct wk_fulltext *f, uint32_t slot, wkim_slice change);
 
 /* slots.c */
 bool ft_is_partitioned(const struct wk_fulltext *f); /* nodes index only their own slots */

@@ -56,13 +56,15 @@ static uint64_t rows_time(struct ft_db *db, sqlite3_stmt *row, int column, uint6
 }
 
 /* Imports and the clocks of successive leaders can make time go back within a channel.  The sum of
- * the backward steps between neighbours bounds the step between any two messages. */
-static void rows_note_skew(struct ft_db *db, int64_t id, uint64_t time_ms)
+ * the backward steps between neighbours bounds the step between any two messages.  Returns
+ * whether the row exists already, which the same statement tells. */
+static bool rows_note_skew(struct ft_db *db, int64_t id, uint64_t time_ms)
 {
     sqlite3_stmt *row = ft_run(db, FT_NEIGHBOURS, "i", id);
 
     if (!row)
-        return;
+        return false;
+    const bool exists = sqlite3_column_int(row, 2) != 0;
     const uint64_t before = rows_time(db, row, 0, time_ms), after = rows_time(db, row, 1, time_ms);
     const uint64_t skew =
         (before > time_ms ? before - time_ms : 0) + (time_ms > after ? time_ms - after : 0);
@@ -70,6 +72,7 @@ static void rows_note_skew(struct ft_db *db, int64_t id, uint64_t time_ms)
     if (skew)
         ft_run(db, FT_ADD_SKEW, "ii", skew < INT64_MAX ? (int64_t)skew : INT64_MAX,
                id >> FT_SPAN_BITS);
+    return exists;
 }
 
 void ft_add(struct ft_db *db, const struct ft_channel *channel, int64_t seq,
@@ -82,7 +85,8 @@ void ft_add(struct ft_db *db, const struct ft_channel *channel, int64_t seq,
     rows_encode(&data, row);
     if (data.oom)
         db->error = SQLITE_NOMEM;
-    rows_note_skew(db, id, (uint64_t)row->time_ms);
+    if (rows_note_skew(db, id, (uint64_t)row->time_ms))
+        ft_delete(db, channel->slot, channel->key, seq, seq);
     ft_run(db, FT_ADD_SOURCE, "is", id, terms);
     if (!db->error && !db->pending)
         db->pending = sqlite3_last_insert_rowid(db->sql);

@@ -1,5 +1,6 @@
 /* Folded text as FTS5 tokens.  A run of unspaced letters becomes overlapping pairs plus its last
- * letter.  No token contains ASCII punctuation, and so no FTS syntax. */
+ * letter.  No token contains ASCII punctuation, and so no FTS syntax.  prefixes.c says where the
+ * index has the tokens of a message, which the phrases of a query must follow. */
 #include "fulltext/internal.h"
 
 #include "base/fold.h"
@@ -21,7 +22,7 @@ static void text_free(struct wk_folded *f, struct wk_buf *out)
 static void text_put_token(struct wk_buf *out, size_t field, const struct wk_folded *f, size_t from,
                            size_t to)
 {
-    wk_buf_u8(out, ' ');
+    wk_buf_u8(out, f->letters[from].unspaced ? FT_BEFORE_PAIR : FT_BEFORE_WORD);
     wk_buf_u8(out, (uint8_t)('a' + field));
     wk_folded_put(out, f, from, to);
 }
@@ -52,6 +53,24 @@ void ft_terms(struct wk_buf *out, size_t field, wkim_slice text)
     text_free(&f, out);
 }
 
+/* The phrase for joined words, the last of which may be a beginning. */
+static void text_put_words(struct wk_buf *out, size_t field, const struct wk_folded *f, size_t from,
+                           size_t to)
+{
+    const bool whole = wk_term_is_whole(f, from, to);
+    bool is_long = false;
+
+    for (size_t at = from, next; at < to; at = next) {
+        next = wk_folded_next(f, at, WK_EDGE_UNIT);
+        is_long = next - at > FT_PREFIX_MAX;
+        if (!is_long || at > from)
+            text_put_token(out, field, f, at, is_long ? at + FT_PREFIX_MAX : next);
+        if (is_long || next < to || whole)
+            text_put_token(out, field, f, at, next);
+    }
+    wk_buf_lit(out, is_long && !whole ? "\"*" : "\"");
+}
+
 void ft_expression(struct wk_buf *out, size_t field, wkim_slice query)
 {
     struct wk_folded f = { 0 };
@@ -59,11 +78,13 @@ void ft_expression(struct wk_buf *out, size_t field, wkim_slice query)
     text_fold(&f, query);
     for (size_t from = 0, to; from < f.n; from = to) {
         to = wk_folded_next(&f, from, WK_EDGE_APART);
-        const bool pairs = f.letters[from].unspaced && to - from > 1;
-
-        wk_buf_printf(out, " \"");
-        text_put_tokens(out, field, &f, from, to - pairs);
-        wk_buf_printf(out, "\"%s", pairs || wk_term_is_whole(&f, from, to) ? "" : "*");
+        wk_buf_lit(out, " \"");
+        if (f.letters[from].unspaced) {
+            text_put_tokens(out, field, &f, from, to - (to - from > 1));
+            wk_buf_lit(out, "\"");
+        } else {
+            text_put_words(out, field, &f, from, to);
+        }
     }
     if (!f.n)
         wk_buf_printf(out, NO_TOKEN);

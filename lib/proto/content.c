@@ -308,6 +308,36 @@ wkim_slice wk_content_text(wkim_slice members, const char *name)
     return content_unquoted(content_among(wk_cursor(members), name, false));
 }
 
+bool wk_content_members(wkim_slice object, const char *const *names, size_t n, wkim_slice *values)
+{
+    struct wk_cursor c = content_inside(object, '{');
+    bool plain = true;
+
+    for (size_t i = 0; i < n; i++)
+        values[i] = WK_LIT("");
+    for (wkim_slice key; (key = content_next(&c)).n;) {
+        const wkim_slice value = content_next(&c);
+
+        key = content_unquoted(key);
+        plain &= !memchr(key.p, '\\', key.n);
+        for (size_t i = 0; i < n; i++)
+            if (wk_slice_eq(key, wk_str(names[i])))
+                values[i] = value;
+    }
+    return plain;
+}
+
+wkim_slice wk_content_item(wkim_slice *rest)
+{
+    /* The text begins with the bracket, or with what follows the previous item. */
+    const bool ended = !rest->n || rest->p[0] == ']';
+    struct wk_cursor c = wk_cursor(ended ? WK_LIT("") : wk_slice(rest->p + 1, rest->n - 1));
+    const wkim_slice item = content_next(&c);
+
+    *rest = wk_cursor_rest(&c);
+    return item;
+}
+
 struct wk_addressing wk_content_addressing(wkim_slice payload, bool unescape)
 {
     struct wk_cursor c = wk_cursor(payload.n ? payload : WK_LIT(""));

@@ -25,6 +25,15 @@ bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max, bool numb
 /* A string among JSON members without their braces, as it is written; empty if there is none. */
 wkim_slice wk_content_text(wkim_slice members, const char *name);
 
+/* These two read JSON without building a tree.  They check nothing, so the text must be valid for
+ * the results to mean anything.  Values are as they are written, and borrow from the text. */
+
+/* Sets values[i] to the last member that is called names[i], or to nothing.  Returns false if a key
+ * has an escape, and so may be another spelling of a name. */
+bool wk_content_members(wkim_slice object, const char *const *names, size_t n, wkim_slice *values);
+/* Takes the next item off *rest, which begins as an array.  It is empty after the last one. */
+wkim_slice wk_content_item(wkim_slice *rest);
+
 /* Whom `mention` names, of those that `visibles` admits.  With both `mention.all` and `visibles`,
  * the latter are the names. */
 #define WK_MENTIONS_MAX 100

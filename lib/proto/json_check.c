@@ -157,3 +157,57 @@ bool wk_json_is_payload_object(wkim_slice text)
     }
     return p == end;
 }
+
+static uint8_t *check_put_utf8(uint8_t *to, uint32_t code)
+{
+    static const uint8_t leads[] = { 0x00, 0xc0, 0xe0, 0xf0 };
+    const int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+
+    *to++ = (uint8_t)(leads[more] | code >> 6 * more);
+    for (int i = more; i-- > 0;)
+        *to++ = (uint8_t)(0x80 | (code >> 6 * i & 0x3f));
+    return to;
+}
+
+/* Returns the character of the escape at *p, and moves behind it. */
+static uint32_t check_take_escape(const uint8_t **p, const uint8_t *end)
+{
+    static const uint8_t controls[UINT8_MAX + 1] = {
+        ['b'] = '\b', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t'
+    };
+    const int unit = wk_json_escaped_unit(*p, end);
+    const uint8_t letter = (*p)[1];
+
+    *p += unit < 0 ? 2 : ESCAPE_BYTES;
+    if (unit < 0)
+        return controls[letter] ? controls[letter] : letter;
+    const int low = (unit & SURROGATE_MASK) == HIGH_SURROGATE ? wk_json_escaped_unit(*p, end) : -1;
+    if ((low & SURROGATE_MASK) != LOW_SURROGATE)
+        return (uint32_t)unit;
+    *p += ESCAPE_BYTES;
+    return (uint32_t)(0x10000 + ((unit - HIGH_SURROGATE) << 10) + (low - LOW_SURROGATE));
+}
+
+wkim_slice wk_json_unquote(struct wk_buf *copy, wkim_slice value)
+{
+    if (value.n < 2 || value.p[0] != '"')
+        return WK_LIT("");
+    const uint8_t *p = value.p + 1, *end = value.p + value.n - 1;
+
+    if (!memchr(p, '\\', value.n - 2))
+        return wk_slice(p, value.n - 2);
+    copy->n = 0;
+    copy->oom |= wk_buf_reserve(copy, value.n) != WKIM_OK; /* no escape is shorter than its text */
+    if (copy->oom)
+        return WK_LIT("");
+    uint8_t *to = copy->p;
+
+    while (p < end) {
+        if (*p == '\\')
+            to = check_put_utf8(to, check_take_escape(&p, end));
+        else
+            *to++ = *p++;
+    }
+    copy->n = (size_t)(to - copy->p);
+    return wk_buf_slice(copy);
+}

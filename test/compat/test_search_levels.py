@@ -1,7 +1,7 @@
 """Search and the spellings of a reaction, beside nodes of 0.2.0 and after the upgrade."""
 import json
 
-from releases import LEVEL, NEW, V0_2, Case, command, launch, srv, start, status, three
+from releases import LEVEL, NEW, V0_2, V0_8, Case, command, launch, srv, start, status, three
 
 # isort: split
 from updates import User
@@ -39,6 +39,23 @@ class SearchLevels(Case):
         srv.eventually(lambda: command(NEW, cluster.nodes[0], "upgrade"), 60)
         srv.wait_for(lambda: all(status(node)["level"] == LEVEL for node in cluster.nodes))
         chat()
+
+    def test_an_index_of_0_8_is_rebuilt_after_the_upgrade_and_after_a_rollback(self) -> None:
+        node = start(V0_8.server, self.serve(srv.merged(V0_8.options, {"search": {"on": True}}), start=False))
+        ann, sent = User(node, "ann", channel_id="ben", channel_type=1), []
+
+        def is_complete(text: str) -> bool:
+            code, answer = node.post("/plugins/wk.plugin.search/usersearch", {"uid": "ben", "text": text, "limit": 99})
+            self.assertEqual(code, 200, answer)
+            if not answer["partial"]:
+                self.assertCountEqual([m["message_idstr"] for m in answer["messages"]], sent, text)
+            return not answer["partial"]
+        for rebuilds, program in enumerate((V0_8.server, NEW, V0_8.server, NEW)):
+            start(program, node)
+            sent += [ann.send(json.dumps({"content": "invoices for ann@example.com 消息"})) for _ in range(10)]
+            srv.wait_for(lambda: all(is_complete(text) for text in ("in", "invoice", "ann@ex", "消", "消息")), 60)
+            self.assertEqual((node.root / "out.log").read_text().count("search_index_rebuilding"), rebuilds)
+            self.assertEqual([path.name for path in node.root.rglob("search/*.db")], ["index.db"])
 
     def test_spellings_of_an_emoji_become_one_reaction(self):
         node = start(self.old.server, self.node())

@@ -13,12 +13,13 @@ from unittest import mock
 from cluster import SETTLE_S, uid_per_slot, write_all
 from loads import PAYLOAD_BYTES, servers, warm_up
 from paired import Figures, Row, Run
-from programs import ROOT, srv
+from programs import ROOT, Api, Wkim, read, srv
 
 sys.path.append(str(ROOT / "test" / "fulltext"))
 import bench
 
 SLOTS = 64
+INDEXER_S = 12  # several of its passes over the slots
 MESSAGES = int(os.environ.get("SEARCH_MESSAGES", "100000"))
 KEPT = os.environ.get("SEARCH_DATA")  # a folder that keeps each side's messages and index between runs
 
@@ -80,9 +81,36 @@ def queries(run: Run) -> Figures:
             "index_mib": sum(path.stat().st_size for path in folder.rglob("index.db*")) / 2**20}
 
 
+def indexer_us(server: Wkim) -> float:
+    """The CPU time of the indexers of all nodes."""
+    tasks = [task for node in server.nodes for task in pathlib.Path(f"/proc/{node.pid}/task").iterdir()]
+    return sum(int(read(task / "schedstat").split()[0]) for task in tasks if read(task / "comm").strip() == "wk-index") / 1e3
+
+
+@dataclasses.dataclass(frozen=True)
+class Indexer:
+    """Messages of eight words in 500 chats, at a fixed rate.  us_each is the time of one node's indexer."""
+
+    rate: int
+    nodes: int = 1
+
+    def __call__(self, run: Run) -> Figures:
+        with servers(run, self.nodes, {"search.on": "true", "cluster.slotCount": SLOTS}) as server:
+            def caught_up() -> float:
+                everything = {"text": "absent"}
+                srv.wait_for(lambda: not Api(server.http).post("/plugins/wk.plugin.search/search", everything)["partial"], 60)
+                srv.wait_for(lambda: not any(node.metric("wkim_search_lag_seconds") for node in server.nodes for _ in range(2)), 60)
+                return indexer_us(server)
+            before = caught_up()
+            report = server.load("pairs", max(run.seconds, INDEXER_S), "--text", "--pairs", 500, "--rate", self.rate)
+            return {"us_each": (caught_up() - before) / self.nodes / report["acked"]}
+
+
 ROWS = {
     "search-pairs": Row("20 pairs, window 16, search on, binary payloads", pairs,
                         targets={"of_search_off": "itself at least 0.85"}, default=True),
     "search-idle": Row("three idle nodes, search on", idle, targets={"raft_per_s": "as with search off"}, default=True),
+    "search-indexer": Row("the indexer at 10,000 messages a second", Indexer(10000), targets={"us_each": "at most 0.65"}),
+    "search-indexer-light": Row("three indexers at 40 messages a second", Indexer(40, 3), targets={"us_each": "at most 0.65"}),
     "search-queries": Row(f"searches in {MESSAGES:,} messages", queries, targets={"p95_ms": "at most 1.1"}),
 }

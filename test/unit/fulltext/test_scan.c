@@ -43,7 +43,6 @@ static void put(struct world *w, struct message *m)
     m->present = true;
     wk_buf_printf(&terms, "%s %s %s", m->words & COMMON ? "common" : "",
                   m->words & HALF ? "half" : "", m->words & RARE ? "rare" : "");
-    ft_delete(&w->db, m->channel % SLOTS, m->channel, m->seq, m->seq);
     ft_add(&w->db, &(struct ft_channel){ .key = m->channel, .slot = (uint32_t)m->channel % SLOTS },
            m->seq, &m->row, wk_buf_slice(&terms));
     wk_buf_fini(&terms);

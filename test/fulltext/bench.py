@@ -5,9 +5,9 @@ A table adds users in 3 and in all groups, by kind of word."""
 import argparse
 import base64
 import concurrent.futures
+import ctypes
 import itertools
 import json
-import os
 import pathlib
 import random
 import re
@@ -72,8 +72,9 @@ def send_and_find(node, complete=False):
 
 def cpu_ms(node):
     """The CPU time of the server's threads, which a busy machine changes less than wall time."""
-    tasks = f"/proc/{node.process.pid}/task"
-    return sum(int(pathlib.Path(tasks, task, "schedstat").read_text().split()[0]) for task in os.listdir(tasks)) / 1e6
+    clock = ctypes.c_int()
+    assert ctypes.CDLL(None).clock_getcpuclockid(node.process.pid, ctypes.byref(clock)) == 0
+    return time.clock_gettime_ns(clock.value) / 1e6
 
 
 def costs(node, texts, uid="reader"):

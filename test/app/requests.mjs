@@ -138,6 +138,29 @@ const CASES = {
     await requestsOf(w);
     await Promise.all([first.has(w, 1, 2, undefined), second.has(w, 1, 1, undefined), third.has(w, 0, 2, undefined)]);
   },
+  async 'only the marks of a chat that stays open can wait, and the others do not wait for them'(uid) {
+    const group = await groupOf(uid, 3);
+    const [w, sent] = [await watcherOf(uid), []];
+    const release = hold(w, MARK);
+    const post = w.chat.context.post;
+    w.chat.context.post = (path, channel, body, ...rest) => {
+      if (path === MARK) sent.push([body.message_seq, body.can_wait]);
+      return post(path, channel, body, ...rest);
+    };
+    const timeline = w.chat.timeline(group.of(w));
+    const close = timeline.subscribe(() => {});
+    await eventually('it opens', () => !timeline.getSnapshot().loading);
+    timeline.seen(1);
+    await eventually('the first mark', () => sent.length);
+    const marked = w.chat.read(group.of(w), 2);
+    assert.equal(sent.length, 2);
+    release();
+    await marked;
+    timeline.seen(3);
+    close();
+    await group.has(w, 0, 3, undefined);
+    assert.deepEqual(sent, [[1, true], [2, undefined], [3, undefined]]);
+  },
   async 'short gaps share a request, and a long one has its own'(uid) {
     const groups = [await groupOf(uid, 1), await groupOf(uid, 1), await groupOf(uid, 1), await groupOf(uid, 1)];
     const [w, gaps, heard] = [await watcherOf(uid), [1, 3, 201, 2], []];

@@ -213,15 +213,16 @@ class AppUser(Device):
         async def report() -> None:
             seen, self.seen = self.seen, 0
             if self.shown and seen:
-                await self.mark_read(self.shown, seen)
+                await self.mark_read(self.shown, seen, can_wait=True)
 
         self.seen = max(self.seen, seq)
         self.soon("read", READ_S, report)
 
-    async def mark_read(self, key: Key, seq: int) -> None:
+    async def mark_read(self, key: Key, seq: int, can_wait: bool = False) -> None:
         row, counts = self.rows[key], {"include_state": ["conversation"]} if seq != self.tips[key] else {}
         self.marks.append((key, seq))
-        answer = await self.call("read", "/conversations/read", fields_of(key) | {"message_seq": seq} | counts)
+        body = fields_of(key) | {"message_seq": seq} | ({"can_wait": True} if can_wait else {})
+        answer = await self.call("read", "/conversations/read", body | counts)
         self.marks.remove((key, seq))
         await self.read_to(key, seq, row, answer.get("state", {}).get("conversation"))
 

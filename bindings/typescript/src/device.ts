@@ -54,7 +54,7 @@ export interface Device {
   /** The update cursor of the channel's cached pages, if the history does not follow it yet. */
   cursor(channel: wk.Channel): Promise<string | undefined>;
   /** Resolves when the server has the read position, or when it waits for the connection. */
-  read(channel: wk.Channel, seq: number): Promise<void>;
+  read(channel: wk.Channel, seq: number, canWait?: boolean): Promise<void>;
   /** A link from the server, or one that was kept if the server cannot be reached. */
   fileUrl(channel: wk.Channel, fileId: string, name?: string): Promise<string>;
   /** These two give the result of `ask`, or what the device has if the server cannot be reached. */

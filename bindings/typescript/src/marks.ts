@@ -17,6 +17,8 @@ interface Owner {
 
 interface Mark {
   seq: number;
+  /** The server may hold it back for a moment, to store it together with others. */
+  canWait: boolean;
   sent: boolean;
   /** A hint was left to this mark's response. */
   hinted: boolean;
@@ -30,20 +32,22 @@ export class Marks {
   constructor(private readonly context: Context, private readonly conversations: Conversations, private readonly owner: Owner) {}
 
   /** Resolves when the server has stored the position. The marks that come while one is on its way share the next request. */
-  post(channel: wk.Channel, seq: number): Promise<void> {
+  post(channel: wk.Channel, seq: number, canWait: boolean): Promise<void> {
     const key = channel.getChannelKey();
-    const mark = { seq, sent: false, hinted: false } as Mark;
+    const mark = { seq, canWait, sent: false, hinted: false } as Mark;
     if (!Number.isSafeInteger(seq) || seq < 1) return this.send(channel, mark); // The server says what that means.
     const marks = this.open.get(key) ?? [];
     const last: Mark | undefined = marks[marks.length - 1];
     if (last && !last.sent) {
       last.seq = Math.max(last.seq, seq);
+      last.canWait &&= canWait;
       return last.done;
     }
     this.open.set(key, marks);
     marks.push(mark);
     const send = (): Promise<void> => this.send(channel, mark);
-    mark.done = (last ? this.turnAfter(last).then(send) : send()).finally(() => {
+    const overtakes = last?.canWait && !canWait;
+    mark.done = (last && !overtakes ? this.turnAfter(last).then(send) : send()).finally(() => {
       marks.splice(marks.indexOf(mark), 1);
       if (!marks.length) this.open.delete(key);
     });
@@ -73,7 +77,7 @@ export class Marks {
     mark.sent = true;
     try {
       const { state } = await this.context.post<{ state?: ChatState }>('/conversations/read', channel,
-        { message_seq: mark.seq, ...needsCounts && { include_state: ['conversation'] } });
+        { message_seq: mark.seq, ...mark.canWait && { can_wait: true }, ...needsCounts && { include_state: ['conversation'] } });
       this.settle(channel, mark.seq, tip, state);
     } catch (error) {
       if (mark.hinted) this.owner.outdated(channel);

@@ -17,7 +17,7 @@ interface Owner {
   hideBlocked: boolean;
   /** The conversation as the server has it now. */
   row(): Promise<ConversationRow | undefined>;
-  mark(seq: number): Promise<void>;
+  mark(seq: number, canWait?: boolean): Promise<void>;
 }
 
 export class ReadPosition {
@@ -51,18 +51,18 @@ export class ReadPosition {
     } else if (atEnd || (to > read && !hasJumped)) {
       this.seenSeq = Math.max(this.seenSeq, to);
     }
-    if (this.leap || this.seenSeq > this.reportedSeq) this.timer ??= setTimeout(() => this.report(), READ_MS);
+    if (this.leap || this.seenSeq > this.reportedSeq) this.timer ??= setTimeout(() => this.report(true), READ_MS);
   }
 
-  /** Tells the server now what it does not know yet. */
-  report(): void {
+  /** Tells the server now what it does not know yet. While the chat stays open, the response can wait. */
+  report(canWait = false): void {
     const { leap, seenSeq, shown } = this;
     const due = seenSeq > this.reportedSeq ? seenSeq : 0;
     clearTimeout(this.timer);
     this.timer = this.leap = undefined;
     if (!due && !leap) return;
     this.reportedSeq = Math.max(this.reportedSeq, due);
-    this.send(due, leap, new Set(shown)).catch((error) => {
+    this.send(due, leap, new Set(shown), canWait).catch((error) => {
       if (error instanceof ApiError && !error.temporary) return;
       this.reportedSeq = 0;
       this.leap ??= leap;
@@ -76,8 +76,8 @@ export class ReadPosition {
     this.shown.clear();
   }
 
-  private async send(seq: number, leap: ReadPosition['leap'], shown: Set<number>): Promise<void> {
-    if (seq) await this.owner.mark(seq);
+  private async send(seq: number, leap: ReadPosition['leap'], shown: Set<number>, canWait: boolean): Promise<void> {
+    if (seq) await this.owner.mark(seq, canWait && !leap);
     // The server names only the first mention, so each one that was shown is read before the next is asked for.
     while (leap) {
       const row = await this.owner.row();

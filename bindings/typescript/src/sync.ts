@@ -142,12 +142,12 @@ export class Sync {
   }
 
   /** Moves the read position. With a cache, that waits for the connection. */
-  read(channel: wk.Channel, seq: number): Promise<void> {
-    return this.context.device?.read(channel, seq) ?? this.postRead(channel, seq);
+  read(channel: wk.Channel, seq: number, canWait = false): Promise<void> {
+    return this.context.device?.read(channel, seq, canWait) ?? this.postRead(channel, seq, canWait);
   }
 
-  postRead(channel: wk.Channel, seq: number): Promise<void> {
-    return this.marks.post(channel, seq);
+  postRead(channel: wk.Channel, seq: number, canWait = false): Promise<void> {
+    return this.marks.post(channel, seq, canWait);
   }
 
   /** Follows the user's own change of a message. In a room, the server's event brings it. */

@@ -128,7 +128,7 @@ export class Timeline {
     this.size = maxMessages;
     this.options = { ...options, hideBlocked: options.hideBlocked ?? context.blocks.hidden };
     this.position = new ReadPosition(context, channel, {
-      hideBlocked: Boolean(this.options.hideBlocked), row: () => this.conversation(), mark: (seq) => sync.read(channel, seq) });
+      hideBlocked: Boolean(this.options.hideBlocked), row: () => this.conversation(), mark: (seq, canWait) => sync.read(channel, seq, canWait) });
     this.noticeSenders = noticeSenders(respectVisibles);
     if (view === 'main' || view === 'thread') this.counts = new ReplyCounts();
     this.view = this.viewFrom(1);

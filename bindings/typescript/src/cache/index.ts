@@ -41,7 +41,7 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
     outbox,
     view: (channel, options, changed) => pages.view(channel, options, changed),
     cursor: (channel) => loaded.then(() => pages.cursorOf(channel)),
-    read: (channel, seq) => loaded.then(() => reads.add(channel, seq, context.api.epoch)),
+    read: (channel, seq, canWait) => loaded.then(() => reads.add(channel, seq, context.api.epoch, canWait)),
     fileUrl: (channel, fileId, name) => loaded.then(() => pages.links.url(channel, fileId, name)),
     message: (channel, seq, ask) => loaded.then(() => serverOrCache(context, ask, () => copy.message(channel, seq))),
     unread: (ask) => loaded.then(() => serverOrCache(context, ask, () => copy.unread())),

@@ -32,12 +32,12 @@ export class Reads {
     items.listeners.push((news) => news === 'reads' && void this.load());
   }
 
-  async add(channel: wk.Channel, seq: number, epoch: string): Promise<void> {
+  async add(channel: wk.Channel, seq: number, epoch: string, canWait = false): Promise<void> {
     const read = { ...channelFields(channel), seq, epoch };
     if (!Number.isSafeInteger(seq) || seq < 1) return this.sync.postRead(channel, seq); // The server says what that means.
     if (!this.context.closed && !this.note(read) && !this.online) return;
     const saved = this.change(read, (known) => (known && known.seq > seq ? known : read));
-    if (this.online) return this.send(read);
+    if (this.online) return this.send(read, canWait);
     this.showWaiting(read);
     await saved;
     this.items.tell('reads');
@@ -73,10 +73,10 @@ export class Reads {
   }
 
   /** Rejects if the server refuses. After any other failure, the position goes on waiting. */
-  private async send(read: Read): Promise<void> {
+  private async send(read: Read, canWait = false): Promise<void> {
     let refusal: ApiError | undefined;
     try {
-      if (read.epoch === this.context.api.epoch) await this.sync.postRead(this.channelOf(read), read.seq);
+      if (read.epoch === this.context.api.epoch) await this.sync.postRead(this.channelOf(read), read.seq, canWait);
     } catch (error) {
       if (!(error instanceof ApiError) || error.temporary || error.status === 401) return;
       refusal = error;

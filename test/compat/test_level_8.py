@@ -1,4 +1,4 @@
-"""The records of files, in a cluster and a folder of 0.8.0."""
+"""The records of files, and read marks that can wait, in a cluster and a folder of 0.8.0."""
 from releases import NEW, V0_8, Case, command, srv, start
 
 # isort: split
@@ -57,3 +57,27 @@ class Files(Case):
         self.assertEqual(first.post("/file/delete", {"file_id": older[0]})[0], 404)
         User(first, "ann").ok("/messages/retention", through_seq=len(older) + 2)
         srv.eventually(lambda: self.assertEqual({name[:98] for name in stored(folder)}, set(older)), 60)
+
+
+class Marks(Case):
+    old = V0_8
+
+    def test_a_mark_that_can_wait_is_stored_whichever_release_leads(self) -> None:
+        cluster = self.cluster(*[self.old.server] * 3, options=self.old.options)
+        upgraded = cluster.nodes[0]
+        self.assertEqual(upgraded.stop(), 0)
+        client_api.open_port(upgraded)
+        start(NEW, upgraded)
+        cluster.wait()
+        cluster.settle()
+        groups = {cluster.leader_of(f"group{i}"): f"group{i}" for i in range(32)}
+        self.assertEqual(len(groups), 3)
+        bob = client_api.Caller(upgraded, "bob")
+        bob.ok("/conversations/unread")
+        for name in groups.values():
+            ann = User(upgraded, "ann", channel_id=name, channel_type=2)
+            ann.ok("/channel", subscribers=["ann", "bob"])
+            ann.send("hello")
+            bob.ok("/conversations/read", message_seq=1, can_wait=True, **ann.channel)
+            self.assertEqual(bob.ok("/channel/reads", **ann.channel)["reads"], [{"uid": "bob", "message_seq": "1"}])
+            self.assertEqual(bob.ok("/conversation/retry", channels=[ann.channel])["conversations"][0]["read_seq"], 1)

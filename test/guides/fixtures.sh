@@ -228,6 +228,18 @@ END
     systemctl daemon-reload
 }
 
+# Stands in for certbot.
+install_nginx_certificate() {
+    local folder=/etc/letsencrypt/live/chat.example.com
+    mkdir -p $folder
+    sign_certificate chat.example.com $folder/privkey.pem $folder/fullchain.pem
+}
+
+sign_certificate() { # NAME KEY CERTIFICATE
+    openssl req -x509 -CA $AUTHORITY.pem -CAkey $AUTHORITY.key -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" \
+        -addext "subjectAltName=DNS:$1" -addext basicConstraints=CA:FALSE -keyout "$2" -out "$3"
+}
+
 install_server() { # [VARIABLE=VALUE...]
     make -s -C "$REPOSITORY" -o server -o load install-server B="$BUILD" "$@"
 }
@@ -247,8 +259,7 @@ unit_keeps_trying() {
 # drive.mjs serves the app. It keeps the key of its first visit, as a real back-end would.
 drive_public() { # VISIT
     cp -n {/usr/local,}/etc/wkim/app.key /mnt/page/ 2>/dev/null || [ -e /mnt/page/app.key ]
-    openssl req -x509 -CA $AUTHORITY.pem -CAkey $AUTHORITY.key -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
-        -subj /CN=app -addext subjectAltName=DNS:app.example.com -addext basicConstraints=CA:FALSE -keyout ~/app.pem -out ~/app.crt
+    sign_certificate app.example.com ~/app.pem ~/app.crt
     mkdir -p ~/.pki/nssdb
     certutil -d sql:"$HOME/.pki/nssdb" -A -t C -n test -i $AUTHORITY.pem
     printf '#!/bin/sh\nexec %s --host-resolver-rules="MAP app.example.com 127.0.0.1:3443" "$@"\n' "${CHROMIUM:-/usr/bin/chromium}" >~/chromium

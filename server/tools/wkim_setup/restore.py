@@ -67,6 +67,7 @@ def plan_rejoin(plan: Plan) -> None:
         raise Failure(f"the other nodes know this machine as {state.address}. Give it that private address")
     if not state.restore.get("joins"):
         state.restore = {"joins": True}
+    state.is_cluster = True  # Without its seeds, the empty node would start a cluster of its own.
     config = server.plan_first_machine(plan)
     cluster.check_shared_folder(config)
     cluster.plan_copy(plan)

@@ -36,8 +36,17 @@ def plan_public_test(plan: Plan, config: Config) -> None:
             return f"{error}\nDoes the name still lead to another server?"
         return probe.obstacle(f"https://{name}/im/chat/embed.js") if config.get("clientApi.page") == "true" else ""
 
-    plan.add(Phase.FINISH, f"send a message and a file through https://{name}",
-             lambda: system.wait(f"https://{name}", PUBLIC_SECONDS, obstacle))
+    def test() -> None:
+        try:
+            system.wait(f"https://{name}", PUBLIC_SECONDS, obstacle)
+        except Failure:
+            # After a failure, Caddy waits ever longer before it asks for a certificate again. A reload ends that wait.
+            if plan.state.proxy and probe.obstacle(f"https://{name}/im/readyz"):
+                plan.state.stale.append(proxy.SERVICE)
+                plan.state.save()
+            raise
+
+    plan.add(Phase.FINISH, f"send a message and a file through https://{name}", test)
 
 
 def plan_first_machine(plan: Plan, receivers: Path | None = None) -> Config:

@@ -1,7 +1,7 @@
 /* Slots in trouble: who is told, when it is tried again, what becomes of the calls that wait.
  *
  * One timer per shard looks at its slots while one of them waits for something; in a healthy node
- * that is the time between a proposal and its answer, and one look in LOOK_MS. */
+ * that is the time between a proposal and its answer, and one look in each period. */
 #include "cluster/remote.h"
 #include "base/cores.h"
 #include <stdio.h>
@@ -9,7 +9,6 @@
 #include "cluster/cluster.h"
 #include "cluster/rank.h"
 
-#define LOOK_MS 100
 #define IDLE_MS 3600000    /* nobody waits */
 #define OTHERS_MS 1000     /* while other nodes lead slots */
 #define REACH_MS 3000      /* without a way to its leader a slot is in trouble */
@@ -351,7 +350,7 @@ static void fault_reach_look(const struct wk_slot_runner *r)
 void wk_slot_watch(struct wk_slot *s)
 {
     struct wk_slot_runner *r = wk_slot_runner(s);
-    const uint64_t at = s->shard->now_ms + LOOK_MS;
+    const uint64_t at = wk_shard_next_period_ms(s->shard);
 
     wk_quiet_attend(s);
     if (r->look.pos && r->look.at_ms > at)

@@ -13,7 +13,6 @@
 #include "cluster/wire.h"
 #include "raft/survivor.h"
 
-#define TICK_MS 100
 #define ALL_HAVE_TICKS 10
 #define STAND_IN_TICKS 3 /* a new group waits for the voter that is to begin */
 #define ASK_TICKS 3 /* then a replica that is awake and hears no leader asks for it */
@@ -427,7 +426,7 @@ static void peers_tell_progress(const struct wk_slot_runner *r)
 
 static void peers_arm(struct wk_slot_runner *r)
 {
-    const uint64_t due_ms = r->shard->now_ms + TICK_MS;
+    const uint64_t due_ms = wk_shard_next_period_ms(r->shard);
 
     (void)wk_timer_arm(&r->shard->timers, &r->tick, due_ms);
     atomic_store(&r->tick_due_ms, due_ms);

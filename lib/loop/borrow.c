@@ -7,9 +7,9 @@
  *   - One thread at a time runs a shard: the holder of its shard_lock. No thread holds two.
  *   - Whoever releases a shard looks at its mailbox afterwards. So a thread that finds the shard
  *     taken may leave its post to the holder.
- *   - Only a shard's own thread serves its descriptors, and a shard with a timer due is not
- *     borrowed. So after a pause of the process, no timer finds a peer silent before its input has
- *     been read.
+ *   - Only a shard's own thread serves its descriptors, and a shard whose timer descriptor has
+ *     fired is not borrowed. So after a pause of the process, no timer finds a peer silent before
+ *     its input has been read.
  *   - A borrower changes the event base only while the shard's own thread is outside libevent, or
  *     waits at the start of a callback. */
 #include "loop/internal.h"

@@ -16,13 +16,16 @@ struct wk_loop {
     bool started;
     _Atomic bool stop;
 
+    /* Siblings read these times, which change under shard_lock. UINT64_MAX stands for none. */
+    _Atomic uint64_t timer_at_ms; /* The timer descriptor is set to this time. */
+    _Atomic uint64_t shared_ms;   /* A sibling's thread is to wake the shard at this time. */
+
     /* The thread that runs the shard holds this lock, which also guards the fields after it. */
     pthread_mutex_t shard_lock;
-    uint64_t timer_at_ms; /* UINT64_MAX: not set */
-    bool slept;           /* the shard's clock was read before the last wait: it is stale */
-    bool borrowed;        /* The holder runs a round in place of the loop's thread. */
-    bool base_borrowed;   /* The holder has base_lock too. */
-    bool base_changed;    /* A borrower has changed the descriptors since the thread fell asleep. */
+    bool slept;         /* the shard's clock was read before the last wait: it is stale */
+    bool borrowed;      /* The holder runs a round in place of the loop's thread. */
+    bool base_borrowed; /* The holder has base_lock too. */
+    bool base_changed;  /* A borrower has changed the descriptors since the thread fell asleep. */
 
     /* The loop's thread holds this lock while it sleeps in libevent without the shard. */
     pthread_mutex_t base_lock;
@@ -35,9 +38,10 @@ struct wk_loop {
     unsigned n_waiting;
 };
 
-/* These two are in wake.c. The second needs shard_lock. */
+/* These three are in wake.c. The last two need shard_lock. */
 void wk_loop_signal(const struct wk_loop *l);
 void wk_loop_arm(struct wk_loop *l, uint64_t at_ms);
+void wk_loop_timer_fired(struct wk_loop *l);
 
 /* The rest is in borrow.c. The loop's thread calls these two first and last, and has the shard in
  * between, except while it sleeps. */

@@ -40,7 +40,7 @@ static void loop_on_timer(evutil_socket_t fd, short what, void *user)
     struct wk_loop *l = user;
 
     loop_on_wake(fd, what, user); /* reads its counter */
-    l->timer_at_ms = UINT64_MAX;
+    wk_loop_timer_fired(l);
 }
 
 int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error *err)
@@ -53,6 +53,7 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
     pthread_mutex_init(&l->shard_lock, NULL);
     pthread_mutex_init(&l->base_lock, NULL);
     l->timer_at_ms = UINT64_MAX;
+    l->shared_ms = UINT64_MAX;
     l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     struct event_config *cfg = event_config_new();

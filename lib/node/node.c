@@ -138,6 +138,8 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     }
     for (uint32_t i = 0; i < n->n_shards; i++) {
         wk_shard_init(&n->shards[i], i, n->n_shards);
+        /* Nodes on one machine that ticked together would often split their votes. */
+        n->shards[i].phase_ms = (uint32_t)n->set.node_id * 37;
         n->per[i].node = n;
         n->per[i].shard = &n->shards[i];
         n->per[i].memory.look_at = n->set.client_memory;

@@ -50,7 +50,7 @@ static _Thread_local struct {
     struct wk_shard *shards[HELD_MAX];
 } held;
 
-static void shard_wake_sleeping(struct wk_shard *s)
+void wk_shard_wake(struct wk_shard *s)
 {
     if (atomic_load(&s->sleeping) && atomic_exchange(&s->sleeping, false) && s->wake)
         s->wake(s->wake_user);
@@ -83,13 +83,13 @@ void wk_shard_release(void)
         else if (first && s->index < 64 && wk_shard_is_sibling(first, s))
             siblings |= UINT64_C(1) << s->index;
         else
-            shard_wake_sleeping(s);
+            wk_shard_wake(s);
     }
     held.n = 0;
     if (siblings)
         atomic_fetch_or(&first->to_wake, siblings);
     if (first)
-        shard_wake_sleeping(first);
+        wk_shard_wake(first);
 }
 
 static void shard_wake_siblings(struct wk_shard *s)
@@ -97,7 +97,7 @@ static void shard_wake_siblings(struct wk_shard *s)
     if (!atomic_load_explicit(&s->to_wake, memory_order_relaxed))
         return;
     for (uint64_t left = atomic_exchange(&s->to_wake, 0); left; left &= left - 1)
-        shard_wake_sleeping(s - s->index + __builtin_ctzll(left));
+        wk_shard_wake(s - s->index + __builtin_ctzll(left));
 }
 
 /* 1: the shard is woken at the release instead of now. */
@@ -129,7 +129,7 @@ static void shard_push(struct wk_shard *to, struct wk_post *p)
 static void shard_notify(struct wk_shard *to)
 {
     if (atomic_load(&to->sleeping) && !shard_put_off(to))
-        shard_wake_sleeping(to);
+        wk_shard_wake(to);
 }
 
 void wk_shard_post(struct wk_shard *to, struct wk_post *p)
@@ -143,6 +143,13 @@ void wk_shard_post_unhurried(struct wk_shard *to, struct wk_post *p)
     shard_push(to, p);
     if (!atomic_load(&to->resting))
         shard_notify(to);
+}
+
+uint64_t wk_shard_next_period_ms(const struct wk_shard *s)
+{
+    const uint64_t latest_ms = s->now_ms + WK_SHARD_PERIOD_MS + WK_SHARD_PERIOD_MS / 2;
+
+    return latest_ms - (latest_ms + s->phase_ms) % WK_SHARD_PERIOD_MS;
 }
 
 void wk_shard_defer(struct wk_shard *s, enum wk_stage stage, struct wk_deferred *h)

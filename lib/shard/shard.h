@@ -14,6 +14,8 @@
 #include "base/list.h"
 #include "base/timer.h"
 
+#define WK_SHARD_PERIOD_MS 100
+
 struct wk_clock;
 struct wk_shard;
 
@@ -52,6 +54,8 @@ struct wk_shard {
     /* Until rest_until_ms the driver rests between rounds, so that each has more to do: it polls
      * descriptors rest_us after the start of a round at the earliest. */
     uint64_t rest_until_ms, rest_us;
+    /* This shifts the periodic work. Siblings have the same value, and other nodes another. */
+    uint32_t phase_ms;
     /* The driver sets this if one thread may run the rounds of several siblings. */
     bool borrows;
     /* private */
@@ -77,6 +81,11 @@ void wk_shard_post_unhurried(struct wk_shard *to, struct wk_post *p);
  * posts cost one wake-up.  Pairs may be nested; the shards outlive the release. */
 void wk_shard_hold(void);
 void wk_shard_release(void);
+/* Makes a sleeping shard run a round.  Any thread. */
+void wk_shard_wake(struct wk_shard *s);
+/* The time for work that recurs about every WK_SHARD_PERIOD_MS: between a half and one and a half
+ * periods from now.  All such work of a node then shares one wake-up. */
+uint64_t wk_shard_next_period_ms(const struct wk_shard *s);
 /* Run h once at the end of the current round, however often this is called.  Shard thread only. */
 void wk_shard_defer(struct wk_shard *s, enum wk_stage stage, struct wk_deferred *h);
 /* Runs one round.  Returns the time of the next timer (UINT64_MAX: none), or now_ms when work is

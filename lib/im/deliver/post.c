@@ -2,7 +2,7 @@
  *
  * It goes at once to every node that is whole, and is kept for the others.  A parcel is settled
  * when the nodes of its slots are whole, have answered all that they were sent, and a majority has
- * confirmed after that that this node still leads: nobody can have missed it.  One look in LOOK_MS
+ * confirmed after that that this node still leads: nobody can have missed it.  One look a period
  * settles all that waits. */
 #include "im/deliver/post.h"
 #include "base/cores.h"
@@ -10,7 +10,6 @@
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
-#define LOOK_MS 100
 #define BEHIND_BYTES 262144 /* of pushes without an answer: what is sent once waits for its own */
 #define LOG_MS 1000
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
@@ -158,7 +157,7 @@ bool im_posts_full(const struct im *im)
 static void post_arm(struct im_posts *ps)
 {
     if (!ps->look.pos)
-        (void)wk_timer_arm(&ps->shard->timers, &ps->look, ps->shard->now_ms + LOOK_MS);
+        (void)wk_timer_arm(&ps->shard->timers, &ps->look, wk_shard_next_period_ms(ps->shard));
 }
 
 /* Whether this node leads the slot in the leadership that was meant. */

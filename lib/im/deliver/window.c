@@ -143,7 +143,7 @@ static void window_way_fails(struct im_window *w, uint16_t node)
     struct way *way = &w->ways[node];
 
     im_line_break(&way->line);
-    way->again_ms = w->shard->now_ms + IM_WINDOW_LOOK_MS;
+    way->again_ms = w->shard->now_ms + WK_SHARD_PERIOD_MS;
     while (!wk_list_empty(&way->parts))
         window_end_part(w, WK_CONTAINER(way->parts.next, struct part, link));
     im_window_arm(w);

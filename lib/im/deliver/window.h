@@ -4,7 +4,6 @@
 #include "im/line.h"
 #include "im/deliver/mirror.h"
 
-#define IM_WINDOW_LOOK_MS 100
 
 /* A message that every replica remembers (kept.c). */
 struct kept {
@@ -111,7 +110,7 @@ struct im_window {
 static inline void im_window_arm(struct im_window *w)
 {
     if (!w->look.pos)
-        (void)wk_timer_arm(&w->shard->timers, &w->look, w->shard->now_ms + IM_WINDOW_LOOK_MS);
+        (void)wk_timer_arm(&w->shard->timers, &w->look, wk_shard_next_period_ms(w->shard));
 }
 
 /* depart.c: the request of the call, which takes its place in the line; NULL: no memory, and the

@@ -205,6 +205,71 @@ static void posts_to_all_shards_need_one_thread(void **state)
     end(&n);
 }
 
+/* ---- timers that are due together ------------------------------------------------------------ */
+
+static struct periodic {
+    struct wk_post post;
+    struct wk_timer timer;
+    struct wk_shard *shard;
+} periodic[SHARDS];
+
+static void periodic_due(struct wk_timer *t)
+{
+    count_borrowed(WK_CONTAINER(t, struct periodic, timer)->shard, NULL);
+}
+
+static void periodic_arm(struct wk_shard *s, struct wk_post *p)
+{
+    struct periodic *own = WK_CONTAINER(p, struct periodic, post);
+
+    own->shard = s;
+    own->timer.fire = periodic_due;
+    (void)wk_timer_arm(&s->timers, &own->timer, wk_shard_next_period_ms(s));
+    sem_post(&hop.ran);
+}
+
+static void periodic_work_needs_one_thread(void **state)
+{
+    struct node n;
+    (void)state;
+
+    start(&n);
+    n_borrowed = 0;
+    for (int attempts = 0; n_borrowed != SHARDS - 1; attempts++) {
+        assert_true(attempts < ATTEMPTS);
+        let_sleep(&n);
+        n_borrowed = 0;
+        for (int i = 0; i < SHARDS; i++) {
+            periodic[i].post.run = periodic_arm;
+            wk_shard_post(&n.shards[i], &periodic[i].post);
+            assert_true(await(&hop.ran));
+            let_sleep(&n);
+        }
+        for (int i = 0; i < SHARDS; i++)
+            assert_true(await(&done));
+    }
+    end(&n);
+}
+
+static void a_timer_fires_when_the_sibling_that_shared_it_has_stopped(void **state)
+{
+    struct node n;
+    (void)state;
+
+    start(&n);
+    for (int i = 0; i < 2; i++) {
+        periodic[i].post.run = periodic_arm;
+        wk_shard_post(&n.shards[i], &periodic[i].post);
+        assert_true(await(&hop.ran));
+        let_sleep(&n);
+    }
+    wk_loop_stop(n.loops[0]);
+    if (!periodic[0].timer.pos)
+        assert_true(await(&done));
+    assert_true(await(&done));
+    end(&n);
+}
+
 /* ---- everything at once ---------------------------------------------------------------------- */
 
 /* A traveller hops between the shards, and at random waits for a descriptor or a timer there. */
@@ -271,7 +336,7 @@ static void traveller_due(struct wk_timer *timer)
 {
     struct traveller *t = WK_CONTAINER(timer, struct traveller, timer);
 
-    faults += is_borrowed(t->at) || !wk_shard_is_owner(t->at);
+    faults += !wk_shard_is_owner(t->at);
     travel_on(t);
 }
 
@@ -332,6 +397,8 @@ int main(void)
         cmocka_unit_test(a_busy_thread_wakes_its_sibling_before_its_round_ends),
         cmocka_unit_test(others_can_wake_a_shard_that_waits_for_a_hanging_thread),
         cmocka_unit_test(posts_to_all_shards_need_one_thread),
+        cmocka_unit_test(periodic_work_needs_one_thread),
+        cmocka_unit_test(a_timer_fires_when_the_sibling_that_shared_it_has_stopped),
         cmocka_unit_test(no_post_timer_or_descriptor_is_lost),
     };
 

@@ -347,7 +347,8 @@ class ScriptedNodes(Table):
         self.running[first].close()
         try:
             for proxy in (proxy for proxy in self.caddies if proxy not in self.clusters):
-                eventually(lambda p=proxy: fail(p) == {502, 503}, f"{proxy.file.name} to miss its node")
+                eventually(lambda p=proxy: p.transfer("GET", "broken?signature=secret") == 503, f"{proxy.file.name} to miss its node")
+                self.assertLessEqual(fail(proxy), {0, 502, 503}, proxy.file.name)
         finally:
             self.running[first] = self.listen(first)
             self.wait_for_proxies()

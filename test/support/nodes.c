@@ -314,8 +314,12 @@ void nodes_damage_log(struct nodes *n, unsigned node)
 
 void nodes_start(struct nodes *n, unsigned node)
 {
-    const int rc = cl_try_up(&n->node[node]);
+    struct cl *c = &n->node[node];
 
+    /* A node ticks one period after its start, so nodes that start apart also tick apart. */
+    for (uint32_t i = 0; i < c->opt.shards; i++)
+        c->shards[i].phase_ms = WK_SHARD_PERIOD_MS - (uint32_t)(c->now_ms % WK_SHARD_PERIOD_MS);
+    const int rc = cl_try_up(c);
     if (rc != WKIM_OK)
         give_up("node %u does not start: %s", node + 1, wkim_strerror(rc));
     n->up[node] = true;

@@ -194,6 +194,7 @@ static void init_shards(struct node *n)
         t->shard = &n->shards[i];
         t->look = (struct wk_timer){ .fire = places_look };
         wk_shard_init(&n->shards[i], i, count);
+        n->shards[i].phase_ms = 37u * n->id;
         n->shards[i].clock = wk_clocks_clock(n->clocks);
     }
     wk_sim_host_adopt(&n->host, n->shards, count);

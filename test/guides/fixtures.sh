@@ -274,6 +274,8 @@ only_caddy_is_public() {
 
 prometheus_reads() { # NODES
     until promtool query instant http://127.0.0.1:9090 'count(wkim_ready{instance=~"10.*"} == 1)' | grep "=> $1 "; do sleep 1; done
+    # The first node's former address has to go before WkimNodeDown fires for it, which takes a minute.
+    timeout 60 sh -c 'until promtool query instant http://127.0.0.1:9090 "$0" | grep "=> $1 "; do sleep 1; done' 'count(up{job="wkim"})' "$1"
 }
 
 alerts_are_wired() {

@@ -23,7 +23,7 @@ alerting:
   alertmanagers: [{{static_configs: [{{targets: ["127.0.0.1:{port}"]}}]}}]
 scrape_configs:
   - job_name: wkim
-    static_configs: [{{targets: {targets}}}]
+    file_sd_configs: [{{files: [wkim-nodes.json]}}]
 """
 
 
@@ -40,10 +40,6 @@ def check_after_install(plan: Plan, source: Path, content: bytes) -> None:
     try:
         check_receivers(source, content)
     except system.Failure:
-        # Debian has started the services that it has just installed, and they listen on all interfaces.
-        for service in PROMETHEUS, ALERTMANAGER:
-            if plan.is_vacant(Path("/etc/default", service.removesuffix(".service"))):
-                system.run("systemctl", "disable", "--now", service)
         plan.state.alerts = plan.owns(RECEIVERS)
         plan.state.save()
         raise
@@ -62,15 +58,20 @@ def rehearse() -> None:
 def plan_alerts(plan: Plan, receivers: Path | None) -> None:
     checks.ports_are_free([PROMETHEUS_PORT], PROMETHEUS)
     checks.ports_are_free([ALERTMANAGER_PORT], ALERTMANAGER)
-    targets = json.dumps([f"{host}:{MANAGER_PORT}" for host in plan.state.hosts])
-    for path, text, service in (
-        (FOLDER / "prometheus.yml", SETTINGS.format(port=ALERTMANAGER_PORT, targets=targets), PROMETHEUS),
-        (FOLDER / "wkim-alerts.yml", (plan.layout.share / "alerts.yml").read_text(), PROMETHEUS),
-        (Path("/etc/default/prometheus"), f'ARGS="--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}"\n', PROMETHEUS),
-        (Path("/etc/default/prometheus-alertmanager"),
-         f'ARGS="--web.listen-address=127.0.0.1:{ALERTMANAGER_PORT} --cluster.listen-address="\n', ALERTMANAGER),
+    for service, options in (
+        (PROMETHEUS, f"--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}"),
+        (ALERTMANAGER, f"--web.listen-address=127.0.0.1:{ALERTMANAGER_PORT} --cluster.listen-address="),
     ):
-        plan.file(path, File(text.encode(), 0o644), service, ADVICE)
+        path = Path("/etc/default", service.removesuffix(".service"))
+        plan.file(path, File(f'ARGS="{options}"\n'.encode(), 0o644), service, ADVICE, Phase.CONFINE)
+    nodes = [{"targets": [f"{host}:{MANAGER_PORT}" for host in plan.state.hosts]}]
+    for name, text, service in (
+        ("prometheus.yml", SETTINGS.format(port=ALERTMANAGER_PORT), PROMETHEUS),
+        ("wkim-alerts.yml", (plan.layout.share / "alerts.yml").read_text(), PROMETHEUS),
+        # Prometheus watches this file. After a restart, it would report a former address as down for five minutes.
+        ("wkim-nodes.json", json.dumps(nodes) + "\n", ""),
+    ):
+        plan.file(FOLDER / name, File(text.encode(), 0o644), service, ADVICE)
     if receivers:
         content = receivers.read_bytes()
         # A wrong file is refused before any change, unless the program that checks it has yet to be installed.

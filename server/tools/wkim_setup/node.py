@@ -102,6 +102,8 @@ def plan_config(plan: Plan) -> Config:
     result = new_config(plan, wanted) if is_new else Config(path.read_bytes())
     old_files, old_content = result.files_dir, result.encode()
     changes = keys_to_change(plan, result, wanted, is_new)
+    # Only an empty node reads its seeds, but one that has started without any warns of that until its next start.
+    needs_restart = set(changes) != {"cluster.seed"} or not result.get("cluster.seed")
     for key, value in changes.items():
         result.set(key, value)
     plan.planned.add(path)
@@ -113,8 +115,6 @@ def plan_config(plan: Plan) -> Config:
             copy_attachments(old_files, state.shared_folder)
         if not is_new and Config(path.read_bytes()).encode() != old_content:
             raise Failure(f"{path} was edited just now. Repeat the command")
-        # Only an empty node reads its seeds.
-        needs_restart = set(changes) != {"cluster.seed"}
         plan.write(path, File(result.encode(), 0o640, USER), SERVICE if needs_restart else "")
         state.keys = wanted
         state.save()
@@ -192,3 +192,4 @@ def plan_start(plan: Plan, settings: Config) -> None:
     if plan.state.nodes and not plan.state.is_cluster:
         plan.add(Phase.START, "list the other nodes in cluster.seed, so that this one finds them if it loses its disk",
                  lambda: add_seeds(plan))
+        plan.add(Phase.START, f"restart {SERVICE} with that list", start)

@@ -23,6 +23,7 @@ from .state import State
 
 class Phase(enum.IntEnum):
     PROVE = enum.auto()  # These checks have to send something, so a dry run leaves them out.
+    CONFINE = enum.auto()  # Debian starts a service as it installs it, so its address has to be set before that.
     PREPARE = enum.auto()
     FILES = enum.auto()
     DATA = enum.auto()
@@ -80,20 +81,20 @@ class Plan:
         """wkim-setup has created the file, which may have been edited since."""
         return str(path) in self.state.written and not self.is_vacant(path)
 
-    def file(self, path: Path, wanted: File, service: str = "", advice: str = "") -> None:
+    def file(self, path: Path, wanted: File, service: str = "", advice: str = "", phase: Phase = Phase.FILES) -> None:
         """Plans that `path` has this content. `service` reads it."""
         self.planned.add(path)
         mark = digest(wanted.content)
         if self.is_vacant(path):
             content = self.with_brought_edits(path, wanted)
-            self.add(Phase.FILES, f"write {path}", lambda: self.write(path, content, service, mark))
+            self.add(phase, f"write {path}", lambda: self.write(path, content, service, mark))
             return
         written = self.state.written.get(str(path), [])
         decision = decide(digest(system.read(path) or b""), written, mark)
         if decision is Decision.SAME:
             self.state.written[str(path)] = [mark]
         elif decision is Decision.WRITE:
-            self.add(Phase.FILES, f"update {path}", lambda: self.write(path, wanted, service))
+            self.add(phase, f"update {path}", lambda: self.write(path, wanted, service))
         elif decision is Decision.KEEP_EDIT:
             self.notes.append(f"{path} was edited, and stays as it is.")
         elif written:

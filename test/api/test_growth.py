@@ -286,7 +286,7 @@ class Growth(unittest.TestCase):
 
     def test_every_paged_route(self):
         routes = list(self.nodes[0].paged_routes())
-        self.assertEqual({path for _, _, path in routes}, CASES.keys())
+        self.assertEqual({path for _, _, path in routes}, set(CASES))
         for side, method, path in routes:
             for case in CASES[path] or []:
                 with self.subTest(name := f"{side} {path}: {case.name}"):

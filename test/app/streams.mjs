@@ -1,4 +1,4 @@
-// Streamed answers in the adapter.
+// Streamed answers and search in the adapter.
 import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { App, RUNS, same } from './client.mjs';
@@ -41,6 +41,17 @@ async function streams(run) {
     const hit = await until('the hit', async () => (await ann.chat.search('paris')).messages[0]);
     const { lastMessage } = ann.sdk.conversationManager.findConversation(message.channel);
     for (const m of [hit, lastMessage, ...await history()]) same([m.streamText, m.streamStatus], ['It is Paris.', 'closed']);
+  });
+  await check('a search finds the name of a file as it finds a text', async () => {
+    for (const payload of [{ type: 1, content: 'Your invoice' }, { type: 8, name: 'invoice.pdf', url: 'https://example.com/1', size: 1 }]) {
+      await server.post('/message/send', { from_uid: 'shop', channel_id: uid, channel_type: 1, payload: btoa(JSON.stringify(payload)) });
+    }
+    const types = async (filters) => (await until('a whole result', async () => {
+      const result = await ann.chat.search('invoice', filters);
+      return !result.partial && result;
+    })).messages.map((m) => m.content.contentObj.type);
+    same(await types(), [8, 1]);
+    same(await types({ payload_types: [1] }), [1]);
   });
   await check('a withdrawn answer disappears', async () => {
     const bot = await answer(uid);

@@ -312,7 +312,7 @@ class Chat {
   /** `filters` are further fields of the search route, such as page or from_uid. */
   async search(text: string, filters: object = {}): Promise<SearchResult> {
     const found = await this.api.post<{ messages?: (MessageRow & ChannelFields)[]; total: number; partial?: boolean }>(
-      '/plugins/wk.plugin.search/usersearch', { payload: { content: text }, ...filters });
+      '/plugins/wk.plugin.search/usersearch', { text, ...filters });
     const messages = (found.messages ?? []).map((row) =>
       toMessage(this.context, new this.context.sdk.Channel(row.channel_id, row.channel_type), row));
     return { messages, total: found.total, partial: Boolean(found.partial) };

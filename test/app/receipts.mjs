@@ -70,4 +70,16 @@ export async function receipts({ check, deviceOf, becomes, server, say, visit, u
     await is(await unreadOf('badge'), 0);
     assert.ok(!tab.paths.includes('/conversations/unread'));
   });
+  await check('the list shows the end of each mute', async () => {
+    const device = await deviceOf('hush', 'hush-b');
+    const ids = ['hush', 'hush-b'];
+    for (const id of ids) await say(id, 'hello');
+    const tab = await (await device.open()).synced();
+    const told = follow(tab.chat.observe.conversations());
+    const mutes = () => ids.map((id) => told().find(({ channel }) => channel.channelID === id)?.mute);
+    const end = Math.ceil(Date.now() / 1000) + 2;
+    for (const [i, id] of ids.entries()) await server.post('/conversations/settings', { ...group(id), uid: 'hush', mute_until: end + i });
+    await becomes(() => told().map(({ extra }) => extra.mute_until).sort(), [end, end + 1]);
+    await becomes(mutes, [false, false]);
+  });
 }

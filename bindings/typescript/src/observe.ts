@@ -119,7 +119,7 @@ export class Observe {
   /** Pinned conversations first, then the newest. */
   conversations(): Observable<readonly ConversationSnapshot[]> {
     const { context, context: { outbox, im: { conversationManager } } } = this;
-    return this.once('conversations', () => observable<readonly ConversationSnapshot[]>(context, (before) => this.list(before), (changed) => {
+    return this.once('conversations', () => this.withMutes<readonly ConversationSnapshot[]>((before) => this.list(before), (changed) => {
       conversationManager.addConversationListener(changed);
       outbox.push(changed);
       this.sources.sync.prefetch();
@@ -146,30 +146,11 @@ export class Observe {
     const { context, context: { im: { conversationManager } }, sources: { sync } } = this;
     const read = (before?: Unread): Unread =>
       unlessSame(before, context.closed ? { total: 0, muted: 0, partial: true } : { ...sync.conversations.total(), partial: !sync.history.started });
-    return this.once('unread', () => {
-      let timer: ReturnType<typeof setTimeout> | undefined;
-      let tell: (() => void) | undefined;
-      // Nothing announces the end of a mute.
-      const watchMutes = (): void => {
-        const ms = tell ? sync.conversations.nextUnmute() - Date.now() : Infinity;
-        clearTimeout(timer);
-        if (ms < Infinity) timer = setTimeout(() => tell?.(), Math.min(ms, TIMER_MAX_MS));
-      };
-      return observable<Unread>(context, (before) => {
-        watchMutes();
-        return read(before);
-      }, (changed) => {
-        tell = changed;
-        watchMutes();
-        conversationManager.addConversationListener(changed);
-        sync.prefetch();
-        return [context.on('synced', changed), () => {
-          conversationManager.removeConversationListener(changed);
-          tell = undefined;
-          watchMutes();
-        }];
-      });
-    });
+    return this.once('unread', () => this.withMutes<Unread>(read, (changed) => {
+      conversationManager.addConversationListener(changed);
+      sync.prefetch();
+      return [context.on('synced', changed), () => conversationManager.removeConversationListener(changed)];
+    }));
   }
 
   /** Each member's read position, by uid. */
@@ -214,6 +195,28 @@ export class Observe {
     this.made.delete(key);
     if (this.made.set(key, one).size > KEPT_MAX) this.made.delete(this.made.keys().next().value as string);
     return one;
+  }
+
+  /** An observable that is also read again when a mute ends, which nothing announces. */
+  private withMutes<T>(read: (before?: T) => T, follow: (changed: () => void) => Stop[]): Observable<T> {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    let tell: (() => void) | undefined;
+    const watchMutes = (): void => {
+      const ms = tell ? this.sources.sync.conversations.nextUnmute() - Date.now() : Infinity;
+      clearTimeout(timer);
+      if (ms < Infinity) timer = setTimeout(() => tell?.(), Math.min(ms, TIMER_MAX_MS));
+    };
+    return observable<T>(this.context, (before) => {
+      watchMutes();
+      return read(before);
+    }, (changed) => {
+      tell = changed;
+      watchMutes();
+      return [...follow(changed), () => {
+        tell = undefined;
+        watchMutes();
+      }];
+    });
   }
 
   private list(before: readonly ConversationSnapshot[] = []): readonly ConversationSnapshot[] {

@@ -82,4 +82,18 @@ export async function receipts({ check, deviceOf, becomes, server, say, visit, u
     await becomes(() => told().map(({ extra }) => extra.mute_until).sort(), [end, end + 1]);
     await becomes(mutes, [false, false]);
   });
+  await check('a deleted conversation returns with its settings', async () => {
+    const device = await deviceOf('back');
+    const tab = await (await device.open()).synced();
+    const [list, unread] = [follow(tab.chat.observe.conversations()), follow(tab.chat.observe.unread())];
+    const shown = () => [list().map(({ mute, top }) => [mute, top]), unread().total, unread().muted];
+    await tab.chat.settings(tab.channel('back', 2), { mute_until: -1, pinned: true });
+    await becomes(shown, [[[true, true]], 0, 1]);
+    await tab.chat.remove(tab.channel('back', 2));
+    await becomes(shown, [[], 0, 0]);
+    const before = tab.paths.length;
+    await say('back', 'again');
+    await becomes(shown, [[[true, true]], 0, 1]);
+    assert.ok(tab.paths.slice(before).includes('/conversation/retry'), 'only the poll has brought the settings');
+  });
 }

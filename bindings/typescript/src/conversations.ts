@@ -74,6 +74,8 @@ export class Conversations {
   private readonly rows = new Map<string, ConversationRow>();
   /** By chat, the newest stored message that its conversation has taken. Each row from the server brings a new object. */
   private readonly tips = new Map<string, { seq: number }>();
+  /** The removed conversations that had settings. The server keeps those, but a message does not carry them. */
+  private readonly removedWithSettings = new Set<string>();
   private readonly mentions: Mentions;
   private readonly previews: Previews;
   /** The newest stored message of a conversation whose preview shows an unsent one. */
@@ -99,6 +101,7 @@ export class Conversations {
       this.advanceTip(message);
       this.meanwhile?.push(message);
       this.followReply(message);
+      if (message.messageSeq && this.removedWithSettings.has(message.channel.getChannelKey())) observer.outdated(message.channel);
       if (this.previews.takes(message)) return;
       this.cover(this.manager.findConversation(message.channel)?.lastMessage);
       count(message);
@@ -287,6 +290,7 @@ export class Conversations {
       extra: row,
     }, restored);
     this.rows.set(channel.getChannelKey(), row);
+    this.removedWithSettings.delete(channel.getChannelKey());
     if (restored) this.tips.delete(channel.getChannelKey());
     else this.tips.set(channel.getChannelKey(), { seq: lastSeq(row) });
     this.covered.delete(conversation);
@@ -301,6 +305,8 @@ export class Conversations {
   private remove(row: ConversationRow): void {
     this.context.checkOpen();
     const channel = this.channel(row);
+    const { mute_until, pinned, extra } = this.rows.get(channel.getChannelKey()) ?? {};
+    if (mute_until || pinned || extra) this.removedWithSettings.add(channel.getChannelKey());
     this.rows.delete(channel.getChannelKey());
     this.tips.delete(channel.getChannelKey());
     this.observer.changed(channel, row);

@@ -69,9 +69,12 @@ class Marks(Case):
         client_api.open_port(upgraded)
         start(NEW, upgraded)
         cluster.wait()
-        cluster.settle()
-        groups = {cluster.leader_of(f"group{i}"): f"group{i}" for i in range(32)}
-        self.assertEqual(len(groups), 3)
+
+        def group_of_each_leader() -> dict[srv.Server, str]:
+            found = {cluster.leader_of(f"group{i}"): f"group{i}" for i in range(32)}
+            self.assertEqual(len(found), 3)
+            return found
+        groups = srv.eventually(group_of_each_leader, 120)  # The restarted node gets its slots back a little later.
         bob = client_api.Caller(upgraded, "bob")
         bob.ok("/conversations/unread")
         for name in groups.values():

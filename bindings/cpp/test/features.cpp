@@ -257,7 +257,9 @@ static void tokens_and_attachments()
 static void files_in_a_folder()
 {
     Options o{.data_dir = "folder"};
-    o.config = {{"files.dir", "attachments"}, {"files.publicUrl", "https://example.com/im"}};
+    o.config = {{"rootDir", "."},
+                {"files.dir", "attachments"},
+                {"files.publicUrl", "https://example.com/im"}};
     Node node = Node::start(o).value();
     Files ann(node, "ann"), bob(node, "bob"), backend(node);
     const Upload picture{.to = person("bob"), .content_type = "image/png", .for_message = true};

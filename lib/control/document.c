@@ -208,6 +208,7 @@ static void document_adopt(struct wk_control *k, struct wk_members *m_take)
     }
     if (d->member)
         wk_control_note_joining(k, &d->m);
+    wk_control_note_replacements(k, &d->m);
     const bool joins = document_take(k, d);
     if (joins && d->member)
         wk_log(k->opt.log, WK_LOG_INFO, "control", "member", "node=%u nodes=%u slots=%u",

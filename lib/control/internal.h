@@ -82,6 +82,7 @@ struct wk_control {
     uint16_t joins; /* node whose cluster it is to join; 0: none */
 
     uint64_t started_ms;
+    uint64_t replaced; /* the last version of the document that gave a member's id to new data */
     struct wk_found *found;
     struct wk_buf stored; /* of the founding */
     struct wk_control_saving *saving; /* document.c; NULL: no document waits for the disk */
@@ -189,6 +190,8 @@ uint8_t wk_control_busy_report(const struct wk_control_shard *p, uint32_t slot,
                                const struct wk_raft_conf *conf);
 void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v); /* the leader */
 void wk_control_set_changes(struct wk_control *k, struct wk_control_changes changes);
+/* Call this before the node takes the document m. */
+void wk_control_note_replacements(struct wk_control *k, const struct wk_members *m);
 
 /* machine.c: the controller's group */
 void wk_control_machine_init(struct wk_control *k);

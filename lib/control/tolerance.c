@@ -84,6 +84,34 @@ void wk_control_set_changes(struct wk_control *k, struct wk_control_changes chan
     pthread_mutex_unlock(&k->lock);
 }
 
+static bool tolerance_has_replacement(const struct wk_members *before, const struct wk_members *m,
+                                      const struct wk_members_place *place)
+{
+    for (const uint16_t *node = place->wanted; node < place->wanted + place->n_wanted; node++) {
+        const struct wk_members_node *old = wk_members_node(before, *node);
+
+        if (old && old->generation != wk_members_node(m, *node)->generation)
+            return true;
+    }
+    return false;
+}
+
+/* The metadata lists a replacement as a voter at once, although it is still empty.  So its groups
+ * survive nothing until the controller has their reports. */
+void wk_control_note_replacements(struct wk_control *k, const struct wk_members *m)
+{
+    const struct wk_members *before = wk_control_m(k);
+    uint16_t groups = 0;
+
+    for (uint32_t i = 0; before && i <= m->n_slots; i++)
+        if (tolerance_has_replacement(before, m, &tolerance_group(m, i)->place))
+            groups++;
+    if (!groups)
+        return;
+    k->replaced = m->version;
+    wk_control_set_changes(k, (struct wk_control_changes){ .groups = groups });
+}
+
 void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v)
 {
     const struct wk_members *m = wk_control_m(k);
@@ -93,7 +121,8 @@ void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v)
     tolerance_find_up(k, m, k->home->now_ms, up);
     for (uint32_t i = 0; i <= m->n_slots; i++) {
         const struct wk_control_report *r = &k->reports[i];
-        const bool busy = i < m->n_slots ? v->slots[i].busy : v->control.busy;
+        const bool busy = (i < m->n_slots ? v->slots[i].busy : v->control.busy) ||
+                          (r->heard_ms && r->version < k->replaced);
 
         /* Until a group has seen its new placement, the previous value holds. */
         if (!busy)

@@ -1,6 +1,7 @@
 """The replica count changes online, zones spread the replicas, and the cluster survives what it says."""
 import contextlib
 import itertools
+import shutil
 import signal
 import subprocess
 import threading
@@ -150,6 +151,30 @@ class Replicas(three.Running, unittest.TestCase):
         for _ in range(15):     # several reports of the replica's standing
             self.assertEqual(status(first)["replication"]["survives_nodes"], 0)
             time.sleep(0.2)
+        cables.withheld = b""
+        self.survives(cluster.nodes, 1, 0)
+
+    def test_a_replacement_does_not_count_from_the_moment_that_it_joins(self):
+        cluster = self.serve({"cluster": {"slotCount": 1}}, start=False)
+        cables = Cables(cluster.nodes)
+        self.addCleanup(cables.close)
+        self.survives(cluster.start().nodes, 1, 0)
+        *others, empty = cluster.nodes
+        srv.wait_for(lambda: send(empty, "room", "the missed entry") == 200)
+        self.survives(cluster.nodes, 1, 0)
+        empty.kill()
+        shutil.rmtree(empty.options["rootDir"])
+        self.survives(others, 0, 0, settled=False)
+        cables.withheld = b"the missed entry"
+        before = status(others[0])["version"]
+        empty.launch()
+        deadline, answers_since_join = time.monotonic() + 60, 0
+        while answers_since_join < 200:     # these span several heartbeats of the controller
+            self.assertLess(time.monotonic(), deadline)
+            seen = [status(node) for node in others]
+            self.assertEqual([view["replication"]["survives_nodes"] for view in seen], [0, 0])
+            answers_since_join += all(view["version"] > before for view in seen)
+            time.sleep(0.01)
         cables.withheld = b""
         self.survives(cluster.nodes, 1, 0)
 

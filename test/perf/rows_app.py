@@ -322,11 +322,11 @@ def badges(run: Run) -> Figures:
 RECONNECT = "login, list and total with 200 conversations and nothing new"
 ROWS = {
     "app": Row("a whole app on three nodes with three shards each, behind Caddy, then kill -9 of one", whole_app,
-               targets={"us_each": "<= 0.6", "send_p50_ms": "<= 1", "requests_each": "<= 1.05", "raft_each": "<= 1.1, build <= 520",
-                        "syncs_each": "<= 1.1, build <= 45", "rows_read_each": "<= 1.1, build <= 1600",
-                        "wake_ups_each": "<= 1.15", "badge_percent": "build 100"}),
+               targets={"us_each": "<= 0.6", "send_p50_ms": "<= 1", "requests_each": "<= 1.05", "raft_each": "<= 1.1, build <= 340",
+                        "syncs_each": "<= 1.1, build <= 20", "rows_read_each": "<= 1.1, build <= 1600",
+                        "wake_ups_each": "<= 1.15, build <= 1000", "badge_percent": "build 100"}),
     "app-shards": Row("the app with three shards a node and with one", whole_app, reference=ONE_SHARD,
-                      targets={"us_each": "<= 1.15", "wake_ups_each": "one-shard <= 1200"}),
+                      targets={"us_each": "<= 1.15"}),
     "app-single": Row("the app on one node and on three", whole_app, side=ONE_NODE, reference="build"),
     "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 1.1"}),
     "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),

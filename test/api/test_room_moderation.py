@@ -119,17 +119,19 @@ class Moderation(srv.Running, unittest.TestCase):
         def cpu_ns() -> int:
             return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{self.server.process.pid}/task").glob("*/schedstat"))
 
-        show, costs = self.start(), []
+        show, costs = self.start(), {"small": 0, "stage": 0}
         uids = [f"{i:04}" + "x" * 300 for i in range(4000 if srv.TIMED else 1000)]   # more than one row of roles holds
-        for room, count in ("small", len(uids) // 10), ("stage", len(uids)):
+        for room in costs:
             show.backend("/channel", channel_id=room, open=1)
-            before = cpu_ns()
-            for uid in uids[:count]:
-                show.backend("/group/member", channel_id=room, member=uid, mute_until=-1)
-            costs.append(cpu_ns() - before)
+        for first in range(0, len(uids), 200):      # in turns, so that a change in the machine's speed affects both rooms
+            for room, count in ("small", 20), ("stage", 200):
+                before = cpu_ns()
+                for uid in uids[first:first + count]:
+                    show.backend("/group/member", channel_id=room, member=uid, mute_until=-1)
+                costs[room] += cpu_ns() - before
         self.assertEqual(self.mutes(), uids)
         if srv.TIMED:
-            self.assertLess(costs[1], 15 * costs[0])
+            self.assertLess(costs["stage"], 15 * costs["small"])
 
     def test_mutes_have_a_bound_and_ended_ones_make_room(self) -> None:
         show = self.start()

@@ -277,7 +277,8 @@ class Failures(WithBackups):
     def test_a_killed_node_shows_its_unfinished_backup(self) -> None:
         self.back_up()
         self.server.post("/cluster/backup/stream?files=1", {})
-        srv.wait_for((self.server.root / "data/data/BACKUP_FAILED").exists)
+        mark = self.server.root / "data/data/BACKUP_FAILED"
+        srv.wait_for(lambda: mark.exists() and mark.read_text())    # the backup begins once the mark has its time
         self.server.kill()
         self.server.start()
         srv.wait_for(self.shows_failure)

@@ -1,5 +1,6 @@
 """Refusals, given-up directories and stops, in a cluster with nodes of 0.8.0."""
 import signal
+import socket
 import subprocess
 
 from releases import NEW, V0_8, Case, command, launch, srv, start
@@ -27,6 +28,18 @@ class Refusals(Case):
 
     def says(self, node: srv.Server, words: str, *flags: str) -> None:
         srv.eventually(lambda: self.assertIn(words, status(node, *flags)), 90)
+
+    def test_an_old_node_that_still_serves_a_request_has_begun_to_stop(self) -> None:
+        _, other, new = self.cluster(self.old.server, self.old.server, NEW, options=OPTIONS).settle().nodes
+        self.says(new, "this node may be stopped", "--ok-to-stop")
+        with socket.create_connection((other.host, other.ports["http"]), 60) as slow:
+            slow.sendall(b"POST /channel HTTP/1.1\r\nHost: node\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n")
+            self.assertIn(b" 100 ", slow.recv(1000))
+            other.process.send_signal(signal.SIGTERM)
+            srv.wait_for(lambda: not other.ready())
+            for _ in range(5):
+                self.assertIn("do not stop this node: node 1002", status(new, "--ok-to-stop"))
+        other.process.wait(60)
 
     def test_old_nodes_refuse_stop_and_give_up_a_new_one(self) -> None:
         old = self.old.server

@@ -104,11 +104,13 @@ static bool overview_is_effect(const json_t *problem, const json_t *all)
 }
 
 /* Releases before 0.9 announce their stop only after their clients have left.  But their service
- * stops at once, and plain nodes that support level 7 answer in other words. */
-static bool overview_service_is_down(const struct wk_status *s, long long id, const char *message)
+ * refuses a report at once: in plain text while it finishes its requests, and then as stopped.
+ * Nodes that support level 7 do neither for another reason, such as load or being a plain node. */
+static bool overview_service_is_down(const struct wk_status *s, long long id, const json_t *body,
+                                     const char *message)
 {
     return wk_status_node(s, (uint64_t)id)->member->level >= WK_LEVEL_7 &&
-           strstr(message, wkim_strerror(WKIM_ESTOPPED)) != NULL;
+           (json_is_string(body) || strstr(message, wkim_strerror(WKIM_ESTOPPED)) != NULL);
 }
 
 static void overview_judge_answer(const struct wk_status *s, const json_t *answer, json_t *list)
@@ -117,7 +119,7 @@ static void overview_judge_answer(const struct wk_status *s, const json_t *answe
     const json_t *body = json_object_get(answer, "body");
     const char *message = wk_doc_str(json_object_get(body, "error"), "message");
 
-    if (status == 503 && overview_service_is_down(s, id, message)) {
+    if (status == 503 && overview_service_is_down(s, id, body, message)) {
         if (!wk_problem_find(list, "node_offline", id))
             wk_problem_add(list, WK_PROBLEM_NODE_STOPPING, id, 0,
                            "node %lld is stopping or starting", id);

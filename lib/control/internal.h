@@ -82,7 +82,7 @@ struct wk_control {
     uint16_t joins; /* node whose cluster it is to join; 0: none */
 
     uint64_t started_ms;
-    uint64_t replaced; /* the last version of the document that gave a member's id to new data */
+    uint64_t replaced; /* the last version of the document in which a node was replaced */
     struct wk_found *found;
     struct wk_buf stored; /* of the founding */
     struct wk_control_saving *saving; /* document.c; NULL: no document waits for the disk */

@@ -97,7 +97,7 @@ static bool tolerance_has_replacement(const struct wk_members *before, const str
 }
 
 /* The metadata lists a replacement as a voter at once, although it is still empty.  So its groups
- * survive nothing until the controller has their reports. */
+ * count as changing, and as tolerating no failure, until their leaders have reported again. */
 void wk_control_note_replacements(struct wk_control *k, const struct wk_members *m)
 {
     const struct wk_members *before = wk_control_m(k);

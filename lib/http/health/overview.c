@@ -104,8 +104,8 @@ static bool overview_is_effect(const json_t *problem, const json_t *all)
 }
 
 /* Releases before 0.9 announce their stop only after their clients have left.  But their service
- * refuses a report at once: in plain text while it finishes its requests, and then as stopped.
- * Nodes that support level 7 do neither for another reason, such as load or being a plain node. */
+ * responds with 503 at once: with a plain text body while it finishes its requests, and then with
+ * WKIM_ESTOPPED.  If a node supports level 7, only a stop or a start causes these two responses. */
 static bool overview_service_is_down(const struct wk_status *s, long long id, const json_t *body,
                                      const char *message)
 {

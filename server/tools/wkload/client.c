@@ -7,6 +7,11 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+/* A thread that writes a long burst must still read, or the server disconnects its receivers as
+ * too slow.  So after ROUND_BYTES it writes only short output until it has looked for input. */
+#define ROUND_BYTES (1u << 20)
+#define SHORT_BYTES 4096u
+
 void bytes_reserve(struct bytes *b, size_t more)
 {
     if (b->off > 0 && b->off == b->n)
@@ -181,7 +186,7 @@ void conn_flush(struct worker *w, struct conn *c)
 
     if (c->state < CONN_UPGRADING || c->state == CONN_CLOSED)
         return;
-    while (b->off < b->n) {
+    while (b->off < b->n && (w->round_bytes < ROUND_BYTES || b->n - b->off <= SHORT_BYTES)) {
         ssize_t n = c->ssl ? tls_write(c, b->p + b->off, b->n - b->off)
                            : send(c->fd, b->p + b->off, b->n - b->off, MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR)
@@ -194,6 +199,7 @@ void conn_flush(struct worker *w, struct conn *c)
             return;
         }
         b->off += (size_t)n;
+        w->round_bytes += (size_t)n;
         c->wrote_us = w->now_us;
     }
     if (b->off == b->n)

@@ -158,6 +158,7 @@ struct worker {
     uint32_t n_senders;
     struct conn **dirty;
     uint32_t n_dirty;
+    size_t round_bytes; /* written since the last look for input */
     uint64_t now_us;
     uint64_t paced, second_us; /* messages (logins) scheduled so far; end of the running second */
     uint64_t replaced;         /* viewers, by --churn */

@@ -223,6 +223,7 @@ void *worker_main(void *arg)
             return NULL;
         }
         w->now_us = load_now_us();
+        w->round_bytes = 0;
         for (int i = 0; i < n; i++)
             conn_event(w, events[i].data.ptr, events[i].events);
         flush_all(w);

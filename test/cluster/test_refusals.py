@@ -159,9 +159,10 @@ class Refusals(three.Running, unittest.TestCase):
         await_permission()
         first.process.send_signal(signal.SIGTERM)
         srv.wait_for(lambda: not first.ready())
-        self.refuses(second, "status --ok-to-stop", "do not stop this node: node 1001 (is stopping|does not answer)")
+        # A slot that is changing its leader may be the first reason, so the node is sought among all problems.
+        self.refuses(second, "status --ok-to-stop", r"(?s)\n- node 1001 (is stopping|does not answer).*\ndo not stop this node: ")
         first.process.wait(60)
         first.launch()
         await_permission()
         with third.paused():
-            self.refuses(second, "status --ok-to-stop", "do not stop this node: .*node 1003")
+            self.refuses(second, "status --ok-to-stop", r"(?s)\n- [^\n]*node 1003.*\ndo not stop this node: ")

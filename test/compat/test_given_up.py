@@ -10,6 +10,8 @@ import trimming
 
 TOKEN = "the-join-token-of-this-test"
 OPTIONS = {"defaults": "0.7", "cluster": {"slotCount": trimming.SLOTS, "joinToken": TOKEN}}
+# While a stopping node hands over its slots, a slot without a leader may be the first reason.
+REFUSED_FOR_1002 = r"(?s)\n- node 1002 .*\ndo not stop this node: "
 
 
 def status(node: srv.Server, *flags: str) -> str:
@@ -38,7 +40,7 @@ class Refusals(Case):
             other.process.send_signal(signal.SIGTERM)
             srv.wait_for(lambda: not other.ready())
             for _ in range(5):
-                self.assertIn("do not stop this node: node 1002", status(new, "--ok-to-stop"))
+                self.assertRegex(status(new, "--ok-to-stop"), REFUSED_FOR_1002)
         other.process.wait(60)
 
     def test_old_nodes_refuse_stop_and_give_up_a_new_one(self) -> None:
@@ -53,7 +55,7 @@ class Refusals(Case):
         self.says(new, "this node may be stopped", "--ok-to-stop")
         other.process.send_signal(signal.SIGTERM)
         srv.wait_for(lambda: not other.ready())
-        self.assertIn("do not stop this node: node 1002", status(new, "--ok-to-stop"))
+        self.assertRegex(status(new, "--ok-to-stop"), REFUSED_FOR_1002)
         other.process.wait(60)
 
         new.kill()

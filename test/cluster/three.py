@@ -61,9 +61,11 @@ class Cluster:
         return self
 
     def leader_of(self, name):
-        """The node that leads the slot of a group or uid."""
-        slots = self.call("GET", "/cluster/status")[1]["slots"]
-        return self.nodes[slots[zlib.crc32(name.encode()) % len(slots)]["leader"] - FIRST_ID]
+        """The node that leads the slot of a group or uid.  During a change of leader, it waits for the next one."""
+        def leader():
+            slots = self.call("GET", "/cluster/status")[1]["slots"]
+            return slots[zlib.crc32(name.encode()) % len(slots)]["leader"]
+        return self.nodes[srv.wait_for(leader, 60, f"a leader for {name}") - FIRST_ID]
 
     def lose(self, node):
         """kill -9, and nobody asks it any more."""

@@ -386,8 +386,9 @@ class RealNode(srv.Running, Table):
 
     def test_every_file_with_a_real_node(self) -> None:
         self.folder = self.dir / "files"
+        client_api = {"addr": "0.0.0.0:5400", "requestsPerSecond": 0}  # One user makes the requests of all proxies.
         node = self.serve({"tokenAuthOn": True, "managerToken": "manager", "httpAddr": "0.0.0.0:5001", "wsAddr": "ws://0.0.0.0:5200",
-                           "clientApi": {"addr": "0.0.0.0:5400"}, "files": {"dir": str(self.folder)}, "cluster": {"slotCount": 4}},
+                           "clientApi": client_api, "files": {"dir": str(self.folder)}, "cluster": {"slotCount": 4}},
                           start=False, token="manager")
         node.ports["http"] = 5001
         self.assertEqual(node.start().post("/user/token", {"uid": "anna", "token": "secret", "device_flag": 1})[0], 200)

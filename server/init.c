@@ -219,7 +219,6 @@ static bool init_write(const struct init *in, const struct node *n)
     const struct setting settings[] = {
         { "rootDir", shares ? root : NULL, "Data and logs.", shares },
         { "dataDir", NULL, NULL, shares },
-        { "defaults", "0.7", "Limits and safe behaviours for a public app.", false },
         { "mode", "release", NULL, false },
         { "addr", tcp, "Clients. Serve them over TLS: tlsAddr and wssAddr, or a proxy.", shares },
         { "wsAddr", ws, NULL, shares },

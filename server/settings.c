@@ -110,8 +110,8 @@ static void settings_check_join(const wkim_config *cfg, const struct wk_options 
     char text[4400];
 
     (void)snprintf(text, sizeof(text), "%s/state", wkim_config_get(cfg, "dataDir"));
-    if (strcmp(wkim_config_get(cfg, "defaults"), "0.7") != 0 || access(text, F_OK) == 0 ||
-        !wkim_config_is_set(cfg, "cluster.seed") || settings_name_peers(o, flags))
+    if (access(text, F_OK) == 0 || !wkim_config_is_set(cfg, "cluster.seed") ||
+        settings_name_peers(o, flags))
         return;
     (void)snprintf(text, sizeof(text),
                    "config: --join applies to one start only, so this node would create a second "

@@ -8,11 +8,10 @@
 
 # ---- general ----------------------------------------------------------------------------------
 mode: debug                       # debug, release, bench, test; log level and /docs depend on it
-#defaults: 0.7                    # the limits and safe behaviours for a public app (docs/reference/configuration.md)
-#compat: [0.3]                    # keep the behaviour of an earlier release (docs/reference/configuration.md)
+#compat: [wukongim2]              # for programs that were written for WuKongIM (docs/operations/migration.md)
 #rootDir: /var/lib/wukongim       # default: $HOME/wukongim
 #dataDir: /var/lib/wukongim/data  # default: <rootDir>/data
-tokenAuthOn: false                # true: a client needs the token given by POST /user/token
+tokenAuthOn: true                 # true: a client needs the token given by POST /user/token
 disableEncryption: false          # true: payloads are not encrypted
 disableJSONRPC: false
 disableCMDMessageSync: false      # true: POST /message/sync answers an empty list
@@ -34,6 +33,7 @@ wsAddr: ws://0.0.0.0:5200         # browsers
 #  keyFile: /etc/wukongim/key.pem
 httpAddr: 0.0.0.0:5001            # HTTP API for your back-end; keep it private or set managerToken
 #httpOn: true                     # false: no HTTP API, for programs that embed a service
+#httpOpen: false                  # true: without a managerToken, also serve other machines
 #httpSameOrigin: false            # true: refuse web pages of other origins, as wkim-server dev does
 #managerToken: change-me          # then all but health and /docs needs the header "token: change-me"
 #previousManagerToken: ""         # the old one, while callers change to a new managerToken
@@ -57,10 +57,10 @@ external:
 manager:
   on: true
   addr: 0.0.0.0:5300              # console, its API, /metrics
-  allUsers: false                 # also list users without a stored token, and match names
+  allUsers: true                  # also list users without a stored token, and match names
   certificateWarning: 336h        # a certificate that expires sooner degrades the verdict
 demo:
-  on: true
+  on: false
   addr: 0.0.0.0:5172
   robot: true                     # the account echo-robot answers; created when the page is opened
   #clientApiUrl: /im              # with clientApi.addr behind a proxy (examples/app/README.md)
@@ -95,11 +95,11 @@ clientJwt:                        # clients may sign in with a JWT (docs/feature
 # ---- what clients may send (docs/features/access.md) ---------------------------------------------------
 clients:
   #channelTypes: [1, 2]           # once set, lists and blocks hold for all of these types
-  systemContent: true             # false: no commands, system notices or push titles
-  newChatsPerHour: 0              # first messages to other people, per user; 0: no limit
-  groupAddsPerHour: 0             # strangers added to groups; 0: everybody counts as a new chat
-  emptyChatsPerHour: 0            # chats without messages that get settings; 0: no limit
-  adminsModerate: false           # admins may lift bans, and mute in the back-end's groups
+  systemContent: false            # false: no commands, system notices or push titles
+  newChatsPerHour: 30             # first messages to other people, per user; 0: no limit
+  groupAddsPerHour: 400           # strangers added to groups; 0: everybody counts as a new chat
+  emptyChatsPerHour: 100          # chats without messages that get settings; 0: no limit
+  adminsModerate: true            # admins may lift bans, and mute in the back-end's groups
   reportsPerHour: 60              # reported messages, per user; 0: no limit
 
 # ---- client API and attachments ---------------------------------------------------------------
@@ -120,7 +120,7 @@ files:                            # attachments, in a folder or a bucket (docs/f
   #dir: files                     # relative: under rootDir; the nodes of a cluster must share it
   #publicUrl: https://example.com/im  # the client API as clients reach it
   maxSize: 100MiB
-  bytesPerDay: 0                  # signed upload bytes per user; 0: no limit
+  bytesPerDay: 1GiB               # signed upload bytes per user; 0: no limit
   minCharge: 0                    # a smaller upload counts as this much of bytesPerDay
   deleteAfter: 0                  # the bytes stay so long after the last message; 0: for good
   linkExpire: 15m
@@ -168,12 +168,12 @@ limits:
                                   # At most an eighth may be waiting for login; beyond: the oldest of
                                   # these is closed.  At most a quarter may be visitors without a token.
   # Against abuse; 0: no limit.  wkim_rate_limited_total counts the refusals.
-  maxConnectionsPerUser: 0        # of one uid; one more is answered CONNACK 22
+  maxConnectionsPerUser: 10       # of one uid; one more is answered CONNACK 22
                                   # A visitor without a token has 8 at most.
-  maxConnectionsPerIp: 0          # of one address; one more is closed
+  maxConnectionsPerIp: 200        # of one address; one more is closed
   connectRate: 0                  # new connections per second; one more is closed
-  sendPerSecond: 0                # SENDs of one connection; one more is answered SENDACK 22
-  sendPerSecondPerUser: 0         # the same for all connections of a user, on all nodes
+  sendPerSecond: 50               # SENDs of one connection; one more is answered SENDACK 22
+  sendPerSecondPerUser: 100       # the same for all connections of a user, on all nodes
   #userBudgets: [assistant:100]   # uid:factor, for bots: multiplies their rates and budgets
   roomCopiesPerSecond: 2000000    # messages of a live room times its viewers on one node
   maxPayload: 1MiB                # largest frame of a client
@@ -206,7 +206,7 @@ proto:
   #namedSystemSender: false       # true: in JSON-RPC, the system account's fromUid is not empty
 event:
   allowOrphan: false              # true: events for an unknown client_msg_no are accepted
-  pushPrivate: true               # false: private events go to their from_uid only
+  pushPrivate: false              # false: private events go to their from_uid only
 streamCache:                      # events on messages
   maxMemorySize: 100MiB           # 0: no limit
   maxStreams: 10000               # messages with events held in memory; 0: no limit
@@ -382,7 +382,7 @@ retention:                        # removal of old messages; numbers are never g
   #maxMessages: 100000            # number of newest messages that a channel keeps; 0: no limit
   #maxBytes: 1GB                  # per channel, before compression; 0: no limit
   #forgetAfter: 30d               # dead letters and traces of removed data end; 0: never
-  keepAbuseRecords: false         # blocks, bans, mutes and open reports outlive an erasure
+  keepAbuseRecords: true          # blocks, bans, mutes and open reports outlive an erasure
   scanInterval: 1m                # pause between two passes over the channels
   clockStepDelay: 24h             # deletion by age waits up to so long after the clock jumps forward
   #purgeAfter: 30d                # deleted data leaves the table files after this long

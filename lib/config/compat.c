@@ -15,12 +15,6 @@ struct row {
     unsigned value;
 };
 
-static const struct row releases[] = {
-#define WK_DEFAULTS(id, number, name) { name, number },
-#include "config/compat.def"
-    { NULL, 0 }
-};
-
 static const struct row presets[] = {
 #define WK_PRESET(id, name, text) { name, id },
 #include "config/compat.def"
@@ -57,23 +51,26 @@ const char *wk_preset_name(enum wk_preset which)
     return presets[which].name;
 }
 
-unsigned wk_defaults_number(const char *defaults)
+/* Whether `compat` may list this preset or switch.  All others have a fixed value. */
+static bool compat_is_dialect(const char *name)
 {
-    return compat_find(releases, defaults)->value;
+    const struct row *row = compat_find(switches, name);
+
+    if (row->name)
+        return row->value == WUKONGIM3 || !row->value;
+    return compat_find(presets, name)->value & (WUKONGIM2 | WUKONGIM3);
 }
 
-bool wk_compat_selects(const char *defaults, char *const *items, size_t n, const char *name)
+bool wk_compat_selects(char *const *items, size_t n, const char *name)
 {
-    const unsigned release = wk_defaults_number(defaults);
     const struct row *wanted = compat_find(switches, name);
+    bool on = false;
 
+    if (!compat_is_dialect(name))
+        return wanted->value & D0_6;
     if (!wanted->name)
         wanted = compat_find(presets, name);
-    if (!wanted->name && wk_defaults_number(name))
-        return release >= wk_defaults_number(name);
-    bool on = release >= WK_DEFAULTS_0_6 && wanted->value & D0_6;
-
-    for (size_t i = 0; wanted->name && i < n; i++) {
+    for (size_t i = 0; i < n; i++) {
         if (items[i][0] == '-' && strcasecmp(items[i] + 1, name) == 0)
             return false;
         on |= strcasecmp(items[i], name) == 0 ||
@@ -84,11 +81,10 @@ bool wk_compat_selects(const char *defaults, char *const *items, size_t n, const
 
 const char *wk_compat_item_problem(const char *item)
 {
-    if (compat_find(presets, item)->name || compat_find(switches, item + (item[0] == '-'))->name)
+    const bool is_negated = item[0] == '-' && compat_find(switches, item + 1)->name;
+
+    if (compat_is_dialect(item + is_negated))
         return NULL;
-    return "must be a switch of docs/reference/compatibility.md, "
-           "or one of the presets"
-#define WK_PRESET(id, name, text) " " name
-#include "config/compat.def"
-        ;
+    return "must be wukongim2, wukongim3, easySdk or a switch of wukongim3 "
+           "(docs/operations/migration.md#dialects)";
 }

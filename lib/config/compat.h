@@ -35,10 +35,8 @@ unsigned wk_defaults(const wkim_config *c);
 
 const char *wk_compat_name(enum wk_compat which);
 const char *wk_preset_name(enum wk_preset which);
-unsigned wk_defaults_number(const char *defaults);
-/* Whether this value of `defaults` and these items of `compat` turn on the switch, the preset or
- * the defaults called `name`. */
-bool wk_compat_selects(const char *defaults, char *const *items, size_t n, const char *name);
+/* Whether these items of `compat` turn on the switch or the preset called `name`. */
+bool wk_compat_selects(char *const *items, size_t n, const char *name);
 /* What an item of the list must be, or NULL if it is valid. */
 const char *wk_compat_item_problem(const char *item);
 #endif

@@ -213,8 +213,9 @@ static int config_preset_value(wkim_config *c, int i, const char *value)
     if (value ? e->text && (!e->preset || strcmp(e->text, value) == 0) : !e->preset)
         return WKIM_OK;
     next.preset = value != NULL;
-    if (value && (!(next.text = wk_strdup_n(value, strlen(value))) ||
-                  (k->kind == WK_CONFIG_LIST && config_split_items(&next, value) != WKIM_OK))) {
+    if ((value && !(next.text = wk_strdup_n(value, strlen(value)))) ||
+        (k->kind == WK_CONFIG_LIST &&
+         config_split_items(&next, value ? value : k->def) != WKIM_OK)) {
         next.where = NULL;
         config_entry_fini(&next);
         return WKIM_ENOMEM;
@@ -231,12 +232,9 @@ static int config_derive_presets(wkim_config *c)
     const char *values[WK_CONFIG_KEYS] = {0};
     int rc = WKIM_OK;
 
-    for (const struct wk_compat_value *row = wk_compat_values; row->key; row++) {
-        const unsigned release = wk_defaults_number(row->selector); /* 0.6 also names a preset */
-
-        if (release ? wk_defaults(c) >= release : config_switch(c, row->selector))
+    for (const struct wk_compat_value *row = wk_compat_values; row->key; row++)
+        if (config_switch(c, row->selector))
             values[wk_config_find(row->key, NULL)] = row->value;
-    }
     for (int i = 0; rc == WKIM_OK && i < WK_CONFIG_KEYS; i++)
         rc = config_preset_value(c, i, values[i]);
     return rc;
@@ -264,7 +262,7 @@ static int config_derive(wkim_config *c)
 int wkim_config_new(wkim_config **out)
 {
     wkim_config *c;
-    int rc;
+    int rc = WKIM_OK;
 
     if (!out)
         return WKIM_EINVAL;
@@ -272,11 +270,16 @@ int wkim_config_new(wkim_config **out)
     c = wk_calloc(1, sizeof(*c));
     if (!c)
         return WKIM_ENOMEM;
-    for (int i = 0; i < WK_CONFIG_KEYS; i++) {
-        rc = config_number_default(&wk_config_keys[i], &c->entries[i].num);
+    for (int i = 0; rc == WKIM_OK && i < WK_CONFIG_KEYS; i++) {
+        const struct wk_config_key *k = &wk_config_keys[i];
+
+        rc = config_number_default(k, &c->entries[i].num);
         WK_ASSERT(rc == WKIM_OK);
+        if (k->kind == WK_CONFIG_LIST)
+            rc = config_split_items(&c->entries[i], k->def);
     }
-    rc = config_derive(c);
+    if (rc == WKIM_OK)
+        rc = config_derive(c);
     if (rc != WKIM_OK) {
         wkim_config_free(c);
         return rc;
@@ -577,7 +580,7 @@ static int config_change(wkim_config *c, const char *key, const char *text, bool
     } else {
         const struct wk_config_entry *e = &c->entries[i];
         bool same = e->source == source && e->alias == (alias != 0);
-        size_t kept = add && same && !e->preset ? e->n_items : 0;
+        size_t kept = add && same && e->text && !e->preset ? e->n_items : 0;
 
         for (size_t k = 0; rc == WKIM_OK && k < kept; k++)
             rc = config_push_item(&ch.next, e->items[k], strlen(e->items[k]));
@@ -637,7 +640,7 @@ static bool config_switch(const wkim_config *c, const char *name)
 {
     const struct wk_config_entry *e = c ? &c->entries[wk_config_find("compat", NULL)] : NULL;
 
-    return e && wk_compat_selects(config_value_of(c, "defaults"), e->items, e->n_items, name);
+    return e && wk_compat_selects(e->items, e->n_items, name);
 }
 
 bool wk_compat(const wkim_config *c, enum wk_compat which)
@@ -652,7 +655,8 @@ bool wk_preset(const wkim_config *c, enum wk_preset which)
 
 unsigned wk_defaults(const wkim_config *c)
 {
-    return c ? wk_defaults_number(config_value_of(c, "defaults")) : 0;
+    (void)c;
+    return WK_DEFAULTS_0_7;
 }
 
 int64_t wkim_config_int(const wkim_config *c, const char *key)

@@ -70,7 +70,7 @@ extern const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS];
 /* Index of a key, case-insensitive, -1: unknown.  *alias (may be NULL): 1 when key is an old name.
  */
 int wk_config_find(const char *key, int *alias);
-/* Whether an existing key is set, or has its value from `defaults` or `compat`. */
+/* Whether an existing key is set, or has its value from `compat`. */
 bool wk_config_is_chosen(const wkim_config *c, const char *key);
 /* The key that is spelled most like `key`, or NULL when none is close. */
 const char *wk_config_nearest(const char *key);

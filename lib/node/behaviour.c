@@ -8,9 +8,8 @@ json_t *wk_report_behaviour(const wkim_config *cfg)
 
     for (enum wk_compat i = 0; i < WK_COMPAT_SWITCHES; i++)
         json_object_set_new(switches, wk_compat_name(i), json_boolean(wk_compat(cfg, i)));
-    /* Unlike the other presets, these have effects that are not switches. */
-    for (enum wk_preset i = WK_PRESET_V0_5; i <= WK_PRESET_V0_6; i++)
-        json_object_set_new(switches, wk_preset_name(i), json_boolean(wk_preset(cfg, i)));
-    return json_pack("{s:s, s:o}", "defaults", wkim_config_get(cfg, "defaults"), "switches",
-                     switches);
+    json_object_set_new(switches, wk_preset_name(WK_PRESET_WUKONGIM2),
+                        json_boolean(wk_preset(cfg, WK_PRESET_WUKONGIM2)));
+    /* A node of 0.9.0 compares `defaults` with its own. */
+    return json_pack("{s:s, s:o}", "defaults", "0.7", "switches", switches);
 }

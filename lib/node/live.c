@@ -126,16 +126,13 @@ int wkim_config_is_live(const char *key)
     return live_find(key) != NULL;
 }
 
-/* Applies the one key that `parsed` has.  The node's `defaults` decide about a placeholder. */
+/* Applies the one key that `parsed` has. */
 static int live_configure(wkim_node *n, const struct live_key *k, wkim_config *parsed,
                           const char *key)
 {
     const int i = wk_config_find(key, NULL);
-    int rc = wkim_config_set(parsed, "defaults", wkim_config_get(n->cfg, "defaults"),
-                             WKIM_SOURCE_FLAG, NULL);
+    int rc = wk_node_unfilled_refuse(parsed, i);
 
-    if (rc == WKIM_OK)
-        rc = wk_node_unfilled_refuse(parsed, i);
     if (rc == WKIM_OK)
         rc = live_set(n, k, parsed, key);
     if (rc == WKIM_OK)

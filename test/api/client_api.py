@@ -11,7 +11,7 @@ from test_jwt import SECRET, sign
 from updates import ROOM, User, b64, edit
 
 FILES = {"s3": {"publicUrl": "https://s3.example.com", "bucket": "chat", "accessKey": "key", "secretKey": "secret"}}
-OPTIONS = {"managerToken": "manager", "search": {"on": True}, "cluster": {"slotCount": 4}, "files": FILES,
+OPTIONS = {"managerToken": "manager", "tokenAuthOn": True, "search": {"on": True}, "cluster": {"slotCount": 4}, "files": FILES,
            "message": {"revokeWindow": "1h"}, "clientApi": {"requestsPerSecond": 0, "streams": True}}
 ROUTES = [(method, path) for side, method, path in srv.routes() if side == "CLIENT"]
 # test_self_service.py has the table of these, and check_routes that of all others.
@@ -33,7 +33,7 @@ def open_port(node):
 
 def serve(test, options=None, **more):
     """A started server or cluster with a client port on each node."""
-    server = test.serve(srv.merged(srv.app_profile_of(test), srv.merged(OPTIONS, options or {})), start=False, token="manager", **more)
+    server = test.serve(srv.merged(OPTIONS, options or {}), start=False, token="manager", **more)
     for node in getattr(server, "nodes", [server]):
         open_port(node)
     return server.start()

@@ -29,8 +29,9 @@ SEED = os.environ.get("WKIM_TEST_SEED", "1")
 SEED = random.randrange(1 << 30) if SEED == "fresh" else int(SEED)
 TAGS = os.environ.get("WKIM_TEST_TAGS", "privileged").split(",")
 TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates and resident memory count
-# The profile of apps' servers: the newest `defaults`, with room for tests that are faster or slower than people (../README).
-NEWEST = json.loads((ROOT / "test/api/newest.json").read_text())
+# Tests are faster or slower than people, and most sign in without a token. A test of one of these keys sets it itself.
+ROOMY = json.loads((ROOT / "test/api/roomy.json").read_text())
+RIG = {**ROOMY, "tokenAuthOn": False}
 # What a broken invariant and the sanitizers say.
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")
@@ -48,17 +49,6 @@ def timed(test):
 def privileged(test):
     """Tags a test or class that needs root, namespaces or IPv6: CI runs it, make check does not."""
     return test if "privileged" in TAGS else None
-
-
-def without_defaults(test):
-    """Marks a test of how a server behaves without `defaults`, in a suite that otherwise runs with NEWEST."""
-    test.app_profile = {}
-    return test
-
-
-def app_profile_of(case):
-    method = getattr(case, case._testMethodName, None)
-    return getattr(method, "app_profile", case.app_profile)
 
 
 def free_ports(count, span=None):
@@ -132,19 +122,20 @@ def certificate(root):
 class Server:
     """One wkim-server. `options` is merged over a quiet single node; JSON text is a valid wk.yaml.
     `host`: its address, another one when `prefix` puts it into a network of its own.
-    `pinned`: its numbers of threads are the same on every machine."""
+    `pinned`: its numbers of threads are the same on every machine.
+    `preset`: the settings below `options`; {} leaves the product's own limits and sign-in."""
 
     program, flags = None, ()   # of its next start; None: PROGRAM
 
     def __init__(self, options=None, root=None, token="", wss=None, ports=None, files=None,
-                 environment=None, prefix=(), host="127.0.0.1", pinned=True):
+                 environment=None, prefix=(), host="127.0.0.1", pinned=True, preset=RIG):
         self.own_root, self.host = root is None, host
         self.root = pathlib.Path(root or tempfile.mkdtemp(prefix="wkim-api-"))
         self.ports = dict(zip(LISTENERS, free_ports(len(LISTENERS), ports)))
         self.headers = {"token": token} if token else {}
         self.process, self.log, self.files = None, None, files     # files: limit of open ones
         self.environment, self.prefix = environment or {}, prefix   # prefix: a command that runs it
-        self.options = merged(self.defaults(wss), options or {})
+        self.options = merged(merged(preset, self.defaults(wss)), options or {})
         if pinned and SHARDS:
             self.pin_threads()
         self.config = self.root / "wk.json"
@@ -304,8 +295,6 @@ class Server:
 
 class Running:
     """Mix-in for unittest.TestCase: servers that end with the test and show their log if it failed."""
-
-    app_profile = NEWEST    # of the servers that client_api.serve starts
 
     def serve(self, options=None, start=True, **more):
         server = Server(options, **more)

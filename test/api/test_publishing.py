@@ -26,7 +26,7 @@ from publishing import CODES, DROPPED, KINDS, NO_COLUMN, NO_ROW, PUBLISHED, RULE
 from receiver import Endpoint
 from updates import b64, edit
 
-OPTIONS = {"defaults": srv.NEWEST["defaults"], "clientApi": {"selfService": True}, "search": {"on": False}, "storage": {"sync": False}}
+OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "storage": {"sync": False}}
 WITHOUT_SWITCHES = {"compat": ["-uniformRules", "-shortRoomMessages"]}
 CAUSES = {name: "".join(re.findall(r'"([^"]*)"', text)) for name, text in
           re.findall(r'^IM_REFUSAL\((\w+), \w+,(.*?")\)$', (srv.ROOT / "lib/im/refusal.def").read_text(), re.M | re.S)}

@@ -15,7 +15,7 @@ from test_exact_streams import delta, whole
 from test_streams import EVENT_IDS, ROOM
 from updates import b64
 
-NEW = {"defaults": srv.NEWEST["defaults"], "limits": {"sendPerSecondPerUser": 0}}
+NEW = {"limits": {"sendPerSecondPerUser": 0}}
 TIMEOUT = "chunkInactivityTimeout"
 
 

@@ -104,7 +104,7 @@ class Saving(srv.Running, unittest.TestCase):
     def new_server(self, files: dict[str, Any] | None = None) -> Any:
         options = {"files": files or in_folder("files"), "search": {"on": False}, "cluster": {"slotCount": 2}, "backup": {"dir": str(self.saved)}}
         with PORTS:
-            server = self.serve(srv.merged(srv.NEWEST, srv.merged(client_api.OPTIONS, options)), start=False, token="manager")
+            server = self.serve(srv.merged(client_api.OPTIONS, options), start=False, token="manager")
             client_api.open_port(server)
         return server
 

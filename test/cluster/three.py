@@ -13,11 +13,13 @@ os.environ.setdefault("WKIM_TEST_PORTS", "26000-26999")
 import server as srv  # noqa: E402
 
 FIRST_ID, READY_S = 1001, 60
+JOIN_TOKEN = "the-join-token-of-the-rig"
 
 
 class Cluster:
-    def __init__(self, options=None, count=3, each=None, **more):
-        """`each`: what a Server is given, one dict a node."""
+    def __init__(self, options=None, count=3, each=None, join_token=True, **more):
+        """`each`: what a Server is given, one dict a node. Without `join_token`, a new cluster needs a dialect."""
+        options = srv.merged({"cluster": {"joinToken": JOIN_TOKEN}} if join_token else {}, options or {})
         self.nodes = [srv.Server(options, **more, **one) for one in each or [{}] * count]
         self.options, self.lost = self.nodes[0].options, []
         self.begin_anew()
@@ -114,8 +116,6 @@ class Cluster:
 
 class Running(srv.Running):
     """Mix-in: `serve` gives a cluster, which ends with the test."""
-
-    app_profile = {}
 
     def serve(self, options=None, start=True, **more):
         cluster = Cluster(options, **more)

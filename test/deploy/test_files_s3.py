@@ -34,7 +34,6 @@ class Visibility(Bucket, unittest.TestCase):
 
 class OneNode(Bucket, StoreChecks, unittest.TestCase):
     serve = srv.Running.serve
-    app_profile = srv.NEWEST
 
     def test_a_folder_moves_into_the_bucket(self) -> None:
         folder = self.dir / "my files"

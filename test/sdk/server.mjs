@@ -13,7 +13,7 @@ const STOP_MS = 60000;
 
 // The suites of apps run with the newest `defaults`, and those of published SDKs without (../README).
 const FOR_APPS = ['app', 'browser'].includes(path.basename(path.dirname(process.argv[1] ?? '')));
-const PROFILE = FOR_APPS ? JSON.parse(await readFile(path.join(repository, 'test/api/newest.json'), 'utf8')) : {};
+const PROFILE = FOR_APPS ? JSON.parse(await readFile(path.join(repository, 'test/api/roomy.json'), 'utf8')) : {};
 
 function withProfile(options) {
   const sections = Object.entries(PROFILE).filter(([, value]) => typeof value === 'object');

@@ -164,10 +164,6 @@ void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct w
     load_check_version_2(cfg, path, p);
     load_check_version_3(cfg, "rootDir", p);
     load_check_version_3(cfg, "dataDir", p);
-    if (wkim_config_int(cfg, "compat.v3Variables") && !wkim_config_int(cfg, "tokenAuthOn") &&
-        !wkim_config_is_set(cfg, "tokenAuthOn"))
-        wk_problems_add(p, 0, "config: tokenAuthOn: off unless set, although later builds of "
-                              "WuKongIM 3 check tokens by default: set it to true or false");
     if (!(flags & WKIM_LOAD_NO_CERTIFICATES))
         wk_tls_check(cfg, flags & WKIM_LOAD_ALL_CERTIFICATES, p);
     load_check_jwt_keys(cfg, p);

@@ -170,7 +170,8 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
 {
     const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
     const bool slows = slow_mode >= 0 && open < 0; /* slowing a room down must not lift a ban */
-    const bool keeps = wk_req_options(r)->compat[WK_COMPAT_KEEP_FLAGS];
+    const bool *dialect = wk_req_options(r)->preset;
+    const bool keeps = !dialect[WK_PRESET_WUKONGIM2] || dialect[WK_PRESET_WUKONGIM3];
     uint32_t keep = 0;
 
     if (wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS])

@@ -5,7 +5,7 @@
 /* The bits of a switch's column `presets`.  D0_6 stands for `defaults` of 0.6 or later. */
 enum {
 #define WK_PRESET(id, name, text) id = 1 << WK_PRESET_##id,
-#include "config/compat.def"
+#include "config/retired.def"
     D0_6 = 1 << WK_PRESETS
 };
 
@@ -17,13 +17,13 @@ struct row {
 
 static const struct row presets[] = {
 #define WK_PRESET(id, name, text) { name, id },
-#include "config/compat.def"
+#include "config/retired.def"
     { NULL, 0 }
 };
 
 static const struct row switches[] = {
 #define WK_SWITCH(id, name, presets, text) { name, presets },
-#include "config/compat.def"
+#include "config/retired.def"
     { NULL, 0 }
 };
 

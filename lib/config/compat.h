@@ -6,20 +6,17 @@
 
 enum wk_compat {
 #define WK_SWITCH(id, name, presets, text) WK_COMPAT_##id,
-#include "config/compat.def"
+#include "config/retired.def"
     WK_COMPAT_SWITCHES
 };
 
 enum wk_preset {
 #define WK_PRESET(id, name, text) WK_PRESET_##id,
-#include "config/compat.def"
+#include "config/retired.def"
     WK_PRESETS
 };
 
-enum wk_defaults {
-#define WK_DEFAULTS(id, number, name) WK_DEFAULTS_##id = number,
-#include "config/compat.def"
-};
+enum wk_defaults { WK_DEFAULTS_0_6 = 6, WK_DEFAULTS_0_7 };
 
 /* The rows of WK_VALUE, ended by one without a key. */
 extern const struct wk_compat_value {

@@ -40,7 +40,7 @@ def from_init():
             section = options.setdefault(key, {}) if key[0] != "#" else section
         elif key[0] != "#" and not key.lower().endswith("addr") and key != "managerToken":
             (section if line[0] == " " else options)[key] = "release" if key == "mode" else json.loads(value)
-    # The rules for clients come from `defaults`. They are spelled out, so that tests can read and scale them.
+    # The rules for clients are built in. They are spelled out, so that tests can read and scale them.
     options["clients"] = {key: [int(item) for item in value.split()] if key == "channelTypes" else json.loads(value)
                           for key, value in re.findall(r"^clients\.(\w+): (.*?) *#", shown, re.MULTILINE)}
     return options

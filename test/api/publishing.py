@@ -15,46 +15,45 @@ from wkproto import TOPIC
 #   d  It is acknowledged, and dropped.          f  It is refused as forbidden.
 #   -  The rule cannot meet it.                  t  It is refused as too_large.
 #                                                s  It is refused as snapshot_required.
-# A capital letter needs the switches of `defaults: 0.6`.  Without them, it is published.
 TABLE = """
                 none uban mum  ban  gone hush deny out  list block known mute role type cmd  max  hook rate slow copy size
 send     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
 send     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
-send     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    X
+send     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x
 reply    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
 reply    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
-reply    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    X
+reply    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x
 batch    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
 typing   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    x    -    -    -
 typing   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    .    x    -    -    -
 typing   room   d    x    x    x    x    x    x    x    x    d     d     x    x    x    -    -    d    x    d    d    -
-edit     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    X    x    X    -    -    .
-edit     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    X    x    X    -    .    .
-edit     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    X    x    X    x    X    X
+edit     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
+edit     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
+edit     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x
 delta    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    s    x    -    -    .
 delta    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    -    .    .
-delta    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    x    X    T
+delta    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    x    x    t
 snapshot direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    x    x    -    -    .
 snapshot group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    -    .    .
-snapshot room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    X    T
+snapshot room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    x    t
 ending   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    x    x    -    -    .
 ending   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    -    .    .
-ending   room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    X    T
-like     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    X    X    -    -    -
-like     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    X    X    -    .    -
-like     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    X    X    .    .    -
-words    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    X    X    -    -    -
-words    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    X    X    -    .    -
-words    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    X    X    X    X    -
+ending   room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    x    t
+like     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    x    x    -    -    -
+like     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    -    .    -
+like     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    .    .    -
+words    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    x    x    -    -    -
+words    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    -    .    -
+words    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    x    x    -
 pin      direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    .    -    -    -
 pin      group  .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    -    .    -
 pin      room   .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    .    .    -
-name     direct .    f    f    -    -    .    -    -    -    .     .     -    -    .    -    -    x    X    -    -    -
-name     group  .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    -    .    -
-name     room   .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    .    .    -
-notice   group  .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    -    .    -
-notice   room   .    f    f    x    x    F    x    x    F    .     .     F    .    X    -    -    x    X    .    .    -
-founding group  .    f    f    -    -    -    -    -    -    -     -     -    -    f    -    -    x    X    -    -    -
+name     direct .    f    f    -    -    .    -    -    -    .     .     -    -    .    -    -    x    x    -    -    -
+name     group  .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    -    .    -
+name     room   .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    .    .    -
+notice   group  .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    -    .    -
+notice   room   .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    .    .    -
+founding group  .    f    f    -    -    -    -    -    -    -     -     -    -    f    -    -    x    x    -    -    -
 inviting group  .    f    f    f    x    .    x    x    .    .     .     f    .    .    -    -    .    .    -    -    -
 joining  group  .    f    f    x    x    .    x    .    .    .     .     .    .    f    -    -    .    .    -    -    -
 """

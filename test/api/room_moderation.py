@@ -11,8 +11,8 @@ from updates import User
 STAGE: dict[str, Any] = {"channel_id": "stage", "channel_type": 9}
 SENT, DENIED, NOT_ALLOWED, TOO_FAST, MUTED = 1, 4, 11, 22, 25
 FORBIDDEN, NO_ACCESS, NO_TOKEN = (403, "forbidden"), (403, "channel_not_accessible"), (401, "unauthorized")
-OPTIONS = {"clientApi": {"selfService": True}, "clients": {"adminsModerate": True}, "search": {"on": False},
-           "storage": {"sync": False}, "compat": ["visitorsReadRooms", "roomUpdates"], "customerService": {"visitorsOn": True}}
+OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False},
+           "storage": {"sync": False}, "customerService": {"visitorsOn": True}}
 GUEST = "guest___vstr"
 # Each thing that only an admin may do.
 MODERATION: list[tuple[str, dict[str, Any]]] = [

@@ -32,6 +32,8 @@ TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates a
 # Tests are faster or slower than people, and most sign in without a token. A test of one of these keys sets it itself.
 ROOMY = json.loads((ROOT / "test/api/roomy.json").read_text())
 RIG = {**ROOMY, "tokenAuthOn": False}
+# The options for WuKongIM 2's recordings: its dialect, and the doors that they use.
+RECORDED = {"compat": ["wukongim2"], "customerService": {"visitorsOn": True}, "event": {"pushPrivate": True}}
 # What a broken invariant and the sanitizers say.
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")

@@ -100,7 +100,7 @@ class Announcements(srv.Running, unittest.TestCase):
         self.assertEqual({"message_idstr": message, "message_seq": "1", "reactions": [{"emoji": "+", "count": 1}]}, rows[1])
 
     def test_visitors_get_no_message_that_has_left_their_history(self):
-        self.start(tokenAuthOn=True, compat=["visitorsReadRooms"])
+        self.start(tokenAuthOn=True, customerService={"visitorsOn": True})
         self.host.ok("/user/token", uid="ann", token="t")
         ann, guest = self.connect("ann", token="t", changes=True), self.connect("guest___vstr", changes=True)
         messages = [self.host.send(str(i)) for i in range(202)]

@@ -50,7 +50,7 @@ class Request(http.server.BaseHTTPRequestHandler):
 
 
 class BeforeSend(srv.Running, unittest.TestCase):
-    def start(self, compat=(), **settings):
+    def start(self, **settings):
         self.endpoint = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Request)
         self.endpoint.requests = queue.Queue()
         threading.Thread(target=self.endpoint.serve_forever, args=(0.02,), daemon=True).start()
@@ -58,8 +58,7 @@ class BeforeSend(srv.Running, unittest.TestCase):
         self.addCleanup(self.endpoint.shutdown)
         url = f"http://127.0.0.1:{self.endpoint.server_port}/check?app=1"
         settings = {"enabled": True, "http_addr": url, "timeout": "60s", **settings}
-        self.node = self.serve({"api": {"metrics": True}, "compat": compat,
-                                "webhook": {"secret": "key", "before_send": settings}})
+        self.node = self.serve({"api": {"metrics": True}, "webhook": {"secret": "key", "before_send": settings}})
         self.ann, self.bob = self.login("ann"), self.login("bob")
 
     def login(self, uid):
@@ -237,8 +236,8 @@ class BeforeSend(srv.Running, unittest.TestCase):
                 self.assert_counted("error", 2)
                 self.assert_logged("before_send_failed")
 
-    def test_a_switch_gives_a_failed_check_the_status_of_an_outage(self):
-        self.start(compat=["uncheckedSend503"])
+    def test_a_failed_check_has_the_status_of_an_outage(self):
+        self.start()
         for answer, expected in (response(b"", 500), (503, SYSTEM_ERROR)), (response(b'{"allow":false}'), (400, NOT_ALLOWED)):
             result = self.post(b"http")
             self.request().write(answer)

@@ -17,7 +17,7 @@ sys.path.append(str(srv.ROOT / "server/tools"))
 import capacity
 
 TOKEN = "made-up-token"
-OPTIONS = {"defaults": "0.7", "managerToken": TOKEN, "disableEncryption": False}
+OPTIONS = {"managerToken": TOKEN, "disableEncryption": False}
 SMALL = "--groups", "3", "--seconds", "3", "--latency", "60000"  # no machine is too slow for that
 
 

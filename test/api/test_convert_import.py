@@ -12,7 +12,7 @@ import server as srv
 import test_convert
 from test_convert import HEADER, NOON
 
-OPTIONS = {"defaults": "0.7", "cluster": {"slotCount": 4}}
+OPTIONS = {"cluster": {"slotCount": 4}}
 TABLE = HEADER + "".join(f"{n},{NOON + n},{row}\n" for n, row in enumerate(
     ("anna,,team,old plan,", "ben,,team,old reply,1", "ben,anna,,old secret,", "cat,,empty,old too,", "anna,cat,,old chat,",
      "cat,,fresh,old news,"), 1))

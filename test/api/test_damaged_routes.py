@@ -15,7 +15,7 @@ import server as srv
 import test_docs
 from test_docs import GROUP, operations, request
 
-OPTIONS = {"cluster": {"slotCount": 1}, "storage": {"sync": False}, "compat": ["uncheckedSend503"]}
+OPTIONS = {"cluster": {"slotCount": 1}, "storage": {"sync": False}}
 LEFT_OUT = ("/cluster/", "/debug/")     # these are about the files, and some change the node
 NOT_WRITTEN = ("POST", "/store/get")    # it reads what an earlier example has failed to write
 

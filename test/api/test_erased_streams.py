@@ -92,7 +92,7 @@ class Erasing(srv.Running):
     """Mix-in for a node or a cluster."""
 
     def begin(self, **options: Any) -> None:
-        self.server = self.serve(srv.merged(OPTIONS, {"defaults": "0.7", "event": {"allowOrphan": True}, "search": {"on": True}, **options}))
+        self.server = self.serve(srv.merged(OPTIONS, {"event": {"allowOrphan": True}, "search": {"on": True}, **options}))
 
     def remove_in_every_way(self) -> dict[Answer, str]:
         def saved(name: str) -> Answer:

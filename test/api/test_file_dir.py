@@ -235,7 +235,7 @@ class Life(InFolder):
 
 class OwnData(InFolder):
     def test_the_example_exports_what_the_user_may_see(self) -> None:
-        self.start({"defaults": "0.7"})
+        self.start()
         ann, cat = User(self.server, "ann"), Owner(self.server, "cat")
         ann.send("before Cat joined")
         ann.ok("/channel/info", history="joined")

@@ -124,9 +124,8 @@ class Groups(srv.Running, unittest.TestCase):
         self.backend("/channel/subscriber_add", subscribers=many, reset=1)
         self.assertEqual(self.roles(), dict.fromkeys(many, "member") | {"u000": "owner"})
 
-    @srv.without_defaults
     def test_erasure_hands_over_and_forgets_mutes(self):
-        self.start()
+        self.start(retention={"keepAbuseRecords": False})
         g = self.create("bob", "dan")
         self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
         self.bob.ok("/group/leave", **g)
@@ -138,9 +137,8 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.roles(), {"dan": "owner", "cat": "member", "bob": "member"})
         self.assertEqual(self.backend("/group/info", login_uid="bob")["mute_until"], 0)
 
-    @srv.without_defaults
     def test_a_repeat_finds_the_same_group_and_is_free(self):
-        self.start(clients={"newChatsPerHour": 4})
+        self.start(clients={"newChatsPerHour": 4, "groupAddsPerHour": 0})
         request = {"uids": ["bob", "cat"], "request_id": "1"}
         self.assertEqual(self.ann.refusal("/group/create", uids=list("abcd")), (413, "too_large"))
         first = self.ann.ok("/group/create", **request)
@@ -262,18 +260,16 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertEqual(self.connect(self.ann).say("bob", 1, b"hi")["reasonCode"], SENT)
         self.assertEqual(self.ann.refusal("/group/create"), (429, "budget_exceeded"))
 
-    @srv.without_defaults
-    def test_by_default_only_the_back_end_lifts_a_ban(self):
-        self.start()
+    def test_without_admins_moderate_only_the_back_end_lifts_a_ban(self):
+        self.start(clients={"adminsModerate": False})
         g = self.create("bob")
         self.backend("/channel/blacklist_add", uids=["cat"])
         for path in "/group/bans", "/group/unban":
             self.assertEqual(self.ann.refusal(path, uids=["cat"], **g), (404, "not_configured"))
-        self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
+        self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"], "skipped_because": ["banned"]})
 
-    @srv.without_defaults
-    def test_by_default_only_the_back_end_mutes_in_its_groups(self):
-        self.start()
+    def test_without_admins_moderate_only_the_back_end_mutes_in_its_groups(self):
+        self.start(clients={"adminsModerate": False})
         g = self.group = {"channel_id": "room", "channel_type": 2}
         self.backend("/channel", subscribers=["ann", "bob"])
         self.backend("/group/member", member="ann", role="admin")
@@ -294,7 +290,6 @@ class Groups(srv.Running, unittest.TestCase):
                 "/group/remove", ban=True, uids=[f"{n}{i:02000}" for i in range(200)]), range(4))
         self.assertEqual(sorted(answers), [(200, None)] + [(409, "limit_reached")] * 3)
 
-    @srv.without_defaults
     def test_who_stays_out_is_not_added_again(self):
         self.start(clients={"adminsModerate": True})
         g = self.create("bob")
@@ -305,15 +300,14 @@ class Groups(srv.Running, unittest.TestCase):
         self.ann.ok("/group/unban", uids=["bob"], **g)
         self.server.kill()
         self.server.start()
-        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g), {"skipped": ["bob"]})
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g), {"skipped": ["bob"], "skipped_because": ["stays_out"]})
         self.bob.ok("/group/leave", stay_out=False, **g)
         self.assertEqual(self.ann.ok("/group/add", uids=["bob"], **g), {"skipped": []})
         self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], -1)
         self.cat.ok("/group/leave", stay_out=True, **g)
-        self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"]})
+        self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"], "skipped_because": ["stays_out"]})
         self.assertEqual(self.backend("/group/add", uids=["cat"]), {"skipped": []})
 
-    @srv.without_defaults
     def test_who_has_gone_can_stay_out_later(self):
         self.start()
         g = self.create("bob", "cat")
@@ -321,7 +315,8 @@ class Groups(srv.Running, unittest.TestCase):
         self.ann.ok("/group/remove", uids=["cat"], **g)
         for user in self.bob, self.cat:
             user.ok("/group/leave", stay_out=True, **g)
-        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g), {"skipped": ["bob", "cat"]})
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "cat"], **g),
+                         {"skipped": ["bob", "cat"], "skipped_because": ["stays_out"] * 2})
 
     def test_admins_of_the_back_end_mute_if_it_allows_that(self):
         self.start(clients={"adminsModerate": True})
@@ -333,11 +328,10 @@ class Groups(srv.Running, unittest.TestCase):
         self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
         self.assertEqual(self.say(self.connect(self.bob)), MUTED)
 
-    @srv.without_defaults
-    def test_any_time_in_the_past_unmutes(self):
+    def test_a_time_in_the_past_unmutes(self):
         self.start()
         g, bob = self.create("bob"), self.connect(self.bob)
-        for past in 1, 3600, 1_000_000_000, 1_600_000_000_000:
+        for past in 1_000_000_000, 1_600_000_000_000:
             for until, reason in (-1, MUTED), (past, SENT):
                 self.ann.ok("/group/member", member="bob", mute_until=until, **g)
                 self.assertEqual(self.say(bob), reason, until)

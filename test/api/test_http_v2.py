@@ -18,7 +18,7 @@ import urllib.parse
 import server as srv
 import wkproto
 
-OPTIONS = {"tokenAuthOn": True, "disableEncryption": False, "event": {"allowOrphan": True},
+OPTIONS = {**srv.merged(srv.RECORDED, {"event": {"allowOrphan": True}}), "tokenAuthOn": True, "disableEncryption": False,
            "external": {"tcpAddr": "im.example.com:5100", "wsAddr": "ws://im.example.com:5200",
                         "wssAddr": "wss://im.example.com:5210", "managerAddr": "im.example.com:5300"},
            "intranet": {"tcpAddr": "10.1.2.3:5100"}, "jwt": {"secret": "spec-secret"},

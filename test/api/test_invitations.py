@@ -208,7 +208,7 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual(self.count(), 2)
 
     def test_an_applicant_no_longer_stays_out_and_an_add_says_why_it_skips(self):
-        self.start(defaults="0.7")
+        self.start()
         g, link = self.create("bob", "cat"), self.invite(approval=True)
         eve = Caller(self.server, "eve")
         eve.ok("/user/block", uids=["ann", "cat"])
@@ -223,13 +223,6 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual((self.bob.refusal("/group/join", **link), self.count()), ((403, "approval_required"), 2))
         self.assertEqual(self.ann.ok("/group/add", **g, uids=["bob"]), {"skipped": []})
         self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], -1)
-
-    def test_an_applicant_stays_out_in_earlier_defaults(self):
-        self.start(defaults="0.6")
-        g, link = self.create("bob"), self.invite(approval=True)
-        self.bob.ok("/group/leave", **g, stay_out=True)
-        self.assertEqual(self.bob.refusal("/group/join", **link), (403, "approval_required"))
-        self.assertEqual(self.ann.ok("/group/add", **g, uids=["bob"]), {"skipped": ["bob"]})
 
     def test_with_approval_the_owner_adds_the_applicant(self):
         self.start()
@@ -283,7 +276,7 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual((self.joining(self.bob), self.history(self.bob)), ({"history": "all"}, [1]))
 
     def test_bad_input_names_its_field(self):
-        self.start(compat=["checkedFields"])
+        self.start()
         g, link = self.create(), self.invite()
         self.backend("/channel", channel_id="stage", channel_type=9, open=1)
         room = {"channel_id": "stage", "channel_type": 9, "code": link["code"], "history": "all", "include": ["joining"]}

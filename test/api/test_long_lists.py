@@ -141,18 +141,14 @@ class LongLists(srv.Running, unittest.TestCase):
         self.mute(UIDS[200:])
         self.assertEqual(self.mutes(), UIDS[200:])
 
-    def test_a_whole_list_has_a_limit_with_defaults_0_7_only(self) -> None:
-        self.start(defaults="0.7")
+    def test_a_whole_list_has_a_limit(self) -> None:
+        self.start()
         uids = [f"{i:04}" + "\x01" * 2000 for i in range(5600)]  # JSON needs six bytes for each of these
         for start in range(0, len(uids), 400):
             self.ok("/channel/blacklist_add", uids=uids[start:start + 400])
         path = "/cluster/channels/crowd/2/denylist"
         self.assertEqual(self.server.call("GET", path, timeout=120)[0], 413)
         self.assertEqual(self.server.call("GET", path + "?limit=2")[1]["members"], uids[:2])
-        self.server.stop()
-        self.server.options["defaults"] = "0.6"
-        self.server.write_config()
-        self.assertTrue(self.server.start().call("GET", path, timeout=120) == (200, uids))
 
     def test_expired_replies_and_mentions_are_read_once(self) -> None:
         self.start()

@@ -13,7 +13,8 @@ import server as srv
 import wkproto
 from manager import Manager, request, send
 
-OPTIONS = {"auth": {"users": ["admin:pwd:*", "guest:guest:[*:r]", "narrow:n:[slot:r,clusterchannel:rw]"]}}
+OPTIONS = {"compat": ["wukongim2"],
+           "auth": {"users": ["admin:pwd:*", "guest:guest:[*:r]", "narrow:n:[slot:r,clusterchannel:rw]"]}}
 PASSWORDS = {"admin": "pwd", "guest": "guest", "narrow": "n"}
 REFUSED = (400, "没有权限")
 # Names of records, as patterns, with the status and a part of the answer that they get instead.

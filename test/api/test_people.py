@@ -37,7 +37,6 @@ class OneNode(People, srv.Running, unittest.TestCase):
             time.sleep(backoff)
         return test_export.export(self.server)
 
-    @srv.without_defaults
     def test_from_profile_to_erasure(self):
         self.start()
         self.check_profiles()
@@ -132,18 +131,17 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.ok("/channel/delete", **ROOM, purge=1)
         self.assertEqual(self.ok("/profiles", channels=[ROOM])["channels"], [{**ROOM, **EMPTY}])
 
-    def test_with_the_recommended_defaults_login_uid_acts_as_the_user(self):
+    def test_login_uid_acts_as_the_user(self):
         moderator = self.endpoint(lambda offer: {"allow": b"evil" not in base64.b64decode(offer["payload"])})
-        for defaults, checked in ("0.5", [None, None]), ("0.6", ["name_locked", "moderation_refused"]):
-            self.start(defaults=defaults, webhook={"before_send": {"enabled": True, "http_addr": moderator, "timeout": "20s"}})
-            self.ok("/profile/set", uid="ann", name="Ann", name_locked=True)
-            for actor, codes in (({"login_uid": "ann"}, checked), ({"login_uid": "ann", "uid": "ann"}, checked),
-                                 ({"login_uid": "ann", "enforce": None}, checked),
-                                 ({"login_uid": "ann", "enforce": False}, [None, None]), ({"uid": "ann"}, [None, None])):
-                answers = [self.server.post("/profile/set", {**actor, **change})[1] for change in ({"name": "Bo"}, {"extra": "evil"})]
-                self.assertEqual([answer.get("code") for answer in answers], codes, (defaults, actor))
-            self.ok("/profile/set", login_uid="ann", extra="fine")
-            self.server.stop()
+        checked = ["name_locked", "moderation_refused"]
+        self.start(webhook={"before_send": {"enabled": True, "http_addr": moderator, "timeout": "20s"}})
+        self.ok("/profile/set", uid="ann", name="Ann", name_locked=True)
+        for actor, codes in (({"login_uid": "ann"}, checked), ({"login_uid": "ann", "uid": "ann"}, checked),
+                             ({"login_uid": "ann", "enforce": None}, checked),
+                             ({"login_uid": "ann", "enforce": False}, [None, None]), ({"uid": "ann"}, [None, None])):
+            answers = [self.server.post("/profile/set", {**actor, **change})[1] for change in ({"name": "Bo"}, {"extra": "evil"})]
+            self.assertEqual([answer.get("code") for answer in answers], codes, actor)
+        self.ok("/profile/set", login_uid="ann", extra="fine")
 
     def test_a_token_fills_only_what_nobody_has_chosen(self):
         def visit(age, **claims):
@@ -209,7 +207,6 @@ class OneNode(People, srv.Running, unittest.TestCase):
         admin.post("reports/dismiss", ids=ids[1:])
         self.assertEqual(guest.column("id", "reports"), ids[:1])
 
-    @srv.without_defaults
     def test_a_late_webhook_keeps_a_recalled_text_and_drops_an_erased_one(self):
         for tries in 1, 100:
             self.start(webhook={"msgNotifyEventRetryMaxCount": tries})

@@ -148,12 +148,8 @@ class Pins(srv.Running, unittest.TestCase):
         bob.ok("/conversations/clear", message_seq=2)
         return ann, bob, messages
 
-    def test_pins_that_both_users_have_hidden_count_in_earlier_defaults(self):
-        ann, _, messages = self.fill_a_direct_chat(defaults="0.6")
-        self.assertEqual(ann.pin(messages[20]), (409, "limit_reached"))
-
     def test_pins_that_both_users_have_hidden_make_room(self):
-        ann, bob, messages = self.fill_a_direct_chat(defaults="0.7")
+        ann, bob, messages = self.fill_a_direct_chat()
         self.assertEqual([ann.pin(messages[20]), bob.pin(messages[21]), bob.pin(messages[22])], [DONE, DONE, (409, "limit_reached")])
         self.assertEqual([ann.pins(), bob.pins()], [[21, 22], list(range(3, 23))])
 

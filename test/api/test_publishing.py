@@ -27,7 +27,6 @@ from receiver import Endpoint
 from updates import b64, edit
 
 OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "storage": {"sync": False}}
-WITHOUT_SWITCHES = {"compat": ["-uniformRules", "-shortRoomMessages"]}
 CAUSES = {name: "".join(re.findall(r'"([^"]*)"', text)) for name, text in
           re.findall(r'^IM_REFUSAL\((\w+), \w+,(.*?")\)$', (srv.ROOT / "lib/im/refusal.def").read_text(), re.M | re.S)}
 ATTEMPTS = 9    # to exceed a rate; a user has at most ten reactions on a message
@@ -186,11 +185,11 @@ class Table(Servers):
     ENTRIES = {"socket": by_socket, "client API": by_client_api, "enforced HTTP": by_enforced_http, "library": by_library}
 
     def expected(self, rule: Rule, way: Way, entry: str, cell: str) -> Any:
-        if cell == "." or (cell.isupper() and not self.switches):
+        if cell == ".":
             return PUBLISHED
         if cell == "d":
             return DROPPED
-        return rule.entries.get(entry) or CODES.get(cell.lower()) or (rule.reason if way.sends else rule.code)
+        return rule.entries.get(entry) or CODES.get(cell) or (rule.reason if way.sends else rule.code)
 
     def attempt(self, s: Scene, way: Way, entry: str, expected: Any) -> tuple[Any, str]:
         """The outcome and the mark of the last attempt."""
@@ -225,16 +224,13 @@ class Table(Servers):
                f"{outcome}, but published" if mark in seen else outcome for name, (outcome, mark) in results.items()}
         return {f"{name}, {kind}, {entry}": f"{got[name]!r}, not {expected[name]!r}" for name in row if got[name] != expected[name]}
 
-    def check(self, options: dict[str, Any], switches: bool) -> None:
-        """The rules that need these options.  Without the switches, only the cells that depend on them."""
-        table = {key: cell for key, cell in cells().items()
-                 if RULES[key[0]].options == options and cell != "-" and (switches or cell.isupper())}
-        if not table:
-            return
-        self.switches, self.offensive = switches, "?"
+    def check(self, options: dict[str, Any]) -> None:
+        """The rules that need these options."""
+        table = {key: cell for key, cell in cells().items() if RULES[key[0]].options == options and cell != "-"}
+        self.offensive = "?"
         if "webhook" in options:
             options = self.moderate(lambda request: {"allow": self.offensive not in readable(request["payload"], "payload")})
-        self.start(srv.merged(options, {} if switches else WITHOUT_SWITCHES))
+        self.start(options)
         scenes: dict[tuple[str, str, str, Any], dict[str, str]] = {}
         for (rule, way, kind), cell in table.items():
             for entry in WAYS[way].entries:
@@ -245,16 +241,10 @@ class Table(Servers):
         self.server.stop()
         self.assertFalse(wrong, "".join(f"\n{cell}: {problem}" for cell, problem in wrong.items()))
 
-    def check_all(self, switches: bool) -> None:
+    def test_every_cell(self) -> None:
         for options in {json.dumps(rule.options): rule.options for rule in RULES.values()}.values():
             with self.subTest(options=options):
-                self.check(options, switches)
-
-    def test_with_the_recommended_defaults(self) -> None:
-        self.check_all(True)
-
-    def test_without_their_switches(self) -> None:
-        self.check_all(False)
+                self.check(options)
 
 
 class Rooms(Servers):
@@ -284,7 +274,7 @@ class Rooms(Servers):
         return int(self.s.connect(self.s.caller)[0].say(*self.s.channel.values(), payload, **more)["reasonCode"])
 
     def test_an_edit_takes_the_turn_and_its_repeat_is_free(self) -> None:
-        self.open({"defaults": "0.5", "tokenAuthOn": True}, slow_mode=3600)
+        self.open({}, slow_mode=3600)
         own, other = self.message("own"), str(self.s.call("/message/send", **self.s.channel, payload=b64("{}"))["data"]["message_id"])
         self.assertEqual(self.post("/message/update", **edit(other, "not mine")), 403)
         self.assertEqual([self.post("/message/update", **edit(own, "first")) for _ in "12"], [200, 200])
@@ -343,7 +333,7 @@ class Rooms(Servers):
                 self.assertEqual(refused.exception.outcome(), wkim.Outcome.REFUSED)
 
     def test_viewers_get_no_red_dot(self) -> None:
-        self.open({"defaults": "0.5", "tokenAuthOn": True})
+        self.open({})
         self.assertEqual([self.say("hi", flags=wkproto.RED_DOT | more) for more in (0, wkproto.NO_PERSIST)], [1, 1])
         self.assertEqual([self.s.watcher.wait("RECV")["flags"] for _ in "12"], [0, wkproto.NO_PERSIST])
 

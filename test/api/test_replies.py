@@ -103,15 +103,8 @@ class Views(Case):
         self.assertEqual(items, [{**ROOM, **self.bob.ok(SYNC, **ROOM, **view, include=["reactions"])} for view in views])
         self.assertEqual(self.bob.refusal(SYNC + "batch", items=[ROOM, {**ROOM, "view": "thread"}]), (400, "invalid_request"))
 
-    @srv.without_defaults
-    def test_an_app_may_have_fields_of_its_own_with_these_names(self):
-        self.start()
-        self.say(self.say())
-        for own in {"view": "list"}, {"View": "list"}, {"view": list(range(300))}, {"root_seq": 1}, {"view": 1, "root_seq": "a"}:
-            self.assertEqual(self.bob.ok(SYNC, **ROOM, **own), self.bob.ok(SYNC, **ROOM), own)
-
     def test_bad_requests_name_their_cause(self):
-        self.start(compat=["checkedFields"])
+        self.start()
         for body, cause in [({"view": "Main"}, "view must be"), ({"view": "thread"}, "needs root_seq"), ({"view": 1}, "view"),
                             ({"view": "main", "root_seq": 1}, "root_seq is for"), ({"root_seq": 1}, "root_seq is for"),
                             ({"view": "thread", "root_seq": "1"}, "root_seq"), ({"view": "thread", "root_seq": -1}, "root_seq")]:

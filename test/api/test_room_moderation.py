@@ -68,14 +68,8 @@ class Moderation(srv.Running, unittest.TestCase):
         for path, body in MODERATION:   # so the refusals were not for their form
             show.mod.ok(path, **STAGE, **body)
 
-    def test_the_admins_of_a_program_for_0_5_only_mute(self) -> None:
-        show = Show(self, [client_api.serve(self, srv.merged(OPTIONS, {"compat": ["0.5"]}))])
-        allowed = {path for path, body in MODERATION if show.mod.call(path, {**STAGE, **body})[0] == 200}
-        self.assertEqual(allowed, {"/group/member", "/group/mutes"})
-        show.backend("/group/settings", slow_mode=9)
-
     def test_bad_requests_name_their_cause(self) -> None:
-        show = self.start(compat=[*OPTIONS["compat"], "checkedFields"])
+        show = self.start()
         group = show.mod.ok("/group/create")
         cases: list[tuple[str, dict[str, Any], str]] = [
             *(("/group/settings", {"slow_mode": value}, "slow_mode") for value in (-1, 3601, "5")),
@@ -222,10 +216,8 @@ class Moderation(srv.Running, unittest.TestCase):
         show.mod.ok("/message/revoke", **STAGE, message_id=ids[2])
         self.assertEqual([row["message_seq"] for row in event(viewer, "messages_changed")["updates"]], ["3"])
 
-    @srv.without_defaults
     def test_visitors_need_the_operators_consent_and_share_one_rate(self) -> None:
         self.assertEqual(self.start(customerService={"visitorsOn": False}).guest.refusal("/group/info", **STAGE), NO_TOKEN)
-        self.assertEqual(self.start(compat=[]).guest.refusal("/group/info", **STAGE), NO_TOKEN)
         show = self.start(customerService={"visitorsSendPerSecond": 1})
         srv.wait_for(lambda: Caller(self.server, f"{time.time_ns()}___vstr", "").call("/group/info", STAGE)[0] == 429)
         show.fan.ok("/group/info", **STAGE)

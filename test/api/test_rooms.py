@@ -93,15 +93,8 @@ class Rooms(srv.Running, unittest.TestCase):
         info = self.get("/channel/info")
         return {flag for flag in FLAGS if info[flag]}
 
-    @srv.without_defaults
-    def test_omitted_flags_are_cleared_without_the_recommended_defaults(self) -> None:
+    def test_omitted_flags_are_kept(self) -> None:
         self.start()
-        self.ok("/channel/info", **dict.fromkeys(FLAGS, 1))
-        self.ok("/channel/info", open=1)
-        self.assertEqual(self.flags(), set())
-
-    def test_the_recommended_defaults_keep_omitted_flags(self) -> None:
-        self.start(defaults="0.6")
         self.ok("/channel/info", **dict.fromkeys(FLAGS, 1))
         self.ok("/channel/info", open=1, ban=None)
         self.assertEqual(self.flags(), FLAGS)

@@ -31,9 +31,9 @@ STORED_RED_DOT = {("cm09", 3)}
 STREAMS = {"ev02"}
 AS_SETS = ("body", "body.messages", "items")
 PROFILES = {
-    "default": {"messageRetry": {"interval": "4s", "scanInterval": "1s", "maxCount": 2},
+    "default": {**srv.RECORDED, "messageRetry": {"interval": "4s", "scanInterval": "1s", "maxCount": 2},
                 "conversation": {"syncInterval": "3s"}},
-    "strict": {"tokenAuthOn": True, "whitelistOffOfPerson": False}}
+    "strict": {**srv.RECORDED, "tokenAuthOn": True, "whitelistOffOfPerson": False}}
 
 
 class Hooks:

@@ -15,16 +15,12 @@ from test_exact_streams import delta, whole
 from test_streams import EVENT_IDS, ROOM
 from updates import b64
 
-NEW = {"limits": {"sendPerSecondPerUser": 0}}
 TIMEOUT = "chunkInactivityTimeout"
 
 
 class Case(srv.Running, unittest.TestCase):
-    def start(self, *options, level=None):
-        merged = {"search": {"on": False}}
-        for more in options:
-            merged = srv.merged(merged, more)
-        self.server = client_api.serve(self, merged)
+    def start(self, options=None, level=None):
+        self.server = client_api.serve(self, {"search": {"on": False}, **(options or {})})
         if level:
             self.assertEqual(self.server.stop(), 0)
             next(self.server.root.glob("data/**/state/FORMAT")).write_text(f"wkim store {level + 2}\n")
@@ -86,7 +82,6 @@ def ended(hook):
 
 
 class Text(Case):
-    @srv.without_defaults
     def test_no_event_erases_text(self):
         self.start()
         ann = self.listen("ann")
@@ -152,7 +147,7 @@ class Ends(Case):
             self.assertEqual(self.seen(uid, **group)[1], dict.fromkeys([*lanes, "main"], "cancelled"))
 
     def test_no_event_id_makes_a_stream_abandoned(self):
-        self.start(NEW)
+        self.start()
         direct = {"channel_id": "ann", "channel_type": 1}
         self.open("a", **direct)
         forged = {"event_id": "inactivity-timeout", "channel_type": 1}
@@ -161,46 +156,41 @@ class Ends(Case):
         self.assertEqual(self.post("a", "cancel", channel_id="ann", **forged), "cancelled")   # a back-end passes the stop on
         self.assertEqual(self.seen("a", channel_id="bot", channel_type=1)[0], "cancelled")
 
-    @srv.without_defaults
-    def test_the_writer_ends_all_lanes_only_with_the_new_defaults(self):
-        for options, follows in ({}, False), (NEW, True):
-            self.start(options)
-            for kind, status, state in ("cancel", "cancelled", "cancelled"), ("error", "error", "failed"):
-                self.open(kind)
-                self.write(kind, "hm", "thinking")
-                self.assertEqual(self.seen(kind)[0], "open" if follows else None)
-                self.write(kind, "text")
-                self.assertEqual((self.post(kind, "delta", {"kind": "tool"}), self.text(kind)), ("open", "text" * follows))
-                self.assertEqual(self.post(kind, kind, {"snapshot": whole("Sorry"), "error": "boom"}), status)
-                self.assertEqual(self.seen(kind), (state if follows else None,
-                                                   {"main": status, "thinking": status if follows else "open"}))
-                self.assertEqual(self.post(kind, "delta", delta("x"), "fallback"), status if follows else "open")
-                self.assertEqual(self.post(kind, "finish"), "closed")
-                sync = self.ok("/message/eventsync", client_msg_no=kind, event_key="thinking")["data"]
-                self.assertEqual(sync.get("stream_state"), state if follows else None)
-                self.assertEqual(sync["events"][0]["payload"]["text"], "hm")
+    def test_the_writer_ends_all_lanes(self):
+        self.start()
+        for kind, status, state in ("cancel", "cancelled", "cancelled"), ("error", "error", "failed"):
+            self.open(kind)
+            self.write(kind, "hm", "thinking")
+            self.assertEqual(self.seen(kind)[0], "open")
+            self.write(kind, "text")
+            self.assertEqual((self.post(kind, "delta", {"kind": "tool"}), self.text(kind)), ("open", "text"))
+            self.assertEqual(self.post(kind, kind, {"snapshot": whole("Sorry"), "error": "boom"}), status)
+            self.assertEqual(self.seen(kind), (state, {"main": status, "thinking": status}))
+            self.assertEqual(self.post(kind, "delta", delta("x"), "fallback"), status)
+            self.assertEqual(self.post(kind, "finish"), "closed")
+            sync = self.ok("/message/eventsync", client_msg_no=kind, event_key="thinking")["data"]
+            self.assertEqual(sync.get("stream_state"), state)
+            self.assertEqual(sync["events"][0]["payload"]["text"], "hm")
 
-    @srv.without_defaults
     def test_abandoned_answers_end_after_a_crash(self):
-        for options, status in ({}, "closed"), (NEW, "error"):
-            hook = self.receiver()
-            self.start(options, {"streamCache": {TIMEOUT: "1h"}, "webhook": {"httpAddr": hook.url, "focusEvents": ["msg.stream"]}})
-            for number in "silent", "thinking", "snapshots", "closed", "recalled":
-                message = self.open(number)
-            self.ok("/message/revoke", login_uid="bot", message_id=str(message["data"]["message_id"]))
-            self.write("thinking", "hm", "thinking")
-            self.write("closed", "hm", "thinking")
-            self.post("snapshots", "snapshot", whole("Half"))
-            self.post("closed", "close", {"snapshot": whole("Whole")})
-            self.assertEqual(self.server.stop(), 0)
-            self.restart("1s")
-            srv.eventually(lambda hook=hook: self.assertEqual(ended(hook), {  # no read has found them
-                "silent": ("abandoned", ""), "thinking": ("abandoned", ""), "snapshots": ("abandoned", "Half"),
-                "closed": ("finished", "Whole")}))
-            self.assertEqual(self.seen("thinking"), ("abandoned", {"main": status, "thinking": status}))
-            srv.eventually(lambda: self.assertEqual(self.seen("closed")[1], {"main": "closed", "thinking": "closed"}))
-            self.assertEqual([self.post("silent", kind, delta("late")) for kind in ("delta", "finish")], [status] * 2)
-            self.assertEqual(self.text("silent"), "")
+        hook = self.receiver()
+        self.start({"streamCache": {TIMEOUT: "1h"}, "webhook": {"httpAddr": hook.url, "focusEvents": ["msg.stream"]}})
+        for number in "silent", "thinking", "snapshots", "closed", "recalled":
+            message = self.open(number)
+        self.ok("/message/revoke", login_uid="bot", message_id=str(message["data"]["message_id"]))
+        self.write("thinking", "hm", "thinking")
+        self.write("closed", "hm", "thinking")
+        self.post("snapshots", "snapshot", whole("Half"))
+        self.post("closed", "close", {"snapshot": whole("Whole")})
+        self.assertEqual(self.server.stop(), 0)
+        self.restart("1s")
+        srv.eventually(lambda: self.assertEqual(ended(hook), {  # no read has found them
+            "silent": ("abandoned", ""), "thinking": ("abandoned", ""), "snapshots": ("abandoned", "Half"),
+            "closed": ("finished", "Whole")}))
+        self.assertEqual(self.seen("thinking"), ("abandoned", {"main": "error", "thinking": "error"}))
+        srv.eventually(lambda: self.assertEqual(self.seen("closed")[1], {"main": "closed", "thinking": "closed"}))
+        self.assertEqual([self.post("silent", kind, delta("late")) for kind in ("delta", "finish")], ["error"] * 2)
+        self.assertEqual(self.text("silent"), "")
 
     def test_an_open_stream_ends_in_a_copy_too(self):
         def command(server, *words):
@@ -228,7 +218,7 @@ class Ends(Case):
             srv.eventually(has_ended)
 
     def test_below_level_6(self):
-        self.start(NEW, level=5)
+        self.start(level=5)
         self.assertEqual(self.server.call("GET", "/cluster/nodes")[1]["level"], 5)
         self.open("m", channel_id="ann", channel_type=1)
         to_ann, to_bot = ({"channel_id": uid, "channel_type": 1} for uid in ("ann", "bot"))
@@ -245,7 +235,7 @@ class Ends(Case):
 class Away(Case):
     def test_the_notification_waits_for_the_text(self):
         pushed, hook = Pushed(self), self.receiver()
-        self.start(NEW, {"push": {"httpAddr": pushed.url}, "webhook": {"httpAddr": hook.url}, "streamCache": {TIMEOUT: "1h"}})
+        self.start({"push": {"httpAddr": pushed.url}, "webhook": {"httpAddr": hook.url}, "streamCache": {TIMEOUT: "1h"}})
         for uid in "ann", "bob":
             register(self.server, uid, device_flag=1)
         self.listen("bob")

@@ -126,7 +126,7 @@ class Model(srv.Running):
         return [Reader(self)]
 
     def options(self):
-        return {"defaults": "0.6", "search": {"on": False}, "limits": {"userBudgets": [BOT + ":1000"]},
+        return {"search": {"on": False}, "limits": {"userBudgets": [BOT + ":1000"]},
                 "clientApi": {"selfService": True}, "streamCache": {"chunkInactivityTimeout": "1h"}}
 
     def faults(self):

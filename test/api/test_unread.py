@@ -25,29 +25,22 @@ class Unread(Case):
             self.assertEqual(self.server.post("/conversations/unread", {"uid": uid})[1]["total"], row["unread"])
         return row["unread"], row["read_seq"]
 
-    def check_rules(self, queued_reads):
+    def test_a_reply_and_a_queued_send_read_nothing(self):
+        self.start()
         client = self.login(self.bob)
         for name, reads, send in (
                 ("plain", True, lambda: client.say("room", 2, "hi", flags=wkproto.RED_DOT)),
-                ("queued", queued_reads, lambda: client.say("room", 2, "hi", flags=wkproto.RED_DOT | wkproto.DUP)),
-                ("reply", queued_reads, lambda: client.say("room", 2, "hi", setting=wkproto.TOPIC, topic="re:1")),
-                ("back-end", True, self.bob_says), ("its reply", queued_reads, lambda: self.bob_says(1)),
+                ("queued", False, lambda: client.say("room", 2, "hi", flags=wkproto.RED_DOT | wkproto.DUP)),
+                ("reply", False, lambda: client.say("room", 2, "hi", setting=wkproto.TOPIC, topic="re:1")),
+                ("back-end", True, self.bob_says), ("its reply", False, lambda: self.bob_says(1)),
                 ("its choice", False, lambda: self.bob_says(keep_unread=True))):
             before = self.bob_says()
             self.say(**RED)
             send()
             self.assertEqual(self.standing(), (0, before + 2) if reads else (1, before), name)
 
-    def test_with_defaults_0_7_a_reply_and_a_queued_send_read_nothing(self):
-        self.start(defaults="0.7")
-        self.check_rules(queued_reads=False)
-
-    def test_without_them_only_a_back_ends_choice_does(self):
-        self.start(defaults="0.6")
-        self.check_rules(queued_reads=True)
-
     def test_own_messages_never_count_and_survive_a_crash_and_an_import(self):
-        self.start(defaults="0.7")
+        self.start()
         rng, others = random.Random(1), set()
         self.bob.ok("/conversations/read", **ROOM, message_seq=self.say(**RED))
         reading = self.bob_says()
@@ -74,7 +67,7 @@ class Unread(Case):
             self.assertEqual((unread, read >= reading), (sum(other > seq for other in others), True))
 
     def test_sends_of_one_round_count_as_single_ones_do(self):
-        self.start(defaults="0.7")
+        self.start()
         clients = {"ann": self.login(self.ann), "bob": self.login(self.bob)}
         sent = [(uid, reads, client.send("room", 2, "hi", flags=wkproto.RED_DOT | (0 if reads else wkproto.DUP)))
                 for i in range(60) for uid, client in clients.items() for reads in [i % 25 == 7]]
@@ -84,7 +77,7 @@ class Unread(Case):
             self.assertEqual(self.standing(reader)[0], sum(uid != reader and seq > read for uid, _, seq in stored))
 
     def test_a_count_that_was_set_stays_and_shows_a_late_member_the_chat_as_unread(self):
-        self.start(defaults="0.7")
+        self.start()
         self.assertEqual(self.server.post("/group/settings", {**ROOM, "history": "all"})[0], 200)
         for _ in range(3):
             self.bob_says(keep_unread=True)
@@ -98,7 +91,7 @@ class Unread(Case):
         self.assertEqual(self.standing("cat"), (4, 0))
 
     def test_it_begins_at_level_7(self):
-        self.server = self.serve(srv.merged(client_api.OPTIONS, {**OPTIONS, "defaults": "0.7"}), token="manager")
+        self.server = self.serve(srv.merged(client_api.OPTIONS, OPTIONS), token="manager")
         self.server.stop()
         client_api.open_port(self.server)
         next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 8\n")

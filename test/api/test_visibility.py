@@ -29,7 +29,7 @@ class Coverage(unittest.TestCase):
 
 
 class LiveEvents(srv.Running, unittest.TestCase):
-    """Without `defaults`, and in the cases that the table does not have."""
+    """The cases that the table does not have."""
 
     def start(self, options: dict[str, Any], *uids: str) -> None:
         self.server = self.serve({**QUICK, **options})
@@ -121,9 +121,9 @@ class LiveEvents(srv.Running, unittest.TestCase):
         self.open("second")
         self.assertEqual([self.readers("first"), self.readers("second")], [{"ann"}, {"ann", "bob"}])
 
-    def test_private_lanes_are_pushed_to_all_before_the_defaults_of_0_7(self) -> None:
-        for defaults, readers in ("0.6", {"ann", "bot"}), ("0.7", {"bot"}):
-            self.start({"defaults": defaults, "tokenAuthOn": False}, "ann", "bot")
+    def test_private_lanes_are_pushed_to_all_only_on_request(self) -> None:
+        for options, readers in ({"event": {"pushPrivate": True}}, {"ann", "bot"}), ({}, {"bot"}):
+            self.start(options, "ann", "bot")
             self.bot.ok("/channel", subscribers=["bot", "ann"])
             self.open("answer")
             self.assertEqual(self.readers("answer", event_key="tool", visibility="private"), readers)

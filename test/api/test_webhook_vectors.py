@@ -46,8 +46,8 @@ class Vectors(srv.Running, unittest.TestCase):
     def test_the_recorded_run_over_grpc(self):
         hooks = GrpcHooks()
         self.addCleanup(hooks.close)
-        server = self.serve({"disableEncryption": False, "channel": {"subscriberCompressOfCount": 2},
-                             "webhook": hooks.options})
+        server = self.serve({"compat": ["wukongim2"], "disableEncryption": False,
+                             "channel": {"subscriberCompressOfCount": 2}, "webhook": hooks.options})
         self.assertEqual(hook_bodies.grpc_group(server, hooks), [])
 
 

@@ -560,7 +560,7 @@ class Wire(srv.Running, unittest.TestCase):
         out = {}
         for tokens in (True, False):
             common = {"tokenAuthOn": True, "disableEncryption": False} if tokens else {"connIdleTime": "8s"}
-            common["managerToken"] = "mgr-tok"
+            common.update(srv.RECORDED, managerToken="mgr-tok")
             for again in (True, False):
                 options = dict(common, messageRetry=soon) if again else common
                 out[tokens, again] = self.serve(options, token="mgr-tok", wss=wss if tokens else None)

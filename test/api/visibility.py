@@ -65,7 +65,7 @@ NO_ROW = {
         "/message/update /message/revoke /message/reaction /message/pin /channel/read /file/upload /push/register "
         "/push/unregister",
 }
-OPTIONS = {"defaults": "0.7", "clientApi": {"selfService": True}, "storage": {"sync": False},
+OPTIONS = {"clientApi": {"selfService": True}, "storage": {"sync": False},
            "customerService": {"visitorsOn": True},
            "limits": {"sendPerSecond": 0, "sendPerSecondPerUser": 0}}
 numbers = itertools.count(1)

@@ -233,7 +233,7 @@ dev: deps ## build and start a development server with the demo (NODES=3: a clus
 # The page comes while the server runs already; the server finds it by itself.
 RUN_DIR ?= build/run
 CONFIG ?= server/wk.yaml
-run: deps ## build and start one node with WuKongIM's open defaults (data in build/run; CONFIG=server/wk.yaml)
+run: deps ## build and start one node with the demo (data in build/run; CONFIG=server/wk.yaml)
 	@echo "building wkim-server"
 	@$(MAKE) -j$(JOBS) --no-print-directory server
 	@sh server/run.sh $(B) $(RUN_DIR) $(CONFIG)
@@ -281,13 +281,16 @@ install-lib: lib ## install only the libraries and their headers (PREFIX, DESTDI
 	  sed -e 's|@VERSION@|$(VERSION)|' -e 's|@SOVERSION@|$(SOVERSION)|' pkgconfig/$$f.in > $(AT)/lib/cmake/wkim/$$f || exit 1; done
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
-# A wk.yaml that is there already is the operator's.
+# A wk.yaml that is there already is the operator's. It holds secrets, so only root and the service may read it:
+# wkim-user.service gives it to the service's group.
+UNITS := wkim.service wkim-user.service wkim-backup.service
 install-server: server load
 	install -d $(AT)/bin $(AT)/share/wkim $(AT)/lib/systemd/system $(DESTDIR)$(SYSCONFDIR)/wkim
 	install -m 755 $(B)/wkim-server $(B)/wkload $(AT)/bin/
-	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 644 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
-	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
-	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/wkim-backup.service.in > $(AT)/lib/systemd/system/wkim-backup.service
+	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 640 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
+	@find $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml -type f -perm -o=r -printf 'warning: every user can read %p. To keep it to root and the service: chmod 640 %p\n'
+	for u in $(UNITS); do \
+	  sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' pkgconfig/systemd/$$u.in > $(AT)/lib/systemd/system/$$u || exit 1; done
 	install -m 755 server/tools/wkim-backup $(AT)/bin/
 	install -m 755 server/tools/from_v3.py $(AT)/bin/wkim-from-v3
 	install -m 755 server/tools/compare.py $(AT)/bin/wkim-compare
@@ -298,7 +301,7 @@ install-server: server load
 	install -m 644 server/wk.yaml examples/caddy/Caddyfile examples/monitoring/alerts.yml $(AT)/share/wkim/
 	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/tools/wkim_convert/*.py
 	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
-	install -m 644 pkgconfig/systemd/wkim-user.service pkgconfig/systemd/wkim-backup.timer $(AT)/lib/systemd/system/
+	install -m 644 pkgconfig/systemd/wkim-backup.timer $(AT)/lib/systemd/system/
 	@if $(WEB_IS_CURRENT); then rm -rf $(WEB_PAGES:%=$(AT)/share/wkim/%) && cp -R $(WEB_PAGES:%=build/web/%) $(AT)/share/wkim/; \
 	else echo "left out: the demo page and the console, which make web builds with Node.js 18 or later. Installed copies stay as they are."; fi
 

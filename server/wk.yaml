@@ -1,5 +1,6 @@
-# Configuration of wkim-server: every key that has an effect, with its default.  Other keys of
-# WuKongIM are accepted; `wkim-server check-config -v` marks them "no effect".
+# Configuration of wkim-server: every key that has an effect, with its default or an example.  All are
+# commented out, so that the built-in values apply, also after an upgrade.  Remove the # of a key to set it.
+# Other keys of WuKongIM are accepted; `wkim-server check-config -v` marks them "no effect".
 #
 # A value is taken from the command line (--set key=value), else from the environment
 # (cluster.nodeId is WK_CLUSTER_NODEID), else from this file, else its default.
@@ -7,21 +8,21 @@
 # Check a changed file with: wkim-server check-config --config wk.yaml
 
 # ---- general ----------------------------------------------------------------------------------
-mode: debug                       # debug, release, bench, test; log level and /docs depend on it
+#mode: debug                      # debug, release, bench, test; log level and /docs depend on it
 #compat: [wukongim2]              # for programs that were written for WuKongIM (docs/operations/migration.md)
 #rootDir: /var/lib/wukongim       # default: $HOME/wukongim
 #dataDir: /var/lib/wukongim/data  # default: <rootDir>/data
-tokenAuthOn: true                 # true: a client needs the token given by POST /user/token
-disableEncryption: false          # true: payloads are not encrypted
-disableJSONRPC: false
-disableCMDMessageSync: false      # true: POST /message/sync answers an empty list
-stress: false                     # true: load test routes are open, tokenAuthOn counts as false
-whitelistOffOfPerson: true        # false: person channels check the receiver's allowlist
-connIdleTime: 3m                  # a silent connection is closed after this
+#tokenAuthOn: true                # false: anybody signs in as anybody, without a token of POST /user/token
+#disableEncryption: false         # true: payloads are not encrypted
+#disableJSONRPC: false
+#disableCMDMessageSync: false     # true: POST /message/sync answers an empty list
+#stress: false                    # true: load test routes are open, tokenAuthOn counts as false
+#whitelistOffOfPerson: true       # false: person channels check the receiver's allowlist
+#connIdleTime: 3m                 # a silent connection is closed after this
 
 # ---- listeners --------------------------------------------------------------------------------
-addr: tcp://0.0.0.0:5100          # apps
-wsAddr: ws://0.0.0.0:5200         # browsers
+#addr: tcp://0.0.0.0:5100         # apps
+#wsAddr: ws://0.0.0.0:5200        # browsers
 #wsCompression: false             # permessage-deflate for clients that offer it
 #wssAddr: wss://0.0.0.0:5210      # browsers, TLS
 #wssConfig:
@@ -31,16 +32,16 @@ wsAddr: ws://0.0.0.0:5200         # browsers
 #tlsConfig:
 #  certFile: /etc/wukongim/cert.pem
 #  keyFile: /etc/wukongim/key.pem
-httpAddr: 0.0.0.0:5001            # HTTP API for your back-end; keep it private or set managerToken
+#httpAddr: 0.0.0.0:5001           # HTTP API for your back-end; other machines need managerToken
 #httpOn: true                     # false: no HTTP API, for programs that embed a service
-#httpOpen: false                  # true: without a managerToken, also serve other machines
+#httpOpen: false                  # true: without a managerToken, anybody may read and change everything
 #httpSameOrigin: false            # true: refuse web pages of other origins, as wkim-server dev does
-#managerToken: change-me          # then all but health and /docs needs the header "token: change-me"
+#managerToken: change-me          # a random secret; all but health and /docs then needs it in the header "token"
 #previousManagerToken: ""         # the old one, while callers change to a new managerToken
 #managerUID: ____manager          # the name that managerToken acts as
 proxyProtocol:
   # Load balancers whose PROXY header and X-Forwarded-For are believed.  Empty: anyone's.
-  #trusted: [127.0.0.1, 10.0.0.0/8]
+  #trusted: [127.0.0.1]
 
 # ---- addresses told to clients by /route ------------------------------------------------------
 external:
@@ -55,14 +56,14 @@ external:
 
 # ---- console, demo ----------------------------------------------------------------------------
 manager:
-  on: true
-  addr: 0.0.0.0:5300              # console, its API, /metrics
-  allUsers: true                  # also list users without a stored token, and match names
-  certificateWarning: 336h        # a certificate that expires sooner degrades the verdict
+  #on: true
+  #addr: 0.0.0.0:5300             # console, its API, /metrics
+  #allUsers: true                 # also list users without a stored token, and match names
+  #certificateWarning: 336h       # a certificate that expires sooner degrades the verdict
 demo:
-  on: false
-  addr: 0.0.0.0:5172
-  robot: true                     # the account echo-robot answers; created when the page is opened
+  #on: false
+  #addr: 0.0.0.0:5172
+  #robot: true                    # the account echo-robot answers; created when the page is opened
   #clientApiUrl: /im              # with clientApi.addr behind a proxy (examples/app/README.md)
   #backendUrl: /app               # signs the demo's users in
   #openSignIn: false              # true: anybody signs in under any name, as in wkim-server dev
@@ -77,53 +78,53 @@ auth:
 jwt:
   #secret: change-me              # default: made at the first start, kept in <rootDir>/jwt.secret
   #previousSecret: ""             # the old one, whose sessions stay valid
-  expire: 30d
+  #expire: 30d
   #issuer: wukongim
 clientJwt:                        # clients may sign in with a JWT (docs/features/sign-in.md)
   #keys: ["2026:ES256:public.pem"] # id:algorithm:file; implies tokenAuthOn
   #jwks: keys.json                # file or URL of a provider's keys; implies tokenAuthOn
-  jwksRefresh: 5m
+  #jwksRefresh: 5m
   #issuer: https://example.com    # required iss
   #otherIssuers: [example.com]
   #audience: chat                 # required aud
   #otherAudiences: [chat-ios]
-  audienceClaim: aud
-  uidClaim: sub
-  profileClaims: true             # name and picture fill the profile (docs/features/people.md)
-  closeOnExpiry: false            # close a connection when its token expires
+  #audienceClaim: aud
+  #uidClaim: sub
+  #profileClaims: true            # name and picture fill the profile (docs/features/people.md)
+  #closeOnExpiry: false           # close a connection when its token expires
 
 # ---- what clients may send (docs/features/access.md) ---------------------------------------------------
 clients:
-  #channelTypes: [1, 2]           # once set, lists and blocks hold for all of these types
-  systemContent: false            # false: no commands, system notices or push titles
-  newChatsPerHour: 30             # first messages to other people, per user; 0: no limit
-  groupAddsPerHour: 400           # strangers added to groups; 0: everybody counts as a new chat
-  emptyChatsPerHour: 100          # chats without messages that get settings; 0: no limit
-  adminsModerate: true            # admins may lift bans, and mute in the back-end's groups
-  reportsPerHour: 60              # reported messages, per user; 0: no limit
+  #channelTypes: [1, 2, 9]        # lists and blocks hold for all of these types; empty: any type
+  #systemContent: false           # false: no commands, system notices or push titles
+  #newChatsPerHour: 30            # first messages to other people, per user; 0: no limit
+  #groupAddsPerHour: 400          # strangers added to groups; 0: everybody counts as a new chat
+  #emptyChatsPerHour: 100         # chats without messages that get settings; 0: no limit
+  #adminsModerate: true           # admins may lift bans, and mute in the back-end's groups
+  #reportsPerHour: 60             # reported messages, per user; 0: no limit
 
 # ---- client API and attachments ---------------------------------------------------------------
 clientApi:                        # clients call it with their own token (docs/features/client-api.md)
   #addr: 127.0.0.1:5400           # needs tokenAuthOn
   #origins: ["https://app.example.com"]
-  requestsPerSecond: 20           # per user and node
-  notifyCmd: false                # announce changes as commands, for the mobile SDKs
-  selfService: false              # profiles, blocks, reports and groups (docs/features/people.md)
-  streams: false                  # clients stream text and stop answers (docs/features/streams.md)
-  page: false                     # serve the element <wkim-chat> at /chat/embed.js
+  #requestsPerSecond: 20          # per user and node
+  #notifyCmd: false               # announce changes as commands, for the mobile SDKs
+  #selfService: false             # profiles, blocks, reports and groups (docs/features/people.md)
+  #streams: false                 # clients stream text and stop answers (docs/features/streams.md)
+  #page: false                    # serve the element <wkim-chat> at /chat/embed.js
 push:                             # notifications for offline devices (docs/features/push.md)
   #httpAddr: http://127.0.0.1:5400
   #inProcess: false               # for programs that embed the node and handle msg.push themselves
-  maxAge: 1h                      # older messages are not pushed
-  badge: false                    # add the user's unread total
+  #maxAge: 1h                     # older messages are not pushed
+  #badge: false                   # add the user's unread total
 files:                            # attachments, in a folder or a bucket (docs/features/attachments.md)
   #dir: files                     # relative: under rootDir; the nodes of a cluster must share it
   #publicUrl: https://example.com/im  # the client API as clients reach it
-  maxSize: 100MiB
-  bytesPerDay: 1GiB               # signed upload bytes per user; 0: no limit
-  minCharge: 0                    # a smaller upload counts as this much of bytesPerDay
-  deleteAfter: 0                  # the bytes stay so long after the last message; 0: for good
-  linkExpire: 15m
+  #maxSize: 100MiB
+  #bytesPerDay: 1GiB              # signed upload bytes per user; 0: no limit
+  #minCharge: 0                   # a smaller upload counts as this much of bytesPerDay
+  #deleteAfter: 0                 # the bytes stay so long after the last message; 0: for good
+  #linkExpire: 15m
   #s3:
   #  publicUrl: https://s3.example.com
   #  region: us-east-1
@@ -137,94 +138,94 @@ files:                            # attachments, in a folder or a bucket (docs/f
 
 # ---- logs -------------------------------------------------------------------------------------
 logger:
-  level: 0                        # 0: by mode, or debug, info, warn, error
-  dir: logs                       # relative: under rootDir; info.log, warn.log, error.log
+  #level: 0                       # 0: by mode, or debug, info, warn, error
+  #dir: logs                      # relative: under rootDir; info.log, warn.log, error.log
   #traceOn: false                 # this and loki only change what /varz/setting shows
   #loki:
   #  url: http://127.0.0.1:3100
 log:
-  maxSize: 100MB                  # a file is rotated beyond this
-  maxBackups: 10
-  maxAge: 30d
-  format: console                 # standard output: console or json
+  #maxSize: 100MB                 # a file is rotated beyond this
+  #maxBackups: 10
+  #maxAge: 30d
+  #format: console                # standard output: console or json
 #trace:
 #  prometheusApiUrl: http://127.0.0.1:9090   # the console reads long charts from it
 
 # ---- limits -----------------------------------------------------------------------------------
 limits:
-  shards: 0                       # threads; 0: one per core but one, at least one
-  coalesceDelay: 1ms              # gather input this long while many clients each send little; 0: never
-  wsThreads: 0                    # for WebSocket and TLS clients; 0: half of the cores, at most 16
-  httpThreads: 0                  # for the HTTP API; 0: half of the cores, at most 4
-  maxHttpBody: 10MiB              # largest body of an HTTP request
-  maxHttpRequests: 4096           # HTTP requests under way; beyond: 503
+  #shards: 0                      # threads; 0: one per core but one, at least one
+  #coalesceDelay: 1ms             # gather input this long while many clients each send little; 0: never
+  #wsThreads: 0                   # for WebSocket and TLS clients; 0: half of the cores, at most 16
+  #httpThreads: 0                 # for the HTTP API; 0: half of the cores, at most 4
+  #maxHttpBody: 10MiB             # largest body of an HTTP request
+  #maxHttpRequests: 4096          # HTTP requests under way; beyond: 503
   #maxHttpMemory: 160MiB          # of unanswered requests; beyond: the oldest incomplete ones get 503.
                                   # As much again for responses; beyond: long reads wait.
                                   # The default is per HTTP thread
-  maxHttpConnections: 10000       # at most a quarter of the descriptors; beyond: idle ones are closed
-  httpRequestTimeout: 10s         # to receive a request, plus 1s for each 16 KiB; beyond: 408.
+  #maxHttpConnections: 10000      # at most a quarter of the descriptors; beyond: idle ones are closed
+  #httpRequestTimeout: 10s        # to receive a request, plus 1s for each 16 KiB; beyond: 408.
                                   # Also for a client that has stopped reading its response
   #maxConnections: 100000         # default: the limit of open files, less 1024 for everything else
                                   # At most an eighth may be waiting for login; beyond: the oldest of
                                   # these is closed.  At most a quarter may be visitors without a token.
   # Against abuse; 0: no limit.  wkim_rate_limited_total counts the refusals.
-  maxConnectionsPerUser: 10       # of one uid; one more is answered CONNACK 22
+  #maxConnectionsPerUser: 10      # of one uid; one more is answered CONNACK 22
                                   # A visitor without a token has 8 at most.
-  maxConnectionsPerIp: 200        # of one address; one more is closed
-  connectRate: 0                  # new connections per second; one more is closed
-  sendPerSecond: 50               # SENDs of one connection; one more is answered SENDACK 22
-  sendPerSecondPerUser: 100       # the same for all connections of a user, on all nodes
+  #maxConnectionsPerIp: 200       # of one address; one more is closed
+  #connectRate: 0                 # new connections per second; one more is closed
+  #sendPerSecond: 50              # SENDs of one connection; one more is answered SENDACK 22
+  #sendPerSecondPerUser: 100      # the same for all connections of a user, on all nodes
   #userBudgets: [assistant:100]   # uid:factor, for bots: multiplies their rates and budgets
-  roomCopiesPerSecond: 2000000    # messages of a live room times its viewers on one node
-  maxPayload: 1MiB                # largest frame of a client
+  #roomCopiesPerSecond: 2000000   # messages of a live room times its viewers on one node
+  #maxPayload: 1MiB               # largest frame of a client
   #maxUnacked: 1000               # messages awaiting RECVACK per connection; then it is closed.
                                   # Not set: eight times as many while none is older than 2 s.
-  loginTimeout: 10s               # from connection to login, TLS and WebSocket handshakes included
-  loginMemory: 64MiB              # of all connections before login; beyond: the oldest is closed
-  #clientMemory: 1GiB             # output and messages that wait for clients which do not read or
+  #loginTimeout: 10s              # from connection to login, TLS and WebSocket handshakes included
+  #loginMemory: 64MiB             # of all connections before login; beyond: the oldest is closed
+  #clientMemory: 0                # output and messages that wait for clients which do not read or
                                   # acknowledge; beyond: those that hold most are closed, and sync
-                                  # when they are back.  Default: a quarter of the memory of the
-                                  # host or cgroup.  Each shard has an even part.
-  traceMemory: 8MiB               # recent deliveries that GET /message/trace reports; 0: none
+                                  # when they are back.  0: a share of the memory of the host or
+                                  # cgroup.  Each shard has an even part.
+  #traceMemory: 8MiB              # recent deliveries that GET /message/trace reports; 0: none
 
 #userMsgQueueMaxSize: 0           # older name of limits.maxUnacked, which wins
 
 # ---- messages ---------------------------------------------------------------------------------
 message:
-  idempotent: true                # a repeated client_msg_no is stored once and gets the same answer
-  editWindow: 24h                 # how long the author may edit, in requests with enforce
-  revokeWindow: 2m                # the same for recalls
+  #idempotent: true               # a repeated client_msg_no is stored once and gets the same answer
+  #editWindow: 24h                # how long the author may edit, in requests with enforce
+  #revokeWindow: 2m               # the same for recalls
 api:
-  batch: true                     # /user/token/batch and /channel/batch
-  debug: false                    # true: /debug/config, /debug/cluster and /debug/diagnostics
-  metrics: false                  # true: /metrics on the HTTP API too
-  sendAsync: false                # true: POST /message/send answers before the message is stored
+  #batch: true                    # /user/token/batch and /channel/batch
+  #debug: false                   # true: /debug/config, /debug/cluster and /debug/diagnostics
+  #metrics: false                 # true: /metrics on the HTTP API too
+  #sendAsync: false               # true: POST /message/send answers before the message is stored
 cmd:
-  legacyChannelId: true           # ids of command channels as v2 stored them
+  #legacyChannelId: true          # ids of command channels as v2 stored them
 proto:
-  maxVersion: 5                   # 6: 64-bit message_seq for clients that ask for it
+  #maxVersion: 5                  # 6: 64-bit message_seq for clients that ask for it
   #namedSystemSender: false       # true: in JSON-RPC, the system account's fromUid is not empty
 event:
-  allowOrphan: false              # true: events for an unknown client_msg_no are accepted
-  pushPrivate: false              # false: private events go to their from_uid only
+  #allowOrphan: false             # true: events for an unknown client_msg_no are accepted
+  #pushPrivate: false             # false: private events go to their from_uid only
 streamCache:                      # events on messages
-  maxMemorySize: 100MiB           # 0: no limit
-  maxStreams: 10000               # messages with events held in memory; 0: no limit
-  maxChunksPerStream: 0           # deltas of one message; 0: no limit
-  streamTimeout: 30m              # idle streams leave memory and stay stored; 0: never
-  cleanupInterval: 5m             # how often idle streams are removed from memory
-  #chunkInactivityTimeout: 45s    # ends a stream without an event for this long; default: never
+  #maxMemorySize: 100MiB          # 0: no limit
+  #maxStreams: 10000              # messages with events held in memory; 0: no limit
+  #maxChunksPerStream: 0          # deltas of one message; 0: no limit
+  #streamTimeout: 30m             # idle streams leave memory and stay stored; 0: never
+  #cleanupInterval: 5m            # how often idle streams are removed from memory
+  #chunkInactivityTimeout: 45s    # ends a stream without an event for this long; 0: never
 messageRetry:
   #on: true                       # false: a connection gets each message only once
-  interval: 60s                   # send again when the client does not acknowledge
-  scanInterval: 30s
-  maxCount: 5
+  #interval: 60s                  # send again when the client does not acknowledge
+  #scanInterval: 30s
+  #maxCount: 5
 tag:
-  expire: 20m                     # receiver lists of channels without messages leave memory
+  #expire: 20m                    # receiver lists of channels without messages leave memory
 conversation:
   #on: true                       # false: none are created, none are shown
-  userMaxCount: 1000
-  #countQuiet: true               # false: messages without red_dot raise no unread count, total or badge
+  #userMaxCount: 1000
+  #countQuiet: false              # true: messages without red_dot also raise unread counts and badges
   #cacheSize: 64MiB               # cache for unread totals, badges and incremental lists; 0: none
 channel:
   #cacheCount: 262144             # channels kept in memory, at least 16 per slot; one with a long history
@@ -235,13 +236,13 @@ channel:
   #subscriberCompressOfCount: 0   # gzip the receivers of msg.offline above this; 0: never
   #onlineCmdChannelId: systemcmdonline   # channel of commands to all online users
 customerService:
-  visitorsSuffix: ___vstr         # such a uid, its device id and each name in its SENDs have 255 bytes
-  #visitorsOn: true               # false: visitors need a token like other users
+  #visitorsSuffix: ___vstr        # such a uid, its device id and each name in its SENDs have 255 bytes
+  #visitorsOn: false              # true: anybody signs in as a visitor, without a token
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
-  visitorsSendPerSecond: 1000     # 64 PINGs or RECVACKs count as one; a large channel takes 256 receivers for each
-  visitorsBytesPerSecond: 512KiB  # one user or channel gets an eighth of it, 64KiB at least
-  visitorsMaxPayload: 64KiB       # of one message; beyond: SENDACK 11
+  #visitorsSendPerSecond: 1000    # 64 PINGs or RECVACKs count as one; a large channel takes 256 receivers for each
+  #visitorsBytesPerSecond: 512KiB # one user or channel gets an eighth of it, 64KiB at least
+  #visitorsMaxPayload: 64KiB      # of one message; beyond: SENDACK 11
 
 # ---- webhook ----------------------------------------------------------------------------------
 webhook:
@@ -255,9 +256,9 @@ webhook:
   #  certFile: /etc/wkim/client.pem
   #  keyFile: /etc/wkim/client-key.pem
   #  serverName: hooks.example.com
-  msgNotifyEventPushInterval: 500ms
-  msgNotifyEventCountPerPush: 100
-  #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge
+  #msgNotifyEventPushInterval: 500ms
+  #msgNotifyEventCountPerPush: 100
+  #msgNotifyEventRetryMaxCount: 0 # tries per request; 0: see maxAge
   #maxAge: 72h                    # requests that still fail then go to <dataDir>/webhook-dead
   #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change, msg.report, msg.stream]   # default: all but msg.stream; msg.push: see push
   # A message that is deleted before its msg.notify has left is not told.
@@ -301,13 +302,13 @@ webhook:
 datasource:
   #addr: http://127.0.0.1:8090/v1/datasource
   #inProcess: false               # for programs that embed the node and answer by themselves
-  membersOn: false                # true: subscribers, black and white lists come from there
-  channelInfoOn: false            # true: also the flags ban, disband and large; needs membersOn
-  cacheExpire: 60s                # how long an answer is kept; a failure is kept for 5s
-  cacheMaxBytes: 128MiB           # answers kept (16 bytes and the uid per member); visitors have a quarter more
-  requestTimeout: 3s              # then the last answer is used; without one a SEND gets reason 15
-  maxRequests: 64                 # questions under way
-  maxAnswer: 32MiB                # larger ones are refused
+  #membersOn: false               # true: subscribers, black and white lists come from there
+  #channelInfoOn: false           # true: also the flags ban, disband and large; needs membersOn
+  #cacheExpire: 60s               # how long an answer is kept; a failure is kept for 5s
+  #cacheMaxBytes: 128MiB          # answers kept (16 bytes and the uid per member); visitors have a quarter more
+  #requestTimeout: 3s             # then the last answer is used; without one a SEND gets reason 15
+  #maxRequests: 64                # questions under way
+  #maxAnswer: 32MiB               # larger ones are refused
 
 # Webhooks, moderation, the data source and other outgoing connections also trust these CAs.
 #outbound:
@@ -315,8 +316,8 @@ datasource:
 
 # ---- node, storage ----------------------------------------------------------------------------
 cluster:
-  nodeId: 1001                    # 1..1023, part of every message id; leave it out to join with --join
-  slotCount: 64                   # fixed when the cluster is created
+  #nodeId: 1001                   # 1..1023, part of every message id; leave it out to join with --join
+  #slotCount: 64                  # fixed when the cluster is created
   # For several nodes, each of which then serves clients and calls:
   #initNodes: [1001@10.0.0.1, 1002@10.0.0.2, 1003@10.0.0.3]   # the same list on every node
   #                               # a node that has data is started first, or the others use --join
@@ -363,35 +364,35 @@ cluster:
 #backup:
 #  dir: /mnt/backups              # of `wkim-server backup NAME`; default: <rootDir>/backups
 storage:
-  sync: true                      # false: acknowledged messages may be lost when the machine fails
+  #sync: true                     # false: acknowledged messages may be lost when the machine fails
   #lockTimeout: 60s               # wait while another process uses dataDir; default: fail at once
-  segmentSize: 64MiB              # a log segment is closed beyond this
-  logSize: 256MiB                 # size of the log at which state is flushed
-  reserve: 256MiB                 # with less free space new data is refused; reads and deletes work.
+  #segmentSize: 64MiB             # a log segment is closed beyond this
+  #logSize: 256MiB                # size of the log at which state is flushed
+  #reserve: 256MiB                # with less free space new data is refused; reads and deletes work.
                                   # On disks below 5 GiB: a twentieth of the disk.  0: no limit
-  memtableSize: 64MiB             # state kept in memory before it is written out
-  writeThreads: 0                 # insert rows; 0: one below 8 cores, otherwise one per shard up to 16
-  compression: lz4                # lz4, zstd (a tenth less space, a tenth more CPU) or none
-  cacheSize: 128MiB               # block cache
-  verifyInterval: 168h            # check the tables and compare the replicas; 0: on request or after damage
-  verifyRate: 32MiB               # read per second by that check
+  #memtableSize: 64MiB            # state kept in memory before it is written out
+  #writeThreads: 0                # insert rows; 0: one below 8 cores, otherwise one per shard up to 16
+  #compression: lz4               # lz4, zstd (a tenth less space, a tenth more CPU) or none
+  #cacheSize: 128MiB              # block cache
+  #verifyInterval: 168h           # check the tables and compare the replicas; 0: on request or after damage
+  #verifyRate: 32MiB              # read per second by that check
 retention:                        # removal of old messages; numbers are never given out again
-  on: false                       # true: enforce these limits, those of channels and of messages
+  #on: false                      # true: enforce these limits, those of channels and of messages
                                   # (expired messages are hidden either way; those of visitors stay)
-  #maxAge: 8760h                  # older messages are removed; 0: no limit
-  #maxMessages: 100000            # number of newest messages that a channel keeps; 0: no limit
-  #maxBytes: 1GB                  # per channel, before compression; 0: no limit
+  #maxAge: 0                      # older messages are removed, such as after 365d; 0: no limit
+  #maxMessages: 0                 # number of newest messages that a channel keeps; 0: no limit
+  #maxBytes: 0                    # per channel, before compression; 0: no limit
   #forgetAfter: 30d               # dead letters and traces of removed data end; 0: never
-  keepAbuseRecords: true          # blocks, bans, mutes and open reports outlive an erasure
-  scanInterval: 1m                # pause between two passes over the channels
-  clockStepDelay: 24h             # deletion by age waits up to so long after the clock jumps forward
-  #purgeAfter: 30d                # deleted data leaves the table files after this long
-  batchSize: 128                  # channels checked in one step
-  maxTrimMessages: 1000           # messages removed in one step
+  #keepAbuseRecords: true         # blocks, bans, mutes and open reports outlive an erasure
+  #scanInterval: 1m               # pause between two passes over the channels
+  #clockStepDelay: 24h            # deletion by age waits up to so long after the clock jumps forward
+  #purgeAfter: 0                  # deleted data leaves the table files after this long, such as 30d
+  #batchSize: 128                 # channels checked in one step
+  #maxTrimMessages: 1000          # messages removed in one step
 feed:                             # the change feed, see docs/features/feed.md
-  on: false                       # the same on every node
-  maxAge: 72h                     # older changes leave the feed
-  maxBytes: 64MiB                 # per slot
+  #on: false                      # the same on every node
+  #maxAge: 72h                    # older changes leave the feed
+  #maxBytes: 64MiB                # per slot
 search:
-  on: false                       # full-text search; also switches the change feed on
-  fields:                         # indexed payload fields; empty: content and name
+  #on: false                      # full-text search; also switches the change feed on
+  #fields: []                     # indexed payload fields; empty: content and name

@@ -27,11 +27,14 @@ STATES = {
     "group muted": State(ALL, False, False),
     "group banned": State(ALL, False, False),
     "group disbanded": State(NOTHING, False, False),
-    "stranger in an info channel": State(ALL, True, True),
-    "denied in an info channel": State(NOTHING, True, False),
+    "stranger in an info channel": State(ALL, False, False),
+    "denied in an info channel": State(NOTHING, False, False),
     "peer": State(ALL, True, True),
     "blocked peer": State(ALL, False, False),
 }
+# While clients.channelTypes is empty, everybody may write to an info channel.
+WITH_ANY_TYPE = {**STATES, "stranger in an info channel": State(ALL, True, True),
+                 "denied in an info channel": State(NOTHING, True, False)}
 
 
 def text(words):
@@ -104,7 +107,7 @@ class Scene(Reader):
         self.ok("/conversations/setUnread", uid=self.uid, unread=3)  # A conversation grants nothing.
 
     def say(self, seq):
-        return self.send(text("plan a"), client_msg_no=f"no{seq}")
+        return self.send(text("plan a"), client_msg_no=f"no{seq}", header={"red_dot": 1})
 
     def set_list(self, name, listed):
         uids = ["other", self.uid] if listed else ["other"]
@@ -177,10 +180,10 @@ class Scene(Reader):
             client.close()
 
 
-def check_table(test, server, lists=None, large=0):
-    scenes = {state: Scene(server, state, lists, large) for state in STATES}
+def check_table(test, server, lists=None, large=0, states=STATES):
+    scenes = {state: Scene(server, state, lists, large) for state in states}
     for state, user in scenes.items():
-        sees, sends, updates = STATES[state]
+        sees, sends, updates = states[state]
         if large and "joined" in state:  # Nothing records when a member of a large group joined.
             sees = ALL
         with test.subTest(state):

@@ -22,6 +22,7 @@ def send(server, uid, channel, payload=TEXT, flags=0, path="/message/send"):
 
 
 def check_people(test, server):
+    """The server needs clients.systemContent, because commands meet the same rules."""
     group = (ok(server, "/group/create", login_uid="ben", name="team", uids=["ann", "muted"])["channel_id"], 2)
     ok(server, "/group/member", login_uid="ben", channel_id=group[0], member="muted", mute_until=-1)
     ok(server, "/user/block", login_uid="ben", uids=["blocked"])
@@ -59,7 +60,7 @@ class EnforcedSends:
     """Mix-in for a TestCase whose `start(**options)` sets self.server."""
 
     def test_enforced_sends_meet_lists_bans_and_client_rules(self):
-        self.start(tokenAuthOn=True, clients={"channelTypes": rules.TYPES, "systemContent": False})
+        self.start(tokenAuthOn=True, clients={"channelTypes": rules.TYPES}, customerService={"visitorsOn": True})
         rules.make_channels(self.server)
         contents = [(0, TEXT), (rules.SYNC_ONCE, TEXT), (rules.NO_PERSIST, rules.TYPING), (0, '{"type":1000}')]
         for uid, channel, (flags, payload) in itertools.product(rules.SENDERS, rules.CHANNELS, contents):
@@ -73,7 +74,7 @@ class EnforcedSends:
             return 200, {}, json.dumps({"allow": text != b"casino", "payload": b64("***") if text == b"rude" else ""}).encode()
         moderator = Endpoint(respond)
         self.addCleanup(moderator.close)
-        self.start(clients={"newChatsPerHour": 4}, limits={"sendPerSecondPerUser": 20},
+        self.start(clients={"newChatsPerHour": 4, "systemContent": True}, limits={"sendPerSecondPerUser": 20},
                    webhook={"before_send": {"enabled": True, "http_addr": moderator.url, "timeout": "60s"}})
         server = self.server
         check_people(self, server)

@@ -4,7 +4,7 @@ import tarfile
 import unittest
 
 import server as srv
-from access import ALL, SEARCH, Reader, check_table, data_source, seqs, text
+from access import ALL, SEARCH, WITH_ANY_TYPE, Reader, check_table, data_source, seqs, text
 from updates import ROOM
 
 OPTIONS = {"search": {"on": True}, "cluster": {"slotCount": 4}, "message": {"revokeWindow": "1h"}}
@@ -37,6 +37,9 @@ class Access(srv.Running, unittest.TestCase):
 
     def test_stored_members(self):
         check_table(self, self.start())
+
+    def test_clients_that_may_write_to_any_type(self):
+        check_table(self, self.start(clients={"channelTypes": []}), states=WITH_ANY_TYPE)
 
     def test_members_from_a_data_source(self):
         options, lists = data_source(self)

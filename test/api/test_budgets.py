@@ -35,7 +35,7 @@ class OneNode(Budgets, srv.Running, unittest.TestCase):
         self.assertEqual(self.first(ann, *"abcd"), [OK] * 3 + [NOT_ALLOWED])
 
     def test_a_rate_that_connections_multiply_is_reported(self):
-        server = self.serve({"limits": {"sendPerSecond": 50}})
+        server = self.serve({"limits": {"sendPerSecond": 50, "sendPerSecondPerUser": 0}})
         srv.wait_for(lambda: "set limits.sendPerSecondPerUser" in server.tail(200))
 
     def test_below_level_4(self):

@@ -46,8 +46,8 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
         self.assertEqual([self.say(client, ("ben|shop", 3)), self.say(client, ("ben", 1), NOTICE),
                           self.say(client, ("ben", 1), flags=SYNC_ONCE)], [SENT] * 3)
 
-    def test_the_defaults_restrict_nothing_and_are_reported(self):
-        self.start(tokenAuthOn=True, clients={"newChatsPerHour": 30})
+    def test_rules_that_are_off_restrict_nothing_and_are_reported(self):
+        self.start(tokenAuthOn=True, clients={"channelTypes": [], "systemContent": True}, files={"bytesPerDay": 0})
         eve = client_api.Caller(self.server, "eve", flag=0)
         client = wkproto.login(self.server.tcp, "eve", token=eve.token)
         self.addCleanup(client.close)
@@ -105,7 +105,7 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
         for channel in ("ben|shop", 3), ("ben", 10):
             ok(self.server, "/channel", **named(channel), subscribers=["agent"])
             self.assertEqual([self.say(ben, channel), self.say(agent, channel)], [SENT, SENT])
-            for flags, expected in ({"ban": 1}, 19), ({"disband": 1}, 24), ({}, SENT):
+            for flags, expected in ({"ban": 1}, 19), ({"ban": 0, "disband": 1}, 24), ({"disband": 0}, SENT):
                 ok(self.server, "/channel/info", **named(channel), **flags)
                 self.assertEqual(self.say(ben, channel), expected)
                 User(self.server, "agent", **named(channel)).send(TEXT)

@@ -31,21 +31,9 @@ class Forms(unittest.TestCase):
     def expect(self, text, *lines, **env):
         self.assertEqual(set(lines) - set(self.check(text, **env).splitlines()), set())
 
-    def test_defaults_give_way_to_keys_that_are_set(self):
-        self.expect("mode: release", "limits.sendPerSecond: 0  # default", "tokenAuthOn: false  # default")
-        self.expect("defaults: 0.6", "conversation.countQuiet: false  # default")
-        self.expect("defaults: 0.6", "limits.sendPerSecond: 50  # default", "tokenAuthOn: true  # default",
-                    "clients.channelTypes: 1 2 9  # default", "clients.systemContent: false  # default",
-                    "clients.newChatsPerHour: 30  # default", "clients.groupAddsPerHour: 400  # default",
-                    "clients.emptyChatsPerHour: 100  # default", "clients.adminsModerate: true  # default")
-        self.expect("limits: {sendPerSecond: 0}\ndefaults: 0.6\nclients: {channelTypes: [9]}\nproxyProtocol: {trusted: []}",
-                    "limits.sendPerSecond: 0", "clients.channelTypes: 9", "proxyProtocol.trusted: ")
-        self.expect("defaults: 0.6", "clients.channelTypes:   # default", "demo.on: true  # default", WK_DEFAULTS="0.5")
-        self.assertIn("defaults", self.check("defaults: 0.8", code=78))
-
-    def test_later_defaults_include_the_earlier_ones(self):
-        earlier, later = (set(self.check(f"rootDir: /srv/wkim\ndefaults: {release}").splitlines()) for release in ("0.6", "0.7"))
-        self.assertEqual(earlier - later, {"defaults: 0.6", "event.pushPrivate: true  # default"})
+    def test_a_list_that_is_set_replaces_the_built_in_one(self):
+        self.expect("mode: release", "clients.channelTypes: 1 2 9  # default", "proxyProtocol.trusted: 127.0.0.1  # default")
+        self.expect("clients: {channelTypes: [9]}\nproxyProtocol: {trusted: []}", "clients.channelTypes: 9", "proxyProtocol.trusted: ")
 
     def test_a_value_can_come_from_a_file(self):
         with tempfile.NamedTemporaryFile() as file:
@@ -70,8 +58,6 @@ class Forms(unittest.TestCase):
             self.check(QUIET, "--strict-config", WK_MANAGER_TOKEN_FILE=file.name, WK_MANAGERTOKEN="eu-1")
         # The entry point may have removed the file, or read it as another user.
         self.assertIn("No such file", self.check("", code=78, WK_MANAGERTOKEN_FILE=file.name, WK_MANAGERTOKEN="x"))
-        said = self.check(QUIET, "--strict-config", WK_MANAGERTOKEN_FILE=file.name, WK_MANAGERTOKEN="x", WK_COMPAT="0.5")
-        self.assertIn("WK_MANAGERTOKEN_FILE is not read", said)
 
     def test_a_mistyped_variable_of_a_secret_is_reported(self):
         for name in ("WK_MANAGER_TOKEN_FILE", "WK_MANAGERTOKEN__FILE", "WK_MANAGERTOKENFILE", "WK_MANAGERTOKEN_PATH", "WK_MANGERTOKEN_FILE",

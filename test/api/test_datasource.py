@@ -155,6 +155,9 @@ class Base(srv.Running, unittest.TestCase):
 
 
 class Visitors(Base):
+    def node(self, **more):
+        return super().node(**srv.merged({"customerService": {"visitorsOn": True}, "clients": {"channelTypes": []}}, more))
+
     def test_visitors_leave_half_of_the_requests_to_others(self):
         go = self.hold("getSubscribers")
         self.source.group("g", ["ann"])
@@ -420,7 +423,7 @@ class Members(Base):
         self.source.group("g", ["ann", "bob"])
         server = self.node()
         ann = self.connect(server, "ann")
-        self.assertEqual(self.reason(ann, "g"), SUCCESS)
+        self.assertEqual(ann.say("g", 2, "x", flags=wkproto.RED_DOT)["reasonCode"], SUCCESS)
         rows = self.conversations(server, "bob")
         self.assertEqual([(r["channel_id"], r["unread"]) for r in rows], [("g", 1)])
         self.source.group("g", ["ann", "cat"])
@@ -450,7 +453,7 @@ class Members(Base):
     def test_events_and_other_types_reach_members_of_the_source(self):
         self.source.say(("getSubscribers", "news", 6), ["bob"])
         self.source.group("g", ["ann", "bob"])
-        server = self.node()
+        server = self.node(clients={"channelTypes": []})
         ann, bob = self.connect(server, "ann"), self.connect(server, "bob")
         self.assertEqual(self.reason(ann, "news", 6), SUCCESS)    # nobody need be a member there
         self.assertIsNotNone(bob.wait("RECV", channelId="news"))
@@ -513,7 +516,7 @@ class Members(Base):
         self.source.say(("getSubscribers", "new"), 503)
         self.assertEqual(self.reason(ann, "new"), SYSTEM_ERROR)
         status, answer = self.api_send(server, "new")
-        self.assertEqual((status, answer["reason"]), (400, SYSTEM_ERROR))
+        self.assertEqual((status, answer["reason"]), (503, SYSTEM_ERROR))
         self.source.group("new", ["ann"])
         time.sleep(0.4)
         self.assertEqual(self.reason(ann, "new"), SUCCESS)     # a failure does not hold for long

@@ -15,18 +15,6 @@ import wkproto
 from test_version3 import ROOM, Node
 
 STREAM = {"channel_id": "bob", "channel_type": 1, "from_uid": "ann", "client_msg_no": "s"}
-# Switches whose test needs a release, a cluster, a program or the fixtures of a feature.
-ELSEWHERE = {
-    "compat/test_switches.py": "plainSync noSdkCommands keepPushDevices exactLinkExpiry prependBucket strictStatus nullLoginUid",
-    "compat/test_programs.py": "uncheckedOwnCalls",
-    "compat/test_defaults.py": "roomUpdates visitorsReadRooms checkedEventUser finalOverBudget",
-    "api/test_publishing.py": "uniformRules shortRoomMessages",
-    "api/test_before_send.py": "uncheckedSend503",
-    "api/test_replies.py": "checkedFields",
-    "bindings/admission.py": "checkedOwnCalls",
-    "cluster/test_stalls.py": "refuseWhileImpaired",
-    "sdk/run.mjs": "easySdk",
-}
 
 
 class Switches(Node):
@@ -35,11 +23,6 @@ class Switches(Node):
             self.start(*compat, cluster={"slotCount": 1}, storage={"sync": False}, **options)
             self.assertEqual(probe(), expected, compat)
             self.node.stop()
-
-    def reason_of_login(self, uid: str) -> int:
-        client = wkproto.Client(self.node.tcp, uid, flag=1, token="")
-        self.addCleanup(client.close)
-        return int(client.wait("CONNACK")["reasonCode"])
 
     def delta(self) -> Any:
         self.send("ann", "bob", 1, is_stream=1, wait=1, client_msg_no="s")
@@ -53,22 +36,16 @@ class Switches(Node):
     def test_every_switch_has_a_test(self) -> None:
         switches = re.findall(r'^WK_SWITCH\(\w+, "(\w+)"', (srv.ROOT / "lib/config/compat.def").read_text(), re.M)
         here = re.findall(r'self\.check\("(\w+)"', Path(__file__).read_text())
-        self.assertCountEqual([*here, "v3Variables", *" ".join(ELSEWHERE.values()).split()], switches)
-        for file, names in ELSEWHERE.items():
-            text = (srv.ROOT / "test" / file).read_text()
-            self.assertEqual([name for name in names.split() if name not in text], [], file)
+        self.assertCountEqual([*here, "v3Variables"], switches)
 
-    def test_the_preset_0_6(self) -> None:
-        """It has an effect and no switch.  compat/test_0_6.py compares it with the release."""
+    def test_easy_sdk(self) -> None:
         def type_of_the_payload() -> type:
-            client = wkproto.JsonClient(self.node.tcp, "bob", device_flag=0)
+            client = wkproto.JsonClient(self.node.tcp, "bob")
             self.addCleanup(client.close)
             self.send("ann")
             return type(client.next()["params"]["payload"])
 
-        self.check("0.6", lambda: (type_of_the_payload(), self.reason_of_login("eve")), (dict, 1), (str, 1))
-        self.start(defaults="0.6", tokenAuthOn=False)  # The preset and the defaults share only their name.
-        self.assertEqual(type_of_the_payload(), dict)
+        self.check("easySdk", type_of_the_payload, str, dict)
 
     def test_send_result(self) -> None:
         self.check("sendResult", lambda: self.send("ann").get("reason"), None, 1)
@@ -118,16 +95,13 @@ class Switches(Node):
 
         self.check("anyDeviceOnline", offline, ["bob"], ["ann", "bob"], webhook={"httpAddr": hooks.url})
 
-    def flag_after_an_update(self, flag: str) -> Any:
-        self.ok("/channel/info", **ROOM, **{flag: 1})
-        self.ok("/channel/info", **ROOM)
-        return self.ok("/channel/info?channel_id=room&channel_type=2")[flag]
-
     def test_keep_bans(self) -> None:
-        self.check("keepBans", lambda: self.flag_after_an_update("disband"), 0, 1)
+        def disbanded_after_an_update() -> Any:
+            self.ok("/channel/info", **ROOM, disband=1)
+            self.ok("/channel/info", **ROOM, disband=0)
+            return self.ok("/channel/info?channel_id=room&channel_type=2")["disband"]
 
-    def test_keep_flags(self) -> None:
-        self.check("keepFlags", lambda: self.flag_after_an_update("ban"), 0, 1)
+        self.check("keepBans", disbanded_after_an_update, 0, 1)
 
     def test_protocol_6(self) -> None:
         def version() -> Any:
@@ -148,26 +122,6 @@ class Switches(Node):
     def test_known_groups(self) -> None:
         body = {"channel_id": "nowhere", "channel_type": 2, "from_uid": "ann", "payload": "e30=", "wait": 1}
         self.check("knownGroups", lambda: self.node.post("/message/send", body)[0] == 200, True, False)
-
-    def test_no_visitors(self) -> None:
-        self.check("noVisitors", lambda: self.reason_of_login("guest___vstr"), 1, 2, tokenAuthOn=True)
-
-    def test_manager_needs_token(self) -> None:
-        self.check("managerNeedsToken", lambda: self.reason_of_login("____manager"), 1, 2, tokenAuthOn=True)
-
-    def test_stream_life(self) -> None:
-        def state_at_the_end() -> Any:
-            self.delta()
-            return self.ok("/message/event", **STREAM, event_id="2", event_type="stream.finish")["data"].get("stream_state")
-
-        self.check("streamLife", state_at_the_end, None, "finished")
-
-    def test_checked_profiles(self) -> None:
-        def change_of_a_locked_name() -> Any:
-            self.ok("/profile/set", uid="ann", name="Ann", name_locked=True)
-            return self.node.post("/profile/set", {"login_uid": "ann", "name": "Bo"})[1].get("code")
-
-        self.check("checkedProfiles", change_of_a_locked_name, None, "name_locked")
 
     def test_v3_variables(self) -> None:
         def obeys_the_variable(compat: str) -> bool:

@@ -331,11 +331,13 @@ class Groups(srv.Running, unittest.TestCase):
     def test_a_time_in_the_past_unmutes(self):
         self.start()
         g, bob = self.create("bob"), self.connect(self.bob)
-        for past in 1_000_000_000, 1_600_000_000_000:
+        for past in 1, 1_500_000_000, 1_600_000_000_000:
             for until, reason in (-1, MUTED), (past, SENT):
                 self.ann.ok("/group/member", member="bob", mute_until=until, **g)
                 self.assertEqual(self.say(bob), reason, until)
             self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], 0)
+        for duration in 3600, 1_000_000_000:
+            self.assertEqual(self.ann.refusal("/group/member", member="bob", mute_until=duration, **g), (400, "invalid_request"))
 
     def test_adding_a_stranger_does_not_reveal_their_presence(self):
         def online():

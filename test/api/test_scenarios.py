@@ -24,7 +24,8 @@ QUICK_MS = 12000
 FLAGS = (("no_persist", 1), ("red_dot", 2), ("sync_once", 4), ("dup", 8))
 GRACE = 20.0        # for what is still missing after the time a step gives
 # Members that answers have beside those of version 2.
-ADDED = {"detail", "message_id", "message_idstr", "message_idstrs", "message_seq", "reason", "text_offset"}
+ADDED = {"detail", "message_id", "message_idstr", "message_idstrs", "message_seq", "reason", "state", "stream_state",
+         "text_offset"}
 # The first row of a storage read shows its stored flags (http-api 3); the reference shows 0.
 STORED_RED_DOT = {("cm09", 3)}
 # Played by clients of version 5: the recorded ones of version 4 hear nothing of streams (clients 2.4).

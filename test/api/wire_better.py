@@ -38,12 +38,19 @@ JSON_NEXT = "jsonrpc 4: the bad object is used up, codes tell the kind of error;
 PLAIN = "clients 2.4: before version 5 clients hear of messages, not of streams; clients 3: recv has a header"
 JSON_PING = "clients 3: the answer to ping has an empty result"
 
-def event(number, key, kind, status, payload, stamp):
+def event(number, key, kind, status, payload, stamp, binary=False, **more):
     data = {"channel_id": "g-ev", "channel_type": 2, "client_msg_no": "ev-msg-1", "event_key": key,
             "from_uid": "src", "message_id": "ID", "msg_event_seq": number - 1, "payload": payload,
-            "stream_status": status}
+            "stream_status": status, **more}
+    if binary:
+        return "EVENT e-%d %s %d %s" % (number, kind, stamp, json.dumps(data, sort_keys=True))
     return "JSON " + json.dumps({"jsonrpc": "2.0", "method": "event", "params": {
         "data": data, "id": "e-%d" % number, "timestamp": stamp, "type": kind}}, sort_keys=True)
+
+
+def stream(binary):
+    return [event(1, "main", "stream.delta", "open", {"delta": "hi"}, 1700000000123, binary),
+            event(2, "__finish__", "stream.finish", "closed", {}, 1700000000456, binary, stream_state="finished")]
 
 
 BETTER = {
@@ -169,13 +176,18 @@ BETTER = {
                               ("B2", "CONNACK reason 1 version None node None flags 0 key 44 salt 16"))}),
     "send_v5_stream_bit": (PLAIN, {"B4": [
         ack(), "RECV from v5a in v5a/1 seq 1 no v5-1 flags 0 setting 0 expire 0 topic None: stream"]}),
-    "json_event_stream": (PLAIN, {"B3": [
+    "json_event_stream": (PLAIN + "; streams: the event that ends one has stream_state", {"B3": [
         "CONNACK reason 1 version None node None flags 0 key 44 salt 16",
         "RECV from src in g-ev/2 seq 1 no ev-msg-1 flags 0 setting 0 expire 0 topic None: {\"type\":1}"], "A": [
         "HTTP 101", joined(), "JSON " + json.dumps({"jsonrpc": "2.0", "method": "recv", "params": {
             "channelId": "g-ev", "channelType": 2, "clientMsgNo": "ev-msg-1", "fromUid": "src", "header": {},
             "messageId": "MESSAGEID", "messageSeq": 1, "payload": "eyJ0eXBlIjoxfQ==",
             "setting": {"stream": True}, "timestamp": "NOW"}}, sort_keys=True),
-        event(1, "main", "stream.delta", "open", {"delta": "hi"}, 1700000000123),
-        event(2, "__finish__", "stream.finish", "closed", {}, 1700000000456)]}),
+        *stream(binary=False)], "B5": [
+        ack().replace("version 4", "version 5"),
+        "RECV from src in g-ev/2 seq 1 no ev-msg-1 flags 0 setting 2 expire 0 topic None: {\"type\":1}",
+        *stream(binary=True)]}),
+    "json_connect_binary_opcode": ("sdks: a connect in a binary frame gets the frames of WuKongIM 3, for the EasySDK", {"A": [
+        "HTTP 101", answer("c1", {"nodeId": 1001, "reasonCode": 1, "salt": "", "serverKey": "", "serverVersion": 5,
+                                  "timeDiff": "TIMEDIFF"})]}),
 }

@@ -214,7 +214,7 @@ class BeforeSend(srv.Running, unittest.TestCase):
         self.ann.send("bob", PERSON, b"client")
         self.assertEqual(self.reason(), SUCCESS if allowed else SYSTEM_ERROR)
         status, body = self.post(b"http")()
-        self.assertEqual(status, 200 if allowed else 400)
+        self.assertEqual(status, 200 if allowed else 503)
         if not allowed:
             self.assertEqual(body["reason"], SYSTEM_ERROR)
             self.assertIn(cause, body["msg"])

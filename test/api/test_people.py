@@ -38,7 +38,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
         return test_export.export(self.server)
 
     def test_from_profile_to_erasure(self):
-        self.start(clients={"systemContent": True}, retention={"keepAbuseRecords": False})
+        self.start()
         self.check_profiles()
         self.check_blocks_and_presence()
         self.check_privacy()
@@ -209,7 +209,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
 
     def test_a_late_webhook_keeps_a_recalled_text_and_drops_an_erased_one(self):
         for tries in 1, 100:
-            self.start(webhook={"msgNotifyEventRetryMaxCount": tries}, retention={"keepAbuseRecords": False})
+            self.start(webhook={"msgNotifyEventRetryMaxCount": tries})
             self.hook.status, manager = 500, self.manager()
             for uid in "bob", "eve":
                 message = User(self.server, uid).send("by " + uid)

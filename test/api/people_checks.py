@@ -14,9 +14,9 @@ from updates import ROOM, User, b64, edit
 OK, BLOCKED, STRANGER = 1, 4, 13
 EMPTY = {"name": "", "avatar": "", "extra": ""}
 HIDDEN = (403, "channel_not_accessible")
-# Commands meet a user's privacy too, and an erasure takes the reports. test_safety.py has the records that are kept.
+# check_privacy sends a command, and check_erasure expects the reports to go. test_safety.py has the records that are kept.
+FOR_ALL_CHECKS = {"clients": {"systemContent": True}, "retention": {"keepAbuseRecords": False}}
 OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "feed": {"on": True},
-           "clients": {"systemContent": True}, "retention": {"keepAbuseRecords": False},
            "auth": {"users": ["admin:pwd:*", "guest:pwd:[*:r]"]}}
 
 

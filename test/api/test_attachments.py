@@ -104,7 +104,7 @@ class Attachments(srv.Running):
         status, answer = cleo.post("/file/links", file_ids=[later, hidden])
         self.assertEqual((status, answer["msg"]), (403, "file_ids[1] is from before the user joined"))
         bob.ok("/conversations/delete", uid="bob")
-        link(bob, hidden)
+        self.assertEqual(bob.refusal("/file/links", file_ids=[hidden]), HIDDEN)
 
         ann.ok("/channel/info", history="all")
         link(cleo, hidden)

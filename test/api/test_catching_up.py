@@ -8,6 +8,7 @@ from manager import ACCOUNTS, Manager
 from updates import User, edit, enable_hints
 
 EVERYTHING = ["deletions", "streams"]
+RED = {"header": {"red_dot": 1}}
 
 
 class CatchingUp(srv.Running, unittest.TestCase):
@@ -19,7 +20,7 @@ class CatchingUp(srv.Running, unittest.TestCase):
         ben, author = (User(self.server, uid, channel_id=name, channel_type=2) for uid in ("ben", name))
         ben.ok("/channel", subscribers=["ben", name])
         ben.page()
-        return ben, [author.send("one"), author.send("two"), author.send("three", **last)]
+        return ben, [author.send("one", **RED), author.send("two", **RED), author.send("three", **RED, **last)]
 
     def now(self):
         """A coverage without the overlap of 30 seconds."""

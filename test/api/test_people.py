@@ -9,7 +9,7 @@ import server as srv
 import test_export
 from client_api import Caller
 from feed import Sink
-from people_checks import BLOCKED, EMPTY, HIDDEN, STRANGER, People, to
+from people_checks import BLOCKED, EMPTY, FOR_ALL_CHECKS, HIDDEN, STRANGER, People, to
 from receiver import Endpoint
 from test_jwt import sign
 from updates import ROOM, User, b64, enable_hints
@@ -38,7 +38,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
         return test_export.export(self.server)
 
     def test_from_profile_to_erasure(self):
-        self.start()
+        self.start(**FOR_ALL_CHECKS)
         self.check_profiles()
         self.check_blocks_and_presence()
         self.check_privacy()
@@ -209,7 +209,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
 
     def test_a_late_webhook_keeps_a_recalled_text_and_drops_an_erased_one(self):
         for tries in 1, 100:
-            self.start(webhook={"msgNotifyEventRetryMaxCount": tries})
+            self.start(webhook={"msgNotifyEventRetryMaxCount": tries}, retention={"keepAbuseRecords": False})
             self.hook.status, manager = 500, self.manager()
             for uid in "bob", "eve":
                 message = User(self.server, uid).send("by " + uid)

@@ -3,12 +3,12 @@ import unittest
 
 import three  # isort: split
 
-from people_checks import STRANGER, People
+from people_checks import FOR_ALL_CHECKS, STRANGER, People
 
 
 class ThreeNodes(People, three.Running, unittest.TestCase):
     def test_all_nodes_agree_and_survive_a_leader(self):
-        cluster = self.start(cluster={"slotCount": 6}).settle()
+        cluster = self.start(cluster={"slotCount": 6}, **FOR_ALL_CHECKS).settle()
         self.check_profiles()
         self.check_blocks_and_presence()
         self.check_privacy()

@@ -233,7 +233,7 @@ dev: deps ## build and start a development server with the demo (NODES=3: a clus
 # The page comes while the server runs already; the server finds it by itself.
 RUN_DIR ?= build/run
 CONFIG ?= server/wk.yaml
-run: deps ## build and start one node with the demo (data in build/run; CONFIG=server/wk.yaml)
+run: deps ## build and start one node with the built-in defaults (data in build/run; CONFIG=server/wk.yaml)
 	@echo "building wkim-server"
 	@$(MAKE) -j$(JOBS) --no-print-directory server
 	@sh server/run.sh $(B) $(RUN_DIR) $(CONFIG)

@@ -18,7 +18,5 @@ web() {
 }
 
 sh server/web/build.sh --check build/web || web &
-# The demo calls the HTTP API from the browser, so it works only on this machine.
-[ -n "${3:-}" ] && [ "$3" != server/wk.yaml ] ||
-    export WK_SEARCH_ON="${WK_SEARCH_ON:-true}" WK_DEMO_ON="${WK_DEMO_ON:-true}" WK_DEMO_ADDR="${WK_DEMO_ADDR:-127.0.0.1:5172}"
+[ -n "${3:-}" ] && [ "$3" != server/wk.yaml ] || export WK_SEARCH_ON="${WK_SEARCH_ON:-true}"
 WK_ROOTDIR=$run exec "$build/wkim-server" --config "${3:-server/wk.yaml}"

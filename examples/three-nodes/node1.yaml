@@ -12,4 +12,4 @@ httpAddr: 0.0.0.0:5011
 addr: tcp://0.0.0.0:5111
 wsAddr: ws://0.0.0.0:5211
 manager: {addr: "0.0.0.0:5311"}
-demo: {on: true, addr: "127.0.0.1:5181"}
+demo: {addr: "0.0.0.0:5181"}

@@ -12,4 +12,4 @@ httpAddr: 0.0.0.0:5012
 addr: tcp://0.0.0.0:5112
 wsAddr: ws://0.0.0.0:5212
 manager: {addr: "0.0.0.0:5312"}
-demo: {on: true, addr: "127.0.0.1:5182"}
+demo: {addr: "0.0.0.0:5182"}

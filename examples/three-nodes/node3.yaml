@@ -12,4 +12,4 @@ httpAddr: 0.0.0.0:5013
 addr: tcp://0.0.0.0:5113
 wsAddr: ws://0.0.0.0:5213
 manager: {addr: "0.0.0.0:5313"}
-demo: {on: true, addr: "127.0.0.1:5183"}
+demo: {addr: "0.0.0.0:5183"}

@@ -2,6 +2,10 @@
 #   docker compose -f compose.yaml -f compose.public.yaml up -d
 x-node: &node
   environment:
+    # These two replace the demo's values.
+    WK_COMPAT: ${COMPAT:-}
+    WK_HTTPOPEN: "false"
+    # These two are built in, but the image of 0.9.0 is open without them.
     WK_DEFAULTS: "0.7"
     WK_TOKENAUTHON: "true"
     WK_CLIENTAPI_ADDR: 0.0.0.0:5400

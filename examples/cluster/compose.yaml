@@ -1,9 +1,12 @@
-# Three nodes behind nginx, with Prometheus. Anyone can log in as any user, so the ports are published
-# on loopback only. Add compose.public.yaml to serve real users. See docs/operations/deployment.md.
-name: wkim
+# Three nodes behind nginx, with Prometheus. Whoever reaches the HTTP API can act as any user, so the ports
+# are published on loopback only. Before Docker 28, that does not keep out other machines of the local network.
+# Add compose.public.yaml to serve real users. See docs/operations/deployment.md.
+name: wkim  # COMPOSE_PROJECT_NAME in .env wins
 
 x-environment: &environment
   WK_MODE: release
+  WK_COMPAT: ${COMPAT-wukongim2}  # WuKongIM's behaviour: the demo, no limits, and no join token
+  WK_HTTPOPEN: "true"  # the demo calls the HTTP API from the browser
   WK_CLUSTER_INITNODES: 1@node1 2@node2 3@node3
   WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:-127.0.0.1}:15100
   WK_EXTERNAL_WSADDR: ws://${PUBLIC_HOST:-127.0.0.1}:15200

@@ -1,5 +1,5 @@
 # Spreads clients and API calls over the nodes that are ready, on the same ports as nginx.conf. It needs Traefik 3.7.
-# compose.traefik.yaml runs it. docs/operations/deployment.md#proxies explains the rules that this file follows.
+# compose.traefik.yaml runs it. docs/operations/proxies.md explains the rules that this file follows.
 http:
   routers:
     api: {entryPoints: [api], rule: "PathPrefix(`/`)", service: api, middlewares: [as-503, ask-for-425, retry-refused, reconnect]}

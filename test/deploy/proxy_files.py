@@ -59,7 +59,7 @@ def compose(*overrides: str, nginx: Path = DEBIAN) -> Launcher:
 
 
 def go_live_upstreams(nodes: int) -> str:
-    one, three = re.findall(r"(?ms)^```nginx\n([^`]*^upstream wkim_websocket.*?)^```", (ROOT / "docs/operations/deployment.md").read_text())
+    one, three = re.findall(r"(?ms)^```nginx\n([^`]*^upstream wkim_websocket.*?)^```", (ROOT / "docs/operations/proxies.md").read_text())
     return str(one if nodes == 1 else three)
 
 

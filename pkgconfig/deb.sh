@@ -54,6 +54,12 @@ printf "%s 0 libwkim0 (>= $version)\n" libwkim libwkim-node libwkim-codec >$lib/
 for private in libevent libsqlite3; do
     install -D -m 644 "${SYSROOT:-}/usr/share/doc/$private-dev/copyright" $lib/usr/share/doc/libwkim0/copyright.$private
 done
+# A program that embeds a service needs the pages, and wkim-server need not be installed (lib/service/pages.c).
+for page in chatdemo console; do
+    [ -d $server/usr/share/wkim/$page ] || continue
+    mkdir -p $lib/usr/share/libwkim0
+    cp -R $server/usr/share/wkim/$page $lib/usr/share/libwkim0/
+done
 echo "activate-noawait ldconfig" >$lib/DEBIAN/triggers
 pack libwkim0 "$lib/$libdir"/*.so."$version"
 

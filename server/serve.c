@@ -69,36 +69,14 @@ static uint64_t serve_heap_bytes(void *user)
     return wk_heap_bytes();
 }
 
-/* A web page is in share/wkim of the prefix where the program is installed, or in web of its
- * build folder.  It may be built after the server starts. */
-static void serve_find_page(const char *name, char *out, size_t cap)
-{
-    char program[1024] = "";
-    ssize_t n = readlink("/proc/self/exe", program, sizeof(program) - 1);
-    char *slash = n > 0 ? strrchr(program, '/') : NULL;
-
-    if (slash)
-        *slash = '\0';
-    (void)snprintf(out, cap, "%s/../share/wkim", program);
-    const char *pages = access(out, F_OK) == 0 ? "../share/wkim" : "web";
-
-    (void)snprintf(out, cap, "%s/%s/%s", program, pages, name);
-}
-
 static int serve_new_service(struct server *s, wkim_error *err)
 {
-    char demo[1100], console[1100];
     const wkim_service_options options = {.size = sizeof(options),
                                           .prepare = serve_prepare,
                                           .heap_bytes = serve_heap_bytes,
                                           .user = s,
                                           .config_warnings = (uint64_t)s->problems.warnings,
-                                          .demo_dir = demo,
-                                          .console_dir = console,
                                           .cancel = wk_signals_stop_asked};
-
-    serve_find_page("chatdemo", demo, sizeof(demo));
-    serve_find_page("console", console, sizeof(console));
     const int rc = wkim_service_new(&s->service, s->config, &options);
 
     *err = *wkim_last_error();

@@ -11,9 +11,9 @@ namespace wkim {
 struct ServiceOptions {
     std::string config_file{}; // path of a wk.yaml; empty for none
     bool environment = false;  // also read the WK_ variables
-    std::string demo_dir{};    // holds the built demo page; empty keeps the demo port closed
+    std::string demo_dir{};    // holds the built demo page; empty for the library's own
     Options node{};
-    std::string console_dir{}; // holds the built console; empty serves a status page instead
+    std::string console_dir{}; // holds the built console; empty for the library's own
 };
 
 namespace detail {

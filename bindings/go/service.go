@@ -19,8 +19,8 @@ type ServiceOptions struct {
 	Options
 	ConfigFile  string // path of a wk.yaml; empty for none
 	Environment bool   // also read the WK_ variables
-	DemoDir     string // folder that holds the built demo page; empty keeps the demo port closed
-	ConsoleDir  string // folder that holds the built console; empty serves a status page instead
+	DemoDir     string // folder that holds the built demo page; empty for the library's own
+	ConsoleDir  string // folder that holds the built console; empty for the library's own
 }
 
 // Service is a Node with everything that wk.yaml describes: client listeners, the HTTP API, the

@@ -14,7 +14,7 @@ python3 generate.py "$root/include/wkim" "$package"
 for program in libwkim.so.0 wkim-server; do
     strip -o "$package/lib/$program" "$build/$program"
 done
-# The server looks for its pages beside itself.
+# The library and the server look for their pages beside themselves.
 for page in console chatdemo; do
     [ -d "$build/web/$page" ] || continue
     mkdir -p "$package/lib/web"

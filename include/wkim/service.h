@@ -41,8 +41,11 @@ typedef struct wkim_service_options {
     wkim_service_heap_fn heap_bytes;
     void *user;
     uint64_t config_warnings; /* how many wkim_config_load reported, for /metrics */
-    const char *demo_dir;     /* folder of the built chat demo; NULL: demo.addr is not opened */
-    const char *console_dir;  /* folder of the built console; NULL: /web is a status page */
+    /* The folders of the built chat demo, which includes the element <wkim-chat>, and of the built
+     * console.  NULL: those that were installed with libwkim.so.  A statically linked program finds
+     * them only if it is in the bin folder of that installation. */
+    const char *demo_dir;
+    const char *console_dir;
     wkim_service_cancel_fn cancel;
 } wkim_service_options;
 

@@ -300,7 +300,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
                                 wkim_config_get(h->client_api->config, "clientApi.addr"), err);
     if (rc == WKIM_OK && first)
         rc = http_open_listener(t, WK_SIDE_MANAGER, h->opt.manager_addr, err);
-    if (rc == WKIM_OK && first && h->host.options.demo_dir)
+    if (rc == WKIM_OK && first)
         rc = http_open_listener(t, WK_SIDE_DEMO, h->opt.demo_addr, err);
     if (rc == WKIM_OK && first && !(h->history = wk_history_new(h)))
         rc = http_fail(err, WKIM_ENOMEM, "charts");

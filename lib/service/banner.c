@@ -12,11 +12,6 @@
 
 #define TOO_FEW 256 /* open files */
 
-static bool banner_has_demo(const struct wkim_service *s)
-{
-    return s->demo_dir && wkim_config_int(s->config, "demo.on");
-}
-
 /* The URL of a listener's page for a browser on this machine. */
 static void banner_say_page(struct wkim_service *s, const char *what, const char *key,
                             const char *path)
@@ -60,11 +55,8 @@ static void banner_say_pages(struct wkim_service *s)
         banner_say_page(s, "metrics", "manager.addr", "/metrics");
         banner_say_console(s);
     }
-    if (banner_has_demo(s))
+    if (wkim_config_int(c, "demo.on"))
         banner_say_page(s, "demo", "demo.addr", "/");
-    if (wkim_config_int(c, "clientApi.page") && !s->demo_dir)
-        wk_service_logf(s->log, WKIM_LOG_WARN, "no_chat_page",
-                        "text=\"clientApi.page has no effect without the option demo_dir\"");
 }
 
 /* Says which setting clients on other machines need when external.* is not set. */
@@ -128,7 +120,7 @@ static void banner_say_unprotected(struct wkim_service *s)
         {tokens && wkim_config_int(c, "customerService.visitorsOn"),
          "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
          "false if you have none"},
-        {banner_has_demo(s) && wkim_config_int(c, "demo.openSignIn"),
+        {wkim_config_int(c, "demo.on") && wkim_config_int(c, "demo.openSignIn"),
          "whoever reaches demo.addr gets a token for any user: remove demo.openSignIn"},
         {manager && !tokens, "clients sign in under any name without a token: set tokenAuthOn"},
         {tokens && !manager && !wk_compat(c, WK_COMPAT_MANAGER_NEEDS_TOKEN),
@@ -153,7 +145,7 @@ void wk_banner_ready(struct wkim_service *s)
                 {"clients_ws", "wsAddr", true}, {"clients_wss", "wssAddr", true},
                 {"api", "httpAddr", wkim_config_int(s->config, "httpOn")},
                 {"manager", "manager.addr", manager},
-                {"demo", "demo.addr", banner_has_demo(s)},
+                {"demo", "demo.addr", wkim_config_int(s->config, "demo.on")},
                 {"client_api", "clientApi.addr", true}};
     uint32_t total = 0, ready = wkim_node_slots_ready(s->node, &total);
 

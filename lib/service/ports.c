@@ -65,7 +65,6 @@ int wk_ports_choose(struct wkim_service *s)
         unsigned number;
 
         if ((l->switch_key && !wkim_config_int(s->config, l->switch_key)) ||
-            (!s->demo_dir && strcmp(l->key, "demo.addr") == 0) ||
             wk_net_split(wkim_config_get(s->config, l->key), host, sizeof(host), &number) != 0)
             continue;
         struct wk_port *port = &s->ports[s->n_ports++];

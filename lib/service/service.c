@@ -34,12 +34,10 @@
 
 _Static_assert(WKIM_SERVICE_RESERVED_FILES == WK_FILES_RESERVED, "the public header names it");
 
-/* Replaces an optional path with an absolute copy, which is also stored in *owned. */
-static int service_own_folder(const char **option, char **owned)
+/* Replaces the folder of a page with an absolute copy, which is also stored in *owned. */
+static int service_own_folder(const char **option, char **owned, const char *page)
 {
-    if (!*option)
-        return WKIM_OK;
-    *option = *owned = wk_folder_absolute(*option);
+    *option = *owned = *option ? wk_folder_absolute(*option) : wk_pages_folder(page);
     return *owned ? WKIM_OK : WKIM_ENOMEM;
 }
 
@@ -51,9 +49,11 @@ static int service_complete_config(wkim_service *s)
     /* With this limit, unauthenticated connections cannot take all descriptors. */
     (void)snprintf(clients, sizeof(clients), "%d", wk_net_client_files());
     (void)wkim_config_set(s->config, "limits.maxConnections", clients, WKIM_SOURCE_DEFAULT, NULL);
-    const int rc = service_own_folder(&s->options.demo_dir, &s->demo_dir);
+    const int rc = service_own_folder(&s->options.demo_dir, &s->demo_dir, "chatdemo");
 
-    return rc == WKIM_OK ? service_own_folder(&s->options.console_dir, &s->console_dir) : rc;
+    if (rc != WKIM_OK)
+        return rc;
+    return service_own_folder(&s->options.console_dir, &s->console_dir, "console");
 }
 
 int wkim_service_new(wkim_service **out, const wkim_config *cfg,

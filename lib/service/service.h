@@ -42,6 +42,10 @@ void wk_banner_files(struct wkim_service *s);
 /* Logs the open ports, and warns of settings that leave them unprotected. */
 void wk_banner_ready(struct wkim_service *s);
 
+/* pages.c: the folder of the library's own page of that name.  It need not exist, because a page
+ * may be built after the start.  Owned: wk_free.  NULL: no memory. */
+char *wk_pages_folder(const char *name);
+
 /* ports.c: lists the listeners, and reserves a port for each with port 0 until the release. */
 int wk_ports_choose(struct wkim_service *s);
 void wk_ports_release(struct wkim_service *s);

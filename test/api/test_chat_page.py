@@ -74,7 +74,7 @@ class ChatPage(srv.Running, unittest.TestCase):
             self.assertEqual((status, headers["Cache-Control"]), (404, "no-store"), name)
         shutil.rmtree(self.folder)
         status, _, body = self.get("embed.js")
-        self.assertEqual((status, json.loads(body)["msg"]), (503, "the chat page is not built: run make web"))
+        self.assertEqual((status, json.loads(body)["msg"]), (503, "the chat page is not built: run make web, or name its folder in demo_dir"))
 
     def test_only_listed_origins_may_frame_it(self) -> None:
         origins = [APP, "capacitor://localhost", "file://", "null"]

@@ -23,14 +23,18 @@ import wkproto  # noqa: E402
 from server import eventually  # noqa: E402
 
 ASYNCHRONOUS = [signal.Signals["SIG" + name] for name in "HUP INT QUIT TERM USR1 USR2 ALRM CHLD PIPE RTMIN".split()]
+PAGES = [(5400, "/chat/embed.js", "chatdemo/chat/embed.js"), (5172, "/chatdemo/", "chatdemo/index.html"),
+         (5300, "/web/", "console/index.html")]
 
 
 class Installed(unittest.TestCase):
+    targets = ["install-lib"]
+
     @classmethod
     def setUpClass(cls):
         cls.prefix = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()), "prefix")
         # A DESTDIR keeps make from running ldconfig.
-        subprocess.run(["make", "-s", "-C", ROOT, "install-lib", f"PREFIX={cls.prefix}", "DESTDIR=/"], check=True)
+        subprocess.run(["make", "-s", "-C", ROOT, *cls.targets, f"PREFIX={cls.prefix}", "DESTDIR=/"], check=True)
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -52,8 +56,8 @@ class Installed(unittest.TestCase):
         self.shell(f"{'c++ -std=c++20' if source.endswith('.cpp') else 'cc'} {source} {flags} -o app")
 
     @contextlib.contextmanager
-    def running(self, program):
-        with subprocess.Popen([self.folder / program], cwd=self.folder, env=self.env, text=True,
+    def running(self, program, *arguments):
+        with subprocess.Popen([self.folder / program, *arguments], cwd=self.folder, env=self.env, text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
             try:
                 self.assertTrue(select.select([process.stdout], [], [], 120)[0])
@@ -64,8 +68,26 @@ class Installed(unittest.TestCase):
             finally:
                 process.kill()
 
+    def request(self, port: int, path: str, body: object = None, **headers: str) -> tuple[int, bytes]:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+            connection.request("POST" if body else "GET", path, json.dumps(body) if body else None, headers)
+            answer = connection.getresponse()
+            return answer.status, answer.read()
+
+    def call(self, path, body=None, **headers):
+        status, answer = self.request(5001, path, body, **headers)
+        self.assertEqual(status, 200, path)
+        return json.loads(answer)
+
+    def check_pages(self) -> None:
+        """The programs name no folder of pages."""
+        for port, path, file in PAGES:
+            self.assertEqual(self.request(port, path), (200, (ROOT / "build/web" / file).read_bytes()), path)
+
     def chat(self, payload):
-        clients = {uid: wkproto.Client(("127.0.0.1", 5100), uid, encrypt=True) for uid in ("ann", "ben")}
+        for uid in "ann", "ben":
+            self.call("/user/token", {"uid": uid, "token": f"of {uid}", "device_flag": 0})
+        clients = {uid: wkproto.Client(("127.0.0.1", 5100), uid, token=f"of {uid}", encrypt=True) for uid in ("ann", "ben")}
         for client in clients.values():
             self.addCleanup(client.close)
             self.assertEqual(client.wait("CONNACK")["reasonCode"], 1)
@@ -80,6 +102,9 @@ class PkgConfig(Installed):
         self.build("chat.c", "wkim")
         with self.running("app"):
             self.chat("hello")
+            status, text = self.request(5400, "/chat/embed.js")  # make install-lib installs no pages
+            self.assertEqual(status, 503)
+            self.assertIn(b"demo_dir", text)
 
     def test_wkim_node(self):
         for static in True, False:
@@ -109,13 +134,38 @@ class CMake(Installed):
                 self.chat(program)
 
 
+class Pages(Installed):
+    targets = ["install-lib", "install-server"]
+
+    def test_after_make_install(self) -> None:
+        self.build("chat.c", "wkim")
+        with self.running("app"):
+            self.check_pages()
+
+    def test_a_static_program_in_the_prefix(self) -> None:
+        self.build("chat.c", "wkim", static=True)
+        with self.running(shutil.copy(self.folder / "app", self.prefix / "bin")):
+            self.check_pages()
+
+    def test_in_the_layout_of_the_debian_package(self) -> None:
+        self.build("chat.c", "wkim")
+        (self.folder / "usr/lib/multiarch").mkdir(parents=True)
+        shutil.copy(self.prefix / "lib/libwkim.so.0", self.folder / "usr/lib/multiarch")
+        shutil.copytree(ROOT / "build/web", self.folder / "usr/share/libwkim0")
+        (self.folder / "lib").symlink_to("usr/lib")
+        self.env = {"LD_LIBRARY_PATH": "lib/multiarch"}
+        with self.running("app"):
+            self.check_pages()
+
+    def test_in_the_python_package(self) -> None:
+        self.env = {"PYTHONPATH": os.environ["PYTHONPATH"]}
+        program = "import sys, wkim.sync\nwith wkim.sync.Service('wk.yaml'): print('ready', flush=True); sys.stdin.read()"
+        with self.running(sys.executable, "-c", program):
+            self.check_pages()
+
+
 class Hosts(Installed):
-    def call(self, path, body=None, **headers):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", 5001, timeout=30)) as api:
-            api.request("POST" if body else "GET", path, body and json.dumps(body), headers)
-            answer = api.getresponse()
-            self.assertEqual(answer.status, 200, path)
-            return json.load(answer)
+    targets = Pages.targets
 
     def chat_and_search(self):
         ann = self.chat('{"type":1,"content":"red bike"}')
@@ -153,6 +203,7 @@ class Hosts(Installed):
             token = self.call("/manager/login", {"username": "admin", "password": "secret"})["token"]
             for path in "/connz", "/varz", "/cluster/nodes":
                 self.assertTrue(self.call(path, Authorization="Bearer " + token))
+            self.check_pages()
             host.terminate()
 
     def test_go_with_its_own_sqlite(self):
@@ -162,6 +213,7 @@ class Hosts(Installed):
                    "CGO_ENABLED=1 CGO_CFLAGS='-O0 -w' go build -tags driver -o ../app")
         with self.running("app") as host:
             self.chat_and_search()
+            self.check_pages()
             host.terminate()
 
     def test_forked_children_work_or_fail_at_once_and_can_exit(self):

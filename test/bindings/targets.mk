@@ -36,7 +36,7 @@ bot-model: lib server ## examples/ai-bot talks to a real model in llama.cpp (dow
 
 .PHONY: installed
 DEPS_HOSTS := libev-dev libasio-dev
-installed: lib server ## programs outside the checkout use each library, also beside libev, Asio and their own SQLite
+installed: all web ## programs outside the checkout use each library, also beside libev, Asio and their own SQLite
 	$(call install_deps,python3 cmake iproute2 $(DEPS_HOSTS) $(DEPS_SDK))
 	@cd test/bindings/consumer/go && go mod download
 	@sh bindings/python/stage.sh $(B) $(abspath $(B))/installed/wkim

@@ -382,15 +382,11 @@ class Service(Folder):
         folder = pathlib.Path(self.data, "chatdemo")
         (folder / "chat").mkdir(parents=True)
         (folder / "chat" / "embed.js").write_text("the element")
-        file = self.file("tokenAuthOn: true\ndemo: {on: false}\nclientApi: {addr: '127.0.0.1:5400', page: true}")
-        for demo_dir, status, text in (folder, 200, b"the element"), (None, 404, b"needs demo_dir"):
-            with wkim.sync.Service(file, SMALL, demo_dir=demo_dir):
-                client_api = http.client.HTTPConnection("127.0.0.1", 5400, timeout=LIMIT)
-                self.addCleanup(client_api.close)
-                client_api.request("GET", "/chat/embed.js")
-                response = client_api.getresponse()
-                self.assertEqual(response.status, status)
-                self.assertIn(text, response.read())
+        with wkim.sync.Service(self.file("clientApi: {addr: '127.0.0.1:5400', page: true}"), SMALL, demo_dir=folder):
+            client_api = http.client.HTTPConnection("127.0.0.1", 5400, timeout=LIMIT)
+            self.addCleanup(client_api.close)
+            client_api.request("GET", "/chat/embed.js")
+            self.assertEqual(client_api.getresponse().read(), b"the element")
 
     def test_the_service_serves_http_and_clients_and_reloads(self):
         with unittest.mock.patch.dict(os.environ, WK_HTTPADDR="127.0.0.1:6001"), \

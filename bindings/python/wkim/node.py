@@ -607,8 +607,8 @@ class Service(ServiceCalls):
 
     Values come from the file (None: no file), then from WK_ variables unless env is false, then from config.
     The callbacks are those of Node.  The start waits for the cluster as long as cluster.startTimeout allows.
-    console_dir is the folder of the built console (`make web`); without it, /web is a status page.
-    demo_dir is that of the built demo, which the demo port and clientApi.page need.
+    The console, the demo and the element of clientApi.page come with the package.  To serve another build of them
+    (`make web`), name its folders in console_dir and demo_dir.
     """
 
     def __init__(self, path: Optional[Path] = None, config: Optional[Mapping[str, Value]] = None, *, env: bool = True,

@@ -108,10 +108,6 @@ void wk_page_answer(struct wk_req *r)
         page_refuse(r, 404, "not_configured", "clientApi.page is off");
         return;
     }
-    if (!demo_dir) {
-        page_refuse(r, 404, "not_configured", "clientApi.page needs demo_dir in the service");
-        return;
-    }
     (void)snprintf(folder, sizeof(folder), "%s/chat", demo_dir);
     if (wk_text_equal(name, "config.js"))
         page_answer_config(r);
@@ -120,7 +116,8 @@ void wk_page_answer(struct wk_req *r)
     else if (wk_files_answer_packed(r, folder, name, is_immutable))
         return;
     else if (wk_text_equal(name, "embed.js") || wk_text_equal(name, "frame.html"))
-        page_refuse(r, 503, "unavailable", "the chat page is not built: run make web");
+        page_refuse(r, 503, "unavailable",
+                    "the chat page is not built: run make web, or name its folder in demo_dir");
     else
         page_refuse(r, 404, "not_found", "the chat page has no such file");
 }

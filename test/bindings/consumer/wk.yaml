@@ -5,7 +5,13 @@ httpAddr: 127.0.0.1:5001
 external:
   ip: 127.0.0.1
 manager:
-  on: false
+  addr: 127.0.0.1:5300
+demo:
+  on: true
+  addr: 127.0.0.1:5172
+clientApi:
+  addr: 127.0.0.1:5400
+  page: true
 cluster:
   slotCount: 4
 search:

@@ -27,7 +27,7 @@ def page(source: str, parts: Iterable[str]) -> str:
 
 def closing_line(feature: str) -> str:
     """The last line of a page on which something differs for older servers.  `feature` is a section of compatibility.md."""
-    return f"[Compatibility](compatibility.md#{feature}) says what differs on an older server or configuration."
+    return f"[Compatibility](compatibility.md#{feature}) says what differs on an older server."
 
 
 def write_or_check(pages: dict[str, str], problems: Iterable[str] = ()) -> bool:

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Generates docs/reference/configuration.md from lib/config/config.def, and the table of reloadable keys (make config-docs)."""
+"""Generates docs/reference/configuration.md from lib/config/config.def, and the tables of reloadable keys and of
+the dialects (make config-docs)."""
 
 import re
 from pathlib import Path
@@ -7,6 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/reference/configuration.md"
 RELOAD_PAGE = ROOT / "docs/operations/monitoring.md"
+DIALECTS_PAGE = ROOT / "docs/operations/migration.md"
 STRING = r'"(?:\\.|[^"\\])*"'
 UNITS = {
     "INT": [("", 1)],
@@ -27,7 +29,7 @@ The first of these sources that sets a key wins:
 | Environment | `WK_CLUSTER_NODEID=2` |
 | A file that a variable names | `WK_MANAGERTOKEN_FILE=/run/secrets/token` |
 | File, given by `--config wk.yaml` | `cluster: {nodeId: 2}` |
-| Default | See below, or the annotated [wk.yaml](../../server/wk.yaml) |
+| Default | See below, or the comments in [wk.yaml](../../server/wk.yaml) |
 
 Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, and sizes as
 `1048576`, `64KB` or `16MiB`. Outside the file, separate list items with spaces or commas.
@@ -53,19 +55,11 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
   `[::]:port` accept IPv4 and IPv6, as does `0.0.0.0` on the HTTP ports.
 - Defaults follow CPU affinity and cgroup limits. With less than 1 GiB of memory,
   `storage.cacheSize`, `storage.memtableSize`, `conversation.cacheSize` and `limits.loginMemory` shrink unless
-  you set them, and so do the node's internal caches. The annotated wk.yaml sets some of them.
-"""
-DEFAULTS = """\
-`defaults: 0.7` selects the limits and safe behaviours that this manual describes. `wkim-server init`, `wkim-server dev`, the public
-Compose file and the Helm chart set it. Add it to a file that you write yourself, and to the configuration of an embedded node.
-Give all nodes the same value.
-
-It gives the following keys these values. A key that you set wins, even if you set it to 0 or to an empty list.
+  you set them, and so do the node's internal caches.
 """
 COMPATIBILITY = """\
-A new server needs the key `compat` only for [some EasySDKs](../features/sdks.md), or for a back-end that was
-[written for WuKongIM 3](../operations/migration.md). [Compatibility](compatibility.md) lists its presets and switches, and what
-differs with an older configuration.
+The key `compat` selects [WuKongIM's dialects](../operations/migration.md#dialects). A new app needs it only for
+[some EasySDKs](../features/sdks.md).
 """
 
 
@@ -109,18 +103,6 @@ def key_rows() -> list[list[str]]:
     return [arguments(row) for row in re.findall(r"(?ms)^X\((.*?)\)$", table)]
 
 
-def recommended_values() -> dict[str, str]:
-    """The values that the newest `defaults` gives to keys, which include those of the earlier ones."""
-    versions = [version for _, _, version in compat_rows("WK_DEFAULTS")]
-    return {key: text for version in versions for selector, key, text in compat_rows("WK_VALUE") if selector == version}
-
-
-def describe_default(built_in: str, recommended: str | None) -> str:
-    if recommended is None:
-        return f"`{built_in}`" if built_in else ""
-    return f"`{recommended}` [after `init`](#recommended-defaults); built in: " + (f"`{built_in}`" if built_in else "empty")
-
-
 def render() -> str:
     hooks = (ROOT / "include/wkim/hook.h").read_text()
     events = ", ".join(re.findall(r'X\(\w+, "([\w.]+)"\)', hooks))
@@ -128,7 +110,6 @@ def render() -> str:
     table = table.replace("WKIM_HOOK_EVENT_NAMES", f'" {events}"')
     sections: dict[str, str] = {}
     ignored, title = "", ""
-    recommended = recommended_values()
     for heading, row in re.findall(r"(?ms)^/\* ([^\n]*)\. \*/$|^X\((.*?)\)$", table):
         if heading:
             title = heading
@@ -139,13 +120,11 @@ def render() -> str:
             continue
         cells = [
             f"`{key}`",
-            describe_default(default, recommended.get(key)),
+            f"`{default}`" if default else "",
             describe_type(kind, low, high, extra),
             re.sub(r"([<|*])", r"\\\1", text),
         ]
         sections[title] = sections.get(title, TABLE_HEAD) + f"| {' | '.join(cells)} |\n"
-    values = "".join(f"| `{key}` | `{text}` |\n" for key, text in recommended.items())
-    sections["Recommended defaults"] = f"{DEFAULTS}\n| Key | Value |\n|---|---|\n{values}"
     sections["Compatibility"] = COMPATIBILITY
     sections["Keys without effect"] = (
         "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored
@@ -166,6 +145,42 @@ def render_reload() -> str:
     return before + table + after
 
 
+def shown(text: str) -> str:
+    return f"`{text}`" if text else "Empty"
+
+
+def dialect(name: str) -> str:
+    """What a preset changes, apart from its switches."""
+    defaults = {key: default for key, _, default, *_ in key_rows()}
+    effects = "".join(f"- {text}.\n" for preset, text in compat_rows("WK_EFFECT") if preset == name)
+    values = "".join(f"| `{key}` | {shown(text)} | {shown(defaults[key])} |\n"
+                     for selector, key, text in compat_rows("WK_VALUE") if selector == name)
+    if values:
+        values = f"\nIt gives these keys other defaults:\n\n| Key | With `{name}` | Otherwise |\n|---|---|---|\n{values}"
+    return f"### {name}\n\n{effects}{values}\n"
+
+
+def switches() -> str:
+    presets = {key: f"`{name}`" for key, name, _ in compat_rows("WK_PRESET")}
+    table = "### Switches\n\n| Switch | Part of | Effect |\n|---|---|---|\n"
+    for _, name, among, text in compat_rows("WK_SWITCH"):
+        implied = "".join(f". `{key}` defaults to `{setting}`"
+                          for selector, key, setting in compat_rows("WK_VALUE") if selector == name and key not in text)
+        parents = ", ".join(presets[key] for key in re.findall(r"[A-Z]\w+", among))
+        table += f"| `{name}` | {parents} | {text}{implied} |\n"
+    return table
+
+
+def render_dialects() -> str:
+    tables = "".join(dialect(name) for _, name, _ in compat_rows("WK_PRESET")) + switches()
+    before, after = re.split(r"(?s)(?<=compat\.def\. -->\n).*?(?=<!-- End of)", DIALECTS_PAGE.read_text())
+    return f"{before}{tables}\n{after}"
+
+
+def rendered() -> dict[Path, str]:
+    return {PAGE: render(), RELOAD_PAGE: render_reload(), DIALECTS_PAGE: render_dialects()}
+
+
 if __name__ == "__main__":
-    PAGE.write_text(render())
-    RELOAD_PAGE.write_text(render_reload())
+    for path, content in rendered().items():
+        path.write_text(content)

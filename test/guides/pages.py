@@ -24,7 +24,7 @@ SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs
            ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
 ENGLISH_ONLY = "--english" in sys.argv
 ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/reference/compatibility.md", "docs/operations/upgrade.md", "docs/operations/migration.md"}
-# The wordings that tell of an older server.  A page may set `defaults` or a switch, and explain what a feature level is.
+# The wordings that tell of an older server.  A page may set a switch, and explain what a feature level is.
 OLDER_SERVER = re.compile("|".join([
     r"\b(with|without|needs?|unless you set|part of) (the server's )?(`defaults|defaults 0)",
     r"(没有|未设置|需要|属于) ?`defaults|`defaults[^`]*` ?时",
@@ -32,7 +32,9 @@ OLDER_SERVER = re.compile("|".join([
     r"\b(feature|below|from) level \d|(功能|特性)级别(不?低于)? ?\d",
     r"\b(before|older than|written for)( release)? 0\.\d+\.0|\b0\.\d+\.0 (or|and) (earlier|later)|低于 0\.\d+\.0",
 ]), re.I)
-DEFAULTS_VALUE = re.compile(r"""defaults["'`]?[ :=,|]+["'`]?(0\.\d+)""", re.I)
+DEFAULTS_VALUE = re.compile(r"""defaults["'`]?[ :=,]+["'`]?0\.\d+""", re.I)
+# The chart and the public Compose file keep the key, because the image of 0.9.0 is open without it.
+MAY_SET_DEFAULTS = ("CHANGELOG.md", "examples/cluster/compose.public.yaml", "examples/kubernetes/")
 
 
 def files(*endings):
@@ -120,37 +122,35 @@ def stamp(translation):
     translation.write_text(stamp_of(original_of(translation)) + text)
 
 
-def on_a_new_server(*endings: str) -> Iterator[Path]:
-    """What users read and copy, apart from the pages on older servers and their translations."""
-    for path in files(*endings):
-        name = original_of(path).relative_to(ROOT)
-        if str(name) not in ON_OLDER_SERVERS and (path.suffix == ".md" or name.parts[0] == "examples" or path.name == "wk.yaml"):
+def on_a_new_server() -> Iterator[Path]:
+    """All pages, apart from those on older servers and their translations."""
+    for path in files(".md"):
+        if str(original_of(path).relative_to(ROOT)) not in ON_OLDER_SERVERS:
             yield path
 
 
 def pages_describe_a_new_server() -> Iterator[str]:
-    for page in on_a_new_server(".md"):
+    for page in on_a_new_server():
         text = re.sub(r"\[((?:[^][]|\[[^]]*\])*)\]\([^)\s]*\)", r"\1", page.read_text())  # a link becomes its text
         for found in OLDER_SERVER.finditer(" ".join(text.split())):
             yield (f"{page.relative_to(ROOT)}: \"{found[0]}\" tells of an older server. "
                    "Describe a new one, and move the difference to docs/reference/compatibility.toml")
 
 
-def recommended_defaults_are_those_of_init() -> Iterator[str]:
-    [written] = DEFAULTS_VALUE.findall((ROOT / "server/init.c").read_text())
-    for path in on_a_new_server(".md", ".cpp", ".properties", *SOURCES):
-        for line in path.read_text(errors="replace").splitlines():
-            if path == config_reference.PAGE and line.startswith("| `defaults` |"):
-                continue  # the row lists every value of the key
-            for value in set(DEFAULTS_VALUE.findall(line)) - {written}:
-                yield f"{path.relative_to(ROOT)} has defaults {value}, but init writes {written}"
+def nothing_sets_defaults() -> Iterator[str]:
+    """The key has no effect, so only the change log's upgrade steps give it a value."""
+    for path in files(".md", ".cpp", ".properties", *SOURCES):
+        name = path.relative_to(ROOT)
+        is_read_by_users = path.suffix == ".md" or name.parts[0] == "examples" or path.name == "wk.yaml"
+        if is_read_by_users and not str(name).startswith(MAY_SET_DEFAULTS):
+            for found in DEFAULTS_VALUE.finditer(path.read_text(errors="replace")):
+                yield f"{name}: \"{found[0]}\" has no effect, so remove it"
 
 
 def configuration_reference_is_current():
-    if config_reference.PAGE.read_text() != config_reference.render():
-        yield "docs/reference/configuration.md is out of date: run make config-docs"
-    if config_reference.RELOAD_PAGE.read_text() != config_reference.render_reload():
-        yield "docs/operations/monitoring.md is out of date: run make config-docs"
+    for page, text in config_reference.rendered().items():
+        if page.read_text() != text:
+            yield f"{page.relative_to(ROOT)} is out of date: run make config-docs"
 
 
 def main():
@@ -168,7 +168,7 @@ def main():
         index_lists_every_page,
         translations_are_current,
         pages_describe_a_new_server,
-        recommended_defaults_are_those_of_init,
+        nothing_sets_defaults,
         configuration_reference_is_current,
     ]
     failed = 0

@@ -24,6 +24,9 @@ def b64(text):
 class Limited(srv.Running):
     """Mix-in for unittest.TestCase."""
 
+    def with_visitors(self, options=None):
+        return self.serve(srv.merged(srv.VISITORS, options or {}))
+
     def counted(self, server, series):
         status, text = server.call("GET", "/metrics")
         self.assertEqual(status, 200)

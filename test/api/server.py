@@ -32,6 +32,8 @@ TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates a
 # Tests are faster or slower than people, and most sign in without a token. A test of one of these keys sets it itself.
 ROOMY = json.loads((ROOT / "test/api/roomy.json").read_text())
 RIG = {**ROOMY, "tokenAuthOn": False}
+# Visitors exist only beside users with tokens. They mostly write to customer service and info channels.
+VISITORS = {"tokenAuthOn": True, "customerService": {"visitorsOn": True}, "clients": {"channelTypes": []}}
 # The options for WuKongIM 2's recordings: its dialect, and the doors that they use.
 RECORDED = {"compat": ["wukongim2"], "customerService": {"visitorsOn": True}, "event": {"pushPrivate": True}}
 # What a broken invariant and the sanitizers say.

@@ -5,10 +5,9 @@ import unittest
 import server as srv
 import wkproto
 from manager import ACCOUNTS, Manager
-from updates import User, edit, enable_hints
+from updates import RED, User, edit, enable_hints
 
 EVERYTHING = ["deletions", "streams"]
-RED = {"header": {"red_dot": 1}}
 
 
 class CatchingUp(srv.Running, unittest.TestCase):

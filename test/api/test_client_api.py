@@ -193,7 +193,8 @@ class ClientApi(srv.Running, unittest.TestCase):
                                ("files.s3.bucket=chat", "files.s3.publicUrl"),
                                ("files.s3.publicUrl=https://s3.example.com/chat", "the bucket goes in"),
                                ("files.linkExpire=8d", "files.linkExpire")):
-            done = subprocess.run([srv.PROGRAM, "check-config", "--set", setting], capture_output=True, text=True, check=False)
+            done = subprocess.run([srv.PROGRAM, "check-config", "--set", "tokenAuthOn=false", "--set", setting],
+                                  capture_output=True, text=True, check=False)
             self.assertTrue(done.returncode and cause in done.stdout + done.stderr, (setting, done))
 
 

@@ -44,7 +44,7 @@ class Commands(srv.Running, unittest.TestCase):
         self.assertEqual(self.waiting(server, "ann"), ["c1"])
 
     def test_a_list_with_the_hash_of_another_has_its_own_commands(self):
-        server, twin = self.serve({"tokenAuthOn": True}), "v1268a_ttm_~t3___vstr"       # FNV-1a of "alice"
+        server, twin = self.serve(srv.VISITORS), "v1268a_ttm_~t3___vstr"       # FNV-1a of "alice"
         lists = ([twin], ["alice"], ["a,b"], ["a", "b"])
         for uids in lists:
             self.command(server, " ".join(uids), subscribers=uids)

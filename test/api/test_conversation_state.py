@@ -7,7 +7,7 @@ import unittest
 import server as srv
 import wkproto
 from test_datasource import Source
-from updates import ROOM, User, edit, enable_hints
+from updates import RED, ROOM, User, edit, enable_hints
 
 SETTINGS, CLEAR, READ, UNREAD = (f"/conversations/{name}" for name in ("settings", "clear", "read", "unread"))
 
@@ -35,7 +35,7 @@ class State(srv.Running, unittest.TestCase):
         self.ann, self.bob, self.eve = (Reader(self.server, uid) for uid in ("ann", "bob", "eve"))
         self.ann.ok("/channel", subscribers=["ann", "bob"])
         for text in "abc":
-            self.ann.send(text)
+            self.ann.send(text, **RED)
 
     def test_settings_change_one_by_one_and_end_with_the_membership(self):
         bob, names = self.bob, ("mute_until", "pinned", "extra")
@@ -54,7 +54,7 @@ class State(srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.shown(*names), [0, False, ""])
         bob.ok("/conversations/delete")
         self.assertEqual(bob.sync(), [])
-        self.ann.send("d")
+        self.ann.send("d", **RED)
         self.assertEqual(bob.shown(*names), expected)
         bob.ok("/channel/subscriber_remove", subscribers=["bob"])
         bob.ok("/channel/subscriber_add", subscribers=["bob"])
@@ -83,7 +83,7 @@ class State(srv.Running, unittest.TestCase):
             self.assertEqual(len(bob.history(enforce=True)), left)
         self.assertEqual(bob.shown("deleted_to_seq", "last_message"), [3, None])
         self.assertEqual([entry["recents"] for entry in bob.sync()], [[]])
-        self.ann.send("d")
+        self.ann.send("d", **RED)
         self.assertEqual((bob.totals(), len(self.ann.history(enforce=True))), ((1, 0), 4))
         bob.ok("/channel/subscriber_add", subscribers=[f"u{i}" for i in range(1000)])  # too large for receipts
         bob.ok(READ, message_seq=4)
@@ -255,8 +255,8 @@ class Cached(srv.Running, unittest.TestCase):
                 self.bob.ok("/conversation/list")["conversations"][0]["unread"],
                 self.bob.ok("/conversation/syncByChannels", channels=[ROOM])[0]["unread"]]
 
-    def test_quiet_messages_count_unless_that_is_off(self):
-        self.start()
+    def test_quiet_messages_count_only_on_request(self):
+        self.start(conversation={"countQuiet": True})
         self.ann.ok("/channel", subscribers=["ann", "bob"])
         for _ in range(3):
             self.loud()
@@ -264,7 +264,7 @@ class Cached(srv.Running, unittest.TestCase):
                 self.ann.send("quiet")
         self.assertEqual(self.counts(), [63] * 6)
         self.assertEqual(self.server.stop(), 0)
-        self.server.options["conversation"] = {"countQuiet": False}
+        del self.server.options["conversation"]
         self.server.write_config()
         self.server.start()
         self.assertEqual(self.counts(), [3] * 6)

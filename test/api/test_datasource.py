@@ -313,13 +313,13 @@ class Visitors(Base):
 
 
 class SystemAccounts(Base):
-    def test_asked_once_at_the_first_check_and_kept(self):
+    def test_asked_once_at_the_first_login_and_kept(self):
         self.source.say("getSystemUIDs", ["robot"])
         server = self.node(members=False)
         server.post("/channel", {"channel_id": "g", "channel_type": 2, "subscribers": ["ann"]})
-        robot, ann = self.connect(server, "robot"), self.connect(server, "ann")
-        time.sleep(0.2)
         self.assertEqual(self.source.asked, [])               # lazily
+        robot, ann = self.connect(server, "robot"), self.connect(server, "ann")
+        self.asked("getSystemUIDs", 1)
         self.assertEqual(self.reason(robot, "g"), SUCCESS)    # not a member, but a system account
         for _ in range(3):
             self.assertEqual(self.reason(ann, "g"), SUCCESS)
@@ -333,7 +333,7 @@ class SystemAccounts(Base):
 
     def test_an_error_counts_as_ordinary_and_the_next_check_asks_again(self):
         self.source.say("getSystemUIDs", 500)
-        server = self.node(members=False)
+        server = self.node(members=False, clients={"channelTypes": [], "systemContent": True})    # or the login asks too
         robot = self.connect(server, "robot")
         self.assertEqual(self.reason(robot, "g"), NOT_SUBSCRIBER)
         self.assertEqual(self.reason(robot, "g"), NOT_SUBSCRIBER)

@@ -51,7 +51,7 @@ class Events(srv.Running, unittest.TestCase):
         return answer["data"]["from_uid"] if status == 200 else status
 
     def test_a_message_of_a_visitor_takes_no_events_with_it(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.serve(srv.VISITORS)
         eve, hall = self.connect(server, "eve___vstr"), {"channel_id": "g", "channel_type": 6}
         hers = eve.say("g", 6, "x", number="m1", setting=2)["messageSeq"]
         server.post("/message/send", {**hall, "from_uid": "ann", "is_stream": 1, "client_msg_no": "m1", "payload": "eA=="})
@@ -61,7 +61,7 @@ class Events(srv.Running, unittest.TestCase):
         self.assertIn("answer", str(server.post("/message/eventsync", {**hall, "client_msg_no": "m1"})))
 
     def test_a_visitor_takes_no_events_of_a_message_that_is_not_stored(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.serve(srv.VISITORS)
         eve, hall = self.connect(server, "eve___vstr"), {"channel_id": "g", "channel_type": 6}
         self.assertEqual(eve.say("g", 6, "x", number="m1", setting=2)["reasonCode"], 1)
         for number in ("m1", "m2"):
@@ -71,7 +71,7 @@ class Events(srv.Running, unittest.TestCase):
         self.assertEqual(self.delta(server, "e1", "answer", **hall)["from_uid"], "ann")
 
     def test_messages_of_a_visitor_do_not_multiply_a_stream(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        server = self.serve(srv.merged(srv.VISITORS, {"customerService": {"visitorsBytesPerSecond": 0}}))
         eve, hall = self.connect(server, "eve___vstr"), {"channel_id": "g", "channel_type": 6}
         for i in range(50):
             self.assertEqual(eve.say("g", 6, "%d" % i, number="m1", setting=2)["reasonCode"], 1)
@@ -83,7 +83,7 @@ class Events(srv.Running, unittest.TestCase):
         self.assertLess(len(shown), 25)     # 1 MiB from the store, if it is saved by then, and 1 MiB from memory
 
     def test_no_client_takes_the_place_of_the_sender_of_a_stream(self):
-        server, stream, no_persist = self.serve({"tokenAuthOn": True}), 2, 1
+        server, stream, no_persist = self.serve(srv.VISITORS), 2, 1
         clients = {}
         for uid in ("bot", "mal", "eve___vstr"):
             server.post("/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})

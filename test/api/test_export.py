@@ -79,7 +79,7 @@ class Export(srv.Running, unittest.TestCase):
     transcript = Moving
 
     def test_the_examples_of_the_reference_are_imported(self) -> None:
-        server = self.serve({"cluster": {"slotCount": 4}}, start=False)
+        server = self.serve({"cluster": {"slotCount": 4}, "conversation": {"countQuiet": True}}, start=False)
         blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```$", (srv.ROOT / "docs/reference/bundle.md").read_text(), re.M | re.S))
         subprocess.run([sys.executable, "-c", blocks["python"]], cwd=server.root, check=True, timeout=60)
         group = write(server.root / "group", [json.loads(line) for line in blocks["json"].splitlines()])

@@ -4,7 +4,7 @@ import unittest
 
 import server as srv
 from receiver import Receiver
-from updates import User
+from updates import RED, User
 
 OPTIONS = {"cluster": {"slotCount": 2}, "retention": {"forgetAfter": "1s", "scanInterval": "1s"}}
 
@@ -24,19 +24,19 @@ class Forget(srv.Running, unittest.TestCase):
         srv.wait_for(lambda: not ann.ok("/channel/reads")["reads"], 60, "the receipt to end")
         self.assertEqual(ben.ok("/channel/messageupdates", update_cursor=cursor), expected)
         self.assertNotIn("deleted_to_seq", ben.ok("/channel/messageupdates", update_cursor=expected["next_update_cursor"]))
-        ben.send("again")
+        ben.send("again", **RED)
         self.assertEqual([m["message_seq"] for m in ann.history()], [2])
 
     def test_an_empty_direct_chat_ends_its_conversations_unless_they_have_settings(self) -> None:
         node = self.serve(OPTIONS)
         ann, ben = (User(node, uid, channel_id=peer, channel_type=1) for uid, peer in (("ann", "ben"), ("ben", "ann")))
-        ann.send("hello")
+        ann.send("hello", **RED)
         ann.ok("/conversations/settings", uid="ann", pinned=True)
         coverage = ben.ok("/conversation/list", uid="ben")["coverage"]
         ann.ok("/messages/retention", through_seq=1)
         srv.wait_for(lambda: node.post("/conversation/channels", {"uid": "ben"}) == (200, []), 60, "the row to end")
         self.assertTrue(ben.ok("/conversation/list", uid="ben", completed_coverage=coverage)["reset_required"])
-        ann.send("again")
+        ann.send("again", **RED)
         for uid, expected in ("ann", (0, True)), ("ben", (1, False)):
             [row] = ann.ok("/conversation/list", uid=uid)["conversations"]
             self.assertEqual((row["unread"], row["pinned"]), expected)

@@ -19,7 +19,7 @@ import test_docs as docs
 import wkproto
 from manager import ACCOUNTS, Manager
 from receiver import Receiver
-from updates import b64
+from updates import RED, b64
 
 SIZE, PAGE, KEPT = 100, 20, 25
 # Ten times the data for a route that scans, and as much again for superseded versions of rows. How many of those are
@@ -163,7 +163,7 @@ class Node:
     def fill_lists(self):
         uids = [f"u{i:05}" for i in range(self.size)]
         self.ok("/user/token/batch", users=[{"uid": uid, "token": "t", "device_flag": 1} for uid in uids])
-        self.ok("/message/sendbatch", from_uid="carl", subscribers=uids, payload=b64("hi"))
+        self.ok("/message/sendbatch", from_uid="carl", subscribers=uids, payload=b64("hi"), **RED)
         self.ok("/channel/batch", channels=[group(uid + "s") for uid in uids])
         self.ok("/channel", **group("lists"), subscribers=["anna", "bob", *uids])
         self.ok("/channel", **group("emptied"), subscribers=["bob", *uids, *(f"v{i}" for i in range(KEPT))])
@@ -195,7 +195,7 @@ class Node:
     def send(self, client, chat, expires):
         """A message for each time limit."""
         for start in range(0, len(expires), 200):
-            sent = [client.send(chat, 2, TEXT.encode(), expire=expire) for expire in expires[start:start + 200]]
+            sent = [client.send(chat, 2, TEXT.encode(), flags=wkproto.RED_DOT, expire=expire) for expire in expires[start:start + 200]]
             for number in sent:
                 assert client.wait("SENDACK", clientSeq=number)["reasonCode"] == 1
 
@@ -205,7 +205,7 @@ class Node:
         for chat in CHATS:
             self.ok("/channel", **group(chat), subscribers=["anna", "bob"])
             stream = {**group(chat), "from_uid": "anna", "client_msg_no": "stream"}
-            self.ok("/message/send", **stream, payload=b64(TEXT), is_stream=1)
+            self.ok("/message/send", **stream, payload=b64(TEXT), is_stream=1, **RED)
             self.ok("/message/event", **stream, event_id="1", event_type="stream.close", payload={})
             self.cursors[chat] = self.ok("/channel/messageupdates", **READER, **group(chat))["next_update_cursor"]
             kind = chat.removesuffix("-buried")

@@ -39,7 +39,7 @@ class Lengths(srv.Running, unittest.TestCase):
             self.assertIn(status, (400, 404, 413) if long else (200, 400, 404, 413), (path, kind, len(name), answer))
 
     def test_no_id_stops_a_slot(self):
-        server = self.serve({"event": {"allowOrphan": True}, "cluster": {"slotCount": 1}})
+        server = self.serve({"event": {"allowOrphan": True}, "cluster": {"slotCount": 1}, "clients": {"channelTypes": []}})
         client = wkproto.login(server.tcp, "u1")
         ids = []
         for length in (USER_MAX, USER_MAX + 1, CHANNEL_MAX - 7, CHANNEL_MAX - 2, CHANNEL_MAX, CHANNEL_MAX + 1, 4096):

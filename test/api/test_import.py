@@ -44,7 +44,7 @@ class Import(srv.Running, unittest.TestCase):
             self.assertEqual(transcript.step(step, True), [], step.get("note"))
 
     def test_clients_get_the_same_answers_from_one_node(self):
-        server = self.serve({"tokenAuthOn": True, "disableEncryption": False}, start=False)
+        server = self.serve({"compat": ["wukongim2"], "tokenAuthOn": True, "disableEncryption": False}, start=False)
         old = self.unpack(server, "single")
         before = digest(old)
         said = self.move(server, "--from-v2", old, "--dry-run")
@@ -59,7 +59,7 @@ class Import(srv.Running, unittest.TestCase):
 
     def test_expired_messages_are_not_unread(self):
         """In "team", ann wrote one message and bob three that expired.  In "mid", the first of bob's two expired."""
-        server = self.serve({"cluster": {"slotCount": 4}}, start=False)
+        server = self.serve({"compat": ["wukongim2"], "cluster": {"slotCount": 4}}, start=False)
         old = self.unpack(server, "expired")
         self.assertIn("5 messages were left out because their time is over", self.move(server, "--from-v2", old))
         self.assertNotIn("conflict", self.move(server, "--from-v2", old, "--merge"))
@@ -70,7 +70,7 @@ class Import(srv.Running, unittest.TestCase):
             self.assertEqual([len(chat["recents"]) for chat in chats], [1, 1])
 
     def test_an_old_server_that_runs_is_followed_until_it_stops(self):
-        server = self.serve({"tokenAuthOn": True, "disableEncryption": False}, start=False)
+        server = self.serve({"compat": ["wukongim2"], "tokenAuthOn": True, "disableEncryption": False}, start=False)
         old = self.unpack(server, "single")
         with open(old / "db" / "wukongimdb" / "shard000" / "LOCK", "r+b") as lock:
             fcntl.lockf(lock, fcntl.LOCK_EX)    # as the old server does

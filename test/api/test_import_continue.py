@@ -29,7 +29,7 @@ import server as srv
 import test_convert
 from test_convert import HEADER, NOON, PNG, said, workspace
 
-OPTIONS = {"cluster": {"slotCount": 2}, "storage": {"sync": False}}
+OPTIONS = {"tokenAuthOn": True, "cluster": {"slotCount": 2}, "storage": {"sync": False}}
 USERS = [f"U{n}" for n in range(1, 6)]
 EMOJI = "+1", "tada", "eyes"
 

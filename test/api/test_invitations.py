@@ -18,7 +18,7 @@ from feed import Sink
 from manager import Manager
 from pushed import say
 from receiver import Receiver
-from updates import User, enable_hints
+from updates import RED, User, enable_hints
 
 NO_ACCESS, FORBIDDEN, INVALID = (403, "channel_not_accessible"), (403, "forbidden"), (400, "invalid_request")
 BY_CODE = ("/group/preview", "/group/join")
@@ -260,7 +260,7 @@ class Invitations(srv.Running, unittest.TestCase):
     def test_history_changes_for_current_members_in_both_directions(self):
         self.start(search={"on": True})
         g, link = self.create(), self.invite()
-        User(self.server, "ann", **g).send('{"type":1,"content":"early bird"}')
+        User(self.server, "ann", **g).send('{"type":1,"content":"early bird"}', **RED)
         srv.wait_for(lambda: self.ann.ok(SEARCH, payload={"content": "bird"})["total"])
         self.bob.ok("/group/join", **link)
         device = self.connect(self.bob)

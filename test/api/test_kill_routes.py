@@ -379,7 +379,7 @@ class Calls:
 
     def talk(self, n):
         for i in range(3):
-            self.send(n, n, kind=1)
+            self.send(n, n, kind=1, header={"red_dot": 1})
         return {"uid": n, "channel_id": "boss", "channel_type": 1}
 
     @route("/conversations/clearUnread")

@@ -34,7 +34,7 @@ class Limits(Limited, unittest.TestCase):
         self.assertIn("limit_reached", server.tail(200))
 
     def test_connections_of_one_address(self):
-        server = self.begin(maxConnectionsPerIp=3)
+        server = self.serve({"api": {"metrics": True}, "limits": {"maxConnectionsPerIp": 3}, "proxyProtocol": {"trusted": []}})
         clients = [self.connack(server, "u%d" % i) for i in range(3)]
         self.assertEqual([c[1] for c in clients], [1, 1, 1])
         self.assertIsNone(self.connack(server, "u4")[1])
@@ -122,7 +122,7 @@ class Limits(Limited, unittest.TestCase):
         self.assertEqual(self.connack(server, "later")[1], 1)
 
     def test_sends_of_one_connection_per_second(self):
-        server = self.serve({"api": {"metrics": True}, "limit": {"sendPerSecond": 10}})
+        server = self.serve({"api": {"metrics": True}, "limit": {"sendPerSecond": 10}}, preset={"tokenAuthOn": False})
         client = wkproto.login(server.tcp, "ann")
         self.addCleanup(client.close)
         with server.paused():
@@ -180,7 +180,7 @@ class Limits(Limited, unittest.TestCase):
         self.assertEqual(self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 5}), [])
 
     def test_strangers_of_all_kinds_together_leave_descriptors_to_users(self):
-        server = self.serve({"tokenAuthOn": True, "managerToken": "m", "limits": {"loginTimeout": "60s"}},
+        server = self.serve({**srv.VISITORS, "managerToken": "m", "limits": {"loginTimeout": "60s", "maxConnectionsPerUser": 0}},
                             token="m", files=800)
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         # Clients get 600 descriptors, less those of the server itself, whose number depends on the cores.
@@ -233,7 +233,7 @@ class Limits(Limited, unittest.TestCase):
 
     def test_sends_behind_a_connect_may_go_to_slots_that_are_applied_with_the_login(self):
         """With this webhook each login goes through the log."""
-        server = self.serve({"limits": {"shards": 1}, "webhook": {"httpAddr": "http://127.0.0.1:1/"}})
+        server = self.serve({"limits": {"shards": 1}, "clients": {"channelTypes": []}, "webhook": {"httpAddr": "http://127.0.0.1:1/"}})
         for first in range(0, 600, 20):
             crowd = [self.opened(server.tcp, request("connect", uid="u%d" % i) + b"".join(
                 request("send", channelId="c%d" % k, channelType=6, clientMsgNo="%d" % i, payload="eA==") for k in range(4)))[0]
@@ -244,9 +244,9 @@ class Limits(Limited, unittest.TestCase):
                     heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
                 sock.close()
 
-    def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):
-        for timeout, status in (("1500ms", "closed"), (None, "open")):
-            server = self.serve({"streamCache": {"chunkInactivityTimeout": timeout}} if timeout else {})
+    def test_a_lane_nobody_writes_to_ends_unless_that_is_off(self):
+        for timeout, status in (("1500ms", "error"), (0, "open")):
+            server = self.serve({"streamCache": {"chunkInactivityTimeout": timeout}})
             self.ok(server, "/message/send", {"from_uid": "ann", "channel_id": "g", "channel_type": 2,
                                               "payload": b64("x"), "is_stream": 1, "client_msg_no": "s1"})
             event = {"channel_id": "g", "channel_type": 2, "client_msg_no": "s1", "event_type": "stream.delta",
@@ -258,7 +258,7 @@ class Limits(Limited, unittest.TestCase):
                 message = self.ok(server, "/channel/messagesync", {
                     "login_uid": "ann", "channel_id": "g", "channel_type": 2, "limit": 1})["messages"][0]
                 lane = message["event_meta"]["events"][0]
-                self.assertEqual((lane["status"], lane.get("end_reason", 0)), (status, 1 if timeout else 0))
+                self.assertEqual((lane["status"], message["event_meta"]["state"]), (status, "abandoned" if timeout else "open"))
                 self.assertEqual(base64.b64decode(message["stream_data"]), b"hel")
             srv.eventually(check)
             if timeout:

@@ -5,7 +5,7 @@ import unittest
 import server as srv
 from access import data_source
 from manager import ACCOUNTS, Manager
-from updates import User, b64
+from updates import RED, User, b64
 
 
 class Membership(srv.Running, unittest.TestCase):
@@ -44,7 +44,7 @@ class Membership(srv.Running, unittest.TestCase):
                     for name, kind in (("ann", 1), ("ann", 10), ("ann|shop", 3))]
         for words in "old", "new", "newer":
             for ben in channels:
-                ben.send(words)
+                ben.send(words, **RED)
                 ben.send(words, header={"sync_once": 1})
             self.assertEqual(self.unread("ann"), {"ben": 1, "ann": 1, "ann|shop": 1})
             self.assertEqual([m["payload"] for m in self.ben.ok("/message/sync", uid="ann")], [b64(words)] * 3)
@@ -57,9 +57,9 @@ class Membership(srv.Running, unittest.TestCase):
         options, lists = data_source(self)
         lists["getSubscribers", "room"] = ["ann", "ben"]
         self.start(datasource={**options, "cacheExpire": "1h"})
-        self.ben.send("old")
+        self.ben.send("old", **RED)
         self.erase("ann")
-        self.ben.send("new")
+        self.ben.send("new", **RED)
         self.assertEqual(self.unread("ann"), {"room": 1})
 
 

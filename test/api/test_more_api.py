@@ -30,7 +30,8 @@ class MoreApi(srv.Running, unittest.TestCase):
 
     def say(self, server, to, text="hi", kind=2, sender="boss", **more):
         return self.ok(server, "/message/send", {
-            "from_uid": sender, "channel_id": to, "channel_type": kind, "payload": b64(text), **more})
+            "from_uid": sender, "channel_id": to, "channel_type": kind, "payload": b64(text),
+            "header": {"red_dot": 1}, **more})
 
     # ---- batches ----
 
@@ -47,7 +48,7 @@ class MoreApi(srv.Running, unittest.TestCase):
         self.assertEqual((info["large"], info["subscriber_count"]), (1, 2))
         self.ok(server, "/channel/batch", {"channels": [{"channel_id": "g7", "channel_type": 2, "reset": 1}]})
         _, info = server.call("GET", "/channel/info?channel_id=g7&channel_type=2")
-        self.assertEqual((info["large"], info["subscriber_count"]), (0, 0))
+        self.assertEqual((info["large"], info["subscriber_count"]), (1, 0))
         server.kill()
         server.start()
         wkproto.login(server.tcp, "u17", flag=17 % 3, token="t17").close()

@@ -10,7 +10,7 @@ from typing import Any
 
 import client_api
 import server as srv
-from updates import User, b64
+from updates import RED, User, b64
 
 CHATS = int(os.environ.get("CHATS", "9000"))
 CHUNK = 8192  # rows that a request works on at a time
@@ -36,7 +36,7 @@ class OldAccounts(srv.Running, unittest.TestCase):
 
     def hear_from(self, peers: list[str]) -> None:
         for peer in peers:
-            User(self.node, peer, channel_id="support", channel_type=1).send("help")
+            User(self.node, peer, channel_id="support", channel_type=1).send("help", **RED)
 
     def rows_read(self) -> int:
         return int(re.findall(r"^wkim_store_rows_read_total\S* (\d+)", self.node.call("GET", "/metrics")[1], re.M)[0])

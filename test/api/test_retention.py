@@ -34,7 +34,8 @@ class Retention(srv.Running, unittest.TestCase):
     def send(self, server, count=1, number="m", **more):
         out = []
         for i in range(count):
-            body = {"from_uid": "ann", **G, "wait": 1, "client_msg_no": "%s%d" % (number, i), "payload": text("%s%d" % (number, i)), **more}
+            body = {"from_uid": "ann", **G, "wait": 1, "client_msg_no": "%s%d" % (number, i), "payload": text("%s%d" % (number, i)),
+                    "header": {"red_dot": 1}, **more}
             out.append(self.ok(server, "/message/send", body)["data"])
         return out
 
@@ -113,7 +114,7 @@ class Retention(srv.Running, unittest.TestCase):
         def send():
             for command in (0, 1):
                 self.ok(server, "/message/send", {**desk, "from_uid": "bob", "payload": "eA==",
-                                                  "header": {"sync_once": command}})
+                                                  "header": {"red_dot": 1, "sync_once": command}})
 
         send()
         self.assertEqual(self.ok(server, "/conversation/channels", {"uid": "ann"}), [desk])

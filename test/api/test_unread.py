@@ -9,9 +9,7 @@ import server as srv
 import wkproto
 from test_export import export, run
 from test_replies import OPTIONS, Case
-from updates import ROOM, b64
-
-RED = {"header": {"red_dot": 1}}
+from updates import RED, ROOM, b64
 
 
 class Unread(Case):

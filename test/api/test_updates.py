@@ -8,7 +8,7 @@ import urllib.request
 
 import server as srv
 import wkproto
-from updates import ROOM, User, b64, edit, enable_hints
+from updates import RED, ROOM, User, b64, edit, enable_hints
 
 UPDATE, REVOKE, REACT = "/message/update", "/message/revoke", "/message/reaction"
 
@@ -18,7 +18,7 @@ class Updates(srv.Running, unittest.TestCase):
         self.server = self.serve({"message": {"revokeWindow": "1ms"}})
         self.ann, self.bob, self.eve = (User(self.server, uid) for uid in ("ann", "bob", "eve"))
         self.ann.ok("/channel", subscribers=["ann", "bob"])
-        self.first = self.ann.send("first", client_msg_no="one")
+        self.first = self.ann.send("first", client_msg_no="one", **RED)
 
     def connect(self, uid, **more):
         client = wkproto.login(self.server.tcp, uid, **more)

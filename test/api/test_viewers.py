@@ -157,7 +157,7 @@ class Viewers(srv.Running, unittest.TestCase):
         self.assertEqual(DENIED, self.left(ann))
 
     def test_visitors_watch_and_the_allow_list_limits_senders(self):
-        self.start({"tokenAuthOn": True, "channel": {"history": "joined"}})
+        self.start({**srv.VISITORS, "channel": {"history": "joined"}})
         self.post("/user/token", uid="ann", token="t")
         guest, ann = self.viewer("guest___vstr"), self.viewer("ann", token="t")
         self.assertEqual((VISITOR, OK), (self.say(guest), self.say(ann)))

@@ -65,7 +65,7 @@ class Visitors(Limited, unittest.TestCase):
             self.assertEqual("set customerService.visitorsOn: false" in server.tail(1000), on)
 
     def test_a_visitor_has_few_connections(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         many = [self.connack(server, "eve___vstr", device="d%d" % i) for i in range(9)]
         self.assertEqual([reason for _, reason in many], [1] * 8 + [RATE_LIMIT])
         # one that is pushed out gets messages for a while, so it makes no room at once
@@ -76,7 +76,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual([self.connack(server, "ann", token="t", device="d%d" % i)[1] for i in range(9)], [1] * 9)
 
     def test_visitors_leave_most_places_to_users(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"maxConnections": 40}})
+        server = self.with_visitors({"limits": {"maxConnections": 40}})
         many = [self.connack(server, "v%d___vstr" % i) for i in range(12)]
         self.assertEqual([reason for _, reason in many], [1] * 10 + [RATE_LIMIT] * 2)
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
@@ -85,8 +85,8 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(self.connack(server, "eve___vstr")[1], 1))
 
     def test_visitors_that_end_their_rest_together_go_on_in_turns(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB", **LONG}})
+        server = self.with_visitors({"limits": {"shards": 1},
+                                     "customerService": {"visitorsBytesPerSecond": "64KiB", **LONG}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann = self.opened(server.tcp, request("connect", uid="ann", token="t", deviceFlag=0), True)[0]
         crowd = [self.opened(server.tcp, request("connect", uid="v%d___vstr" % i), True)[0] for i in range(600)]
@@ -108,8 +108,8 @@ class Visitors(Limited, unittest.TestCase):
 
     def crowd_that_owes_a_recvack(self):
         """(server, 600 visitors, a function that makes their message due again in one round and waits for the first)"""
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
-                             "messageRetry": {"interval": "2s", "scanInterval": "100ms", "maxCount": 5}})
+        server = self.with_visitors({"limits": {"shards": 1},
+                                     "messageRetry": {"interval": "2s", "scanInterval": "100ms", "maxCount": 5}})
         uids = ["v%d___vstr" % i for i in range(600)]
         crowd = [self.opened(server.tcp, request("connect", uid=uid), True)[0] for uid in uids]
         self.ok(server, "/channel", {"channel_id": "hall", "channel_type": 2, "subscribers": uids + ["bob"]})
@@ -158,7 +158,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(scrape(server).get("wkim_retry_total"), self.early_resends + arrived)
 
     def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         sock, heard = self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="eve___vstr")), True)
         while b"reasonCode" not in heard:
             heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
@@ -170,7 +170,7 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
 
     def test_frames_for_an_old_visitor_leave_one_by_one(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         sock = self.opened(server.tcp, wkproto.connect_frame("eve___vstr", version=3), True)[0]
 
         def segments_of_20_pongs():
@@ -184,8 +184,8 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertGreaterEqual(segments_of_20_pongs(), 10))
 
     def test_visitors_that_acknowledge_nothing_are_sent_little_again(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB"},
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "customerService": {"visitorsBytesPerSecond": "64KiB"},
                              "messageRetry": {"interval": "200ms", "scanInterval": "100ms", "maxCount": 3}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         got = {}
@@ -201,7 +201,7 @@ class Visitors(Limited, unittest.TestCase):
             self.assertIn(got["eve___vstr"], range(11, 25))
 
     def test_a_burst_of_visitors_is_less_than_the_output_of_a_user_holds(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": LONG})
+        server = self.with_visitors({"customerService": LONG})
         many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(8)]
         for visitor in many:
             visitor.send("ann", 1, "x" * 700000, "no")
@@ -211,8 +211,8 @@ class Visitors(Limited, unittest.TestCase):
             self.assertIn(taken, range(1, 5))
 
     def test_the_name_of_a_visitor_counts_as_json_would_have_it(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "customerService": {"visitorsBytesPerSecond": "64KiB"}})
         for name, waits in (("eve", False), ("\x01" * 248, True)):
             eve = self.connack(server, name + "___vstr", device="d")[0]
             with server.paused():
@@ -222,7 +222,7 @@ class Visitors(Limited, unittest.TestCase):
             self.assertEqual(self.limited(server, "visitors") > 0, waits)
 
     def test_one_receiver_gets_a_share_of_the_budget_of_visitors(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": LONG})
+        server = self.with_visitors({"customerService": LONG})
         many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(4)]
         self.assertEqual(many[0].say("ann", 1, "x" * 700000)["reasonCode"], 1)      # hers of ten seconds
         self.assertEqual(many[1].say("ann", 1, "x")["reasonCode"], RATE_LIMIT)
@@ -231,7 +231,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertTrue(any(many[3].say(uid, 1, "x")["reasonCode"] == 1 for uid in ("bob", "cy")))
 
     def test_visitors_pay_for_the_receivers_of_large_channels(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsSendPerSecond": 10}})
+        server = self.with_visitors({"customerService": {"visitorsSendPerSecond": 10}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         for channel, size in (("hall", 20000), ("room", 300)):
             self.ok(server, "/channel", {"channel_id": channel, "channel_type": 6,
@@ -244,7 +244,7 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(eve.say("room", 6, "x")["reasonCode"], 1))
 
     def test_no_list_is_loaded_to_refuse_a_visitor(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}})
+        server = self.with_visitors({"api": {"metrics": True}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         self.ok(server, "/channel", {"channel_id": "g", "channel_type": 2,
                                      "subscribers": ["ann", "denied___vstr", "member___vstr", "allowed___vstr"]})
@@ -268,7 +268,7 @@ class Visitors(Limited, unittest.TestCase):
 
     @srv.timed
     def test_visitors_pay_for_the_long_lists_that_their_messages_load(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}, "conversation": {"on": False}})
+        server = self.with_visitors({"limits": {"shards": 1}, "conversation": {"on": False}})
         halls, members = ["hall%d" % i for i in range(24)], ["u%d" % i for i in range(20000)]
         for hall in halls:
             self.ok(server, "/channel", {"channel_id": hall, "channel_type": 3, "subscribers": members})
@@ -287,14 +287,14 @@ class Visitors(Limited, unittest.TestCase):
                                          "subscribers": ["u%d" % k for k in range(size)]})
 
     def test_a_message_of_a_visitor_may_be_too_long_for_so_many(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         self.channels(server, 1, 190)
         eve = self.connack(server, "eve___vstr")[0]
         self.assertEqual(eve.say("c0", 6, "x" * 50000)["reasonCode"], RATE_LIMIT)
         self.assertEqual(eve.say("c0", 6, "x" * 5000)["reasonCode"], 1)
 
     def test_a_member_has_one_share_for_all_its_channels(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": LONG})
+        server = self.with_visitors({"customerService": LONG})
         self.channels(server, 2, 3)
         self.ok(server, "/channel", {"channel_id": "other", "channel_type": 6, "subscribers": ["ann"]})
         many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(3)]
@@ -303,13 +303,13 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(many[2].say("other", 6, "x")["reasonCode"], 1)
 
     def test_a_payload_that_is_too_long_takes_nothing_from_other_visitors_of_its_receiver(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         eve, joe = (self.connack(server, name + "___vstr")[0] for name in ("eve", "joe"))
         self.assertEqual(eve.say("ann", 1, "x" * 600000)["reasonCode"], NOT_ALLOW_SEND)
         self.assertEqual(joe.say("ann", 1, "x")["reasonCode"], 1)
 
     def test_ids_and_payloads_of_visitors_are_short(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         self.assertEqual([self.connack(server, "v" * n + "___vstr", device="d")[1] for n in (248, 249)], [1, 2])
         self.assertEqual([self.connack(server, "v___vstr", device="d" * n)[1] for n in (255, 256)], [1, 2])
         self.ok(server, "/user/token", {"uid": "a" * 256, "token": "t", "device_flag": 0, "device_level": 0})
@@ -323,8 +323,8 @@ class Visitors(Limited, unittest.TestCase):
 
     @srv.timed
     def test_visitors_pay_for_what_their_short_sends_make_the_node_read(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
-                             "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
+        server = self.with_visitors({"limits": {"shards": 1},
+                                     "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
         self.ok(server, "/message/send", {"from_uid": "ann", "channel_id": "hall", "channel_type": 6,
                                           "client_msg_no": "hers", "payload": b64("x" * 700000)})
         eve = self.connack(server, "eve___vstr")[0]
@@ -335,8 +335,8 @@ class Visitors(Limited, unittest.TestCase):
 
     @srv.timed
     def test_visitors_pay_for_all_messages_that_their_repeats_are_compared_with(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
-                             "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
+        server = self.with_visitors({"limits": {"shards": 1},
+                                     "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
         eve = self.connack(server, "eve___vstr")[0]
         for i in range(16):
             eve.say("hall", 6, "%d" % i * (30000 if i else 1), number="no")
@@ -345,7 +345,7 @@ class Visitors(Limited, unittest.TestCase):
 
     def test_expired_messages_of_visitors_leave_nothing_to_pass_over(self):
         for retention in (False, True):
-            server = self.serve({"tokenAuthOn": True, "retention": {"on": retention, "scanInterval": "1s"}})
+            server = self.with_visitors({"retention": {"on": retention, "scanInterval": "1s"}})
             self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
             for uid in ("eve___vstr", "ann"):
                 self.connack(server, uid, token="t")[0].say("hall", 6, "x", expire=1)
@@ -355,7 +355,7 @@ class Visitors(Limited, unittest.TestCase):
                              ["eve___vstr"])
 
     def test_a_visitor_may_not_use_the_number_of_another_sender(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve, mal = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr", "mal___vstr"))
         self.assertEqual(ann.say("hall", 6, "x", number="hers")["messageSeq"], 1)
@@ -364,8 +364,7 @@ class Visitors(Limited, unittest.TestCase):
 
     def test_a_visitor_cannot_hide_a_number_in_order_to_take_it(self):
         hers, twin = "no-347690", "no-34198"                    # of one fingerprint
-        server = self.serve({"tokenAuthOn": True,
-                             "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": 0}})
+        server = self.with_visitors({"customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": 0}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr"))
         ann.say("hall", 6, "x", number=hers)
@@ -387,8 +386,8 @@ class Visitors(Limited, unittest.TestCase):
         self.assertNotIn("from_uid", found)
 
     def test_visitors_share_a_budget(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB", **LONG}})
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "customerService": {"visitorsBytesPerSecond": "64KiB", **LONG}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve, mal = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr", "mal___vstr"))
         self.assertEqual(eve.say("bob", 1, "x" * 1000000)["reasonCode"], 1)     # that of 15 seconds
@@ -397,8 +396,8 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(self.limited(server, "visitors"), 2)
 
     def test_a_visitor_beyond_the_budget_waits_and_loses_nothing(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsSendPerSecond": 100}})
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "customerService": {"visitorsSendPerSecond": 100}})
         eve = self.connack(server, "eve___vstr")[0]
         with server.paused():
             sent = [eve.send("bob", 1, "x") for _ in range(250)]
@@ -407,8 +406,8 @@ class Visitors(Limited, unittest.TestCase):
         self.assertGreater(self.limited(server, "visitors"), 0)
 
     def test_visitors_go_first_when_memory_is_used_up(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "limits": {"clientMemory": "32MiB", "shards": 1}})
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "limits": {"clientMemory": "32MiB", "shards": 1}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, begun = self.connack(server, "ann", token="t")[0], b"\x30\xff\xff\x3f"      # a SEND of 1 MiB
         ann.raw(begun + bytes(900000))
@@ -418,7 +417,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertFalse(ann.closed.wait(0.5))
 
     def test_visitors_go_first_also_when_each_holds_little(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        server = self.with_visitors({"api": {"metrics": True}, "limits": {"clientMemory": "1MiB", "shards": 1}})
         for uid in ("v%d___vstr" % i for i in range(300)):
             client = self.connack(server, uid, ack=False)[0]
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("x" * 5000)})
@@ -426,7 +425,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertGreater(self.limited(server, "clients"), 0)
 
     def test_the_list_of_what_a_visitor_has_not_acknowledged_counts_as_its_memory(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        server = self.with_visitors({"api": {"metrics": True}, "limits": {"clientMemory": "1MiB", "shards": 1}})
         uids = ["v%d___vstr" % i for i in range(60)]
         self.ok(server, "/channel", {"channel_id": "news", "channel_type": 6, "subscribers": uids})
         for uid in uids:
@@ -439,7 +438,7 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
 
     def test_a_user_that_does_not_acknowledge_is_closed_whoever_sends(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
+        server = self.with_visitors({"limits": {"maxUnacked": 20}})
         for uid in ("ann", "bob"):
             self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
         for uid in ("bob", "eve___vstr"):
@@ -457,7 +456,7 @@ class Visitors(Limited, unittest.TestCase):
         return got == texts
 
     def test_a_slow_user_has_no_gap_or_is_closed(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        server = self.with_visitors({"customerService": {"visitorsBytesPerSecond": 0}})
         eve = self.connack(server, "eve___vstr")[0]
         for port, count, stays in (("tcp", 30, True), ("ws", 30, True), ("tcp", 200, False), ("ws", 200, False)):
             uid, texts = port + str(count), ["no.%03d" % i for i in range(count)]
@@ -468,7 +467,7 @@ class Visitors(Limited, unittest.TestCase):
             self.assertEqual(self.assert_no_gap(read_up_to, texts + ["an end"]), stays, uid)
 
     def test_what_a_back_end_sends_in_the_name_of_a_visitor_is_not_held_back(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.with_visitors()
         read_up_to = self.slow_user(server, "ann", "tcp")
         for text in ["x" * 65000] * 10 + ["the last"]:
             self.ok(server, "/message/send", {"header": {"no_persist": 1}, "from_uid": "eve___vstr", "channel_id": "ann",
@@ -476,7 +475,7 @@ class Visitors(Limited, unittest.TestCase):
         read_up_to(b64("the last"))
 
     def test_the_trace_knows_the_acknowledgement_of_a_message_of_a_visitor(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
+        server = self.with_visitors({"limits": {"maxUnacked": 20}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
         last = [eve.say("ann", 1, "x") and ann.wait("RECV") for _ in range(15)][-1]
@@ -485,8 +484,8 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["acknowledged"], 1))
 
     def test_visitors_are_refused_before_slow_users_are_closed_and_leave_no_gap(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
-                             "limits": {"clientMemory": "6MiB", "shards": 1}})
+        server = self.with_visitors({"customerService": {"visitorsBytesPerSecond": 0},
+                                     "limits": {"clientMemory": "6MiB", "shards": 1}})
         eve = self.connack(server, "eve___vstr")[0]
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(10)}
         stored = {uid: [] for uid in users}
@@ -503,8 +502,8 @@ class Visitors(Limited, unittest.TestCase):
             self.assertIn(len(stored[uid]), range(1, 40))
 
     def test_a_fan_out_that_exceeds_the_memory_leaves_no_gap(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
-                             "limits": {"clientMemory": "4MiB", "shards": 1}})
+        server = self.with_visitors({"customerService": {"visitorsBytesPerSecond": 0},
+                                     "limits": {"clientMemory": "4MiB", "shards": 1}})
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(60)}
         self.ok(server, "/channel", {"channel_id": "news", "channel_type": 6, "subscribers": list(users)})
         eve = self.connack(server, "eve___vstr")[0]
@@ -515,8 +514,8 @@ class Visitors(Limited, unittest.TestCase):
         self.assertIn(True, [self.assert_no_gap(read_up_to, ["of eve", "of bob"]) for read_up_to in users.values()])
 
     def test_visitors_are_refused_while_any_shard_is_short_of_memory_and_leave_no_gap(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
-                             "limits": {"clientMemory": "16MiB", "shards": 4}})
+        server = self.with_visitors({"api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
+                                     "limits": {"clientMemory": "16MiB", "shards": 4}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = self.connack(server, "ann", token="t")[0], self.connack(server, "eve___vstr")[0]
         holder = self.connack(server, "bob___vstr", ack=False)[0]
@@ -533,7 +532,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(ann.wait("RECV")["messageSeq"], 1)
 
     def test_a_stuck_user_does_not_keep_visitors_refused(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "4MiB", "shards": 1}})
+        server = self.with_visitors({"limits": {"clientMemory": "4MiB", "shards": 1}})
         for uid in ("ann", "stuck"):
             self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = self.connack(server, "ann", token="t")[0], self.connack(server, "eve___vstr")[0]
@@ -547,7 +546,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(ann.wait("RECV")["messageSeq"], 1)
 
     def test_what_a_websocket_has_written_is_not_counted_as_memory(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        server = self.with_visitors({"limits": {"clientMemory": "1MiB", "shards": 1}})
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, "ws") for i in range(55)}
         for uid, read_up_to in users.items():
             self.ok(server, "/message/send", {"header": {"no_persist": 1}, "from_uid": "bob", "channel_id": uid, "channel_type": 1,
@@ -557,7 +556,7 @@ class Visitors(Limited, unittest.TestCase):
         users["u0"](b64("of eve"))
 
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        server = self.with_visitors({"limits": {"clientMemory": "1MiB", "shards": 1}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann = self.connack(server, "ann", token="t", ack=False)[0]
         self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("x" * 20000)})
@@ -578,7 +577,7 @@ class Visitors(Limited, unittest.TestCase):
 
     @srv.timed
     def test_pongs_do_not_pile_up_for_a_visitor(self):
-        sock, heard = self.stuffed_visitor(self.serve({"tokenAuthOn": True})), b""
+        sock, heard = self.stuffed_visitor(self.with_visitors()), b""
         time.sleep(1)
         sock.sendall(frame(PING, b"#" * 125) * 32)
         time.sleep(1)
@@ -587,7 +586,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertLess(heard.count(b"#"), 32 * 125)
 
     def test_nothing_is_kept_for_a_visitor_that_ended_and_does_not_read(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1, "wsThreads": 1}})
+        server = self.with_visitors({"limits": {"shards": 1, "wsThreads": 1}})
         sock, heard = self.stuffed_visitor(server), b""
         sock.sendall(frame(TEXT, request("disconnect")))
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
@@ -601,16 +600,16 @@ class Visitors(Limited, unittest.TestCase):
         self.assertLess(heard.count(b'"result"'), 50)
 
     def test_pings_of_visitors_count_for_their_budget(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsSendPerSecond": 50}})
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "customerService": {"visitorsSendPerSecond": 50}})
         eve = self.connack(server, "eve___vstr")[0]
         eve.raw(b"\x70" * 6400)
         self.assertTrue(all(eve.wait("PONG") for _ in range(6400)))
         self.assertGreater(self.limited(server, "visitors"), 0)
 
     def test_useless_frames_of_visitors_count_for_their_budget(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsSendPerSecond": 50}})
+        server = self.with_visitors({"api": {"metrics": True},
+                                     "customerService": {"visitorsSendPerSecond": 50}})
         login = b'{"method":"connect","id":"c","params":{"uid":"eve___vstr"}}'
         with socket.create_connection(server.tcp, 20) as eve:
             eve.sendall(login + b"{}" * 60)

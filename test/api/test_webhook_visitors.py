@@ -23,7 +23,7 @@ class Visitors(srv.Running, unittest.TestCase):
         self.hook = Receiver()
         self.addCleanup(self.hook.close)
         self.hook.refuses = b"poison"
-        self.server = self.serve({"tokenAuthOn": True, "cluster": {"slotCount": 2}, "webhook": {
+        self.server = self.serve({**srv.VISITORS, "cluster": {"slotCount": 2}, "webhook": {
             "httpAddr": "http://127.0.0.1:%d/hook" % self.hook.port, "workers": 1,
             "msgNotifyEventPushInterval": "20ms"}})
 
@@ -90,7 +90,7 @@ class Visitors(srv.Running, unittest.TestCase):
     def test_on_many_shards_visitors_leave_connections_to_the_receiver(self):
         silent = socket.create_server(("127.0.0.1", 0), backlog=256)
         self.addCleanup(silent.close)
-        self.server = self.serve({"tokenAuthOn": True, "limits": {"shards": 8}, "webhook": {
+        self.server = self.serve({**srv.VISITORS, "limits": {"shards": 8}, "webhook": {
             "httpAddr": "http://127.0.0.1:%d/" % silent.getsockname()[1], "focusEvents": ["msg.offline"]}})
         visitor, heard = self.login("eve___vstr"), []
         # Pipelined, because more requests go out once the first have waited for 8 s.
@@ -124,7 +124,7 @@ class Visitors(srv.Running, unittest.TestCase):
 
     def crowd(self, **webhook):
         """Makes more requests of visitors than a transport carries at once, as many shards would."""
-        self.server = self.serve({"tokenAuthOn": True, "webhook": {
+        self.server = self.serve({**srv.VISITORS, "webhook": {
             "focusEvents": ["msg.offline"], "workers": 1024, "requestTimeout": "120s", **webhook}})
         visitor = self.login("eve___vstr")
         for i in range(CROWD):

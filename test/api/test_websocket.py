@@ -139,7 +139,7 @@ class WebSocket(srv.Running, unittest.TestCase):
         return client
 
     def test_a_visitor_is_read_in_turns_and_its_pings_are_not_all_answered(self):
-        client = self.visitor(self.serve({"tokenAuthOn": True}), "eve")
+        client = self.visitor(self.serve(srv.VISITORS), "eve")
         body = bytes(5) + wkproto.text("") + wkproto.text("bob") + b"\1" + bytes(4) + wkproto.text("") + bytes(60000)
         client.send(frame(PING, b"") * 10000, frame(BINARY, wkproto.frame(wkproto.SEND, 0, body)) * 5)
         pongs = acks = 0
@@ -149,7 +149,7 @@ class WebSocket(srv.Running, unittest.TestCase):
         self.assertIn(pongs, range(1, 1000))
 
     def test_what_waits_of_visitors_counts_towards_the_memory_of_clients(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "2MiB", "shards": 1},
+        server = self.serve({**srv.VISITORS, "limits": {"clientMemory": "2MiB", "shards": 1},
                              "customerService": {"visitorsBytesPerSecond": "64KiB", "visitorsMaxPayload": "1MiB"}})
         eve, more = wkproto.login(server.tcp, "eve___vstr"), frame(BINARY, b"\x70" * 60000) * 2
         self.addCleanup(eve.close)

@@ -5,6 +5,7 @@ import json
 import wkproto
 
 ROOM = {"channel_id": "room", "channel_type": 2}
+RED = {"header": {"red_dot": 1}}    # Only a message with this flag counts as unread.
 
 
 def b64(text):

@@ -123,9 +123,9 @@ class Push(srv.Running, unittest.TestCase):
         def selected(**payload):
             return {d["uid"]: (d["mentioned"], d["badge"]) for d in self.pushed.wait(say(ann, **payload))["devices"]}
 
-        self.assertEqual(selected(mention={"all": 1}), {"away": (False, 2), "desk": (False, 2)})
+        self.assertEqual(selected(mention={"all": 1}), {"away": (False, 1), "desk": (False, 1)})
         self.assertEqual(selected(mention={"uids": ["muted", "online", 7, "", "stranger"]}),
-                         {"away": (False, 3), "desk": (False, 3), "muted": (True, 0)})
+                         {"away": (False, 2), "desk": (False, 2), "muted": (True, 0)})
         event = self.pushed.wait(say(User(self.server, "ann", channel_id="muted", channel_type=1)))
         self.assertEqual([event["from_uid"], *(d["token"] for d in event["devices"])], ["ann", "muted-phone"])
         self.assertEqual(len(self.pushed.accepted), 3)
@@ -139,11 +139,12 @@ class Push(srv.Running, unittest.TestCase):
         register(self.server, "u8", "tablet")
         for i in range(10):  # user n has n % 11 other unread messages
             self.ann.ok("/channel", channel_id=f"g{i}", subscribers=[uid for uid in members if int(uid[1:]) % 11 > i])
-            self.ann.send("quiet", channel_id=f"g{i}")
+            self.ann.send("other", channel_id=f"g{i}", header={"red_dot": 1})
         sent = [say(self.ann) for _ in range(5)]
 
         def notified():
-            found = [(sent.index(e["message_idstr"]) + 1, d) for e in self.pushed.accepted for d in e["devices"]]
+            found = [(sent.index(e["message_idstr"]) + 1, d) for e in self.pushed.accepted if e["message_idstr"] in sent
+                     for d in e["devices"]]
             return found if len(found) == 5 * 301 else None
 
         for number, device in srv.wait_for(notified, 60):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every stream ends in one of four ways, no event erases its text, and those who are away get it."""
+"""Every stream ends in one of four ways, only a withdrawal erases its text, and those who are away get it."""
 import base64
 import json
 import signal
@@ -82,7 +82,7 @@ def ended(hook):
 
 
 class Text(Case):
-    def test_no_event_erases_text(self):
+    def test_only_a_withdrawal_erases_text(self):
         self.start()
         ann = self.listen("ann")
         for end in "close", "finish", "cancel", "error":
@@ -95,8 +95,9 @@ class Text(Case):
             self.assertRegex(self.post(end, "delta", delta(5)), "400 .*must be a string")
             self.write(end, " \ufffd🎉", text_offset=5)
             self.post(end, end, {"snapshot": whole("")})
-            self.assertEqual(self.text(end), "Hello \ufffd🎉")
-            self.assertEqual(json.loads(ann.wait("EVENT", event="stream." + end)["data"])["payload"], {})
+            text, told = ("", {"snapshot": whole("")}) if end in ("cancel", "error") else ("Hello \ufffd🎉", {})
+            self.assertEqual(self.text(end), text)
+            self.assertEqual(json.loads(ann.wait("EVENT", event="stream." + end)["data"])["payload"], told)
         self.assertEqual([json.loads(ann.wait("EVENT")["data"])["payload"]["delta"] for _ in range(3)], ["Hello", "", ""])
 
     def test_reasoning_leaves_room_for_the_answer_and_limits_are_named(self):

@@ -186,7 +186,8 @@ class Model(srv.Running):
         self.assertEqual(answer.writer.end(answer, kind, snapshot), wanted, (answer, kind, snapshot))
         if wanted == ACCEPTED:
             answer.state = STATES[kind]
-            answer.texts["main"] = snapshot or answer.texts.get("main", "")
+            if snapshot or snapshot == "" and kind in ("cancel", "error"):     # an empty text withdraws the answer
+                answer.texts["main"] = snapshot
             if kind == "close":     # the other lanes could go on
                 self.assertEqual(answer.writer.end(answer, "finish", None), ACCEPTED)
 

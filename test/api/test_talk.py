@@ -168,7 +168,7 @@ class Mentions(Case):
         self.open_room()
         say(self.ann, mention=ALL)
         subprocess.run([srv.PROGRAM, "upgrade", "-c", self.server.config], check=True, capture_output=True)
-        self.assertEqual(self.login("ann").say("room", 2, naming("bob", *map(str, range(200))))["reasonCode"], OK)
+        self.assertEqual(self.login("ann").say("room", 2, naming("bob", *map(str, range(200))), flags=wkproto.RED_DOT)["reasonCode"], OK)
         self.expect(bob=None)
         self.server.kill()
         self.server.options["clientApi"]["selfService"] = True

@@ -173,7 +173,7 @@ class Everybody(Node):
     def test_send_ban_counts_every_change_and_leaves_other_flags(self) -> None:
         path, query = "/channel/send_ban", "?channel_id=room&channel_type=2"
         self.ok("/channel/info", **ROOM, send_ban=1)
-        self.ok("/channel/info", **ROOM, large=1)
+        self.ok("/channel/info", **ROOM, large=1, send_ban=0)
         self.assertEqual(self.refused(path, **ROOM, send_ban=1, expected_version="0"), (409, "version_conflict"))
         self.assertEqual(self.ok(path, **ROOM, send_ban=1, expected_version="2"), self.ok(path + query))
         self.assertEqual(self.ok("/channel/info" + query)["large"], 1)

@@ -53,7 +53,7 @@ class Viewers(srv.Running, unittest.TestCase):
     def test_only_viewers_receive_and_nobody_counts_as_offline(self):
         hooks = receiver.Receiver()
         self.addCleanup(hooks.close)
-        self.start({"webhook": {"httpAddr": hooks.url}}, subscribers=["listed", "away"])
+        self.start({"webhook": {"httpAddr": hooks.url}, "clients": {"systemContent": True}}, subscribers=["listed", "away"])
         ann, bob, listed = self.viewer("ann"), self.viewer("bob"), self.connect("listed")
         self.assertEqual(OK, ann.join("show"))
         flags = (0, wkproto.NO_PERSIST, wkproto.SYNC_ONCE, 0)
@@ -203,7 +203,7 @@ class Viewers(srv.Running, unittest.TestCase):
     def test_one_long_message_cannot_silence_the_room(self):
         self.start({"limits": {"roomCopiesPerSecond": 1}})
         ann, bob = self.viewer("ann"), self.connect("bob")
-        self.assertEqual([LIMIT, OK], [self.say(bob, "x" * 100_000), self.say(ann)])
+        self.assertEqual([LIMIT, OK], [self.say(bob, "x" * 32_000), self.say(ann)])
 
     def test_a_recall_is_announced_when_edits_have_used_up_the_budget(self):
         self.start({"limits": {"roomCopiesPerSecond": 1}})
@@ -220,7 +220,7 @@ class Viewers(srv.Running, unittest.TestCase):
         reads, bob = threading.Event(), self.connect("bob")
         slow = {f"v{i}": self.stalled(f"v{i}", reads) for i in range(30)}
         for _ in range(10):
-            self.assertEqual(OK, self.say(bob, "x" * 900_000))
+            self.host.send("x" * 900_000)
         late = self.viewer("late")
         srv.wait_for(lambda: self.host.send("short") and late.wait("RECV", 1, plain=b"short"))
         reads.set()
@@ -233,7 +233,7 @@ class Viewers(srv.Running, unittest.TestCase):
         reads = threading.Event()
         slow, bob = self.stalled("slow", reads), self.connect("bob")
         for i in range(200):
-            self.assertEqual(OK, self.say(bob, "x" * 100_000))
+            self.host.send("x" * 100_000)
             self.assertEqual(OK, bob.say("slow", 1, str(i))["reasonCode"])
         reads.set()
         for i in range(200):

@@ -149,8 +149,8 @@ class WebSocket(srv.Running, unittest.TestCase):
         self.assertIn(pongs, range(1, 1000))
 
     def test_what_waits_of_visitors_counts_towards_the_memory_of_clients(self):
-        server = self.serve({**srv.VISITORS, "limits": {"clientMemory": "2MiB", "shards": 1},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB", "visitorsMaxPayload": "1MiB"}})
+        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "2MiB", "shards": 1},
+                             "customerService": {"visitorsOn": True, "visitorsBytesPerSecond": "64KiB", "visitorsMaxPayload": "1MiB"}})
         eve, more = wkproto.login(server.tcp, "eve___vstr"), frame(BINARY, b"\x70" * 60000) * 2
         self.addCleanup(eve.close)
         eve.say("bob", 1, "x" * 1000000)            # the budget of 15 seconds

@@ -12,7 +12,7 @@ import { Site } from './site.mjs';
 import { social } from './social.mjs';
 
 const site = await Site.make();
-const server = await Server.one({ tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5400' }, storage: { sync: false },
+const server = await Server.one({ clientApi: { addr: '127.0.0.1:5400' }, storage: { sync: false },
   files: { s3: site.bucket, maxSize: 1000 } });
 
 function open(run, uid, deviceFlag = 1) {

@@ -123,7 +123,7 @@ async function measure(server, context, link) {
 
 const site = await Site.make();
 const link = slowLink({ bytesPerMs: 250, roundTripMs: 100 });
-const server = await Server.one({ defaults: '0.7', tokenAuthOn: true, storage: { sync: false }, files: { dir: 'files', bytesPerDay: '1GiB' },
+const server = await Server.one({ storage: { sync: false }, files: { dir: 'files', bytesPerDay: '1GiB' },
   wsAddr: 'ws://127.0.0.1:5200', external: { wsAddr: `ws://127.0.0.1:${LINK}/ws` }, limits: { sendPerSecond: 1000 },
   clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 }, demo: { on: true, addr: '127.0.0.1:5172', robot: false, clientApiUrl: '/im' } });
 try {

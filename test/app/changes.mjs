@@ -184,7 +184,7 @@ const WATCHERS = {
 };
 
 async function serve(port, more) {
-  const server = await Server.one({ tokenAuthOn: true, managerToken: TOKEN, storage: { sync: false }, ...more,
+  const server = await Server.one({ managerToken: TOKEN, storage: { sync: false }, ...more,
     clientApi: { addr: `127.0.0.1:${port}`, selfService: true, streams: true, requestsPerSecond: 1000 } });
   const bases = { API: server.api, MANAGER: `http://${server.options.manager.addr}`, CLIENT: `http://127.0.0.1:${port}` };
   server.call = async (route, body, uid) => {

@@ -20,7 +20,7 @@ function follow(c, channel, options) {
 }
 
 export async function belowLevel6(run) {
-  const server = await Server.one({ tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401' }, cluster: { slotCount: 2 }, storage: { sync: false } });
+  const server = await Server.one({ clientApi: { addr: '127.0.0.1:5401' }, cluster: { slotCount: 2 }, storage: { sync: false } });
   try {
     await server.start();
     await server.stop();

@@ -8,7 +8,7 @@ import { Watcher, payloadOf } from './watcher.mjs';
 const VIEWERS = Number(process.env.VIEWERS ?? 100);
 const [CONNECT, CONNACK, SUB, SUBACK, EVENT] = [1, 2, 10, 11, 12];
 const PUBLIC_KEY = 'hSDwCYkwp1R0i33ctD73Wg2/Og0mOBr066SpjqqbTmo='; // of RFC 7748; payloads are never decrypted
-const server = await Server.one({ tokenAuthOn: true, storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400' } });
+const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400' } });
 const range = (n) => [...Array(n).keys()];
 
 async function inBatches(items, work) {

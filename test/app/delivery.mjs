@@ -16,7 +16,7 @@ const moderator = createServer(async (request, response) => {
   response.end(JSON.stringify({ allow: !refusals.has(text), reason_code: refusals.get(text) }));
 }).listen(0, '127.0.0.1');
 await once(moderator, 'listening');
-const server = await Server.one({ tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5400' }, storage: { sync: false },
+const server = await Server.one({ clientApi: { addr: '127.0.0.1:5400' }, storage: { sync: false },
   limits: { sendPerSecond: 30 },
   webhook: { before_send: { enabled: true, timeout: '30s', http_addr: `http://127.0.0.1:${moderator.address().port}` } } });
 

@@ -17,9 +17,9 @@ const site = await Site.make();
 const inFolder = process.argv[2] === 'folder';
 const store = inFolder ? { dir: path.join(site.folder, 'files') } : { s3: site.bucket };
 process.env.WKIM_NODES = '3';
-const cluster = await Server.make({ managerToken: 'manager', customerService: { visitorsOn: false }, search: { on: true },
-  clientJwt: { keys: [`app:HS256:${site.folder}/app.key`], audience: 'chat' }, files: { ...store, bytesPerDay: '1GiB' },
-  clients: { channelTypes: [1, 2], systemContent: false, newChatsPerHour: 30 },
+const cluster = await Server.make({ managerToken: 'manager', search: { on: true },
+  clientJwt: { keys: [`app:HS256:${site.folder}/app.key`], audience: 'chat' }, files: store,
+  clients: { channelTypes: [1, 2], newChatsPerHour: 30 },
   external: { wsAddr: 'ws://127.0.0.1:8080/ws' } });
 const problems = [];
 const ANNA = '.chat-row[data-key="1:anna"]';

@@ -28,7 +28,7 @@ export async function mockBucket() {
     files: { s3: { publicUrl: `http://127.0.0.1:${server.address().port}`, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } });
 }
 
-export const RELEASES = { '0.7.0': '38844edc', '0.8.0': '107f96da' };
+export const RELEASES = { '0.7.0': '38844edc', '0.8.0': '107f96da', '0.9.0': '1ccc7bde' };
 
 // The adapter of a release, from git, as a script that defines `released`. `more` are further exports.
 // It has the packages of 0.7.0's demo, of which `idb` is kept for this.

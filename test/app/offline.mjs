@@ -21,7 +21,7 @@ import { waits } from './waits.mjs';
 
 const { SEEDS = 2, FIRST_SEED = 1, STEPS = 30, ONLY = '' } = process.env;
 const bucket = await mockBucket();
-const server = await Server.one({ defaults: '0.7', tokenAuthOn: true, managerToken: 'manager', storage: { sync: false }, files: bucket.files,
+const server = await Server.one({ managerToken: 'manager', storage: { sync: false }, files: bucket.files,
   limits: { sendPerSecond: 1000 }, clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 server.post = async (route, body) => {
   const answer = await fetch((route.startsWith('/manager') ? `http://${server.options.manager.addr}` : server.api) + route,
@@ -345,26 +345,14 @@ async function sending() {
     await device.connect();
     await becomes(async () => [await storedBy('storeonly', 'storeonly'), items.size], [['one', 'two'], 0]);
   });
-  await check('with earlier defaults and no cache, a file fails without the network, and can be sent again', async () => {
-    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, files: bucket.files, clientApi: { addr: '127.0.0.1:5401' } });
-    const device = new Device(earlier, 'early');
-    try {
-      await earlier.start();
-      await earlier.group('early', ['early']);
-      const tab = await (await device.open({ limits: null })).synced();
-      const errors = [];
-      tab.chat.on('error', ({ code }) => errors.push(code));
-      device.disconnect();
-      const message = await sendFile(tab, 'early', 'photo');
-      await eventually('it fails', () => message.status === tab.names.MessageStatus.Fail && errors.includes('network'));
-      await device.connect();
-      await tab.chat.resend(message);
-      await becomes(async () => (await earlier.history('early', 'early', 2, { start_message_seq: 1 })).messages
-        .map((row) => bucket.read(payloadOf(row).url)), ['photo']);
-    } finally {
-      device.end();
-      await earlier.end();
-    }
+  await check('without the cache, a file that is sent before the first response waits and keeps its place', async () => {
+    const device = await deviceOf('early');
+    device.online = false;
+    const tab = await device.open({ limits: null });
+    await sendFile(tab, 'early', 'photo');
+    await tab.send('early', 2, 'caption');
+    await device.connect();
+    await becomes(() => storedBy('early', 'early'), ['photo', 'caption']);
   });
 }
 

@@ -12,7 +12,7 @@ import { eventually, summary, test } from '../sdk/suite.mjs';
 import { POSITIONS, animations, recording, tagged } from './samples.mjs';
 
 const SITE = 'http://127.0.0.1:8000';
-const server = await Server.one({ defaults: '0.7', tokenAuthOn: true, storage: { sync: false }, files: { dir: 'files', publicUrl: `${SITE}/im` },
+const server = await Server.one({ storage: { sync: false }, files: { dir: 'files', publicUrl: `${SITE}/im` },
   limits: { sendPerSecond: 1000 }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 } });
 const folder = path.join(repository, 'examples/react/');
 const script = createRequire(folder)('esbuild').buildSync({ bundle: true, write: false, preserveSymlinks: true, globalName: 'app',

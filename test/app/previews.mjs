@@ -5,7 +5,7 @@ import { eventually, summary, test } from '../sdk/suite.mjs';
 import { App, RUNS, same } from './client.mjs';
 
 const LONG = '好 word '.repeat(6000);
-const server = await Server.one({ defaults: '0.7', tokenAuthOn: true, storage: { sync: false },
+const server = await Server.one({ storage: { sync: false },
   clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 } });
 const say = (from, to, content, more) => server.send(from, to, 1, { content, type: 1 }, { wait: 1, ...more });
 const apps = [];

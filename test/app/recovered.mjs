@@ -8,7 +8,7 @@ import { Device, show } from './device.mjs';
 
 export async function recovered({ check, becomes, visit, listOf }) {
   await check('after a recovery that lost messages, the cache shows the true history', async () => {
-    const cluster = await Cluster.of(3, { defaults: '0.7', tokenAuthOn: true, storage: { sync: false } });
+    const cluster = await Cluster.of(3, { storage: { sync: false } });
     const [survivor, ...lost] = cluster.nodes;
     const device = new Device(lost[0], 'ann');
     const say = (node, content) => node.send('eve', 'team', 2, { type: 1, content }, { wait: 1, client_msg_no: content });

@@ -1,4 +1,4 @@
-// An app that was written for 0.7.0 or 0.8.0, on that release's adapter and on this one; part of offline.mjs.
+// An app that was written for an earlier release, on that release's adapter and on this one; part of offline.mjs.
 // Two users take the same steps in groups of their own, and after each step their apps must have seen the same.
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
@@ -75,6 +75,15 @@ async function compare(world, version) {
       }
     });
   }
+  await world.check(`the cache that ${version} has stored opens without a network`, async () => {
+    const device = await world.deviceOf(`stored-${version}`);
+    const { uid } = device;
+    await world.visit(device, [[uid]], { release });
+    device.disconnect();
+    const tab = await device.open();
+    const chat = show(tab, uid);
+    await world.becomes(() => [chat(), world.listOf(tab)], [[`${uid} 1`], [[uid, 1, `${uid} 1`]]]);
+  });
 }
 
 export async function released(world) {

@@ -5,7 +5,7 @@ import { eventually, summary, test } from '../sdk/suite.mjs';
 import { Watcher } from './watcher.mjs';
 
 const [ROW, MARK, PAGE, BATCH] = ['/conversation/retry', '/conversations/read', '/channel/messagesync', '/channel/messagesyncbatch'];
-const server = await Server.one({ tokenAuthOn: true, storage: { sync: false },
+const server = await Server.one({ storage: { sync: false },
   clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 const range = (n) => [...Array(n).keys()];
 let chats = 0;

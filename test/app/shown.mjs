@@ -5,7 +5,7 @@ import { eventually, summary, test } from '../sdk/suite.mjs';
 import { Watcher, payloadOf, shown } from './watcher.mjs';
 
 const [LIST, CURSOR] = ['/conversation/retry', '/channel/messageupdates'];
-const server = await Server.one({ tokenAuthOn: true, storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 } });
+const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 } });
 const range = (n) => [...Array(n).keys()];
 let chats = 0;
 

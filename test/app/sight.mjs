@@ -1,9 +1,8 @@
 // What the user has seen and can see: hidden pages, unsent messages of all chats, and the cache's answers; part of offline.mjs.
 import assert from 'node:assert/strict';
-import { Server } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
 import { same } from './client.mjs';
-import { Device, never, sendFile, show, wordsOf } from './device.mjs';
+import { never, sendFile, show, wordsOf } from './device.mjs';
 
 const group = (id) => ({ channel_id: id, channel_type: 2 });
 
@@ -45,24 +44,6 @@ async function hidden({ check, deviceOf, becomes, say, visit, listOf, unreadOf }
     stop();
     tab.hide(false);
     await becomes(() => listOf(tab).map(([id, unread]) => [id, unread]).sort(), [['closed', 1], ['covered', 0]]);
-  });
-  await check('with earlier defaults and no cache, a hidden page reads as before', async () => {
-    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401' } });
-    const device = new Device(earlier, 'early');
-    try {
-      await earlier.start();
-      await earlier.group('early', ['eve', 'early']);
-      await earlier.send('eve', 'early', 2, { type: 1, content: 'hello' }, { wait: 1 });
-      const tab = await (await device.open({ limits: null })).synced();
-      const chat = show(tab, 'early');
-      await becomes(() => [chat(), listOf(tab)], [['hello'], [['early', 1, 'hello']]]);
-      tab.hide();
-      chat.timeline.seen(1);
-      await becomes(() => listOf(tab), [['early', 0, 'hello']]);
-    } finally {
-      device.end();
-      await earlier.end();
-    }
   });
 }
 

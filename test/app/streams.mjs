@@ -3,7 +3,7 @@ import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { App, RUNS, same } from './client.mjs';
 
-const server = await Server.one({ tokenAuthOn: true, search: { on: true }, cluster: { slotCount: 4 },
+const server = await Server.one({ search: { on: true }, cluster: { slotCount: 4 },
   clientApi: { addr: '127.0.0.1:5400', streams: true, requestsPerSecond: 0 } });
 let ids = 0;
 

@@ -10,7 +10,7 @@ import { App, RUNS, same } from './client.mjs';
 const [SEEDS, STEPS] = [Number(process.env.SEEDS ?? 2), Number(process.env.STEPS ?? 40)];
 const [PAGE, MAX] = [6, 18];
 const FOLLOWED = 48; // the root of the thread that a walk keeps open
-const server = await Server.one({ tokenAuthOn: true, storage: { sync: false },
+const server = await Server.one({ storage: { sync: false },
   clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 const group = (id) => ({ channel_id: id, channel_type: 2 });
 const say = (id, content, more) => server.send('eve', id, 2, { type: 1, content }, { wait: 1, ...more });

@@ -8,7 +8,7 @@ import { eventually as until, summary, test } from '../sdk/suite.mjs';
 import { Site } from './site.mjs';
 
 const site = await Site.make();
-const server = await Server.one({ tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5400', origins: [site.url] },
+const server = await Server.one({ clientApi: { addr: '127.0.0.1:5400', origins: [site.url] },
   files: { s3: site.bucket } });
 const problems = [];
 const lines = (page) => page.locator('.line').allTextContents();

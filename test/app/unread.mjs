@@ -1,5 +1,5 @@
 // What counts as read, in seeded random walks of one user with three devices, and what the options that hide messages leave.
-// SEEDS and STEPS lengthen the walks. With DEFAULTS=0.6 they must fail.
+// SEEDS and STEPS lengthen the walks.
 //
 // The rule: a message of somebody else stays unread until a device has shown it or a later one in its view, or the user has
 // marked the chat as read. A mention stays until it was shown or the chat was marked. Own messages are never unread.
@@ -12,7 +12,7 @@ import { App, RUNS, same } from './client.mjs';
 const [SEEDS, STEPS] = [Number(process.env.SEEDS ?? 3), Number(process.env.STEPS ?? 40)];
 const [PAGE, SCREEN] = [6, 3];
 const BEFORE_POLL_MS = 25000; // The adapter reads the list again after a minute anyway.
-const server = await Server.one({ defaults: process.env.DEFAULTS ?? '0.7', tokenAuthOn: true, storage: { sync: false },
+const server = await Server.one({ storage: { sync: false },
   clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 const group = (id) => ({ channel_id: id, channel_type: 2 });
 const apps = [];
@@ -242,86 +242,48 @@ try {
     await shows(4, 4, 1);
   });
 
-  await check('with earlier defaults, only the newest reply has a line, and the end of a chat or a send reads all of it', async () => {
-    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401', selfService: true } });
-    try {
-      const post = (content, more, topic = '') => earlier.send('eve', 'old', 2, { type: 1, content, ...more }, { wait: 1, topic });
-      const mention = { mention: { uids: ['dan'] } };
-      await earlier.start();
-      await earlier.group('old', ['eve', 'dan']);
-      for (let i = 0; i < 4 * PAGE; i++) await post('a', i === 1 && mention);
-      await post('for dan', mention, `re:${4 * PAGE}`);
-      await post('later', {}, `re:${4 * PAGE}`);
-      const c = new App(RUNS[1], earlier);
-      apps.push(Object.assign(c, { room: c.channel('old', 2) }));
-      await c.install('dan').synced();
-      const timeline = await shown(c, { view: 'main', at: 'newest' });
-      same(timeline.rows().filter((m) => m.threadLine).map((m) => m.content.text), ['later']);
-      timeline.seen(timeline.rows().at(-1).messageSeq);
-      const unread = async () => (await earlier.post('/conversation/retry', { uid: 'dan', channels: [group('old')] })).conversations[0].unread;
-      await eventually('all is read', async () => await unread() === 0);
-      timeline.stop();
-      await c.chat.people.block(['eve']);
-      const hiding = await shown(c, { view: 'main', at: 'newest', hideBlocked: true });
-      same(hiding.rows().length, 0);
-      hiding.stop();
-      await c.chat.people.unblock(['eve']);
-      await post('a question');
-      await eventually('it counts', async () => await unread() === 1 && c.sdk.conversationManager.findConversation(c.room).unread === 1);
-      await c.send('old', 2, 'an answer');
-      await eventually('the send has read it', async () => await unread() === 0 && !c.sdk.conversationManager.findConversation(c.room).unread);
-      await earlier.send('eve', 'old', 2, { type: 8, name: 'a.pdf', ...mention }, { header: { red_dot: 0 } });
-      const chat = () => c.sdk.conversationManager.findConversation(c.room);
-      await eventually('a quiet mention counts, as on a server without defaults', () => chat().isMentionMe);
-      same(chat().lastMessage.content.constructor, c.names.UnknownContent);
-    } finally {
-      await earlier.end();
-    }
+  await check('a message without red_dot mentions nobody', async () => {
+    await server.group('quiet', ['eve', 'quinn']);
+    await say('eve', 'quiet', 'hello');
+    const c = await open('quinn', 'quiet');
+    const mentioned = [];
+    c.sdk.chatManager.addMessageListener(() => setImmediate(() => mentioned.push(Boolean(c.listed().isMentionMe))));
+    await server.send('eve', 'quiet', 2, { type: 1, content: 'psst', mention: { uids: ['quinn'] } }, { wait: 1, header: { red_dot: 0 } });
+    await eventually('it arrives', () => mentioned.length === 1);
+    await say('eve', 'quiet', 'look', { to: 'quinn' });
+    await eventually('the next arrives', () => mentioned.length === 2);
+    same(mentioned, [false, true]);
   });
 
-  await check('with earlier defaults, a send clears an unread count that appears while it is on its way', async () => {
-    const earlier = await Server.one({ defaults: '0.6', tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5401' } });
-    try {
-      await earlier.start();
-      await earlier.group('race', ['eve', 'dan']);
-      await earlier.send('dan', 'race', 2, { type: 1, content: 'hello' }, { wait: 1 });
-      const c = new App(RUNS[1], earlier);
-      const held = [];
-      let holds = false;
-      apps.push(c);
-      await c.install('dan', { async fetch(url, init) {
-        const response = await fetch(url, init);
-        if (holds && url.includes('/conversation/')) await new Promise((release) => held.push(release));
-        return response;
-      } }).synced();
-      const unread = () => c.sdk.conversationManager.findConversation(c.channel('race', 2)).unread;
+  await check("the back-end's send for a user clears the unread count, also one that is still on its way", async () => {
+    await server.group('race', ['eve', 'rae']);
+    await say('rae', 'race', 'hello');
+    const c = new App(RUNS[1], server);
+    const held = [];
+    let holds = false;
+    apps.push(c);
+    await c.install('rae', { async fetch(url, init) {
+      const response = await fetch(url, init);
+      if (holds && url.includes('/conversation/')) await new Promise((release) => held.push(release));
+      return response;
+    } }).synced();
+    const chat = () => c.sdk.conversationManager.findConversation(c.channel('race', 2));
 
-      const frames = [];
-      c.socket.send = (frame) => frames.push(frame);
-      await c.send('race', 2, 'slow');
-      await earlier.send('eve', 'race', 2, { type: 1, content: 'overtakes it' }, { wait: 1 });
-      await eventually('it counts', () => unread() === 1 && frames.length);
-      delete c.socket.send;
-      frames.forEach((frame) => c.socket.send(frame));
-      await eventually('the send has read the message that overtook it', () => unread() === 0, BEFORE_POLL_MS);
+    await say('eve', 'race', 'a question');
+    await eventually('it counts', () => chat().unread === 1);
+    await say('rae', 'race', 'an answer');
+    await eventually('the send has read it', () => chat().unread === 0, BEFORE_POLL_MS);
 
-      await earlier.send('eve', 'race', 2, { type: 1, content: 'a question' }, { wait: 1 });
-      await eventually('it counts', () => unread() === 1);
-      await earlier.send('dan', 'race', 2, { type: 1, content: 'sent elsewhere' }, { wait: 1 });
-      await eventually('a send from elsewhere reads it', () => unread() === 0, BEFORE_POLL_MS);
-
-      holds = true;
-      await earlier.post('/conversations/setUnread', { uid: 'dan', ...group('race'), unread: 2 });
-      await eventually('a row with the count is on its way', () => held.length);
-      await c.acked(await c.send('race', 2, 'fast'));
-      holds = false;
-      const counts = [];
-      c.sdk.conversationManager.addConversationListener(() => counts.push(unread()));
-      held.forEach((release) => release());
-      await eventually('the outdated row is read again', () => counts.some(Boolean) && unread() === 0, BEFORE_POLL_MS);
-    } finally {
-      await earlier.end();
-    }
+    holds = true;
+    await server.post('/conversations/setUnread', { uid: 'rae', ...group('race'), unread: 2 });
+    await eventually('a row with the count is on its way', () => held.length);
+    await say('rae', 'race', 'fast');
+    await eventually('the send has arrived', () => chat().lastMessage.content.text === 'fast');
+    holds = false;
+    const counts = [];
+    c.sdk.conversationManager.addConversationListener(() => counts.push(chat().unread));
+    held.forEach((release) => release());
+    await eventually('the outdated row is read again', () => counts.some(Boolean) && chat().unread === 0, BEFORE_POLL_MS);
   });
 } finally {
   await server.end();

@@ -141,7 +141,7 @@ async function callbacks({ check, deviceOf, becomes, storedBy, server }) {
 
 async function logins({ check, becomes, server }) {
   await check('a refused login shows its reason, and a dead socket does not count against its own device', async () => {
-    const limited = await Server.one({ tokenAuthOn: true, limits: { maxConnectionsPerUser: 1 }, clientApi: { addr: '127.0.0.1:5401' } });
+    const limited = await Server.one({ limits: { maxConnectionsPerUser: 1 }, clientApi: { addr: '127.0.0.1:5401' } });
     const device = new Device(limited, 'many');
     try {
       await limited.start();

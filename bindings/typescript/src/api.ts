@@ -103,8 +103,6 @@ export function followSocket(api: ClientApi, connected: () => boolean): void {
 export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
-  /** X-WK-Defaults of the latest response: the server's `defaults` if they are 0.7 or later, and otherwise empty. */
-  defaults = '';
   readonly deviceFlag: number;
   private readonly requests: Requests;
   private current?: Promise<string>;
@@ -196,7 +194,6 @@ export class ClientApi {
     }
     if (data === undefined) throw new ApiError(0, 'network', `the response of ${url}${path} is not JSON`);
     this.epoch = response.header('X-WK-Content-Epoch') ?? this.epoch;
-    this.defaults = response.header('X-WK-Defaults') ?? '';
     return data;
   }
 }

@@ -107,7 +107,7 @@ function fromJson(context: Context, json: unknown, depth: number, bytes?: Uint8A
   if (!isObject(json) || Array.isArray(json)) return new sdk.UnknownContent();
   try {
     const registered = sdk.WKSDK.shared().getMessageContent(json.type as number);
-    const isFile = json.type === FILE && context.hasNewDefaults && registered instanceof sdk.UnknownContent;
+    const isFile = json.type === FILE && registered instanceof sdk.UnknownContent;
     const content = isFile ? new (fileClass(sdk))() : registered;
     if (content.decode !== sdk.MessageContent.prototype.decode) { // The app's class reads the bytes itself.
       content.decode(bytes ?? fromLatin1(unescape(encodeURIComponent(JSON.stringify(json)))));

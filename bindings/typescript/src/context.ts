@@ -101,11 +101,6 @@ export class Context {
     return this.given ?? fetchPlatform();
   }
 
-  /** Whether the server has `defaults: 0.7` or later. The cache counts too, because it works before the first response. */
-  get hasNewDefaults(): boolean {
-    return Boolean(this.api.defaults || this.device);
-  }
-
   on<K extends keyof Events>(name: K, listener: (detail: Events[K]) => void): () => void {
     const listeners: ((detail: Events[K]) => void)[] = this.listeners[name] ?? [];
     const call = (detail: Events[K]): void => listener(detail);

@@ -79,7 +79,7 @@ export async function fileUrl(context: Context, channel: wk.Channel, fileId: str
   return context.device ? context.device.fileUrl(channel, fileId, name) : (await fileLink(context, channel, fileId, name)).url;
 }
 
-/** With `defaults: 0.7`, an upload that fails together with the connection is repeated after the next connect. */
+/** An upload that fails together with the connection is repeated after the next connect. */
 async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, packet: wk.SendPacket, canceller: Canceller,
   onProgress?: (progress: number) => void): Promise<FileIds> {
   const { preview } = standInsOf(context, channel, packet.payload);
@@ -89,7 +89,7 @@ async function uploadWhenOnline(context: Context, { channel, content }: wk.Messa
       return await uploadAll(context, to, content.file, preview, canceller, onProgress);
     } catch (error) {
       const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
-      if (!offline || !context.hasNewDefaults) throw error;
+      if (!offline) throw error;
     }
     await new Promise<void>((done) => {
       const stop = context.on('connection', ({ state }) => state === 'online' && done(stop()));

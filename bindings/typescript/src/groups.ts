@@ -122,7 +122,7 @@ export class Groups {
     this.sync.touch(channel);
   }
 
-  /** With `defaults: 0.7`, `skipped_because` has a cause for each of those who were skipped. */
+  /** `skipped_because` has a cause for each of those who were skipped. */
   async add(channel: wk.Channel, uids: string[]): Promise<{ skipped: string[]; skipped_because?: SkipCause[] }> {
     const { skipped, skipped_because } = await this.change<{ skipped: string[]; skipped_because?: SkipCause[] }>('add', channel, { uids });
     return { skipped, ...skipped_because && { skipped_because } };
@@ -159,7 +159,6 @@ export class Groups {
 
   /** Only a room has a `slow_mode`, and only a group's owner changes `history`. */
   async settings(channel: wk.Channel, changes: Partial<GroupSettings> & { slow_mode?: number; history?: GroupHistory }): Promise<void> {
-    // A server without `defaults: 0.6` would ignore a wrong value.
     if (![undefined, 'all', 'joined'].includes(changes.history)) throw new RangeError(`history must be 'all' or 'joined', not ${changes.history}`);
     await this.change('settings', channel, changes);
     if (changes.history) this.sync.historyIs(channel, changes.history, true);

@@ -3,13 +3,9 @@ import type * as wk from 'wukongimjssdk';
 import type { Context } from './context.js';
 
 /** Whether the message counts as a mention of the user, by the rules of the server. */
-export function mentionsUser(context: Context, message: wk.Message): boolean {
-  return message.header.reddot && namesUser(context, message);
-}
-
-function namesUser({ im: { config } }: Context, { content, send, remoteExtra }: wk.Message): boolean {
+export function mentionsUser({ im: { config } }: Context, { content, header, send, remoteExtra }: wk.Message): boolean {
   const { mention, contentObj } = content;
-  if (!mention || send || remoteExtra.revoke) return false;
+  if (!mention || !header.reddot || send || remoteExtra.revoke) return false;
   const names = (uids: unknown): boolean => Array.isArray(uids) && uids.some((uid) => String(uid) === config.uid);
   const visibles: unknown = contentObj?.visibles;
   const visible = !Array.isArray(visibles) || !visibles.length || names(visibles);
@@ -41,8 +37,7 @@ export class Mentions {
 
   /** A live message counts at once; the server's next row has the last word. */
   received(message: wk.Message): void {
-    const counts = this.context.hasNewDefaults ? mentionsUser : namesUser; // A server without defaults counts quiet messages.
-    if (counts(this.context, message) && !this.seq(message.channel)) this.set(message.channel, message.messageSeq);
+    if (mentionsUser(this.context, message) && !this.seq(message.channel)) this.set(message.channel, message.messageSeq);
   }
 
   /** 0: there is none. */

@@ -46,9 +46,9 @@ export class ReadPosition {
     const atEnd = !hasNewer && !entries.some(({ at, message }) => at > last && isStored(message));
     const to = Math.min(atEnd ? high : last, (mentions.find((seq) => !shown.has(seq)) ?? Infinity) - 1);
     const hasJumped = low > read + 1;
-    if (hasJumped && context.hasNewDefaults) { // Earlier defaults let the end of a chat read all of it.
+    if (hasJumped) {
       if (atEnd) this.leap = { low, to };
-    } else if (atEnd || (to > read && !hasJumped)) {
+    } else if (atEnd || to > read) {
       this.seenSeq = Math.max(this.seenSeq, to);
     }
     if (this.leap || this.seenSeq > this.reportedSeq) this.timer ??= setTimeout(() => this.report(true), READ_MS);

@@ -71,7 +71,7 @@ export class Sending {
   /** Without a cache, a file that can be uploaded now lets later messages pass, and joins the queue when it is done. */
   uploadTask(message: wk.Message): wk.MessageTask {
     const { context, manager } = this;
-    const keepsPlace = !!this.saved?.turns || (context.hasNewDefaults && !context.im.connectManager.connected());
+    const keepsPlace = !!this.saved?.turns || !context.im.connectManager.connected();
     // An id cannot be put into an encrypted payload afterwards.
     if (!keepsPlace || !showsUrl(message.content, placeholder(message.clientMsgNo))) return uploadTask(context, message, (progress) => this.progressed(message, progress));
     const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;

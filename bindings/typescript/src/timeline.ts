@@ -166,11 +166,11 @@ export class Timeline {
   /**
    * Takes the last message on the screen, and marks the chat as read up to it unless a jump has passed over unread ones.
    * That stops before a mention that has not been shown. Without `first`, the loaded messages up to `seq` count as shown.
-   * With the server's `defaults: 0.7`, a call in a hidden page marks nothing until the page is visible.
+   * A call in a hidden page marks nothing until the page is visible.
    */
   readonly seen = (seq: number, first?: number): void => {
     const { context, window: { low, high } } = this;
-    const waits = Boolean(context.page?.hidden) && context.hasNewDefaults;
+    const waits = Boolean(context.page?.hidden);
     if (waits && seq > 0) this.unseen = { seq, first, epoch: context.api.epoch };
     if (this.snapshot.cached && this.marksRead) return waits ? undefined : this.cache?.seen(seq, first);
     if (!this.removers.length || this.wanted || !(seq >= low && seq <= high)) return;
@@ -226,14 +226,8 @@ export class Timeline {
   }
 
   private filterOf(view: View): Filter {
-    // With earlier defaults, a hidden root leaves no line behind.
-    const hides = (message: wk.Message): boolean => (!this.context.hasNewDefaults && this.hides(message)) || view.hides(message);
-    return { hides, conceals: (message) => this.hides(message),
-      isLine: (message) => view.isLine(message), mentions: (message) => this.mentions(message) };
-  }
-
-  private mentions(message: wk.Message): boolean {
-    return this.context.hasNewDefaults && mentionsUser(this.context, message);
+    return { hides: (message) => view.hides(message), conceals: (message) => this.hides(message),
+      isLine: (message) => view.isLine(message), mentions: (message) => mentionsUser(this.context, message) };
   }
 
   private readonly pinsChanged = (): void => this.doubt();
@@ -362,7 +356,7 @@ export class Timeline {
     if (messages.some((message) => this.noticeSenders.includes(message.fromUID) && message.remoteExtra.isEdit
       && this.hides(message) === window.entries.some(({ at, hidden }) => at === message.messageSeq && !hidden))) return true;
     if (!counts) return this.pinned && cut;
-    const lacksLine = (message: wk.Message): boolean => message.remoteExtra.isEdit && this.mentions(message) && !this.hides(message)
+    const lacksLine = (message: wk.Message): boolean => message.remoteExtra.isEdit && mentionsUser(this.context, message) && !this.hides(message)
       && message.messageSeq >= window.low && message.messageSeq <= window.high && !window.entries.some(({ at }) => at === message.messageSeq);
     if (this.options.view === 'main' && messages.some(lacksLine)) return true;
     if (!cut && !deletedSeqs.length) return false;

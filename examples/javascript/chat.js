@@ -1,10 +1,10 @@
 // A chat in a terminal: what you type goes to a friend, what friends write is printed.
-// usage: node chat.js YOU FRIEND [ADDRESS [TOKEN]]
+// usage: node chat.js YOU FRIEND ADDRESS TOKEN
 const { createInterface } = require('node:readline');
 const { WKIM, WKIMChannelType, WKIMEvent } = require('easyjssdk');
 
 globalThis.WebSocket ??= require('ws'); // browsers and Node.js 22 have their own
-const [you, friend, address = 'ws://127.0.0.1:5200', token = 'any'] = process.argv.slice(2);
+const [you, friend, address, token] = process.argv.slice(2);
 const im = WKIM.init(address, { uid: you, token });
 im.on(WKIMEvent.Message, (m) => console.log(`${m.fromUid}: ${m.payload.content}`));
 im.on(WKIMEvent.Error, (error) => console.error(`error: ${error.message}`));

@@ -1,7 +1,7 @@
 const { WKIM, WKIMChannelType, WKIMEvent } = require('easyjssdk');
 
 globalThis.WebSocket ??= require('ws'); // browsers and Node.js 22 have their own
-const im = WKIM.init('ws://127.0.0.1:5200', { uid: 'ben', token: 'any' });
+const im = WKIM.init('ws://127.0.0.1:5200', { uid: 'ben', token: 'banana' });
 im.on(WKIMEvent.Message, (m) => console.log(`${m.fromUid}: ${m.payload.content}`));
 im.connect().then(async () => {
   await im.send('anna', WKIMChannelType.Person, { type: 1, content: 'Hello Anna' });

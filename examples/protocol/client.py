@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A client without an SDK: JSON-RPC by TCP.  Prints what comes, says hello and stays.
 
-usage: python3 client.py [YOU [FRIEND]]
+usage: python3 client.py YOU TOKEN FRIEND
 """
 import base64
 import json
@@ -43,9 +43,9 @@ class Client:
             self.bytes += more
 
 
-def main(you="robin", friend="anna"):
+def main(you, token, friend):
     client = Client("127.0.0.1", 5100)
-    client.tell("connect", {"uid": you, "token": "any", "deviceId": "my-device", "deviceFlag": 0}, "1")
+    client.tell("connect", {"uid": you, "token": token, "deviceId": "my-device", "deviceFlag": 0}, "1")
     if "error" in client.hear():
         sys.exit(1)
     payload = base64.b64encode(json.dumps({"type": 1, "content": "Hello"}).encode()).decode()

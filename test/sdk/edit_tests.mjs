@@ -5,7 +5,7 @@ import { JsClient } from './js_client.mjs';
 
 // Connects, opens the conversation and loads its history.  The transport stands for the app's back-end.
 async function open(server, uid, channelId, channelType) {
-  const client = new JsClient({ ws: server.ws, sdk: '1.4.0-beta.2' }, uid);
+  const client = new JsClient({ ws: server.ws, sdk: '1.4.0-beta.2' }, uid, await server.token(uid, 1));
   const { sdk, names } = client;
   Object.assign(client, { updates: [], errors: [] });
   client.uninstall = names.installMessageEditing(sdk, {

@@ -2,7 +2,6 @@
 // Flutter, and binary clients. `version3` names the phones that get the frames of WuKongIM 3 from this server.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { connect as connectEasyJs } from './easyjs_tests.mjs';
@@ -203,14 +202,8 @@ export async function groupTests(server, tag, version3) {
     await eventually('rust: notice', () => rust.messages.some((m) => m.channelId === SYSTEM));
   });
 
-  await check('the log names the setting for binary frames once, if they need it', async () => {
-    (await Phone.connect(server, 'ios', 'second')).socket.close();
-    const lines = async () => (await readFile(server.output, 'utf8')).match(/json_in_binary_frames.*defaults: 0\.7/g)?.length ?? 0;
-    await eventually('the log', async () => await lines() === (isVersion3(ios) ? 0 : 1));
-  });
-
   if (!isVersion3(flutter)) {
-    await check('other clients get the members that 0.6.0 sent', () => {
+    await check('other clients get only the members of WuKongIM 2', () => {
       assert.deepEqual(Object.keys(flutter.login), ['serverVersion', 'timeDiff', 'reasonCode', 'nodeId']);
       assert.deepEqual(Object.keys(flutter.messages[0]),
         ['header', 'messageId', 'messageSeq', 'clientMsgNo', 'timestamp', 'channelId', 'channelType', 'fromUid', 'payload']);

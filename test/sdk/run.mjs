@@ -16,41 +16,45 @@ const built = process.env.SDK_BUILD ?? path.join(here, '..', '..', 'build', 'tes
 const only = process.argv[2];
 const suite = (name, title, options, body) =>
   (!only || only === name ? withServer(title, options, body) : null);
+const compat = ['wukongim2'];
 
 for (const tokenAuthOn of [false, true]) {
   const tag = tokenAuthOn ? 'tokens' : 'open';
   const env = (s) => ({ SDK_TCP: s.tcp, SDK_WS: s.ws, SDK_API: s.api, SDK_TOKENS: String(tokenAuthOn) });
-  await suite('js', `JavaScript SDK, ${tag}`, { tokenAuthOn }, (s) => jsTests(s, tag));
-  await suite('rpc', `JSON-RPC, ${tag}`, { tokenAuthOn }, (s) => rpcTests(s, tag));
-  await suite('easyjs', `Easy SDK for JavaScript, ${tag}`, { tokenAuthOn }, (s) => easyJsTests(s));
-  await suite('easy', `Easy SDK for Python, ${tag}`, { tokenAuthOn },
+  await suite('js', `JavaScript SDK, ${tag}`, { compat, tokenAuthOn }, (s) => jsTests(s, tag));
+  await suite('rpc', `JSON-RPC, ${tag}`, { compat, tokenAuthOn }, (s) => rpcTests(s, tag));
+  await suite('easyjs', `Easy SDK for JavaScript, ${tag}`, { compat, tokenAuthOn }, (s) => easyJsTests(s));
+  await suite('easy', `Easy SDK for Python, ${tag}`, { compat, tokenAuthOn },
     (s) => program(`easy ${tag}`, 'python3', [path.join(here, 'easy.py')],
       { ...env(s), PYTHONPATH: path.join(built, 'python') }));
-  await suite('go', `Go SDK, ${tag}`, { tokenAuthOn },
+  await suite('go', `Go SDK, ${tag}`, { compat, tokenAuthOn },
     (s) => program(`go ${tag}`, path.join(built, 'gosdk'), [], env(s)));
 }
 for (const version of ['1.3.5', '1.4.0-beta.2']) {
-  await suite('js', `JavaScript SDK ${version}`, { tokenAuthOn: true }, (s) => jsTests(s, version, version));
+  await suite('js', `JavaScript SDK ${version}`, { compat }, (s) => jsTests(s, version, version));
 }
 for (const [tag, options, version3] of [
-  ['no setting', {}, ['android']],
-  ['defaults 0.7', { defaults: '0.7' }, ['android', 'ios']],
+  ['no setting', {}, ['android', 'ios']],
+  ['wukongim2', { compat }, ['android', 'ios']],
   ['easySdk', { compat: ['easySdk'] }, ['android', 'ios', 'flutter']],
 ]) {
   const messageRetry = { interval: '2s', scanInterval: '1s' };
-  await suite('group', `All SDKs in one group, ${tag}`, { tokenAuthOn: true, messageRetry, ...options }, (s) => groupTests(s, tag, version3));
+  await suite('group', `All SDKs in one group, ${tag}`, { messageRetry, ...options }, (s) => groupTests(s, tag, version3));
 }
 await suite('edit', 'Message editing, JavaScript SDK 1.4.0-beta.2', {}, editTests);
 if (only === 'defaults') {
-  await withServer('JavaScript SDK, nothing configured', null, (s) => jsTests(s, 'defaults'));
-  await withServer('Go SDK, nothing configured', null, (s) => program('go defaults', path.join(built, 'gosdk'), [],
-    { SDK_TCP: s.tcp, SDK_WS: s.ws, SDK_API: s.api, SDK_TOKENS: 'false' }));
+  await withServer('JavaScript SDK, only the dialect', null, (s) => jsTests(s, 'defaults'));
+  await withServer('Go SDK, only the dialect', null, (s) => program('go defaults', path.join(built, 'gosdk'), [],
+    { SDK_TCP: s.tcp, SDK_WS: s.ws, SDK_API: s.api, SDK_TOKENS: 'true' }));
 }
 for (const disableEncryption of [false, true]) {
   const how = disableEncryption ? 'plain' : 'sealed';
   for (const max of [5, 6]) {
     await suite('versions', `Versions up to ${max}, ${how}`, { disableEncryption, proto: { maxVersion: max } },
-      (s) => program('versions', path.join(built, 'versions'), [...s.tcp.split(':'), how, String(max)]));
+      async (s) => {
+        for (let version = 0; version <= 6; version++) await s.token(`${how}-v${version}`, 0);
+        await program('versions', path.join(built, 'versions'), [...s.tcp.split(':'), how, String(max)]);
+      });
   }
 }
 await suite('openapi', 'The description of the HTTP API', { mode: 'debug' }, (s) => openapiTests(s, built));

@@ -10,8 +10,9 @@ import { fileURLToPath } from 'node:url';
 export const repository = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const START_MS = 120000;
 const STOP_MS = 60000;
+const JOIN_TOKEN = 'token-of-the-nodes-in-this-test';
 
-// The suites of apps run with the newest `defaults`, and those of published SDKs without (../README).
+// The suites of apps send faster than the default limits allow.
 const FOR_APPS = ['app', 'browser'].includes(path.basename(path.dirname(process.argv[1] ?? '')));
 const PROFILE = FOR_APPS ? JSON.parse(await readFile(path.join(repository, 'test/api/roomy.json'), 'utf8')) : {};
 
@@ -45,7 +46,7 @@ export async function freePorts(n) {
 }
 
 export class Server {
-  // options: lines of wk.yaml added to a quiet single node; null: a server that nobody configured, on
+  // options: lines of wk.yaml added to a quiet single node; null: a server with only WuKongIM's dialect, on
   // the default ports, which says itself where its clients go.
   static async make(options = {}) {
     const nodes = Number(process.env.WKIM_NODES ?? 1);
@@ -58,7 +59,7 @@ export class Server {
     s.folder = await mkdtemp(path.join(os.tmpdir(), 'wkim-sdk-'));
     s.config = path.join(s.folder, 'wk.json');
     s.output = path.join(s.folder, 'output.txt');
-    s.tokens = options?.tokenAuthOn === true;
+    s.tokens = options?.tokenAuthOn !== false;
     s.stored = new Set();
     s.ids = [1001];
     s.configured = options !== null;
@@ -84,7 +85,7 @@ export class Server {
     const output = await open(this.output, 'a');
     const env = Object.fromEntries(Object.entries(process.env).filter(([k]) => !k.startsWith('WK_')));
     env.HOME = this.folder;
-    this.process = spawn(this.binary, this.configured ? ['--config', this.config] : [],
+    this.process = spawn(this.binary, this.configured ? ['--config', this.config] : ['--set', 'compat=wukongim2'],
       { cwd: this.folder, env, stdio: ['ignore', output.fd, output.fd] });
     this.ended = new Promise((done) => {
       this.process.once('exit', (code, signal) => done(code ?? signal));
@@ -215,7 +216,7 @@ export class Cluster extends Server {
     for (let i = 0; i < count; i++) c.nodes.push(await Server.one(options));
     const initNodes = c.nodes.map((n, i) => `${1001 + i}@${n.cluster}`);
     for (const [i, n] of c.nodes.entries()) {
-      Object.assign(n.options.cluster, { nodeId: 1001 + i, initNodes });
+      Object.assign(n.options.cluster, { nodeId: 1001 + i, initNodes, joinToken: JOIN_TOKEN });
       await n.configure();
     }
     const ports = await freePorts(2);

@@ -117,11 +117,12 @@ static uint8_t spoken(uint8_t offered)
 static bool login(struct client *c, uint8_t version)
 {
     const int on = 1;
-    char key[45] = "";
+    char key[45] = "", token[40];
     wkim_packet p = WKIM_INIT(wkim_packet);
 
     *c = (struct client){ .version = version };
     snprintf(c->uid, sizeof(c->uid), "%s-v%u", sealed ? "sealed" : "plain", version);
+    snprintf(token, sizeof(token), "t-%s-0", c->uid); /* run.mjs has stored it */
     c->fd = socket(AF_INET, SOCK_STREAM, 0);
     if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&address, sizeof(address)) ||
         setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)))
@@ -133,6 +134,7 @@ static bool login(struct client *c, uint8_t version)
                                 .version = version,
                                 .timestamp = (int64_t)time(NULL) * 1000,
                                 .uid = text(c->uid),
+                                .token = text(token),
                                 .device_id = text(c->uid),
                                 .key = text(key) };
     if (!put(c, &hello) || !take(c, WKIM_PACKET_CONNACK, &p))

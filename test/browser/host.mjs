@@ -44,7 +44,7 @@ export class Host {
     const [api, same, other, unlisted] = await freePorts(4);
     Object.assign(host, { api: `http://127.0.0.1:${api}`, same: `http://127.0.0.1:${same}`, other: `http://localhost:${other}`,
       unlisted: `http://localhost:${unlisted}` });
-    const node = host.node = await Server.one({ tokenAuthOn: true, storage: { sync: false }, files: { dir: 'files' },
+    const node = host.node = await Server.one({ storage: { sync: false }, files: { dir: 'files' },
       clientApi: { addr: `127.0.0.1:${api}`, page: true, selfService: true, origins: [host.other] },
       external: { wsAddr: `ws://127.0.0.1:${same}/ws` }, ...options });
     const keyFile = path.join(node.folder, 'app.key');

@@ -69,7 +69,7 @@ async function atBothWidths(world, who, name) {
 
 export const media = {
   async a_photo_arrives_upright_and_without_its_position(world) {
-    const server = scene.server = await demoServer({ defaults: '0.7', storage: { sync: false }, files: { dir: 'files' },
+    const server = scene.server = await demoServer({ storage: { sync: false }, files: { dir: 'files' },
       clientApi: { addr: `127.0.0.1:${(await freePorts(1))[0]}` } });
     server.options.demo.robot = false;
     await server.configure();

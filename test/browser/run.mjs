@@ -9,6 +9,7 @@ import { chatdemo } from './chatdemo.mjs';
 import { compression } from './compression.mjs';
 import { operator } from './console.mjs';
 import { docs } from './docs.mjs';
+import { doors } from './doors.mjs';
 import { media } from './media.mjs';
 import { demoServer } from './server.mjs';
 import { show } from './show.mjs';
@@ -29,7 +30,7 @@ function limited(promise) {
 
 async function story(server, context, counts) {
   const world = { server, context, pictures, pages: {} };
-  const files = { chatdemo, backend, docs, console: operator, updates, writing, media, show, compression };
+  const files = { chatdemo, backend, doors, docs, console: operator, updates, writing, media, show, compression };
   for (const [name, test] of (process.env.ONLY?.split(' ') ?? Object.keys(files)).flatMap((file) => Object.entries(files[file]))) {
     // They build on each other: after some failures the rest would only wait for nothing.
     if (counts.failed >= FAILURES_MAX) {

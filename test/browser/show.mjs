@@ -16,8 +16,7 @@ const { en } = TEXTS;
 
 // The pages know one address for the socket and one for the client API, as behind a load balancer.
 async function publicCluster() {
-  const cluster = await Cluster.of(3, { tokenAuthOn: true, storage: { sync: false }, customerService: { visitorsOn: true },
-    clients: { adminsModerate: true } });
+  const cluster = await Cluster.of(3, { storage: { sync: false }, customerService: { visitorsOn: true } });
   const [front, ...ports] = await freePorts(7);
   cluster.demo = `http://127.0.0.1:${ports[3]}`;
   for (const [i, node] of cluster.nodes.entries()) {

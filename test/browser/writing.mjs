@@ -1,4 +1,4 @@
-// Markdown, emoji, dates and kept sign-ins, on a server with WuKongIM's defaults. The tests build on each other.
+// Markdown, emoji, dates and kept sign-ins, on a server without a client API. The tests build on each other.
 import assert from 'node:assert/strict';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { eventually, online, picture, say, signIn, startChat, storedItems, texts } from './chatdemo.mjs';
@@ -128,7 +128,7 @@ async function staying({ server, open }) {
 export const writing = {
   async blanks_markdown_emoji_years_and_new_tabs(world) {
     const context = await world.context.browser().newContext({ viewport: { width: 1180, height: 760 }, locale: 'en-US' });
-    const server = await demoServer({ defaults: undefined, limits: { maxConnectionsPerUser: 2 } });
+    const server = await demoServer({ limits: { maxConnectionsPerUser: 2 } });
     const problems = [];
     const open = async (url) => {
       const page = await context.newPage();

@@ -45,7 +45,7 @@ export const access = {
 
   async a_read_only_account_opens_every_page_of_a_single_node({ page }) {
     await withSingleNode(
-      { tokenAuthOn: true, auth: { users: ['viewer:secret:[*:r]'] } },
+      { auth: { users: ['viewer:secret:[*:r]'] } },
       null,
       async (origin, node) => {
         await node.token('alice', 0);

@@ -99,7 +99,7 @@ function bucket() {
 export const files = {
   async a_recalled_picture_in_a_folder_is_shown_and_deleted({ page }) {
     const addr = `127.0.0.1:${await freePorts(1)}`;
-    await moderate(page.context(), 'folder', { tokenAuthOn: true, clientApi: { addr }, files: { dir: 'files' } }, `http://${addr}/`);
+    await moderate(page.context(), 'folder', { clientApi: { addr }, files: { dir: 'files' } }, `http://${addr}/`);
   },
 
   async a_recalled_picture_in_a_bucket_is_shown_and_deleted({ page }) {

@@ -64,7 +64,7 @@ export const membership = {
   },
 
   async a_replica_moves_after_a_node_joins({ site: { cluster }, ui, page }) {
-    const spare = await Server.one({ tokenAuthOn: true });
+    const spare = await Server.one({});
     const [seed] = cluster.nodes;
     Object.assign(spare.options.cluster, {
       nodeId: 1004,

@@ -59,7 +59,6 @@ async function populate(site) {
 export async function withSite(use) {
   process.env.WKIM_NODES = '3';
   const cluster = await Server.make({
-    tokenAuthOn: true,
     connIdleTime: '1h',
     webhook: {
       httpAddr: `http://127.0.0.1:${RECEIVER_PORT}/hook`,

@@ -73,6 +73,7 @@ export class Link {
     this.options = options;
     this.tell = tell;
     this.removers = [];
+    this.refusal = undefined; // The server's words, if it has answered the latest attempt to connect with 403.
   }
 
   follow({ subscribe, getSnapshot }, listener) {
@@ -99,9 +100,11 @@ export class Link {
 
   // A token can expire, and a user be banned, while the connection stays open.
   async fetch(url, init) {
+    if (url.endsWith('/route')) this.refusal = undefined;
     const response = await (this.options.fetch ?? fetch)(url, init);
     const { code, msg } = [401, 403].includes(response.status) ? await response.clone().json().catch(() => ({})) : {};
     const reason = { unauthorized: AUTH_FAIL, user_banned: BANNED }[code];
+    if (url.endsWith('/route') && response.status === 403) this.refusal = msg;
     const isRenewed = reason === AUTH_FAIL && typeof this.options.token === 'function';
     if (reason && !isRenewed && !this.ended) {
       this.changed({ state: 'failed', reason, text: msg });
@@ -118,7 +121,7 @@ export class Link {
   changed(link) {
     if (this.ended) return;
     this.ended = link.state === 'kicked' || link.state === 'failed';
-    this.tell.onState(link);
+    this.tell.onState(link.state === 'waiting' ? { ...link, text: this.refusal } : link);
   }
 
   start() {

@@ -1,5 +1,5 @@
 // What an app's back-end does: tokens, and groups unless clientApi.selfService is on. With clientApi.addr, the page
-// asks demo.backendUrl for them. Without it, the page plays the back-end itself, which needs an open HTTP API.
+// asks demo.backendUrl for them. Without it, the page plays the back-end itself, which needs httpOpen.
 import { reasonText, t } from './i18n.js';
 
 const LIMIT_MS = 15000;

@@ -17,7 +17,8 @@ export function endText({ state, reason = 0, text = '' }) {
 }
 
 // Why the server has refused the connection for now; '': it has not.
-function delayText({ reason }) {
+function delayText({ reason, text }) {
+  if (text) return t('httpError', { why: text });
   if (!reason) return '';
   return reason === TOO_MANY ? t('tooManyConnections') : t('failed', { why: reasonText(reason) });
 }
@@ -44,7 +45,7 @@ export function linkLine(store, onSignInAgain, waiting = 'waiting') {
   const draw = () => {
     const { state } = store.link;
     line.dataset.state = state;
-    line.classList.toggle('refused', Boolean(store.link.reason));
+    line.classList.toggle('refused', Boolean(store.link.reason || store.link.text));
     line.title = text.textContent = textOf(store.link, deadline, waiting);
     again.hidden = !['waiting', 'kicked', 'failed'].includes(state);
     again.textContent = state === 'waiting' ? t('retryNow') : t('signInAgain');

@@ -63,7 +63,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_empty: (r) => `节点 ${r.node} 在没有原有数据的情况下启动，尚未完成替换`,
   no_cluster: () => '本节点尚未加入集群',
   upgrade_available: () => '所有节点都支持更高的功能级别，可以升级',
-  behaviour_differs: (r) => `节点 ${r.node} 与节点 ${r.n} 的 compat 或 defaults 不同：${r.subject}`,
+  behaviour_differs: (r) => `节点 ${r.node} 与节点 ${r.n} 的 compat 不同：${r.subject}`,
   mixed_versions: () => '各节点运行的版本不一致',
   founding_waits_for_nodes: (r) =>
     `创建集群还需要 cluster.initNodes 中的节点 ${r.nodes?.join('、')} 再有 ${r.n ?? 0} 个响应：请启动它们。如果本节点原有数据，请挂载其磁盘并重启。如果要在它们缺席时创建新集群，请运行 wkim-server proceed`,

@@ -504,7 +504,7 @@ class Work(Strangers):
         self.assertIn(400, [guess("127.0.0.1", "1.2.3.4, 5.5.5.%d" % i) for i in range(3)])
 
     def test_guesses_count_for_the_socket_when_no_proxy_is_trusted(self):
-        s = self.serve({"auth": {"users": ["admin:right:*"]}})
+        s = self.serve({"auth": {"users": ["admin:right:*"]}, "proxyProtocol": {"trusted": []}})
         self.assertIn(429, [self.login(s, "wrong", "127.0.0.1", "X-Forwarded-For: 6.6.6.%d" % i) for i in range(12)])
 
     def test_pages_wait_for_their_turn_and_probes_do_not(self):

@@ -49,6 +49,7 @@ class Preset(Node):
         self.ok("/channel/blacklist_add", **ROOM, uids=["bob"])
         refusals = self.send("eve"), self.send("bob"), self.send("ann", "nowhere"), self.send("", sender_uid="eve")
         self.assertEqual([r["reason"] for r in refusals], [3, 4, 5, 3])
+        self.assertEqual(self.send("ann", sync_once=1)["reason"], 11)  # A user's command needs clients.systemContent.
         self.assertEqual(self.history("ann", "setting"), [2])
         self.ok("/user/systemuids_add", uids=["help"])
         exempt = self.send("help"), self.send(""), self.send("eve", enforce=False), self.send("eve", device_id="____device")
@@ -82,7 +83,7 @@ class Preset(Node):
         self.assertEqual(self.ok("/conversation/list", uid="ann")["conversations"], [])
 
     def test_commands_are_bound_in_batches(self) -> None:
-        self.start("wukongim3")
+        self.start("wukongim3", clients={"systemContent": True})
         uids = [f"u{i}" for i in range(100)]
 
         def commands(*users: str) -> list[int]:
@@ -104,7 +105,7 @@ class Preset(Node):
     def test_channel_ids_and_the_offline_rule(self) -> None:
         hooks = receiver.Receiver()
         self.addCleanup(hooks.close)
-        self.start("wukongim3", webhook={"httpAddr": hooks.url})
+        self.start("wukongim3", clients={"systemContent": True}, webhook={"httpAddr": hooks.url})
         self.login("bob")
         self.send("ann", "ann@bob", 1)
         offline = srv.wait_for(lambda: hooks.all("msg.offline"))[0][1]

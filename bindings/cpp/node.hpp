@@ -14,7 +14,7 @@ struct Options {
         std::string name, value;
     };
     std::string data_dir{};
-    std::vector<Key> config{};             // as in wk.yaml: {{"tokenAuthOn", "true"}}
+    std::vector<Key> config{};             // as in wk.yaml: {{"cluster.nodeId", "1"}}
     std::function<void(Offer)> on_login{}; // not set: only the node's own rules count
     std::function<void(Offer)> on_send{};
     Milliseconds admit_timeout{3000};
@@ -289,7 +289,7 @@ private:
                   (o.on_send ? unsigned{WKIM_ADMIT_SEND} : 0);
         a.timeout_ms = static_cast<uint32_t>(detail::milliseconds(o.admit_timeout));
         a.fallback = o.fallback;
-        a.own_calls = own_calls_;
+        a.own_calls = WKIM_OWN_CALLS_OFFER;
         handle(WKIM_EVENT_ADMIT, [on_login = o.on_login, on_send = o.on_send](Reply r) {
             const bool login = wkim_reply_offer(r.get())->kind == WKIM_ADMIT_LOGIN;
             (login ? on_login : on_send)(Offer(std::move(r)));
@@ -346,8 +346,6 @@ private:
     }
     Result<> open_queues(const Options &o, const wkim_config *config)
     {
-        if (wkim_config_int(config, "compat.uncheckedOwnCalls"))
-            own_calls_ = WKIM_OWN_CALLS_PASS;
         if (wkim_config_int(config, "push.inProcess"))
             late_->try_emplace("msg.push");
         for (const std::string &event : detail::listed_events(config))
@@ -421,7 +419,6 @@ private:
     }
     std::unique_ptr<detail::Start> start_; // while the node is held
     uint32_t event_mask_ = 0;
-    wkim_own_calls own_calls_ = WKIM_OWN_CALLS_OFFER;
     std::shared_ptr<detail::LateHooks> late_ = std::make_shared<detail::LateHooks>();
 };
 

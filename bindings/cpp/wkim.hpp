@@ -5,7 +5,7 @@
 // Threads: a Node, with its Calls, is used by one thread at a time; Node::caller() is for others.
 // Callbacks and coroutines run only within poll(), run() and close(), on the thread that is there.
 // The exceptions are the data source and discovery (provider.hpp), and on_send, which also runs
-// while the Node's thread waits for a call that needs its verdict, except with `compat: [0.4]`.
+// while the Node's thread waits for a call that needs its verdict.
 #ifndef WKIM_WKIM_HPP
 #define WKIM_WKIM_HPP
 

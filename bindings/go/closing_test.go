@@ -32,8 +32,8 @@ func TestAReaderAnswersWhileAServiceCloses(t *testing.T) {
 	same(t, answers, questions)
 }
 
-func startWithKey(t *testing.T, o wkim.Options, key, value string) *wkim.Node {
-	o.DataDir, o.Config = t.TempDir(), map[string]string{"cluster.slotCount": "4", key: value}
+func startSmall(t *testing.T, o wkim.Options) *wkim.Node {
+	o.DataDir, o.Config = t.TempDir(), map[string]string{"cluster.slotCount": "4"}
 	return ok(wkim.Start(context.Background(), o))
 }
 
@@ -45,23 +45,20 @@ func TestCloseWaitsForAnAnswer(t *testing.T) {
 		return errorOf(node.Reply(ctx, m, wkim.Text("yes")))
 	}
 	bots := []struct {
-		name, defaults string
-		handle         func(*wkim.Node, *wkim.Message, chan<- error)
+		name   string
+		handle func(*wkim.Node, *wkim.Message, chan<- error)
 	}{
-		{"in the loop", "0.7", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
+		{"in the loop", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
 			result <- reply(node, m, 100*time.Millisecond)
 		}},
-		{"as a stream", "0.6", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
+		{"as a stream", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
 			answer := ok(node.OpenStream(ctx, wkim.Outgoing{From: "robot", To: wkim.Person(m.From)}))
 			time.Sleep(long)
 			check(answer.Append(ctx, "yes"))
 			check(answer.Close(ctx))
 			result <- answer.Finish(ctx)
 		}},
-		{"passed on as in 0.6", "0.6", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
-			go func() { result <- reply(node, m, 100*time.Millisecond) }()
-		}},
-		{"passed on with Answering", "0.7", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
+		{"passed on with Answering", func(node *wkim.Node, m *wkim.Message, result chan<- error) {
 			done := node.Answering()
 			go func() { defer done(); result <- reply(node, m, long) }()
 		}},
@@ -70,7 +67,7 @@ func TestCloseWaitsForAnAnswer(t *testing.T) {
 		bot := bot
 		t.Run(bot.name, func(t *testing.T) {
 			t.Parallel()
-			node := startWithKey(t, wkim.Options{}, "defaults", bot.defaults)
+			node := startSmall(t, wkim.Options{})
 			questions, result, closed := node.Messages(ctx, "robot"), make(chan error, 1), make(chan error)
 			say(ctx, node, "ann", wkim.Person("robot"), "?")
 			for m := range questions {
@@ -85,12 +82,10 @@ func TestCloseWaitsForAnAnswer(t *testing.T) {
 
 func TestAnOutageHasItsReason(t *testing.T) {
 	failing := wkim.Options{OnSend: func(context.Context, *wkim.Draft) error { return errors.New("no database") }}
-	for compat, code := range map[string]wkim.Code{"": wkim.ErrBusy, "0.5": wkim.ErrDenied} {
-		node := startWithKey(t, failing, "compat", compat)
-		err := errorOf(node.Viewer("ann").Send(context.Background(), wkim.Outgoing{To: wkim.Person("bob"), Payload: wkim.Text("?")}))
-		is(t, err, code)
-		is(t, err, wkim.ReasonSystemError)
-		same(t, wkim.OutcomeOf(err), wkim.OutcomeRetry)
-		must(t, node.Close())
-	}
+	node := startSmall(t, failing)
+	err := errorOf(node.Viewer("ann").Send(context.Background(), wkim.Outgoing{To: wkim.Person("bob"), Payload: wkim.Text("?")}))
+	is(t, err, wkim.ErrBusy)
+	is(t, err, wkim.ReasonSystemError)
+	same(t, wkim.OutcomeOf(err), wkim.OutcomeRetry)
+	must(t, node.Close())
 }

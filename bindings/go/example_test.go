@@ -39,8 +39,12 @@ func Example_embed() {
 		Listen: []string{"tcp://127.0.0.1:0", "ws://127.0.0.1:0"}})
 	check(err)
 	defer node.Close()
-	fmt.Println("alice logs in: reason", dial(node).login("alice", ""))
-	// Output: alice logs in: reason 1
+	check(node.SetToken(context.Background(), "alice", "secret", 0))
+	fmt.Println("without a token: reason", dial(node).login("alice", ""))
+	fmt.Println("alice logs in: reason", dial(node).login("alice", "secret"))
+	// Output:
+	// without a token: reason 2
+	// alice logs in: reason 1
 }
 
 // Send one message, then several at once.
@@ -118,6 +122,7 @@ func Example_group() {
 func Example_authentication() {
 	tokens := map[string]string{"alice": "secret"}
 	node, end := begin(context.Background(), wkim.Options{Listen: []string{"tcp://127.0.0.1:0"},
+		Config: map[string]string{"tokenAuthOn": "false"}, // OnLogin checks the tokens in place of the node
 		OnLogin: func(ctx context.Context, l *wkim.Login) error {
 			token, known := tokens[l.UID] // or ask your database, with ctx
 			if !known || subtle.ConstantTimeCompare([]byte(token), []byte(l.Token)) != 1 {
@@ -147,8 +152,9 @@ func Example_moderation() {
 			return nil
 		}})
 	defer end()
+	check(node.SetToken(ctx, "alice", "secret", 0))
 	stored, alice := node.Messages(ctx, ""), dial(node)
-	alice.login("alice", "")
+	alice.login("alice", "secret")
 	fmt.Println("reasons:", alice.say("bob", "to the casino"), alice.say("bob", "darn rain"))
 	fmt.Println("stored:", (<-stored).Text())
 	// Output:
@@ -166,8 +172,9 @@ func Example_bot() {
 			log.Print(err)
 		}
 	})
+	check(node.SetToken(ctx, "alice", "secret", 0))
 	alice := dial(node)
-	alice.login("alice", "")
+	alice.login("alice", "secret")
 	alice.say("robot", "hello")
 	fmt.Println(alice.hear())
 	// Output: You said: hello

@@ -44,25 +44,23 @@ func closeBesidePool[T any](t *testing.T, node *wkim.Node, events <-chan T, caus
 
 func TestAPoolOnAnyChannelAnswersAtClose(t *testing.T) {
 	ctx := context.Background()
-	for _, defaults := range []string{"0.6", "0.7"} {
-		for _, kind := range []string{"Messages", "Events", "Changes"} {
-			defaults, kind := defaults, kind
-			t.Run(kind+" with defaults "+defaults, func(t *testing.T) {
-				t.Parallel()
-				node := startWithKey(t, wkim.Options{}, "defaults", defaults)
-				ask := func() { say(ctx, node, "ann", wkim.Person("robot"), "?") }
-				switch kind {
-				case "Messages":
-					closeBesidePool(t, node, node.Messages(ctx, "robot"), ask)
-				case "Events":
-					closeBesidePool(t, node, node.Events(ctx), ask)
-				case "Changes":
-					ask()
-					asked := ok(node.History(ctx, wkim.Person("robot"), wkim.Range{As: "ann"}))[0]
-					closeBesidePool(t, node, node.Changes(ctx), func() { must(t, node.Delete(ctx, asked)) })
-				}
-			})
-		}
+	for _, kind := range []string{"Messages", "Events", "Changes"} {
+		kind := kind
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			node := startSmall(t, wkim.Options{})
+			ask := func() { say(ctx, node, "ann", wkim.Person("robot"), "?") }
+			switch kind {
+			case "Messages":
+				closeBesidePool(t, node, node.Messages(ctx, "robot"), ask)
+			case "Events":
+				closeBesidePool(t, node, node.Events(ctx), ask)
+			case "Changes":
+				ask()
+				asked := ok(node.History(ctx, wkim.Person("robot"), wkim.Range{As: "ann"}))[0]
+				closeBesidePool(t, node, node.Changes(ctx), func() { must(t, node.Delete(ctx, asked)) })
+			}
+		})
 	}
 }
 
@@ -118,8 +116,9 @@ func TestCloseWaitsForHandlers(t *testing.T) {
 }
 
 func TestAHandlerGetsTheEventsThatAreLeftAfterClose(t *testing.T) {
+	t.Parallel() // Close waits for the first handler until its time is up
 	ctx := context.Background()
-	node := startWithKey(t, wkim.Options{}, "compat", "0.5") // whose stop waits for nobody
+	node := startSmall(t, wkim.Options{})
 	questions, closed, seqs := node.Messages(ctx, "robot"), make(chan bool), []uint64{}
 	worker := pool(1, func() {
 		wkim.Handle(node, questions, func(m *wkim.Message) { <-closed; seqs = append(seqs, m.Seq) })

@@ -24,7 +24,7 @@ type Options struct {
 	Listen []string
 	// CertFile and KeyFile are PEM files for tls:// and wss://; empty: tlsConfig and wssConfig of Config.
 	CertFile, KeyFile string
-	// Config has the keys of wk.yaml: {"tokenAuthOn": "true"}.
+	// Config has the keys of wk.yaml: {"cluster.nodeId": "1"}.
 	Config map[string]string
 	// Log gets warnings and errors; nil: the standard logger.  Its writer may call the node.
 	Log *log.Logger

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -80,6 +81,9 @@ func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 		}
 		must(t, ctx.Err())
 		time.Sleep(10 * time.Millisecond)
+	}
+	for _, port := range []string{"5100", "5200"} { // a listener on all interfaces would answer at this address too
+		is(t, errorOf(net.Dial("tcp", "127.0.0.2:"+port)), syscall.ECONNREFUSED)
 	}
 	t.Setenv("GODEBUG", "") // say.mjs runs esbuild, a program of a newer Go that refuses cgocheck=2
 	said, err := exec.CommandContext(ctx, "node", "../../test/sdk/say.mjs", "ws://127.0.0.1:5200", "alice", "robot",

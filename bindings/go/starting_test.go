@@ -58,7 +58,7 @@ func memberKeys(id int, addresses ...string) map[string]string {
 	for i, address := range addresses[1:] {
 		nodes += fmt.Sprintf(",%d@%s", i+2, address)
 	}
-	return map[string]string{"defaults": "0.7", "cluster.slotCount": "4", "cluster.nodeId": fmt.Sprint(id),
+	return map[string]string{"cluster.slotCount": "4", "cluster.nodeId": fmt.Sprint(id),
 		"cluster.addr": "tcp://" + addresses[id-1], "cluster.serverAddr": addresses[id-1], "cluster.initNodes": nodes,
 		"cluster.joinToken": "test-join-token"}
 }
@@ -91,7 +91,6 @@ func TestProceedGivesUpAClusterThatHasLostItsData(t *testing.T) {
 	addresses, roots := []string{freeAddress(), freeAddress(), freeAddress()}, []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	begin := func(id int) *wkim.Starting[*wkim.Node] {
 		keys := memberKeys(id, addresses...)
-		delete(keys, "defaults")
 		keys["rootDir"] = roots[id-1]
 		starting := wkim.StartAsync(ctx, wkim.Options{DataDir: roots[id-1] + "/data", Config: keys, Log: silent})
 		t.Cleanup(func() { _ = starting.Close() }) // the last members of a cluster may not stop in time

@@ -9,7 +9,7 @@ import (
 )
 
 // SetToken gives uid the token with which its devices of this flag (0: app, 1: web, 2: pc) log in.
-// The configuration tokenAuthOn makes tokens needed.
+// Logins need a token unless tokenAuthOn is off.
 func (n *Node) SetToken(ctx context.Context, uid, token string, device uint8) error {
 	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		return C.native_token_set(n.c, uid, token, C.uint8_t(device), C.WKIM_DEVICE_SLAVE, q, tag)

@@ -25,7 +25,12 @@ func startWith(t *testing.T, o wkim.Options) (context.Context, *wkim.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
-	o.DataDir = t.TempDir()
+	// Most clients of these tests have no token. A test of tokens turns them on.
+	config := map[string]string{"tokenAuthOn": "false"}
+	for key, value := range o.Config {
+		config[key] = value
+	}
+	o.DataDir, o.Config = t.TempDir(), config
 	node, err := open(ctx, t, o)
 	must(t, err)
 	t.Cleanup(func() { must(t, node.Close()) })

@@ -93,7 +93,8 @@ async def push(offline: wkim.Offline) -> None:
         print("push " + json.dumps(notification), flush=True)
 
 
-node = wkim.Service(os.environ.get("CHAT_CONFIG", "wk.yaml"), on_offline=push,
+# on_login checks this application's tokens, in place of those that the node would store.
+node = wkim.Service(os.environ.get("CHAT_CONFIG", "wk.yaml"), {"tokenAuthOn": False}, on_offline=push,
                     on_login=lambda offer: is_token_of(offer.uid, offer.token))
 
 

@@ -5,5 +5,3 @@ wsAddr: ws://127.0.0.1:5200
 httpAddr: 127.0.0.1:5001 # the node's own API, which is not for users
 manager:
   on: false
-demo:
-  on: false

@@ -18,7 +18,7 @@ from server import wait_for  # noqa: E402
 
 HOSTS, BUILD, ADDRESS = ROOT / "test/bindings/moderator", ROOT / "build", ("127.0.0.1", 7100)
 KINDS = ["send", "edit", "profile", "create", "rename"]
-CHECKED, UNCHECKED, FAILS = ({"fine": fine, "casino": casino} for fine, casino in ((0, 200), (0, 0), (15, 15)))
+CHECKED, FAILS = ({"fine": fine, "casino": casino} for fine, casino in ((0, 200), (15, 15)))
 PASS, FAIL, OFFER, WAIT = "0123"  # enum wkim_own_calls
 
 # language, who takes the offers, ways to call, result
@@ -28,9 +28,7 @@ TABLE = [
     *(("c", f"caller {own}", "poll one-queue", CHECKED) for own in (PASS, FAIL, OFFER, WAIT)),
     ("c", f"caller {OFFER}", "block", CHECKED),
     ("c", f"caller {FAIL}", "block", FAILS),
-    ("c", f"caller {PASS}", "block", UNCHECKED),  # the one exception
-    ("c", f"caller {PASS}:0.6", "block", FAILS),  # which checkedOwnCalls, a switch of `defaults: 0.6`, removes
-    ("c", f"caller {OFFER}:0.6", "block", CHECKED),
+    ("c", f"caller {PASS}", "block", FAILS),
     *(("cpp", taker, "get wait then co_await caller thread moved nested", CHECKED) for taker in ("now", "later")),
     *(("python", taker, "direct batch nested remote", CHECKED) for taker in ("asyncio", "threads")),
     ("go", "", "direct nested", CHECKED),
@@ -63,7 +61,6 @@ class Admission(unittest.TestCase):
                 self.check_clients()
             finally:
                 host.kill()
-        self.assertEqual(log.read_text().count("admission_bypassed"), expected is UNCHECKED)
 
     def check(self, language, *command):
         for _, taker, ways, expected in (row for row in TABLE if row[0] == language):

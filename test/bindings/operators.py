@@ -34,7 +34,7 @@ BUILD = ROOT / "build"
 OUT = BUILD / "test/operators"
 ENVIRONMENT = {**os.environ, "LD_LIBRARY_PATH": str(BUILD)}
 NODES, PEER_PORT, LIMIT = (1, 2, 3), 7000, 90
-ALONE = ["defaults=0.7", "cluster.slotCount=4"]
+ALONE = ["cluster.slotCount=4"]
 
 
 def member(node):

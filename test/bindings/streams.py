@@ -208,7 +208,7 @@ class Table(srv.Running, unittest.TestCase):
         return answer
 
     def start(self, options):
-        self.server = client_api.serve(self, {"defaults": "0.7", "message": {"idempotent": True}, "storage": {"sync": False}, **options})
+        self.server = client_api.serve(self, {"message": {"idempotent": True}, "storage": {"sync": False}, **options})
         api, ws, port = (f"{scheme}://127.0.0.1:{self.server.ports[name]}" for scheme, name in (("http", "http"), ("ws", "ws"), ("http", "client")))
         python, go, cpp = (sys.executable, SOURCES / "writer.py"), (OUT / "go",), (OUT / "cpp",)
         tokens = [client_api.Caller(self.server, BOT, flag=flag).token for flag in (0, 2)]

@@ -16,7 +16,7 @@ export class App {
     this.env = {
       CHAT_ADDR: `127.0.0.1:800${id}`, CHAT_SECRET: SECRET, CHAT_CONFIG: path.join(example, 'wk.yaml'),
       WK_ROOTDIR: path.join(folder, `node${id}`), WK_ADDR: `tcp://127.0.0.1:510${id}`, WK_WSADDR: this.ws,
-      WK_HTTPADDR: `127.0.0.1:500${id}`, WK_MANAGER_ADDR: `127.0.0.1:530${id}`, WK_DEMO_ON: 'false',
+      WK_HTTPADDR: `127.0.0.1:500${id}`, WK_MANAGER_ADDR: `127.0.0.1:530${id}`, WK_CLUSTER_JOINTOKEN: 'the join token of this test',
       WK_CLUSTER_NODEID: id, WK_CLUSTER_ADDR: `tcp://127.0.0.1:1111${id}`, WK_CLUSTER_SLOTCOUNT: 12,
       WK_CLUSTER_INITNODES: NODE_IDS.map((n) => `${n}@127.0.0.1:1111${n}`).join(' '),
     };

@@ -13,7 +13,10 @@ void authenticate(wkim::Offer login)
 
 int main()
 {
-    auto node = wkim::Node::start({.data_dir = "data", .on_login = authenticate}).value();
-    std::cout << "port " << node.listen("tcp://:5100").value() << std::endl;
+    auto node = wkim::Node::start({.data_dir = "data",
+                                   .config = {{"tokenAuthOn", "false"}}, // on_login checks them
+                                   .on_login = authenticate})
+                    .value();
+    std::cout << "port " << node.listen("tcp://127.0.0.1:5100").value() << std::endl;
     node.run();
 }

@@ -12,14 +12,13 @@ wkim::Task answer(wkim::Node &node, wkim::Message m)
 
 int main()
 {
-    auto node = wkim::Node::start({.data_dir = "data",
-                                   .config = {{"defaults", "0.7"}, {"tokenAuthOn", "false"}}})
+    auto node = wkim::Node::start({.data_dir = "data", .config = {{"tokenAuthOn", "false"}}})
                     .value();
     node.on_message([&](wkim::Message m) {
         if (m.to == wkim::person("robot") && m.from != "robot")
             answer(node, std::move(m));
     });
-    node.listen("ws://:5200").value();
-    std::cout << "port " << node.listen("tcp://:5100").value() << std::endl;
+    node.listen("ws://127.0.0.1:5200").value();
+    std::cout << "port " << node.listen("tcp://127.0.0.1:5100").value() << std::endl;
     node.run();
 }

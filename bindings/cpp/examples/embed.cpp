@@ -5,7 +5,7 @@
 
 int main()
 {
-    auto node = wkim::Node::start({.data_dir = "data", .config = {{"tokenAuthOn", "true"}}});
+    auto node = wkim::Node::start({.data_dir = "data"});
     if (!node) {
         std::cerr << node.error().text << "\n";
         return 1;

@@ -18,6 +18,8 @@ void moderate(wkim::Offer message)
 int main()
 {
     auto node = wkim::Node::start({.data_dir = "data", .on_send = moderate}).value();
-    std::cout << "port " << node.listen("tcp://:5100").value() << std::endl;
+    node.set_token("ann", "sesame").get();
+    node.set_token("ben", "barley").get();
+    std::cout << "port " << node.listen("tcp://127.0.0.1:5100").value() << std::endl;
     node.run();
 }

@@ -243,7 +243,7 @@ static void offers_go_before_events()
 // Its pause is longer than any wait for a reader that shows no work.
 static void close_waits_for_a_stream_on_another_thread()
 {
-    Node node = Node::start({.data_dir = "writing", .config = {{"defaults", "0.7"}}}).value();
+    Node node = Node::start({.data_dir = "writing"}).value();
     std::thread writer;
     node.on_message([&](const Message &m) {
         if (m.from != "ann")

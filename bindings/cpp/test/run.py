@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import shlex
+import socket
 import subprocess
 import sys
 import tempfile
@@ -98,7 +99,7 @@ class Cpp(unittest.TestCase):
         self.assertIn("# TYPE wkim_", self.output(CPP / "examples/metrics.cpp"))
 
     def test_receive(self):
-        out, ann = self.serve("receive.cpp"), self.client("ann")
+        out, ann = self.serve("receive.cpp"), self.client("ann", "sesame")
         self.assertEqual(out.readline(), "ann came\n")
         ann.say("ben", 1, "hi")
         self.assertEqual(out.readline(), "ann to ben: hi\n")
@@ -112,7 +113,8 @@ class Cpp(unittest.TestCase):
 
     def test_moderation(self):
         self.serve("moderation.cpp")
-        ann, ben = self.client("ann"), self.client("ben")
+        self.client("ann", reason=2)
+        ann, ben = self.client("ann", "sesame"), self.client("ben", "barley")
         self.assertEqual([ann.say("ben", 1, text)["reasonCode"] for text in ("a casino", "darn it")], [11, 1])
         self.assertEqual(ben.wait("RECV")["plain"], b"**** it")
 
@@ -120,6 +122,8 @@ class Cpp(unittest.TestCase):
         self.assertEqual(re.search(r"```cpp\n(.*?)```", (CPP / "README.md").read_text(), re.S)[1],
                          (CPP / "examples/bot.cpp").read_text())
         self.serve("bot.cpp")
+        for port in 5100, 5200:  # a listener on all interfaces would answer at this address too
+            self.assertRaises(ConnectionRefusedError, socket.create_connection, ("127.0.0.2", port))
         ann = self.client("ann")
         ann.say("ben", 1, "not for it")
         ann.say("robot", 1, "hello")

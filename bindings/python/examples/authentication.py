@@ -13,7 +13,8 @@ async def check(login: wkim.Offer) -> bool:
 
 
 async def main() -> None:
-    async with wkim.Node("data", listen="tcp://127.0.0.1:5100", on_login=check) as node:
+    config = {"tokenAuthOn": False}  # check takes the place of the node's own tokens
+    async with wkim.Node("data", config, listen="tcp://127.0.0.1:5100", on_login=check) as node:
         events = node.events()
         print("clients connect to", *node.addresses)
         async for event in events:

@@ -1,7 +1,7 @@
 import asyncio, logging, signal, wkim
 
 async def main() -> None:
-    node = wkim.Node("data", {"defaults": "0.7", "tokenAuthOn": False}, listen=["tcp://:5100", "ws://:5200"],
+    node = wkim.Node("data", {"tokenAuthOn": False}, listen=["tcp://127.0.0.1:5100", "ws://127.0.0.1:5200"],
                      on_send=lambda offer: "casino" not in offer.text)
     async with node:
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, lambda: asyncio.create_task(node.close()))

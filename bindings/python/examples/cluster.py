@@ -74,7 +74,7 @@ async def serve(node: wkim.Node) -> None:
 
 def node_of(data_dir: str, *settings: str) -> wkim.Node:
     config = {key: value for key, _, value in (setting.partition("=") for setting in settings)}
-    return wkim.Node(data_dir, {"defaults": "0.7", **config})
+    return wkim.Node(data_dir, config)
 
 
 async def main(words: list[str]) -> None:

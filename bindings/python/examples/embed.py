@@ -3,7 +3,8 @@ import time
 
 import wkim.sync
 
-with wkim.sync.Node("data", {"tokenAuthOn": False}, listen="tcp://127.0.0.1:5100") as node:
+with wkim.sync.Node("data", listen="tcp://127.0.0.1:5100") as node:
+    node.token_set("alice", "secret")
     try:
         print("clients connect to", *node.addresses, flush=True)
         while True:

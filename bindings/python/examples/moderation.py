@@ -14,6 +14,7 @@ async def moderate(offer: wkim.Offer) -> wkim.Verdict:
 
 async def main() -> None:
     async with wkim.Node("data", listen="tcp://127.0.0.1:5100", on_send=moderate) as node:
+        await node.token_set("alice", "secret")
         messages = node.messages()
         print("clients connect to", *node.addresses)
         async for message in messages:

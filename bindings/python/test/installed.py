@@ -1,4 +1,5 @@
 """Two JavaScript clients chat through an installed package: as an embedded service, and as python -m wkim."""
+import json
 import pathlib
 import subprocess
 import sys
@@ -12,8 +13,8 @@ sys.path.append(str(TESTS / "api"))
 from server import eventually
 
 
-def get(url):
-    return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=20).read()
+def get(url, body=None):
+    return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, body, timeout=20).read()
 
 
 def ready():
@@ -25,18 +26,22 @@ def ready():
 
 def chat():
     eventually(ready, 60)
+    for uid in "anna", "ben":
+        get("http://127.0.0.1:6001/user/token", json.dumps({"uid": uid, "token": "any", "device_flag": 1}).encode())
+    pages = pathlib.Path(wkim.__file__).with_name("lib") / "web"
+    assert get("http://127.0.0.1:5300/web/") == (pages / "console/index.html").read_bytes()
+    assert get("http://127.0.0.1:6400/chat/embed.js") == (pages / "chatdemo/chat/embed.js").read_bytes()
     subprocess.run(["node", TESTS / "bare/chat.mjs", "ws://127.0.0.1:6200"], check=True, timeout=120)
 
 
 assert wkim.__file__.startswith(sys.prefix), wkim.__file__
 with tempfile.TemporaryDirectory() as folder:
     config = pathlib.Path(folder, "wk.yaml")
-    config.write_text(f"rootDir: {folder}\nhttpAddr: 127.0.0.1:6001\nwsAddr: ws://127.0.0.1:6200\n")
+    config.write_text(f"rootDir: {folder}\nhttpAddr: 127.0.0.1:6001\nwsAddr: ws://127.0.0.1:6200\n"
+                      "clientApi: {addr: '127.0.0.1:6400', page: true}\n")
     server = subprocess.Popen([sys.executable, "-m", "wkim", "--config", config])
     try:
         chat()
-        console = pathlib.Path(wkim.__file__).with_name("lib") / "web/console/index.html"
-        assert get("http://127.0.0.1:5300/web/") == console.read_bytes()
     finally:
         server.terminate()
         assert server.wait(60) == 0

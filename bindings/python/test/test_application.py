@@ -16,7 +16,7 @@ import wkim.sync
 from test_wkim import ANY_PORT, LIMIT, SUCCESS, USUAL_PORT, Folder
 
 GROUP = wkim.ChannelType.GROUP
-SMALL = {"cluster.slotCount": 4}
+SMALL = {"cluster.slotCount": 4, "tokenAuthOn": False}
 
 
 async def until(condition):
@@ -382,7 +382,7 @@ class Service(Folder):
         folder = pathlib.Path(self.data, "chatdemo")
         (folder / "chat").mkdir(parents=True)
         (folder / "chat" / "embed.js").write_text("the element")
-        with wkim.sync.Service(self.file("clientApi: {addr: '127.0.0.1:5400', page: true}"), SMALL, demo_dir=folder):
+        with wkim.sync.Service(self.file("clientApi: {addr: '127.0.0.1:5400', page: true}"), demo_dir=folder):
             client_api = http.client.HTTPConnection("127.0.0.1", 5400, timeout=LIMIT)
             self.addCleanup(client_api.close)
             client_api.request("GET", "/chat/embed.js")

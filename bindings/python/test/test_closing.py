@@ -75,34 +75,31 @@ class Closing(unittest.TestCase):
         self.assertEqual(self.answers(), list(range(QUESTIONS)))
 
     def test_an_event_that_was_passed_on_is_answered(self):
-        async def plainly(node, message):
-            await asyncio.sleep(0.1)
-            await node.reply(message, "0")
-
         async def told(node, message):
             with node.answering():
-                await plainly(node, message)
+                await asyncio.sleep(0.1)
+                await node.reply(message, "0")
 
         async def streamed(node, message):
             async with node.send_stream(message.from_uid, "0", from_uid="robot") as stream:
                 await asyncio.sleep(0.1)
                 await stream.write("late")
 
-        async def main(defaults, answer):
+        async def main(answer):
             async def bot(questions):
                 return [asyncio.ensure_future(answer(node, message)) async for message in questions]
 
-            async with wkim.Node(self.data, {**SMALL, "defaults": defaults}) as node:
+            async with wkim.Node(self.data, SMALL) as node:
                 reading = asyncio.ensure_future(bot(node.messages(to="robot")))
                 await node.send_many(ASKED[:1])
             await asyncio.gather(*await reading)
-        for case in ("0.6", plainly), ("0.7", told), ("0.7", streamed):
-            asyncio.run(main(*case))
-        self.assertEqual(self.answers(), [0, 0, 0])
+        for answer in told, streamed:
+            asyncio.run(main(answer))
+        self.assertEqual(self.answers(), [0, 0])
 
     def test_a_reader_that_asks_through_wait_for_has_not_ended(self):
         async def main():
-            async with wkim.Node(self.data, {**SMALL, "defaults": "0.7"}) as node:
+            async with wkim.Node(self.data, SMALL) as node:
                 questions = node.messages(to="robot")
                 await node.send_many(ASKED[:1])
                 message = await asyncio.wait_for(questions.__anext__(), LIMIT)
@@ -189,7 +186,7 @@ class Closing(unittest.TestCase):
                     "cluster.joinToken": "test-join-token", "cluster.addr": f"tcp://127.0.0.1:{7100 + i}",
                     "cluster.serverAddr": f"127.0.0.1:{7100 + i}"}
         service = wkim.Service(config={**SERVICE, **member(1), "rootDir": f"{self.data}/1"}, env=False)
-        plain = wkim.Node(f"{self.data}/2", {**member(2), "compat": "uncheckedOwnCalls"})
+        plain = wkim.Node(f"{self.data}/2", {**member(2), "compat": "easySdk"})
 
         async def main():
             try:
@@ -201,6 +198,6 @@ class Closing(unittest.TestCase):
             finally:
                 await asyncio.gather(service.close(), plain.close())
         said, api = asyncio.run(main())
-        self.assertIn("node 2 has uncheckedOwnCalls on", said)
+        self.assertIn("node 2 has easySdk on", said)
         self.assertIn("node 2 is embedded without a service", said)
         self.assertEqual(api, [""])

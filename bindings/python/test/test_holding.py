@@ -9,7 +9,7 @@ from test_closing import SERVICE
 from test_wkim import ANY_PORT, LIMIT, Folder
 from wkim._service import NativeService
 
-CLUSTER = {"defaults": "0.7", "cluster.slotCount": 2, "cluster.joinToken": "the-join-token-of-this-test"}
+CLUSTER = {"cluster.slotCount": 2, "cluster.joinToken": "the-join-token-of-this-test"}
 PEER_PORT = 7200
 
 

@@ -12,7 +12,7 @@ import wkim.sync
 from test_wkim import LIMIT, Folder
 from wkim._native import Native
 
-NEWEST = {"cluster.slotCount": 1, "defaults": "0.7"}
+SMALL = {"cluster.slotCount": 1}
 READERS = {"messages": lambda node: node.messages(to="robot"), "events": lambda node: node.events(),
            "changes": lambda node: node.changes(messages=True)}
 
@@ -119,7 +119,7 @@ class Tasks(Folder):
         self.kept = asyncio.create_task(read())
         await self.passed.wait()
 
-    def outcome(self, ending, reader=READERS["messages"], config=NEWEST):
+    def outcome(self, ending, reader=READERS["messages"]):
         async def answer(node, event):
             await asyncio.to_thread(slow.due.wait)
             with slow.writing():
@@ -137,7 +137,7 @@ class Tasks(Folder):
 
             self.passed, questions, answers = asyncio.Event(), [], []
             with slow.clock():
-                async with wkim.Node(self.data, config) as node:
+                async with wkim.Node(self.data, SMALL) as node:
                     await ending(new_reader, pass_on)
             await asyncio.gather(*questions, *answers)
 
@@ -152,10 +152,6 @@ class Tasks(Folder):
         for ending, reader in zip(endings, itertools.cycle(READERS)):
             with self.subTest(ending=ending.__name__, reader=reader):
                 self.assertEqual(self.outcome(ending, READERS[reader]), "stored")
-
-    def test_without_defaults_and_with_the_preset_of_0_5(self):
-        self.assertEqual(self.outcome(self.cancelled, config={"cluster.slotCount": 1}), "stored")
-        self.assertEqual(self.outcome(self.cancelled, config={"cluster.slotCount": 1, "compat": ["0.5"]}), "ESTOPPED")
 
     def test_a_reader_that_waits_for_more_is_not_waited_for(self):
         self.assertEqual(self.outcome(self.still_waiting), "ESTOPPED")
@@ -195,7 +191,7 @@ class Threads(Folder):
             self.passed.set()
 
         self.passed = threading.Event()
-        with SlowAnswer().clock() as slow, wkim.sync.Node(self.data, NEWEST) as node:
+        with SlowAnswer().clock() as slow, wkim.sync.Node(self.data, SMALL) as node:
             events = reader(node)
             node.send("robot", "hello", from_uid="ann")
             ending(events, pass_on)
@@ -212,6 +208,6 @@ class Threads(Folder):
 
     def test_a_reader_that_got_no_event_is_not_waited_for(self):
         with SlowAnswer().clock() as slow:
-            with wkim.sync.Node(self.data, NEWEST) as node:
+            with wkim.sync.Node(self.data, SMALL) as node:
                 node.messages()
             self.assertFalse(slow.due.is_set())

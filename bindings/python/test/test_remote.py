@@ -24,7 +24,7 @@ import server as srv
 import three
 
 SERVICE = {"cluster.slotCount": 4, "addr": "tcp://127.0.0.1:0", "wsAddr": "ws://127.0.0.1:0", "httpAddr": "127.0.0.1:0",
-           "manager.on": False, "managerToken": "secret", "mode": "release"}
+           "manager.on": False, "managerToken": "secret", "mode": "release", "tokenAuthOn": False}
 LOCAL = {"messages", "events", "changes", "listen", "stop_listening", "reload_certificates", "attach", "configure",
          "set_log_level", "backup", "backup_stream", "backup_status", "scrub", "file_store", "file_read",
          "hold", "wait_ready", "import_bundle", "import_continue", "import_v2", "export_bundle",
@@ -284,22 +284,20 @@ class Remote(Served):
         self.serve({"httpAddr": self.url.removeprefix("http://")})
         self.assertEqual(write.result(), self.service.store.get("p", "k").version)
 
-    def test_an_outage_has_its_reason_and_the_presets_make_it_a_refusal(self):
+    def test_an_outage_has_its_reason(self):
         def members(*_):
             raise ConnectionError("the database is restarting")
 
-        for compat in "", "0.5", "0.4", "0.3":
-            service = self.serve({"compat": compat}, data_source=wkim.DataSource(subscribers=members))
-            for node in service, self.connect():
-                with self.assertRaises(wkim.Error) as caught:
-                    node.send("team", "hello", from_uid="robot", channel_type=wkim.ChannelType.GROUP, enforce=True)
-                error = caught.exception
-                self.assertEqual((type(error), error.code.name), (wkim.Refused, "EDENIED") if compat else (wkim.Error, "EBUSY"))
-                self.assertEqual((error.reason, error.outcome()), (wkim.Reason.SYSTEM_ERROR, wkim.Outcome.RETRY))
-                with self.assertRaises(wkim.Error) as other:
-                    node.channel_get("missing")
-                self.assertFalse(hasattr(other.exception, "reason"), "programs tell refusals from other errors by it")
-            service.close()
+        service = self.serve(data_source=wkim.DataSource(subscribers=members))
+        for node in service, self.connect():
+            with self.assertRaises(wkim.Error) as caught:
+                node.send("team", "hello", from_uid="robot", channel_type=wkim.ChannelType.GROUP, enforce=True)
+            error = caught.exception
+            self.assertEqual((type(error), error.code.name), (wkim.Error, "EBUSY"))
+            self.assertEqual((error.reason, error.outcome()), (wkim.Reason.SYSTEM_ERROR, wkim.Outcome.RETRY))
+            with self.assertRaises(wkim.Error) as other:
+                node.channel_get("missing")
+            self.assertFalse(hasattr(other.exception, "reason"), "programs tell refusals from other errors by it")
 
     def test_other_tasks_run_while_a_probe_waits(self):
         async def main():

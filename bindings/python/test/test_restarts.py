@@ -19,7 +19,7 @@ class Restarts(unittest.TestCase):
 
         def start(number: int) -> None:
             nodes[number] = wkim.sync.Node(f"{folder}/{number}", {
-                "defaults": "0.7", "cluster.slotCount": 3, "storage.segmentSize": "4MiB", "cluster.nodeId": number,
+                "cluster.slotCount": 3, "storage.segmentSize": "4MiB", "cluster.nodeId": number,
                 "cluster.joinToken": "the-join-token-of-this-test", "cluster.addr": "tcp://" + addresses[number],
                 "cluster.initNodes": ",".join(f"{i}@{address}" for i, address in addresses.items())}, ready_timeout=LIMIT).__enter__()
 

@@ -82,7 +82,7 @@ class Streams(srv.Running, unittest.TestCase):
         self.assertTrue(self.start().stream("ann", pieces()))
 
     def test_a_failure_before_the_first_piece_withdraws_nothing(self):
-        bot, answer = self.start({"defaults": "0.7"}), {"from_uid": "bot", "channel_id": "ann", "channel_type": 1, "client_msg_no": "a"}
+        bot, answer = self.start(), {"from_uid": "bot", "channel_id": "ann", "channel_type": 1, "client_msg_no": "a"}
 
         def interrupted():
             event = {"event_id": "1", "event_type": "stream.delta", "payload": {"kind": "text", "delta": "Hello"}}

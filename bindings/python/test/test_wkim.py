@@ -1,7 +1,10 @@
 """The package against a node in this process; ends with "N passed, N failed"."""
 import asyncio
+import contextlib
 import faulthandler
 import gc
+import http.client
+import json
 import logging.handlers
 import os
 import queue
@@ -27,6 +30,7 @@ EXAMPLES = os.path.join(HERE, "..", "examples")
 LIMIT = 60
 ANY_PORT, USUAL_PORT = "tcp://127.0.0.1:0", "tcp://127.0.0.1:5100"
 SUCCESS = wkim.Reason.SUCCESS
+NO_TOKENS = {"tokenAuthOn": False}
 
 
 def threads_of_process():
@@ -77,9 +81,9 @@ class Folder(unittest.TestCase):
         self.addCleanup(client.socket.close)
         return client
 
-    def alice(self, *where):
+    def alice(self, *where, token=""):
         client = self.client(*where)
-        self.assertEqual(client.login("alice"), SUCCESS)
+        self.assertEqual(client.login("alice", token), SUCCESS)
         return client
 
 
@@ -317,12 +321,12 @@ class Admission(Folder):
 
     def on_asyncio(self, clients, **options):
         async def main():
-            async with wkim.Node(self.data + "/asyncio", listen=ANY_PORT, **options) as self.node:
+            async with wkim.Node(self.data + "/asyncio", NO_TOKENS, listen=ANY_PORT, **options) as self.node:
                 await asyncio.to_thread(clients, self.node.addresses[0])
         asyncio.run(main())
 
     def on_threads(self, clients, **options):
-        with wkim.sync.Node(self.data + "/threads", listen=ANY_PORT, **options) as self.node:
+        with wkim.sync.Node(self.data + "/threads", NO_TOKENS, listen=ANY_PORT, **options) as self.node:
             clients(self.node.addresses[0])
 
     def on_both(self, clients, **options):
@@ -393,7 +397,7 @@ class Threads(Folder):
                            check=True, capture_output=True)
         certify()
         mixed = [scheme + "://127.0.0.1:0" for scheme in ("tls", "wss", "tcp", "ws")]
-        with wkim.sync.Node(self.data + "/data", listen=mixed, cert_file=cert, key_file=key) as node:
+        with wkim.sync.Node(self.data + "/data", NO_TOKENS, listen=mixed, cert_file=cert, key_file=key) as node:
             certify()
             node.reload_certificates()
             self.assertEqual(self.alice(node.addresses[0], cert).say("bob", "secret"), SUCCESS)
@@ -407,13 +411,13 @@ class Threads(Folder):
                 web.socket.close()
 
     def test_a_kick_ends_users_with_and_without_a_token(self):
-        with wkim.sync.Node(self.data, listen=ANY_PORT, on_login=lambda _: True) as node:
+        with wkim.sync.Node(self.data, NO_TOKENS, listen=ANY_PORT, on_login=lambda _: True) as node:
             for flag in 0, 1, 77:
                 self.assertEqual(self.client(node.addresses[0]).login("alice", device_flag=flag), SUCCESS)
             for flag, left in (1, {0, 77}), (-1, set()):
                 node.kick("alice", device_flag=flag)
                 self.assertEqual({d.device_flag for d in node.online(["alice"])}, left)
-        with wkim.sync.Node(self.data, {"tokenAuthOn": True}, listen=ANY_PORT) as node:
+        with wkim.sync.Node(self.data, listen=ANY_PORT) as node:
             node.token_set("bob", "secret")
             for reason in SUCCESS, wkim.Reason.AUTH_FAIL:
                 self.assertEqual(self.client(node.addresses[0]).login("bob", "secret"), reason)
@@ -507,7 +511,7 @@ class Threads(Folder):
 
     def test_nothing_is_left_of_a_node(self):
         def once():
-            with tempfile.TemporaryDirectory() as data, wkim.sync.Node(data, listen=ANY_PORT, on_send=bool) as node:
+            with tempfile.TemporaryDirectory() as data, wkim.sync.Node(data, NO_TOKENS, listen=ANY_PORT, on_send=bool) as node:
                 node.send("bob", "hello", from_uid="alice")
 
         def held():
@@ -616,7 +620,7 @@ class Process(Folder):
 
     def test_nodes_serve_after_the_main_thread_has_returned(self):
         self.prints("1 2\n1 2\n", """
-            options, started = dict(listen=ANY_PORT, on_login=lambda o: o.token == "good"), threading.Event()
+            options, started = dict(config=NO_TOKENS, listen=ANY_PORT, on_login=lambda o: o.token == "good"), threading.Event()
             async def run():
                 with Node("one", **options) as one:
                     async with wkim.Node("two", **options) as two:
@@ -649,7 +653,7 @@ class Process(Folder):
 
     def test_a_forked_child_leaves_the_node_alone(self):
         self.prints("0 True\n", """
-            with Node("data", listen=ANY_PORT, on_login=bool) as node:
+            with Node("data", NO_TOKENS, listen=ANY_PORT, on_login=bool) as node:
                 messages = node.messages()
                 if not os.fork():
                     signal.alarm(LIMIT)
@@ -659,7 +663,7 @@ class Process(Folder):
 
     def test_the_library_does_not_end_a_node_in_a_forked_child(self):
         self.prints("0 True\n", """
-            with Node("data", listen=ANY_PORT) as node:
+            with Node("data", NO_TOKENS, listen=ANY_PORT) as node:
                 address = node._native.address
                 if not os.fork():
                     signal.alarm(LIMIT)
@@ -671,7 +675,7 @@ class Process(Folder):
     def test_a_forked_worker_keeps_no_folder_port_or_client(self):
         self.prints("", """
             import multiprocessing
-            with Node("data", listen=ANY_PORT) as node:
+            with Node("data", NO_TOKENS, listen=ANY_PORT) as node:
                 alice = Client(node.addresses[0])
                 alice.login("alice")
                 pool = multiprocessing.get_context("fork").Pool(1)
@@ -687,7 +691,7 @@ class Process(Folder):
                         told.put(node.send("admin", record.getMessage()))
             told = queue.Queue()
             logging.getLogger().addHandler(Tell())
-            with Node("data", listen=ANY_PORT, on_login=lambda _: time.sleep(LIMIT), admit_timeout=0.05) as node:
+            with Node("data", NO_TOKENS, listen=ANY_PORT, on_login=lambda _: time.sleep(LIMIT), admit_timeout=0.05) as node:
                 Client(node.addresses[0]).login("alice")
                 told.get()""")
 
@@ -745,6 +749,8 @@ class Pages(Folder):
             self.assertEqual(f.read(), program)
         self.assertLessEqual(program.count("\n"), 15)
         self.wait_for_port(self.start("-c", program), 5200)
+        for port in 5100, 5200:  # a listener on all interfaces would answer at this address too
+            self.assertRaises(ConnectionRefusedError, socket.create_connection, ("127.0.0.2", port))
         said = self.output("node", TESTS + "/sdk/say.mjs", "ws://127.0.0.1:5200", "alice", "robot", "hello",
                            "to the casino", "bye")
         self.assertEqual(said, "You said: hello\nrefused with reason 11\nYou said: bye\n")
@@ -757,7 +763,6 @@ class Pages(Folder):
         quiet = group.replace(", flags=Flag.RED_DOT", "")
         shown = ["anna Hello\n0\n", "anna Hello\nanna Hello\n1\n", "may stop: False\n0 differences\n", "2 2\n", "You said: hello\n"]
         for program, text in zip([quiet, group, *others], shown):  # they share the data
-            self.assertIn('"defaults": "0.7"', program)
             self.assertEqual(subprocess.check_output([sys.executable, "-c", program], cwd=self.data, text=True, timeout=LIMIT), text)
         self.assertEqual(len(others) + 2, len(shown))
 
@@ -776,7 +781,8 @@ class Pages(Folder):
 
     def test_example_embed(self):
         process = self.serving("embed.py")
-        self.alice(USUAL_PORT)
+        self.assertEqual(self.client(USUAL_PORT).login("alice"), wkim.Reason.AUTH_FAIL)
+        self.alice(USUAL_PORT, token="secret")
         process.send_signal(signal.SIGINT)
         self.assertEqual((process.communicate(timeout=LIMIT)[0], process.returncode), ("ending\n", 0))
 
@@ -788,13 +794,19 @@ class Pages(Folder):
 
     def test_example_moderation(self):
         process = self.serving("moderation.py")
-        alice = self.alice(USUAL_PORT)
+        alice = self.alice(USUAL_PORT, token="secret")
         self.assertEqual([alice.say("bob", text) for text in ("to the casino", "darn rain")],
                          [wkim.Reason.NOT_ALLOW_SEND, SUCCESS])
         self.assertEqual(next(line for line in process.stdout if "stored:" in line), "stored: '**** rain'\n")
 
     def test_the_javascript_sdk_chats_through_python_m_wkim(self):
         self.wait_for_port(self.start("-m", "wkim"), 5200)
+        for uid in "anna", "ben":
+            body = json.dumps({"uid": uid, "token": "any", "device_flag": 1}).encode()
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", 5001, timeout=LIMIT)) as api:
+                api.request("POST", "/user/token", body)
+                self.assertEqual(api.getresponse().status, 200)
+        self.assertEqual(self.client(USUAL_PORT).login("anna"), wkim.Reason.AUTH_FAIL)
         self.output("node", TESTS + "/bare/chat.mjs", "ws://127.0.0.1:5200")
 
 

@@ -100,7 +100,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         async with Node("data", listen="tcp://0.0.0.0:5100") as node:
             await node.send("bob", "hello", from_uid="alice")
 
-    config has the keys of wk.yaml, as {"tokenAuthOn": True}.  A channel is named as a client names
+    config has the keys of wk.yaml, as {"cluster.nodeId": 1}.  A channel is named as a client names
     it: a person's by the uid of the other one, with login_uid to say whose view that is.
 
     listen has addresses as the method `listen` takes them; cert_file and key_file are PEM files for those with TLS.
@@ -500,7 +500,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
 
     async def token_set(self, uid: str, token: str, *, device_flag: int = 0, device_level: int = 0,
                         expire: int = 0) -> None:
-        """With the configuration tokenAuthOn only clients with this token are let in as uid.
+        """Unless tokenAuthOn is off, only clients with this token are let in as uid.
 
         The token is refused after `expire` seconds; 0 means never."""
         await self._call(_nothing, LIB.wkim_user_token_set_expiring, put(uid), put(token), device_flag, device_level,

@@ -53,7 +53,7 @@ class RealModel(srv.Running, unittest.TestCase):
         assert model.poll() is None, f"llama-server has ended: see {log.name}"
 
     def start_bot(self):
-        self.server = client_api.serve(self, {"defaults": "0.7"})
+        self.server = client_api.serve(self)
         env = dict(os.environ, BOT_WS=f"ws://127.0.0.1:{self.server.ports['ws']}", MODEL_URL=MODEL_URL, MODEL_TIMEOUT="280", no_proxy="*",
                    BOT_CLIENT_API=f"http://127.0.0.1:{self.server.ports['client']}",
                    BOT_TOKEN=client_api.Caller(self.server, "assistant", flag=0).token)

@@ -137,18 +137,14 @@ int main(int argc, char **argv)
     wkim_queue *q = NULL;
     pthread_barrier_t started;
     pthread_t other;
-    char *rest = NULL;
 
     taker = argv[1];
-    options.own_calls = strtoul(argv[2], &rest, 10);
+    options.own_calls = strtoul(argv[2], NULL, 10);
     options.on_offer = is(taker, "callback") ? judge : NULL;
     must(wkim_config_new(&config));
     must(wkim_config_set(config, "dataDir", "data", WKIM_SOURCE_FLAG, NULL));
     must(wkim_config_set(config, "cluster.slotCount", "2", WKIM_SOURCE_FLAG, NULL));
-    if (*rest == ':') {
-        must(wkim_config_set(config, "defaults", rest + 1, WKIM_SOURCE_FLAG, NULL));
-        must(wkim_config_set(config, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL));
-    }
+    must(wkim_config_set(config, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL));
     must(wkim_queue_new(&q));
     must(wkim_queue_new(&offers));
     must(wkim_node_new(&node, config));

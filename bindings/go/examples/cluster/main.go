@@ -26,7 +26,7 @@ import (
 const pause = 100 * time.Millisecond
 
 func optionsOf(arguments []string) wkim.Options {
-	config := map[string]string{"defaults": "0.7"}
+	config := map[string]string{}
 	for _, setting := range arguments[1:] {
 		key, value, _ := strings.Cut(setting, "=")
 		config[key] = value

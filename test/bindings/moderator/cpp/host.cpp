@@ -79,7 +79,8 @@ try {
             judge(std::move(o));
     };
     Node started = Node::start({ .data_dir = "data",
-                                 .config = { { "cluster.slotCount", "2" } },
+                                 .config = { { "cluster.slotCount", "2" },
+                                             { "tokenAuthOn", "false" } },
                                  .on_login = handler,
                                  .on_send = handler,
                                  .admit_timeout = Milliseconds(30000) })

@@ -52,7 +52,7 @@ func judge(text []byte) error {
 func main() {
 	ctx := context.Background()
 	node := ok(wkim.Start(ctx, wkim.Options{DataDir: "data", Listen: []string{"tcp://127.0.0.1:7100"},
-		Config: map[string]string{"cluster.slotCount": "2"}, AdmitTimeout: 30 * time.Second,
+		Config: map[string]string{"cluster.slotCount": "2", "tokenAuthOn": "false"}, AdmitTimeout: 30 * time.Second,
 		OnLogin: func(_ context.Context, l *wkim.Login) error { return judge([]byte(l.Token)) },
 		OnSend: func(ctx context.Context, d *wkim.Draft) error {
 			if string(d.Payload) == "nest" {

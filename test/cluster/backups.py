@@ -59,7 +59,7 @@ class Backups(three.Running):
     def send(self, node, count, size):
         for number in itertools.islice(self.numbers, count):
             self.ok(node, "/message/send", from_uid="ann", channel_id=GROUPS[number % len(GROUPS)], channel_type=2,
-                    client_msg_no=str(number), payload=payload(number, size))
+                    client_msg_no=str(number), payload=payload(number, size), header={"red_dot": 1})
             self.acknowledged.append((number, size))
 
     @contextlib.contextmanager

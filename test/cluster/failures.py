@@ -218,8 +218,10 @@ def form_two_clusters(site):
     first.start().post("/message/send", MESSAGE)
     first.stop()
     configure(first, {"cluster": {"initNodes": listed}})
-    others[0].launch()
-    others[1].start(three.READY_S)
+    for node in others:
+        node.launch()
+    srv.eventually(lambda: site.assertEqual(command(others[0], "proceed", "--yes").returncode, 0), 60)
+    site.cluster.wait()
     first.launch()
 
 

@@ -44,7 +44,7 @@ class Restores(backups.Backups):
 
     def say(self, node, group, **more):
         return self.ok(node, "/message/send", **{"from_uid": "ann", "channel_id": group, "channel_type": 2, "wait": 1,
-                                                 "payload": "eA==", **more})["data"]["message_seq"]
+                                                 "payload": "eA==", "header": {"red_dot": 1}, **more})["data"]["message_seq"]
 
     def seqs(self, node, group, **more):
         page = self.ok(node, "/channel/messagesync", **{"login_uid": "ben", "channel_id": group, "channel_type": 2,

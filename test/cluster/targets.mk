@@ -1,5 +1,5 @@
 .PHONY: cluster
-cluster: all web $(B)/test/fault/shim.so ## several real servers as one cluster (ONLY="test_join ...", SUITE_JOBS)
+cluster: all web $(B)/test/fault/shim.so $(B)/test/flood/strangers ## several real servers as one cluster (ONLY="test_join ...", SUITE_JOBS)
 	$(call install_deps,$(DEPS_TEST) nginx prometheus)
 	@sh test/suites.sh --parallel \
 	  $(foreach t,$(or $(ONLY),$(call suites_of,cluster)),"python3 test/cluster/cluster.py $(t)")

@@ -42,13 +42,8 @@ class Advice(three.Running, unittest.TestCase):
         self.says(third, 0, "this node may be stopped", "--ok-to-stop")
         third.stop()
         self.says(first, 1, "do not stop this node: node 1003 does not answer", "--ok-to-stop")
-        f.configure(third, {"cluster": {"nodeId": 1002}})
-        third.launch()
-        self.assertNotIn("old copy", self.says(third, 1, "cluster.nodeId is 1002, but the dataDir belongs to node 1003"))
-        self.assertIn("data_outdated", third.tail(1000))
-        third.stop()
-        f.configure(third, {"cluster": {"nodeId": 1003}})
-        refused = f.command(third, "--set", "cluster.nodeId=1002", "--set", "defaults=0.7")
+        refused = f.command(third, "--set", "cluster.nodeId=1002")
+        self.assertNotIn("old copy", refused.stdout)
         self.assertIn("cluster.nodeId is 1002, but the dataDir belongs to node 1003", refused.stdout)
         self.assertNotEqual(refused.returncode, 0)
         third.launch()
@@ -114,8 +109,7 @@ class Advice(three.Running, unittest.TestCase):
         self.says(newest, 0, "verdict: healthy")
 
     def test_a_full_node_lets_a_proxy_try_another(self) -> None:
-        cluster = self.serve(srv.merged(OPTIONS, {"defaults": "0.7", "limits": {"maxConnections": 2}, "tokenAuthOn": False,
-                                                  "api": {"metrics": True}}), count=2)
+        cluster = self.serve(srv.merged(OPTIONS, {"limits": {"maxConnections": 2}, "api": {"metrics": True}}), count=2)
         full = cluster.nodes[0]
         clients = [wkproto.login(full.tcp, uid) for uid in ("ann", "bob")]
         for client in clients:

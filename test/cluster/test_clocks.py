@@ -56,7 +56,7 @@ class Site(three.Running, unittest.TestCase):
             self.post(wrong, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "expire": 3600})
             wkproto.login(self.nodes[0].tcp, uid, token="t").close()
             chat = {"channel_id": "ann", "channel_type": 1}
-            self.post(wrong, "/message/send", {**f.MESSAGE, "channel_id": uid})
+            self.post(wrong, "/message/send", {**f.MESSAGE, "channel_id": uid, "header": {"red_dot": 1}})
             self.post(wrong, "/conversations/settings", {"uid": uid, "mute_until": int(time.time()) + 3600, **chat})
             self.assertEqual(self.post(wrong, "/conversations/unread", {"uid": uid})["total"], 0)
 

@@ -62,7 +62,7 @@ class Case(three.Running, unittest.TestCase):
 
 class Empty(Case):
     def test_a_majority_that_boots_empty_waits_for_the_data(self) -> None:
-        first, *others = nodes = self.serve({"cluster": {"slotCount": 2}}).settle().nodes
+        first, *others = nodes = self.serve_without_token({"cluster": {"slotCount": 2}}).settle().nodes
         self.send(first)
         for node in nodes:
             node.stop()
@@ -97,7 +97,7 @@ class Empty(Case):
         srv.wait_for(lambda: "node_empty" not in str(get(other, "/cluster/health")), 60)
 
     def test_new_nodes_wait_for_the_whole_list_until_one_is_told(self) -> None:
-        first, second, late = self.serve({**OPTIONS, "defaults": "0.7"}, start=False).nodes
+        first, second, late = self.serve(OPTIONS, start=False).nodes
         for node in first, second:
             node.launch()
         self.await_wait(second, "1 more of the nodes 1003 .*mount its disk")
@@ -113,7 +113,7 @@ class Empty(Case):
         self.assert_messages(late, 1)
 
     def test_an_empty_node_that_members_refuse_creates_no_cluster(self) -> None:
-        first, _, third = self.serve({**OPTIONS, "defaults": "0.7"}).settle().nodes
+        first, _, third = self.serve(OPTIONS).settle().nodes
         third.stop()
         shutil.rmtree(third.root / "data")
         listed = [entry for entry in third.options["cluster"]["initNodes"] if entry.startswith("1001@")]
@@ -143,11 +143,10 @@ class Empty(Case):
         self.assertNotIn("Start the missing nodes", command(second, "status").stdout)
 
     def test_join_needs_peers_in_the_file(self) -> None:
-        node = srv.Running.serve(self, {**OPTIONS, "defaults": "0.7"}, start=False)
+        node = srv.Running.serve(self, OPTIONS, start=False)
         refused = command(node, "--join", "127.0.0.1:1")
         self.assertEqual(refused.returncode, 78)
         self.assertIn('cluster.seed: ["127.0.0.1:1"]', refused.stdout)
-        self.assertEqual(command(node, "check-config", "--join", "127.0.0.1:1", "--set", "defaults=0.6").returncode, 0)
         configure(node, {"cluster": {"seed": ["127.0.0.1:2"]}})
         self.assertEqual(command(node, "check-config", "--join", "127.0.0.1:1").returncode, 0)
 
@@ -161,46 +160,35 @@ class TwoClusters(Case):
             node.stop()
         cluster.write_config()
 
-    def meet(self) -> list[srv.Server]:
-        """Two empty nodes create a cluster before the one with the data starts."""
+    def await_founder(self) -> list[srv.Server]:
+        """Two empty nodes start before the one with the data."""
         cluster = self.serve(OPTIONS, start=False)
         old, *new = cluster.nodes
         self.with_data(cluster, old)
         for node in new:
             node.launch()
-        cluster.wait()
-        old.launch()
         for node in new:
-            self.await_wait(node, "the nodes 1001 have other data")
-        self.await_problem(old, "other_cluster")
+            self.await_wait(node, "1 more of the nodes 1001")
         return cluster.nodes
 
-    def test_a_bare_majority_gives_way_to_the_founder_with_the_data(self) -> None:
-        old, *new = self.meet()
-        self.assert_messages(old, 1)
+    def test_a_bare_majority_waits_for_the_founder_with_the_data(self) -> None:
+        old, *new = self.await_founder()
         self.assertEqual(new[0].post("/channel/messagesync", SYNC)[0], 503)
-        srv.wait_for(lambda: "port_suspended" in new[0].tail(200))
         with self.assertRaises(OSError):
             socket.create_connection(new[0].tcp, timeout=2)
-        for node in new:
-            node.stop()
-            unmount(node)
-        for node in new:
-            node.launch()
-        self.assert_messages(new[1], 1)
+        old.launch()
+        for node in old, *new:
+            self.assert_messages(node, 1)
 
-    def test_it_gives_way_until_it_is_told_to_continue(self) -> None:
-        old, *new = self.meet()
-        late = srv.Running.serve(self, {"cluster": {**OPTIONS["cluster"], "nodeId": 7, "seed": [address(new[0])]}}, start=False)
-        late.launch()
-        self.await_wait(late, "the nodes 1001 have other data")
-        old.stop()
-        new[0].stop()
-        new[0].launch()
-        self.await_wait(new[0], "the nodes 1001 have other data")
-        self.assertIn("gives up the data on the nodes 1001", self.proceed(new[0], "yes\n").stdout)
-        for node in *new, late:
+    def test_one_that_was_told_to_proceed_keeps_serving_when_that_founder_comes(self) -> None:
+        old, *new = self.await_founder()
+        self.assertIn("gives up all data on the nodes 1001", self.proceed(new[0], "yes\n").stdout)
+        self.assert_messages(new[1], 0)
+        old.launch()
+        self.await_problem(old, "second_cluster")
+        for node in new:
             self.assert_messages(node, 0)
+        old.stop()
         unmount(old)
         old.launch()
         self.assert_messages(old, 0)

@@ -81,7 +81,7 @@ SLOW = {
     "single_clock_steps_while_down": Row(f.restart_with_clock_ahead, "+", "healthy", "clock_stepped:0", CLOCK),
     "no_descriptors": Row(f.use_up_descriptors, "+", "degraded", "connections_refused:0", REFUSED),
     "address_limited": Row(f.connect_until_refused, "+", "healthy", "connections_limited:0", REFUSED,
-                           {"limits": {"maxConnectionsPerIp": 3}}),
+                           {"limits": {"maxConnectionsPerIp": 3}, "proxyProtocol": {"trusted": ["127.0.0.9"]}}),
     "group_flooded": Row(f.flood_group, "+", "degraded", "delivery_behind:0", "delivery-is-behind"),
     "webhooks_stall": Row(f.stall_webhooks, "+", "degraded", "webhook_lag:0", "webhook-failures"),
     "webhooks_rejected": Row(f.reject_webhooks, "+", "healthy", "dead_letters:0", "webhook-failures",
@@ -176,7 +176,7 @@ class Failures(Site):
                       "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these
         procedures |= {"nodes-refuse-each-other", "recover-without-the-lost-nodes", "a-lost-node-returns"}  # test_refusals.py
         procedures |= {"nodes-do-not-find-each-other", "clients-get-the-wrong-address", "websocket-fails-behind-a-proxy",
-                       "proxies", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
+                       "without-a-managertoken", "dialects", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
                        "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots",
                        "what-saturates-first"}
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)

@@ -14,7 +14,7 @@ class Heavy(three.Running, unittest.TestCase):
         self.nodes = self.serve({"cluster": {"slotCount": 64, "reqTimeout": "%ds" % (10 * srv.PATIENCE)}}).nodes
 
     def send(self, uid, no, payload=HEAVY, **more):
-        body = dict(from_uid=uid, channel_id="ben", channel_type=1, client_msg_no=no, payload=payload, **more)
+        body = dict(from_uid=uid, channel_id="ben", channel_type=1, client_msg_no=no, payload=payload, header={"red_dot": 1}) | more
         srv.eventually(lambda: self.assertEqual(self.nodes[0].post("/message/send", body)[0], 200), 60)
 
     def read(self, path, **body):

@@ -219,7 +219,7 @@ class Moved(three.Running, unittest.TestCase):
         cluster.wait()
 
     def test_one_and_then_all_get_new_addresses(self):
-        cluster = self.serve({"cluster": {"slotCount": SLOTS}})
+        cluster = self.serve_without_token({"cluster": {"slotCount": SLOTS}})
         for round_, nodes in enumerate(([cluster.nodes[1]], cluster.nodes)):
             self.move(cluster, nodes)
 

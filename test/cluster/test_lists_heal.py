@@ -12,7 +12,8 @@ class ListsHeal(Damage):
             for node in nodes:
                 configure(node, {"conversation": {"on": False}})
         self.must(nodes[0], "/channel/subscriber_add", channel_id=ROOMS[0], channel_type=2, subscribers=["bob"])
-        self.must(nodes[0], "/message/send", from_uid="ann", channel_id=ROOMS[0], channel_type=2, payload="aGk=", wait=1)
+        self.must(nodes[0], "/message/send", from_uid="ann", channel_id=ROOMS[0], channel_type=2, payload="aGk=", wait=1,
+                  header={"red_dot": 1})
         for node in nodes:
             configure(node, {"conversation": {"on": True}})
         return nodes

@@ -88,7 +88,7 @@ class Maintenance(three.Running, unittest.TestCase):
         self.assertEqual(*[(node.root / "data/admin.password").read_text() for node in (ahead, nodes[0])])
 
     def test_the_first_token_comes_by_restart_or_reload_and_fails_no_send(self):
-        nodes = self.serve(SMALL).nodes
+        nodes = self.serve_without_token(SMALL).nodes
         self.settle(nodes)
         with self.every_send_succeeds(nodes[1:]):
             for times, optional in enumerate((True, False), 1):
@@ -109,10 +109,10 @@ class Maintenance(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertTrue(joiner.ready()), 60)
 
     def test_nodes_dial_from_the_address_they_listen_on(self):
-        self.settle(self.serve(SMALL, each=[{"host": f"127.0.0.{i}"} for i in (2, 3, 4)]).nodes)
+        self.settle(self.serve_without_token(SMALL, each=[{"host": f"127.0.0.{i}"} for i in (2, 3, 4)]).nodes)
 
     def test_a_refusal_for_the_source_address_names_it_on_both_nodes(self):
-        nodes = self.serve(SMALL, start=False, each=[{"host": f"127.0.0.{i}"} for i in (2, 3, 4)]).nodes
+        nodes = self.serve_without_token(SMALL, start=False, each=[{"host": f"127.0.0.{i}"} for i in (2, 3, 4)]).nodes
         configure(nodes[1], addr=f"tcp://127.0.0.9:{nodes[1].ports['cluster']}")
         for node in nodes:
             node.launch()
@@ -124,7 +124,7 @@ class Maintenance(three.Running, unittest.TestCase):
         single = srv.Server(SMALL)
         self.addCleanup(self.end, single)
         self.logs(self.joiner(single.start(), "t"), "lacks cluster.joinToken")
-        self.logs(self.joiner(self.serve(SMALL).nodes[0], "t"), "joinToken is set on this node and not on the other")
+        self.logs(self.joiner(self.serve_without_token(SMALL).nodes[0], "t"), "joinToken is set on this node and not on the other")
 
     def test_a_late_election_after_a_restart_closes_no_client_that_has_reconnected(self):
         nodes = self.serve(SMALL, count=4).nodes

@@ -13,7 +13,7 @@ from failures import command, configure
 from test_restore_members import get
 from three import srv
 
-OPTIONS = {"defaults": "0.7", "cluster": {"slotCount": trimming.SLOTS, "joinToken": "the-join-token-of-this-test"}}
+OPTIONS = {"cluster": {"slotCount": trimming.SLOTS, "joinToken": "the-join-token-of-this-test"}}
 
 
 def lose_disk(node: srv.Server) -> None:

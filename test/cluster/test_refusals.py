@@ -9,7 +9,7 @@ import trimming
 from failures import command, configure
 from three import srv
 
-OPTIONS = {"defaults": "0.7", "cluster": {"slotCount": trimming.SLOTS, "joinToken": "the-join-token-of-this-test"}}
+OPTIONS = {"cluster": {"slotCount": trimming.SLOTS, "joinToken": "the-join-token-of-this-test"}}
 WRONG_TOKEN = {"joinToken": "a-join-token-with-a-typo"}
 NO_TLS = {"tls": {"caFile": "", "certFile": "", "keyFile": ""}}
 GIVING_UP = "wkim-server (recover|discard|proceed)|empty data directory"
@@ -49,10 +49,10 @@ class Refusals(three.Running, unittest.TestCase):
         self.assertNotRegex(self.says(odd, "node 1002 runs.*" + words), GIVING_UP)
         self.assertNotRegex(self.says(sound, "node 1003 runs.*" + words), GIVING_UP)
 
-    def test_a_wrong_token_certificate_or_id_gives_up_no_node(self) -> None:
+    def test_a_wrong_token_or_certificate_gives_up_no_node(self) -> None:
         cluster = self.serve(OPTIONS, start=False)
-        first, second, odd = cluster.nodes
-        right = {**OPTIONS["cluster"], **own_authority(first), "nodeId": 1003}
+        first, _, odd = cluster.nodes
+        right = {**OPTIONS["cluster"], **own_authority(first)}
         for node in cluster.nodes:
             configure(node, {"cluster": {"tls": right["tls"]}})
         trimming.write(cluster.start().settle().nodes[0], 1)
@@ -63,15 +63,6 @@ class Refusals(three.Running, unittest.TestCase):
                 srv.eventually(lambda: self.refuses(first, "discard 1003", "node 1003 runs"), 60)
                 restart(odd, right)
                 self.says(odd, "verdict: healthy")
-
-        odd.options["defaults"] = "0.6"     # with newer ones, it would not start
-        restart(odd, {"nodeId": 1002})
-        self.says(first, "node 1003 runs.*with cluster.nodeId 1002")
-        second.kill()
-        self.refuses(first, "recover 1002 1003 --yes", "with cluster.nodeId 1002")
-        second.launch()
-        restart(odd, right)
-        trimming.await_lengths(odd, 1)
 
     def test_a_refusal_outlasts_a_restart_but_not_a_loss(self) -> None:
         *others, odd = self.serve(OPTIONS).settle().nodes

@@ -66,12 +66,12 @@ class Members(three.Running, unittest.TestCase):
             configure(node, initNodes=None, seed=[address(other) for other in nodes if other is not node])
         return nodes
 
-    def test_a_node_that_joined_by_a_flag_is_part_of_the_restored_cluster(self):
+    def test_a_node_whose_file_names_no_other_is_part_of_the_restored_cluster(self):
         nodes = [*self.serve(OPTIONS).nodes, self.server(nodeId=None)]
-        nodes[3].flags = ["--join", address(nodes[0])]
+        configure(nodes[3], seed=[address(nodes[0])])
         nodes[3].launch()
-        nodes[3].flags = []
         self.await_one_cluster(nodes)
+        configure(nodes[3], seed=None)
         self.assertEqual(nodes[3].post("/message/send", MESSAGE)[0], 200)
         self.assertEqual(command(nodes[0], "backup", "monday").returncode, 0)
         clear(*nodes)

@@ -134,7 +134,7 @@ class Skip(restores.Restores, unittest.TestCase):
         for group in ("room", "idle"):
             self.ok(node, "/channel", channel_id=group, channel_type=2, subscribers=["ann", "ben"])
             for number in range(3):
-                self.say(node, group, client_msg_no=f"old{number}", header={"red_dot": 1})
+                self.say(node, group, client_msg_no=f"old{number}")
         self.say(node, "room", header={"sync_once": 1})
         self.saved = self.save(node)
 
@@ -143,16 +143,16 @@ class Skip(restores.Restores, unittest.TestCase):
             node = self.restored(self.saved, online, options={"conversation": {"countQuiet": online}})
             self.assertEqual(self.unread(node), {"room": 3, "idle": 3})
             self.assertEqual(self.seqs(node, "room", start_message_seq=500, limit=2), [2, 3])
-            new = [self.say(node, "room", client_msg_no=f"new{n}", header={"red_dot": 1}) for n in range(2)]
+            new = [self.say(node, "room", client_msg_no=f"new{n}") for n in range(2)]
             self.assertEqual(new, [SKIP + 4, SKIP + 5])
-            self.assertEqual(self.say(node, "ben", channel_type=1, header={"red_dot": 1}), SKIP + 1)
+            self.assertEqual(self.say(node, "ben", channel_type=1), SKIP + 1)
             page = self.ok(node, "/channel/messagesync", login_uid="ben", channel_id="ann", channel_type=1, limit=1, enforce=True)
             self.assertEqual((len(page["messages"]), page["more"]), (1, 0))
             self.assertEqual(self.say(node, "room", header={"sync_once": 1}), SKIP + 2)
             self.assertEqual([m["message_seq"] for m in self.ok(node, "/message/sync", uid="ben")], [1, SKIP + 2])
             self.assertEqual(self.unread(node), {"room": 5, "idle": 3, "ann": 1})
             node.stop()
-            self.assertEqual(self.say(node.start(), "room", client_msg_no="new0", header={"red_dot": 1}), new[0])
+            self.assertEqual(self.say(node.start(), "room", client_msg_no="new0"), new[0])
             self.assertEqual(self.seqs(node, "room", limit=3), [3, *new])
             self.assertEqual(self.seqs(node, "room", start_message_seq=new[0] - 1, limit=2), [2, 3])
             self.assertEqual(self.seqs(node, "room", start_message_seq=11, pull_mode=1), new)

@@ -41,11 +41,10 @@ class SharedRetention(three.Running, unittest.TestCase):
     def test_every_key_that_deletes_is_compared_also_after_a_reload(self) -> None:
         cluster = self.serve(OPTIONS, start=False, count=2)
         first, second = cluster.nodes
-        f.configure(first, {"retention": {"maxAge": "90m", "maxBytes": 5000, "forgetAfter": "1h"}})
-        f.configure(second, {"retention": {"on": False, "maxAge": "90d", "keepAbuseRecords": True},
+        f.configure(first, {"retention": {"maxAge": "90m", "maxBytes": 5000, "forgetAfter": "1h", "keepAbuseRecords": False}})
+        f.configure(second, {"retention": {"on": False, "maxAge": "90d", "forgetAfter": 0},
                              "feed": {"on": True, "maxAge": "1h", "maxBytes": 2048}})
-        checked = f.command(first, "check-config", "--strict-config", "--set", "tokenAuthOn=true",
-                            "--set", "proxyProtocol.trusted=127.0.0.1")
+        checked = f.command(first, "check-config", "--strict-config", "--set", "tokenAuthOn=true")
         self.assertEqual(checked.returncode, 0, checked.stdout)
         self.assertIn("retention.maxAge: 90m means 90 minutes", checked.stdout)
         cluster.start()

@@ -10,7 +10,7 @@ from three import srv
 # isort: split
 import wkproto
 
-OPTIONS = {"defaults": "0.7", "tokenAuthOn": False, "cluster": {"slotCount": 4, "joinToken": "secret"}}
+OPTIONS = {"cluster": {"slotCount": 4, "joinToken": "secret"}}
 
 
 class Shared(three.Running, unittest.TestCase):

@@ -35,8 +35,6 @@ class Stalls(unittest.TestCase):
 
     def test_the_node_is_not_ready_between_its_stalls(self):
         node = self.nodes[-1]
-        node.options["compat"] = ["refuseWhileImpaired"]
-        node.write_config()
         self.cluster.start()
 
         def stall():
@@ -46,7 +44,7 @@ class Stalls(unittest.TestCase):
         srv.eventually(stall, 40)
         send = {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk="}
         self.assertEqual(node.call("POST", "/message/send", send, {"X-WK-Retry": "425"})[0], 425)
-        self.assertEqual(node.call("POST", "/message/send", send)[0], 503)  # only with the switch
+        self.assertEqual(node.call("POST", "/message/send", send)[0], 503)
         self.cluster.wait()
         srv.eventually(lambda: gray.check_served([node]))
 

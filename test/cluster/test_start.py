@@ -35,8 +35,8 @@ class Start(three.Running, unittest.TestCase):
                 first, second, third = (cluster.nodes[i] for i in order)
                 first.launch()
                 srv.eventually(lambda: self.waits(first))
-                second.launch()                 # two of three are enough
-                cluster.wait()
+                second.launch()
+                srv.eventually(lambda: self.waits(second))
                 third.launch()
                 cluster.wait()
                 self.assert_one_cluster(cluster)

@@ -121,3 +121,7 @@ class Running(srv.Running):
         cluster = Cluster(options, **more)
         self.addCleanup(self.end, cluster)
         return cluster.start() if start else cluster
+
+    def serve_without_token(self, options=None, **more):
+        """A cluster whose nodes trust each other's addresses, which only a dialect allows a new one."""
+        return self.serve({"compat": ["wukongim2"], **(options or {})}, join_token=False, **more)

@@ -37,6 +37,7 @@ UNFINISHED = bytes([0x10, 0xe0, 0xd4, 0x03]) + bytes(58000)     # a CONNECT of 6
 DEEP = b'{"method":"connect","id":"1","params":{"uid":' + b'{"a":[' * 14 + b'"' + b"x" * 60000 + b'"' + \
     b"]}" * 14 + b"}}"
 MANY = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 1000 + b'"' + b"x" * 57000 + b'"]}}'
+OPTIONS = {"tokenAuthOn": True, "customerService": {"visitorsOn": True}, "cluster": {"joinToken": "secret"}}
 JSON_LOGIN = b'{"method":"connect","id":"1","params":{"uid":"v%d___vstr"}}'
 EACH_ITS_OWN = b'{"method":"connect","id":"1","params":{"uid":"v?????___vstr"}}'    # strangers.c numbers them
 OLD_LOGIN = wkproto.connect_frame("o?????___vstr", version=3)
@@ -200,7 +201,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="wkim-flood-") as folder:
         certificate = srv.certificate(pathlib.Path(folder))
         for port in args.ports or KINDS:
-            server = srv.Server({"tokenAuthOn": True, "cluster": {"joinToken": "secret"}}, wss=certificate).start()
+            server = srv.Server(OPTIONS, wss=certificate).start()
             try:
                 pairs = [Pair("tcp", server), Pair("ws", server, ws=True)]
                 kinds = KINDS[port]

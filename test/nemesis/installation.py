@@ -114,7 +114,7 @@ class Installation(Field):
         self.nodes: list[Node] = []     # those that should run
         self.machines: list[Node] = []  # all that have ever run
         self.numbers, self.began = itertools.count(1), time.monotonic()
-        self.way = "initNodes"          # how new nodes find the cluster: one of WAYS, or "--join"
+        self.way = "initNodes"          # how new nodes find the cluster: one of WAYS, or "--join" beside seeds
         self.tls = new_authority(folder) if seed % 3 == 0 else None
 
     def say(self, text: str):
@@ -196,7 +196,7 @@ class Installation(Field):
         addresses = [member.address for member in members]
         way = self.way if self.way != "initNodes" else self.rng.choice(("--join", "seed"))
         self.say(f"  {node} joins by {way}")
-        node.find_others_by(**{"seed": {"seed": addresses}, "discovery": {"discovery": {"dns": addresses}}}.get(way, {}))
+        node.find_others_by(**({"discovery": {"dns": addresses}} if way == "discovery" else {"seed": addresses}))
         node.launch(*(["--join", self.rng.choice(addresses)] if way == "--join" else []))
 
     def retire(self, node: Node):

@@ -13,10 +13,11 @@ from receiver import Endpoint
 
 
 def assert_current(message, words, what):
-    """Retention alone need not stop a push."""
+    """Retention alone need not stop a push.  A stream's notification has its text in place of the payload's."""
     removed = message.recalled or message.gone in ("deleted", "erased")
     allowed = set() if removed else {message.word, *message.answer}
-    assert words <= allowed and (message.word in words or not message.intact), \
+    needed = {*message.answer} if what == "msg.push" and message.is_stream else {message.word}
+    assert words <= allowed and (needed <= words or not message.intact), \
         f"{what} of {message.channel.id} {message.seq} {message.gone} has {words}, expected {allowed}"
 
 

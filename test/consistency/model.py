@@ -7,6 +7,7 @@ USERS = ["ann", "ben", "cat", "dan"]
 WATCHER = "watcher"     # in every group from its start; never sends and never acknowledges a RECV
 PERSON, GROUP = 1, 2
 MEMBER, ADMIN, OWNER = 1, 2, 3
+REPLY_TOPIC = r"re:([1-9][0-9]*)"
 MENTIONS = [{}, {}, {"mention": {"all": 1}}, *({"mention": {"uids": USERS[i:i + 2]}} for i in range(3))]
 
 
@@ -51,7 +52,7 @@ class Message:
     @property
     def root(self):
         """The message to which this one replies, if any."""
-        named = re.fullmatch(r"re:([1-9][0-9]*)", self.topic)
+        named = re.fullmatch(REPLY_TOPIC, self.topic)
         return self.channel.messages[int(named[1]) - 1] if named and int(named[1]) < self.seq else None
 
     @property
@@ -193,7 +194,7 @@ class Channel:
         row = self.conversations.get(uid, Conversation())
         named = uid in mention_of(message.word).get("mention", {}).get("uids", [])
         return (message.intact and self.admits(uid) and uid != message.sender and (named or not row.settings["mute_until"])
-                and not message.is_quiet and message.seq > max(row.read, row.deleted))
+                and not message.is_quiet and not message.streaming and message.seq > max(row.read, row.deleted))
 
     def unread(self, uid, enforce=False):
         return sum(self.conversations[uid].has_unread(m, uid)
@@ -225,7 +226,7 @@ class Channel:
         if self.type == PERSON:
             self.follow_membership()
         self.messages.append(message)
-        if not message.request.get("keep_unread"):
+        if not message.request.get("keep_unread") and not re.fullmatch(REPLY_TOPIC, message.topic):
             self.conversations[message.sender].read = self.last
 
 
@@ -260,6 +261,7 @@ class Model:
         self.tokens = {token: owner for token, owner in self.tokens.items() if owner != uid}
 
     def erase(self, uid):
+        """The groups' bans and mutes of the uid stay."""
         self.sign_out(uid)
         self.erased.append(uid)
         self.names.pop(uid, None)
@@ -268,10 +270,8 @@ class Model:
             channel.conversations.pop(uid, None)
             channel.suspended.pop(uid, None)
             channel.reads.pop(uid, None)
-            channel.denied.discard(uid)
             if channel.type == GROUP:
                 channel.members.pop(uid, None)
-                channel.silenced.discard(uid)
                 channel.hand_over()
             elif uid in channel.members:
                 channel.erased_through[uid] = channel.last

@@ -80,8 +80,8 @@ class Settings(Folder):
         self.assert_values(obeyed, {**MEANING, "rootDir": "old", "cluster.initNodes": "1@127.0.0.1:7011.*3@"})
         self.assertRegex(obeyed, "warning: .*WK_CLUSTER_ID has no effect")
         both = self.check(0, WK_COMPAT="wukongim3", WK_CLUSTER_NODEID="5", WK_NODE_ID="6")
-        self.assert_values(both, {"cluster.nodeId": "5"})
-        self.assertRegex(both, "(?s)warning: .*WK_NODE_ID.*tokenAuthOn: off unless set")
+        self.assert_values(both, {"cluster.nodeId": "5", "tokenAuthOn": "true"})
+        self.assertRegex(both, "warning: .*WK_NODE_ID")
 
     def test_advice_on_compat_passes_a_strict_check(self) -> None:
         self.command(0, srv.PROGRAM, "init")
@@ -136,6 +136,21 @@ class Settings(Folder):
         self.assert_values(shown, {"proxyProtocol.trusted": "127.0.0.9/32", "webhook.before_send.timeout": "2s",
                                    "addr": "tcp://127.0.0.1:5100"})
 
+    def test_a_door_that_was_open_stays_closed_and_is_named(self) -> None:
+        closed = {"tokenAuthOn": "true", "httpOpen": "false"}
+        for line, advice in (("gateway.token_auth_on = false", "tokenAuthOn: false"),
+                             ("api.listen_addr = '0.0.0.0:5001'", "managerToken.*httpOpen: true"),
+                             ("api.listen_addr = ':5001'", "managerToken.*httpOpen: true")):
+            said, shown = self.convert(1, line)
+            self.assertRegex(said, "warning: .*" + advice)
+            self.assert_values(shown, closed)
+        for host in "127.0.0.2", "[::1]", "localhost":
+            self.assert_values(self.convert(0, f"api.listen_addr = '{host}:5001'")[1], closed)
+
+    def test_clients_get_no_limits_that_version_3_lacks(self) -> None:
+        self.assert_values(self.convert(0, "")[1], {"limits.sendPerSecond": "0", "clients.newChatsPerHour": "0", "demo.on": "false",
+                                                    "clients.systemContent": "true", "proxyProtocol.trusted": "127.0.0.1"})
+
     def test_a_gateway_that_was_off_stays_off_the_network(self) -> None:
         said, shown = self.convert(0, "gateway.listeners = []")
         self.assertIn("no tcp listener", said)
@@ -155,9 +170,9 @@ class Settings(Folder):
 
 class SignIn(Folder):
     def test_no_uid_gets_past_the_token_check(self) -> None:
-        for options in {"compat": ["wukongim3"], "tokenAuthOn": True}, {"defaults": "0.6"}:
-            with self.subTest(options):
-                self.node = self.serve({**options, "cluster": {"slotCount": 4}})
+        for dialects in [], ["wukongim3"], ["wukongim2", "wukongim3"]:
+            with self.subTest(dialects):
+                self.node = self.serve({"compat": dialects, "cluster": {"slotCount": 4}}, preset={})
                 for uid in "____manager", "guest___vstr":
                     self.login(uid, 2, token="")
                     self.login(uid, 2, token="any")
@@ -167,16 +182,9 @@ class SignIn(Folder):
                 self.assertNotIn("without a token", self.node.tail(1000))
 
     def test_the_manager_token_still_signs_the_manager_in(self) -> None:
-        self.node = self.serve({"defaults": "0.6", "managerToken": "right", "cluster": {"slotCount": 4}}, token="right")
+        self.node = self.serve({"managerToken": "right", "cluster": {"slotCount": 4}}, token="right", preset={})
         self.login("____manager", 2, token="")
         self.login("____manager", token="right")
-
-    def test_other_nodes_stay_as_they_were_and_the_check_says_so(self) -> None:
-        self.node = self.serve({"tokenAuthOn": True, "cluster": {"slotCount": 4}})
-        self.login("____manager", token="")
-        said = self.command(0, srv.PROGRAM, "check-config", "--strict-config", WK_TOKENAUTHON="true", WK_MANAGER_ON="false",
-                            WK_HTTPADDR="127.0.0.1:5001", WK_PROXYPROTOCOL_TRUSTED="127.0.0.1")
-        self.assertRegex(said, "(?s)____manager signs in without a token.*visitors sign in without a token")
 
 
 NO_FLAGS = dict.fromkeys(("ban", "disband", "send_ban", "allow_stranger", "large"), 0)

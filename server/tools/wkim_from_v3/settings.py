@@ -5,6 +5,7 @@ printed, so no key, and no field of a listener, node or account, can be dropped 
 
 from __future__ import annotations
 
+import ipaddress
 import json
 import posixpath
 import re
@@ -58,6 +59,14 @@ def yaml_lines(settings: Table, indent: str = "") -> Iterator[str]:
         yield from yaml_lines(inner, indent + "  ")
 
 
+def is_loopback(address: str) -> bool:
+    host = address.rpartition(":")[0].strip("[]")
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
 def print_keys(heading: str, names: list[str]) -> None:
     sections: dict[str, list[str]] = defaultdict(list)
     for name in names:
@@ -72,12 +81,12 @@ class Settings:
         self.old, self.report = old, report
         self.new: Table = {
             "mode": "release",
-            "compat": ["wukongim3", "easySdk"],
-            "tokenAuthOn": True,
+            "compat": ["wukongim2", "wukongim3", "easySdk"],  # version 3 has no limits either, and takes all channel types
             "messageRetry.on": False,  # version 3 never repeats a message on an open connection
             "proto.namedSystemSender": True,
             "httpAddr": "127.0.0.1:5001",
             "demo.on": False,
+            "proxyProtocol.trusted": ["127.0.0.1"],  # with wukongim2 alone, any client could claim another address
             "manager.on": bool(old.get("manager.listen_addr")),
         }
         self.empty: list[str] = []  # keys that we have, but whose value means "the default" in version 3
@@ -103,6 +112,20 @@ class Settings:
                     self.empty.append(name)
         if self.new.pop("auth.on", True) is not True:
             self.report.warn("manager.auth_on is false", "the console always needs an account of auth.users")
+
+    def doors(self) -> None:
+        """What version 3 left open stays closed until the operator opens it."""
+        if self.new.get("tokenAuthOn") is False:
+            del self.new["tokenAuthOn"]
+            self.report.warn(
+                "gateway.token_auth_on is false, but clients now need a token",
+                "give each user one with /user/token, or set tokenAuthOn: false to let anybody sign in as anybody",
+            )
+        if not is_loopback(self.new["httpAddr"]):
+            self.report.warn(
+                f"other machines could use the HTTP API at {self.new['httpAddr']}, but now get 403",
+                "set a managerToken and send it from your back-end, or set httpOpen: true to let anybody read and change everything",
+            )
 
     def root_dir(self) -> None:
         """The data directory is often a mount point, and a container loses whatever lies beside it."""
@@ -173,6 +196,7 @@ def convert(source: Path, out: Path, report: Report) -> None:
         raise ValueError(f"{source} has no settings of WuKongIM 3")
     settings = Settings(old, report)
     settings.values(keys)
+    settings.doors()
     settings.root_dir()
     settings.listeners()
     settings.accounts()

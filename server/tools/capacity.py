@@ -32,7 +32,7 @@ from urllib.parse import urlsplit
 Metrics = dict[str, float]  # by the name with its labels
 
 GROUP = 2
-CONNECTIONS = 180  # for each listener, since `init` allows 200 from one address
+CONNECTIONS = 180  # for each listener, since a public address may have 200 by default
 WARM_UP_S, DRAIN_S, SETTLE_S, TIMEOUT_S, PROGRESS_S = 2, 30, 120, 30, 5
 RATE_MIN = 10
 BISECTIONS = 2
@@ -106,7 +106,7 @@ class Port:
         if response.status == 401:
             raise Failure(f"{self.name} needs its managerToken in WKIM_TOKEN")
         if response.status != 200:
-            said = " ".join(without_token(answer.decode(errors="replace"))[:200].split())
+            said = " ".join(without_token(answer.decode(errors="replace"))[:400].split())
             raise Failure(f"{self.name} answers {path} with {response.status}: {said}. {self.advice}")
         return answer
 

@@ -117,7 +117,7 @@ class Server:
                 raise Failure(f"{said} does not answer in JSON; is this the address of the HTTP API?") from None
         if status == 401:
             raise Failure(f"{said} needs its managerToken in {self.variable}")
-        said += f": {status or 'no answer'} {quoted(text[:200].decode(errors='replace').strip())}"
+        said += f": {status or 'no answer'} {quoted(text[:400].decode(errors='replace').strip())}"
         raise Refusal(said, status) if status in (400, 403, 404) else Failure(said)
 
     def has_route(self, path: str, body: Row | None = None) -> bool:

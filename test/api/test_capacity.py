@@ -1,4 +1,4 @@
-"""wkim-capacity, against a node with the limits that `init` sets."""
+"""wkim-capacity, and the advice of wkload, against a node with the default limits and sign-in."""
 
 import argparse
 import http.server
@@ -45,7 +45,42 @@ class Forgetful(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Capacity(srv.Running, unittest.TestCase):
+class Case(srv.Running, unittest.TestCase):
+    def serve(self, options: dict[str, object], **more: object) -> srv.Server:
+        return super().serve(options, preset={}, **more)
+
+
+class LoadClient(Case):
+    def load(self, node: srv.Server, words: str, token: str = TOKEN) -> tuple[int, str]:
+        words += f" --tcp {node.host}:{node.ports['tcp']} --http {node.base} --warmup 0 --duration 0.2 --drain 60 --one-source"
+        done = subprocess.run([capacity.find_load(), *words.split()], capture_output=True, text=True, timeout=200, check=False,
+                              env={**os.environ, "WKIM_TOKEN": token})
+        return done.returncode, done.stdout
+
+    def test_a_refusal_names_the_setting(self) -> None:
+        node = self.serve(OPTIONS, token=TOKEN)
+        for words, token, cause in (("pairs --pairs 1", TOKEN, "stress: true"),
+                                    ("pairs --pairs 1 --token t", "wrong", "managerToken in WKIM_TOKEN"),
+                                    ("live --members 2", "wrong", "managerToken in WKIM_TOKEN"),
+                                    ("pairs --pairs 1 --token t --rate 5000", TOKEN, "limits.sendPerSecondPerUser to 0")):
+            code, said = self.load(node, words, token)
+            self.assertEqual((code, cause in said), (1, True), said)
+        code, said = self.load(node, "pairs --pairs 1 --token t --rate 20")
+        self.assertEqual((code, "advice" in said), (0, False), said)
+
+    def test_a_limit_of_connections_is_named(self) -> None:
+        limited = {"stress": True, "limits": {"maxConnectionsPerIp": 2}, "proxyProtocol": {"trusted": ["127.0.0.9"]}}
+        code, said = self.load(self.serve({**OPTIONS, **limited}, token=TOKEN), "idle --connections 20")
+        self.assertEqual((code, "limits.maxConnectionsPerIp" in said), (1, True), said)
+
+    def test_the_advised_settings_let_it_run(self) -> None:
+        node = self.serve({**OPTIONS, "stress": True, "limits": {"sendPerSecond": 0, "sendPerSecondPerUser": 0}}, token=TOKEN)
+        for words in "pairs --pairs 1 --rate 5000", "groups --groups 2 --members 3", "live --members 3 --rate 20 --churn 10":
+            code, said = self.load(node, words)
+            self.assertEqual(code, 0, said)
+
+
+class Capacity(Case):
     def measure(self, node, *more, token=TOKEN, api=None, manager=None):
         at = {name: f"{node.host}:{port}" for name, port in node.ports.items()}
         done = subprocess.run([sys.executable, srv.ROOT / "server/tools/capacity.py", manager or at["manager"], "--api", api or at["http"],

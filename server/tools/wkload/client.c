@@ -295,6 +295,8 @@ static bool read_some(struct worker *w, struct conn *c)
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return false;
     if (n <= 0) {
+        if (c->state != CONN_READY)
+            atomic_store(&w->load->closed_before_login, true);
         load_fail(w->load, c->state == CONN_READY ? FAIL_CLOSED : FAIL_LOGIN, "%s: %s", c->uid,
                   n == 0 ? "closed by the server" : strerror(errno));
         conn_close(w, c);

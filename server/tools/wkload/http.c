@@ -154,7 +154,7 @@ void http_close(struct http *h)
     h->body = NULL;
 }
 
-static int call(struct load *l, struct http *h, const char *path, const char *json, size_t n)
+int http_call(struct load *l, struct http *h, const char *path, const char *json, size_t n)
 {
     int status = http_post(h, path, json, n);
 
@@ -162,8 +162,10 @@ static int call(struct load *l, struct http *h, const char *path, const char *js
         return 0;
     if (status < 0)
         load_fail(l, FAIL_SETUP, "%s", h->error);
+    else if (status == 401)
+        load_fail(l, FAIL_SETUP, "POST %s needs the server's managerToken in WKIM_TOKEN", path);
     else
-        load_fail(l, FAIL_SETUP, "POST %s: %d %.150s", path, status, h->body);
+        load_fail(l, FAIL_SETUP, "POST %s: %d %.400s", path, status, h->body);
     return -1;
 }
 
@@ -183,7 +185,7 @@ int http_make_group(struct load *l, struct http *h, const struct channel *ch,
             n += (size_t)snprintf(json + n, cap - n, "%s\"%s\"", j > from ? "," : "",
                                   name(l, ch->index, j));
         n += (size_t)snprintf(json + n, cap - n, "]}");
-        rc = call(l, h, from == 0 ? "/channel" : "/channel/subscriber_add", json, n);
+        rc = http_call(l, h, from == 0 ? "/channel" : "/channel/subscriber_add", json, n);
     }
     free(json);
     return rc;
@@ -206,7 +208,7 @@ int http_give_tokens(struct load *l)
         int k = snprintf(json, sizeof(json),
                          "{\"uid\":\"%s\",\"token\":\"%s\",\"device_flag\":0,\"device_level\":0}",
                          named_later ? name : l->conns[i].uid, l->options.token);
-        rc = call(l, &h, "/user/token", json, (size_t)k);
+        rc = http_call(l, &h, "/user/token", json, (size_t)k);
     }
     http_close(&h);
     return rc;

@@ -18,6 +18,9 @@ static void on_connack(struct worker *w, struct conn *c, const wkim_packet *p)
         return;
     }
     if (p->reason != WKIM_REASON_SUCCESS) {
+        pthread_mutex_lock(&l->fail_lock);
+        l->refused_logins[p->reason]++;
+        pthread_mutex_unlock(&l->fail_lock);
         load_fail(l, FAIL_LOGIN, "%s: CONNACK %u (%s)", c->uid, p->reason,
                   load_reason_name(p->reason));
         conn_close(w, c);

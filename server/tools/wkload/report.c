@@ -80,6 +80,26 @@ static void text_server(const struct load *l, const struct outcome *o, FILE *f)
     }
 }
 
+/* Name the server's settings that can explain its refusals. */
+static void text_advice(const struct load *l, FILE *f)
+{
+    if (l->refused_logins[WKIM_REASON_AUTH_FAIL])
+        fprintf(f, "advice      The server checks tokens. Give --token and --http, or set "
+                   "`stress: true` on a server\n"
+                   "            that only your load can reach. --churn needs the latter.\n");
+    if (l->refused_logins[WKIM_REASON_RATE_LIMIT])
+        fprintf(f, "advice      A user has too many connections. Raise --users, or set "
+                   "limits.maxConnectionsPerUser to 0.\n");
+    if (atomic_load(&l->closed_before_login))
+        fprintf(f, "advice      The server may limit connections. See limits.maxConnectionsPerIp, "
+                   "limits.maxConnections\n"
+                   "            and limits.connectRate.\n");
+    if (l->refused[WKIM_REASON_RATE_LIMIT])
+        fprintf(f, "advice      The server limits senders, or is overloaded. To measure it, set "
+                   "limits.sendPerSecond\n"
+                   "            and limits.sendPerSecondPerUser to 0.\n");
+}
+
 static void text_fails(const struct load *l, FILE *f)
 {
     static const char *const names[] = {
@@ -101,6 +121,7 @@ static void text_fails(const struct load *l, FILE *f)
         if (l->refused[r])
             fprintf(f, "              reason %u (%s): %llu\n", r, load_reason_name((uint8_t)r),
                     (unsigned long long)l->refused[r]);
+    text_advice(l, f);
     fprintf(f, "result      %s\n", any ? "FAILED" : "ok");
 }
 

@@ -13,11 +13,9 @@ static int open_channel(struct load *l, const struct channel *ch)
         return -1;
     }
     snprintf(json, sizeof(json), "{\"channel_id\":\"%s\",\"channel_type\":9,\"open\":1}", ch->id);
-    const int status = http_post(&h, "/channel", json, strlen(json));
-    if (status != 200)
-        load_fail(l, FAIL_SETUP, "POST /channel: %.150s", status < 0 ? h.error : h.body);
+    const int rc = http_call(l, &h, "/channel", json, strlen(json));
     http_close(&h);
-    return status == 200 ? 0 : -1;
+    return rc;
 }
 
 static void name_user(struct load *l, uint32_t conn, uint64_t user)

@@ -192,8 +192,10 @@ struct load {
     _Atomic uint64_t t0_us; /* start of the run: valid in PHASE_RUN */
     uint64_t warm_us, end_us; /* relative to t0 */
     pthread_mutex_t fail_lock;
-    uint64_t fails[FAIL_KINDS], refused[256];
-    char fail_text[FAIL_KINDS][3][200];
+    uint64_t fails[FAIL_KINDS];
+    uint64_t refused[256], refused_logins[256]; /* by the reason in SENDACK and in CONNACK */
+    _Atomic bool closed_before_login;
+    char fail_text[FAIL_KINDS][3][480];
 };
 
 /* A scenario makes channels, connections, senders and views; what runs them is common. */
@@ -296,6 +298,8 @@ struct http {
 int http_open(struct http *h, const char *url); /* 0, -1 with error */
 /* Status of the answer, or -1 with error. */
 int http_post(struct http *h, const char *path, const char *json, size_t json_n);
+/* A POST that must succeed; 0, or -1 after load_fail. */
+int http_call(struct load *l, struct http *h, const char *path, const char *json, size_t n);
 void http_close(struct http *h);
 /* Group channel with subscribers, in pieces; 0, or -1 after load_fail. */
 int http_make_group(struct load *l, struct http *h, const struct channel *ch,

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from growth import settle
-from programs import PORTS, ROOT, Api, Failed, Node, Program, Wkim, srv
+from programs import PORTS, ROOT, Api, Failed, LimitedNode, Node, Program, Wkim, srv
 from rows_cold import link_or_copy
 
 sys.path += [str(ROOT / "test" / folder) for folder in ("deploy", "fulltext")]
@@ -81,7 +81,7 @@ def sign(key: pathlib.Path, uid: str) -> str:
     return (text + b"." + encode(openssl("dgst", "-sha256", "-sign", key, data=text))).decode()
 
 
-class NodeFromInit(Node):
+class NodeFromInit(LimitedNode):
     """Reads the file that its own program's `init` has written. The options move it to free ports."""
 
     def arguments(self, folder: pathlib.Path, options: Mapping[str, Any]) -> list[str]:

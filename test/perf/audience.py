@@ -182,7 +182,7 @@ def change_leader(server: Wkim, uid: str, count: int) -> float:
 def connections(folder: pathlib.Path) -> Iterator[Figure]:
     held: list[Connection] = []
     costs = []
-    with started(folder, "connections", 3, {"limits.shards": 1, "limits.maxConnectionsPerUser": 0}) as server:
+    with started(folder, "connections", 3, {"limits.shards": 1}) as server:
         for count in (CONNECTIONS // 4, CONNECTIONS):
             while len(held) < count:
                 held += [Connection(server.nodes[i % 3], "kiosk", f"d{i}") for i in range(len(held), len(held) + 50)]

@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from programs import Api, Failed, Node, Wkim
+from programs import Api, Failed, LimitedNode, Node, Wkim
 
-SETTINGS = {"defaults": "0.7", "storage.sync": "false", "clientApi.addr": "", "clientApi.requestsPerSecond": 0,
-            "clientApi.selfService": "true", "clients.adminsModerate": "true", "managerToken": "back-end",
+SETTINGS = {"storage.sync": "false", "clientApi.addr": "", "clientApi.requestsPerSecond": 0,
+            "clientApi.selfService": "true", "managerToken": "back-end",
             "cluster.slotCount": 4}
 FEW, MANY = 400, 4000  # a group has room for about 5,000 UUIDs
 LIST_RATIO_MAX, THREAD_RATIO_MAX, BATCHES_MIB_MAX = 15, 3, 64
@@ -59,7 +59,7 @@ class Rig:
 
 @contextlib.contextmanager
 def started(folder: pathlib.Path, name: str) -> Iterator[Rig]:
-    server = Wkim(folder, name, settings=SETTINGS)
+    server = Wkim(folder, name, node=LimitedNode, settings=SETTINGS)
     yield Rig(server.nodes[0])
     server.stop()
 
@@ -226,7 +226,7 @@ def poll_costs(server: Wkim, shop: Shop) -> list[float]:
 def polls(folder: pathlib.Path) -> Iterator[Figure]:
     """5,000 unread chats and 500. The medians leave out the first polls, which make chats dormant in the background."""
     for count in 1, 3:
-        server = Wkim(folder, f"polls{count}", count, settings={**SETTINGS, "cluster.slotCount": 16})
+        server = Wkim(folder, f"polls{count}", count, node=LimitedNode, settings={**SETTINGS, "cluster.slotCount": 16})
         rig = Rig(server.nodes[0])
         shops = Shop(rig, 500), Shop(rig, 5000)
         for shop in shops:

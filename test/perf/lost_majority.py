@@ -18,7 +18,7 @@ from programs import Api, Failed, Node, Wkim, srv
 SLOTS, BATCH, ROUNDS = 64, 500, 3
 FEW, MANY = 10_000, 100_000
 SECONDS_MAX, RATIO_MAX = 60, 2
-SETTINGS = {"cluster.slotCount": SLOTS, "cluster.joinToken": "the-join-token-of-this-benchmark"}
+SETTINGS = {"cluster.slotCount": SLOTS}
 ROOMS = [next(name for i in itertools.count() if zlib.crc32((name := f"room{i}").encode()) % SLOTS == slot) for slot in range(SLOTS)]
 
 

@@ -17,6 +17,16 @@ import server as srv  # noqa: E402  of the tests: free ports
 BUILD = pathlib.Path(os.environ.get("WKIM_BUILD", ROOT / "build")).resolve()
 SERVER, LOAD = BUILD / "wkim-server", BUILD / "wkload"
 PORTS = os.environ.get("WKIM_TEST_PORTS", "28000-28999")  # away from those of the tests
+# The load clients have no tokens, and are faster than people.
+LIFTED = {"tokenAuthOn": "false", "files.bytesPerDay": 0,
+          **{"limits." + key: 0 for key in ("sendPerSecond", "sendPerSecondPerUser", "maxConnectionsPerIp", "maxConnectionsPerUser")},
+          **{"clients." + key: 0 for key in ("newChatsPerHour", "groupAddsPerHour", "emptyChatsPerHour")}}
+JOIN_TOKEN = "the-join-token-of-the-benchmarks"
+
+
+def same_behaviour(program: str | pathlib.Path) -> dict[str, str]:
+    """The setting with which an earlier release behaves as this build does."""
+    return {} if pathlib.Path(program).resolve() == SERVER else {"defaults": "0.7"}
 
 
 class Failed(RuntimeError):
@@ -105,6 +115,7 @@ class Node(Program):
     """A server that may not be ready yet."""
     READY, IN_ORDER = "/readyz", True
     WS_PATH, API_PREFIX, API_HAS_TLS = "/", "", False
+    PRESET = LIFTED  # the settings below those of a benchmark
 
     def __init__(self, folder, ports, more=(), program=SERVER):
         tcp, self.http, ws, self.manager, cluster = ports
@@ -124,6 +135,7 @@ class Node(Program):
         super().__init__([str(program), *self.arguments(folder, options)], folder.with_suffix(".log"))
 
     def arguments(self, folder, options):
+        options = {**same_behaviour(self.program), **self.PRESET, **options}
         return ["--config", os.devnull, *(a for o in options.items() for a in ("--set", "%s=%s" % o))]
 
     def wait(self, seconds=20):
@@ -145,6 +157,11 @@ class Node(Program):
         if not values:
             raise Failed("/metrics has no " + name)
         return sum(values)
+
+
+class LimitedNode(Node):
+    """A server with the product's own limits and sign-in."""
+    PRESET = {}
 
 
 class NodeOfVersion2(Node):
@@ -216,7 +233,7 @@ class Wkim:
         self.root.mkdir()
         ports = [srv.free_ports(5, PORTS) for _ in range(count)]
         listed = ",".join("%d@127.0.0.1:%d" % (i + 1, p[4]) for i, p in enumerate(ports))
-        own = {"cluster.initNodes": listed} if count > 1 else {}
+        own = {"cluster.initNodes": listed, "cluster.joinToken": JOIN_TOKEN} if count > 1 else {}
         self.nodes = [node(self.root / str(i), p, {**({"cluster.nodeId": i, **own} if own else {}), **dict(settings)},
                            program) for i, p in enumerate(ports, 1)]
         for started in self.nodes:

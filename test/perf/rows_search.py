@@ -13,7 +13,7 @@ from unittest import mock
 from cluster import SETTLE_S, uid_per_slot, write_all
 from loads import PAYLOAD_BYTES, servers, warm_up
 from paired import Figures, Row, Run
-from programs import ROOT, Api, Wkim, read, srv
+from programs import ROOT, Api, Wkim, read, same_behaviour, srv
 
 sys.path.append(str(ROOT / "test" / "fulltext"))
 import bench
@@ -63,7 +63,7 @@ def queries(run: Run) -> Figures:
     folder = pathlib.Path(KEPT or run.folder).resolve() / f"{run.side}-{MESSAGES}"
     loaded = folder.exists()
     folder.mkdir(parents=True, exist_ok=True)
-    node = srv.Server({"search": {"on": True}}, root=folder, pinned=False)
+    node = srv.Server({**same_behaviour(run.program), "search": {"on": True}}, root=folder, pinned=False)
     try:
         with mock.patch.object(srv, "PROGRAM", str(run.program)):
             node.start(300)

@@ -6,7 +6,6 @@ import contextlib
 import dataclasses
 import json
 import math
-import os
 import statistics
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -16,12 +15,12 @@ from app_cluster import payload, post_all
 from device import Device, Json, Times
 from distance import ROUND_TRIP_S, DistantNode
 from paired import Figures, Row, Run
-from programs import Api, Failed, Node, Wkim, srv
+from programs import Api, Failed, LimitedNode, Node, Wkim, srv
 
 USERS, GROUP_SIZE, AT_ONCE = 12, 6, 6
 SLACK = 0.4
-DEFAULTS = "defaults0.6"  # the side that runs with `defaults: 0.6`, which charges sends and new groups to budgets
-# On three nodes, without and with those defaults.
+BUDGETS = "budgets"  # the side that keeps the default limits, which charge sends and new groups to budgets
+# On three nodes, without and with those budgets.
 REACHABLE = {
     "first_login": (2.7, 2.7), "login": (1.7, 1.7), "new_group": (4.7, 5.3), "first_direct_send": (4.2, 5.1),
     "direct_send": (2.3, 2.6), "group_send": (1.7, 2.3), "list": (1.7, 1.7), "first_sync": (1.7, 1.7),
@@ -29,6 +28,10 @@ REACHABLE = {
     "read_receipts": (1, 1), "mark_as_read": (2.9, 2.9), "reaction": (2.7, 2.7), "list_of_changes": (1.7, 1.7),
     "catch_up": (1.7, 1.7),
 }
+
+
+class LimitedDistantNode(DistantNode, LimitedNode):
+    pass
 
 
 class Visit:
@@ -110,11 +113,10 @@ class RoundTrips:
     nodes: int
 
     def __call__(self, run: Run) -> Figures:
-        budgets = run.side == DEFAULTS
-        server = Wkim(run.folder, "cluster", self.nodes, run.program, DistantNode, {
+        budgets = run.side == BUDGETS
+        server = Wkim(run.folder, "cluster", self.nodes, run.program, LimitedDistantNode if budgets else DistantNode, {
             "tokenAuthOn": "true", "clientApi.addr": "", "clientApi.selfService": "true", "storage.sync": "false",
-            "cluster.slotCount": 64, "cluster.joinToken": os.urandom(16).hex(),
-            **({"defaults": "0.6"} if budgets else {})})
+            "cluster.slotCount": 64})
         srv.wait_for(lambda: not json.loads(Api(server.http).request("GET", "/cluster/status"))["waits"], 120,
                      "the leaders to spread")
         post_all(server.nodes[0], "/user/token", ({"uid": f"user{i}", "token": "secret"} for i in range(USERS)))
@@ -128,14 +130,14 @@ class RoundTrips:
 
 
 def targets(side: str) -> dict[str, str]:
-    return {**{call: f"{side} near {figures[side == DEFAULTS]}" for call, figures in REACHABLE.items()},
+    return {**{call: f"{side} near {figures[side == BUDGETS]}" for call, figures in REACHABLE.items()},
             "calls_over": f"{side} 0, with a slack of {SLACK}"}
 
 
 ROWS = {
     "trips": Row("round trips of a call, three nodes", RoundTrips(3), targets=targets("build"), default=True),
-    "trips-0.6": Row("round trips of a call, three nodes", RoundTrips(3), DEFAULTS, "build", targets(DEFAULTS),
+    "trips-budgets": Row("round trips of a call, three nodes", RoundTrips(3), BUDGETS, "build", targets(BUDGETS),
                      default=True),
     "trips5": Row("round trips of a call, five nodes", RoundTrips(5), default=True),
-    "trips5-0.6": Row("round trips of a call, five nodes", RoundTrips(5), DEFAULTS, "build"),
+    "trips5-budgets": Row("round trips of a call, five nodes", RoundTrips(5), BUDGETS, "build"),
 }

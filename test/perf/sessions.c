@@ -242,10 +242,18 @@ static void measure_close(uint32_t count)
 
 static void start_node(const char *folder, char **settings)
 {
+    static const char *const lifted[][2] = { { "tokenAuthOn", "false" },
+                                             { "limits.sendPerSecond", "0" },
+                                             { "limits.sendPerSecondPerUser", "0" },
+                                             { "clients.newChatsPerHour", "0" } };
     wkim_config *config;
 
     require(wkim_config_new(&config) == WKIM_OK, "creating a configuration");
     require(wkim_config_set(config, "dataDir", folder, WKIM_SOURCE_FLAG, NULL) == WKIM_OK, folder);
+    for (size_t i = 0; i < sizeof(lifted) / sizeof(lifted[0]); i++)
+        require(wkim_config_set(config, lifted[i][0], lifted[i][1], WKIM_SOURCE_FLAG, NULL) ==
+                    WKIM_OK,
+                lifted[i][0]);
     for (; *settings; settings++) {
         char *value = *settings;
         const char *key = strsep(&value, "=");

@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterator
 
 from bounds import SETTINGS, Figure
-from programs import Failed, Node, Wkim
+from programs import Failed, LimitedNode, Node, Wkim
 
 import reading
 import wkproto
@@ -101,7 +101,7 @@ class Storms:
 
 
 def measure(folder: pathlib.Path, name: str, nodes: int) -> Iterator[Figure]:
-    server = Wkim(folder, name, nodes, settings=STORMS)
+    server = Wkim(folder, name, nodes, node=LimitedNode, settings=STORMS)
     world = reading.World(ports_of(server.nodes[0]), [f"u{i}" for i in range(MANY)], groups=2, messages=12, size=60000)
     storms = Storms(server, world)
     for callers in FEW, MANY:

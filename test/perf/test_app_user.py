@@ -17,7 +17,7 @@ from typing import Any
 
 from app_user import AppUser, Key, fields_of
 from device import Json, Times
-from programs import ROOT, SERVER, Api, Node, Wkim, stop_all
+from programs import ROOT, SERVER, Api, LimitedNode, Node, Wkim, stop_all
 
 OLDER = os.environ.get("OLDER_SERVER")  # a program without include_state, for ../compat/test_adapter.py
 TOKEN, LIMIT_S = "made-up", 60
@@ -98,8 +98,8 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
         folder = tempfile.TemporaryDirectory(prefix="wkim-perf-")
         self.addCleanup(folder.cleanup)
         self.addCleanup(stop_all)
-        node = Wkim(pathlib.Path(folder.name), "node", program=OLDER or SERVER, settings={
-            "defaults": "0.7", "tokenAuthOn": "true", "clientApi.addr": "", "storage.sync": "false", "external.ip": "127.0.0.1"}).nodes[0]
+        node = Wkim(pathlib.Path(folder.name), "node", program=OLDER or SERVER, node=LimitedNode, settings={
+            "clientApi.addr": "", "storage.sync": "false", "external.ip": "127.0.0.1"}).nodes[0]
         self.api, real, simulated = Api(node.http), Real("real"), Simulated("simulated", node)
         await real.start(node)
         self.addAsyncCleanup(real.process.wait)

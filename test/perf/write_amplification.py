@@ -17,7 +17,7 @@ import tempfile
 import threading
 import time
 
-from programs import ROOT, Failed, read, srv
+from programs import ROOT, Failed, read, same_behaviour, srv
 from retention import Wire, cpu
 
 sys.path.append(str(ROOT / "test" / "ageing"))
@@ -119,7 +119,7 @@ class Bench:
 
 
 def measure(a: argparse.Namespace, megabytes: int) -> dict[str, float]:
-    options = {"whitelistOffOfPerson": True,
+    options = {**same_behaviour(a.server), "whitelistOffOfPerson": True,
                "retention": {"on": True, "maxAge": f"{24 * a.days - 12}h", "scanInterval": "1s", "clockStepDelay": 0}}
     for setting in a.set:
         key, _, value = setting.partition("=")

@@ -14,7 +14,7 @@ from updates import RED, User, b64
 
 CHATS = int(os.environ.get("CHATS", "9000"))
 CHUNK = 8192  # rows that a request works on at a time
-OPTIONS = {"clientApi": {"requestsPerSecond": 0}, "storage": {"sync": False}, "api": {"metrics": True},
+OPTIONS = {"tokenAuthOn": True, "clientApi": {"requestsPerSecond": 0}, "storage": {"sync": False}, "api": {"metrics": True},
            "cluster": {"slotCount": 8}}
 
 

@@ -29,7 +29,7 @@ class Backend:
         self.credentials.add(headers.get("Authorization"))
         status, location = self.take(path, body)
         fields = {"Connection": "close", **({"Location": location} if location else {})}
-        return status, fields, b"" if status == 204 else b'["member"]'
+        return status, fields, b"" if status == 204 else b'["member"]' if b"getSubscribers" in body else b"[]"
 
     def call(self, conn, stream, event, body):
         status, _ = self.take("?event=" + event, body)

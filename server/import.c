@@ -298,6 +298,18 @@ static void import_print_stored(const struct import *i, const wkim_import_counts
         printf("everything%s is stored: start the server\n", c->left_out ? " else" : "");
 }
 
+/* WuKongIM is open by default.  Its users must learn of these keys before they switch over. */
+static void import_print_keys(const wkim_config *cfg)
+{
+    if (!wkim_config_int(cfg, "compat.wukongim2") && !wkim_config_int(cfg, "compat.wukongim3"))
+        printf("WuKongIM's apps and back-ends need compat: [wukongim2] (WK_COMPAT=wukongim2)\n");
+    if (!wkim_config_is_set(cfg, "tokenAuthOn"))
+        printf("logins need the user's token, unless you set tokenAuthOn: false\n");
+    if (!*wkim_config_get(cfg, "managerToken") && !wkim_config_int(cfg, "httpOpen"))
+        printf("the HTTP API serves only this machine, unless you set a managerToken or "
+               "httpOpen: true (WK_HTTPOPEN=true)\n");
+}
+
 int wk_import(wkim_config *cfg, const struct wk_options *o)
 {
     wkim_import_counts c = {.size = sizeof(c)};
@@ -318,6 +330,8 @@ int wk_import(wkim_config *cfg, const struct wk_options *o)
         printf("every channel continues %s sequence numbers later\n", o->skip_seq);
     if (!o->dry_run && o->n_bundles)
         printf("users who were erased after the export are back:\n  " WK_ERASE_AGAIN "\n");
+    if (o->n_from_v2)
+        import_print_keys(cfg);
     if (!o->dry_run && !wk_process_warn_if_not_kept())
         import_print_stored(&i, &c);
     return i.left_out ? 1 : 0;

@@ -134,7 +134,8 @@ static bool init_print_all(FILE *f, const wkim_config *cfg, const struct setting
     const struct setting *s;
     bool ok = true;
 
-    fputs("# Contains secrets. `wkim-server check-config -v` lists all keys.\n", f);
+    fputs("# Written by wkim-server init.\n"
+          "# Contains secrets. `wkim-server check-config -v` lists all keys.\n", f);
     for (s = settings; ok && s->key; s++) {
         const int section = strchr(s->key, '.') ? (int)strcspn(s->key, ".") + 1 : 0;
 
@@ -175,6 +176,19 @@ static bool init_save(const char *path, const wkim_config *cfg, const struct set
     return ok;
 }
 
+/* The file must lead to the same data from any working directory and for any HOME. */
+static bool init_make_absolute(wkim_config *cfg, const char *key)
+{
+    const char *path = wkim_config_get(cfg, key);
+    char here[PATH_MAX] = "", whole[2 * PATH_MAX];
+
+    if (*path != '/' && !getcwd(here, sizeof(here)))
+        return init_fail("the working directory", strerror(errno));
+    (void)snprintf(whole, sizeof(whole), "%s%s%s", here, strlen(here) > 1 ? "/" : "", path);
+    return wkim_config_set(cfg, key, whole, WKIM_SOURCE_FLAG, "init") == WKIM_OK ||
+           init_fail(key, wkim_last_error()->text);
+}
+
 static bool init_check_and_save(const struct init *in, const struct node *n,
                                 const struct setting *settings)
 {
@@ -188,6 +202,8 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
         else if (s->value && wkim_config_set(cfg, s->key, s->value, WKIM_SOURCE_FILE, "init") < 0)
             ok = init_fail(n->path, wkim_last_error()->text);
     }
+    ok = ok && init_make_absolute(cfg, "rootDir") &&
+         (!wkim_config_is_set(cfg, "dataDir") || init_make_absolute(cfg, "dataDir"));
     /* These are printed as dotted keys, so that a section `files` can still be appended. */
     const bool wants_folder = ok && !in->count && *wkim_config_get(cfg, "clientApi.addr") &&
                               !*wkim_config_get(cfg, "files.s3.publicUrl");
@@ -214,6 +230,7 @@ static bool init_write(const struct init *in, const struct node *n)
 {
     const bool cluster = in->count > 0, shares = n->shares;
     const char *inner = in->options->listen ? in->options->listen : "127.0.0.1";
+    const bool opens_api = !*in->manager_token && !init_is_loopback(inner); /* dev --listen */
     char root[32], tcp[40], ws[40], demo[40];
     char api[320], client[320], manager[320], peers[320] = "";
     const struct setting settings[] = {
@@ -228,6 +245,7 @@ static bool init_write(const struct init *in, const struct node *n)
           shares },
         { "managerToken", *in->manager_token ? in->manager_token : NULL,
           "The back-end sends it in the header `token`.", false },
+        { "httpOpen", opens_api ? "true" : NULL, "Other machines need no token either.", false },
         { "clientApi.addr", client, "HTTP API for clients. Publish it through a TLS proxy.",
           shares },
         { "clientApi.selfService", "true", "Users manage their profiles and groups.", false },

@@ -1,5 +1,6 @@
 #include "config/config.h"
 #include "config/compat.h"
+#include "config/doors.h"
 #include "config/secrets.h"
 #include "base/url.h"
 #include "base/secret.h"
@@ -117,6 +118,9 @@ static void check_inert(struct report *r)
             e->source != WKIM_SOURCE_DEFAULT)
             check_say(r, 0, wk_config_keys[i].name, "has no effect (%s)", wk_config_keys[i].text);
     }
+    if (strcmp(wkim_config_get(r->c, "defaults"), "0.7") != 0)
+        check_say(r, 0, "defaults", "%s has no effect, because there is only one behaviour",
+                  wkim_config_get(r->c, "defaults"));
 }
 
 struct listener {
@@ -358,20 +362,11 @@ static void check_accounts(struct report *r)
     }
 }
 
-static bool check_loopback(const char *address)
-{
-    return strncmp(address, "127.", 4) == 0 || strncmp(address, "localhost:", 10) == 0 ||
-           strncmp(address, "[::1]:", 6) == 0;
-}
-
 bool wk_config_exposes_sign_in(const wkim_config *c)
 {
-    const char *address = wkim_config_get(c, "demo.addr");
-
-    if (strstr(address, "://"))
-        address = strstr(address, "://") + 3;
-    return wkim_config_int(c, "demo.on") && wkim_config_int(c, "demo.openSignIn") && *address &&
-           !check_loopback(address);
+    return wkim_config_int(c, "demo.on") && wkim_config_int(c, "demo.openSignIn") &&
+           *wkim_config_get(c, "demo.addr") &&
+           !wk_config_is_loopback(wkim_config_get(c, "demo.addr"));
 }
 
 static void check_client_jwt(struct report *r)
@@ -384,7 +379,7 @@ static void check_client_jwt(struct report *r)
         check_say(r, remote, "clientJwt.audience",
                   "%s: tokens that the same keys sign for other applications would be accepted",
                   remote ? "is required with keys from a URL" : "is empty");
-    if (plain && !check_loopback(jwks + 7))
+    if (plain && !wk_config_is_loopback(jwks))
         check_say(r, 0, "clientJwt.jwks",
                   "is not https: whoever can change that traffic can sign in as any user");
 }
@@ -462,11 +457,11 @@ static void check_exposure(struct report *r)
         check_say(r, 1, "previousManagerToken", "needs the new token in managerToken");
     if (check_filled(r, "webhook.previousSecret") && !check_filled(r, "webhook.secret"))
         check_say(r, 1, "webhook.previousSecret", "needs the new secret in webhook.secret");
-    if (!check_filled(r, "managerToken") && check_on(r, "httpOn") &&
-        !check_loopback(wkim_config_get(r->c, "httpAddr")))
-        check_say(r, 0, "managerToken",
-                  "is empty: the HTTP API on %s is open to everybody who reaches it",
+    if (check_on(r, "httpOpen") && wk_door_api_lacks_token(r->c))
+        check_say(r, 0, "httpOpen", "the HTTP API on %s is open to everybody who reaches it",
                   wkim_config_get(r->c, "httpAddr"));
+    else if (check_on(r, "httpOpen") && check_on(r, "httpOn"))
+        check_say(r, 0, "httpOpen", "has no effect, because requests need managerToken");
     if (wk_config_exposes_sign_in(r->c))
         check_say(r, 0, "demo.openSignIn", "whoever reaches %s can sign in as any user",
                   wkim_config_get(r->c, "demo.addr"));

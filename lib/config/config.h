@@ -72,6 +72,8 @@ extern const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS];
 int wk_config_find(const char *key, int *alias);
 /* Whether an existing key is set, or has its value from `compat`. */
 bool wk_config_is_chosen(const wkim_config *c, const char *key);
+/* Whether "[scheme://]host:port" names a loopback address. */
+bool wk_config_is_loopback(const char *address);
 /* The key that is spelled most like `key`, or NULL when none is close. */
 const char *wk_config_nearest(const char *key);
 /* The number of wrong, missing and extra letters.  Case does not count. */

@@ -64,3 +64,11 @@ size_t wk_config_url_host(const char *text, const char **host)
     const size_t n = strcspn(start, *start == '[' ? "]/?#" : ":/?#");
     return n + (start[n] == ']');
 }
+
+bool wk_config_is_loopback(const char *address)
+{
+    if (strstr(address, "://"))
+        address = strstr(address, "://") + 3;
+    return strncmp(address, "127.", 4) == 0 || strncmp(address, "localhost:", 10) == 0 ||
+           strncmp(address, "[::1]:", 6) == 0;
+}

@@ -17,7 +17,6 @@
 
 #include "base/error.h"
 #include "base/secret.h"
-#include "config/compat.h"
 #include "config/config.h"
 
 #define REMEDY "(docs/operations/security.md#unfilled-secrets)"
@@ -50,12 +49,24 @@ static bool secrets_admits(const struct wk_config_key *k)
            secrets_key_is(k, "clientJwt.keys");
 }
 
+/* Whether the node must not start, because somebody else could get in with this secret.  The manual
+ * shows a sample as managerToken, which only this machine can use (http/auth/auth.c). */
+static bool secrets_stops(const struct search *s, enum wk_unfilled kind)
+{
+    if (!secrets_admits(s->key) || kind == WK_UNFILLED_EMPTY)
+        return false;
+    if (kind == WK_UNFILLED_PLACEHOLDER)
+        return true;
+    if (strcasestr(s->key->name, "joinToken"))
+        return !wk_config_is_loopback(wkim_config_get(s->c, "cluster.addr"));
+    return !strcasestr(s->key->name, "managerToken");
+}
+
 /* `subject` begins the sentence that `cause` continues.  It is empty for the key's own value. */
 static void secrets_say(struct search *s, enum wk_unfilled kind, const char *subject,
                         const char *cause)
 {
-    const bool stops = kind == WK_UNFILLED_PLACEHOLDER && secrets_admits(s->key) &&
-                       wk_defaults(s->c) >= WK_DEFAULTS_0_7;
+    const bool stops = secrets_stops(s, kind);
     char text[512];
 
     WK_ASSERT(kind != WK_FILLED);

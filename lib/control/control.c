@@ -205,6 +205,11 @@ bool wk_control_holds(const struct wk_control *k)
     return k->holds;
 }
 
+bool wk_control_is_new(const struct wk_control *k)
+{
+    return !k->newest && !k->holds;
+}
+
 const struct wk_slot_machine *wk_control_machine(const struct wk_control *k)
 {
     return &k->machine;

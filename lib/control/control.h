@@ -68,6 +68,8 @@ int wk_control_new(struct wk_control **out, const struct wk_control_options *opt
                    struct wkim_error *err);
 /* The node has data of its own, and belongs to no cluster yet.  Any thread */
 bool wk_control_holds(const struct wk_control *k);
+/* The node has neither data of its own nor a cluster's metadata.  Ask before wk_control_start. */
+bool wk_control_is_new(const struct wk_control *k);
 const struct wk_slot_machine *wk_control_machine(const struct wk_control *k);
 /* Behind wk_cluster_start.  WKIM_OK, WKIM_ENOMEM, or WKIM_EDENIED: the data fits no node of its
  * cluster. */

@@ -451,9 +451,9 @@ const struct sockaddr *wk_conn_peer(const struct wk_http_conn *c)
     return (const struct sockaddr *)(const void *)&c->peer.address;
 }
 
-bool wk_conn_is_proxied(const struct wk_http_conn *c)
+bool wk_conn_is_local(const struct wk_http_conn *c)
 {
-    return c->proxied;
+    return c->peer.is_loopback && !c->proxied;
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -524,7 +524,7 @@ static int conn_take_proxy(struct wk_http_conn *c, wkim_slice *in)
         return 0;
     if (header.has_source && wk_net_source(header.source, &source) == 0) {
         wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
-        c->wait.group = wk_listen_peer(&c->peer, (struct sockaddr *)&source);
+        c->wait.group = wk_listen_peer(&c->peer, (struct sockaddr *)&source, c->fd);
     }
     c->phase = HEAD;
     c->proxied = n > 0;
@@ -783,7 +783,7 @@ void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
     wk_list_init(&c->turn);
     c->fd = fd;
     wk_jsonbuf_init(&c->in);
-    c->wait.group = wk_listen_peer(&c->peer, sa);
+    c->wait.group = wk_listen_peer(&c->peer, sa, fd);
     TAILQ_INSERT_TAIL(&t->conns, c, link);
     t->n_conns++;
     conn_count(&t->http->connections);

@@ -29,7 +29,7 @@ void wk_conn_sweep(struct wk_http_thread *t);
 /* The address of the client, without port. */
 const char *wk_conn_address(const struct wk_http_conn *c);
 const struct sockaddr *wk_conn_peer(const struct wk_http_conn *c);
-bool wk_conn_is_proxied(const struct wk_http_conn *c); /* it began with a PROXY header */
+bool wk_conn_is_local(const struct wk_http_conn *c);   /* on loopback, without a PROXY header */
 bool wk_conn_is_known(const struct wk_http_conn *c);   /* it has shown credentials, or needs none */
 /* Call when a request that is being handled has proved to have valid credentials. */
 void wk_conn_trust(struct wk_http_conn *c);

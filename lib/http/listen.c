@@ -1,5 +1,6 @@
 #include "http/listen.h"
 
+#include "config/config.h"
 #include "net/net.h"
 #include "quota/pool.h"
 
@@ -62,7 +63,15 @@ int wk_listen_open(const char *key, const char *address, enum wk_listen_how how,
     return listen_fail(err, key, address, e);
 }
 
-uint8_t wk_listen_peer(struct wk_http_peer *out, const struct sockaddr *sa)
+static bool listen_is_loopback(const struct sockaddr *sa)
+{
+    char text[WK_ADDR_TEXT];
+
+    wk_net_text(sa, text);
+    return wk_config_is_loopback(text);
+}
+
+uint8_t wk_listen_peer(struct wk_http_peer *out, const struct sockaddr *sa, int fd)
 {
     const struct sockaddr_in *v4 = (const struct sockaddr_in *)(const void *)sa;
     const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)sa;
@@ -70,7 +79,12 @@ uint8_t wk_listen_peer(struct wk_http_peer *out, const struct sockaddr *sa)
                                                 : (const uint8_t *)&v6->sin6_addr;
     size_t n = sa->sa_family == AF_INET ? 4 : 8;
     uint32_t h = 2166136261u;
+    struct sockaddr_storage own = { 0 };
+    socklen_t size = sizeof(own);
 
+    out->is_loopback = listen_is_loopback(sa) &&
+                       getsockname(fd, (struct sockaddr *)&own, &size) == 0 &&
+                       listen_is_loopback((struct sockaddr *)&own);
     memcpy(&out->address, sa, n == 4 ? sizeof(*v4) : sizeof(*v6));
     if (n == 8 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
         p += 12;

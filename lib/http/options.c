@@ -149,6 +149,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     o->prometheus_on = *options_text_of(cfg, "trace.prometheusApiUrl") != 0;
     o->stress_on = options_is_on(cfg, "stress");
     o->robot_on = options_is_on(cfg, "demo.robot");
+    o->is_open = options_is_on(cfg, "httpOpen");
     o->same_origin = options_is_on(cfg, "httpSameOrigin");
     o->open_sign_in =
         options_is_on(cfg, "demo.openSignIn") && *options_text_of(cfg, "clientApi.addr");

@@ -352,7 +352,7 @@ static int request_answer_by_head(struct wk_req *r)
         wk_req_answer_busy(r);
     } else if (r->listener->side == WK_SIDE_API && !options && !wk_route_is_open(r->route) &&
                !wk_auth_allows(r)) {
-        wk_answer_unauthorized(r);
+        wk_auth_refuse(r);
     } else if (options) {
         wk_answer_text(r, 204, NULL, "");
     } else if (!r->route) {
@@ -582,7 +582,7 @@ void wk_req_client(const struct wk_req *r, char *out)
 bool wk_req_is_forwarded(const struct wk_req *r)
 {
     static const char *const proxied[] = {"X-Forwarded-For", "X-Forwarded-Host", "X-Real-IP",
-                                          "Forwarded", "Via"};
+                                          "X-Forwarded-Proto", "Forwarded", "Via"};
 
     for (size_t i = 0; i < sizeof(proxied) / sizeof(proxied[0]); i++) {
         if (wk_head_field(&r->head, proxied[i]).p)
@@ -593,9 +593,5 @@ bool wk_req_is_forwarded(const struct wk_req *r)
 
 int wk_req_is_local(const struct wk_req *r)
 {
-    const char *address = r->conn && !wk_conn_is_proxied(r->conn) ? wk_conn_address(r->conn) : "";
-
-    if (wk_req_is_forwarded(r))
-        return 0;
-    return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
+    return r->conn && wk_conn_is_local(r->conn) && !wk_req_is_forwarded(r);
 }

@@ -29,7 +29,7 @@
 /* Texts are owned. */
 struct wk_http_options {
     char *api_addr, *manager_addr, *demo_addr; /* "": not served */
-    char *_Atomic token;                       /* of wk_auth_tokens, "": open; see wk_http_reload */
+    char *_Atomic token;                       /* of wk_auth_tokens, "": none; see wk_http_reload */
     char *manager_uid;
     char *mode;
     struct wk_advertise_options advertise;
@@ -51,7 +51,7 @@ struct wk_http_options {
     int cmd_legacy_id; /* command channel ids as v2 shows them */
     int trace_on, loki_on, prometheus_on, stress_on;
     int robot_on;
-    bool same_origin, open_sign_in;
+    bool is_open, same_origin, open_sign_in;
     bool compat[WK_COMPAT_SWITCHES], preset[WK_PRESETS];
     unsigned defaults; /* wk_defaults */
 };
@@ -172,6 +172,7 @@ struct wk_http {
     struct wk_http_thread threads[WK_HTTP_THREADS_MAX];
     struct wk_http_count *counts; /* owned; one per route, then unknown paths, then transfers */
     _Atomic uint64_t refused;     /* requests answered 503 because too many were under way */
+    _Atomic uint64_t not_local;   /* requests refused because there is no secret managerToken */
     _Atomic uint64_t under_way;   /* requests */
     _Atomic uint64_t connections;
     _Atomic uint64_t evicted;     /* connections and requests that ended to make room for others */

@@ -6,6 +6,7 @@
 #include "base/cursor.h"
 #include "cluster/standing.h"
 #include "config/compat.h"
+#include "config/doors.h"
 #include "control/control.h"
 #include "control/recovery.h"
 #include "im/restored.h"
@@ -465,6 +466,11 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
         rc = wk_control_new(&n->control, &o, err);
     if (rc == WKIM_OK && wk_defaults(n->cfg) >= WK_DEFAULTS_0_7)
         rc = wk_control_check_id(n->control, err);
+    if (rc == WKIM_OK && wk_door_cluster_needs_token(n->cfg) && wk_control_is_new(n->control))
+        return wk_fail(err, WKIM_ECONFIG,
+                       "cluster.joinToken is not set, so any program at a node's address could "
+                       "speak as that node. Give all nodes one random token. To replace a node of "
+                       "a cluster that has none, start it with cluster.joinTokenOptional: true");
     if (rc == WKIM_OK && seed && wk_control_holds(n->control))
         return wk_fail(err, WKIM_EDENIED,
                        "%.100s has data of a server of its own, which cannot join the cluster of "

@@ -32,9 +32,15 @@ static int live_secret(struct im_secret *secret, const char *text, const char *p
     return WKIM_OK;
 }
 
+/* A login does not show whether a proxy has forwarded it, so a published sample signs nobody in. */
+static const char *live_if_secret(const char *token)
+{
+    return token && wk_unfilled_of(wk_str(token)) != WK_FILLED ? "" : token;
+}
+
 static int live_manager_token(struct wkim_node *n, const char *const *values)
 {
-    return live_secret(&n->manager_token, values[0], values[1]);
+    return live_secret(&n->manager_token, live_if_secret(values[0]), live_if_secret(values[1]));
 }
 
 static int live_webhook_secret(struct wkim_node *n, const char *const *values)

@@ -17,7 +17,9 @@
 #include "base/cores.h"
 #include "base/limits.h"
 #include "crypto/login.h"
+#include "config/changes.h"
 #include "config/compat.h"
+#include "config/first_start.h"
 #include "config/config.h"
 #include "node/admit.h"
 #include "node/clock.h"
@@ -62,11 +64,16 @@ static uint64_t node_budget(const wkim_config *cfg, const char *key)
     return wkim_config_is_set(cfg, key) ? bytes : wk_host_budget(bytes);
 }
 
+/* A burst also fills buffers that this limit does not count, and a small node has little room for
+ * them beside its caches. */
 static uint64_t node_client_memory(const wkim_config *cfg)
 {
     const uint64_t set = node_number(cfg, "limits.clientMemory");
+    const uint64_t memory = wk_host_limits().memory, small = UINT64_C(1) << 30;
 
-    return set ? set : wk_host_limits().memory / 4;
+    if (set)
+        return set;
+    return memory <= small ? memory / 8 : small / 8 + (memory - small) / 4;
 }
 
 static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
@@ -219,6 +226,33 @@ static enum wk_store_compression node_compression(const wkim_config *cfg)
     return strcmp(word, "none") == 0 ? WK_STORE_PLAIN : WK_STORE_LZ4;
 }
 
+static void node_log_change(void *node, int level, const char *text)
+{
+    const struct wkim_node *n = node;
+    char quoted[600];
+
+    (void)level;
+    wk_log(&n->log, WK_LOG_WARN, "node", "default_changed", "text=%s",
+           wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));
+}
+
+/* A default directory depends on HOME, so a node that looks empty may only be in the wrong one. */
+static void node_meet_data(struct wkim_node *n)
+{
+    const uint64_t now_ms = wk_clock_wall_ms(n->clock);
+    const uint64_t first_ms = wk_first_start_note(n->data_dir, now_ms);
+    char quoted[4300];
+
+    if (!wkim_config_is_set(n->cfg, "rootDir") && !wkim_config_is_set(n->cfg, "dataDir"))
+        wk_log(&n->log, WK_LOG_WARN, "node", "default_data_dir",
+               "dir=%s text=\"rootDir is not set, so the data is below HOME\"",
+               wk_log_quote(quoted, sizeof(quoted), n->data_dir, strlen(n->data_dir)));
+    if (first_ms == now_ms)
+        wk_changes_report(n->cfg, node_log_change, n);
+    if (first_ms && wk_changes_default_is_new(n->cfg, "retention.forgetAfter"))
+        n->forget_from_ms = first_ms + node_number(n->cfg, "retention.forgetAfter");
+}
+
 static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *watch,
                              wkim_error *err)
 {
@@ -244,6 +278,7 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
     if (rc == WKIM_OK)
         rc = wk_data_usable(n->data_dir, R_OK | W_OK, err);
     if (rc == WKIM_OK) {
+        node_meet_data(n);
         snprintf(path, sizeof(path), "%s/state", n->data_dir);
         rc = wk_store_open(&n->store, path, &so, err);
     }

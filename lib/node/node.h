@@ -91,6 +91,7 @@ struct wk_limits {
         char text[WK_ADDR_TEXT]; /* empty if it is public */
     } full;
     struct wk_trust proxies;
+    bool limits_private; /* limits.maxConnectionsPerIp is set, so it holds for private addresses */
     _Atomic bool proxy_logged, binary_frames_logged;
     struct wk_bucket connects;
     struct wk_bucket sends, receivers[WK_LIMIT_RECEIVERS]; /* of visitors: all, and by a hash */
@@ -296,6 +297,7 @@ struct wkim_node {
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
+    uint64_t forget_from_ms; /* nothing is forgotten before this Unix time; retention.c */
     struct im_secret manager_token, webhook_secret; /* live.c */
     _Atomic uint8_t *unfilled;                      /* unfilled.c: for each key of config.def */
     struct wk_factors *factors;                     /* likewise: limits.userBudgets */

@@ -48,6 +48,7 @@ enum key {
     FEED_AGE,
     FEED_BYTES,
     FILES, /* Releases before 0.9.0 end before this one, and so keep the files. */
+    FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
     KEYS
 };
 enum unit { SWITCH, MILLISECONDS, NUMBER };
@@ -70,6 +71,7 @@ static const struct {
     [FEED_AGE] = { "feed.maxAge", MILLISECONDS, HIGHEST, FEED },
     [FEED_BYTES] = { "feed.maxBytes", NUMBER, HIGHEST, FEED },
     [FILES] = { "files.deleteAfter", MILLISECONDS, ZERO_OR_HIGHEST, KEYS },
+    [FORGET_FROM] = { NULL, NUMBER, HIGHEST, KEYS },
 };
 
 struct entry {
@@ -452,12 +454,20 @@ static struct agreement retention_agreed(struct wk_retention *r)
     return a;
 }
 
+/* A default that was new to this data at an upgrade counts its time from then. */
+static uint64_t retention_forget_ms(const wkim_node *n, uint64_t after_ms, uint64_t from_ms)
+{
+    return from_ms && wk_clock_wall_ms(n->clock) < from_ms ? 0 : after_ms;
+}
+
 void wk_retention_apply(void *node, struct im_deletion *d)
 {
     const wkim_node *n = node;
 
-    if (!n->retention)
+    if (!n->retention) {
+        d->retention.forget_ms = retention_forget_ms(n, d->retention.forget_ms, n->forget_from_ms);
         return;
+    }
     const struct agreement a = retention_agreed(n->retention);
 
     d->paused = a.awaited != 0;
@@ -465,7 +475,8 @@ void wk_retention_apply(void *node, struct im_deletion *d)
     d->retention.keep = (struct wk_keep){ .age_s = a.most[AGE].value / 1000,
                                           .messages = a.most[MESSAGES].value,
                                           .bytes = a.most[BYTES].value };
-    d->retention.forget_ms = a.most[FORGET].value;
+    d->retention.forget_ms =
+        retention_forget_ms(n, a.most[FORGET].value, a.most[FORGET_FROM].value);
     d->retention.abuse_records = a.most[ABUSE].value;
     d->feed = (struct im_feed_options){ .on = a.most[FEED].value,
                                         .max_age_ms = a.most[FEED_AGE].value,
@@ -474,13 +485,13 @@ void wk_retention_apply(void *node, struct im_deletion *d)
 
 uint64_t wk_retention_forget_ms(const wkim_node *n)
 {
+    struct im_deletion d = { .retention.forget_ms =
+                                 (uint64_t)wkim_config_int(n->cfg, keys[FORGET].name) };
+
     if (!n->started)
         return 0;
-    if (!n->retention)
-        return (uint64_t)wkim_config_int(n->cfg, keys[FORGET].name);
-    const struct agreement a = retention_agreed(n->retention);
-
-    return a.awaited ? 0 : a.most[FORGET].value;
+    wk_retention_apply((void *)n, &d);
+    return d.paused ? 0 : d.retention.forget_ms;
 }
 
 int wk_retention_file_ms(const wkim_node *n, uint64_t *ms)
@@ -538,7 +549,7 @@ void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *
         const enum key needs = keys[k].needs;
         const bool matters = needs == KEYS || a.most[needs].value || a.least[needs].value;
 
-        if (!matters || a.most[k].value == a.least[k].value)
+        if (!keys[k].name || !matters || a.most[k].value == a.least[k].value)
             continue;
         (void)snprintf(text, sizeof(text),
                        "%s differs: node %u has %s, but the value of node %u applies, which keeps "
@@ -582,8 +593,9 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
 
     memcpy(own->uuid, claim.uuid, sizeof(own->uuid));
     own->stamp = claim.boot;
-    for (enum key k = 0; k < KEYS; k++)
+    for (enum key k = 0; k < FORGET_FROM; k++)
         own->values[k] = (uint64_t)wkim_config_int(n->cfg, keys[k].name);
+    own->values[FORGET_FROM] = n->forget_from_ms;
     own->values[FEED] |= (uint64_t)wkim_config_int(n->cfg, "search.on");
     retention_load(r);
     retention_update(r, &m, r->started_ms);

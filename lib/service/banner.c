@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/level.h"
-#include "config/compat.h"
+#include "config/doors.h"
 #include "http/auth/accounts.h"
 #include "net/net.h"
 
@@ -107,32 +107,25 @@ static void banner_say_client_rules(struct wkim_service *s)
                         "upgrade`\"");
 }
 
-/* Who asks for tokens does not expect these ways past them, which version 2 has, too. */
 static void banner_say_unprotected(struct wkim_service *s)
 {
     const wkim_config *c = s->config;
-    const bool tokens = wkim_config_int(c, "tokenAuthOn");
-    const bool manager = *wkim_config_get(c, "managerToken");
-    const struct {
-        bool open;
-        const char *text;
-    } ways[] = {
-        {tokens && wkim_config_int(c, "customerService.visitorsOn"),
-         "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
-         "false if you have none"},
-        {wkim_config_int(c, "demo.on") && wkim_config_int(c, "demo.openSignIn"),
-         "whoever reaches demo.addr gets a token for any user: remove demo.openSignIn"},
-        {manager && !tokens, "clients sign in under any name without a token: set tokenAuthOn"},
-        {tokens && !manager && !wk_compat(c, WK_COMPAT_MANAGER_NEEDS_TOKEN),
-         "managerUID signs in without a token: set managerToken"},
-        {(tokens || manager) && wkim_config_list(c, "cluster.initNodes", 0, NULL) > 1 &&
-             !*wkim_config_get(c, "cluster.joinToken") &&
-             !*wkim_config_get(c, "cluster.tls.caFile"),
-         "any program at the address of a node may speak as that node: set cluster.joinToken"}};
 
-    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++)
-        if (ways[i].open)
-            wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected", "text=\"%s\"", ways[i].text);
+    for (const struct wk_door *d = NULL; (d = wk_door_next_open(c, d));)
+        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected", "text=\"%s is %s, so %s\"", d->key,
+                        wkim_config_get(c, d->key), d->effect);
+    if (wkim_config_int(c, "demo.on") && wkim_config_int(c, "demo.openSignIn"))
+        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
+                        "text=\"whoever reaches demo.addr gets a token for any user: remove "
+                        "demo.openSignIn\"");
+    if (wk_door_trusts_addresses(c))
+        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
+                        "text=\"any program at the address of a node may speak as that node: set "
+                        "cluster.joinToken\"");
+    if (wk_door_api_lacks_token(c) && !wkim_config_int(c, "httpOpen"))
+        wk_service_logf(s->log, WKIM_LOG_INFO, "api_local_only",
+                        "text=\"the HTTP API serves only this machine until you set a random "
+                        "managerToken\"");
 }
 
 void wk_banner_ready(struct wkim_service *s)

@@ -2,9 +2,14 @@
  * the checks with which they refuse a start.  Those checks use no network and change no file. */
 #include "service/service.h"
 
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/error.h"
+#include "config/changes.h"
+#include "config/first_start.h"
 #include "config/load/load.h"
 #include "fulltext/fulltext.h"
 #include "listen/stream.h"
@@ -15,6 +20,8 @@
 #define FLAGS_KNOWN                                                                                \
     (WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL | WKIM_LOAD_NO_CERTIFICATES | WKIM_LOAD_ALL_CERTIFICATES | \
      WKIM_LOAD_FOR_SERVER)
+#define WRITTEN_BY_INIT "# Written by wkim-server init"
+#define UPGRADE_NOTES_MS (30 * UINT64_C(86400000))
 
 static void check_modules(const wkim_config *cfg, struct wk_problems *p)
 {
@@ -57,18 +64,10 @@ static void check_callbacks(const wkim_config *cfg, struct wk_problems *p)
     check_callback(cfg, "datasource.inProcess", "datasource.addr", p);
 }
 
-/* Names the uids that get past tokenAuthOn; a running node logs them as `unprotected`.  These
- * warnings are advice on compat, so that a file that passed --strict-config still passes. */
+/* The warning is advice on compat, so that a file that needs visitors passes --strict-config. */
 static void check_sign_in(const wkim_config *cfg, struct wk_problems *p)
 {
-    if (!wkim_config_int(cfg, "tokenAuthOn"))
-        return;
-    if (!*wkim_config_get(cfg, "managerToken") && !wkim_config_int(cfg, "compat.managerNeedsToken"))
-        wk_problems_add(p, 0,
-                        "config: compat: the uid %.255s signs in without a token: set "
-                        "managerToken, defaults: 0.7 or compat: [managerNeedsToken]",
-                        wkim_config_get(cfg, "managerUID"));
-    if (wkim_config_int(cfg, "customerService.visitorsOn"))
+    if (wkim_config_int(cfg, "tokenAuthOn") && wkim_config_int(cfg, "customerService.visitorsOn"))
         wk_problems_add(p, 0,
                         "config: compat: visitors sign in without a token: set "
                         "customerService.visitorsOn: false if you have none");
@@ -93,6 +92,39 @@ static void check_minutes(const wkim_config *cfg, struct wk_problems *p)
     }
 }
 
+static void check_note(void *problems, int level, const char *text)
+{
+    wk_problems_add(problems, level, "%s", text);
+}
+
+/* This release's `init` begins its files with a line that no earlier one wrote. */
+static bool check_is_from_init(const char *path)
+{
+    char line[sizeof(WRITTEN_BY_INIT)] = "";
+    struct stat st;
+    FILE *f = path && stat(path, &st) == 0 && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+    const bool is = f && fgets(line, sizeof(line), f) && strcmp(line, WRITTEN_BY_INIT) == 0;
+
+    if (f)
+        (void)fclose(f);
+    return is;
+}
+
+/* Without the data, nothing shows how old the configuration is, so it gets the notes too.  They
+ * stay for a while after the upgrade, for an operator who restarts first and asks afterwards. */
+static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_problems *p)
+{
+    uint64_t first_ms;
+    const bool has_settled = wk_first_start_read(wkim_config_get(cfg, "dataDir"), &first_ms) &&
+                             first_ms + UPGRADE_NOTES_MS < wk_wall_ms();
+
+    if (check_is_from_init(path))
+        return;
+    if (!has_settled)
+        wk_changes_report(cfg, check_note, p);
+    wk_changes_report_old_values(cfg, check_note, p);
+}
+
 int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
                      wkim_config_report_fn report, void *user)
 {
@@ -106,6 +138,7 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
         check_callbacks(cfg, &problems);
         check_sign_in(cfg, &problems);
         check_minutes(cfg, &problems);
+        check_upgrade(cfg, path, &problems);
     }
     return problems.errors ? wk_refuse(WKIM_ECONFIG, "%s", problems.first.text) : WKIM_OK;
 }

@@ -1,6 +1,7 @@
 #include "http/auth/auth.h"
 
 #include "base/mem.h"
+#include "config/secrets.h"
 #include "http/answer.h"
 #include "http/auth/origin.h"
 #include "http/route.h"
@@ -10,31 +11,77 @@
 #include <string.h>
 #include <time.h>
 
+/* Behind the two tokens, a byte has a bit for each one that anybody can guess. */
+enum { CURRENT_IS_PUBLIC = 1, PREVIOUS_IS_PUBLIC = 2 };
+
 char *wk_auth_tokens(const wkim_config *cfg)
 {
     const char *token = wkim_config_get(cfg, "managerToken");
     const char *previous = wkim_config_get(cfg, "previousManagerToken");
     const size_t first = strlen(token) + 1, second = strlen(previous) + 1;
-    char *both = wk_malloc(first + second);
+    char *both = wk_malloc(first + second + 1);
 
-    if (both) {
-        memcpy(both, token, first);
-        memcpy(both + first, previous, second);
-    }
+    if (!both)
+        return NULL;
+    memcpy(both, token, first);
+    memcpy(both + first, previous, second);
+    both[first + second] = 0;
+    if (wk_unfilled_of(wk_str(token)) != WK_FILLED)
+        both[first + second] |= CURRENT_IS_PUBLIC;
+    if (wk_unfilled_of(wk_str(previous)) != WK_FILLED)
+        both[first + second] |= PREVIOUS_IS_PUBLIC;
     return both;
+}
+
+/* The member that has relayed a request has checked its caller. */
+static bool auth_needs_no_secret(const struct wk_req *r)
+{
+    const struct wk_http_options *o = wk_req_options(r);
+
+    if (o->is_open || r->relayed)
+        return true;
+    return wk_req_is_local(r) && wk_origin_is_own(&r->head) &&
+           wk_origin_host_is_private(&r->head, o->advertise.host);
+}
+
+enum wk_auth_result wk_auth_check(const struct wk_req *r)
+{
+    const char *token = wk_req_options(r)->token;
+    const char *previous = token + strlen(token) + 1;
+    const char public = previous[strlen(previous) + 1];
+    const wkim_slice given = wk_head_field(&r->head, "token");
+    const bool is_current = !*token || wk_text_same_secret(given, wk_text_slice(token));
+    const bool is_previous =
+        !is_current && *previous && wk_text_same_secret(given, wk_text_slice(previous));
+
+    if (!is_current && !is_previous)
+        return WK_AUTH_WRONG_TOKEN;
+    const bool is_secret = !(public & (is_current ? CURRENT_IS_PUBLIC : PREVIOUS_IS_PUBLIC));
+
+    return is_secret || auth_needs_no_secret(r) ? WK_AUTH_ALLOWED : WK_AUTH_NOT_LOCAL;
 }
 
 int wk_auth_allows(const struct wk_req *r)
 {
-    const char *token = wk_req_options(r)->token;
+    return wk_auth_check(r) == WK_AUTH_ALLOWED;
+}
 
-    if (!*token)
-        return 1;
-    const wkim_slice given = wk_head_field(&r->head, "token");
-    const char *previous = token + strlen(token) + 1;
+void wk_auth_refuse(struct wk_req *r)
+{
+    char text[300];
 
-    return wk_text_same_secret(given, wk_text_slice(token)) ||
-           (*previous && wk_text_same_secret(given, wk_text_slice(previous)));
+    if (wk_auth_check(r) == WK_AUTH_WRONG_TOKEN) {
+        wk_answer_unauthorized(r);
+        return;
+    }
+    atomic_fetch_add_explicit(&r->thread->http->not_local, 1, memory_order_relaxed);
+    (void)snprintf(text, sizeof(text),
+                   "%s, so the HTTP API serves only direct requests from its own machine, and no "
+                   "page of another origin. Set a random managerToken and send it in the header "
+                   "token, or set httpOpen: true to serve everybody",
+                   *wk_req_options(r)->token ? "managerToken is a published sample"
+                                             : "There is no managerToken");
+    wk_answer_problem(r, 403, WK_JSON_TYPE, text, NULL);
 }
 
 int wk_auth_operator(const struct wk_req *r)

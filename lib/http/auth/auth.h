@@ -7,8 +7,13 @@
 /* managerToken and then previousManagerToken, each with its NUL, so that a reload replaces both at
  * once.  Owned (wk_free); NULL without memory. */
 char *wk_auth_tokens(const wkim_config *cfg);
-/* managerToken is not set, or the request carries it or the previous one in its `token` header. */
-int wk_auth_allows(const struct wk_req *r);
+enum wk_auth_result { WK_AUTH_ALLOWED, WK_AUTH_WRONG_TOKEN, WK_AUTH_NOT_LOCAL };
+/* A request must carry managerToken or the previous one in its `token` header.  A token that is not
+ * set or is a published sample proves nothing, so it counts only for a direct request from this
+ * machine that no foreign page has made, or with httpOpen. */
+enum wk_auth_result wk_auth_check(const struct wk_req *r);
+int wk_auth_allows(const struct wk_req *r); /* the result is WK_AUTH_ALLOWED */
+void wk_auth_refuse(struct wk_req *r);      /* answers a request that is not allowed */
 /* An admitted request on the API port has the token, or comes from this host. */
 int wk_auth_is_operator(const struct wk_req *r);
 /* Routes of operators are for holders of the token and for this host. 1 for all other routes. */

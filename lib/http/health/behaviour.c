@@ -1,12 +1,13 @@
-/* Nodes whose `compat` or `defaults` differ treat the same request differently, depending on which
- * of them a proxy picks.  So each node reports what these keys select, and the overview names those
- * that differ from the largest group.  Only effects are compared: a preset equals the list of its
- * switches, and a switch that one of two releases lacks is no difference.  Nodes of 0.5.0 and
- * earlier report nothing and are left out. */
+/* Nodes whose `compat` differs treat the same request differently, depending on which of them a
+ * proxy picks.  So each node reports what that key selects, and the overview names those that
+ * differ from the largest group.  Only effects are compared: a preset equals the list of its
+ * switches, and a switch that one of two releases lacks is no difference.  A node of 0.9.0 behaves
+ * like this one only if it reports `defaults: 0.7`.  Nodes of 0.5.0 and earlier report nothing. */
 #include "http/health/monitor.h"
 
 #include <string.h>
 
+#include "config/changes.h"
 #include "http/manager/respond.h"
 
 /* NULL if that node has reported none. */
@@ -17,7 +18,7 @@ static const json_t *behaviour_of(const json_t *answers, size_t i)
 
 static bool behaviour_same_defaults(const json_t *a, const json_t *b)
 {
-    return strcmp(wk_doc_str(a, "defaults"), wk_doc_str(b, "defaults")) == 0;
+    return strcmp(wk_doc_str(a, WK_CHANGES_KEY), wk_doc_str(b, WK_CHANGES_KEY)) == 0;
 }
 
 /* The first switch that both know and only one has on, or NULL. */
@@ -74,7 +75,7 @@ void wk_check_behaviour(const json_t *answers, json_t *list)
         json_t *problem = NULL;
 
         if (own && !behaviour_same_defaults(own, usual)) {
-            name = "defaults";
+            name = WK_CHANGES_KEY;
             problem = wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, usual_id,
                                      "the key defaults differs: node %lld has %s, and node %lld "
                                      "has %s",

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "config/doors.h"
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/backup_gather.h"
@@ -298,8 +299,27 @@ static void checks_refusals(struct wk_monitor *m, long long id, json_t *list)
     }
 }
 
-/* Only the limits of messages degrade the verdict, since only they can fill a disk.  Other keys
- * also differ between nodes whose `defaults` differ, which is a notice. */
+static void checks_doors(struct wk_monitor *m, long long id, json_t *list)
+{
+    const wkim_config *cfg = m->http->node->cfg;
+    const long long refused = checks_count_run(&m->api_refusals, m->http->not_local, false);
+
+    for (const struct wk_door *d = NULL; (d = wk_door_next_open(cfg, d));) {
+        json_t *problem =
+            wk_problem_add(list, WK_PROBLEM_DOOR_OPEN, id, 0, "node %lld has %s: %s, so %s", id,
+                           d->key, wkim_config_get(cfg, d->key), d->effect);
+
+        json_object_set_new(problem, "subject", json_string(d->key));
+    }
+    if (refused)
+        wk_problem_add(list, WK_PROBLEM_API_REFUSED, id, refused,
+                       "node %lld has refused requests (%lld) from other machines, proxies or "
+                       "foreign pages, because it has no secret managerToken",
+                       id, refused);
+}
+
+/* Only the limits of messages degrade the verdict, since only they can fill a disk.  A difference
+ * in another key is a notice. */
 static void checks_retention(const struct wk_setting_warning *w, json_t *list)
 {
     const bool paused = strcmp(w->key, WK_RETENTION_PAUSED) == 0;
@@ -489,6 +509,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     wk_check_sign_in(m->http->node, s->node, list);
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);
+    checks_doors(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);
     checks_attachments(m->http->node->file_dir, s->node, list);
     checks_backup(m->http->node, s->node, list);

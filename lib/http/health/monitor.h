@@ -28,7 +28,7 @@ struct wk_monitor {
     struct wk_refusals {
         uint64_t total, before; /* now, and when the present run of refusals began */
         uint64_t last_ms;
-    } refusals[WK_REFUSED_KINDS], address_refusals;
+    } refusals[WK_REFUSED_KINDS], address_refusals, api_refusals;
     struct wk_repair_progress repair;
 };
 

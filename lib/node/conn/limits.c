@@ -26,6 +26,7 @@ int wk_limits_init(struct wk_limits *l, const wkim_config *cfg)
     pthread_mutex_init(&l->lock, NULL);
     wk_map_init(&l->addresses, seed);
     l->made = true;
+    l->limits_private = wkim_config_is_set(cfg, "limits.maxConnectionsPerIp");
     return wk_trust_init(&l->proxies, cfg, wk_calloc);
 }
 
@@ -119,8 +120,10 @@ bool wk_limit_enter(struct wk_conn *c)
     if (!set->per_address_max || address.n == 0 ||
         limit_address_enter(c->node, address, &c->address))
         return true;
-    /* A proxy that does not name its clients: the limit would apply to all of them together. */
-    if (wk_trust_names(&c->node->limits.proxies, address)) {
+    /* A proxy that does not name its clients: the limit would apply to all of them together.  A
+     * private address may be a proxy that nobody has listed, so the default spares it. */
+    if (wk_trust_names(&c->node->limits.proxies, address) ||
+        (!c->node->limits.limits_private && wk_net_is_private(address))) {
         if (!atomic_exchange(&c->node->limits.proxy_logged, true))
             wk_log(&c->node->log, WK_LOG_WARN, "node", "proxy_hides_clients",
                    "remote=%s text=\"limits.maxConnectionsPerIp cannot apply to the clients of "

@@ -1,0 +1,145 @@
+/* An upgrade must not surprise the owner of a configuration.
+ *
+ * 0.9.0 had WuKongIM's open and unlimited values unless the key `defaults` asked for others.  A
+ * file that relies on them gets other results now.  A file that spells them out, as the installed
+ * one did, keeps them although nobody chose them.  Both are found from the table below.  The key
+ * `defaults` selects nothing here: it is the record of what the node did before. */
+#include "config/changes.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "config/compat.h"
+#include "config/config.h"
+#include "config/doors.h"
+
+static const struct change {
+    const char *key;
+    const char *old;    /* the built-in value of 0.9.0 */
+    const char *since;  /* the first value of `defaults` that gave today's */
+    const char *effect; /* of today's value */
+} changes[] = {
+    { "tokenAuthOn", "false", "0.6", "a login needs the user's token" },
+    { "customerService.visitorsOn", "true", "0.6", "visitors need a token too" },
+    { "event.pushPrivate", "true", "0.7", "a stream's private lanes reach only its sender" },
+    { "demo.on", "true", "0.6", "the demo is not served" },
+    { "proxyProtocol.trusted", "", "0.6", "other addresses cannot send a PROXY header" },
+    { "limits.maxConnectionsPerUser", "0", "0.6", "further connections are refused" },
+    { "limits.maxConnectionsPerIp", "0", "0.6", "a public address gets no more connections" },
+    { "limits.sendPerSecond", "0", "0.6", "faster sends are refused" },
+    { "limits.sendPerSecondPerUser", "0", "0.6", "faster sends are refused" },
+    { "clients.channelTypes", "", "0.6", "clients cannot write to other types of channels" },
+    { "clients.systemContent", "true", "0.6", "clients cannot send commands or system notices" },
+    { "clients.newChatsPerHour", "0", "0.6", "a user cannot start more chats" },
+    { "clients.groupAddsPerHour", "0", "0.6", "a user cannot add more people to groups" },
+    { "clients.emptyChatsPerHour", "0", "0.6", "a user cannot keep settings for more empty chats" },
+    { "clients.adminsModerate", "false", "0.6", "a group's admins can mute members and lift bans" },
+    { "conversation.countQuiet", "true", "0.6", "a message without red_dot is not unread" },
+    { "streamCache.chunkInactivityTimeout", "0", "0.6", "a stream that pauses for longer ends" },
+    { "files.bytesPerDay", "0", "0.6", "a user cannot upload more" },
+    { "manager.allUsers", "false", "0.6", "the console also lists users without a stored token" },
+    { "retention.keepAbuseRecords", "false", "0.6", "an erasure keeps reports, blocks and bans" },
+    { "retention.forgetAfter", "0", "0.6",
+      "dead letters and the traces of removed data are deleted after that time, counted from this "
+      "release's first start" },
+    { NULL, NULL, NULL, NULL }
+};
+
+static void changes_say(wkim_config_report_fn report, void *user, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+static void changes_say(wkim_config_report_fn report, void *user, const char *fmt, ...)
+{
+    char text[512];
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof(text), fmt, ap);
+    va_end(ap);
+    report(user, -1, text);
+}
+
+static bool changes_had_defaults(const wkim_config *c, const char *release)
+{
+    return wkim_config_is_set(c, WK_CHANGES_KEY) &&
+           strcmp(wkim_config_get(c, WK_CHANGES_KEY), release) >= 0;
+}
+
+static bool changes_has_old_value(const wkim_config *c, const struct change *row)
+{
+    return strcmp(wkim_config_get(c, row->key), row->old) == 0;
+}
+
+static bool changes_row_is_new(const wkim_config *c, const struct change *row)
+{
+    return !wkim_config_is_set(c, row->key) && !changes_had_defaults(c, row->since) &&
+           !changes_has_old_value(c, row);
+}
+
+bool wk_changes_default_is_new(const wkim_config *c, const char *key)
+{
+    const struct change *row = changes;
+
+    while (row->key && strcmp(row->key, key) != 0)
+        row++;
+    return row->key && changes_row_is_new(c, row);
+}
+
+static const char *changes_shown(const char *value)
+{
+    return *value ? value : "[]";
+}
+
+void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void *user)
+{
+    if (wk_door_api_lacks_token(c) && !wkim_config_int(c, "httpOpen"))
+        changes_say(report, user,
+                    "upgrade: the HTTP API serves only this machine, and no proxy, published port "
+                    "or page of another origin. Set a random managerToken, or open it to everybody "
+                    "with httpOpen: true (WK_HTTPOPEN=true)");
+    if (wk_door_cluster_needs_token(c))
+        changes_say(report, user,
+                    "upgrade: a node without data does not start until the cluster has a "
+                    "cluster.joinToken, or it has cluster.joinTokenOptional: true");
+    for (const struct change *row = changes; row->key; row++)
+        if (changes_row_is_new(c, row))
+            changes_say(report, user, "upgrade: %s is not set, and is now %s instead of %s: %s",
+                        row->key, changes_shown(wkim_config_get(c, row->key)),
+                        changes_shown(row->old), row->effect);
+    if (!changes_had_defaults(c, "0.6") && !wk_preset(c, WK_PRESET_WUKONGIM2))
+        changes_say(report, user,
+                    "upgrade: compat: [wukongim2] (WK_COMPAT=wukongim2) keeps WuKongIM's limits, "
+                    "channel types and demo, and lets /channel overwrite omitted flags. It opens "
+                    "no door, since each has its own key (docs/operations/migration.md#dialects)");
+    if (!changes_had_defaults(c, "0.7"))
+        changes_say(report, user,
+                    "upgrade: the node behaves as 0.9.0 did with defaults: 0.7. CHANGELOG.md lists "
+                    "the results that differ, and the steps for each kind of server");
+}
+
+/* Whether the dialect would give the key this value too. */
+static bool changes_dialect_agrees(const wkim_config *c, const struct change *row)
+{
+    const struct wk_compat_value *value = wk_compat_values;
+
+    while (value->key && strcmp(value->key, row->key) != 0)
+        value++;
+    return value->key && wk_preset(c, WK_PRESET_WUKONGIM2);
+}
+
+void wk_changes_report_old_values(const wkim_config *c, wkim_config_report_fn report, void *user)
+{
+    for (const struct change *row = changes; row->key; row++) {
+        const int i = wk_config_find(row->key, NULL);
+        const struct wk_config_entry *e = &c->entries[i];
+        const bool is_spelt_out =
+            e->source == WKIM_SOURCE_FILE && e->text && strcmp(e->text, row->old) == 0;
+
+        if (is_spelt_out && !changes_dialect_agrees(c, row))
+            changes_say(report, user,
+                        "upgrade: %s: %s is the former default, which the wk.yaml of 0.9.0 spelt "
+                        "out. Unless you chose it, remove that line to get %s: %s [%.100s]",
+                        row->key, changes_shown(row->old), wk_config_keys[i].def, row->effect,
+                        wk_config_where(c, i));
+    }
+}

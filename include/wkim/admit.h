@@ -32,12 +32,10 @@ enum wkim_admit_fallback {
 
 /* For a call that causes an offer, if the only living thread that has taken offers from their queue
  * makes it and then waits on another queue.  The first two apply if it waits for a second or more,
- * and that queue has no other call under way.  With `compat: [0.4]`, WKIM_OWN_CALLS_PASS applies to
- * the thread that took offers last, even if other takers are alive.  Otherwise `defaults: 0.6`
- * turns it into WKIM_OWN_CALLS_FAIL. */
+ * and that queue has no other call under way. */
 enum wkim_own_calls {
-    WKIM_OWN_CALLS_PASS = 0,  /* the call passes unchecked; the first one is logged */
-    WKIM_OWN_CALLS_FAIL = 1,  /* it fails with WKIM_REASON_SYSTEM_ERROR */
+    WKIM_OWN_CALLS_PASS = 0,  /* the same as WKIM_OWN_CALLS_FAIL */
+    WKIM_OWN_CALLS_FAIL = 1,  /* the call fails with WKIM_REASON_SYSTEM_ERROR */
     WKIM_OWN_CALLS_OFFER = 2, /* the wait returns the offer, with the call's tag */
     WKIM_OWN_CALLS_WAIT = 3   /* the offer stays in its queue, for another thread */
 };

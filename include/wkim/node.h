@@ -148,8 +148,7 @@ enum wkim_reader_state {
  * the program, else 0.  age_ms is the time since the reader got the latest of those events.
  *
  * BUSY gets 85% of the time limit of wkim_node_prepare_stop, AWAY an age of two seconds, and GONE
- * an age of one second.  IDLE is not waited for with `defaults: 0.7`, and is otherwise like GONE.
- * Nothing is waited for with `compat: [0.5]`.  After this call, the timeout_ms of wkim_node_stop
+ * an age of one second.  IDLE is not waited for.  After this call, the timeout_ms of wkim_node_stop
  * counts from wkim_node_prepare_stop, but at least 15% of it remain.  Any thread. */
 WKIM_API int wkim_node_stop_waits(wkim_node *n, int reader_state, uint64_t age_ms);
 WKIM_API void wkim_node_free(wkim_node *n);
@@ -237,8 +236,8 @@ WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
 WKIM_API int wkim_node_may_stop(wkim_node *n, wkim_queue *q, uint64_t tag);
 /* Gives the same answer for a server of any release, from the bodies of its GET /cluster/status and
  * GET /cluster/health.  health is NULL for a server before 0.3, whose status has no `replication`.
- * cfg is that server's configuration.  Owned: wkim_text_free.  WKIM_EINVAL: a text is not such a
- * body. */
+ * cfg is any configuration, and has no effect.  Owned: wkim_text_free.  WKIM_EINVAL: a text is not
+ * such a body. */
 WKIM_API int wkim_status_judge(const wkim_config *cfg, const char *status, const char *health,
                                char **out);
 enum wkim_verify_action {

@@ -1,5 +1,4 @@
 #include "config/config.h"
-#include "config/compat.h"
 #include "config/doors.h"
 #include "config/secrets.h"
 #include "base/url.h"
@@ -607,16 +606,12 @@ static void check_bucket_host(struct report *r, const char *key, const char *buc
     const bool own = check_first_label(rest, ".s3", ".-") || check_first_label(rest, ".oss", "-") ||
                      check_first_label(rest, ".cos", ".") ||
                      (*rest == '.' && check_first_label(rest + 1, bucket, ".:/"));
-    const bool added = wk_compat(r->c, WK_COMPAT_PREPEND_BUCKET);
 
-    if (own && added)
-        check_say(r, 0, key, "the host begins with the bucket's name, and compat adds it again. If "
-                             "the host is the bucket's own, add -prependBucket to compat");
-    else if (!own && !added)
+    if (!own)
         check_say(r, 0, "compat",
                   "the host of %s is ambiguous: it begins with the bucket's name and is used as it "
-                  "is, but 0.3.0 added the name again. To keep that, add prependBucket to compat; "
-                  "otherwise give the endpoint without that name", key);
+                  "is. If the host is the bucket's own, give the endpoint without that name; "
+                  "otherwise put the name in front once more", key);
 }
 
 /* The bucket's name in a host or path can be a coincidence, so there it is added all the same. */

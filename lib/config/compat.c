@@ -2,14 +2,13 @@
 
 #include <strings.h>
 
-/* The bits of a switch's column `presets`.  D0_6 stands for `defaults` of 0.6 or later. */
+/* The bits of a switch's column `presets`. */
 enum {
 #define WK_PRESET(id, name, text) id = 1 << WK_PRESET_##id,
-#include "config/retired.def"
-    D0_6 = 1 << WK_PRESETS
+#include "config/compat.def"
 };
 
-/* The value is a release's number, a preset's bit, or the bits that turn a switch on. */
+/* The value is a preset's bit, or the bits that turn a switch on. */
 struct row {
     const char *name;
     unsigned value;
@@ -17,13 +16,13 @@ struct row {
 
 static const struct row presets[] = {
 #define WK_PRESET(id, name, text) { name, id },
-#include "config/retired.def"
+#include "config/compat.def"
     { NULL, 0 }
 };
 
 static const struct row switches[] = {
 #define WK_SWITCH(id, name, presets, text) { name, presets },
-#include "config/retired.def"
+#include "config/compat.def"
     { NULL, 0 }
 };
 
@@ -51,23 +50,11 @@ const char *wk_preset_name(enum wk_preset which)
     return presets[which].name;
 }
 
-/* Whether `compat` may list this preset or switch.  All others have a fixed value. */
-static bool compat_is_dialect(const char *name)
-{
-    const struct row *row = compat_find(switches, name);
-
-    if (row->name)
-        return row->value == WUKONGIM3 || !row->value;
-    return compat_find(presets, name)->value & (WUKONGIM2 | WUKONGIM3);
-}
-
 bool wk_compat_selects(char *const *items, size_t n, const char *name)
 {
     const struct row *wanted = compat_find(switches, name);
     bool on = false;
 
-    if (!compat_is_dialect(name))
-        return wanted->value & D0_6;
     if (!wanted->name)
         wanted = compat_find(presets, name);
     for (size_t i = 0; i < n; i++) {
@@ -81,9 +68,7 @@ bool wk_compat_selects(char *const *items, size_t n, const char *name)
 
 const char *wk_compat_item_problem(const char *item)
 {
-    const bool is_negated = item[0] == '-' && compat_find(switches, item + 1)->name;
-
-    if (compat_is_dialect(item + is_negated))
+    if (compat_find(presets, item)->name || compat_find(switches, item + (item[0] == '-'))->name)
         return NULL;
     return "must be wukongim2, wukongim3, easySdk or a switch of wukongim3 "
            "(docs/operations/migration.md#dialects)";

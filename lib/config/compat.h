@@ -1,4 +1,4 @@
-/* The switches and values that the keys `defaults` and `compat` select (compat.def). */
+/* The dialects that the key `compat` selects (compat.def). */
 #ifndef WK_CONFIG_COMPAT_H
 #define WK_CONFIG_COMPAT_H
 #include <stdbool.h>
@@ -6,17 +6,15 @@
 
 enum wk_compat {
 #define WK_SWITCH(id, name, presets, text) WK_COMPAT_##id,
-#include "config/retired.def"
+#include "config/compat.def"
     WK_COMPAT_SWITCHES
 };
 
 enum wk_preset {
 #define WK_PRESET(id, name, text) WK_PRESET_##id,
-#include "config/retired.def"
+#include "config/compat.def"
     WK_PRESETS
 };
-
-enum wk_defaults { WK_DEFAULTS_0_6 = 6, WK_DEFAULTS_0_7 };
 
 /* The rows of WK_VALUE, ended by one without a key. */
 extern const struct wk_compat_value {
@@ -27,8 +25,6 @@ extern const struct wk_compat_value {
 bool wk_compat(const wkim_config *c, enum wk_compat which);
 /* Whether `compat` lists this preset. */
 bool wk_preset(const wkim_config *c, enum wk_preset which);
-/* The release that `defaults` names, to be compared with >=.  It is 0 for the built-in defaults. */
-unsigned wk_defaults(const wkim_config *c);
 
 const char *wk_compat_name(enum wk_compat which);
 const char *wk_preset_name(enum wk_preset which);

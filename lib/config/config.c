@@ -653,12 +653,6 @@ bool wk_preset(const wkim_config *c, enum wk_preset which)
     return config_switch(c, wk_preset_name(which));
 }
 
-unsigned wk_defaults(const wkim_config *c)
-{
-    (void)c;
-    return WK_DEFAULTS_0_7;
-}
-
 int64_t wkim_config_int(const wkim_config *c, const char *key)
 {
     int i = c && key ? wk_config_find(key, NULL) : -1;

@@ -29,7 +29,6 @@ struct wk_control_options {
     uint32_t n_list;               /* 0: this node only joins */
     const uint16_t *last;          /* as wk_found_options.last, borrowed likewise */
     uint32_t n_last;
-    bool waits_for_all;            /* as wk_found_options.waits_for_all */
     uint32_t listens_ms;           /* an empty node waits so long to be dialled before it founds */
     uint32_t replicas;             /* of a slot, in a cluster that is founded */
     struct wk_shard *shards;

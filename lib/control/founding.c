@@ -11,8 +11,7 @@ int wk_founding_new(struct wk_control *k, struct wkim_error *err)
                                   .list = k->opt.list,
                                   .n_list = k->opt.n_list,
                                   .last = k->opt.last,
-                                  .n_last = k->opt.n_last,
-                                  .waits_for_all = k->opt.waits_for_all };
+                                  .n_last = k->opt.n_last };
     const int rc = wk_control_own_get(k, "founding", &k->stored, err);
 
     o.stored = wk_buf_slice(&k->stored);

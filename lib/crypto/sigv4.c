@@ -64,7 +64,7 @@ static void sigv4_host(struct wk_buf *out, const struct wk_s3 *s3)
 
     if (wk_slice_ends_with(host, usual))
         host.n -= usual.n;
-    if (!sigv4_split_path(s3, &prefix) && (!has_bucket || s3->prepend_bucket))
+    if (!sigv4_split_path(s3, &prefix) && !has_bucket)
         wk_buf_printf(out, "%s.", s3->bucket);
     for (size_t i = 0; i < host.n; i++)
         wk_buf_u8(out, host.p[i] >= 'A' && host.p[i] <= 'Z' ? host.p[i] | 0x20 : host.p[i]);

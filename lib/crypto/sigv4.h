@@ -13,7 +13,6 @@ struct wk_s3 {
     const char *region, *bucket, *access_key, *secret_key;
     const char *session_token; /* empty: none */
     bool path_style;
-    bool prepend_bucket;    /* even to a host that begins with it */
     bool proxy_strips_path; /* the server does not see the path before the bucket */
     bool conditional;       /* a PUT has "If-None-Match: *" */
     uint64_t signed_s, expires_s;

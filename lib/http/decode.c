@@ -316,15 +316,9 @@ static int decode_get_plain(struct decoding *d, const struct wk_field *f, const 
     }
 }
 
-bool wk_decode_is_lenient(const struct wk_req *r, unsigned release)
+bool wk_field_is_lenient(const struct wk_field *f)
 {
-    const struct wk_http_options *o = wk_req_options(r);
-
-    if (release < WK_DEFAULTS_0_6)
-        return false;
-    if (!o->compat[WK_COMPAT_CHECKED_FIELDS])
-        return true;
-    return release > WK_DEFAULTS_0_6 && o->defaults < release;
+    return WK_FIELD_RELEASE(f) >= 8;
 }
 
 static int decode_get_member(struct decoding *d, const struct wk_field *f, const json_t *v,
@@ -332,7 +326,7 @@ static int decode_get_member(struct decoding *d, const struct wk_field *f, const
 {
     const int rc = decode_get_plain(d, f, v, out + f->at);
 
-    return rc == WKIM_EPROTO && wk_decode_is_lenient(d->r, WK_FIELD_RELEASE(f)) ? WKIM_OK : rc;
+    return rc == WKIM_EPROTO && wk_field_is_lenient(f) ? WKIM_OK : rc;
 }
 
 /* Fields of an object that holds no objects. */
@@ -399,7 +393,7 @@ static int decode_get_field(struct decoding *d, const struct wk_field *f, const 
     if (f->kind == WK_FIELD_OBJECTS)
         return decode_get_objects(d, f, v, (struct wk_objects *)(void *)(out + f->at));
     const int rc = decode_get_member(d, f, v, out);
-    const bool never_checked = WK_FIELD_RELEASE(f) && WK_FIELD_RELEASE(f) < WK_DEFAULTS_0_6;
+    const bool never_checked = WK_FIELD_RELEASE(f) && WK_FIELD_RELEASE(f) < 6;
 
     return rc == WKIM_EPROTO && never_checked ? WKIM_OK : rc;
 }

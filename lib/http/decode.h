@@ -56,11 +56,11 @@ enum wk_field_flag {
 };
 
 /* The flag of a field that its route got in release 0.N, so that callers may use its name for
- * something else.  While wk_decode_is_lenient for that release, a value of another type is ignored,
- * and the handler must ignore one that means nothing to it.  Fields from before 0.6 ignore another
- * type with any configuration, but only at the top level of the body. */
+ * something else.  From release 0.8 on, a value of another type is ignored, and the handler must
+ * ignore one that means nothing to it.  Fields from before 0.6 ignore another type only at the top
+ * level of the body.  Those of 0.6 and 0.7 are checked like any other, and have no flag. */
 #define WK_FIELD_ADDED(release) ((release) << 8)
-/* That release, or 0 for a field that the route always had. */
+/* That release, or 0 for a field without the flag. */
 #define WK_FIELD_RELEASE(field) ((field)->flags >> 8)
 
 struct wk_field {
@@ -91,9 +91,8 @@ struct wk_body {
 /* Decode the body as an object into the zeroed struct at out, to which the fields of `body` belong.
  * WKIM_OK, or the request has been answered. */
 int wk_decode_object(struct wk_req *r, const struct wk_body *body, void *out);
-/* Whether wrong values of the fields that this release added, 6 or later, are ignored.
- * The switch checkedFields checks them, and from 7 on only with that release's `defaults`. */
-bool wk_decode_is_lenient(const struct wk_req *r, unsigned release);
+/* Whether a wrong value of this field is ignored at any depth of the body (WK_FIELD_ADDED). */
+bool wk_field_is_lenient(const struct wk_field *f);
 /* Parses a long body on another thread and runs `then` afterwards.  0: the body is short,
  * nothing was done. */
 int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r));

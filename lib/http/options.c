@@ -133,7 +133,6 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
         o->compat[i] = wk_compat(cfg, i);
     for (enum wk_preset i = 0; i < WK_PRESETS; i++)
         o->preset[i] = wk_preset(cfg, i);
-    o->defaults = wk_defaults(cfg);
     o->send_async = options_is_on(cfg, "api.sendAsync");
     o->metrics_on_api = options_is_on(cfg, "api.metrics");
     o->tag_expire_ms = wkim_config_int(cfg, "tag.expire");

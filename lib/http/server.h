@@ -53,7 +53,6 @@ struct wk_http_options {
     int robot_on;
     bool is_open, same_origin, open_sign_in;
     bool compat[WK_COMPAT_SWITCHES], preset[WK_PRESETS];
-    unsigned defaults; /* wk_defaults */
 };
 
 int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim_error *err);

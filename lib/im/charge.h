@@ -17,7 +17,7 @@ IM_REQUEST(im_charge, IM_CHARGE_FIELDS)
  * With a limit of 0 it is free, and the charge is not to be sent.  Any thread */
 struct wk_quota;
 struct im_charge im_charge_for_send(const struct wk_quota *quota, wkim_slice uid);
-/* The same for an edit, a reaction, a pin or a name, which only uniformRules charges. */
+/* The same for an edit, a reaction, a pin or a name. */
 struct im_charge im_charge_for_change(const struct im *im, wkim_slice uid);
 
 /* Initialises c and sends it; done() runs on s, maybe before this returns, and owes wk_call_fini.

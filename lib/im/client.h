@@ -7,7 +7,6 @@
 
 /* Whether any rule is on.  Any thread */
 bool im_client_is_restricted(const struct im *im);
-bool im_client_is_uniform(const struct im *im); /* the switch uniformRules.  Any thread */
 /* About a SEND or an edit, whose channel_id is the sender's name for the channel.  @shard */
 enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_record *r);
 /* Whether the rules for typing signals hold for it; r as above.  Any thread */

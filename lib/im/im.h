@@ -118,15 +118,6 @@ struct im_client_rules {
     bool read_history;  /* clientApi.addr: users can make enforced reads themselves */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool admins_mute;   /* clients.adminsModerate */
-    bool uniform;       /* the switch uniformRules */
-    bool short_in_rooms; /* the switch shortRoomMessages */
-    bool visitors_read; /* the switch visitorsReadRooms */
-    bool slow_messages_only; /* the slow mode ignores edits and events, as in 0.5.0 */
-    bool direct_stops_only;  /* only in a direct chat can a reader stop a stream, as in 0.5.0 */
-    bool retries_refused;    /* a refusal is not looked up as a repeat, as in 0.5.0 */
-    bool hides_cleared_files; /* defaults 0.7: no link to a file of a cleared message */
-    bool applicants_return;   /* defaults 0.7: applying to a group ends staying out of it */
-    bool drops_cleared_pins;  /* defaults 0.7: pins that nobody can see give way to a new one */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };
@@ -142,7 +133,6 @@ struct im_options {
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
     const _Atomic uint32_t *level; /* the feature level, borrowed; NULL: the newest */
     bool token_auth;            /* tokenAuthOn */
-    bool manager_needs_token;   /* without a managerToken, manager_uid is an ordinary uid */
     bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
     bool lists_sender;          /* msg.offline names the sender too */
     bool event_names_peer, event_quotes_id; /* compat: peerChannelIds, stringEventIds */
@@ -173,7 +163,6 @@ struct im_options {
     /* Events on messages: what the node holds in memory, deltas per message, when idle ones
      * leave. */
     uint64_t event_quiet_ms;    /* a stream without an event for this long ends; 0: never */
-    bool stream_life;           /* the switch streamLife */
     uint64_t event_streams_max, event_bytes_max, event_deltas_max, event_idle_ms, event_sweep_ms;
     bool event_allow_orphan;    /* events on messages that are not stored */
     bool event_push_private;    /* to all receivers, not to from_uid only */
@@ -204,7 +193,6 @@ struct im_options {
     void (*on_changed)(void *user, const struct wk_channel_key *key, uint64_t seq, uint8_t kind);
     /* Sends uid an unstored command; NULL: hints are events only.  @shard of its slot */
     void (*on_hint_command)(void *user, wkim_slice uid, wkim_slice payload);
-    bool no_sdk_commands; /* leaves out those of update/sdk_command.c */
     /* Webhooks.  pending: bits 1 << enum im_pending of the queues that somebody empties; the others
      * get no rows.  on_pending: one more row is in the store; on_lead: the slot's rows are ours to
      * send, until on_close.  @shard of the slot. */

@@ -87,7 +87,7 @@ static bool listen_is_full(struct port *p)
     struct wkim_node *n = p->owner->node;
     const uint64_t refused = n->refused_full;
 
-    if (refused == p->refused || !n->set.suspends_when_full)
+    if (refused == p->refused)
         return false;
     if (!wk_node_is_full(n) && !wk_accept_lacks_files(p->accept)) {
         p->refused = refused;

@@ -32,7 +32,7 @@ struct wk_found {
     uint16_t id;
     uint8_t stage; /* EMPTY or FOUNDING; back only without a list */
     bool store, tell, gave_up;
-    bool waits_for_all, proceeds;
+    bool proceeds;
     uint32_t n_list, n_peers, n_last;
     uint64_t origin;
     uint16_t list[WK_MEMBERS_NODES_MAX]; /* sorted */
@@ -236,7 +236,7 @@ static struct wk_note found_missing_founders(const struct wk_found *f)
 /* Members that are all empty prove that their cluster is gone, whoever else is listed. */
 static bool found_needs_whole_list(const struct wk_found *f)
 {
-    return f->waits_for_all && !f->n_last && f->stage == FOUND_EMPTY;
+    return !f->n_last && f->stage == FOUND_EMPTY;
 }
 
 static bool found_holds_back(const struct wk_found *f)
@@ -412,7 +412,6 @@ int wk_found_new(struct wk_found **out, const struct wk_found_options *opt, stru
         return wk_fail(err, rc, "no memory for the founding of the cluster");
     f->id = opt->id;
     f->stage = FOUND_EMPTY;
-    f->waits_for_all = opt->waits_for_all;
     WK_ASSERT(opt->n_last <= WK_MEMBERS_NODES_MAX);
     for (; f->n_last < opt->n_last; f->n_last++)
         f->last[f->n_last] = opt->last[f->n_last];
@@ -544,7 +543,7 @@ static void found_assert_safe(const struct wk_found *f)
         return;
     for (uint32_t i = 0; i < f->n_last; i++)
         WK_ASSERT(f->last[i] == f->id || found_linked(f, f->last[i]));
-    for (uint32_t i = 0; f->waits_for_all && !f->n_last && i < f->n_list; i++)
+    for (uint32_t i = 0; !f->n_last && i < f->n_list; i++)
         WK_ASSERT(f->list[i] == f->id || found_linked(f, f->list[i]));
 }
 

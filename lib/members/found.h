@@ -6,7 +6,7 @@
  *   a member of a cluster answers                            join; the controller judges a
  *                                                            replacement (wk_members_permit)
  *   a member that it remembers or has heard does not answer  wait
- *   it remembers nothing, and a listed node does not answer  wait, with `waits_for_all`
+ *   it remembers nothing, and a listed node does not answer  wait
  *   a node that answers waits for one of these reasons       wait
  *   most of cluster.initNodes answer and are empty           create the cluster with them
  *   all remembered members are empty, and no list suffices   the lowest id creates it alone
@@ -35,7 +35,6 @@ struct wk_found_options {
     uint32_t n_list;      /* 0: cluster.seed is set, this node only joins */
     const uint16_t *last; /* borrowed: the members of its last cluster that stored data */
     uint32_t n_last;      /* at most WK_MEMBERS_NODES_MAX; 0: it remembers none */
-    bool waits_for_all;   /* if it remembers none, a majority of the list is not enough */
     wkim_slice stored;    /* what wk_found_store gave before a restart; empty: nothing */
 };
 int wk_found_new(struct wk_found **out, const struct wk_found_options *opt, struct wkim_error *err);

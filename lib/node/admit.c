@@ -1,5 +1,4 @@
 #include "node/admit.h"
-#include "config/compat.h"
 #include "node/reply.h"
 
 #undef wkim_node_admit
@@ -28,8 +27,6 @@ struct wk_admit {
     _Atomic uint64_t bytes, logged_ms, own_call_logged_ms;
     _Atomic uint32_t refs;
     enum wk_send_stage stage;
-    enum wk_withdrawal withdrawal;
-    _Atomic bool bypass_logged;
     uint32_t max_pending;     /* 0: no limit */
     _Atomic uint32_t pending; /* offers that are not settled */
 };
@@ -84,23 +81,6 @@ static int admit_read_options(wkim_admit_options *out, const wkim_node *n, const
     return WKIM_OK;
 }
 
-/* A program that sets own_calls knows the newer rule, so compat changes only the default. */
-static enum wk_withdrawal admit_withdrawal(const wkim_node *n, uint64_t own_calls)
-{
-    if (own_calls == WKIM_OWN_CALLS_PASS && wk_compat(n->cfg, WK_COMPAT_UNCHECKED_OWN_CALLS))
-        return WK_WITHDRAW_LAST_TAKER;
-    return own_calls == WKIM_OWN_CALLS_OFFER ? WK_WITHDRAW_EAGER : WK_WITHDRAW_SOLE_TAKER;
-}
-
-/* PASS is also what a program gets that has never heard of own_calls. */
-static uint64_t admit_own_calls(const wkim_node *n, uint64_t given)
-{
-    const bool checked = wk_compat(n->cfg, WK_COMPAT_CHECKED_OWN_CALLS) &&
-                         !wk_compat(n->cfg, WK_COMPAT_UNCHECKED_OWN_CALLS);
-
-    return checked && given == WKIM_OWN_CALLS_PASS ? WKIM_OWN_CALLS_FAIL : given;
-}
-
 int wk_stage_install(wkim_node *n, enum wk_send_stage stage, wkim_queue *q,
                      const wkim_admit_options *given, uint32_t max_pending)
 {
@@ -109,12 +89,10 @@ int wk_stage_install(wkim_node *n, enum wk_send_stage stage, wkim_queue *q,
 
     if (rc != WKIM_OK)
         return rc;
-    opt.own_calls = admit_own_calls(n, opt.own_calls);
     rc = admit_set(&n->stages[stage], q, &opt);
     if (rc != WKIM_OK)
         return rc;
     n->stages[stage]->stage = stage;
-    n->stages[stage]->withdrawal = admit_withdrawal(n, opt.own_calls);
     n->stages[stage]->max_pending = max_pending;
     return WKIM_OK;
 }
@@ -159,9 +137,10 @@ struct wk_sender wk_admit_caller(const struct wk_api_call *call)
     if (!a || a->opt.own_calls == WKIM_OWN_CALLS_WAIT)
         return sender;
     const uint32_t half = a->opt.timeout_ms / 2;
+    const enum wk_withdrawal rule =
+        a->opt.own_calls == WKIM_OWN_CALLS_OFFER ? WK_WITHDRAW_EAGER : WK_WITHDRAW_SOLE_TAKER;
 
-    if (wk_queue_expect_offer(call->queue, a->queue, half < PATIENCE_MS ? half : PATIENCE_MS,
-                              a->withdrawal))
+    if (wk_queue_expect_offer(call->queue, a->queue, half < PATIENCE_MS ? half : PATIENCE_MS, rule))
         sender.awaited_on = call->queue;
     return sender;
 }
@@ -209,7 +188,6 @@ static bool admit_pass_on(struct wk_offer *o, struct wk_node_shard *ns)
 static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
 {
     struct wk_offer *o = WK_CONTAINER(p, struct wk_offer, post);
-    const struct wk_node_shard *ns = s->user;
 
     wk_timer_disarm(&s->timers, &o->timer);
     wk_list_remove(&o->in_shard);
@@ -218,14 +196,6 @@ static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
     o->decided = true;
     pthread_mutex_unlock(&o->admit->lock);
     admit_count(s->user, o->admit, o->result);
-    if (o->admit->stage == WK_SEND_STAGE_PROGRAM && o->result == WK_CHECK_ERROR &&
-        o->why == IM_PERMITTED && !atomic_exchange(&o->admit->bypass_logged, true))
-        wk_log(&ns->node->log, WK_LOG_WARN, "node", "admission_bypassed",
-               "text=\"a call passed unchecked, because the thread that takes offers waited for "
-               "it: %s\"",
-               o->admit->withdrawal == WK_WITHDRAW_LAST_TAKER
-                   ? "compat has uncheckedOwnCalls, see docs/features/embedding.md#admission"
-                   : "set wkim_admit_options.own_calls");
     if (!admit_pass_on(o, s->user))
         o->done(o);
 }
@@ -288,12 +258,10 @@ static void admit_on_timer(struct wk_timer *t)
 
     if (!admit_fall_back(o))
         return;
-    if (a->stage == WK_SEND_STAGE_PROGRAM && o->sender.awaited_on &&
-        a->withdrawal != WK_WITHDRAW_LAST_TAKER)
+    if (a->stage == WK_SEND_STAGE_PROGRAM && o->sender.awaited_on)
         admit_log(&a->own_call_logged_ms, o->shard->user, "timeout_ms", a->opt.timeout_ms,
                   "a thread that takes offers made this call, and nobody answered its offer: see "
-                  "own_calls in docs/features/embedding.md#admission; a program written for "
-                  "0.4.0 needs compat: [0.4], or its switch uncheckedOwnCalls");
+                  "own_calls in docs/features/embedding.md#admission");
     else
         admit_warn(a, o->shard->user, causes[a->stage].timeout, "timeout_ms", a->opt.timeout_ms);
 }
@@ -374,13 +342,12 @@ static enum im_refusal admit_new(struct wk_offer **out, struct wk_admit *a,
 static void admit_withdraw(struct wkim_reply *r)
 {
     const struct wk_offer *o = r->request;
-    const uint64_t how = o->admit->opt.own_calls;
 
     r->tag = o->sender.tag;
-    if (how == WKIM_OWN_CALLS_OFFER)
+    if (o->admit->opt.own_calls == WKIM_OWN_CALLS_OFFER)
         wk_queue_put(o->sender.awaited_on, r);
     else
-        wk_stage_fail(r, how == WKIM_OWN_CALLS_PASS);
+        wk_stage_fail(r, false);
 }
 
 static void admit_show(struct wk_offer *o, struct wk_node_shard *ns)

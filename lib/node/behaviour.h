@@ -1,4 +1,4 @@
-/* What `compat` and `defaults` select on a node, in the form that the verdict compares. */
+/* What `compat` selects on a node, in the form that the verdict compares. */
 #ifndef WK_NODE_BEHAVIOUR_H
 #define WK_NODE_BEHAVIOUR_H
 #include <jansson.h>

@@ -10,24 +10,11 @@ uint32_t wkim_node_level(const wkim_node *n)
     return n && n->started ? atomic_load(&n->level) : 0;
 }
 
-static void level_name_release(struct wkim_node *n)
-{
-    const bool chosen = wkim_config_is_set(n->cfg, "compat");
-
-    if (!n->world && wk_store_level(n->store) == WK_LEVEL_3)
-        wk_log(&n->log, chosen ? WK_LOG_INFO : WK_LOG_WARN, "node", "earlier_release",
-               "text=\"the data folder is from release 0.3.0%s\"",
-               chosen ? ""
-                      : "; set compat: [0.3] to keep its behaviour, see "
-                        "docs/reference/compatibility.md");
-}
-
 int wk_node_level_open(struct wkim_node *n, struct wkim_error *err)
 {
     uint32_t slots;
     int rc = WKIM_OK;
 
-    level_name_release(n);
     if (n->control)
         return WKIM_OK; /* the cluster's document decides */
     if (!n->world && wk_slot_count_get(n->store, &slots) == WKIM_ENOTFOUND)

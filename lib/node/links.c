@@ -5,7 +5,6 @@
 #include "backup/backup.h"
 #include "base/cursor.h"
 #include "cluster/standing.h"
-#include "config/compat.h"
 #include "config/doors.h"
 #include "control/control.h"
 #include "control/recovery.h"
@@ -460,11 +459,10 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
         o.n_last = n->last_members->n;
     }
     o.listens_ms = o.n_list == 1 && !o.n_last ? LINKS_LISTENS_MS : 0;
-    o.waits_for_all = wk_defaults(n->cfg) >= WK_DEFAULTS_0_7;
     int rc = wk_backup_restored_replicas(n->store, &o.replicas, err);
     if (rc == WKIM_OK)
         rc = wk_control_new(&n->control, &o, err);
-    if (rc == WKIM_OK && wk_defaults(n->cfg) >= WK_DEFAULTS_0_7)
+    if (rc == WKIM_OK)
         rc = wk_control_check_id(n->control, err);
     if (rc == WKIM_OK && wk_door_cluster_needs_token(n->cfg) && wk_control_is_new(n->control))
         return wk_fail(err, WKIM_ECONFIG,

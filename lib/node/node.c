@@ -90,15 +90,9 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
         (uint8_t)(node_number(cfg, "proto.maxVersion") == 6 ? 6 : WK_PROTO_VERSION_DEFAULT);
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
-    s->refuse_impaired = wk_compat(cfg, WK_COMPAT_REFUSE_WHILE_IMPAIRED);
-    s->reads_only_seen = wk_defaults(cfg) >= WK_DEFAULTS_0_7;
-    s->suspends_when_full = wk_defaults(cfg) >= WK_DEFAULTS_0_7;
-    s->room_updates = wk_compat(cfg, WK_COMPAT_ROOM_UPDATES);
     s->retry_on = node_number(cfg, "messageRetry.on");
     s->named_system_sender = node_number(cfg, "proto.namedSystemSender");
     s->easy_sdk = wk_compat(cfg, WK_COMPAT_EASY_SDK);
-    s->camel_case_only = wk_preset(cfg, WK_PRESET_V0_6) && !s->easy_sdk;
-    s->easy_sdk_binary = s->easy_sdk || wk_defaults(cfg) >= WK_DEFAULTS_0_7;
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);
@@ -363,16 +357,6 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
                                      .read_history = *wkim_config_get(cfg, "clientApi.addr"),
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
                                      .admins_mute = wkim_config_int(cfg, "clients.adminsModerate"),
-                                     .uniform = wk_compat(cfg, WK_COMPAT_UNIFORM_RULES),
-                                     .short_in_rooms =
-                                         wk_compat(cfg, WK_COMPAT_SHORT_ROOM_MESSAGES),
-                                     .visitors_read = wk_compat(cfg, WK_COMPAT_VISITORS_READ_ROOMS),
-                                     .slow_messages_only = wk_preset(cfg, WK_PRESET_V0_5),
-                                     .direct_stops_only = wk_preset(cfg, WK_PRESET_V0_5),
-                                     .retries_refused = wk_preset(cfg, WK_PRESET_V0_5),
-                                     .hides_cleared_files = wk_defaults(cfg) >= WK_DEFAULTS_0_7,
-                                     .applicants_return = wk_defaults(cfg) >= WK_DEFAULTS_0_7,
-                                     .drops_cleared_pins = wk_defaults(cfg) >= WK_DEFAULTS_0_7,
                                      .live_copies_per_s =
                                          node_number(cfg, "limits.roomCopiesPerSecond"),
                                      .plain_content =
@@ -414,7 +398,6 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
         .manager_token = &n->manager_token,
-        .manager_needs_token = wk_compat(n->cfg, WK_COMPAT_MANAGER_NEEDS_TOKEN),
         .verifier = &n->verifier.front,
         .visitor_suffix = wkim_config_int(n->cfg, "customerService.visitorsOn")
                               ? wk_str(n->visitor_suffix)
@@ -424,7 +407,6 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .event_bytes_max = node_limit_of(n->cfg, "streamCache.maxMemorySize"),
         .event_deltas_max = node_limit_of(n->cfg, "streamCache.maxChunksPerStream"),
         .event_quiet_ms = node_number(n->cfg, "streamCache.chunkInactivityTimeout"),
-        .stream_life = wk_compat(n->cfg, WK_COMPAT_STREAM_LIFE),
         .event_idle_ms = node_limit_of(n->cfg, "streamCache.streamTimeout"),
         .event_sweep_ms = node_limit_of(n->cfg, "streamCache.cleanupInterval"),
         .event_allow_orphan = wkim_config_int(n->cfg, "event.allowOrphan"),
@@ -439,7 +421,6 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .on_stored = wk_node_event_message,
         .on_hint_command =
             wkim_config_int(n->cfg, "clientApi.notifyCmd") ? wk_node_hint_command : NULL,
-        .no_sdk_commands = wk_compat(n->cfg, WK_COMPAT_NO_SDK_COMMANDS),
         .event_names_peer = wk_compat(n->cfg, WK_COMPAT_PEER_CHANNEL_IDS),
         .event_quotes_id = wk_compat(n->cfg, WK_COMPAT_STRING_EVENT_IDS),
         .on_changed = wk_node_event_change,

@@ -92,7 +92,7 @@ struct wk_limits {
     } full;
     struct wk_trust proxies;
     bool limits_private; /* limits.maxConnectionsPerIp is set, so it holds for private addresses */
-    _Atomic bool proxy_logged, binary_frames_logged;
+    _Atomic bool proxy_logged;
     struct wk_bucket connects;
     struct wk_bucket sends, receivers[WK_LIMIT_RECEIVERS]; /* of visitors: all, and by a hash */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
@@ -228,15 +228,9 @@ struct wk_node_settings {
     bool encrypt, allow_json, token_auth, client_jwt, close_on_expiry;
     uint8_t version_max;
     uint64_t connect_ms, auth_ms;
-    bool refuse_impaired;          /* the switch refuseWhileImpaired */
-    bool suspends_when_full;       /* its client ports, with `defaults: 0.7` */
-    bool reads_only_seen;          /* `defaults: 0.7`: see wk_send_read_flag */
-    bool room_updates;             /* the switch roomUpdates */
     bool retry_on;                 /* messageRetry.on */
     bool named_system_sender;      /* proto.namedSystemSender */
     bool easy_sdk;                 /* the switch easySdk */
-    bool camel_case_only;          /* JSON-RPC ignores names in snake_case, as 0.6.0 did */
-    bool easy_sdk_binary;          /* the same for JSON-RPC in binary frames */
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max;
     uint64_t client_memory;        /* of each shard */

@@ -389,10 +389,8 @@ static struct wkim_reply *queue_withdraw(struct wkim_queue *q, const struct wkim
 
 /* Whether the last taker, which is this thread, can stop waiting for another one.  `waited`: a
  * thread that has yet to take its first offer has had the time to come.  Under the lock. */
-static bool queue_expects_no_taker(struct wkim_queue *q, enum wk_withdrawal rule, bool waited)
+static bool queue_expects_no_taker(struct wkim_queue *q, bool waited)
 {
-    if (rule == WK_WITHDRAW_LAST_TAKER)
-        return q->alone || waited || q->takers[0]; /* with none listed, it is only assumed */
     return (q->alone || waited) && !queue_note_taker(q, true);
 }
 
@@ -413,7 +411,7 @@ static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
         return false;
     pthread_mutex_lock(&offers->lock);
     const bool mine = queue_is_mine(offers);
-    if (mine && queue_expects_no_taker(offers, rule, now >= offered_ms + patience_ms / 2))
+    if (mine && queue_expects_no_taker(offers, now >= offered_ms + patience_ms / 2))
         list = queue_withdraw(offers, q, least);
     pthread_mutex_unlock(&offers->lock);
     wk_queue_unref(offers);

@@ -252,7 +252,7 @@ const char *wk_node_refusal(wkim_node *n, bool retried)
         return NULL;
     if (wk_cluster_is_apart(c))
         return OUTSIDE;
-    const char *why = retried || n->set.refuse_impaired ? ready_impairment(n) : NULL;
+    const char *why = ready_impairment(n);
 
     if ((!why && wk_cluster_in_phase(c, WK_SLOT_STARTING) < wk_cluster_slot_count(c)) ||
         wk_node_status(n, &s) != WKIM_OK)

@@ -117,8 +117,7 @@ void wk_queue_assume_taker(struct wkim_queue *q);
  * for patience_ms and no other call can end it. */
 enum wk_withdrawal {
     WK_WITHDRAW_SOLE_TAKER, /* one that blocks, unless another taker is alive */
-    WK_WITHDRAW_EAGER,      /* any wait, unless another taker is alive */
-    WK_WITHDRAW_LAST_TAKER  /* one that blocks, even if other threads have taken offers before */
+    WK_WITHDRAW_EAGER       /* any wait, unless another taker is alive */
 };
 /* The call that q expects waits for an offer in `offers`.  True: this thread took those last, so
  * its wait on q may withdraw the offer. */

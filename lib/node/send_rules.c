@@ -13,8 +13,7 @@
 uint8_t wk_send_read_flag(struct wkim_node *n, uint8_t flags, wkim_slice topic)
 {
     const bool has_unread = !(flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_SYNC_ONCE));
-    const bool keeps = flags & WKIM_FLAG_KEEP_UNREAD ||
-                       (n->set.reads_only_seen && (flags & WKIM_FLAG_DUP || wk_topic_root(topic)));
+    const bool keeps = flags & (WKIM_FLAG_KEEP_UNREAD | WKIM_FLAG_DUP) || wk_topic_root(topic);
 
     return has_unread && keeps && wkim_node_level(n) >= WK_LEVEL_7 ? WKIM_FLAG_KEEP_UNREAD : 0;
 }

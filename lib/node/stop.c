@@ -14,7 +14,6 @@
 #include <unistd.h>
 #include "cluster/stopping.h"
 #include "cluster/verify.h"
-#include "config/compat.h"
 #include "node/admit.h"
 #include "node/backlog.h"
 #include "node/clock.h"
@@ -191,23 +190,20 @@ static struct wk_backlog stop_backlog(wkim_node *n)
 
 static bool stop_waits_for(const struct stop *s, int reader_state, uint64_t age_ms)
 {
-    const wkim_config *cfg = s->node->cfg;
-
-    if (wk_preset(cfg, WK_PRESET_V0_5) || !stop_left_ms(s, BY_PROGRAM))
+    if (!stop_left_ms(s, BY_PROGRAM))
         return false;
     switch (reader_state) {
     case WKIM_READER_STATE_BUSY: return true;
     case WKIM_READER_STATE_AWAY: return age_ms < PATIENCE_MS;
     case WKIM_READER_STATE_GONE: return age_ms < ANSWER_MS;
-    case WKIM_READER_STATE_IDLE:
-        return age_ms < (wk_defaults(cfg) >= WK_DEFAULTS_0_7 ? PASS_ON_MS : ANSWER_MS);
+    case WKIM_READER_STATE_IDLE: return age_ms < PASS_ON_MS;
     default: return false;
     }
 }
 
 static bool stop_has_reader(wkim_node *n)
 {
-    return stop_backlog(n).other_reader && !wk_preset(n->cfg, WK_PRESET_V0_5);
+    return stop_backlog(n).other_reader;
 }
 
 /* Only the events up to `last` count.  The thread that took one may have ended and left it to

@@ -52,7 +52,6 @@ struct wk_json_scan {
     uint32_t values, values_max; /* in objects and arrays; the caller sets the limit, 0: none */
     uint8_t expect;
     bool in_string, escaped, started;
-    bool camel_case_only;        /* the caller sets it: names in snake_case are ignored */
 };
 wkim_ssize wk_json_decode(struct wk_json_in *out, wkim_slice in, struct wk_json_scan *scan,
                           size_t len_max, struct wk_arena *arena);

@@ -122,8 +122,7 @@ static const struct method *decode_method_find(const char *name, bool request)
 
 /* WKIM_OK (a packet or an error in *out) or WKIM_ENOMEM. */
 static int decode_call_read(struct wk_json_in *out, const struct envelope *e,
-                            const struct wk_json_text *text, bool camel_case_only,
-                            struct wk_arena *arena)
+                            const struct wk_json_text *text, struct wk_arena *arena)
 {
     const char *name = json_string_value(e->method);
     const struct method *m = decode_method_find(name, out->has_id);
@@ -141,7 +140,6 @@ static int decode_call_read(struct wk_json_in *out, const struct envelope *e,
     struct wk_json_params p = { .object = decode_present(e->params) ? e->params : NULL,
                                 .raw_payload = text->payload,
                                 .cut = text->cut,
-                                .camel_case_only = camel_case_only,
                                 .arena = arena };
     if (p.object && !json_is_object(p.object))
         wk_json_params_fail(&p, "not an object");
@@ -158,7 +156,7 @@ static int decode_call_read(struct wk_json_in *out, const struct envelope *e,
 }
 
 static int decode_envelope(struct wk_json_in *out, json_t *root, const struct wk_json_text *text,
-                           bool camel_case_only, struct wk_arena *arena)
+                           struct wk_arena *arena)
 {
     struct envelope e = { 0 };
     decode_envelope_read(&e, root);
@@ -172,7 +170,7 @@ static int decode_envelope(struct wk_json_in *out, json_t *root, const struct wk
         return WKIM_OK;
     }
     if (named)
-        return decode_call_read(out, &e, text, camel_case_only, arena);
+        return decode_call_read(out, &e, text, arena);
     if (decode_present(e.result) || decode_present(e.error)) {
         if (!out->has_id || (decode_present(e.result) && decode_present(e.error)))
             decode_fail(out, CODE_STRUCTURE,
@@ -231,7 +229,7 @@ wkim_ssize wk_json_decode(struct wk_json_in *out, wkim_slice in, struct wk_json_
         decode_fail_syntax(out, err.text);
         return end;
     }
-    const int rc = decode_envelope(out, root, &text, stopped.camel_case_only, arena);
+    const int rc = decode_envelope(out, root, &text, arena);
     json_decref(root);
     return rc ? rc : end;
 }

@@ -36,7 +36,7 @@ static const json_t *params_member(struct wk_json_params *p, const json_t *objec
     }
     if (found && !json_is_null(found))
         return found;
-    if (!snake || json_is_null(snake) || p->camel_case_only)
+    if (!snake || json_is_null(snake))
         return NULL;
     p->snake_case = true;
     return snake;

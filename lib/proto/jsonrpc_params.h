@@ -10,7 +10,6 @@ struct wk_json_params {
     wkim_slice raw_payload; /* text of params.payload */
     bool cut;               /* `object` holds "" in place of the payload */
     struct wk_arena *arena; /* strings are copied there */
-    bool camel_case_only;   /* names in snake_case are ignored */
     bool snake_case;        /* a member was found only under its name in snake_case */
     bool oom;
     char bad[80];           /* first field that was refused and why; empty: none */

@@ -84,7 +84,6 @@ wkim_ssize wk_session_json_step(struct wk_session *s, wkim_slice in, struct wk_a
     const size_t max =
         s->state == WK_SESSION_OPEN ? WK_JSON_BYTES_MAX : WK_INBOUND_BYTES_BEFORE_LOGIN_MAX;
     s->scan.values_max = s->state == WK_SESSION_OPEN ? 0 : WK_JSON_VALUES_BEFORE_LOGIN_MAX;
-    s->scan.camel_case_only = s->camel_case_only;
     wk_arena_reset(arena);
     const wkim_ssize n = wk_json_decode(&object, in, &s->scan, max, arena);
     if (n == 0)

@@ -254,11 +254,6 @@ int wk_session_event(struct wk_session *s, const struct wk_event *e)
     return wk_session_queue(s, &p, false, wk_slice(NULL, 0));
 }
 
-bool wk_session_wants_changes(const struct wk_session *s)
-{
-    return (s->hints & ~WK_HINTS_POSITIONS) == WK_HINTS_WITH_CHANGES;
-}
-
 void wk_session_warn(struct wk_session *s, uint8_t reason, wkim_slice text)
 {
     const struct wk_packet p = { .type = WK_PACKET_DISCONNECT, .u.disconnect = { reason, text } };

@@ -18,7 +18,6 @@ int wk_session_new(struct wk_session **out, const struct wk_session_options *opt
         opt->outbound_bytes_max ? opt->outbound_bytes_max : WK_OUTBOUND_BYTES_MAX;
     s->encrypt = opt->encrypt;
     s->allow_json = opt->allow_json;
-    s->camel_case_only = opt->camel_case_only;
     s->framed = opt->framed;
     s->version_max = opt->version_max;
     *out = s;
@@ -106,11 +105,6 @@ uint8_t wk_session_state(const struct wk_session *s)
 bool wk_session_is_json(const struct wk_session *s)
 {
     return s->wire == WK_WIRE_JSON;
-}
-
-unsigned wk_session_dialect(const struct wk_session *s)
-{
-    return s->dialect;
 }
 
 void wk_session_add_dialect(struct wk_session *s, unsigned dialect)

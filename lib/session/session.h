@@ -50,7 +50,6 @@ enum wk_session_state {
 struct wk_session_options {
     bool encrypt;           /* binary clients: false when disableEncryption */
     bool allow_json;        /* false when disableJSONRPC */
-    bool camel_case_only;   /* JSON-RPC ignores names in snake_case */
     bool framed;            /* output is read by wk_session_next_frame, never as a stream */
     uint8_t version_max;    /* 5, or 6 */
     uint64_t node_id;       /* told in CONNACK */
@@ -102,9 +101,7 @@ int wk_session_accept(struct wk_session *s, uint64_t wall_ms);
 /* Derives the keys without an answer, to know whether accept will succeed.  Returns the reason of
  * the CONNACK: 1 success, 21, 2 or 15.  Only in CONNECTING; accept then uses these keys. */
 uint8_t wk_session_key_check(struct wk_session *s, const struct wk_connect *c);
-/* The bits of enum wk_json_dialect.  A connect in snake_case sets its own, and on_connect may add
- * further ones. */
-unsigned wk_session_dialect(const struct wk_session *s);
+/* Adds bits of enum wk_json_dialect, from on_connect.  A connect in snake_case sets its own. */
 void wk_session_add_dialect(struct wk_session *s, unsigned dialect);
 /* CONNACK with `reason` (JSON: error object), then CLOSING. */
 void wk_session_refuse(struct wk_session *s, uint8_t reason);
@@ -133,8 +130,6 @@ void wk_session_expect(struct wk_session *s, size_t bytes);
 /* As recv.  WKIM_EUNSUPPORTED: a binary client below version 5, which does not know the packet,
  * or a hint for a client that did not enable them (proto/hints.h). */
 int wk_session_event(struct wk_session *s, const struct wk_event *e);
-/* Whether the client has enabled hints with "changes", which clients of 0.5.0 do not know. */
-bool wk_session_wants_changes(const struct wk_session *s);
 /* Queue DISCONNECT, ignore further input; the caller closes after its delay or when drained.
  * Before login it is a plain close. */
 void wk_session_disconnect(struct wk_session *s, uint8_t reason, wkim_slice text);

@@ -65,7 +65,7 @@ struct wk_session {
     uint32_t unsealed; /* frames in out that wait in the sealer: their bytes must not move */
     int fed; /* result of the feed in progress */
     uint8_t state, wire, version, version_max;
-    bool encrypt, allow_json, camel_case_only, framed;
+    bool encrypt, allow_json, framed;
     uint8_t dialect; /* enum wk_json_dialect */
     uint8_t hints; /* enum wk_hints_wanted */
     bool idle; /* the last frame in out was CONNACK or PONG */

@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "base/secret.h"
-#include "config/compat.h"
 #include "config/config.h"
 #include "config/secrets.h"
 
@@ -160,10 +159,7 @@ static void env_put_file(wkim_config *cfg, char *const *environment, const char 
     (void)snprintf(where, sizeof(where), "env %.*s", n, entry);
     if (plain && env_is_blank_secret(key, plain))
         plain = NULL;
-    if (plain && wk_preset(cfg, WK_PRESET_V0_5)) {
-        wk_problems_add(p, -1, "config: %s: %.*s is not read, because %.*s is set", key, n, entry,
-                        plain_n, entry);
-    } else if (!wk_secret_file_read(&file, path)) {
+    if (!wk_secret_file_read(&file, path)) {
         wk_problems_add(p, 1, "config: %s: cannot read \"%s\": %s [%s]", key, path,
                         env_read_problem(errno), where);
     } else if (plain) {

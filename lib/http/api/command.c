@@ -41,8 +41,8 @@ static const struct wk_field bind_fields[] = {
     F(uid, STR),
     F(channel_id, STR),
     F(channel_type, U8),
-    WK_FIELD_WITH(struct cmd_body, uids, STRS, WK_FIELD_ADDED(7)),
-    WK_FIELD_WITH(struct cmd_body, subscribers, STRS, WK_FIELD_ADDED(7)),
+    F(uids, STRS),
+    F(subscribers, STRS),
 };
 #undef F
 WK_BODY(cmd_sync, "syncReq", sync_fields);
@@ -201,8 +201,6 @@ static void command_change_binding(struct wk_req *r, bool bind)
     if (wk_decode_object(r, &wk_body_cmd_bind, b) != WKIM_OK)
         return;
     const bool has_uid = !wk_text_blank(b->uid);
-    if (has_uid && wk_decode_is_lenient(r, 7)) /* the lists may be the caller's own fields */
-        b->uids.n = b->subscribers.n = 0;
     wk_strs_drop_blank(&b->uids);
     wk_strs_drop_blank(&b->subscribers);
     const char *problem = command_binding_problem(b);

@@ -41,7 +41,7 @@ static const struct wk_field sync_fields[] = {
     F(msg_count, I64), F(only_unread, U8), F(exclude_channel_types, BYTES),
     F(page, I64),      F(page_size, I64),  F(enforce, BOOL),
     F(include_profiles, BOOL),
-    WK_FIELD_WITH(struct sync_body, allow_partial, BOOL, WK_FIELD_ADDED(6)),
+    WK_FIELD(struct sync_body, allow_partial, BOOL),
 };
 static const struct wk_field sync_channels_fields[] = {
     F(uid, STR),

@@ -110,8 +110,6 @@ bool wk_enforce_spelling(struct wk_req *r)
 
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
 {
-    /* 0.4.0 took a null for an absent field on these routes, and refused it on those of groups. */
-    const bool skips_null = takes_uid && wk_req_options(r)->compat[WK_COMPAT_NULL_LOGIN_UID];
     bool named = false, unclear = wk_req_query(r, "login_uid").n;
     const char *key;
     json_t *v;
@@ -120,8 +118,6 @@ bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
         return false;
     json_object_foreach(r->root, key, v)
     {
-        if (skips_null && json_is_null(v))
-            continue;
         if (strcasecmp(key, "login_uid") == 0)
             named = json_string_length(v);
         if (takes_uid && strcasecmp(key, "uid") == 0)

@@ -64,11 +64,9 @@ static bool event_has_halves(wkim_slice source)
     return has;
 }
 
-/* In 0.5.0, bytes that are not UTF-8 became U+FFFD. */
 static bool event_delta_is_valid(const struct wk_req *r)
 {
-    return wk_req_options(r)->preset[WK_PRESET_V0_5] ||
-           wk_slice_is_utf8(wk_event_payload_source(event_broken_source(r), "delta"));
+    return wk_slice_is_utf8(wk_event_payload_source(event_broken_source(r), "delta"));
 }
 
 /* The payload as it came, compact; empty for none.  0: out of memory. */
@@ -179,9 +177,7 @@ void wk_api_message_event(struct wk_req *r)
     }
     const bool enforce = json_is_true(b.enforce), placed = b.text_offset != INT64_MIN;
 
-    /* Back-ends of earlier releases may send a uid or login_uid of their own. */
-    if (enforce && wk_req_options(r)->compat[WK_COMPAT_CHECKED_EVENT_USER] &&
-        !wk_decode_with_actor(r, &b, false))
+    if (enforce && !wk_decode_with_actor(r, &b, false))
         return;
     const wkim_slice actor = enforce ? wk_enforce_actor(r, b.login_uid, b.from_uid) : WK_LIT("");
 

@@ -30,7 +30,6 @@ struct group_body {
 };
 
 #define F(name, kind) WK_FIELD(struct group_body, name, kind)
-#define ADDED(name, kind) WK_FIELD_WITH(struct group_body, name, kind, WK_FIELD_ADDED(6))
 #define GROUP F(login_uid, STR), F(channel_id, STR), F(channel_type, U8)
 static const struct wk_field name_fields[] = { GROUP };
 static const struct wk_field create_fields[] = { F(login_uid, STR), F(name, STR), F(uids, STRS),
@@ -43,12 +42,12 @@ static const struct wk_field settings_fields[] = { GROUP,
                                                    F(who_adds, STR),
                                                    F(who_sends, STR),
                                                    F(max_members, I64),
-                                                   ADDED(slow_mode, I64),
-                                                   ADDED(history, STR) };
+                                                   F(slow_mode, I64),
+                                                   F(history, STR) };
 static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
 static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
 static const struct wk_field clear_fields[] = { GROUP, F(through_seq, U64) };
-static const struct wk_field info_fields[] = { GROUP, ADDED(include, STRS) };
+static const struct wk_field info_fields[] = { GROUP, F(include, STRS) };
 static const struct wk_field invite_fields[] = { GROUP, F(on, BOOL), F(expires_at, I64),
                                                  F(approval, BOOL) };
 static const struct wk_field code_fields[] = { GROUP, F(code, STR) };
@@ -139,21 +138,10 @@ static void group_on_added(struct wk_http_call *c, const wkim_reply *reply)
     }
     wk_jsonbuf_chop(&b, ',');
     wk_jsonbuf_char(&b, ']');
-    if (c->req->route->body != &wk_body_group_create && wk_group_why_skipped(result, 0) &&
-        wk_req_options(c->req)->defaults >= WK_DEFAULTS_0_7)
+    if (c->req->route->body != &wk_body_group_create && wk_group_why_skipped(result, 0))
         group_put_causes(&b, result);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
-}
-
-/* In 0.5.0, a request could have these two as fields of the caller's own. */
-static void group_drop_foreign_settings(struct group_body *b)
-{
-    if (b->channel_type != WKIM_CHANNEL_GROUP)
-        return;
-    b->slow_mode = ABSENT;
-    if (wk_text_choice(histories, b->history) < 0)
-        b->history = (wkim_slice){ 0 };
 }
 
 void wk_api_group_change(struct wk_req *r)
@@ -164,8 +152,6 @@ void wk_api_group_change(struct wk_req *r)
 
     if (!group_decode(r, &b))
         return;
-    if (wk_decode_is_lenient(r, WK_DEFAULTS_0_6))
-        group_drop_foreign_settings(&b);
     const bool mutes = b.mute_until != ABSENT, limits = b.max_members != ABSENT;
     const bool slows = b.slow_mode != ABSENT;
     if (!wk_coded_require(r, action != WKIM_GROUP_ROLE || mutes == !b.role.p,
@@ -290,8 +276,7 @@ static void group_on_asker_of_bans(struct wk_http_call *c, const wkim_reply *rep
     if (wk_coded_failed(c, reply))
         return;
     const wkim_group g = group_of_reply(reply);
-    const bool has_admins = g.owner.n || (b->channel_type == WKIM_CHANNEL_LIVE &&
-                                          wk_room_admins_moderate(wk_req_node(c->req)));
+    const bool has_admins = g.owner.n || b->channel_type == WKIM_CHANNEL_LIVE;
     if (b->login_uid.n && (g.role < WKIM_ROLE_ADMIN || !has_admins))
         wk_answer_coded(c->req, 403, "forbidden",
                         "only admins of a group with an owner see its bans, or those of a room");

@@ -106,7 +106,6 @@ enum shape { SHAPE_UIDS, SHAPE_ROWS };
 #define PAGE_MAX 10000
 #define WHOLE_BYTES_MAX ((size_t)64 << 20) /* of a list that is answered at once */
 #define TOO_LONG "the list is longer than 64 MiB: ask for pages with limit and cursor"
-#define WHOLE_CHECK_ROWS 100000 /* without defaults 0.7, its length is checked after so many */
 #define CURSOR_UID_MAX 4096
 #define CURSOR_MARK 'c' /* first byte of a cursor, so that a bare uid is not taken for one */
 
@@ -118,7 +117,6 @@ struct reading {
     uint8_t channel_type;
     int paged;      /* an object with a cursor, else all of it as an array */
     uint32_t limit; /* of a page */
-    size_t rows;    /* in out */
     struct wk_jsonbuf out;
 };
 
@@ -217,9 +215,7 @@ static void list_on(struct wk_http_call *c, const wkim_reply *reply)
     const int more = page && page->more;
     const wkim_slice cursor = more ? page->cursor : (wkim_slice){ NULL, 0 };
 
-    s->rows += wkim_reply_count(reply);
-    if (s->out.too_long ||
-        (more && !s->paged && s->rows % WHOLE_CHECK_ROWS == 0 && s->out.n > WHOLE_BYTES_MAX))
+    if (s->out.too_long)
         wk_answer_problem(r, 413, WK_JSON_TYPE, TOO_LONG, NULL);
     else if (more && !s->paged && !s->out.failed && r->conn)
         list_read_more(r, s, cursor);
@@ -251,7 +247,7 @@ static void list_read(struct wk_req *r, int list, enum shape shape, const char *
         }
     }
     wk_jsonbuf_init(&s->out);
-    if (!s->paged && wk_req_options(r)->defaults >= WK_DEFAULTS_0_7)
+    if (!s->paged)
         s->out.max = WHOLE_BYTES_MAX;
     r->state = s;
     r->state_free = list_free_reading;

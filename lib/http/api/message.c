@@ -71,7 +71,7 @@ static const struct wk_field send_fields[] = {
     ADDED(device_id, STR),
     ADDED(wait, I64),
     WK_FIELD_WITH(struct send_body, sender_uid, STR, WK_FIELD_ADDED(5)),
-    WK_FIELD_WITH(struct send_body, keep_unread, BOOL, WK_FIELD_ADDED(7)),
+    WK_FIELD(struct send_body, keep_unread, BOOL),
 };
 #undef ADDED
 #undef F
@@ -221,7 +221,7 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
         return;
     }
     const bool as_result = code == WKIM_EDENIED && compat[WK_COMPAT_SEND_RESULT];
-    const bool outage = wk_stages_unchecked(reply) && compat[WK_COMPAT_UNCHECKED_SEND_503];
+    const bool outage = wk_stages_unchecked(reply);
     if (s->wait && !as_result && message_answer_waiting(c->req, code, reply))
         return;
     if (code != WKIM_EDENIED) {

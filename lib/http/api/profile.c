@@ -109,9 +109,7 @@ void wk_api_profile_set(struct wk_req *r)
     const uint32_t fields =
         (b->name.p ? WKIM_PROFILE_NAME : 0U) | (b->avatar.p ? WKIM_PROFILE_AVATAR : 0U) |
         (b->extra.p ? WKIM_PROFILE_EXTRA : 0U) | (b->name_locked ? WKIM_PROFILE_NAME_LOCKED : 0U);
-    const bool by_default =
-        b->has_login_uid && wk_req_options(r)->compat[WK_COMPAT_CHECKED_PROFILES];
-    const bool enforce = b->enforce ? json_is_true(b->enforce) : by_default;
+    const bool enforce = b->enforce ? json_is_true(b->enforce) : b->has_login_uid;
     const wkim_slice actor = group || enforce ? b->login_uid : WK_LIT("");
 
     if (wk_coded_require(r, fields, "one of name, avatar, extra and name_locked is required"))

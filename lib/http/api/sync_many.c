@@ -76,8 +76,8 @@ static const struct wk_field item_fields[] = {
     WK_FIELD(struct item, login_uid, STR),         WK_FIELD(struct item, start_message_seq, U64),
     WK_FIELD(struct item, end_message_seq, U64),   WK_FIELD(struct item, limit, I64),
     WK_FIELD(struct item, pull_mode, I64),
-    WK_FIELD_WITH(struct item, view, STR, WK_FIELD_ADDED(6)),
-    WK_FIELD_WITH(struct item, root_seq, U64, WK_FIELD_ADDED(6)),
+    WK_FIELD(struct item, view, STR),
+    WK_FIELD(struct item, root_seq, U64),
 };
 static const struct wk_field sync_fields[] = {
     WK_FIELD(struct many, uid, STR),

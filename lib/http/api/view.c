@@ -18,8 +18,6 @@ bool wk_view_choose(struct wk_req *r, struct wk_view *out, wkim_slice name, uint
     const int32_t view = name.n ? wk_text_choice(names, name) : WKIM_VIEW_ALL;
 
     *out = (struct wk_view){ .view = WKIM_VIEW_ALL };
-    if (view <= WKIM_VIEW_ALL && wk_decode_is_lenient(r, WK_DEFAULTS_0_6))
-        return true;
     if (!wk_coded_require(r, view >= 0, "view must be main, thread or pinned") ||
         !wk_coded_require(r, root_seq || view != WKIM_VIEW_THREAD,
                           "the view thread needs root_seq, the message_seq of its root") ||

@@ -42,17 +42,6 @@ static void cors_allow_headers(struct wk_req *r)
                     *asked ? asked : "Authorization, Content-Type, X-WK-Uid, X-WK-Device-Flag");
 }
 
-/* Some of what `defaults` changes happens in the adapter, which has no other way to learn it. */
-static void cors_tell_defaults(struct wk_req *r)
-{
-    char name[16];
-
-    if (wk_req_options(r)->defaults < WK_DEFAULTS_0_7)
-        return;
-    (void)snprintf(name, sizeof(name), "0.%d", (int)wk_req_options(r)->defaults);
-    wk_answer_field(r, "X-WK-Defaults", name);
-}
-
 static bool cors_answer(struct wk_req *r, const char *methods, const char *exposed)
 {
     const char *origin = wk_req_field(r, "Origin");
@@ -74,7 +63,8 @@ bool wk_client_cors(struct wk_req *r)
 {
     wk_answer_field(r, "Cache-Control", "no-store");
     wk_answer_field(r, "Vary", "Origin");
-    cors_tell_defaults(r);
+    /* Without this header, the adapter of release 0.9.0 keeps its older behaviour. */
+    wk_answer_field(r, "X-WK-Defaults", "0.7");
     return cors_answer(r, "GET, POST",
                        "X-WK-Content-Epoch, Retry-After, X-WK-Defaults, X-WK-Upgrade-Needed");
 }

@@ -197,8 +197,7 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
     c->visitors.rate =
         (struct wk_rate_limit){ quotas[WK_CLASS_VISITOR].sends_per_s * user->request_burst_s,
                                 c->rate.period_us };
-    if (wkim_config_int(cfg, "customerService.visitorsOn") &&
-        wk_compat(cfg, WK_COMPAT_VISITORS_READ_ROOMS))
+    if (wkim_config_int(cfg, "customerService.visitorsOn"))
         c->visitors.suffix = wk_str(wkim_config_get(c->config, "customerService.visitorsSuffix"));
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");
     c->self_service = wkim_config_int(cfg, "clientApi.selfService");

@@ -137,17 +137,12 @@ static void checks_replicas(wkim_node *n, const struct wk_status *s,
             s->node, lagging.no_space ? " and lack space" : "", lagging.first);
 }
 
-/* Programs for earlier releases expect exit code 0 after a merge. */
-static void checks_review(const wkim_node *n, long long id, uint32_t lists, json_t *list)
+static void checks_review(long long id, uint32_t lists, json_t *list)
 {
-    if (!lists)
-        return;
-    json_t *problem = wk_problem_add(list, WK_PROBLEM_MERGE_NEEDS_REVIEW, id, lists,
-                                     "a merge on node %lld has left %u %s for review", id, lists,
-                                     lists == 1 ? "list" : "lists");
-
-    if (wk_defaults(n->cfg) < WK_DEFAULTS_0_7)
-        wk_problem_set_severity(problem, WK_SEVERITY_NOTICE);
+    if (lists)
+        wk_problem_add(list, WK_PROBLEM_MERGE_NEEDS_REVIEW, id, lists,
+                       "a merge on node %lld has left %u %s for review", id, lists,
+                       lists == 1 ? "list" : "lists");
 }
 
 static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t *waits,
@@ -498,7 +493,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);
     checks_replicas(m->http->node, s, &found, damaged, list);
-    checks_review(m->http->node, s->node, found.review_lists, list);
+    checks_review(s->node, found.review_lists, list);
     checks_disk_speed(m->http->node, s->node, list);
     checks_disk_growth(m->http->node, s->node, list);
     wk_check_clock(m->http->node, s, list);

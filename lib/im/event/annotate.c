@@ -66,14 +66,13 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
     const struct im_stream *shown = st ? st : read;
     room->charged += max ? annotate_cost(shown) : 0;
     if (shown && shown->n_lanes) {
-        const char *state = im_life_shown(is->im, shown);
         wk_buf_u8(&block, IM_EVENTS_ENTRY);
-        im_view_message(&block, shown, r->client_msg_no, room->reader, basic, state);
+        im_view_message(&block, shown, r->client_msg_no, room->reader, basic);
         fits = annotate_fits(room, block.n, before.n);
         if (!fits) { /* /message/eventsync has the rest */
             wk_buf_clear(&block);
             wk_buf_u8(&block, IM_EVENTS_ENTRY);
-            im_view_message(&block, shown, r->client_msg_no, room->reader, true, state);
+            im_view_message(&block, shown, r->client_msg_no, room->reader, true);
             fits = annotate_fits(room, block.n, before.n);
         }
     }

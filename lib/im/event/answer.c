@@ -35,8 +35,7 @@ static int answer_put_item(struct im_slot *is, wkim_slice record, struct wk_buf 
     int rc = im_stream_of(is, &r, &st);
     if (rc == WKIM_OK && st->n_lanes) {
         wk_buf_str(&payload, r.payload);
-        im_view_message(&payload, st, r.client_msg_no, WK_LIT(""), true,
-                        im_life_name(im_life_of(st)));
+        im_view_message(&payload, st, r.client_msg_no, WK_LIT(""), true);
         r.payload = wk_buf_slice(&payload);
         wk_record_encode(out, &r);
         rc = payload.oom || out->oom ? WKIM_ENOMEM : WKIM_OK;

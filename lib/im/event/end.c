@@ -66,7 +66,7 @@ enum wk_call_result im_end_all(struct im_slot *is, struct wk_call *c, struct im_
     e->seals = true;
     if (open || (!finish && im_stream_any_open(st)))
         return end_lanes(is, c, st, e, open);
-    return im_event_late(is, c, st, e, answer && im_lane_terminal(answer) ? answer : finish);
+    return im_event_late(c, st, e, answer && im_lane_terminal(answer) ? answer : finish);
 }
 
 /* As a client names the channel: of a pair the side that is not the sender. */
@@ -87,17 +87,16 @@ enum wk_call_result im_end_timed_out(struct im_slot *is, struct wk_call *c, stru
 
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
-    const bool abandons = im_life_awaits_answer(is->im, st);
-    const bool fails = abandons && is->im->opt.stream_life;
+    const bool abandons = im_life_awaits_answer(st);
     e->seals = abandons;
     e->occurred_ms = e->now_ms = im_wall_ms(is->im);
     e->from_uid = wk_buf_slice(&st->from_uid);
     e->channel_id = end_shown_channel(e);
     e->event_id = WK_LIT(IM_TIMEOUT_EVENT_ID);
-    e->type = fails ? WK_LIT("stream.error") : WK_LIT("stream.close");
-    e->payload = fails ? WK_LIT("{\"error\":\"abandoned\"}") : WK_LIT("{\"end_reason\":1}");
-    e->error = fails ? WK_LIT("abandoned") : WK_LIT("");
-    e->end_reason = !fails;
+    e->type = abandons ? WK_LIT("stream.error") : WK_LIT("stream.close");
+    e->payload = abandons ? WK_LIT("{\"error\":\"abandoned\"}") : WK_LIT("{\"end_reason\":1}");
+    e->error = abandons ? WK_LIT("abandoned") : WK_LIT("");
+    e->end_reason = !abandons;
     if (wk_slot_write_refusal(is->slot) == WKIM_OK)
         wk_log(is->im->opt.log, WK_LOG_INFO, "im", "event_lane_timed_out", "message_id=%lld",
                (long long)st->message_id);

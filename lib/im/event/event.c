@@ -74,7 +74,7 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
     struct im_lane *l = im_stream_lane(st, e->key);
 
     if (l && im_lane_terminal(l) && !im_stream_any_open(st))
-        return im_event_late(is, c, st, e, l); /* the end stays, nobody is told */
+        return im_event_late(c, st, e, l); /* the end stays, nobody is told */
     if (finish || (l && im_lane_terminal(l)))
         return im_event_result(c, WKIM_EDENIED);
     const enum im_lane_repeat repeat = l ? im_lane_repeat_find(l, e) : IM_LANE_REPEAT_NONE;
@@ -90,7 +90,7 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         rc = im_event_admit(is, c, st, e, IM_EVENT_DELTA);
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
-    e->spares_text = is->im->opt.stream_life;
+    e->spares_text = true;
     l = im_event_lane_for(st, e->key);
     rc = l && im_lane_repeat_make_room(l) == WKIM_OK ? event_write(is, st, l, e) : WKIM_ENOMEM;
     if (rc != WKIM_OK)
@@ -103,7 +103,7 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
     e->text_offset = offset;
     if (e->bits & IM_EVENT_TEXT)
         e->bits |= IM_EVENT_OFFSET;
-    e->state = im_event_state(is, st);
+    e->state = im_event_state(st);
     im_event_tell(is, st, e, l);
     enum wk_call_result res = im_event_answer(c, e, l->seq, l->status);
     im_timeout_watch(is, st);
@@ -123,7 +123,7 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
 {
     const struct im_lane *l = im_stream_lane(st, e->key);
 
-    e->state = im_event_state(is, st);
+    e->state = im_event_state(st);
     if (l && l->seq &&
         (im_lane_terminal(l) || wk_slice_eq(wk_buf_slice(&l->event_id), e->event_id)))
         return im_event_answer(c, e, l->seq, l->status); /* said before, or too late */
@@ -131,8 +131,7 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
         return im_event_result(
             c, im_event_name_cause(c, WKIM_EINVAL, "stream.snapshot needs the lane's new content"));
     /* Under moderation, snapshots take the place of deltas. */
-    e->opens = e->actor.n ||
-               (is->im->opt.stream_life && st->streamed && e->bits & IM_EVENT_TEXT_WHOLE);
+    e->opens = e->actor.n || (st->streamed && e->bits & IM_EVENT_TEXT_WHOLE);
     const int rc = im_event_admit(is, c, st, e, kind);
     return im_event_result(c, rc == WKIM_OK ? im_event_put(is, c, st, e, true) : rc);
 }
@@ -187,11 +186,11 @@ static enum wk_call_result event_finish(struct im_slot *is, struct wk_call *c, s
 
 /* The ended lane that makes the event come too late, or NULL.  A back-end can still attach events
  * of its own types, and only an answer that has timed out with an error cannot be completed. */
-static const struct im_lane *event_ended_by(const struct im_slot *is, const struct im_stream *st,
-                                            const struct im_event *e, enum im_event_kind kind)
+static const struct im_lane *event_ended_by(const struct im_stream *st, const struct im_event *e,
+                                            enum im_event_kind kind)
 {
-    const bool follows = e->actor.n || (is->im->opt.stream_life && st->streamed &&
-                                        (kind == IM_EVENT_DELTA || kind == IM_EVENT_SNAPSHOT));
+    const bool follows =
+        e->actor.n || (st->streamed && (kind == IM_EVENT_DELTA || kind == IM_EVENT_SNAPSHOT));
     const struct im_lane *seal = im_end_seal_of(st), *l = im_stream_lane(st, e->key);
     const struct im_lane *finish = im_stream_lane(st, WK_LIT(IM_LANE_FINISH));
 
@@ -208,10 +207,10 @@ static const struct im_lane *event_ended_by(const struct im_slot *is, const stru
 }
 
 /* Whether the writer gives up the whole stream with this event. */
-static bool event_gives_up(const struct im_slot *is, const struct im_stream *st,
-                           const struct im_event *e, enum im_event_kind kind)
+static bool event_gives_up(const struct im_stream *st, const struct im_event *e,
+                           enum im_event_kind kind)
 {
-    return is->im->opt.stream_life && st->streamed && wk_slice_eq(e->key, WK_LIT("main")) &&
+    return st->streamed && wk_slice_eq(e->key, WK_LIT("main")) &&
            (kind == IM_EVENT_CANCEL || kind == IM_EVENT_ERROR) && im_life_of(st) == IM_LIFE_OPEN;
 }
 
@@ -244,7 +243,7 @@ static enum wk_call_result event_dispatch(struct im_slot *is, struct wk_call *c,
                                           struct im_stream *st, struct im_event *e,
                                           enum im_event_kind kind, struct wk_arena *arena)
 {
-    const struct im_lane *end = event_ended_by(is, st, e, kind);
+    const struct im_lane *end = event_ended_by(st, e, kind);
     const struct im_lane *l = e->must_withdraw ? im_stream_lane(st, e->key) : NULL;
     const bool too_late_to_withdraw = l && l->snapshot.n && (end || im_lane_terminal(l));
     int rc = WKIM_OK;
@@ -253,12 +252,12 @@ static enum wk_call_result event_dispatch(struct im_slot *is, struct wk_call *c,
         rc = im_event_name_cause(c, WKIM_EINVAL,
                                  "the lane has ended and keeps its text: recall the message");
     else if (end)
-        return im_event_late(is, c, st, e, end);
+        return im_event_late(c, st, e, end);
     else if (e->bits & IM_EVENT_OFFSET && kind != IM_EVENT_DELTA)
         rc = event_check_append_only(st, e, kind, arena);
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
-    if (e->seals || event_gives_up(is, st, e, kind))
+    if (e->seals || event_gives_up(st, e, kind))
         return im_end_all(is, c, st, e);
     if (kind == IM_EVENT_FINISH)
         return event_finish(is, c, st, e);

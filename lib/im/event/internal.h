@@ -125,7 +125,7 @@ void im_cache_sweep(struct wk_timer *t);
 /* put.c */
 struct im_lane *im_event_lane_for(struct im_stream *st, wkim_slice key); /* NULL: out of memory */
 /* For e->state.  Only the end is announced, or every delta would repeat that the stream is open. */
-const char *im_event_state(const struct im_slot *is, const struct im_stream *st);
+const char *im_event_state(const struct im_stream *st);
 void im_event_tell(struct im_slot *is, struct im_stream *st, const struct im_event *e,
                    const struct im_lane *l); /* the readers */
 enum wk_call_result im_event_answer(struct wk_call *c, const struct im_event *e, uint64_t seq,
@@ -149,8 +149,8 @@ int im_event_save_deltas(struct im_slot *is, struct wk_call *c, struct im_stream
                          const struct im_event *e, bool answers);
 enum wk_call_result im_event_result(struct wk_call *c, int rc); /* of those, or an error */
 /* Answers an event that changes nothing with the end of the lane `end`. */
-enum wk_call_result im_event_late(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
-                                  struct im_event *e, const struct im_lane *end);
+enum wk_call_result im_event_late(struct wk_call *c, const struct im_stream *st, struct im_event *e,
+                                  const struct im_lane *end);
 
 /* user.c */
 /* Whether e->actor may post the event, which then names its message as the author would.  A stop
@@ -174,9 +174,8 @@ enum im_life {
 };
 enum im_life im_life_of(const struct im_stream *st);
 const char *im_life_name(enum im_life life);
-const char *im_life_shown(const struct im *im, const struct im_stream *st); /* NULL: not */
-bool im_life_awaits_answer(const struct im *im, const struct im_stream *st);
-bool im_life_goes_on(const struct im *im, const struct im_stream *st); /* it needs a timeout */
+bool im_life_awaits_answer(const struct im_stream *st);
+bool im_life_goes_on(const struct im_stream *st); /* it needs a timeout */
 /* Returns the command for a stored event that st already shows, and writes what comes before the
  * request of IM_EVENT_PUT in it. */
 uint16_t im_life_begin_put(struct wk_buf *out, struct im_slot *is, struct im_stream *st,
@@ -214,11 +213,10 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
 /* quoted: the ids are wanted as strings. */
 void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status,
                   const struct im_stream *st, bool quoted);
-/* Members of a message object, without braces; nothing when no event came.  Here and below,
- * state is that of the stream, or NULL. */
+/* Members of a message object, without braces; nothing when no event came. */
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
-                     wkim_slice reader, bool basic, const char *state);
-/* room: bytes; one event always fits. */
+                     wkim_slice reader, bool basic);
+/* room: bytes; one event always fits.  state is that of the stream, or NULL. */
 void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
                   size_t room, const char *state);
 #endif

@@ -38,30 +38,14 @@ const char *im_life_name(enum im_life life)
     return names[life];
 }
 
-/* Responses keep WuKongIM's form as long as its fields tell the state. */
-const char *im_life_shown(const struct im *im, const struct im_stream *st)
+bool im_life_awaits_answer(const struct im_stream *st)
 {
-    const enum im_life life = im_life_of(st);
-
-    return im->opt.stream_life || life == IM_LIFE_ABANDONED ? im_life_name(life) : NULL;
+    return st->streamed && im_life_of(st) == IM_LIFE_OPEN;
 }
 
-bool im_life_awaits_answer(const struct im *im, const struct im_stream *st)
+bool im_life_goes_on(const struct im_stream *st)
 {
-    if (!st->streamed || im_life_of(st) != IM_LIFE_OPEN)
-        return false;
-    if (im->opt.stream_life || im_stream_any_open(st))
-        return true;
-    for (size_t i = 0; i < st->n_lanes; i++) { /* older back-ends need not have a lane "main" */
-        if (im_lane_terminal(st->lanes[i]))
-            return false;
-    }
-    return true;
-}
-
-bool im_life_goes_on(const struct im *im, const struct im_stream *st)
-{
-    return im_stream_any_open(st) || im_life_awaits_answer(im, st);
+    return im_stream_any_open(st) || im_life_awaits_answer(st);
 }
 
 /* ---- the command that ends it ---------------------------------------------------------------- */
@@ -77,7 +61,7 @@ uint16_t im_life_begin_put(struct wk_buf *out, struct im_slot *is, struct im_str
         .seq = st->message_seq,
         .answered = answered,
         .webhook = answered && im_pending_wanted(im, IM_PENDING_STREAM),
-        .goes_on = im_life_goes_on(im, st),
+        .goes_on = im_life_goes_on(st),
     };
 
     if (im_level(im) < WK_LEVEL_6 || !st->message_seq || (end.goes_on && !answered) ||

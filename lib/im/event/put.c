@@ -90,17 +90,17 @@ enum wk_call_result im_event_result(struct wk_call *c, int rc)
     return WK_CALL_DONE;
 }
 
-const char *im_event_state(const struct im_slot *is, const struct im_stream *st)
+const char *im_event_state(const struct im_stream *st)
 {
-    return st->streamed && im_life_of(st) != IM_LIFE_OPEN ? im_life_shown(is->im, st) : NULL;
+    return st->streamed && im_life_of(st) != IM_LIFE_OPEN ? im_life_name(im_life_of(st)) : NULL;
 }
 
-enum wk_call_result im_event_late(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
-                                  struct im_event *e, const struct im_lane *end)
+enum wk_call_result im_event_late(struct wk_call *c, const struct im_stream *st, struct im_event *e,
+                                  const struct im_lane *end)
 {
     if (e->actor.n && st->in_flight) /* an end that is not in the log yet may still be lost */
         return im_event_result(c, WKIM_EBUSY);
-    e->state = im_event_state(is, st);
+    e->state = im_event_state(st);
     return im_event_answer(c, e, end->seq, end->status);
 }
 
@@ -336,7 +336,7 @@ static int put_prepare(struct im_slot *is, struct im_stream *st, struct im_put *
     st->seq++;
     p->seq = l->seq;
     p->status = l->status;
-    p->e.state = im_event_state(is, st);
+    p->e.state = im_event_state(st);
     im_cache_recount(is, st);
     if (st->passing)
         return WKIM_OK;

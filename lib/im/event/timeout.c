@@ -108,7 +108,7 @@ void im_timeout_watch(struct im_slot *is, struct im_stream *st)
 {
     const uint64_t now_ms = im_wall_ms(is->im), tick_ms = timeout_tick_ms(is->im);
 
-    if (!timeout_of(is->im) || !im_life_goes_on(is->im, st))
+    if (!timeout_of(is->im) || !im_life_goes_on(st))
         return;
     timeout_arm(is->events);
     if (now_ms >= st->row_ms + tick_ms || now_ms + tick_ms < st->row_ms)
@@ -126,7 +126,7 @@ int im_timeout_check(struct im_slot *is, struct im_stream *st, const struct im_e
         return WKIM_ENOTFOUND; /* another message has the client_msg_no */
     if (st->in_flight || !timeout_ms)
         return WKIM_EBUSY;
-    if (!im_life_goes_on(is->im, st)) {
+    if (!im_life_goes_on(st)) {
         const struct im_stream_open ended = timeout_name_stream(st);
         st->row_ms = 0;
         timeout_store_row(is, &ended);
@@ -260,7 +260,7 @@ static bool timeout_look_in_memory(struct im_slot *is)
     WK_LIST_EACH(n, tmp, &is->events->lru)
     {
         const struct im_stream *st = WK_CONTAINER(n, struct im_stream, lru);
-        if (!st->written || st->gone || !im_life_goes_on(is->im, st))
+        if (!st->written || st->gone || !im_life_goes_on(st))
             continue;
         any = true;
         if (s->now_ms - st->written_ms < timeout_of(is->im))

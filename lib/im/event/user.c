@@ -77,7 +77,6 @@ struct im_content im_event_content(const struct im_stream *st, const struct im_e
     return (struct im_content){ .uid = e->actor,
                                 .size = user_size_after(lane, e, kind),
                                 .copy_bytes = e->payload.n,
-                                .follows = true,
                                 .says_nothing = user_says_nothing(lane, e, kind) };
 }
 
@@ -88,8 +87,6 @@ static int user_may_stop(struct im_slot *is, const struct im_event *e)
 
     if (e->channel_type == WKIM_CHANNEL_PERSON)
         return 1;
-    if (is->im->opt.clients.direct_stops_only)
-        return 0;
     const int rc = im_channel_get(is, e->channel_type, e->stored_id, &ch);
     if (rc != WKIM_OK)
         return rc;

@@ -172,7 +172,7 @@ static bool view_hidden(const struct im_lane *l, wkim_slice reader)
 }
 
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
-                     wkim_slice reader, bool basic, const char *state)
+                     wkim_slice reader, bool basic)
 {
     const struct im_lane *main = im_stream_lane(st, WK_LIT("main"));
     uint64_t count = 0, open = 0, seq = 0;
@@ -195,7 +195,7 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
     }
     wk_buf_printf(out, "\"event_meta\":{\"has_events\":true,\"completed\":%s",
                   completed ? "true" : "false");
-    view_state(out, ",\"state\":", state);
+    view_state(out, ",\"state\":", im_life_name(im_life_of(st)));
     view_nonzero(out, ",\"event_version\":", seq);
     view_nonzero(out, ",\"last_msg_event_seq\":", seq);
     view_nonzero(out, ",\"event_count\":", count);

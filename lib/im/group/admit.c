@@ -25,7 +25,7 @@ static struct im_group_rules admit_rules(const struct im *im, wkim_slice account
         .admins_mute = im->opt.clients.admins_mute && im_level(im) >= WK_LEVEL_5,
         .accounts = accounts,
         .buckets = im_level(im) >= WK_LEVEL_6,
-        .applications = im->opt.clients.applicants_return && im_level(im) >= WK_LEVEL_7,
+        .applications = im_level(im) >= WK_LEVEL_7,
         .entry_rows = im_level(im) >= WK_LEVEL_7
     };
 }

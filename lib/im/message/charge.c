@@ -52,11 +52,7 @@ struct im_charge im_charge_for_send(const struct wk_quota *quota, wkim_slice uid
 
 struct im_charge im_charge_for_change(const struct im *im, wkim_slice uid)
 {
-    struct im_charge charge = im_charge_for_send(im_quota_of(im, uid), uid);
-
-    if (!im_client_is_uniform(im))
-        charge.limit = 0;
-    return charge;
+    return im_charge_for_send(im_quota_of(im, uid), uid);
 }
 
 static void charge_take(struct im *im, const struct wk_shard *s, struct wk_call *c,

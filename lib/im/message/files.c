@@ -272,12 +272,11 @@ enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c)
         c->code = WKIM_EPROTO;
         return WK_CALL_DONE;
     }
-    const bool hides_cleared = !r.upload && is->im->opt.clients.hides_cleared_files;
     const struct im_check check = { .uid = r.uid,
                                     .keys = wk_blob_slice(c->in),
                                     .n_keys = 1,
                                     .action = r.upload ? WKIM_ACTION_SEND : WKIM_ACTION_READ,
-                                    .hide_deleted = hides_cleared,
+                                    .hide_deleted = !r.upload,
                                     .then = files_checked };
     return im_check_start(is, c, &check);
 }

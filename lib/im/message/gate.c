@@ -61,24 +61,20 @@ enum im_refusal im_gate_pass(struct im_slot *is, const struct im_channel *ch,
 {
     if (!ch->row.open)
         return IM_PERMITTED;
-    const struct im_client_rules *rules = &is->im->opt.clients;
     const bool trusted = content->backend || gate_is_system(is, content->uid);
     const bool staff = trusted || gate_is_admin(ch, content->uid);
-    const bool pays = !content->follows || rules->uniform;
-    const bool exempt = content->says_nothing || (content->follows && rules->slow_messages_only);
     const enum im_live_traffic traffic = staff ? IM_LIVE_STAFF : IM_LIVE_USERS;
     const wkim_slice id = im_channel_id(ch);
 
-    if (!trusted && rules->short_in_rooms && content->size > MESSAGE_BYTES_MAX)
+    if (!trusted && content->size > MESSAGE_BYTES_MAX)
         return IM_REFUSED_ROOM_LONG;
-    if (pays && !staff && im_live_is_too_long(is, id, content->copy_bytes))
+    if (!staff && im_live_is_too_long(is, id, content->copy_bytes))
         return IM_REFUSED_LIVE_LONG;
-    if (pays && !im_live_has_budget(is, id, traffic))
+    if (!im_live_has_budget(is, id, traffic))
         return IM_REFUSED_LIVE_COPIES;
-    if (!staff && !exempt && !gate_take_turn(is, ch, content->uid))
+    if (!staff && !content->says_nothing && !gate_take_turn(is, ch, content->uid))
         return IM_REFUSED_SLOW_MODE;
-    if (pays)
-        im_live_charge(is, id, traffic, content->copy_bytes);
+    im_live_charge(is, id, traffic, content->copy_bytes);
     return IM_PERMITTED;
 }
 

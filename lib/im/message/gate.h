@@ -11,7 +11,6 @@ struct im_content {
     size_t size;       /* of the whole message afterwards, as the size limit counts it */
     size_t copy_bytes; /* that each viewer is sent now */
     bool backend;      /* the back-end publishes it in the name of uid */
-    bool follows;      /* an edit, event or reaction, and not a new message */
     bool says_nothing; /* it has no new text, so the slow mode ignores it */
 };
 

@@ -183,8 +183,8 @@ static enum wk_call_result message_refuse_sender(struct im_slot *is, struct wk_c
     const uint32_t known_from = why > IM_REFUSED_LIVE_LONG ? WK_LEVEL_6 : WK_LEVEL_4;
 
     (void)message_refuse(c, why, message_id);
-    /* No wait helps, but release 0.5 answered with the reason of a rate limit. */
-    if (why == IM_REFUSED_LIVE_LONG && is->im->opt.clients.short_in_rooms)
+    /* No wait would help, although the reason of a rate limit suggests that. */
+    if (why == IM_REFUSED_LIVE_LONG)
         c->reason = WKIM_REASON_NOT_ALLOW_SEND;
     if (why > IM_REFUSED_JWT_PROVIDER && im_level(is->im) < known_from &&
         im_conn_node(h->conn) != is->im->opt.node_id) {
@@ -273,7 +273,7 @@ static bool message_open_stream(struct im_slot *is, const struct wk_record *r, b
     const struct im_stream_open row = { .key = { r->channel_type, r->channel_id },
                                         .message_id = (uint64_t)r->message_id,
                                         .written_ms = im_wall_ms(is->im),
-                                        .push = push && o->stream_life,
+                                        .push = push,
                                         .client_msg_no = r->client_msg_no };
     im_stream_open_encode(&in, &row);
     const bool opened = !in.oom;

@@ -238,9 +238,6 @@ int im_visitor_first_seq(struct im_slot *is, const struct wk_channel_key *key, u
 {
     struct im_skips skips;
 
-    *out = 0;
-    if (!is->im->opt.clients.visitors_read) /* then only the back-end reads for a visitor */
-        return WKIM_OK;
     const int rc = im_skips_get(is->slot, key, &skips);
     *out = UINT64_MAX;
     if (rc != WKIM_OK)

@@ -28,8 +28,8 @@ static void profiles_may_publish(struct im_slot *is, struct wk_call *c, const st
         wk_call_finish(c);
 }
 
-/* With uniformRules, only somebody who may write in a channel gives it a name or a notice.  That
- * depends on the clock and on the configuration, so the leader decides it and apply does not. */
+/* Only somebody who may write in a channel gives it a name or a notice.  That depends on the clock
+ * and on the configuration, so the leader decides it and apply does not. */
 static void profiles_propose(struct im_slot *is, struct wk_call *c)
 {
     struct im_profile_change change;
@@ -40,8 +40,7 @@ static void profiles_propose(struct im_slot *is, struct wk_call *c)
                                     .n_keys = 1,
                                     .action = WKIM_ACTION_UPDATE,
                                     .then = profiles_may_publish };
-    if (!is->im->opt.clients.uniform || change.key.type == WKIM_CHANNEL_PERSON ||
-        !im_profile_has_text(&change.to))
+    if (change.key.type == WKIM_CHANNEL_PERSON || !im_profile_has_text(&change.to))
         wk_slot_propose(is->slot, c);
     else if (im_check_start(is, c, &check) == WK_CALL_DONE)
         wk_call_finish(c);

@@ -269,7 +269,7 @@ static int select_show_answer(struct selection *s)
 {
     struct wk_buf text = WK_BUF_INIT;
 
-    if (!(s->message.setting & WKIM_SETTING_STREAM) || !s->is->im->opt.stream_life)
+    if (!(s->message.setting & WKIM_SETTING_STREAM))
         return WKIM_OK;
     int rc = im_events_preview(s->is, &s->message, &text);
     if (rc == WKIM_OK && text.n)

@@ -101,7 +101,7 @@ static bool admit_may_edit(const struct im_update *u, const struct wk_record *r)
 
 static int admit_pass_gate(const struct lookup *l, size_t bytes)
 {
-    const struct im_content content = { l->u.uid, bytes, bytes, .follows = true };
+    const struct im_content content = { .uid = l->u.uid, .size = bytes, .copy_bytes = bytes };
     const int rc = im_gate_admit(l->is, l->waiting, &l->u.key, &content);
 
     im_channel_trim(l->is);
@@ -115,7 +115,7 @@ static bool admit_adds_words(const struct lookup *l)
     const struct im_update *u = &l->u;
 
     return l->waiting->op == IM_REACT && u->key.type == WKIM_CHANNEL_LIVE &&
-           l->is->im->opt.clients.uniform && u->flags & IM_UPDATE_AS_USER &&
+           u->flags & IM_UPDATE_AS_USER &&
            u->flags & IM_UPDATE_ON && im_spelling_is_words(u->emoji);
 }
 
@@ -232,9 +232,10 @@ static void admit_found_stale_pins(struct im_slot *is, struct wk_call *c)
     const bool lacks_room = l->u.flags & IM_UPDATE_ON && l->other_pins.n == WKIM_PINS_MAX &&
                             !im_pins_has(&l->other_pins, l->u.seq);
     const bool is_direct = l->u.key.type == WKIM_CHANNEL_PERSON && im_key_id(&l->u.key).n_uids;
+    (void)is;
 
     l->hidden_seq = UINT64_MAX;
-    if (c->code == WKIM_OK && lacks_room && is_direct && is->im->opt.clients.drops_cleared_pins)
+    if (c->code == WKIM_OK && lacks_room && is_direct)
         admit_ask_hidden(l);
     else
         admit_end_pin(l, c->code);

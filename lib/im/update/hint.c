@@ -366,7 +366,7 @@ static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool mov
             is->im->opt.on_hint_command(is->im->opt.user, uid, wk_buf_slice(&command));
     }
     wk_buf_fini(&command);
-    if (moved && is->im->opt.on_hint_command && !is->im->opt.no_sdk_commands)
+    if (moved && is->im->opt.on_hint_command)
         im_sdk_command_send(is, uid, &key);
 }
 

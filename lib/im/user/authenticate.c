@@ -71,8 +71,6 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
         const enum im_refusal manager = authenticate_manager(o->manager_token, login->token);
         if (manager != IM_REFUSED_TOKEN_UNKNOWN)
             return manager;
-        if (!o->manager_needs_token)
-            return IM_PERMITTED;
     }
     if (!o->token_auth || im_is_visitor(is->im, login->uid))
         return IM_PERMITTED;

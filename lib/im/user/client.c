@@ -8,11 +8,6 @@ bool im_client_is_restricted(const struct im *im)
     return im->opt.clients.listed || im->opt.clients.plain_content || im->opt.clients.self_service;
 }
 
-bool im_client_is_uniform(const struct im *im)
-{
-    return im->opt.clients.uniform;
-}
-
 static bool client_mentions_too_many(wkim_slice payload)
 {
     struct wk_mentions m;

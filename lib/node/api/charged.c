@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "config/compat.h"
 #include "im/actor.h"
 #include "im/charge.h"
 #include "node/api/target.h"
@@ -31,7 +30,7 @@ void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r)
     r->refusal = over_budget;
     r->u.retry_s = a->call.number[0];
     /* No wait would help, although the reason of a rate limit suggests that. */
-    if (!r->u.retry_s && wk_compat(a->node->cfg, WK_COMPAT_FINAL_OVER_BUDGET))
+    if (!r->u.retry_s)
         r->reason = WKIM_REASON_NOT_ALLOW_SEND;
     if (r->u.retry_s)
         (void)snprintf(r->text, sizeof(r->text), "%s: try again in %" PRIu64 " s", cause,

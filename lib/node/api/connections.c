@@ -3,7 +3,6 @@
 #include "node/reply.h"
 #include "base/limits.h"
 #include "cluster/scatter.h"
-#include "config/compat.h"
 #include "im/ranking.h"
 #include "node/level.h"
 #include "node/node.h"
@@ -119,8 +118,7 @@ static int connections_new(struct listing **out, struct wkim_node *n)
         connections_free(l);
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     }
-    if (wk_defaults(n->cfg) >= WK_DEFAULTS_0_7)
-        wk_scatter_limit(l->rows, WK_SCATTER_LIST_BYTES_MAX);
+    wk_scatter_limit(l->rows, WK_SCATTER_LIST_BYTES_MAX);
     *out = l;
     return WKIM_OK;
 }

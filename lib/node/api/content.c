@@ -78,9 +78,9 @@ static enum im_refusal content_check_edit(const struct wk_content *c,
     const struct wk_quota *q = im_quota_of(im, c->record.from_uid);
     const size_t bytes = c->record.payload.n;
 
-    if (im_client_is_uniform(im) && bytes > ns->node->set.payload_max)
+    if (bytes > ns->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;
-    if (im_client_is_uniform(im) && q->shed_first && bytes > q->payload_bytes)
+    if (q->shed_first && bytes > q->payload_bytes)
         return IM_REFUSED_VISITOR_PAYLOAD_LONG;
     return im_client_may(im, ns->shard->index, &c->record);
 }

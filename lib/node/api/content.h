@@ -21,7 +21,7 @@ struct wk_way {
     uint8_t order;
     bool backend; /* unless it is enforced, it is the back-end's */
     bool awaited; /* it starts on the thread that made the public call */
-    bool charged; /* with uniformRules, it is charged as a send after moderation */
+    bool charged; /* it is charged as a send after moderation */
     /* Decodes the request into c->record.  False: it is malformed. */
     bool (*show)(struct wk_content *c, wkim_slice request);
     /* The rules before moderation; may be NULL.  @shard */

@@ -4,7 +4,6 @@
 #include "im/state_requests.h"
 #include "node/checks.h"
 #include "node/level.h"
-#include "config/compat.h"
 
 #define YEAR_2017_S 1500000000
 #define ALL_FIELDS (WKIM_CONVERSATION_MUTE | WKIM_CONVERSATION_PIN | WKIM_CONVERSATION_EXTRA)
@@ -37,24 +36,23 @@ static int state_ready(const wkim_node *n, wkim_slice uid)
 }
 
 /* A time before 2017 was meant as a duration.  1 is the customary "long ago". */
-int wk_api_check_mute(const wkim_node *n, int64_t until)
+int wk_api_check_mute(int64_t until)
 {
     const bool is_duration = until > 1 && until < YEAR_2017_S;
 
     if (until < WKIM_MUTE_ALWAYS)
         return wk_refuse(WKIM_EINVAL, "mute_until must be a Unix time, 0 (off) or -1 (always)");
-    if (is_duration &&
-        (wk_defaults(n->cfg) >= WK_DEFAULTS_0_7 || wk_preset(n->cfg, WK_PRESET_V0_5)))
+    if (is_duration)
         return wk_refuse(WKIM_EINVAL,
                          "mute_until must be a Unix time, 0 (off) or -1 (always), not a duration");
     return WKIM_OK;
 }
 
-static int state_check_settings(const wkim_node *n, const wkim_conversation_change *c)
+static int state_check_settings(const wkim_conversation_change *c)
 {
     if (!c->fields || c->fields & ~ALL_FIELDS)
         return wk_refuse(WKIM_EINVAL, "name one or more of mute_until, pinned and extra");
-    if (c->fields & WKIM_CONVERSATION_MUTE && wk_api_check_mute(n, c->mute_until) != WKIM_OK)
+    if (c->fields & WKIM_CONVERSATION_MUTE && wk_api_check_mute(c->mute_until) != WKIM_OK)
         return WKIM_EINVAL;
     const int rc = wk_api_check_given("extra", c->extra.p, c->extra.n);
     return rc == WKIM_OK ? wk_api_check_bytes("extra", c->extra.n, WKIM_CONVERSATION_EXTRA_MAX)
@@ -89,7 +87,7 @@ static int state_send(wkim_node *n, enum im_conv_action action,
     if (rc == WKIM_OK)
         rc = state_ready(n, c.uid);
     if (rc == WKIM_OK && action == IM_CONV_CONFIGURE)
-        rc = state_check_settings(n, &c);
+        rc = state_check_settings(&c);
     if (rc == WKIM_OK && !c.channel_type)
         rc = wk_refuse(WKIM_EINVAL, "channel_type is required");
     if (rc == WKIM_OK)

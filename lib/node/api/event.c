@@ -3,7 +3,6 @@
 #include <wkim/event.h>
 #include "base/limits.h"
 #include <stdio.h>
-#include "config/compat.h"
 #include "im/event/lane.h"
 #include "im/event/requests.h"
 #include "node/level.h"
@@ -85,15 +84,9 @@ static bool event_has_empty_final_text(const struct wk_event_payload *p, enum im
     return kind >= IM_EVENT_CLOSE && p->snapshot_text && !p->snapshot.n;
 }
 
-static bool event_may_withdraw(const wkim_node *n, enum im_event_kind kind)
-{
-    return im_event_kind_withdraws(kind) &&
-           (wk_preset(n->cfg, WK_PRESET_V0_5) || wk_defaults(n->cfg) >= WK_DEFAULTS_0_7);
-}
-
 /* Reads e->payload into *p, and mends what would cost the readers their text. */
-static int event_read_payload(const wkim_node *n, struct wk_event_payload *p, wkim_event *e,
-                              enum im_event_kind kind, struct wk_arena *arena)
+static int event_read_payload(struct wk_event_payload *p, wkim_event *e, enum im_event_kind kind,
+                              struct wk_arena *arena)
 {
     int rc = wk_event_payload_read(p, e->payload, arena);
 
@@ -103,7 +96,7 @@ static int event_read_payload(const wkim_node *n, struct wk_event_payload *p, wk
         return wk_refuse(WKIM_EINVAL, "payload: the delta of kind text must be a string or null");
     if (rc == WKIM_OK && kind == IM_EVENT_DELTA)
         rc = wk_event_payload_mend_delta(p, &e->payload, arena);
-    if (rc == WKIM_OK && event_has_empty_final_text(p, kind) && !event_may_withdraw(n, kind))
+    if (rc == WKIM_OK && event_has_empty_final_text(p, kind) && !im_event_kind_withdraws(kind))
         rc = wk_event_payload_mend_end(p, &e->payload, arena);
     if (rc != WKIM_OK)
         wk_refuse(rc, "payload: %s",
@@ -115,9 +108,7 @@ static void event_encode(struct wk_buf *in, const wkim_node *n, const wkim_event
                          wkim_slice type, const struct wk_event_payload *p, wkim_slice stored_id,
                          wkim_slice actor, int64_t text_offset)
 {
-    /* In 0.5.0, a withdrawal after the lane's end was accepted and did nothing. */
-    const bool must_withdraw = event_has_empty_final_text(p, im_event_kind_of(type)) &&
-                               !wk_preset(n->cfg, WK_PRESET_V0_5);
+    const bool must_withdraw = event_has_empty_final_text(p, im_event_kind_of(type));
     wkim_slice key = event_trimmed(e->event_key);
     const struct im_event ev = { .bits = (uint8_t)((p->text ? IM_EVENT_TEXT : 0) |
                                                    (actor.n ? IM_EVENT_ACTOR : 0) |
@@ -217,7 +208,7 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
     wkim_slice from = actor.n ? actor : event_trimmed(e->from_uid);
     wkim_event mended = *e;
     rc = event_lower(&arena, &type) == WKIM_OK
-             ? event_read_payload(n, &p, &mended, im_event_kind_of(type), &arena)
+             ? event_read_payload(&p, &mended, im_event_kind_of(type), &arena)
              : wk_refuse(WKIM_ENOMEM, "out of memory");
     if (rc == WKIM_OK && text_offset >= 0)
         rc = event_check_offset(e, &p, im_event_kind_of(type));

@@ -10,7 +10,6 @@
 #include "base/hex.h"
 #include "base/level.h"
 #include "base/sized.h"
-#include "config/compat.h"
 #include "im/answer.h"
 #include "im/channel/file_records.h"
 #include "im/charge.h"
@@ -399,8 +398,7 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
     int rc = wk_file_signing_init(&s, a->target.node) ? WKIM_OK
                                                       : wk_refuse(WKIM_ENOMEM, "out of memory");
 
-    if (!wk_compat(a->target.node->cfg, WK_COMPAT_EXACT_LINK_EXPIRY))
-        wk_file_signing_keep_stable(&s);
+    wk_file_signing_keep_stable(&s);
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
         const wkim_slice name = names ? names[i] : WK_LIT("");
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "base/hex.h"
-#include "config/compat.h"
 #include "crypto/crypto.h"
 #include "im/channel/roles.h"
 #include "im/profile.h"
@@ -366,11 +365,6 @@ static int group_take_settings(struct im_group_change *r, const wkim_group_reque
                            "name who_adds, who_sends or max_members, or slow_mode or history");
 }
 
-bool wk_room_admins_moderate(const wkim_node *n)
-{
-    return !wk_preset(n->cfg, WK_PRESET_V0_5);
-}
-
 /* Whether this kind of channel has the action, at this feature level. */
 static int group_check_action(const wkim_node *n, const struct im_group_change *r)
 {
@@ -391,17 +385,13 @@ static int group_check_action(const wkim_node *n, const struct im_group_change *
         return wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
     if (!live || r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
         return WKIM_OK;
-    if (r->actor.n && !wk_room_admins_moderate(n))
-        return wk_refuse(WKIM_EINVAL, "channel_type must be 2: with compat 0.5, a room's admins "
-                                      "can only mute and recall");
     if (r->uids.n && wk_bans_are_stored(n) != WKIM_OK)
         return WKIM_ECONFIG;
     return wk_api_require_level(n, WK_LEVEL_6, "moderating a room beyond mutes");
 }
 
 /* Checks and copies what the action reads. */
-static int group_take(const wkim_node *n, struct im_group_change *r, struct wk_buf *uids,
-                      const wkim_group_request *g)
+static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim_group_request *g)
 {
     r->ban = (g->action == WKIM_GROUP_REMOVE || g->action == WKIM_GROUP_STAY_OUT) && g->ban;
     switch (g->action) {
@@ -418,7 +408,7 @@ static int group_take(const wkim_node *n, struct im_group_change *r, struct wk_b
         r->role = (uint8_t)g->role;
         return group_put_uid(uids, "member", g->member);
     case WKIM_GROUP_MUTE:
-        if (wk_api_check_mute(n, g->mute_until) != WKIM_OK)
+        if (wk_api_check_mute(g->mute_until) != WKIM_OK)
             return WKIM_EINVAL;
         r->mute_until = (uint64_t)wk_api_seconds(g->mute_until);
         return group_put_uid(uids, "member", g->member);
@@ -536,7 +526,7 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
                                           g.channel_id },
                                  .actor = g.login_uid,
                                  .action = (uint8_t)g.action };
-    rc = group_take(n, &r, &uids, &g);
+    rc = group_take(&r, &uids, &g);
     r.uids = wk_buf_slice(&uids);
     if (rc == WKIM_OK && g.action == WKIM_GROUP_JOIN)
         rc = group_take_code(&r.code, code, g.code);

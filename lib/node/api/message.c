@@ -1,6 +1,5 @@
 #include "node/api/target.h"
 #include "base/limits.h"
-#include "config/compat.h"
 #include "im/answer.h"
 #include "im/history_requests.h"
 #include "im/refusal.h"
@@ -24,23 +23,12 @@ static void message_name_cause(const struct wk_api_call *a, struct wkim_reply *r
                    im_refused_cause(&(struct im_refused){ .why = a->call.cause }), r->reason);
 }
 
-/* Up to release 0.5.0, a send that could not be checked was refused with reason 15. */
-static bool message_outage_is_refusal(const wkim_config *cfg)
-{
-    return wk_preset(cfg, WK_PRESET_V0_5) || wk_preset(cfg, WK_PRESET_V0_4) ||
-           wk_preset(cfg, WK_PRESET_V0_3);
-}
-
 static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
 {
     /* The text of the answer is the id of the message and its client_msg_no, so that even a send
      * that never reached its slot returns them. */
     if (a->call.code != WKIM_OK)
         im_send_call_refused(a->node->im, &a->call);
-    if (r->unchecked && message_outage_is_refusal(a->node->cfg)) {
-        r->code = WKIM_EDENIED;
-        (void)snprintf(r->text, sizeof(r->text), "%s", wkim_strerror(r->code));
-    }
     r->cause = a->call.code == WKIM_EDENIED ? a->refusal : NULL;
     r->refusal = r->code == WKIM_EDENIED ? r->cause : NULL;
     if (r->unchecked)

@@ -138,8 +138,8 @@ int wkim_profile_set(wkim_node *n, wkim_slice login_uid, const wkim_profile *pro
         rc = wk_people_need_lists(n);
     if (rc != WKIM_OK)
         return rc;
-    c.by_room_admin = login_uid.n && c.key.type == WKIM_CHANNEL_LIVE &&
-                      wkim_node_level(n) >= WK_LEVEL_6 && wk_room_admins_moderate(n);
+    c.by_room_admin =
+        login_uid.n && c.key.type == WKIM_CHANNEL_LIVE && wkim_node_level(n) >= WK_LEVEL_6;
     im_profile_change_encode(&in, &c);
     rc = wk_api_prepare(&a, n, IM_PROFILE_SET, im_channel_slot(n->cluster, c.key.type, c.key.id),
                         &in, WK_LIT(""), q, tag);

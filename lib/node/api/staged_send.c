@@ -334,8 +334,7 @@ void wk_api_moderate_profile(struct wk_api_call *a, size_t at)
     struct im_profile_change change;
     const bool staged =
         im_profile_change_decode(&change, wk_slice(in.p + at, in.n - at)) == WKIM_OK &&
-        change.actor.n && im_profile_has_text(&change.to) &&
-        (wk_stages_enabled(a->node) || im_client_is_uniform(a->node->im));
+        change.actor.n && im_profile_has_text(&change.to);
 
     if (wk_checks_take(a, staged))
         return;

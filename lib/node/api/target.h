@@ -33,5 +33,5 @@ void wk_file_sign_for_import(struct wk_buf *out, wkim_node *n, wkim_slice id, ui
 bool wk_file_is_content_type(wkim_slice type);
 /* conversation_state.c: a mute_until in seconds, whichever unit it was given in. */
 int64_t wk_api_seconds(int64_t time);
-int wk_api_check_mute(const wkim_node *n, int64_t until);
+int wk_api_check_mute(int64_t until);
 #endif

@@ -184,15 +184,12 @@ static int update_submit(struct wk_api_target *t, uint16_t op, bool staged, stru
     return WKIM_OK;
 }
 
-/* Whether it is a user's content, and this node has rules or stages for it. */
-static bool update_is_staged(const wkim_node *n, uint16_t op, const struct im_update *u)
+/* Whether it is a user's content, which has to pass the rules and stages of a message. */
+static bool update_is_staged(uint16_t op, const struct im_update *u)
 {
-    const bool uniform = im_client_is_uniform(n->im);
-
     if (op == IM_REACT)
-        return uniform && u->flags & IM_UPDATE_AS_USER && u->flags & IM_UPDATE_ON;
-    return op == IM_EDIT && u->flags & IM_UPDATE_ENFORCE &&
-           (uniform || wk_stages_enabled(n) || im_client_is_restricted(n->im));
+        return u->flags & IM_UPDATE_AS_USER && u->flags & IM_UPDATE_ON;
+    return op == IM_EDIT && u->flags & IM_UPDATE_ENFORCE;
 }
 
 /* Whether a back-end acts for itself, and need not name a user. */
@@ -228,7 +225,7 @@ static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool noti
     u.key = t.key;
     u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
     u.now_ms = wk_clock_wall_ms(n->clock);
-    const bool staged = update_is_staged(n, op, &u);
+    const bool staged = update_is_staged(op, &u);
     if (wkim_node_level(n) < WK_LEVEL_3) /* release 0.2.0 accepts `enforce` on these routes */
         u.flags &= (uint8_t)~IM_UPDATE_AS_USER;
     im_update_encode(&t.request, &u);

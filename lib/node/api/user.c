@@ -1,7 +1,6 @@
 #include "node/reply.h"
 #include "base/limits.h"
 #include "cluster/scatter.h"
-#include "config/compat.h"
 #include "im/answer.h"
 #include "node/level.h"
 #include "node/people.h"
@@ -35,7 +34,7 @@ int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
     if (expire_s)
         wk_buf_u64(&in, wk_clock_wall_ms(n->clock) + (uint64_t)expire_s * 1000);
     if (wkim_node_level(n) >= WK_LEVEL_4)
-        wk_buf_u8(&in, !wk_compat(n->cfg, WK_COMPAT_KEEP_PUSH_DEVICES)); /* signs_out */
+        wk_buf_u8(&in, 1); /* signs_out */
     return wk_api_send(n, expire_s ? IM_TOKEN_SET_EXPIRING : IM_TOKEN_SET, wk_api_slot(n, uid), &in,
                        WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q, tag);
 }
@@ -137,8 +136,7 @@ static int user_gather_new(struct gather **out, struct wkim_node *n, uint8_t lay
         wk_api_leave(n);
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     }
-    if (wk_defaults(n->cfg) >= WK_DEFAULTS_0_7) /* otherwise only each slot's answer has a limit */
-        wk_scatter_limit(g->slots, WK_SCATTER_LIST_BYTES_MAX);
+    wk_scatter_limit(g->slots, WK_SCATTER_LIST_BYTES_MAX);
     wk_scatter_share_memory(g->slots, wk_queue_memory(q));
     g->node = n;
     g->queue = wk_queue_ref(q);

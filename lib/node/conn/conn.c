@@ -426,7 +426,6 @@ void wk_conn_begin(struct wk_conn *c)
     struct wk_node_shard *ns = wk_conn_per(c);
     struct wk_session_options so = { .encrypt = c->node->set.encrypt,
                                      .allow_json = c->node->set.allow_json,
-                                     .camel_case_only = c->node->set.camel_case_only,
                                      .framed = c->foreign != NULL,
                                      .version_max = c->node->set.version_max,
                                      .node_id = c->node->set.node_id,

@@ -71,8 +71,7 @@ void wk_conn_forget_token(struct wk_conn *c)
     c->token = NULL;
 }
 
-/* The EasySDK for iOS sends binary frames, and reads only what WuKongIM 3 writes.  A client that
- * was written for libwkim may send them too, so the operator has to choose. */
+/* The EasySDK for iOS sends binary frames, and reads only what WuKongIM 3 writes. */
 static void login_choose_dialect(struct wk_conn *c)
 {
     struct wkim_node *n = c->node;
@@ -81,15 +80,8 @@ static void login_choose_dialect(struct wk_conn *c)
         wk_session_add_dialect(c->session, WK_JSON_NAMED_SYSTEM_SENDER);
     if (n->set.easy_sdk)
         wk_session_add_dialect(c->session, WK_JSON_VERSION_3);
-    if (!c->began_binary)
-        return;
-    if (n->set.easy_sdk_binary)
+    if (c->began_binary)
         wk_session_add_dialect(c->session, WK_JSON_VERSION_3 | WK_JSON_ALWAYS_STREAM);
-    const bool gets_base64 = !(wk_session_dialect(c->session) & WK_JSON_VERSION_3);
-    if (gets_base64 && !atomic_exchange(&n->limits.binary_frames_logged, true))
-        wk_log(&n->log, WK_LOG_WARN, "node", "json_in_binary_frames",
-               "text=\"a client sends JSON-RPC in binary frames, as the EasySDK for iOS does. That "
-               "SDK can read messages only with defaults: 0.7 or compat: [easySdk]\"");
 }
 
 void wk_conn_on_connect(void *user, const struct wk_connect *p, bool json)

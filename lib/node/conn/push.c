@@ -83,8 +83,6 @@ static void push_event(struct im_conn *ic, const struct wk_event *e)
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
     const bool room_update = push_is_room_update(e);
-    if (room_update && !c->node->set.room_updates && !wk_session_wants_changes(c->session))
-        return;
     const int rc = wk_session_event(c->session, e);
     if (rc == WKIM_EUNSUPPORTED && (room_update || wk_slice_eq(e->type, WK_LIT("room_left")))) {
         push_event_as_command(c, e);

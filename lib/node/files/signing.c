@@ -1,6 +1,5 @@
 #include "node/files/signing.h"
 
-#include "config/compat.h"
 #include "node/files/url.h"
 
 bool wk_file_signing_init(struct wk_file_signing *s, wkim_node *n)
@@ -16,7 +15,6 @@ bool wk_file_signing_init(struct wk_file_signing *s, wkim_node *n)
         .secret_key = s->keys.text[WK_S3_SECRET_KEY],
         .session_token = s->keys.text[WK_S3_SESSION_TOKEN],
         .path_style = wkim_config_int(n->cfg, "files.s3.pathStyle"),
-        .prepend_bucket = wk_compat(n->cfg, WK_COMPAT_PREPEND_BUCKET),
         .proxy_strips_path = wkim_config_int(n->cfg, "files.s3.proxyStripsPath"),
         .conditional = wkim_config_int(n->cfg, "files.s3.conditionalWrites"),
     };

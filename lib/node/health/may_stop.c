@@ -51,7 +51,7 @@ static int may_stop_judge(wkim_node *n, json_t *health_take, struct wk_buf *out)
     int rc = may_stop_status(n, &status);
 
     if (rc == WKIM_OK && health_take)
-        wk_restart_judge(n->cfg, status, health_take, out);
+        wk_restart_judge(status, health_take, out);
     if (rc == WKIM_OK && (!health_take || out->oom))
         rc = wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     json_decref(status);
@@ -226,7 +226,7 @@ int wkim_status_judge(const wkim_config *cfg, const char *status, const char *he
     else if (needs_verdict && !may_stop_has_list(verdict, "reasons"))
         rc = wk_refuse(WKIM_EINVAL, "health is not a body of GET /cluster/health");
     else
-        wk_restart_judge(cfg, all, verdict, &answer);
+        wk_restart_judge(all, verdict, &answer);
     wk_buf_u8(&answer, 0);
     if (rc == WKIM_OK && answer.oom)
         rc = wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));

@@ -19,7 +19,6 @@ enum wk_problem_kind {
 /* The column `holds` of problems.def. */
 enum wk_holds {
     WK_HOLDS_NONE,
-    WK_HOLDS_IF_STRICT,
     WK_HOLDS_UNAFFECTED,
     WK_HOLDS_OTHERS,
     WK_HOLDS_ALL,

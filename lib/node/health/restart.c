@@ -13,24 +13,21 @@
 #include "base/error.h"
 #include "base/json.h"
 
-static bool restart_is_fault(const json_t *problem, bool strict)
+static bool restart_is_fault(const json_t *problem)
 {
     const enum wk_holds holds = wk_problem_holds(problem);
 
     if (holds == WK_HOLDS_PENDING)
         return wk_problem_has_severity(problem, WK_SEVERITY_CRITICAL);
-    if (holds == WK_HOLDS_IF_STRICT)
-        return strict;
     return holds != WK_HOLDS_NONE;
 }
 
-static bool restart_has_fault(const wkim_config *cfg, const json_t *health)
+static bool restart_has_fault(const json_t *health)
 {
-    const bool strict = wkim_config_int(cfg, "compat.strictStatus") != 0;
     const json_t *problems = json_object_get(health, "reasons");
 
     for (size_t i = 0; i < json_array_size(problems); i++)
-        if (restart_is_fault(json_array_get(problems, i), strict))
+        if (restart_is_fault(json_array_get(problems, i)))
             return true;
     return false;
 }
@@ -104,11 +101,10 @@ static const char *restart_obstacle(const json_t *status, const json_t *health, 
                      : NULL;
 }
 
-void wk_restart_judge(const wkim_config *cfg, const json_t *status, const json_t *health,
-                      struct wk_buf *out)
+void wk_restart_judge(const json_t *status, const json_t *health, struct wk_buf *out)
 {
     WK_ASSERT(json_is_object(status));
-    const bool fault = restart_has_fault(cfg, health);
+    const bool fault = restart_has_fault(health);
     const bool settled = !fault && restart_is_at_rest(status);
     const char *obstacle = restart_obstacle(status, health, settled);
     json_t *answer = json_pack("{s:I, s:b, s:s, s:b, s:b}", "node", wk_doc_int(status, "node"),

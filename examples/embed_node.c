@@ -46,7 +46,6 @@ int main(int argc, char **argv)
     if (wkim_config_new(&cfg) != WKIM_OK || wkim_queue_new(&queue) != WKIM_OK)
         return 1;
     if (wkim_config_set(cfg, "dataDir", argv[1], WKIM_SOURCE_FLAG, NULL) != WKIM_OK ||
-        wkim_config_set(cfg, "defaults", "0.7", WKIM_SOURCE_FLAG, NULL) != WKIM_OK ||
         wkim_node_new(&node, cfg) != WKIM_OK || wkim_node_start(node) != WKIM_OK)
         return fprintf(stderr, "start: %s\n", wkim_last_error()->text), 1;
     wkim_config_free(cfg);

@@ -42,6 +42,23 @@ static int get(wkim_session *s, wkim_packet *p)
     return rc == 1 && wkim_packet_decode(p, frame.p, frame.n, 5) > 0 ? 0 : -1;
 }
 
+/* What a back-end does once it has signed the user in.  A real token is random. */
+static int give_token(wkim_node *node)
+{
+    wkim_queue *queue = NULL;
+    wkim_reply *reply = NULL;
+    int rc = wkim_queue_new(&queue);
+
+    if (rc == WKIM_OK)
+        rc = wkim_user_token_set(node, wkim_str("alice"), wkim_str("her-token"), WKIM_DEVICE_APP,
+                                 WKIM_DEVICE_SLAVE, queue, 0);
+    if (rc == WKIM_OK && (rc = wkim_queue_next(queue, &reply, -1)) == WKIM_OK)
+        rc = wkim_reply_code(reply);
+    wkim_reply_free(reply);
+    wkim_queue_free(queue);
+    return rc;
+}
+
 static int chat(wkim_node *node)
 {
     wkim_session_options opt = WKIM_INIT(wkim_session_options);
@@ -55,6 +72,7 @@ static int chat(wkim_node *node)
     p.type = WKIM_PACKET_CONNECT;
     p.version = 5;
     p.uid = wkim_str("alice");
+    p.token = wkim_str("her-token");
     p.device_id = wkim_str("example");
     rc = put(s, &p) || get(s, &p);
     if (rc == 0)
@@ -86,7 +104,7 @@ int main(int argc, char **argv)
         wkim_node_new(&node, cfg) != WKIM_OK || wkim_node_start(node) != WKIM_OK)
         return fprintf(stderr, "%s\n", wkim_last_error()->text), 1;
     wkim_config_free(cfg);
-    int rc = wkim_node_wait_ready(node, 10000) != WKIM_OK || chat(node);
+    int rc = wkim_node_wait_ready(node, 10000) != WKIM_OK || give_token(node) || chat(node);
     wkim_node_stop(node, 5000);
     wkim_node_free(node);
     return rc;

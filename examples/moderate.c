@@ -29,6 +29,8 @@ int main(int argc, char **argv)
         return fprintf(stderr, "usage: %s DATA_DIR [ADDRESS]\n", argv[0]), 2;
     if (wkim_config_new(&cfg) != WKIM_OK || wkim_queue_new(&offers) != WKIM_OK ||
         wkim_config_set(cfg, "dataDir", argv[1], WKIM_SOURCE_FLAG, NULL) != WKIM_OK ||
+        /* decide() checks the tokens, so the node needs none of its own. */
+        wkim_config_set(cfg, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL) != WKIM_OK ||
         wkim_node_new(&node, cfg) != WKIM_OK || wkim_node_admit(node, offers, NULL) != WKIM_OK ||
         wkim_node_start(node) != WKIM_OK || wkim_node_wait_ready(node, 30000) != WKIM_OK ||
         wkim_node_listen(node, argc > 2 ? argv[2] : "ws://127.0.0.1:0", NULL, &port) != WKIM_OK)

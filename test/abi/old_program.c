@@ -95,6 +95,7 @@ int main(int argc, char **argv)
     CHECK(wkim_config_set(config, "dataDir", argv[1], WKIM_SOURCE_FLAG, NULL) == WKIM_OK);
     CHECK(wkim_config_set(config, "cluster.nodeId", "7", WKIM_SOURCE_FLAG, NULL) == WKIM_OK);
     CHECK(wkim_config_set(config, "disableEncryption", "true", WKIM_SOURCE_FLAG, NULL) == WKIM_OK);
+    CHECK(wkim_config_set(config, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL) == WKIM_OK);
     CHECK(wkim_node_new(&node, config) == WKIM_OK && wkim_node_start(node) == WKIM_OK);
     CHECK(wkim_node_wait_ready(node, 60000) == WKIM_OK && wkim_queue_new(&queue) == WKIM_OK);
     send_and_read(sizeof(wkim_send), "ben");

@@ -101,7 +101,7 @@ static void start_node(void)
     set_address(cfg, "demo.addr", "", &at[WK_SIDE_DEMO]);
     set_address(cfg, "clientApi.addr", "", &at[WK_SIDE_CLIENT]);
     set(cfg, "clientApi.requestsPerSecond", "0");
-    set(cfg, "tokenAuthOn", "true");
+    set(cfg, "demo.on", "true");
     WK_ASSERT(wkim_node_new(&node, cfg) == WKIM_OK);
     wkim_node_set_log(node, WKIM_LOG_DEBUG, ignore_log, NULL);
     WK_ASSERT(wkim_node_start(node) == WKIM_OK && wkim_node_wait_ready(node, 20000) == WKIM_OK);

@@ -121,7 +121,6 @@ static int setup(void **state)
         "httpAddr: 127.0.0.1:%d\nclientApi: {addr: '127.0.0.1:%d', requestsPerSecond: 0}\n"
         "manager: {addr: '127.0.0.1:%d'}\ndemo: {on: false}\nmanagerToken: back-end\n"
         "cluster: {slotCount: 2, addr: 'tcp://127.0.0.1:%d'}\nstorage: {sync: false}\n"
-        "tokenAuthOn: true\ndefaults: '0.7'\n"
         "limits: {maxHttpBody: 4MiB, maxHttpMemory: 64MiB}\n",
         host.dir.path, host.port[TCP], host.port[WS], host.port[API], host.port[CLIENT],
         host.port[MANAGER], host.port[CLUSTER]);

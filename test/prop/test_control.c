@@ -191,7 +191,6 @@ static void one(uint64_t seed)
     memset(&w, 0, sizeof(w));
     wk_rng_seed(&w.r, seed);
     w.loses_rows = seed % 2 == 0;
-    world_waits_for_all = seed % 3 == 0;
     const unsigned nodes = 1 + (unsigned)below(&w, NODES_MAX);
     world_new(nodes, SLOTS);
     wk_rng_seed(&n.rng, seed);

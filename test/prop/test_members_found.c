@@ -13,7 +13,7 @@
 #define HOSTS_MAX 7u
 
 struct host {
-    bool on, waits_for_all;
+    bool on;
     uint16_t list[HOSTS_MAX], last[HOSTS_MAX];
     uint32_t n_list, n_last;
     struct wk_found *f;
@@ -60,7 +60,6 @@ static void start(struct world *w, uint32_t i)
                                         .n_list = h->n_list,
                                         .last = h->last,
                                         .n_last = h->n_last,
-                                        .waits_for_all = h->waits_for_all,
                                         .stored = wk_buf_slice(&h->stored) };
     if (h->on)
         return;
@@ -421,7 +420,8 @@ static void beside_a_cluster_nobody_waits_for_ever(void **state)
     }
 }
 
-/* No list suffices.  One node remembers all members, the others all, some or none of them. */
+/* No list suffices.  One node remembers all members, the others all, some or none of them.  One
+ * that remembers none has no list, because it would wait for the absent nodes on it. */
 static void remember(struct world *w)
 {
     const uint32_t knows_all = 1 + (uint32_t)below(w, w->n);
@@ -431,7 +431,7 @@ static void remember(struct world *w)
         const uint64_t kind = i == knows_all ? 0 : below(w, 3);
 
         memcpy(h->list, (uint16_t[]){ (uint16_t)i, 100, 101 }, 3 * sizeof(h->list[0]));
-        h->n_list = below(w, 4) ? 0 : 3;
+        h->n_list = below(w, 4) || kind == 2 ? 0 : 3;
         for (uint32_t k = 1; k <= w->n && kind < 2; k++)
             if (kind == 0 || k == i || k == knows_all || below(w, 2))
                 h->last[h->n_last++] = (uint16_t)k;
@@ -478,9 +478,9 @@ static uint32_t start_all_but_one(struct world *w, uint64_t seed)
     w->lists = true;
     for (uint32_t i = 1; i < w->n; i++) {
         struct host *h = &w->host[i];
+        const bool remembers = h->n_last || !below(w, 2);
 
-        h->waits_for_all = below(w, 2);
-        for (uint32_t k = 1; k <= w->n && (!h->waits_for_all || h->n_last); k++)
+        for (uint32_t k = 1; k <= w->n && remembers; k++)
             h->last[h->n_last++] = (uint16_t)k;
         start(w, i);
     }

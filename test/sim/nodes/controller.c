@@ -31,7 +31,6 @@ int controller_new(struct node *n, struct wk_cluster_options *o)
         .self = { .id = n->id, .weight = 1, .level = WK_LEVEL_NEWEST },
         .list = all,
         .n_list = (uint32_t)n->world->plan.nodes,
-        .waits_for_all = true,
         .replicas = 3,
         .shards = o->shards,
         .n_shards = o->n_shards,

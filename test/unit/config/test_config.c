@@ -405,11 +405,10 @@ static void rules_across_keys_name_key_reason_and_source(void **state)
         {"auth.users", "____manager:b:[*:r]",
          "1 config: auth.users[0]: the name \"____manager\" is taken by managerUID [wk.yaml:3]\n"},
         {"jwt.secret", "secret_wukongim",
-         "0 config: jwt.secret: is a published sample value: set a random secret "
+         "1 config: jwt.secret: is a published sample value: set a random secret "
          "(docs/operations/security.md#unfilled-secrets) [wk.yaml:3]\n"},
-        {"mode", "release",
-         "0 config: tokenAuthOn is false: any client may connect as any uid "
-         "[default]\n"},
+        {"tokenAuthOn", "false",
+         "0 config: tokenAuthOn is false: any client may connect as any uid [wk.yaml:3]\n"},
         {"auth.users", "a:b:[slots:r]",
          "0 config: auth.users[0]: unknown resource \"slots\" (known:"},
         {"webhook.focusEvents", "msg.offlin", "0 config: webhook.focusEvents[0]: unknown event"},
@@ -426,6 +425,7 @@ static void rules_across_keys_name_key_reason_and_source(void **state)
 
         assert_int_equal(set_file(c, "cluster.nodeId", "1001"), WKIM_OK);
         assert_int_equal(set_file(c, "httpAddr", "0.0.0.0:5001"), WKIM_OK);
+        assert_int_equal(set_file(c, "mode", "release"), WKIM_OK);
         assert_int_equal(check(c, &r), 0);
         assert_null(strstr(r.text, rows[i].text));
         assert_int_equal(set_file(c, rows[i].key, rows[i].value), WKIM_OK);

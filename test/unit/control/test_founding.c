@@ -34,11 +34,27 @@ static void three_nodes_with_one_list_are_one_cluster(void **state)
         assert_memory_equal(world_document(i)->cluster, m->cluster, sizeof(m->cluster));
 }
 
+static void new_nodes_wait_for_their_whole_list(void **state)
+{
+    (void)state;
+    world_new(3, 4);
+    world_list(3);
+    nodes_start(&n, 0);
+    nodes_start(&n, 1);
+    nodes_pass(&n, 10000);
+    assert_null(world_document(0));
+    assert_null(world_document(1));
+    nodes_start(&n, 2);
+    world_settle();
+    assert_int_equal(world_document(0)->n_nodes, 3);
+}
+
 static void who_comes_late_joins(void **state)
 {
     (void)state;
     world_new(3, 8);
     world_list(3);
+    world_remember(0, 2);
     nodes_start(&n, 2);
     nodes_pass(&n, 5000);
     assert_null(world_document(2)); /* it waits for one more */
@@ -61,6 +77,7 @@ static void two_of_three_serve_within_two_seconds(void **state)
     (void)state;
     world_new(3, 8);
     world_list(3);
+    world_remember(1, 2);
     nodes_start(&n, 2);
     nodes_pass(&n, 5000);
     nodes_start(&n, 1);
@@ -75,6 +92,7 @@ static void who_comes_late_takes_the_place_of_who_went(void **state)
 {
     (void)state;
     world_new(3, 8);
+    world_remember(0, 1);
     world_found(3, 2);
     for (uint32_t i = 0; i < 8; i++)
         assert_int_equal(world_add(i, 1), 1);
@@ -114,6 +132,7 @@ static void who_has_heard_of_a_cluster_founds_none_while_that_is_away(void **sta
     world_found(1, 1);
     assert_int_equal(world_add(2, 7), 7);
     world_list(3);
+    world_remember(1, 2);
     nodes_start(&n, second);
     nodes_until(&n, has_chosen_whom_to_ask, &second);
     nodes_kill(&n, 0, false);
@@ -154,6 +173,7 @@ static void who_is_to_leave_before_it_came_still_has_its_votes(void **state)
     (void)state;
 
     world_new(3, 4);
+    world_remember(0, 1);
     world_found(3, 2);
     assert_int_equal(world_add(2, 7), 7);
     const unsigned leader = (unsigned)nodes_leader(&n, WK_SLOT_CONTROL), follower = 1 - leader;
@@ -175,6 +195,7 @@ static void who_is_to_stay_before_it_came_is_awaited_again(void **state)
 {
     (void)state;
     world_new(3, 4);
+    world_remember(0, 1);
     world_found(3, 2);
     world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
     world_settle();
@@ -192,12 +213,14 @@ static void a_founder_that_was_removed_before_it_joined_comes_as_a_new_node(void
     (void)state;
     world_new(3, 4);
     world_list(3);
+    world_remember(0, 2);
     nodes_start(&n, 0);
     nodes_start(&n, 2);
     nodes_pass(&n, 500);
     assert_true(((struct wk_control *)n.node[2].beside)->stored.n > 0);
     assert_null(world_document(0));
     nodes_kill(&n, 2, false);
+    world_remember(0, 1);
     nodes_start(&n, 1);
     world_settle();
     assert_int_equal(wk_members_node(world_document(0), 3)->state, WK_MEMBERS_AWAITED);
@@ -221,6 +244,7 @@ static void begin_beside_a_cluster(bool both)
     assert_int_equal(world_add(2, 7), 7);
     nodes_kill(&n, 0, false);
     world_list(3);
+    world_remember(1, 2);
     nodes_start(&n, 1);
     nodes_start(&n, 2);
     nodes_pass(&n, 500);
@@ -411,6 +435,7 @@ int main(void)
         W(one_node_is_a_cluster),
         W(three_nodes_with_one_list_are_one_cluster),
         W(five_replicas_have_five_controllers),
+        W(new_nodes_wait_for_their_whole_list),
         W(who_comes_late_joins),
         W(two_of_three_serve_within_two_seconds),
         W(who_comes_late_takes_the_place_of_who_went),

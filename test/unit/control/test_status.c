@@ -77,7 +77,7 @@ static void who_waits_for_founders_names_them(void **state)
     nodes_start(&n, 1);
     nodes_pass(&n, 1000);
     is_first(1, "founding_waits_for_nodes",
-             "1 more of the nodes 1, 3 of cluster.initNodes have to answer to found the cluster: "
+             "2 more of the nodes 1, 3 of cluster.initNodes have to answer to found the cluster: "
              "start them.  If this node had data, mount its disk and restart it.  To create a new "
              "cluster without them, run `wkim-server proceed`");
 }

@@ -8,8 +8,8 @@
 
 static struct nodes n;
 static uint16_t list[NODES_MAX]; /* cluster.initNodes of the nodes that start next */
-static uint32_t n_list, world_replicas;
-static bool world_waits_for_all;
+static uint16_t remembered[2];   /* the members of the last cluster that they remember */
+static uint32_t n_list, n_remembered, world_replicas;
 
 /* As the hellos of two nodes are taken. */
 static bool world_meet(unsigned a, unsigned b)
@@ -26,7 +26,8 @@ static void world_control(struct cl *cl, struct wk_cluster_options *o)
         .self = { .id = cl->opt.node_id, .weight = 1, .level = 1 },
         .list = list,
         .n_list = n_list,
-        .waits_for_all = world_waits_for_all,
+        .last = remembered,
+        .n_last = n_remembered,
         .replicas = world_replicas,
         .shards = cl->shards,
         .n_shards = cl->opt.shards,
@@ -55,6 +56,7 @@ static inline void world_new(unsigned nodes, uint32_t slots)
 {
     leads = unleads = closes = undos = apply_fails = 0;
     world_replicas = 3;
+    n_remembered = 0;
     nodes_prepare(&n, nodes,
                   &(struct cl_options){ .shards = 2,
                                         .slots = slots,
@@ -72,6 +74,15 @@ static inline void world_list(uint32_t count)
     n_list = count;
     for (uint32_t i = 0; i < count; i++)
         list[i] = (uint16_t)(i + 1);
+}
+
+/* The nodes that start next remember a cluster of these two.  Once both answer and are empty, they
+ * do not wait for the rest of their list. */
+static inline void world_remember(unsigned a, unsigned b)
+{
+    remembered[0] = (uint16_t)(a + 1);
+    remembered[1] = (uint16_t)(b + 1);
+    n_remembered = 2;
 }
 
 static inline const struct wk_members *world_document(unsigned node)

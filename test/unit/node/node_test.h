@@ -47,6 +47,8 @@ static inline void node_start(struct test_node *t, const char *const *settings)
                            data,
                            "disableEncryption",
                            "true",
+                           "tokenAuthOn",
+                           "false",
                            "limits.shards",
                            "2",
                            "storage.memtableSize",

@@ -28,7 +28,8 @@ static void start(wkim_admit_options o)
     tmpdir_new(&t.dir);
     assert_int_equal(wkim_queue_new(&offers), WKIM_OK);
     node_start(&t, (const char *[]){ "limits.loginTimeout", "60s", "limits.maxPayload", "2048",
-                                     NULL });
+                                     "limits.sendPerSecond", "0", "limits.sendPerSecondPerUser",
+                                     "0", NULL });
     if (o.kinds == WKIM_ADMIT_SEND) {
         client_login(&ann, &t, "ann", "phone", "secret");
         client_login(&bob, &t, "bob", "phone", "secret");
@@ -346,7 +347,7 @@ static void a_thread_never_waits_for_the_offer_of_its_own_edit(void **state)
     start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND });
     for (int i = 0; i < 2; i++) { /* before and after it has first taken from `offers` */
         edit_own_message(i ? "second" : "first");
-        assert_int_equal(take_code(t.q), WKIM_OK);
+        assert_int_equal(take_code(t.q), WKIM_EBUSY);
         assert_int_equal(wkim_queue_next(offers, &none, 0), WKIM_EAGAIN);
     }
     edit_own_message("third"); /* a wait for another call leaves the offer alone */
@@ -407,7 +408,7 @@ static void a_taker_counts_until_it_ends_or_another_claims_the_queue(void **stat
     }
     take_once(NULL);
     edit_own_message("one");
-    assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_EBUSY);
 
     pthread_barrier_init(&stay, NULL, 2);
     assert_int_equal(pthread_create(&taker, NULL, take_once, &stay), 0);
@@ -416,7 +417,7 @@ static void a_taker_counts_until_it_ends_or_another_claims_the_queue(void **stat
     edit_own_message("two");
     assert_int_equal(wkim_queue_next(t.q, &none, 1100), WKIM_EAGAIN);
     assert_int_equal(wkim_queue_take(offers, NULL, 0, 0), 0);
-    assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_EBUSY);
     pthread_barrier_wait(&stay);
     pthread_join(taker, NULL);
 }

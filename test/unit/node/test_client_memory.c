@@ -9,7 +9,8 @@ static struct test_node t;
 static int setup(void **state)
 {
     (void)state;
-    const char *const settings[] = { "limits.clientMemory", "8MiB", "limits.shards", "1", NULL };
+    const char *const settings[] = { "limits.clientMemory", "8MiB", "limits.shards", "1",
+                                     "limits.maxConnectionsPerUser", "0", NULL };
 
     tmpdir_new(&t.dir);
     node_start(&t, settings);

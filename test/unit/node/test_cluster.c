@@ -58,6 +58,7 @@ static void start_first_of_three(void)
     set(cfg, "cluster.nodeId", "1");
     set(cfg, "cluster.addr", addr);
     set(cfg, "cluster.initNodes", nodes);
+    set(cfg, "cluster.joinToken", "secret of the test");
     set(cfg, "dataDir", tmpdir_path(&t.dir, data, sizeof(data), "data"));
     set(cfg, "limits.shards", "1");
     assert_int_equal(wkim_node_new(&t.n, cfg), WKIM_OK);
@@ -87,7 +88,7 @@ static void who_cannot_be_reached_is_told_with_address_and_reason(void **state)
     for (unsigned i = 0; i < 20000 && !is_told("waits for node 3 at 127.", "refused"); i++)
         usleep(1000);
     assert_true(is_told("waits for node 3 at 127.", "refused"));
-    assert_true(is_told("1 more of the nodes 2, 3 of cluster.initNodes", "have to answer"));
+    assert_true(is_told("2 more of the nodes 2, 3 of cluster.initNodes", "have to answer"));
     assert_int_equal(wkim_node_stop(t.n, 10000), WKIM_OK);
     wkim_node_free(t.n);
     tmpdir_remove(&t.dir);

@@ -397,7 +397,8 @@ static void two_threads_feed_and_drain_sessions_at_once(void **state)
     static struct pair pairs[2];
     pthread_t th[2];
 
-    node_start(&t, NULL);
+    node_start(&t, (const char *[]){ "limits.sendPerSecond", "0", "limits.sendPerSecondPerUser",
+                                     "0", NULL });
     for (int i = 0; i < 2; i++) {
         memset(&pairs[i], 0, sizeof(pairs[i]));
         snprintf(pairs[i].from, sizeof(pairs[i].from), "from%d", i);

@@ -66,13 +66,12 @@ static char *quoted(const char *document)
 }
 
 /* The answer, owned; NULL after WKIM_EINVAL. */
-static json_t *judge(const char *compat, const char *status, const char *health)
+static json_t *judge(const char *status, const char *health)
 {
     char *status_json = quoted(status), *health_json = quoted(health), *out = NULL;
     wkim_config *cfg;
 
     assert_int_equal(wkim_config_new(&cfg), WKIM_OK);
-    assert_int_equal(wkim_config_set(cfg, "compat", compat, WKIM_SOURCE_FLAG, NULL), WKIM_OK);
     const int rc = wkim_status_judge(cfg, status_json, health_json, &out);
     assert_int_equal(rc, out ? WKIM_OK : WKIM_EINVAL);
     json_t *answer = out ? json_loads(out, 0, NULL) : NULL;
@@ -96,18 +95,17 @@ static void the_rule_judges_the_documents_of_every_release(void **state)
 {
     (void)state;
     for (const struct verdict *v = verdicts; v < verdicts + sizeof(verdicts) / sizeof(*v); v++)
-        expect(judge("", v->status, v->health), v->settled, v->reason);
-    expect(judge("strictStatus", STATUS, PROBLEM("webhook_lag", "degraded", 2)), false, "");
+        expect(judge(v->status, v->health), v->settled, v->reason);
 }
 
 static void what_is_no_status_gets_no_answer(void **state)
 {
     (void)state;
-    assert_null(judge("", NULL, NULL));
-    assert_null(judge("", "<html>", NULL));
-    assert_null(judge("", "{}", NULL));
-    assert_null(judge("", STATUS, NULL));
-    assert_null(judge("", STATUS, "{'msg':'busy'}"));
+    assert_null(judge(NULL, NULL));
+    assert_null(judge("<html>", NULL));
+    assert_null(judge("{}", NULL));
+    assert_null(judge(STATUS, NULL));
+    assert_null(judge(STATUS, "{'msg':'busy'}"));
 }
 
 static void no_row_holds_more_nodes_than_the_first_with_its_key(void **state)

@@ -20,6 +20,15 @@ static void start(const char *timeout, const char *shards)
                                      timeout,
                                      "datasource.maxAnswer",
                                      "4KiB",
+                                     "limits.sendPerSecond",
+                                     "0",
+                                     "limits.sendPerSecondPerUser",
+                                     "0",
+                                     /* Otherwise a login first asks for the system accounts. */
+                                     "clients.channelTypes",
+                                     "",
+                                     "clients.systemContent",
+                                     "true",
                                      NULL };
 
     memset(&t, 0, sizeof(t));

@@ -131,16 +131,17 @@ static void *hold_one(void *held)
     return NULL;
 }
 
-static void stop_beside_a_stuck_reader(const char **keys, int timeout_ms)
+static void a_stuck_reader_gets_the_time_limit(void **state)
 {
     pthread_t bot;
     sem_t held;
+    (void)state;
 
-    start_with_questions(keys);
+    start_with_questions(NULL);
     sem_init(&held, 0, 0);
     assert_int_equal(pthread_create(&bot, NULL, hold_one, &held), 0);
     sem_wait(&held);
-    (void)wkim_node_stop(t.n, timeout_ms);
+    (void)wkim_node_stop(t.n, 1000);
     assert_int_equal(call_send(&t, "robot", "ann", "", NULL), WKIM_ESTOPPED);
     answered = 1;
     pthread_join(bot, NULL);
@@ -148,39 +149,22 @@ static void stop_beside_a_stuck_reader(const char **keys, int timeout_ms)
     finish();
 }
 
-static void a_stuck_reader_gets_the_time_limit_and_with_compat_nothing(void **state)
-{
-    (void)state;
-    stop_beside_a_stuck_reader(NULL, 1000);
-    stop_beside_a_stuck_reader((const char *[]){ "compat", "0.5", NULL }, DAY_MS);
-}
-
 static void the_wait_follows_the_state_of_the_reader(void **state)
 {
-    static const struct {
-        const char *key, *value;
-        int idle, busy;
-    } rows[] = { { "defaults", "0.6", 1, 1 },
-                 { "defaults", "0.7", 0, 1 },
-                 { "compat", "0.5", 0, 0 } };
     (void)state;
-
-    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        start_with_questions((const char *[]){ rows[i].key, rows[i].value, NULL });
-        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, 0));
-        assert_int_equal(wkim_node_prepare_stop(t.n, DAY_MS), QUESTIONS);
-        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_NONE, 0));
-        assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_IDLE, 999), rows[i].idle);
-        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_IDLE, 1000));
-        assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_AWAY, 1999), rows[i].busy);
-        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_AWAY, 2000));
-        assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_GONE, 999), rows[i].busy);
-        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_GONE, 1000));
-        assert_int_equal(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, DAY_MS), rows[i].busy);
-        assert_int_equal(wkim_node_stop(t.n, DAY_MS), WKIM_OK);
-        assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, 0));
-        finish();
-    }
+    start_with_questions(NULL);
+    assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, 0));
+    assert_int_equal(wkim_node_prepare_stop(t.n, DAY_MS), QUESTIONS);
+    assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_NONE, 0));
+    assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_IDLE, 999));
+    assert_true(wkim_node_stop_waits(t.n, WKIM_READER_STATE_AWAY, 1999));
+    assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_AWAY, 2000));
+    assert_true(wkim_node_stop_waits(t.n, WKIM_READER_STATE_GONE, 999));
+    assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_GONE, 1000));
+    assert_true(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, DAY_MS));
+    assert_int_equal(wkim_node_stop(t.n, DAY_MS), WKIM_OK);
+    assert_false(wkim_node_stop_waits(t.n, WKIM_READER_STATE_BUSY, 0));
+    finish();
 }
 
 /* By name, since a sanitizer has a thread too. */
@@ -236,7 +220,7 @@ int main(void)
         cmocka_unit_test(a_stop_waits_for_the_thread_that_reads_events),
         cmocka_unit_test(one_thread_answers_between_the_two_halves),
         cmocka_unit_test(an_event_that_an_ended_thread_has_left_does_not_delay_the_stop),
-        cmocka_unit_test(a_stuck_reader_gets_the_time_limit_and_with_compat_nothing),
+        cmocka_unit_test(a_stuck_reader_gets_the_time_limit),
         cmocka_unit_test(the_wait_follows_the_state_of_the_reader),
         cmocka_unit_test(idle_threads_end_and_come_back_and_none_outlives_the_node),
     };

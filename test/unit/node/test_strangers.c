@@ -137,7 +137,8 @@ static void visitors_of_one_slot_are_bounded(void **state)
 {
     (void)state;
     enum { MOST = 16384 };
-    const char *const settings[] = { "tokenAuthOn", "true", "cluster.slotCount", "1", NULL };
+    const char *const settings[] = { "tokenAuthOn", "true", "customerService.visitorsOn", "true",
+                                     "cluster.slotCount", "1", NULL };
     const wkim_packet p = { .size = sizeof(p), .type = WKIM_PACKET_CONNECT, .version = 5,
                             .uid = text("late___vstr") };
     struct client *all = calloc(MOST, sizeof(*all)), late;

@@ -85,6 +85,11 @@ void wk_answer_text(struct wk_req *r, int status, const char *type, const char *
     (void)text;
 }
 
+void wk_answer_unauthorized(struct wk_req *r)
+{
+    (void)r;
+}
+
 static int allowed(const char *path)
 {
     const struct wk_route route = {.side = WK_SIDE_API, .path = path};

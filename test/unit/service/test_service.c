@@ -296,12 +296,11 @@ static void a_previous_secret_needs_the_new_one(void **state)
                      WKIM_OK);
 }
 
-static void a_placeholder_stops_a_plain_node_with_defaults_0_7(void **state)
+static void a_placeholder_stops_a_plain_node(void **state)
 {
     struct host *h = *state;
     wkim_node *node;
 
-    set(h, "defaults", "0.7");
     set(h, "managerToken", "${TOKEN}");
     assert_int_equal(wkim_config_check(h->config, NULL, NULL), 1);
     assert_int_equal(start(h, WAIT_MS), WKIM_ECONFIG);
@@ -475,7 +474,7 @@ int main(void)
         TEST(a_joining_service_restarts_its_node_by_itself),
         TEST(a_reload_adds_the_manager_token_but_never_drops_it),
         TEST(a_previous_secret_needs_the_new_one),
-        TEST(a_placeholder_stops_a_plain_node_with_defaults_0_7),
+        TEST(a_placeholder_stops_a_plain_node),
         TEST(the_verdict_follows_a_secret_that_the_program_sets),
         TEST(a_blank_variable_keeps_the_secret_whatever_the_order_of_the_calls),
         TEST(a_failed_start_names_its_cause_and_leaves_no_port_open),

@@ -36,6 +36,7 @@ static void begin(uint64_t seed, uint32_t hosts, const char *sync)
     OK(wkim_config_set(cfg, "cluster.slotCount", "4", WKIM_SOURCE_FLAG, NULL));
     OK(wkim_config_set(cfg, "limits.shards", seed % 2 ? "0" : "2", WKIM_SOURCE_FLAG, NULL));
     OK(wkim_config_set(cfg, "disableEncryption", "true", WKIM_SOURCE_FLAG, NULL));
+    OK(wkim_config_set(cfg, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL));
     OK(wkim_config_set(cfg, "storage.sync", sync, WKIM_SOURCE_FLAG, NULL));
     for (uint32_t host = 1; host <= hosts; host++)
         boot(host);

@@ -306,7 +306,8 @@ static void the_sender_of_a_person_channel_is_found(void **state)
         const char *no = persist ? "p1" : "p0";
         assert_int_equal(event_of_pair(no, "stream.finish", ""), WKIM_OK);
         has("\"from_uid\":\"ann\"");
-        assert_int_equal(event_of_pair(no, "stream.delta", "late"), WKIM_EDENIED);
+        assert_int_equal(event_of_pair(no, "stream.delta", "late"), WKIM_OK);
+        has("\"stream_state\":\"finished\""); /* a late delta gets the end as its answer */
         wk_buf_fini(&id);
     }
     cl_logout(&bob);

@@ -57,11 +57,12 @@ class Installed(unittest.TestCase):
 
     @contextlib.contextmanager
     def running(self, program, *arguments):
-        with subprocess.Popen([self.folder / program, *arguments], cwd=self.folder, env=self.env, text=True,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        with (self.folder / "log").open("w") as log, subprocess.Popen(
+                [self.folder / program, *arguments], cwd=self.folder, env={**self.env, "HOME": self.folder}, text=True,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log) as process:
             try:
                 self.assertTrue(select.select([process.stdout], [], [], 120)[0])
-                self.assertEqual(process.stdout.readline(), "ready\n")
+                self.assertEqual(process.stdout.readline(), "ready\n", (self.folder / "log").read_text())
                 yield process
                 process.communicate(timeout=60)
                 self.assertEqual(process.returncode, 0)
@@ -83,6 +84,10 @@ class Installed(unittest.TestCase):
         """The programs name no folder of pages."""
         for port, path, file in PAGES:
             self.assertEqual(self.request(port, path), (200, (ROOT / "build/web" / file).read_bytes()), path)
+
+    def check_that_it_named_its_data(self) -> None:
+        """wk.yaml has no rootDir, and the programs leave their binding's log as it is."""
+        self.assertRegex((self.folder / "log").read_text(), f'default_data_dir dir="?{self.folder}/wukongim/')
 
     def chat(self, payload):
         for uid in "ann", "ben":
@@ -141,6 +146,7 @@ class Pages(Installed):
         self.build("chat.c", "wkim")
         with self.running("app"):
             self.check_pages()
+        self.check_that_it_named_its_data()
 
     def test_a_static_program_in_the_prefix(self) -> None:
         self.build("chat.c", "wkim", static=True)
@@ -162,6 +168,7 @@ class Pages(Installed):
         program = "import sys, wkim.sync\nwith wkim.sync.Service('wk.yaml'): print('ready', flush=True); sys.stdin.read()"
         with self.running(sys.executable, "-c", program):
             self.check_pages()
+        self.check_that_it_named_its_data()
 
 
 class Hosts(Installed):
@@ -205,6 +212,7 @@ class Hosts(Installed):
                 self.assertTrue(self.call(path, Authorization="Bearer " + token))
             self.check_pages()
             host.terminate()
+        self.check_that_it_named_its_data()
 
     def test_go_with_its_own_sqlite(self):
         # Go caches pkg-config's output by the package's folder, and each run has another prefix.
@@ -215,6 +223,7 @@ class Hosts(Installed):
             self.chat_and_search()
             self.check_pages()
             host.terminate()
+        self.check_that_it_named_its_data()
 
     def test_forked_children_work_or_fail_at_once_and_can_exit(self):
         for static in False, True:

@@ -130,7 +130,7 @@ class Scene:
             server.write_config()
             server.launch()
         own = {**keys, "dataDir": self.disk / "own", "cluster.initNodes": " ".join(self.cluster.listed()),
-               **{f"cluster.{key}": self.cluster.nodes[2].options["cluster"][key] for key in ("nodeId", "addr")}}
+               **{f"cluster.{key}": self.cluster.nodes[2].options["cluster"][key] for key in ("nodeId", "addr", "joinToken")}}
         arguments = [f"{key}={'true' if value is True else value}" for key, value in own.items()]
         if remote:
             self.cluster.wait()

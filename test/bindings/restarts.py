@@ -33,7 +33,7 @@ LIMIT = 90
 
 
 def settings(node):
-    return {"cluster.slotCount": "6", "cluster.nodeId": str(node), "cluster.joinToken": "test-join-token",
+    return {"tokenAuthOn": "false", "cluster.slotCount": "6", "cluster.nodeId": str(node), "cluster.joinToken": "test-join-token",
             "cluster.initNodes": ",".join(f"{i}@127.0.0.1:{PEER_PORT + i}" for i in NODES), "disableEncryption": "true",
             "cluster.addr": f"tcp://127.0.0.1:{PEER_PORT + node}", "cluster.serverAddr": f"127.0.0.1:{PEER_PORT + node}"}
 

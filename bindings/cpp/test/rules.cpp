@@ -213,7 +213,11 @@ static void offers_go_before_events()
 {
     int seen = 0, seen_at_login = -1;
     const auto on_login = [&](Offer offer) { seen_at_login = seen, offer.accept(); };
-    Node node = Node::start({.data_dir = "offers", .on_login = on_login, .admit_timeout = 60s}).value();
+    Node node = Node::start({.data_dir = "offers",
+                             .config = {{"tokenAuthOn", "false"}},
+                             .on_login = on_login,
+                             .admit_timeout = 60s})
+                    .value();
     wkim_session *session;
     const auto log_in = [&] {
         wkim_session_options options = WKIM_INIT(wkim_session_options);

@@ -169,6 +169,7 @@ static int start(void **state)
         { "dataDir", data },
         { "cluster.slotCount", "1" },
         { "disableEncryption", "true" },
+        { "tokenAuthOn", "false" },
         { "retention.on", "true" },
         { "retention.maxMessages", "5" },
         { "retention.scanInterval", "1s" },

@@ -1,5 +1,6 @@
 """Builds sources of release 9114ef45, taken from the git history, against wkim-legacy."""
 import os
+import pathlib
 import re
 import subprocess
 import tempfile
@@ -9,6 +10,17 @@ RELEASE = "9114ef45"
 CC, CXX = os.environ.get("CC", "cc"), os.environ.get("CXX", "c++")
 CFLAGS = "-Wall -Wextra -Werror $(pkg-config --cflags wkim-legacy)"
 LIBS = "$(pkg-config --libs wkim-legacy)"
+
+# The clients of that release's programs have no tokens. This header adds the key that their owners have to add.
+WITHOUT_TOKENS = """#include <wkim/wkim.h>
+static inline int config_without_tokens(wkim_config **out)
+{
+    const int rc = wkim_config_new(out);
+    return rc ? rc : wkim_config_set(*out, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL, NULL);
+}
+#undef wkim_config_new
+#define wkim_config_new config_without_tokens
+"""
 
 
 class Release(unittest.TestCase):
@@ -20,6 +32,7 @@ class Release(unittest.TestCase):
         if archive.returncode:
             raise unittest.SkipTest(f"the git history with {RELEASE} is missing")
         subprocess.run(["tar", "-x"], input=archive.stdout, cwd=cls.folder, check=True)
+        pathlib.Path(cls.folder, "without_tokens.h").write_text(WITHOUT_TOKENS)
 
     def shell(self, command, source=""):
         done = subprocess.run(command, shell=True, cwd=self.folder, input=source, capture_output=True, text=True,
@@ -27,8 +40,8 @@ class Release(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
-    def example(self, name):
-        return self.shell(f"{CC} -std=c11 {CFLAGS} examples/{name}.c {LIBS} && ./a.out {name}-data")
+    def example(self, name, flags=""):
+        return self.shell(f"{CC} -std=c11 {CFLAGS} {flags} examples/{name}.c {LIBS} && ./a.out {name}-data")
 
     def test_example_embed_node(self):
         output = self.example("embed_node")
@@ -36,14 +49,14 @@ class Release(unittest.TestCase):
         self.assertIn('"hello"}" from robot', output)
 
     def test_example_feed_session(self):
-        self.assertIn("SENDACK reason 1 message_seq 1", self.example("feed_session"))
+        self.assertIn("SENDACK reason 1 message_seq 1", self.example("feed_session", "-include without_tokens.h"))
 
     def test_the_unit_tests_of_the_release(self):
         for name in ("test_node", "test_send", "test_source"):
             with self.subTest(name):
                 self.assertIn("PASSED", self.shell(
-                    f"{CC} -D_GNU_SOURCE {CFLAGS} -Ilib -Itest/support test/unit/node/{name}.c test/support/tmpdir.c "
-                    f"lib/base/clock.c lib/base/error.c {LIBS} -lcmocka && ./a.out"))
+                    f"{CC} -D_GNU_SOURCE {CFLAGS} -Ilib -Itest/support -include without_tokens.h test/unit/node/{name}.c "
+                    f"test/support/tmpdir.c lib/base/clock.c lib/base/error.c {LIBS} -lcmocka && ./a.out"))
 
     def test_the_headers_declare_the_same(self):
         old, new = (self.shell(f"{CC} {flags} -E -P -", "#include <wkim/wkim.h>") for flags in ("-Iinclude", CFLAGS))

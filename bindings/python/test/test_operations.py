@@ -57,7 +57,8 @@ class Operations(Served):
         self.assertTrue(self.on_disk())
         with wkim.sync.Node(self.data, SMALL) as node:
             self.until(lambda: node.erasure("eve").done)
-            self.assertEqual((node.history("eve", login_uid="ann"), list(node.people.reports())), ([], []))
+            self.assertEqual((node.history("eve", login_uid="ann"), [kept.id for kept in node.people.reports()]), ([], [report.id]))
+            node.people.dismiss_reports([report.id])  # an open report outlasts the erasure, with its copy of the message
             node.scrub()
         self.assertFalse(self.on_disk())
 

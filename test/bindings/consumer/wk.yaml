@@ -1,4 +1,3 @@
-rootDir: data
 addr: tcp://127.0.0.1:5100
 wsAddr: ws://127.0.0.1:5200
 httpAddr: 127.0.0.1:5001

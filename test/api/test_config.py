@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -76,14 +77,28 @@ class Config(unittest.TestCase):
         self.assertEqual((status, answer["username"]), (200, "root"))
         self.assertEqual(server.post("/manager/login", {"username": "root", "password": hashed})[0], 400)
 
-    def test_the_example_file_is_good_and_says_the_defaults(self):
-        text = (ROOT / "server" / "wk.yaml").read_text()
-        code, err, out = self.check("-v", text=text)
-        self.assertEqual(code, 0, err)
-        self.assertNotIn("unknown key", err)
-        _, _, plain = self.check("-v")
-        strip = [line.split("  #")[0] for line in out.splitlines() if ": " in line]
-        self.assertEqual(strip, [line.split("  #")[0] for line in plain.splitlines() if ": " in line])
+    def test_the_example_file_sets_nothing(self):
+        self.assertEqual(self.check("-v", text=(ROOT / "server" / "wk.yaml").read_text()), self.check("-v", text="{}\n"))
+
+    def test_the_example_file_says_the_defaults(self):
+        """It shows an example only for a key without a fixed built-in value."""
+        def values(*flags):
+            code, err, out = self.check("-v", *flags)
+            self.assertEqual(code, 0, err)
+            return dict(re.findall(r"^([\w.]+): (.*?)(?:  # .*)?$", out, re.M))
+
+        fixed = re.findall(r'^X\("([\w.]+)", \w+, "[^"]', (ROOT / "lib/config/config.def").read_text(), re.M)
+        path, lines = [], []
+        for indent, name, value in re.findall(r"^#((?:  )*)(\w+):(.*)", (ROOT / "server" / "wk.yaml").read_text(), re.M):
+            path[len(indent) // 2:] = [name]
+            if ".".join(path) in fixed:
+                lines.append(f"{'.'.join(path)}:{value}\n")
+        self.assertGreater(len(lines), 150)
+        shown = pathlib.Path(self.dir.name, "shown.yaml")
+        shown.write_text("".join(lines))
+        self.maxDiff = None
+        said, built_in = values("--config", str(shown)), values()
+        self.assertEqual({key: said[key] for key in fixed}, {key: built_in[key] for key in fixed})
 
     def test_a_problem_is_one_line_whatever_was_given(self):
         code, err, _ = self.check(env={"WK_ADDR": "tcp://x\nwarning: made up\x1b[2J"})
@@ -255,8 +270,9 @@ class Config(unittest.TestCase):
         host = "h" * 64 + ".invalid"    # too long for DNS, so no name server is asked
         for key, value in (("addr", "tcp://%s:5100" % host), ("httpAddr", host + ":5001"),
                            ("manager.addr", host + ":5300"), ("demo.addr", host + ":5172")):
-            self.assert_bad('config: %s: the host of "%s" cannot be resolved' % (key, value), "--set", key + "=" + value)
-        self.assertEqual(self.check("--set", "demo.addr=h.invalid:1", "--set", "demo.on=false")[0], 0)
+            self.assert_bad('config: %s: the host of "%s" cannot be resolved' % (key, value), "--set", key + "=" + value,
+                            "--set", "demo.on=true")
+        self.assertEqual(self.check("--set", "demo.addr=h.invalid:1")[0], 0)
         self.assertEqual(self.check("--set", "httpAddr=localhost:5001", "--set", "addr=:5100")[0], 0)
 
     def test_a_port_in_use_is_told_with_key_value_and_fix(self):

@@ -173,7 +173,7 @@ class Forms(unittest.TestCase):
         self.expect("a: &a {maxCount: bad, interval: 1s}\nb: &b {interval: 2s, scanInterval: 3s}\n"
                     "messageRetry:\n  maxCount: 7\n  <<: [*a, *b]",
                     "messageRetry.maxCount: 7", "messageRetry.interval: 1s", "messageRetry.scanInterval: 3s")
-        self.expect("a: &a {demo: {on: false}}\n<<: *a\ndemo: {robot: false}", "demo.on: true  # default")
+        self.expect("a: &a {demo: {on: true}}\n<<: *a\ndemo: {robot: false}", "demo.on: false  # default")
 
     def test_zero_is_kept_wherever_the_manual_gives_it_a_meaning(self):
         manual = (srv.ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")

@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -18,10 +19,14 @@ import tempfile
 import unittest
 
 import server as srv
+import wkproto
 
 CLONE_NEWUSER, CLONE_NEWNET = 0x10000000, 0x40000000
-SIOCSIFFLAGS, IFF_UP = 0x8914, 1
+SIOCSIFFLAGS, SIOCSIFADDR, IFF_UP = 0x8914, 0x8916, 1
 API, DEMO, CONSOLE = ("127.0.0.1", 5001), ("127.0.0.1", 5172), ("127.0.0.1", 5300)
+OTHER = "192.0.2.1"     # an address in that network which is no loopback address
+OPEN = {"WK_COMPAT": "wukongim2", "WK_HTTPOPEN": "true"}
+BAD_TOKEN = 2
 
 
 def own_network():
@@ -31,6 +36,7 @@ def own_network():
         return "no network namespace can be made: " + os.strerror(ctypes.get_errno())
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
         fcntl.ioctl(s, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+        fcntl.ioctl(s, SIOCSIFADDR, struct.pack("16sH2x4s16x", b"lo:1", socket.AF_INET, socket.inet_aton(OTHER)))
     return None
 
 
@@ -58,7 +64,8 @@ class Start(unittest.TestCase):
     def is_open(cls):
         if cls.process.poll() is not None:
             raise RuntimeError(cls.log.read_text())
-        assert " open page=demo " in cls.log.read_text(), cls.log.read_text()
+        last = "demo" if "WK_COMPAT" in cls.VARIABLES else "console"
+        assert " open page=%s " % last in cls.log.read_text(), cls.log.read_text()
 
     @classmethod
     def stop(cls):
@@ -83,8 +90,38 @@ class Start(unittest.TestCase):
     def addresses(self, host):
         return {"tcp_addr": host + ":5100", "ws_addr": "ws://%s:5200" % host, "wss_addr": ""}
 
+    def check_links(self, *pages):
+        links = dict(re.findall(r" open page=(\S+) url=(\S+)", self.log.read_text()))
+        self.assertLessEqual(set(pages), set(links))
+        for link in links.values():
+            port, path = link.split(":")[2].split("/", 1)
+            self.assertIn(self.get("/" + path, at=("127.0.0.1", int(port)))[0], (200, 302), link)
+
 
 class Defaults(Start):
+    def test_the_api_serves_only_direct_requests_from_this_machine(self):
+        for path in "/route?uid=u", "/varz", "/connz":
+            self.assertEqual(self.get(path)[0], 200)
+            for more in ({"at": (OTHER, API[1])}, {"host": "im.example.com"}, {"Origin": "https://elsewhere.example"},
+                         {"X-Forwarded-For": "203.0.113.9"}):
+                status, _, body = self.get(path, **more)
+                self.assertEqual(status, 403, (path, more))
+                self.assertRegex(body, "managerToken.*httpOpen")
+        self.assertEqual(self.get("/health", at=(OTHER, API[1]))[0], 200)
+
+    def test_nobody_signs_in_without_a_token(self):
+        for uid in "ann", "____manager", "support___vstr":
+            client = wkproto.Client(("127.0.0.1", 5100), uid, token="", encrypt=True)
+            self.addCleanup(client.close)
+            self.assertEqual(client.wait("CONNACK")["reasonCode"], BAD_TOKEN, uid)
+
+    def test_there_is_no_demo(self):
+        self.assertRaises(ConnectionRefusedError, socket.create_connection, DEMO, 20)
+
+    def test_the_verdict_names_no_open_door(self):
+        reasons = json.loads(self.get("/cluster/health")[2])["reasons"]
+        self.assertEqual([reason for reason in reasons if reason["key"] in ("door_open", "sign_in_open")], [])
+
     def test_route_names_addresses_that_answer(self):
         told = self.route()
         self.assertEqual(told, self.addresses("127.0.0.1"))
@@ -97,6 +134,35 @@ class Defaults(Start):
         self.assertEqual(json.loads(conn.getresponse().read()), [{**told, "uids": ["a", "b"]}])
         self.assertEqual(json.loads(self.get("/route?intranet=1")[2]),
                          {"tcp_addr": "127.0.0.1:5100", "ws_addr": "", "wss_addr": ""})
+
+    def test_every_link_of_the_start_opens(self):
+        self.check_links("health", "metrics", "console")
+
+    def test_the_console_can_be_entered_with_what_the_log_names(self):
+        self.assertIn(" open page=console ", self.log.read_text())
+        file = pathlib.Path(self.home.name, self.log.read_text().split("password_file=")[1].split()[0].strip('"'))
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        answers = []
+        for password in ("", file.read_text()):
+            conn = http.client.HTTPConnection(*CONSOLE, timeout=20)
+            self.addCleanup(conn.close)
+            conn.request("POST", "/manager/login", json.dumps({"username": "admin", "password": password}))
+            answers.append(json.load(conn.getresponse()).get("token"))
+        self.assertIsNone(answers[0])
+        self.assertEqual(self.get("/manager/v1/cluster", at=CONSOLE, Authorization="Bearer " + answers[1])[0], 200)
+
+    def test_the_log_says_which_address_is_missing(self):
+        self.assertIn("external.ip is not set", self.log.read_text())
+
+
+class Release(Defaults):
+    """As operators start it."""
+    OPTIONS = ("--mode", "release")
+
+
+class LikeWuKongIM(Start):
+    """With the two variables that WuKongIM's own deployments need."""
+    VARIABLES = OPEN
 
     def test_who_came_by_a_name_or_address_goes_on_by_it(self):
         for host in ("im.example.com", "203.0.113.9", "[2001:db8::1]"):
@@ -126,36 +192,11 @@ class Defaults(Start):
             self.assertEqual((status, headers["Location"]), (302, "/chatdemo?apiurl=http://%s:5001" % host))
 
     def test_every_link_of_the_start_opens(self):
-        links = [line.split("url=")[1] for line in self.log.read_text().splitlines() if " open page=" in line]
-        self.assertGreaterEqual(len(links), 3)
-        for link in links:
-            port, path = link.split(":")[2].split("/", 1)
-            self.assertIn(self.get("/" + path, at=("127.0.0.1", int(port)))[0], (200, 302), link)
-
-    def test_the_console_can_be_entered_with_what_the_log_names(self):
-        self.assertIn(" open page=console ", self.log.read_text())
-        file = pathlib.Path(self.home.name, self.log.read_text().split("password_file=")[1].split()[0].strip('"'))
-        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
-        answers = []
-        for password in ("", file.read_text()):
-            conn = http.client.HTTPConnection(*CONSOLE, timeout=20)
-            self.addCleanup(conn.close)
-            conn.request("POST", "/manager/login", json.dumps({"username": "admin", "password": password}))
-            answers.append(json.load(conn.getresponse()).get("token"))
-        self.assertIsNone(answers[0])
-        self.assertEqual(self.get("/manager/v1/cluster", at=CONSOLE, Authorization="Bearer " + answers[1])[0], 200)
-
-    def test_the_log_says_which_address_is_missing(self):
-        self.assertIn("external.ip is not set", self.log.read_text())
-
-
-class Release(Defaults):
-    """As operators start it."""
-    OPTIONS = ("--mode", "release")
+        self.check_links("health", "api", "metrics", "console", "demo")
 
 
 class OnlyTheIp(Start):
-    VARIABLES = {"WK_EXTERNAL_IP": "198.51.100.7", "WK_EXTERNAL_WSADDR": "ws://0.0.0.0:5200"}
+    VARIABLES = {**OPEN, "WK_EXTERNAL_IP": "198.51.100.7", "WK_EXTERNAL_WSADDR": "ws://0.0.0.0:5200"}
 
     def test_the_ports_are_those_of_the_listeners(self):
         for host in ("127.0.0.1", "im.example.com"):
@@ -166,6 +207,7 @@ class OnlyTheIp(Start):
 
 class Installed(Start):
     """Started from elsewhere; the page comes later than the server."""
+    VARIABLES = {"WK_COMPAT": "wukongim2"}
 
     @classmethod
     def setUpClass(cls):
@@ -186,7 +228,7 @@ class Installed(Start):
 
 
 class BehindAProxy(Start):
-    VARIABLES = {"WK_PROXYPROTOCOL_TRUSTED": "127.0.0.1"}
+    VARIABLES = {"WK_HTTPOPEN": "true"}
 
     def test_the_host_that_the_proxy_was_asked_for_counts(self):
         self.assertEqual(self.route("upstream", **{"X-Forwarded-Host": "im.example.com"}),

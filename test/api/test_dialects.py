@@ -5,6 +5,7 @@ import re
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 from typing import Any
 
 import server as srv
@@ -42,12 +43,14 @@ SENT, BAD_TOKEN, NOT_ALLOWED, TOO_MANY, BAD_TYPE = 1, 2, 11, 22, 23
 class Settings(unittest.TestCase):
     maxDiff = None
 
+    def setUp(self) -> None:
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
     def command(self, text: str, *words: str) -> subprocess.CompletedProcess[str]:
         clean = {name: value for name, value in os.environ.items() if not name.startswith("WK_")}
-        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-            print("rootDir: /dev/null/wkim", text, sep="\n", file=file, flush=True)  # No node can start there.
-            return subprocess.run([srv.PROGRAM, *words, "-c", file.name], env=clean, capture_output=True, text=True,
-                                  timeout=60, check=False)
+        (self.home / "wk.yaml").write_text(text + "\n")
+        return subprocess.run([srv.PROGRAM, *words, "-c", "wk.yaml"], cwd=self.home, env={**clean, "HOME": str(self.home)},
+                              capture_output=True, text=True, timeout=60, check=False)
 
     def shown(self, text: str = "") -> dict[str, str]:
         """The value of each key, as check-config prints it."""

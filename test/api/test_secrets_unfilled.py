@@ -13,6 +13,8 @@ import server as srv
 KEYS = re.findall(r'^X\("([\w.]+)", SECRET,', (srv.ROOT / "lib/config/config.def").read_text(), re.MULTILINE)
 ADMITTING = {"managerToken", "previousManagerToken", "jwt.secret", "jwt.previousSecret", "cluster.joinToken",
              "cluster.previousJoinToken"}
+# A sample stops the start in these. As managerToken, it works only for this machine.
+NO_SAMPLE = ADMITTING - {"managerToken", "previousManagerToken"}
 TEMPORARY = {key for key in KEYS if "previous" in key or "sessionToken" in key}
 REAL = "9f3c1b7e5a0d4c68"
 PLACEHOLDERS = [
@@ -81,27 +83,27 @@ class Check(unittest.TestCase):
         self.assertLess(ADMITTING, set(KEYS))
         for value in PLACEHOLDERS:
             with self.subTest(value):
-                self.expect(self.give("file", dict.fromkeys(KEYS, value), "--set=defaults=0.7"), "placeholder", KEYS, ADMITTING)
-                self.expect(self.give("variable", dict.fromkeys(KEYS, value), "--set=defaults=0.6"), "placeholder", KEYS)
+                self.expect(self.give("file", dict.fromkeys(KEYS, value)), "placeholder", KEYS, ADMITTING)
+                self.expect(self.give("variable", dict.fromkeys(KEYS, value)), "placeholder", KEYS, ADMITTING)
 
     def test_every_source_is_checked(self):
         for source in "file", "flag", "variable", "_FILE":
-            for value, cause, errors in ("${X}", "placeholder", ADMITTING), ('"change-me"', "sample", ()):
+            for value, cause, errors in ("${X}", "placeholder", ADMITTING), ('"change-me"', "sample", NO_SAMPLE):
                 with self.subTest(source=source, value=value):
-                    self.expect(self.give(source, dict.fromkeys(KEYS, value), "--set=defaults=0.7"), cause, KEYS, errors)
+                    self.expect(self.give(source, dict.fromkeys(KEYS, value)), cause, KEYS, errors)
 
     def test_each_sample_of_our_own_files_is_found_in_every_secret(self):
         found = samples()
         self.assertLessEqual({"change-me", "change-me-too", "a-long-random-secret", "PASSWORD"}, set(found))
         for value in found:
             with self.subTest(value):
-                self.expect(self.give("file", dict.fromkeys(KEYS, value), "--set=defaults=0.7"), "sample", KEYS)
+                self.expect(self.give("file", dict.fromkeys(KEYS, value)), "sample", KEYS, NO_SAMPLE)
 
     def test_an_empty_source_is_found_for_every_secret_that_is_not_temporary(self):
         lasting = set(KEYS) - TEMPORARY
         for value in "", " \t":
             for source in "file", "flag", "variable":
-                self.expect(self.give(source, dict.fromkeys(KEYS, value), "--set=defaults=0.7"), "empty", lasting)
+                self.expect(self.give(source, dict.fromkeys(KEYS, value)), "empty", lasting)
             self.expect(self.check({}, **{variable(key) + "_FILE": value for key in KEYS})[1], "empty", lasting)
         for value in "", "~", "null", "#{Token}", "{token}", "[]", "!Token":
             self.expect(self.run_check("".join(f"{key}: {value}\n" for key in KEYS))[1], "empty", lasting)
@@ -109,13 +111,13 @@ class Check(unittest.TestCase):
             self.expect(said[1], "empty", ["auth.users"])
 
     def test_only_strict_config_fails_for_a_warning(self):
-        for value in "${X}", "change-me", "", f'"{REAL}"':
+        for value in "change-me", "", f'"{REAL}"':
             self.assertEqual([self.check({"managerToken": value}, *flags)[0] for flags in ([], ["--strict-config"])], [0, 78], value)
 
     def test_real_and_absent_secrets_pass(self):
         self.assertEqual(self.check({"auth.users": []}, "--strict-config")[0], 0)
         for value in SECRETS:
-            code, said = self.check({"defaults": "0.7", "managerToken": value}, "--strict-config")
+            code, said = self.check({"managerToken": value}, "--strict-config")
             self.assertEqual(code, 0, (value, said))
 
     def test_an_empty_source_that_another_one_overrides_passes(self):
@@ -123,7 +125,7 @@ class Check(unittest.TestCase):
         for values, env in (({"managerToken": None}, {"WK_MANAGERTOKEN": REAL}), ({"managerToken": "${X}"}, {"WK_MANAGERTOKEN": REAL}),
                             ({}, {"WK_MANAGERTOKEN": " ", "WK_MANAGERTOKEN_FILE": "token"}),
                             ({}, {"WK_MANAGERTOKEN": REAL, "WK_MANAGERTOKEN_FILE": ""})):
-            code, said = self.check({"defaults": "0.7", **values}, "--strict-config", **env)
+            code, said = self.check(values, "--strict-config", **env)
             self.assertEqual(code, 0, said)
 
     def test_a_blank_variable_never_overrides_the_file(self):
@@ -137,13 +139,13 @@ class Check(unittest.TestCase):
 
     def test_secrets_inside_other_values_are_found(self):
         for password, cause, errors in (("${PW}", "placeholder", ["auth.users"]), ("{{ pw }}", "placeholder", ["auth.users"]),
-                                        ("PASSWORD", "sample", []), ("", "empty", [])):
-            said = self.check({"defaults": "0.7", "auth.users": [f"ann:{REAL}:*", f"bob:{password}:[*:r]"]})[1]
+                                        ("PASSWORD", "sample", ["auth.users"]), ("", "empty", [])):
+            said = self.check({"auth.users": [f"ann:{REAL}:*", f"bob:{password}:[*:r]"]})[1]
             self.expect(said, cause, ["auth.users"], errors)
             self.assertIn('the password of "bob"', said)
         urls = {"webhook.httpAddr": "http://u:${PW}@a/", "push.httpAddr": f"http://u:{REAL}@a/?a=&b={REAL}&key=$(KEY)",
                 "cluster.discovery.etcd.endpoints": ["http://a:1", "http://u:$(PW)@a:2"]}
-        others = {"defaults": "0.7", "datasource.addr": "http://key:@a:1/", "plugin.install": ["http://a/p?os=${os}"]}
+        others = {"datasource.addr": "http://key:@a:1/", "plugin.install": ["http://a/p?os=${os}"]}
         self.expect(self.check({**urls, **others})[1], "placeholder", list(urls))
 
     def test_a_malformed_account_shows_no_password(self):
@@ -153,7 +155,7 @@ class Check(unittest.TestCase):
     def test_files_that_hold_a_secret_are_checked(self):
         for name in "admin.password", "jwt.secret", "hs.key":
             (self.folder / name).write_text("{{ a_name_that_is_long_enough_for_a_key }}\n")
-        values = {"defaults": "0.7", "rootDir": ".", "clientJwt.keys": ["a:HS256:hs.key"]}
+        values = {"rootDir": ".", "clientJwt.keys": ["a:HS256:hs.key"]}
         keys = ["auth.users", "jwt.secret", "clientJwt.keys"]
         self.expect(self.check(values)[1], "placeholder", keys, keys)
         self.expect(self.check({"rootDir": ".", "jwt.secret": REAL, "auth.users": [f"ann:{REAL}:*"]})[1], "", [])
@@ -182,21 +184,21 @@ class Node(srv.Running, unittest.TestCase):
         server.process.send_signal(signal.SIGHUP)
         srv.eventually(lambda: self.assertEqual(self.notices(server, token), dict.fromkeys(expected, "notice")))
 
-    def test_a_placeholder_stops_the_start_with_defaults_0_7(self):
-        server = self.serve({"defaults": "0.7", "managerToken": "${TOKEN}"}, start=False)
+    def test_a_placeholder_stops_the_start(self):
+        server = self.serve({"managerToken": "${TOKEN}"}, start=False)
         server.launch()
         self.assertEqual(server.process.wait(60), 78)
         self.assertIn("managerToken: is an unfilled placeholder", server.tail())
 
     def test_the_verdict_follows_the_secrets_that_are_in_use(self):
-        server = self.serve({"managerToken": "${TOKEN}", "jwt": {"secret": None}, "webhook": {"secret": "change-me"},
-                             "cluster": {"joinToken": "", "slotCount": 1}}, token="${TOKEN}")
-        self.assertEqual(self.notices(server, "${TOKEN}"),
+        server = self.serve({"managerToken": "change-me", "jwt": {"secret": None}, "webhook": {"secret": "change-me"},
+                             "cluster": {"joinToken": "", "slotCount": 1}}, token="change-me")
+        self.assertEqual(self.notices(server, "change-me"),
                          dict.fromkeys(["managerToken", "jwt.secret", "webhook.secret", "cluster.joinToken"], "notice"))
         del server.options["jwt"], server.options["cluster"]["joinToken"]
-        self.reload(server, "${TOKEN}", ["managerToken", "webhook.secret"])
+        self.reload(server, "change-me", ["managerToken", "webhook.secret"])
         del server.options["webhook"]  # the old secret signs until a restart
-        server.options.update(managerToken=REAL, previousManagerToken="${TOKEN}")
+        server.options.update(managerToken=REAL, previousManagerToken="change-me")
         self.reload(server, REAL, ["previousManagerToken", "webhook.secret"])
         srv.eventually(lambda: self.assertRegex(server.tail(200), "secret_unfilled.*previousManagerToken"))
         server.options.update(previousManagerToken="", webhook={"secret": REAL})
@@ -204,7 +206,7 @@ class Node(srv.Running, unittest.TestCase):
         self.assertNotIn(REAL, server.tail(1000))
 
     def test_a_reload_refuses_a_placeholder_and_a_blank_variable_keeps_the_token(self):
-        server = self.serve({"defaults": "0.7", "managerToken": REAL, "cluster": {"slotCount": 1}}, token=REAL,
+        server = self.serve({"managerToken": REAL, "cluster": {"slotCount": 1}}, token=REAL,
                             environment={"WK_MANAGERTOKEN": " "})
         server.options["managerToken"] = "$(NAME)"
         self.reload(server, REAL, ["managerToken"])

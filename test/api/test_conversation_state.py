@@ -44,7 +44,7 @@ class State(srv.Running, unittest.TestCase):
         for change, expected, totals in [
             ({"pinned": True, "extra": long}, [0, True, long], (3, 0)),
             ({"mute_until": -1}, [-1, True, long], (0, 3)),
-            ({"mute_until": 1000, "extra": ""}, [1000, True, ""], (3, 0)),
+            ({"mute_until": 1, "extra": ""}, [1, True, ""], (3, 0)),
             ({"mute_until": soon, "pinned": False}, [soon, False, ""], (0, 3)),
             ({"extra": "draft", "mute_until": None}, [soon, False, "draft"], (0, 3)),
         ]:
@@ -99,6 +99,7 @@ class State(srv.Running, unittest.TestCase):
 
     def test_refusals(self):
         for path, body in [(SETTINGS, {}), (SETTINGS, {"extra": "x" * 1025}), (SETTINGS, {"mute_until": -2}),
+                           (SETTINGS, {"mute_until": 3600}),
                            (SETTINGS, {"pinned": "yes"}), (READ, {}), (CLEAR, {"message_seq": -1}), (UNREAD, {"uid": ""}),
                            (READ, {"message_seq": 1, "channel_type": 0}),
                            (READ, {"message_seq": 1, "channel_type": 1, "channel_id": "ann@eve"})]:

@@ -429,7 +429,7 @@ class Members(Base):
         self.source.group("g", ["ann", "cat"])
         server.post("/channel/subscriber_remove", {"channel_id": "g", "channel_type": 2,
                                                    "subscribers": ["bob"]})
-        self.assertEqual(self.reason(ann, "g"), SUCCESS)
+        self.assertEqual(ann.say("g", 2, "x", flags=wkproto.RED_DOT)["reasonCode"], SUCCESS)
         self.assertEqual(self.conversations(server, "bob"), [])
         self.assertEqual([(r["channel_id"], r["unread"]) for r in self.conversations(server, "cat")],
                          [("g", 1)])                          # what came before is read

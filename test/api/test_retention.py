@@ -219,7 +219,7 @@ class Retention(srv.Running, unittest.TestCase):
         self.send(server, 1)
         data = self.send(server, 1, number="short", expire=3)[0]
         self.send(server, 1, number="long", expire=3000)
-        self.assertEqual([bob.wait("RECV", flags=0)["messageSeq"] for _ in range(3)], [1, 2, 3])     # no resends
+        self.assertEqual([bob.wait("RECV", flags=wkproto.RED_DOT)["messageSeq"] for _ in range(3)], [1, 2, 3])     # no resends
         time.sleep(3.5)
         self.assertEqual(self.seqs(server), ([1, 3], 0))
         self.assertTrue(bob.ping())         # what was written before it has been read

@@ -98,8 +98,8 @@ class Preset(Node):
         self.assertEqual(commands("cat", "dan"), [1, 1])
         self.ok("/message/cmd/unbind", subscribers=["cat", "dan"])
         self.assertEqual(commands("cat", "dan"), [0, 0])
-        self.ok("/message/cmd/bind", **ROOM, uid="eve", uids="the caller's own")
-        for body in {"uids": uids}, {**ROOM, "uids": [" "]}, {**ROOM, "subscribers": uids}, {**ROOM, "uids": uids * 101}:
+        for body in ({"uids": uids}, {**ROOM, "uids": [" "]}, {**ROOM, "subscribers": uids}, {**ROOM, "uids": uids * 101},
+                     {**ROOM, "uid": "eve", "uids": "no list"}):
             self.assertEqual(self.node.post("/message/cmd/bind", body)[0], 400, body)
 
     def test_channel_ids_and_the_offline_rule(self) -> None:

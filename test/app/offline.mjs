@@ -359,7 +359,8 @@ async function sending() {
 async function observing() {
   await check('all that a page draws can be subscribed to, and an unchanged snapshot is the same object', async () => {
     const device = await deviceOf('drawn', 'quiet');
-    const [tab, eve] = [await device.open({ limits: null }), await devices[devices.push(new Device(server, 'eve')) - 1].open({ limits: null })];
+    const eve = await devices[devices.push(new Device(server, 'eve')) - 1].open({ limits: null });
+    const tab = await device.open({ limits: null }); // It comes last, so that it cannot be online before it has subscribers.
     const { observe } = tab.chat;
     const room = tab.channel('drawn', 2);
     const seen = {};

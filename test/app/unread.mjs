@@ -247,12 +247,12 @@ try {
     await say('eve', 'quiet', 'hello');
     const c = await open('quinn', 'quiet');
     const mentioned = [];
-    c.sdk.chatManager.addMessageListener(() => setImmediate(() => mentioned.push(Boolean(c.listed().isMentionMe))));
+    c.sdk.chatManager.addMessageListener(() => setImmediate(() => mentioned.push(c.listed().simpleReminders[0]?.messageSeq ?? 0)));
     await server.send('eve', 'quiet', 2, { type: 1, content: 'psst', mention: { uids: ['quinn'] } }, { wait: 1, header: { red_dot: 0 } });
     await eventually('it arrives', () => mentioned.length === 1);
     await say('eve', 'quiet', 'look', { to: 'quinn' });
     await eventually('the next arrives', () => mentioned.length === 2);
-    same(mentioned, [false, true]);
+    same(mentioned, [0, 3]);
   });
 
   await check("the back-end's send for a user clears the unread count, also one that is still on its way", async () => {

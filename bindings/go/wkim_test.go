@@ -476,7 +476,7 @@ func (l lines) await(ctx context.Context, t *testing.T, pattern string) {
 func TestTheLogGetsWarningsOfTheNode(t *testing.T) {
 	logged := make(lines, 100)
 	node, err := wkim.Start(context.Background(), wkim.Options{DataDir: t.TempDir(), Log: log.New(logged, "", 0),
-		Config: map[string]string{"limits.maxConnectionsPerIp": "1"}})
+		Config: map[string]string{"limits.maxConnectionsPerIp": "1", "proxyProtocol.trusted": ""}})
 	must(t, err)
 	defer node.Close()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

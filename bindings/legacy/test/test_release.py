@@ -11,15 +11,16 @@ CC, CXX = os.environ.get("CC", "cc"), os.environ.get("CXX", "c++")
 CFLAGS = "-Wall -Wextra -Werror $(pkg-config --cflags wkim-legacy)"
 LIBS = "$(pkg-config --libs wkim-legacy)"
 
-# The clients of that release's programs have no tokens. This header adds the key that their owners have to add.
-WITHOUT_TOKENS = """#include <wkim/wkim.h>
-static inline int config_without_tokens(wkim_config **out)
+# That release had WuKongIM's defaults. This header sets the two keys that give them back to its programs.
+OLD_DEFAULTS = """#include <wkim/wkim.h>
+static inline int config_as_it_was(wkim_config **out)
 {
-    const int rc = wkim_config_new(out);
+    int rc = wkim_config_new(out);
+    rc = rc ? rc : wkim_config_set(*out, "compat", "wukongim2", WKIM_SOURCE_FLAG, NULL, NULL);
     return rc ? rc : wkim_config_set(*out, "tokenAuthOn", "false", WKIM_SOURCE_FLAG, NULL, NULL);
 }
 #undef wkim_config_new
-#define wkim_config_new config_without_tokens
+#define wkim_config_new config_as_it_was
 """
 
 
@@ -32,7 +33,7 @@ class Release(unittest.TestCase):
         if archive.returncode:
             raise unittest.SkipTest(f"the git history with {RELEASE} is missing")
         subprocess.run(["tar", "-x"], input=archive.stdout, cwd=cls.folder, check=True)
-        pathlib.Path(cls.folder, "without_tokens.h").write_text(WITHOUT_TOKENS)
+        pathlib.Path(cls.folder, "old_defaults.h").write_text(OLD_DEFAULTS)
 
     def shell(self, command, source=""):
         done = subprocess.run(command, shell=True, cwd=self.folder, input=source, capture_output=True, text=True,
@@ -49,13 +50,13 @@ class Release(unittest.TestCase):
         self.assertIn('"hello"}" from robot', output)
 
     def test_example_feed_session(self):
-        self.assertIn("SENDACK reason 1 message_seq 1", self.example("feed_session", "-include without_tokens.h"))
+        self.assertIn("SENDACK reason 1 message_seq 1", self.example("feed_session", "-include old_defaults.h"))
 
     def test_the_unit_tests_of_the_release(self):
         for name in ("test_node", "test_send", "test_source"):
             with self.subTest(name):
                 self.assertIn("PASSED", self.shell(
-                    f"{CC} -D_GNU_SOURCE {CFLAGS} -Ilib -Itest/support -include without_tokens.h test/unit/node/{name}.c "
+                    f"{CC} -D_GNU_SOURCE {CFLAGS} -Ilib -Itest/support -include old_defaults.h test/unit/node/{name}.c "
                     f"test/support/tmpdir.c lib/base/clock.c lib/base/error.c {LIBS} -lcmocka && ./a.out"))
 
     def test_the_headers_declare_the_same(self):

@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/folder.h"
 
@@ -53,7 +52,7 @@ char *wk_pages_folder(const char *name)
     pages_own_folder(own, sizeof(own));
     for (size_t i = 0; i < sizeof(installed) / sizeof(installed[0]); i++) {
         (void)snprintf(path, sizeof(path), "%s/%s", own, installed[i]);
-        if (access(path, F_OK) == 0) {
+        if (wk_folder_has(path) > 0) {
             pages = installed[i];
             break;
         }

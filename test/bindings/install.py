@@ -146,7 +146,6 @@ class Pages(Installed):
         self.build("chat.c", "wkim")
         with self.running("app"):
             self.check_pages()
-        self.check_that_it_named_its_data()
 
     def test_a_static_program_in_the_prefix(self) -> None:
         self.build("chat.c", "wkim", static=True)

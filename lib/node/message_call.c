@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/limits.h"
 #include "base/map.h"
+#include "config/compat.h"
 #include "crypto/crypto.h"
 #include "node/clock.h"
 #include "node/level.h"
@@ -32,9 +33,11 @@ int64_t wk_message_next_id(struct wkim_node *n)
 }
 
 /* The name that version 2 gives a list is a hash for which anybody can find a second list, whose
- * receivers would then sync the commands of the first. */
+ * receivers would then sync the commands of the first.  So only its dialect uses that name. */
 static bool message_list_is_plain(const struct wkim_node *n, const wkim_send *s)
 {
+    if (!wk_preset(n->cfg, WK_PRESET_WUKONGIM2))
+        return false;
     for (size_t i = 0; i < s->n_subscribers; i++) {
         const wkim_slice uid = s->subscribers[i];
         if (im_is_visitor(n->im, uid) || (uid.n && memchr(uid.p, ',', uid.n)))

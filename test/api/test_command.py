@@ -44,12 +44,13 @@ class Commands(srv.Running, unittest.TestCase):
         self.assertEqual(self.waiting(server, "ann"), ["c1"])
 
     def test_a_list_with_the_hash_of_another_has_its_own_commands(self):
-        server, twin = self.serve(srv.VISITORS), "v1268a_ttm_~t3___vstr"       # FNV-1a of "alice"
+        twin = "v1268a_ttm_~t3___vstr"       # FNV-1a of "alice"
         lists = ([twin], ["alice"], ["a,b"], ["a", "b"])
-        for uids in lists:
-            self.command(server, " ".join(uids), subscribers=uids)
-        for uids in lists:
-            srv.eventually(lambda: self.assertEqual(self.waiting(server, uids[0]), [" ".join(uids)]))
+        for server in self.serve(), self.serve({**srv.VISITORS, "compat": ["wukongim2"]}):
+            for uids in lists:
+                self.command(server, " ".join(uids), subscribers=uids)
+            for uids in lists:
+                srv.eventually(lambda: self.assertEqual(self.waiting(server, uids[0]), [" ".join(uids)]))
 
     def test_order_of_checks_and_texts(self):
         server = self.serve()

@@ -1,6 +1,7 @@
 """Queued webhooks, dead letters and repeated RECVs carry a message as it is now.  A retried SEND revives none."""
 
 import base64
+import hmac
 import unittest
 
 import server as srv
@@ -141,7 +142,7 @@ class LateSends(Scene):
                         "payload": base64.b64encode(text).decode()})[0], 200)
                 if dead:
                     srv.eventually(lambda: self.assertEqual(len(self.shown()), 4))
-                channel = f"{0xaf63dc4c8601ec8c}____cmd"  # FNV-1a of the list
+                channel = hmac.new(b"subscribers", b"\x01a", "sha256").hexdigest()[:32] + "____cmd"  # of the list
                 answer = self.server.post("/message/delete",
                                           {"channel_id": channel, "channel_type": 8, "message_seqs": [1]})
                 self.assertEqual(answer[0], 200, answer)

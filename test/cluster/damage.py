@@ -47,7 +47,7 @@ def reviews(*nodes: srv.Server) -> list[dict[str, Any]]:
 
 
 def reasons(node: srv.Server) -> dict[str, str]:
-    return {reason["key"]: reason.get("advice", "") for reason in node.call("GET", "/cluster/health")[1]["reasons"]}
+    return {reason["key"]: reason.get("advice", "") for reason in three.findings(node.call("GET", "/cluster/health")[1]["reasons"])}
 
 
 def logged(node: srv.Server, text: str) -> bool:

@@ -238,7 +238,8 @@ def replace_founder(site):
 
     def health():
         return first.call("GET", "/cluster/health")[1]
-    srv.eventually(lambda: site.assertEqual([(r["key"], r.get("node")) for r in health()["reasons"]], [("seed_missing", three.FIRST_ID)]))
+    srv.eventually(lambda: site.assertEqual([(r["key"], r.get("node")) for r in three.findings(health()["reasons"])],
+                                            [("seed_missing", three.FIRST_ID)]))
     for node in site.nodes:
         node.kill()
     shutil.rmtree(first.root / "data")

@@ -122,7 +122,8 @@ class Empty(Case):
         srv.eventually(lambda: self.assertRegex(str(get(third, "/readyz").get("waits")), "refuses this node.*duplicate_node_id"), 60)
         self.assertNotIn("proceed", str(get(third, "/readyz")["waits"]))
         refused = command(third, "proceed", "--yes")
-        self.assertIn("duplicate_node_id", refused.stdout)
+        # Both nodes keep dialling, and the command gives the reason of the latest refusal.
+        self.assertRegex(refused.stdout, "refuses this node.*(duplicate_node_id|address for that of another)")
         self.assertEqual((refused.returncode, third.ready()), (1, False))
         self.send(first)
 

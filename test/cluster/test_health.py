@@ -128,7 +128,7 @@ class Site(three.Running, unittest.TestCase):
             self.traffic()
             for node in self.nodes:
                 self.assertEqual(self.readyz(node), (200, {"ready": True, "slots": dict.fromkeys(("ready", "total"), f.load.SLOTS)}))
-            self.assertEqual(self.nodes[0].call("GET", "/cluster/health")[1]["reasons"], [])
+            self.assertEqual(three.findings(self.nodes[0].call("GET", "/cluster/health")[1]["reasons"]), [])
             self.assertEqual(f.command(self.nodes[0], "status").returncode, 0)
         srv.eventually(check, 90)
 
@@ -142,17 +142,18 @@ class Failures(Site):
                 status, answer = self.readyz(node)
                 self.assertEqual(status, 200 if mark == "+" else 503, answer)
         overview = self.overview()
-        problems = [reason for reason in overview["reasons"] if "advice" in reason]
+        reasons = three.findings(overview["reasons"])
+        problems = [reason for reason in reasons if "advice" in reason]
         wanted = [(key, self.nodes[int(index)].options["cluster"]["nodeId"] if index else None)
                   for key, _, index in (word.partition(":") for word in row.problems.split())]
         self.assertCountEqual([(p["key"], p.get("node")) for p in problems], wanted, overview["reasons"])
-        self.assertEqual([r for r in overview["reasons"] if r not in problems and r.get("node", 0) in dict(wanted).values()], [])
+        self.assertEqual([r for r in reasons if r not in problems and r.get("node", 0) in dict(wanted).values()], [])
         self.assertEqual((overview["verdict"], problems[0]["manual"].split("#")[1]), (row.verdict, row.section))
         status = f.command(self.asked or self.nodes[0], "status")
         self.assertEqual(status.returncode, int(row.verdict != "healthy" and problems[0]["key"] not in EARLY), status.stdout)
         self.assertIn(f"verdict: {row.verdict}\n", status.stdout)
         self.assertEqual(re.findall(r"\((\w+) since .*\)\n  (.*) See (.*)", status.stdout),
-                         [(p["severity"], p["advice"], p["manual"]) for p in problems])
+                         [(p["severity"], p["advice"], p["manual"]) for p in overview["reasons"] if "advice" in p])
         return [p["since_ms"] for p in problems]
 
     def check(self, row):

@@ -21,7 +21,7 @@ def bodies(answer):
 
 
 def reasons(admin):
-    return {(reason["key"], reason.get("node")) for reason in admin.get("overview")["reasons"]}
+    return {(reason["key"], reason.get("node")) for reason in three.findings(admin.get("overview")["reasons"])}
 
 
 class Cluster(three.Running, unittest.TestCase):

@@ -102,7 +102,8 @@ class Repair(Damage):
         self.await_repair()
         self.assertEqual(len({line["channel_id"] for line in reviews(*nodes)}), 2)
         srv.eventually(lambda: self.assertIn("merge_needs_review", reasons(nodes[0])))
-        srv.wait_for(lambda: command(nodes[0], "status").returncode == 0, 60)  # a notice, with these defaults
+        srv.wait_for(lambda: command(nodes[0], "status").returncode == 0, 60)  # it holds up no restart
+        self.assertIn("verdict: degraded", command(nodes[0], "status").stdout)
         for node in nodes:
             for path in node.root.rglob("aside/*.review"):
                 path.unlink()

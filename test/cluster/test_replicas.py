@@ -192,7 +192,7 @@ class Replicas(three.Running, unittest.TestCase):
             self.assertIn("`wkim-server replicas 5`", command(nodes[1], "status")[1])
             self.assertIn("`wkim-server replicas 5`", (nodes[1].root / "out.log").read_text())
             srv.eventually(lambda: self.assertIn(("setting_not_used", "degraded", "on nodes 2, 3, 4, 5"), [
-                (reason["key"], reason["severity"], reason["text"][:19]) for reason in overview(first)["reasons"]]))
+                (reason["key"], reason["severity"], reason["text"][:19]) for reason in three.findings(overview(first)["reasons"])]))
             self.assertRegex(self.set_replicas(nodes[1], 5), "yet to be added|finishing")
             self.survives(nodes, 2, 0)
             srv.eventually(lambda: self.assertIn("survives 2 node failures and 0 zone", command(first, "status")[1]))

@@ -16,6 +16,11 @@ FIRST_ID, READY_S = 1001, 60
 JOIN_TOKEN = "the-join-token-of-the-rig"
 
 
+def findings(reasons):
+    """A verdict's reasons, without the notice of the door that the rig opens."""
+    return [r for r in reasons if (r["key"], r.get("subject")) != ("door_open", "tokenAuthOn")]
+
+
 class Cluster:
     def __init__(self, options=None, count=3, each=None, join_token=True, **more):
         """`each`: what a Server is given, one dict a node. Without `join_token`, a new cluster needs a dialect."""

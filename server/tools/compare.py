@@ -349,7 +349,8 @@ class Comparison:
                 return
             yield "the conversation is missing"
         else:
-            names = (self.v2_fields if self.version == 2 else self.v3_fields)(uid, channel, old, new)
+            names = list((self.v2_fields if self.version == 2 else self.v3_fields)(uid, channel, old, new))
+            counts["fewer_unread"] += "unread" in names and new["unread"] < old["unread"]
             yield from (f"{name} was {old[name]} and is {new[name]}" for name in names if old[name] != new[name])
         hidden = self.hides_newest(old, new)
         counts["hidden"] += hidden
@@ -522,6 +523,8 @@ def run(args: argparse.Namespace) -> int:
     if totals["hidden"]:
         print(f"The newest messages of {totals['hidden']} conversations were not compared:", end=" ")
         print("the old cluster hides them after a restart.")
+    if totals["fewer_unread"]:
+        print("Some unread counts are lower. libwkim counts messages without red_dot only with compat: [wukongim2] or conversation.countQuiet.")
     if not args.all:
         print(f"This was a sample of the users, with the newest {SAMPLED_MESSAGES} messages of each chat. --all checks all.")
     if totals["unchecked"]:

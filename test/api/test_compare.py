@@ -90,7 +90,7 @@ class Recording:
 class Compare(test_from_v3.Folder):
     def start_old(self, version: int, **options: Any) -> None:
         """Fills a node, exports it into `whole`, and serves it as the old server."""
-        self.options = {"compat": ["wukongim3"] if version == 3 else [], "cluster": {"slotCount": 4}}
+        self.options = {"compat": ["wukongim2", "wukongim3"] if version == 3 else ["wukongim2"], "cluster": {"slotCount": 4}}
         self.start(*self.options["compat"], **options)
         self.ok("/user/token", uid="ann", token="t")
         for _ in range(230):
@@ -164,11 +164,16 @@ class Compare(test_from_v3.Folder):
     def test_the_recorded_version_2_moves_in_without_differences(self) -> None:
         with tarfile.open(RECORDED / "single.tar.gz") as archive:
             archive.extractall(self.dir)
-        self.new = self.serve({"cluster": {"slotCount": 4}}, start=False)
+        self.new = self.serve({"compat": ["wukongim2"], "cluster": {"slotCount": 4}}, start=False)
         self.command(0, srv.PROGRAM, "import", "-c", str(self.new.config), "--from-v2", "single")
         self.new.start()
         self.serve_old(Recording(), 2)
         self.assertIn("7 users, 16 conversations and 38 messages", self.compare(0, "--all", "--jobs", "1"))
+
+    def test_lower_unread_counts_name_the_dialect(self) -> None:
+        self.start_old(2)
+        self.move_in(lambda record: record, compat=[])
+        self.assertRegex(self.compare(1, "--all"), r"(?s)unread was 5 and is 0.*compat: \[wukongim2\]")
 
     def test_version_3(self) -> None:
         self.check_version(3)

@@ -91,9 +91,8 @@ class Settings(Folder):
         self.assertRegex(self.check(0, *strict, **{"WK_FILES_S3_" + k: v for k, v in s3.items()}), "warning: .*ambiguous")
         self.assertIn("did you mean", self.check(78, *strict, WK_CLUSTER_JOIN_TOKEN="x"))
         self.check(0, *strict, WK_GATEWAY_TOKEN_AUTH_ON="true")
-        for code, variables in (0, {}), (78, {"WK_GATEWAY_TOKEN_AUTH_ON": "true"}):
-            self.check(code, "--strict-config", WK_HTTPADDR="127.0.0.1:5001", WK_MANAGER_ON="false",
-                       WK_PROXYPROTOCOL_TRUSTED="127.0.0.1", **variables)
+        shown = self.check(0, "--strict-config", WK_HTTPADDR="127.0.0.1:5001", WK_MANAGER_ON="false", WK_GATEWAY_TOKEN_AUTH_ON="false")
+        self.assert_values(shown, {"tokenAuthOn": "true"})
 
     def test_a_bad_variable_stops_the_start(self) -> None:
         for name in "WK_GATEWAY_LISTENERS", "WK_CLUSTER_NODES", "WK_MANAGER_USERS", "WK_GATEWAY_TOKEN_AUTH_ON":
@@ -236,7 +235,7 @@ class Data(Folder):
         (self.dir / name / "manifest.json").write_text(json.dumps(manifest))
 
     def move_in(self, bundle: str) -> None:
-        self.node = self.serve({"compat": ["wukongim3"], "tokenAuthOn": True, "cluster": {"slotCount": 4}}, start=False)
+        self.node = self.serve({"compat": ["wukongim2", "wukongim3"], "cluster": {"slotCount": 4}}, start=False, preset={})
         self.command(0, srv.PROGRAM, "import", "-c", str(self.node.config), bundle)
         self.node.start()
 

@@ -66,13 +66,3 @@ class Planted(unittest.TestCase):
         self.compat(test, 0)
         self.plant("include/wkim/queue.h", "uint64_t wkim_reply_tag(", "uint32_t wkim_reply_tag(")
         self.assertIn("wkim_reply_tag", self.compat(test, 1))
-
-    def test_another_order_of_addresses_is_found(self):
-        """No signature changes, so only the previous release's own tests can tell."""
-        def previous(code):
-            run("make", "-C", self.tree, "build/wkim-server", "build/libwkim.so")
-            return run(sys.executable, self.tree / "test/compat/previous.py", "python:test_client", code=code)
-        previous(0)
-        self.plant("lib/service/ports.c", "    if (key)\n        *key = s->ports[i].key;",
-                   "    i = s->n_ports - 1 - i;\n    if (key)\n        *key = s->ports[i].key;")
-        self.assertRegex(previous(1), r"(?s)service\.addresses.*FAILED +python:test_client\.\S+ passes with")

@@ -97,6 +97,10 @@ class Level7(Level6):
     """This release added nothing to the classes above."""
 
 
+class Level8(Level6):
+    """Nor did this one."""
+
+
 class Overrides(Inbox):
     """Subclasses with the signatures of earlier releases, under calls that came later."""
 

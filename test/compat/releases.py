@@ -19,18 +19,19 @@ import wkproto  # noqa: E402, F401
 
 BUILD = ROOT / "build"
 NEW = BUILD / "wkim-server"
+ADAPTER = "bindings/typescript/dist/index.js"
 LEVEL = int(re.findall(r"WKIM_FEATURE_LEVEL (\d+)", (ROOT / "include/wkim/version.h").read_text())[0])
 OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "secret-of-the-compat-tests"},
            "event": {"allowOrphan": True}, "message": {"idempotent": True}, "cluster": {"slotCount": 6},
-           "api": {"metrics": True}}
+           "api": {"metrics": True}, "conversation": {"countQuiet": True}}    # The releases' cases send without red_dot.
 
 
 class Release:
-    def __init__(self, commit, version, level, targets="all examples mirror"):
+    def __init__(self, commit, version, level, targets="all examples mirror", options=None):
         self.commit, self.targets = commit, targets.split()
         self.tree, self.version, self.level = BUILD / "compat" / commit, version, level
         self.server = self.tree / "build/wkim-server"
-        self.options = srv.merged(OPTIONS, {"feed": {"on": True}} if level >= 2 else {})
+        self.options = srv.merged(OPTIONS, {"feed": {"on": True}} if level >= 2 else {}) | (options or {})
 
     def build(self):
         subprocess.run(["sh", ROOT / "test/compat/build.sh", self.commit, *self.targets], check=True)
@@ -46,8 +47,9 @@ NUMBERED = [
     Release("06dae310", "0.6.0", 6, "server examples mirror"),
     Release("38844edc", "0.7.0", 7, "server examples mirror"),
     Release("107f96da", "0.8.0", 7),
+    Release("1ccc7bde", "0.9.0", 8, options={"defaults": "0.7"}),     # With this line, it behaves as today's build.
 ]
-V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8 = NUMBERED
+V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9 = NUMBERED
 PREVIOUS = NUMBERED[-1]
 LONG = bool(os.environ.get("LONG"))
 
@@ -161,3 +163,5 @@ class Case(srv.Running, unittest.TestCase):
 if __name__ == "__main__":  # make compat-builds
     for release in (FIRST, *NUMBERED):
         release.build()
+    if not (PREVIOUS.tree / ADAPTER).exists():
+        run("npm", "run", "prepare", cwd=PREVIOUS.tree / "bindings/typescript")

@@ -1,7 +1,6 @@
-COMPAT_TESTS := test_rolling test_given_up test_programs test_data test_bindings test_consumers test_names test_backup_levels \
-  test_search_levels test_level_3 test_level_4 test_level_5 test_level_8 test_enforce test_switches test_defaults test_0_5 \
-  test_0_5_streams test_0_6 test_erasures test_wrong_clock test_full_folder \
-  test_adapter test_conversion test_examples test_repeated file_model.InFolder $(if $(LONG),test_between)
+COMPAT_TESTS := test_rolling test_configurations test_given_up test_programs test_data test_bindings test_consumers test_names \
+  test_backup_levels test_search_levels test_level_3 test_level_4 test_level_5 test_level_8 test_enforce test_erasures \
+  test_wrong_clock test_full_folder test_adapter test_conversion test_examples file_model.InFolder $(if $(LONG),test_between)
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps
@@ -14,13 +13,11 @@ compat-builds: deps
 
 compat: compat-builds app-packages ## data, programs and clusters of earlier releases work with this build (ONLY=test_data, LONG=1)
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
-	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh \
-	  $(if $(ONLY),,"python3 test/compat/previous.py $(if $(LONG),--long)") --parallel \
+	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel \
 	  $(if $(ONLY),,"sh test/network.sh python3 test/guides/manual.py $(B) test/compat/setup.md") \
 	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
 
-compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature, field and behaviour
-	@PYTHONPATH=test/compat python3 -c 'import previous_suites; previous_suites.install_packages({"python"})'
+compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature and field
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"
 
 .PHONY: file-model

@@ -14,5 +14,5 @@ CASES = (test_data.Folders, test_data.Copies, test_rolling.Rolling, test_rolling
 
 def load_tests(loader, _tests, _pattern):
     return unittest.TestSuite(
-        loader.loadTestsFromTestCase(type(f"{case.__name__}OfLevel{release.level}", (case,), {"old": release}))
+        loader.loadTestsFromTestCase(type(f"{case.__name__}Of{release.version.replace('.', '_')}", (case,), {"old": release}))
         for release in NUMBERED[1:-1] for case in CASES)

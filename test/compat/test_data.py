@@ -2,7 +2,7 @@
 import gzip
 import shutil
 
-from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, V0_3, Case, command, from_a_lower_level, start, status
+from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, V0_3, V0_8, Case, command, from_a_lower_level, start, status
 
 
 def export(program, node, name):
@@ -41,6 +41,10 @@ class Level2(FirstRelease):
 
 class Level3(FirstRelease):
     old = V0_3
+
+
+class Level7(FirstRelease):
+    old = V0_8
 
 
 class Folders(FirstRelease):
@@ -145,3 +149,8 @@ class FoldersOfLevel1(Folders):
 
 class CopiesOfLevel1(Copies):
     old = V0_1
+
+
+class CopiesOfLevel7(Copies):
+    old = V0_8
+    test_a_backup_of_the_new_level_needs_the_new_release = None     # Copies runs it with this release.

@@ -19,7 +19,7 @@ class Enforce(Case):
     old = NUMBERED[3]
 
     def test_a_mixed_cluster_checks_enforced_sends_and_keeps_their_order(self):
-        options = {"cluster": {"slotCount": 6}}
+        options = {"cluster": {"slotCount": 6}, "clients": {"systemContent": True}}
         new, old, _ = self.cluster(NEW, self.old.server, self.old.server, options=options).settle().nodes
         enforced_sends.check_people(self, new)
         environment = self.python_environment()

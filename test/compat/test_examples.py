@@ -12,7 +12,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from releases import NEW, V0_4, Case, srv, start
+from releases import NEW, Case, srv, start
 
 UNKNOWN = {"login_ip": "192.0.2.1", "log_uuid": "5f0c", "login_time": 1800000000, "operator_uid": "staff", "trace": {"id": [1]}}
 UNKNOWN_PARAMETER = {"name": "login_ip", "in": "query", "example": "192.0.2.1"}
@@ -59,7 +59,6 @@ def forms(written: Operation) -> Iterator[tuple[str, Operation]]:
 class Examples(Case):
     """The previous release, against this build with the same configuration."""
 
-    settings: dict[str, Any] = {}  # noqa: RUF012
     longMessage = False
 
     def release_tests(self) -> ModuleType:
@@ -69,10 +68,10 @@ class Examples(Case):
         spec.loader.exec_module(module)
         return module
 
-    def prepared(self, docs: ModuleType, program: Path, settings: dict[str, Any]) -> Any:
+    def prepared(self, docs: ModuleType, program: Path) -> Any:
         """The release's test case, with a server of this program that holds the examples' data."""
         case = docs.Docs()
-        more = {"cluster": {"slotCount": 4}, "storage": {"sync": False}, **settings}
+        more = {"cluster": {"slotCount": 4}, "storage": {"sync": False}, "defaults": "0.7"}
         case.serve = lambda options: start(program, self.serve(srv.merged(options, more), start=False))
         case.addCleanup = self.addCleanup
         case.begin()
@@ -80,7 +79,7 @@ class Examples(Case):
 
     def test_both_builds_answer_alike(self) -> None:
         docs = self.release_tests()
-        old, new = self.prepared(docs, self.old.server, {}), self.prepared(docs, NEW, self.settings)
+        old, new = self.prepared(docs, self.old.server), self.prepared(docs, NEW)
         wrong, accepted = [], 0
 
         def outcome(case: Any, path: str, method: str, op: Operation) -> Outcome:
@@ -105,7 +104,3 @@ class Examples(Case):
                 new.people()
         self.assertFalse(wrong, "\n".join(wrong))
         self.assertGreater(accepted, 400)
-
-
-class ExamplesOfLevel4(Examples):
-    old, settings = V0_4, {"compat": ["0.4"]}

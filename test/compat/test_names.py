@@ -1,7 +1,7 @@
 """No command, flag, configuration key, route, metric or log event of a release is gone."""
 import re
 
-from releases import FIRST, NEW, NUMBERED, ROOT, Case, command, run, srv, start
+from releases import FIRST, NEW, NUMBERED, ROOT, V0_8, Case, command, run, srv, start
 
 
 def in_sources(tree, files, pattern):
@@ -31,7 +31,7 @@ class Names(Case):
         self.compare_programs(lambda program: re.findall(r"(?<=^  )[a-z-]+|(?<=^  .. )--[\w-]+", run(program, "help"), re.M))
 
     def test_configuration_keys(self):
-        node = self.node()
+        node = self.serve(V0_8.options, start=False)    # which every release accepts
         key = re.compile(r"^([\w.]+): (?!config: )", re.M)
         self.compare_programs(lambda program: key.findall(command(program, node, "check-config", "-v")))
 
@@ -45,10 +45,10 @@ class Names(Case):
         self.assert_kept(routes(FIRST.tree) | released(routes), routes(ROOT))
 
     def test_metrics_of_a_single_node(self):
-        self.compare_programs(lambda program: metrics(start(program, self.node())))
+        self.compare_programs(lambda program: metrics(start(program, self.serve(V0_8.options, start=False))))
 
     def test_metrics_of_a_cluster(self):
-        old, new, _ = self.cluster(self.old.server, NEW).nodes
+        old, new, _ = self.cluster(self.old.server, NEW, NEW).nodes
         srv.eventually(lambda: self.assert_kept(metrics(old), metrics(new)))
 
     def test_metrics_of_optional_features(self):

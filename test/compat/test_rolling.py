@@ -27,13 +27,13 @@ class Clusters(Case):
         load.wait_for_progress()
         return load
 
-    def chat(self, cluster, prefix):
+    def chat(self, cluster, prefix, **login):
         """A client on each node sends to the clients on the others."""
         with contextlib.ExitStack() as stack:
             clients = []
             for i, node in enumerate(cluster.nodes):
                 self.assertEqual(node.post("/user/token", {"uid": f"{prefix}{i}", "token": "t"})[0], 200)
-                clients.append(wkproto.login(node.tcp, f"{prefix}{i}", token="t"))
+                clients.append(wkproto.login(node.tcp, f"{prefix}{i}", token="t", **login))
                 stack.callback(clients[-1].close)
             for sender in clients:
                 for receiver in set(clients) - {sender}:
@@ -91,10 +91,9 @@ class Rolling(Clusters):
 
     @from_a_lower_level
     def test_upgrade_names_the_member_that_prevents_it(self):
-        cluster = self.cluster(NEW, self.old.server)
+        cluster = self.cluster(NEW, self.old.server, NEW)
         first, second, third = cluster.nodes
         version, level = re.search(r"\d+\.\d+\.\d+", run(NEW, "version"))[0], self.old.level
-        start(NEW, third)
         self.settle(cluster, self.old.level)
         listed = first.call("GET", "/cluster/nodes")[1]
         self.assertEqual((listed["level"], [(n["app_version"], n["level"]) for n in listed["data"]]),
@@ -118,9 +117,8 @@ class Rolling(Clusters):
 
 class Mixed(Clusters):
     def test_a_mixed_cluster_restarts_and_replaces_lost_nodes(self):
-        cluster = self.cluster(NEW, self.old.server)
+        cluster = self.cluster(NEW, self.old.server, NEW)
         first, second, third = cluster.nodes
-        start(NEW, third)
         self.settle(cluster, self.old.level)
         verify = self.fill(cluster)
         for order in ([(self.old.server, second), (NEW, third), (NEW, first)],
@@ -151,8 +149,9 @@ class Mixed(Clusters):
             node.options["retention"] = {**node.options["retention"], "maxMessages": 2}
             node.write_config()
         launch(self.old.server, old)
-        for node in new:    # two new ones would found the cluster at a level that the old one lacks
-            start(NEW, node)
+        for node in new:
+            launch(NEW, node)
+        cluster.wait()
         trimming.write(old, 4)
         srv.eventually(lambda: self.assertEqual(trimming.problems(new[0]), [("retention_paused", (
             "retention is paused, because the settings of node 1003 are unknown: it runs a release before 0.7.0"))]), 60)
@@ -164,8 +163,11 @@ class Mixed(Clusters):
 
     @from_a_lower_level
     def test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node(self):
-        cluster = self.cluster(NEW, NEW)
+        cluster = self.cluster(NEW, NEW, NEW)
+        self.settle(cluster, LEVEL)
         late = cluster.nodes[2]
+        late.kill()
+        shutil.rmtree(late.root / "data")
         launch(self.old.server, late)
         srv.eventually(lambda: self.assertIn(f"the cluster is at {LEVEL}: install a newer release", late.tail()))
         start(NEW, late)

@@ -1,13 +1,13 @@
-"""Back-ends that stream as 0.5.0's manual describes keep working: split UTF-16 pairs, and withdrawn answers."""
+"""Streams whose deltas split a UTF-16 pair, and answers that their author withdraws."""
 import base64
 import itertools
 import json
+import unittest
 from typing import Any
 
-from releases import NEW, V0_5, V0_6, Case, srv, start, wkproto
-
-# isort: split
 import client_api
+import server as srv
+import wkproto
 from access import SEARCH
 from pushed import Pushed, register
 from receiver import Receiver
@@ -16,19 +16,22 @@ CLUB = {"channel_id": "club", "channel_type": 2}
 FIRST, SECOND, PAIR, ALONE = "\ud83c", "\udf89", "🎉", "\ufffd"
 ENDS = "finish", "close", "cancel", "error"
 IDS = itertools.count()
+OPTIONS = {"cluster": {"slotCount": 4}}
 
 
 def final(text: str) -> dict[str, Any]:
     return {"snapshot": {"kind": "text", "text": text}}
 
 
-class Streams(Case):
-    old = V0_5
-
+class Streams(srv.Running, unittest.TestCase):
     def ok(self, node: srv.Server, path: str, **body: Any) -> Any:
         status, answer = node.post(path, {**CLUB, **body})
         self.assertEqual(status, 200, (path, answer))
         return answer
+
+    def restart(self, node: srv.Server) -> None:
+        self.assertEqual(node.stop(), 0)
+        node.start()
 
     def open(self, node: srv.Server, number: str, **more: Any) -> None:
         self.ok(node, "/channel", subscribers=["anna", "bot"])
@@ -61,7 +64,7 @@ class Streams(Case):
         return client
 
     def test_halves_are_joined_or_replaced(self) -> None:
-        node = start(NEW, self.node())
+        node = self.serve(OPTIONS)
         anna = self.listen(node)
         cases = {("a" + FIRST, SECOND + "b"): f"a{PAIR}b", (FIRST, "", SECOND + FIRST, SECOND): PAIR * 2,
                  (FIRST, "b"): ALONE + "b", (FIRST, FIRST, SECOND): ALONE + PAIR, ("a", SECOND, SECOND): "a" + ALONE * 2,
@@ -91,75 +94,37 @@ class Streams(Case):
         self.assertEqual(self.text(node, "offsets"), "new" + PAIR)
 
     def test_a_waiting_half_survives_a_restart_and_every_end(self) -> None:
-        node = start(NEW, self.node())
+        node = self.serve(OPTIONS)
         for number in (*ENDS, "final", "goes on", "abandoned"):
             self.open(node, number)
             self.write(node, number, "a" + FIRST)
-        start(NEW, node)
+        self.restart(node)
         self.write(node, "goes on", SECOND)
         for end in ENDS:
             self.assertEqual(self.post(node, end, end), 200)
         self.assertEqual(self.post(node, "final", "finish", final("b")), 200)
         node.options["streamCache"] = {"chunkInactivityTimeout": "200ms"}
         node.write_config()
-        start(NEW, node)
+        self.restart(node)
         srv.eventually(lambda: self.assertEqual(self.text(node, "abandoned"), "a" + ALONE), 60)
         self.assertEqual([self.text(node, number) for number in (*ENDS, "final", "goes on")], ["a" + ALONE] * 4 + ["b", "a" + PAIR])
         self.assertIn(json.dumps("a" + ALONE), json.dumps(self.ok(node, "/message/eventsync", client_msg_no="finish")))
 
-    def test_halves_are_joined_before_the_upgrade_and_leave_data_that_the_release_reads(self) -> None:
-        node = start(V0_6.server, self.node())
-        self.open(node, "a")
-        start(NEW, node)
-        self.write(node, "a", FIRST, SECOND + "!" + FIRST)
-        start(V0_6.server, node)
-        self.assertEqual(self.text(node, "a"), PAIR + "!")
-
-    def test_any_node_takes_the_second_half_and_an_older_leader_replaces_it(self) -> None:
-        cluster = self.cluster(V0_6.server, NEW, NEW)
-        _, one, other = cluster.nodes
-        texts = set()
-        for number in range(12):
-            place = {"channel_id": f"club{number}"}
-            self.ok(one, "/channel", **place, subscribers=["anna", "bot"])
-            self.ok(one, "/message/send", **place, from_uid="bot", payload="e30=", is_stream=1, wait=1, client_msg_no="a")
-            self.write(one, "a", "a" + FIRST, **place)
-            self.write(other, "a", SECOND + "b", **place)
-            [message] = self.ok(one, "/channel/messagesync", **place, login_uid="anna", limit=1)["messages"]
-            texts.add(base64.b64decode(message["stream_data"]).decode())
-        self.assertIn(f"a{PAIR}b", texts)
-        self.assertLessEqual(texts, {f"a{PAIR}b", f"a{ALONE}b"})
-
-    def test_which_ends_withdraw_the_answer(self) -> None:
-        """The texts after each end with an empty final text, and the status of a withdrawal that comes too late."""
-        kept, withdrawn = ["4711"] * 4, ["4711", "4711", "", ""]
-        for program, options, texts, late in ((V0_5.server, {}, [""] * 4, 200), (NEW, {}, kept, 200),
-                                              (NEW, {"compat": ["0.5"]}, withdrawn, 200), (NEW, {"defaults": "0.7"}, withdrawn, 400)):
-            with self.subTest(options=options):
-                node = start(program, self.node(**options))
-                for end in ENDS:
-                    self.open(node, end)
-                    self.write(node, end, "4711")
-                    self.assertEqual([self.post(node, end, end, final("")) for _ in range(2)], [200, 200])
-                self.assertEqual([self.text(node, end) for end in ENDS], texts)
-                self.assertEqual(self.post(node, "close", "cancel", final("")), late)
-                body = json.dumps(self.event("close", "delta", {"kind": "text", "delta": "?"})).encode().replace(b"?", b"\xe4")
-                self.assertEqual(node.call("POST", "/message/event", raw=body)[0],
-                                 200 if program != NEW or "compat" in options else 400)
-                node.stop()
-
-    def test_only_the_reader_of_a_direct_chat_stops_an_answer(self) -> None:
-        for program, options, status in (V0_5.server, {}, 403), (NEW, {"compat": ["0.5"]}, 403), (NEW, {}, 200):
-            node = start(program, self.node(**options))
-            self.open(node, "a")
-            self.ok(node, "/group/member", member="anna", role="admin")
-            self.assertEqual(self.post(node, "a", "cancel", enforce=True, login_uid="anna"), status, options)
-            node.stop()
+    def test_a_cancel_or_an_error_with_an_empty_text_withdraws_the_answer(self) -> None:
+        node = self.serve(OPTIONS)
+        for end in ENDS:
+            self.open(node, end)
+            self.write(node, end, "4711")
+            self.assertEqual([self.post(node, end, end, final("")) for _ in range(2)], [200, 200])
+        self.assertEqual([self.text(node, end) for end in ENDS], ["4711", "4711", "", ""])
+        self.assertEqual(self.post(node, "close", "cancel", final("")), 400)
+        body = json.dumps(self.event("close", "delta", {"kind": "text", "delta": "?"})).encode().replace(b"?", b"\xe4")
+        self.assertEqual(node.call("POST", "/message/event", raw=body)[0], 400)
 
     def test_a_withdrawn_answer_shows_nowhere_and_a_stop_withdraws_nothing(self) -> None:
         pushed, hook = Pushed(self), Receiver()
         self.addCleanup(hook.close)
-        node = client_api.serve(self, {"defaults": "0.7", "push": {"httpAddr": pushed.url}, "feed": {"on": True},
+        node = client_api.serve(self, {"push": {"httpAddr": pushed.url}, "feed": {"on": True},
                                        "webhook": {"httpAddr": hook.url, "focusEvents": ["msg.stream"]}})
         users = {uid: client_api.Caller(node, uid) for uid in ("anna", "bot")}
         register(node, "anna", device_flag=1)
@@ -183,8 +148,12 @@ class Streams(Case):
         srv.eventually(lambda: self.assertEqual(notified(), ["", "", "kept…"]), 60)
         srv.eventually(lambda: self.assertEqual(hooked(), {"cancel": b"", "error": b"", "stopped": b"kept"}), 60)
         srv.eventually(lambda: self.assertEqual((found("kept"), found("doorcode")), (1, 0)), 60)
-        start(NEW, node)
+        self.restart(node)
         for number in "cancel", "error":
             shown = [self.message(node, number), self.ok(node, "/message/eventsync", client_msg_no=number),
                      self.ok(node, "/messages", login_uid="anna", client_msg_nos=[number])]
             self.assertNotRegex(json.dumps(shown), "doorcode|ZG9vcmNv")
+
+
+if __name__ == "__main__":
+    unittest.main()

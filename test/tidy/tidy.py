@@ -511,11 +511,15 @@ def live_keys():
     return "".join("".join(a) for _, a in def_rows("lib/node/live.def", "(?:NODE|NUMBER)"))
 
 
+def key_uses(files: list[str]) -> str:
+    """A text that quotes each key which these files read. They read the key compat through wk_compat."""
+    return "".join(read(f) for f in files).replace("wk_compat(", '"compat"') + live_keys()
+
+
 @check("keys that do nothing are marked, and only those")
 def config_read():
     # Parsing, checking and printing a configuration is no use of a key.
-    used = "".join(read(f) for f in c_files("lib", "server")
-                   if not f.startswith("lib/config/")) + live_keys()
+    used = key_uses([f for f in c_files("lib", "server") if not f.startswith("lib/config/")])
     for n, a in def_rows("lib/config/config.def", "X"):
         key = a[0].strip('"')
         inert = "I" in re.split(r"[^A-Z]+", a[5])
@@ -529,7 +533,7 @@ def config_read():
 def service_keys():
     table = "lib/node/service_keys.def"
     others = tuple("lib/%s/" % room for room in ["config", *ROOMS["SERVICE_ROOMS"]])
-    used = "".join(read(f) for f in c_files("lib") if not f.startswith(others)) + live_keys()
+    used = key_uses([f for f in c_files("lib") if not f.startswith(others)])
     prefixes = tuple(a[0].strip('"') for _, a in def_rows(table, "X"))
     for n, a in def_rows("lib/config/config.def", "X"):
         if "I" not in a[5] and a[0] not in used and not a[0].strip('"').startswith(prefixes):

@@ -195,7 +195,8 @@ static void unwaited_streams()
 {
     std::minstd_rand random(1);
     for (const bool moderated : {false, true}) {
-        Options o{.data_dir = "unwaited", .config = {{"storage.sync", "false"}}};
+        Options o{.data_dir = "unwaited",
+                  .config = {{"storage.sync", "false"}, {"limits.sendPerSecondPerUser", "0"}}};
         if (moderated)
             o.on_send = [](Offer offer) { offer.accept(); };
         Node node = Node::start(o).value();

@@ -89,7 +89,8 @@ class Config(unittest.TestCase):
 
         fixed = re.findall(r'^X\("([\w.]+)", \w+, "[^"]', (ROOT / "lib/config/config.def").read_text(), re.M)
         path, lines = [], []
-        for indent, name, value in re.findall(r"^#((?:  )*)(\w+):(.*)", (ROOT / "server" / "wk.yaml").read_text(), re.M):
+        text = re.sub(r"^( *)#", r"\1", (ROOT / "server" / "wk.yaml").read_text(), flags=re.M)
+        for indent, name, value in re.findall(r"^((?:  )*)(\w+):(.*)", text, re.M):
             path[len(indent) // 2:] = [name]
             if ".".join(path) in fixed:
                 lines.append(f"{'.'.join(path)}:{value}\n")
@@ -215,10 +216,12 @@ class Config(unittest.TestCase):
         self.assertEqual((code, [line for line in err.splitlines() if "cluster" in line]), (0, []))
         code, err, _ = self.check(text='cluster:\n  nodeId: 1002\n  initNodes:\n    - "1001@10.0.0.1:11110"\n'
                                        '    - "1002@10.0.0.2:11110"\n')
-        self.assertEqual((code, [line for line in err.splitlines() if "cluster" in line]), (0, []))
+        said = [line for line in err.splitlines() if "cluster" in line]
+        self.assertEqual((code, len(said)), (0, 1), err)
+        self.assertRegex(said[0], "^info: upgrade: a node without data .*cluster.joinToken")
         code, err, _ = self.check(text='cluster:\n  nodeId: 1002\n  serverAddr: "10.0.0.2:11110"\n'
                                        '  seed: "1001@10.0.0.1:11110"\n')
-        said = [line for line in err.splitlines() if not line.startswith("warning: ")]
+        said = [line for line in err.splitlines() if not line.startswith(("warning: ", "info: "))]
         self.assertEqual((code, len(said)), (78, 1), err)
         self.assertRegex(said[0], "cluster.seed: needs cluster.joinToken, the same on every node")
 

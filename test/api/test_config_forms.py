@@ -180,7 +180,7 @@ class Forms(unittest.TestCase):
         keys = re.findall(r"^\| `([\w.]+)` \|.*[ ;]0: ", manual, re.MULTILINE)
         self.assertIn("limits.coalesceDelay", keys)
         printed = self.check("", *(word for key in keys for word in ("--set", key + "=0"))).splitlines()
-        self.assertEqual([line for line in printed if "not set" in line], [])
+        self.assertEqual([line for line in printed if "not set" in line and not line.startswith("info: upgrade: ")], [])
         self.assertIn("limits.coalesceDelay: 0", [line.split("  #")[0] for line in printed])
 
     def test_expansion_is_bounded(self):

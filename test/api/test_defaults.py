@@ -24,7 +24,7 @@ import wkproto
 CLONE_NEWUSER, CLONE_NEWNET = 0x10000000, 0x40000000
 SIOCSIFFLAGS, SIOCSIFADDR, IFF_UP = 0x8914, 0x8916, 1
 API, DEMO, CONSOLE = ("127.0.0.1", 5001), ("127.0.0.1", 5172), ("127.0.0.1", 5300)
-OTHER = "192.0.2.1"     # an address in that network which is no loopback address
+OTHER = "192.0.2.1"     # the address of the machine in that network, besides loopback
 OPEN = {"WK_COMPAT": "wukongim2", "WK_HTTPOPEN": "true"}
 BAD_TOKEN = 2
 
@@ -124,7 +124,7 @@ class Defaults(Start):
 
     def test_route_names_addresses_that_answer(self):
         told = self.route()
-        self.assertEqual(told, self.addresses("127.0.0.1"))
+        self.assertEqual(told, self.addresses(OTHER))
         for url in (told["tcp_addr"], told["ws_addr"][5:]):
             host, port = url.rsplit(":", 1)
             socket.create_connection((host, int(port)), timeout=20).close()
@@ -133,7 +133,7 @@ class Defaults(Start):
         conn.request("POST", "/route/batch", '["a","b"]')
         self.assertEqual(json.loads(conn.getresponse().read()), [{**told, "uids": ["a", "b"]}])
         self.assertEqual(json.loads(self.get("/route?intranet=1")[2]),
-                         {"tcp_addr": "127.0.0.1:5100", "ws_addr": "", "wss_addr": ""})
+                         {"tcp_addr": OTHER + ":5100", "ws_addr": "", "wss_addr": ""})
 
     def test_every_link_of_the_start_opens(self):
         self.check_links("health", "metrics", "console")
@@ -174,17 +174,17 @@ class LikeWuKongIM(Start):
 
     def test_a_name_that_only_the_caller_knows_is_for_pages_it_opened(self):
         for host in ("localhost", "imserver"):
-            self.assertEqual(self.route(host), self.addresses("127.0.0.1"))
+            self.assertEqual(self.route(host), self.addresses(OTHER))
             self.assertEqual(self.route(host, Origin="http://%s:5172" % host), self.addresses(host))
-            self.assertEqual(self.route(host, Origin="http://elsewhere:5172"), self.addresses("127.0.0.1"))
+            self.assertEqual(self.route(host, Origin="http://elsewhere:5172"), self.addresses(OTHER))
 
     def test_a_host_that_is_none_is_not_told_on(self):
         for host in ('"},{"', "a b", "a/b", "0.0.0.0:5001", "0", "127.1", "[::]:5001", "[::1", "[x]", "a..", "-a.b",
                      "user@im.example.com", "x" * 300 + ".example.com", "224.0.0.1", "\xff.example", "a\\.b", ":5001"):
-            self.assertEqual(self.route(host), self.addresses("127.0.0.1"), host)
+            self.assertEqual(self.route(host), self.addresses(OTHER), host)
 
     def test_nobody_may_name_the_host_of_somebody_else(self):
-        self.assertEqual(self.route(**{"X-Forwarded-Host": "evil.example.com"}), self.addresses("127.0.0.1"))
+        self.assertEqual(self.route(**{"X-Forwarded-Host": "evil.example.com"}), self.addresses(OTHER))
 
     def test_the_demo_finds_the_api(self):
         for host in ("127.0.0.1", "localhost", "im.example.com"):

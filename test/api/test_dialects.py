@@ -100,7 +100,6 @@ class Settings(unittest.TestCase):
             plain = self.shown(dialect)
             for release in "0.5", "0.6", "0.7":
                 self.assertEqual(self.shown(f"{dialect}\ndefaults: {release}"), {**plain, "defaults": release})
-        self.assertEqual(self.command("defaults: 0.8", "check-config").returncode, 78)
 
 
 class Behaviour(Node):

@@ -81,7 +81,7 @@ class Config(unittest.TestCase):
         self.assertEqual(self.check("-v", text=(ROOT / "server" / "wk.yaml").read_text()), self.check("-v", text="{}\n"))
 
     def test_the_example_file_says_the_defaults(self):
-        """It shows an example only for a key without a fixed built-in value."""
+        """It shows an example only for a key without a fixed built-in value, or with a comment that names the default."""
         def values(*flags):
             code, err, out = self.check("-v", *flags)
             self.assertEqual(code, 0, err)
@@ -92,7 +92,7 @@ class Config(unittest.TestCase):
         text = re.sub(r"^( *)#", r"\1", (ROOT / "server" / "wk.yaml").read_text(), flags=re.M)
         for indent, name, value in re.findall(r"^((?:  )*)(\w+):(.*)", text, re.M):
             path[len(indent) // 2:] = [name]
-            if ".".join(path) in fixed:
+            if ".".join(path) in fixed and "default: " not in value:
                 lines.append(f"{'.'.join(path)}:{value}\n")
         self.assertGreater(len(lines), 150)
         shown = pathlib.Path(self.dir.name, "shown.yaml")

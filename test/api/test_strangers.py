@@ -265,7 +265,7 @@ class Doors(Strangers):
         self.assertEqual(status(sock), 0)
 
     def test_a_page_of_another_site_cannot_write_with_a_form(self):
-        s = self.serve()
+        s = self.serve({"httpOpen": True})
         body = {"uid": "ann", "token": "t"}
         for headers, want in (({"Content-Type": "text/plain"}, 200),
                               ({"Content-Type": "text/plain", "Origin": "http://evil.example"}, 403),

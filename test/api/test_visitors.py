@@ -62,7 +62,7 @@ class Visitors(Limited, unittest.TestCase):
             server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsOn": on}})
             self.assertEqual(self.connack(server, "guest1___vstr")[1], want)
             server.stop()
-            self.assertEqual("set customerService.visitorsOn: false" in server.tail(1000), on)
+            self.assertEqual("customerService.visitorsOn is true, so visitors sign in without a token" in server.tail(1000), on)
 
     def test_a_visitor_has_few_connections(self):
         server = self.with_visitors()

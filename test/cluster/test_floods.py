@@ -23,7 +23,7 @@ class Floods(three.Running, unittest.TestCase):
         return reasons
 
     def test_who_floods_with_messages_that_are_not_stored_is_slowed_down_and_not_closed(self):
-        cluster = self.serve({"cluster": {"reqTimeout": "%ds" % (10 * srv.PATIENCE)}, "clients": {"channelTypes": [3]}})
+        cluster = self.serve({"cluster": {"reqTimeout": "%ds" % (10 * srv.PATIENCE)}, "clients": {"channelTypes": []}})
         clients = [wkproto.login(cluster.tcp, "u%d" % i) for i in range(6)]
         for client in clients:
             self.addCleanup(client.close)

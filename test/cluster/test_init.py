@@ -65,7 +65,7 @@ class Init(unittest.TestCase):
     def test_nodes_on_their_own_machines_keep_the_default_ports(self):
         self.init("a.example", "[2001:db8::2]", "--out", "all", "--set", 'rootDir=a: "b" #c')
         values = self.run_here(0, srv.PROGRAM, "check-config", "--strict-config", "-v", "-c", "all/node2.yaml")
-        for line in ('rootDir: a: "b" #c', "httpAddr: 127.0.0.1:5001", "cluster.addr: tcp://[::]:11110",
+        for line in (f'rootDir: {self.dir}/a: "b" #c', "httpAddr: 127.0.0.1:5001", "cluster.addr: tcp://[::]:11110",
                      "cluster.initNodes: 1@a.example:11110 2@[2001:db8::2]:11110"):
             self.assertIn(line, values.splitlines())
 

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/sized.h"
 #include "cluster/cluster.h"
+#include "config/first_start.h"
 #include "im/directory.h"
 
 #define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
@@ -430,6 +431,8 @@ static int restore_locked(struct restore *r, const char *data_dir)
         rc = restore_log(r, log);
     if (rc == WKIM_OK)
         rc = wk_restore_files_copy(&r->files, r->err);
+    if (rc == WKIM_OK) /* or the node would take its next start for an upgrade */
+        (void)wk_first_start_note(data_dir, wk_clock_wall_ms(NULL));
     return rc == WKIM_OK ? restore_mark(data_dir, false, r->err) : rc;
 }
 

@@ -92,6 +92,14 @@ class FirstStart(srv.Running, unittest.TestCase):
         server.start().stop()
         self.assertEqual((first_start.read_text(), log.read_text().count("default_changed")), (noted, said))
 
+    def test_a_restore_gets_a_time_and_is_no_upgrade(self):
+        server, copy = self.serve({"cluster": {"slotCount": 2}}), self.serve(start=False)
+        subprocess.run([srv.PROGRAM, "backup", "b", "--config", server.config], check=True, capture_output=True)
+        subprocess.run([srv.PROGRAM, "restore", server.root / "data/backups/b", "--config", copy.config], check=True, capture_output=True)
+        copy.start().stop()
+        self.assertGreater(int((copy.root / "data/data/FIRST_START").read_text()), 0)
+        self.assertNotIn("default_changed", (copy.root / "out.log").read_text())
+
 
 if __name__ == "__main__":
     unittest.main()

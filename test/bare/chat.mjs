@@ -1,4 +1,5 @@
-// Two people chat with the published JavaScript SDK.  usage: node chat.mjs ws://HOST:PORT
+// Anna and Ben, whose web token is "any", chat with the published JavaScript SDK.
+// usage: node chat.mjs ws://HOST:PORT
 import assert from 'node:assert/strict';
 import { JsClient } from '../sdk/js_client.mjs';
 import { eventually } from '../sdk/suite.mjs';

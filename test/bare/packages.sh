@@ -13,6 +13,10 @@ succeeds() {
     (inside "$1") >>"$log" 2>&1
 }
 
+gets_token() {
+    $beside curl -fsS --noproxy '*' 127.0.0.1:5001/user/token -d "{\"uid\":\"$1\",\"token\":\"any\",\"device_flag\":1}" >>"$log" 2>&1
+}
+
 # serves COMMAND [CHECK]: while COMMAND runs, in a network of its own, people chat and CHECK succeeds.
 serves() {
     rm -f "$root/srv/started"
@@ -21,6 +25,7 @@ serves() {
     beside="nsenter -t $run -n"
     until_true "[ -f '$root/srv/started' ]" &&
         $beside timeout 120 sh -c 'until ss -ltn | grep -q ":5200 "; do sleep 0.2; done' &&
+        gets_token anna && gets_token ben &&
         $beside node test/bare/chat.mjs ws://127.0.0.1:5200 >>"$log" 2>&1 &&
         (inside "${2:-true}" "$beside") >>"$log" 2>&1
     rc=$?

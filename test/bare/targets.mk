@@ -1,6 +1,6 @@
 .PHONY: bare-packages
 bare-packages: $(if $(PACKAGES),,deb wheel) ## people chat through the packages in a fresh Debian (root; PACKAGES=folder)
-	$(call install_deps,$(DEPS_WEB) debootstrap iproute2 gcc pkg-config)
+	$(call install_deps,$(DEPS_WEB) debootstrap curl iproute2 gcc pkg-config)
 	@sh test/bare/packages.sh $(or $(PACKAGES),build/deb build/wheels)
 
 .PHONY: bare

@@ -3,7 +3,8 @@
 Each container is process 1 of its own namespaces, on a fresh overlay of the image and with Docker's default
 capabilities, so only its volumes outlast it. The real Compose reads the example's files. Options that the manual
 does not use are errors. A container with -p has a network of its own, and a relay for each published port,
-which comes from the network's gateway. Two running containers cannot have the same fixed address.
+which comes from the network's gateway. Two running containers cannot have the same fixed address. Like a newly
+installed Docker, `network inspect` reports no gateway.
 ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files.
 With ENGINE_SLOW, a new container stands still until the first `exec` has ended, like a server that starts slowly."""
 
@@ -76,8 +77,16 @@ class Engine:
         path.mkdir(parents=True, exist_ok=True)
         return fill_volume(self.files, target, path)
 
+    def hosts_file(self, added: list[str]) -> Path:
+        if not added:
+            return self.dir / "hosts"
+        entries = (entry.replace("host-gateway", gateway()).split(":", 1) for entry in added)
+        file = Path(tempfile.mkdtemp(dir=self.dir), "hosts")
+        file.write_text((self.dir / "hosts").read_text() + "".join(f"{address}\t{name}\n" for name, address in entries))
+        return file
+
     def command_line(self, options, command, env=(), volumes=(), network=()):
-        mounts = {"/etc/hosts": self.dir / "hosts"}
+        mounts = {"/etc/hosts": self.hosts_file(options.add_host)}
         for entry in *volumes, *options.v:
             source, target = entry.split(":", 1)
             mounts[target] = Path(source) if "/" in source else self.volume(source, target)
@@ -160,9 +169,12 @@ class Engine:
         services = project["services"]
         names = [name for name in options.words or services if name != "prometheus"]
         changed = [n for n in names if options.force_recreate or self.state(n).get("settings") != services[n]]
-        self.stop(*changed)
+        self.stop(*(() if options.no_recreate else changed))
         for name in names:
-            if not self.pid(name):
+            if options.no_recreate and (kept := self.state(name)):
+                if not self.pid(name):
+                    self.start(name, kept["command_line"], kept["settings"])
+            elif not self.pid(name):
                 self.start(name, self.service_line(project, name, options), services[name])
         for name in names if options.wait else ():
             if check := services[name].get("healthcheck"):
@@ -193,9 +205,9 @@ def variables_of(service):
 
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="docker", allow_abbrev=False)
-    for flag in "-d", "-T", "--rm", "--wait", "--no-deps", "--force-recreate":
+    for flag in "-d", "-T", "--rm", "--wait", "--no-deps", "--force-recreate", "--no-recreate":
         parser.add_argument(flag, action="store_true")
-    for option in "-e", "-v", "-p", "-t", "--name", "--entrypoint":
+    for option in "-e", "-v", "-p", "-t", "--name", "--entrypoint", "--add-host":
         parser.add_argument(option, action="append", default=[])
     parser.add_argument("words", nargs=argparse.REMAINDER)
     return parser.parse_args(arguments)
@@ -204,8 +216,8 @@ def parse(arguments):
 def main(arguments):
     if arguments[0] == "relay":
         return asyncio.run(relay(arguments[1], arguments[2], int(arguments[3])))
-    if arguments == ["network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "bridge"]:
-        return print(gateway())
+    if arguments[:2] == ["network", "inspect"]:
+        return print()
     engine, files = Engine(), []
     if is_compose := arguments[0] == "compose":
         arguments = arguments[1:]
@@ -215,8 +227,9 @@ def main(arguments):
     words = options.words
     if verb == "stop":
         return engine.stop(*words)
-    if verb == "start":
-        return engine.start(words[0], engine.state(words[0])["command_line"])
+    if verb in ("start", "restart"):
+        engine.stop(*(words if verb == "restart" else ()))
+        return engine.pid(words[0]) or engine.start(words[0], engine.state(words[0])["command_line"])
     if verb == "up":
         return engine.up(compose_config(*files), options)
     if verb == "exec":

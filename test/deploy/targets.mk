@@ -20,8 +20,24 @@ proxy-tools:
 deployment: server web kubernetes-tools proxy-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Traefik, Caddy, Prometheus and Chromium (root; LONG=1, SEED)
 	$(call install_deps,$(DEPS_BROWSER) caddy curl haproxy nginx libnginx-mod-stream prometheus wget)
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py" \
+	@sh test/suites.sh "python3 test/deploy/test_blocks.py" \
+	  "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py" \
 	  "sh test/network.sh python3 test/deploy/test_proxy_table.py"
+
+WAYS := $(B)/test/ways
+$(WAYS)/c: test/deploy/ways/host.c $(B)/libwkim.so
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(WARN) -Iinclude -o $@ $< -L$(B) -lwkim
+$(WAYS)/cpp: test/deploy/ways/cpp/host.cpp $(wildcard bindings/cpp/*.hpp include/wkim/*.h) | $(B)/libwkim.so
+	@mkdir -p $(@D)/include && ln -sfn $(CURDIR)/bindings/cpp $(@D)/include/wkim
+	$(Q)$(CXX) -std=c++20 -Iinclude -I$(@D)/include -o $@ $< -L$(B) -lwkim
+
+.PHONY: ways
+ways: all web $(WAYS)/c $(WAYS)/cpp $(if $(LONG),deb kubernetes-tools $(if $(REUSE),,image)) ## no way to start lets a second machine or a foreign page in (root; LONG=1, REUSE=1)
+	$(call install_deps,python3 iproute2 $(DEPS_SDK))
+	@sh bindings/python/stage.sh $(B) $(abspath $(WAYS))/wkim
+	@root=$(CURDIR); . bindings/go/env.sh && cd test/deploy/ways/go && go build -o $(abspath $(WAYS))/go
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_ways.py"
 
 chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
 	$(call install_deps,wget)

@@ -16,7 +16,7 @@ FILES = ["files.size=1Gi", "config.clientApi.addr=0.0.0.0:5400"]
 ZONE = "topology.kubernetes.io/zone"
 
 
-class Chart(HostsTest):
+class ChartTest(HostsTest):
     @classmethod
     def setUpClass(cls):
         cls.api = cls.enterClassContext(KubernetesApi("--feature-gates=PodTopologyLabelsAdmission=true"))
@@ -69,6 +69,8 @@ class Chart(HostsTest):
         eventually(lambda: all(http(url)[0] == 200 for url in urls), "the probes")
         return pods
 
+
+class Chart(ChartTest):
     def test_pods_pass_the_restricted_policy_and_match_the_selectors(self):
         self.helm("lint", "--strict", CHART, "--set", "image=localhost/wkim")
         spec = self.install("policy", "service.type=LoadBalancer", "storage.className=fast")

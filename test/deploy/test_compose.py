@@ -7,7 +7,7 @@ import signal
 import unittest
 
 from example import EXAMPLE, PROXY_TOOLS, ExampleTest, compose_config, program
-from hosts import ROOT, can_log_in, eventually, http, run, send, stored
+from hosts import ROOT, SERVER, can_log_in, eventually, http, run, send, stored
 
 # isort: split
 from file_store import fetch
@@ -26,6 +26,7 @@ PUBLISHED = {
     "WK_EXTERNAL_WSADDR",
     "WK_TRACE_PROMETHEUSAPIURL",
 }
+ADDED = {"WK_COMPAT": "wukongim2", "WK_HTTPOPEN": "true"}
 
 
 class Compose(ExampleTest):
@@ -56,7 +57,8 @@ class Compose(ExampleTest):
 
     def verify(self):
         run("node", ROOT / "test/deploy/verify.mjs", str(len(self.nodes)))
-        self.assertTrue(can_log_in(CLIENTS, "carl", "any"))
+        self.assertEqual(http(f"{API}/user/token", {"uid": "carl", "token": "secret", "device_flag": 1})[0], 200)
+        self.assertEqual([can_log_in(CLIENTS, "carl", token) for token in ("secret", "any")], [True, False])
         self.assertEqual(send(API), 200)
         counted = f'wkim_cluster_nodes{{state="online"}}=={len(self.nodes)}'
         eventually(lambda: self.query(counted) == set(self.nodes), counted)
@@ -65,7 +67,9 @@ class Compose(ExampleTest):
     def test_published_deployment_survives_a_killed_node(self):
         self.up()
         for name in self.nodes:
-            self.assertEqual(set(self.services[name]["environment"]), PUBLISHED)
+            environment = self.services[name]["environment"]
+            self.assertEqual(set(environment), PUBLISHED | set(ADDED))
+            self.assertLessEqual(ADDED.items(), environment.items())
         self.assertNotIn("proxy_set_header Host", (EXAMPLE / "nginx.conf").read_text())
         self.assertEqual(self.public_ports(), set())
         # These names hold users' data.
@@ -92,6 +96,10 @@ class Compose(ExampleTest):
         variables = {"JOIN_TOKEN": "join", "PUBLIC_HOST": "im.example.com", "MANAGER_TOKEN": "manager"}
         self.up(*files, **variables)
         self.verify_public()
+        # Nothing of the demo is left.
+        settings = run(SERVER, "check-config", "-v", env=self.services["node1"]["environment"])
+        for setting in "compat: ", "httpOpen: false", "demo.on: false", "limits.sendPerSecond: 50":
+            self.assertRegex(settings, f"(?m)^{setting}(  #|$)")
 
         for proxy in "traefik", "haproxy":
             self.proxy.stop()

@@ -14,7 +14,7 @@ from image import BUILDAH, ImageTest, unpack_version_2
 API = "http://127.0.0.1:5001"
 PUBLISHED = "/root/wukongim"
 OWN = "/var/lib/wkim"
-PROTECTED = "managerToken: manager\ntokenAuthOn: true\ncustomerService: {visitorsOn: false}\n"
+PROTECTED = "managerToken: manager\n"
 
 
 class Image(ImageTest):
@@ -54,7 +54,7 @@ class Image(ImageTest):
         self.assertTrue(any(data.iterdir()))
 
     def test_health_checks_demo_and_commands(self):
-        volume = self.volume(PROTECTED)
+        volume = self.volume(PROTECTED + "demo.on: true\n")
         container = self.start({PUBLISHED: volume})
         wget = "wget -q -Y off -O /dev/null http://localhost:5001/health"
         for command in (wget, self.config["Healthcheck"]["Test"][1], "wkim-server status", "wkim-server backup one"):

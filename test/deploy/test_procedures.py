@@ -9,27 +9,22 @@ import sys
 import unittest
 from http.client import HTTPConnection
 
+from blocks import blocks, paste_command, with_each_failure
 from example import EXAMPLE, NODES, address_of, compose_config
-from hosts import PATH, ROOT, attach, download, eventually, http, run, send, stored
+from hosts import PATH, ROOT, attach, can_log_in, download, eventually, http, run, send, stored
 from image import ImageTest, unpack_version_2
 from kubernetes_api import TOOLS
 
 import test_from_v3
 from test_websocket import frame
 
-MANUAL = (ROOT / "docs/operations/deployment.md").read_text()
 SINGLE, PROXY = "http://127.0.0.1:5001", "http://127.0.0.1:15001"
 UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
 
 
-def blocks(heading):
-    section = re.search(rf"(?ms)^##+ {heading}\n(.*?)^##", MANUAL)[1]
-    return re.findall(r"(?ms)^```sh\n(.*?)^```", section)
-
-
-def history(api, channel, channel_type=2, uid="ann"):
+def history(api, channel, channel_type=2, uid="ann", **headers):
     ask = {"login_uid": uid, "channel_id": channel, "channel_type": channel_type, "limit": 1000, "pull_mode": 1}
-    status, body = http(f"{api}/channel/messagesync", ask)
+    status, body = http(f"{api}/channel/messagesync", ask, **headers)
     assert status == 200, body
     return [message["client_msg_no"] for message in json.loads(body)["messages"]]
 
@@ -41,7 +36,7 @@ def recorded(name, channel):
     return numbers
 
 
-class Procedures(ImageTest):
+class EngineTest(ImageTest):
     def setUp(self):
         super().setUp()
         self.work = shutil.copytree(EXAMPLE, self.dir / "cluster")
@@ -60,14 +55,24 @@ class Procedures(ImageTest):
         self.machine = self.launch("machine", setup, ["bash", "-c", "sleep infinity & wait"], {"PATH": PATH}, ["--mount-proc"])
         eventually(lambda: "sleep" in self.machine.execute("cat", "/proc/1/cmdline").split("exec")[0], "the machine")
 
-    def type(self, *scripts):
+    def execute(self, *command):
         env = {"PATH": f"{self.dir}/bin:{PATH}", "ENGINE_DIR": self.dir, "ENGINE_IMAGE": self.files}
         env["KUBERNETES_TOOLS"] = TOOLS.parent
-        return "".join(self.machine.execute("env", "-C", self.work, "bash", "-ec", script, env=env) for script in scripts)
+        return self.machine.execute("env", "-C", self.work, *command, env=env)
+
+    def type(self, *scripts):
+        return "".join(self.execute("bash", "-ec", script) for script in scripts)
+
+    def write_env(self, *lines: str) -> str:
+        """Returns the managerToken of the public cluster."""
+        self.type(blocks("Serve real users")[0], *(f"echo {line} >>.env" for line in lines))
+        return str(re.findall(r"MANAGER_TOKEN=(\w+)", (self.work / ".env").read_text())[0])
 
     def wait_for(self, api):
         eventually(lambda: http(f"{api}/readyz")[0] == 200, api)
 
+
+class Procedures(EngineTest):
     def assert_three_replicas(self):
         status = self.type("until docker compose exec node2 wkim-server status; do sleep 1; done")
         for number in 1, 2, 3:
@@ -81,7 +86,7 @@ class Procedures(ImageTest):
         return str(json.loads(body)["ws_addr"])
 
     def assert_many_users_pass_a_proxy(self, token: str) -> None:
-        """More users than one address may have connect as a proxy on the host passes them on.  Nobody else reaches that port."""
+        """The node sees each user's own address behind a proxy on the host.  Nobody else reaches that port."""
         listeners = {line.split()[3] for line in run("ss", "-Hltn").splitlines()}
         self.assertEqual({address for address in listeners if not address.startswith("127.")}, {"0.0.0.0:5100"})
         with contextlib.ExitStack() as stack:
@@ -94,9 +99,10 @@ class Procedures(ImageTest):
                 self.assertIn(b" 101 ", client.recv(4096), number)
                 client.sendall(frame(1, json.dumps({"id": "1", "method": "connect", "params": {**user, "deviceFlag": 1}}).encode()))
                 self.assertRegex(client.recv(4096), rb'"reasonCode":1\b', number)
+            self.assertIn("203.0.113.204", http(f"{SINGLE}/connz?uid=user204", token=token)[1])
 
     def test_development_server_under_other_port_numbers(self) -> None:
-        _build, pasted = blocks("The image")[0].split("\n", 1)
+        pasted = re.sub("docker build .*\n", "", blocks("The image")[0])
         self.type("export ENGINE_SLOW=1\n" + pasted.replace("-p 127.0.0.1:", "-p 127.0.0.1:2"))
         demo = "http://127.0.0.1:25172"
         eventually(lambda: "Ctrl-C" in (self.logs / "wkim-dev.log").read_text(), "the greeting")
@@ -116,12 +122,14 @@ class Procedures(ImageTest):
         self.assertEqual(history("http://127.0.0.1:25001", session["group"]), sample)
 
     def test_server_from_init_is_reached_and_repaired(self) -> None:
-        _, start, show_token = blocks("The image")
+        _, start, show_token, list_gateway = blocks("The image")
         self.type("export ENGINE_SLOW=1\n" + start)
         token = self.type(show_token).split()[-1].strip('"')
         self.assert_tokens_required(SINGLE, ("127.0.0.1", 5100), token)
         self.assertEqual(self.assert_client_api("http://127.0.0.1:5400", "anna", "secret"), "ws://127.0.0.1:5200")
         self.assertIn("/web/app.js", http("http://127.0.0.1:5300/web/")[1])
+        self.type(list_gateway)
+        self.wait_for(SINGLE)
         self.assert_many_users_pass_a_proxy(token)
         self.assertEqual(send(SINGLE, token=token), 200)
         self.assertEqual(self.type(*blocks("Commands")).count("nothing is lost"), 2)
@@ -136,13 +144,14 @@ class Procedures(ImageTest):
 
     def test_cluster_of_version_2_moves_in(self):
         unpack_version_2("cluster", self.work / "old")
-        version_2, _, start = blocks("Move in")
+        token = self.write_env("COMPAT=wukongim2")
+        version_2, _, *start = blocks("Move in")
         # The recorded cluster has messages that only a node without a majority stored, and the import reports them.
         with self.assertRaisesRegex(RuntimeError, "(?s)exited with 1.*everything else is stored"):
             self.type(version_2)
-        self.type(start)
+        self.type(*start)
         self.assert_three_replicas()
-        self.assertEqual(set(history(PROXY, "g0")), recorded("cluster", "g0"))
+        self.assertEqual(set(history(PROXY, "g0", token=token)), recorded("cluster", "g0"))
 
     def test_cluster_of_version_3_moves_in(self):
         old = test_from_v3.Data()
@@ -150,19 +159,20 @@ class Procedures(ImageTest):
         old.dir.mkdir(mode=0o700)
         for number in 1, 2, 3:
             old.export(f"export-{number}", 5, ["ann", "bob"])
-        _, version_3, start = blocks("Move in")
-        self.assertIn("everything is stored", self.type(version_3, start))
+        token = self.write_env("COMPAT=wukongim3")
+        _, version_3, *start = blocks("Move in")
+        self.assertIn("everything is stored", self.type(version_3, *start))
         self.assert_three_replicas()
-        self.assertEqual(history(PROXY, "room"), ["n1", "n3", "n4", "n5"])
+        self.assertEqual(history(PROXY, "room", token=token), ["n1", "n3", "n4", "n5"])
 
     def test_attachments_come_back_after_the_machine_is_lost(self) -> None:
-        self.type(*blocks("Serve real users"))
-        token = re.findall(r"MANAGER_TOKEN=(\w+)", (self.work / ".env").read_text())[0]
+        token = self.write_env()
+        self.type(blocks("Serve real users")[1])
         api = f"http://{self.addresses['node3']}:5001"
         file = attach(api, token=token)
         self.type(*blocks("Back up"), "docker compose stop nginx node1 node2 node3")
         shutil.rmtree(self.dir / "volumes")
-        self.type(blocks("Restore")[0].split("\n", 4)[4])
+        self.type(blocks("Restore")[1])
         eventually(lambda: download(api, file, token=token) == (200, "hello"), "the restored file")
 
     def test_cluster_is_backed_up_restored_upgraded_and_repaired(self):
@@ -190,6 +200,111 @@ class Procedures(ImageTest):
         self.type(*blocks("Recover a lost majority"))
         self.assert_three_replicas()
         self.assertEqual(len(history(PROXY, "team", uid="anna")), 1)
+
+
+class Failures(EngineTest):
+    """Pastes each block with each of its commands failing in turn. Afterwards no server is open, and no data is gone."""
+
+    def running(self) -> dict[str, str]:
+        """The containers that run, with their first process."""
+        parents = {file.stem: json.loads(file.read_text()).get("parent") for file in self.dir.glob("*.json")}
+        alive = self.execute("ls", "/proc").split()
+        return {name: str(parent) for name, parent in parents.items() if str(parent) in alive}
+
+    def precious(self) -> set[str]:
+        """Marks every folder of data, so that it is found under any name."""
+        for folder in self.dir.glob("volumes/*/_data/wukongim/data"):
+            (folder / f"mark-{folder.parents[2].name}").touch()
+        return self.remains()
+
+    def remains(self) -> set[str]:
+        marks = {path.name for path in self.dir.glob("volumes/*/_data/wukongim/data*/mark-*")}
+        return marks | {path.read_text() for path in self.work.glob(".env")} | {path.name for path in self.work.glob("backups/auto-*")}
+
+    def assert_closed(self, host: str) -> None:
+        eventually(lambda: http(f"http://{host}:5001/livez")[0] == 200, host)
+        self.assertIn(http(f"http://{host}:5001/connz")[0], (401, 403), host)
+        with contextlib.suppress(ConnectionRefusedError):  # a node that is not ready takes no clients
+            self.assertFalse(can_log_in((host, 5100), "eve", "any"), host)
+
+    def paste(self, block: str) -> None:
+        before = self.precious()
+        output = self.execute(*paste_command(block, self.dir))
+        self.assertLessEqual(before, self.remains(), output)
+
+    def test_a_single_server_stays_closed(self) -> None:
+        _, start, *others = blocks("The image")
+        no_init, no_run, no_wait = with_each_failure(start)
+        for block in no_init, no_run:
+            self.paste(block)
+            self.assertEqual(self.running(), {})
+        shutil.rmtree(self.dir / "volumes")
+        self.paste(no_wait)
+        self.wait_for(SINGLE)
+        token = self.type(others[0]).split()[-1].strip('"')
+        self.assertEqual(send(SINGLE, token=token), 200)
+        for block in start, *(pasted for each in others + blocks("Commands") for pasted in with_each_failure(each)):
+            with self.subTest(block=block):
+                self.paste(block)
+                self.type("docker start wkim")
+                self.wait_for(SINGLE)
+                self.assert_closed("127.0.0.1")
+                self.assertEqual(stored(SINGLE, token=token), 1)
+
+    def test_no_server_starts_after_a_failed_import(self) -> None:
+        unpack_version_2("single", self.work / "wukongim/data")
+        for block in with_each_failure(*blocks("Replace the WuKongIM image")):
+            self.paste(block)
+            self.assertEqual(self.running(), {})
+
+    def test_no_cluster_starts_without_its_secrets(self) -> None:
+        write, start = blocks("Serve real users")
+        for block in with_each_failure(write):
+            self.paste(block)
+            for later in start, *blocks("Move in")[2:]:
+                self.paste(later)
+                self.assertEqual(self.running(), {})
+            (self.work / ".env").unlink(missing_ok=True)
+
+    def assert_cluster_is_safe(self, token: str) -> None:
+        running = self.running()
+        for name in running.keys() & NODES:
+            self.assert_closed(self.addresses[name])
+        if "nginx" in running:
+            ask = {"login_uid": "anna", "channel_id": "team", "channel_type": 2, "limit": 10}
+            status, body = http(f"{PROXY}/channel/messagesync", ask, token=token)
+            if status == 200:
+                self.assertEqual(len(json.loads(body)["messages"]), 1, "the proxy shows an empty cluster")
+
+    def start_again(self) -> None:
+        self.type("docker compose stop nginx node1 node2 node3", "rm -r ../volumes; cp -a ../saved ../volumes", "docker compose up -d --wait")
+
+    def test_a_public_cluster_stays_closed(self) -> None:
+        token = self.write_env()
+        unpack_version_2("cluster", self.work / "old")
+        self.type("docker compose up -d --wait")
+        eventually(lambda: send(PROXY, token=token) == 200, "a message")
+        self.type(*blocks("Back up"), "docker compose stop nginx node1 node2 node3", "cp -a ../volumes ../saved", "docker compose up -d --wait")
+
+        # These belong to a new cluster, so they fail beside this one by themselves.
+        untouched = self.running()
+        for block in blocks("Serve real users") + blocks("Move in"):
+            self.paste(block)
+            self.assertEqual(self.running(), untouched, block)
+        self.assert_cluster_is_safe(token)
+
+        lose_two = "docker compose stop node2 node3; rm -r ../volumes/*_node[23]/_data/wukongim"
+        before = {blocks("Restore")[1]: blocks("Restore")[0], blocks("Repair")[1]: blocks("Repair")[0], blocks("Recover a lost majority")[0]: lose_two}
+        for heading in "Move in", "Back up", "Restore", "Upgrade", "Replace a node", "Recover a lost majority", "Repair":
+            for block in blocks(heading):
+                for pasted in with_each_failure(block):
+                    with self.subTest(block=pasted):
+                        self.type(before.get(block, ""))
+                        self.paste(pasted)
+                        self.assert_cluster_is_safe(token)
+                    if self.running() != untouched:
+                        self.start_again()
+                        untouched = self.running()
 
 
 if __name__ == "__main__":

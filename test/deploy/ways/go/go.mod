@@ -1,0 +1,7 @@
+module host
+
+go 1.19
+
+require wkim v0.0.0
+
+replace wkim => ../../../../bindings/go

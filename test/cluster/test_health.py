@@ -60,7 +60,7 @@ SLOW = {
     "catching_up": Row(f.return_far_behind, "++-", "critical", "node_not_ready:2 disk_slow:2", "readiness"),
     "no_cluster_yet": Row(f.start_alone, "-xx", "critical", "no_cluster", "a-node-does-not-start"),
     "outdated_data": Row(f.start_on_old_copy, "++-", "critical", "replicas_in_trouble:2", "a-node-has-outdated-data"),
-    "two_clusters": Row(f.form_two_clusters, "+--", "critical", "other_cluster:0", "two-clusters-have-met"),
+    "two_clusters": Row(f.form_two_clusters, "-++", "critical", "second_cluster:0", "two-clusters-have-met"),
     "founder_replaced": Row(f.replace_founder, "-xx", "critical", "second_cluster:0", "two-clusters-have-met"),
     "disk_low": Row(f.nearly_fill_disk, "+", "degraded", "disk_low:0", DISK),
     "disk_fails": Row(f.fail_disk, "+++", "critical", "replicas_in_trouble:2", DISK),

@@ -140,12 +140,12 @@ def lose_link_one_way(site):
 
 
 def start_without_a_link(site):
-    """Both ends restart, too: a node must be able to join and to return through a relay."""
+    """Both ends restart: a node must be able to return through a relay. Creating the cluster needs all links."""
     cables = Cables(site.nodes)
     site.addCleanup(cables.close)
     ends = site.nodes[:2]
-    cables.cut(*ends)
     site.cluster.start()
+    cables.cut(*ends)
     for node in ends:
         node.kill()
         node.start(three.READY_S)

@@ -456,7 +456,7 @@ static void hooks_and_data_source()
     int attempts = 0;
     std::optional<HookAck> held;
     Strings online;
-    Options o{.data_dir = "hooks"};
+    Options o{.data_dir = "hooks", .config = {{"tokenAuthOn", "false"}}};
     o.hooks.offline = [&](const Message &m, const Strings &uids, HookAck ack) {
         CHECK(m.payload == awkward && m.to == room && m.flags == WKIM_FLAG_RED_DOT);
         CHECK(uids == Strings{awkward});
@@ -563,7 +563,7 @@ static void own_edits()
 
 static void people_and_groups()
 {
-    Node node = Node::start({.data_dir = "people"}).value();
+    Node node = Node::start({.data_dir = "people", .config = {{"tokenAuthOn", "false"}}}).value();
     People ann(node, "ann"), eve(node, "eve");
     ann.set_profile(person("ann"), {.name = "安", .extra = "x"}).get();
     People(node).set_profile(person("ann"), {.name_locked = true}).get();
@@ -628,7 +628,7 @@ static void invitations()
 
 static void live_rooms()
 {
-    Node node = Node::start({.data_dir = "live"}).value();
+    Node node = Node::start({.data_dir = "live", .config = {{"tokenAuthOn", "false"}}}).value();
     LiveRooms backend(node), ann(node, "ann");
     LiveRooms::set_open(node, "stage").get();
     LiveRooms::set_slow_mode(node, "stage", 5).get();
@@ -753,7 +753,7 @@ static void threads(Node &node)
 
 int main()
 {
-    Node node = Node::start({.data_dir = "data"}).value();
+    Node node = Node::start({.data_dir = "data", .config = {{"tokenAuthOn", "false"}}}).value();
     conversations_and_commands(node);
     streams(node);
     shared_streams(node);

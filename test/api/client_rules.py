@@ -27,7 +27,7 @@ PAYLOADS = [TEXT, TYPING, '{"type":99}', '{"type":1000}', '{"type":2000}']
 
 
 def from_init():
-    """What `wkim-server init` writes, without its addresses and its limits on a sender's rate."""
+    """What `wkim-server init` writes, without its folder, its addresses and its limits on a sender's rate."""
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([srv.PROGRAM, "init"], cwd=folder, check=True, capture_output=True)
         lines = (pathlib.Path(folder) / "wk.yaml").read_text().splitlines()
@@ -38,7 +38,7 @@ def from_init():
         key, _, value = line.strip().partition(":")
         if not value:
             section = options.setdefault(key, {}) if key[0] != "#" else section
-        elif key[0] != "#" and not key.lower().endswith("addr") and key != "managerToken":
+        elif key[0] != "#" and not key.lower().endswith("addr") and key not in ("managerToken", "rootDir"):
             (section if line[0] == " " else options)[key] = "release" if key == "mode" else json.loads(value)
     # The rules for clients are built in. They are spelled out, so that tests can read and scale them.
     options["clients"] = {key: [int(item) for item in value.split()] if key == "channelTypes" else json.loads(value)

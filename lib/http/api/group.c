@@ -38,12 +38,10 @@ static const struct wk_field add_fields[] = { GROUP, F(uids, STRS) };
 static const struct wk_field remove_fields[] = { GROUP, F(uids, STRS), F(ban, BOOL) };
 static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, STR),
                                                  F(mute_until, I64) };
-static const struct wk_field settings_fields[] = { GROUP,
-                                                   F(who_adds, STR),
-                                                   F(who_sends, STR),
-                                                   F(max_members, I64),
-                                                   F(slow_mode, I64),
-                                                   F(history, STR) };
+static const struct wk_field settings_fields[] = {
+    GROUP,          F(who_adds, STR), F(who_sends, STR), F(max_members, I64), F(slow_mode, I64),
+    F(history, STR)
+};
 static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
 static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
 static const struct wk_field clear_fields[] = { GROUP, F(through_seq, U64) };

@@ -20,14 +20,13 @@ struct admission {
 
 static struct im_group_rules admit_rules(const struct im *im, wkim_slice accounts)
 {
-    return (struct im_group_rules){
-        .current = true,
-        .admins_mute = im->opt.clients.admins_mute && im_level(im) >= WK_LEVEL_5,
-        .accounts = accounts,
-        .buckets = im_level(im) >= WK_LEVEL_6,
-        .applications = im_level(im) >= WK_LEVEL_7,
-        .entry_rows = im_level(im) >= WK_LEVEL_7
-    };
+    return (struct im_group_rules){ .current = true,
+                                    .admins_mute =
+                                        im->opt.clients.admins_mute && im_level(im) >= WK_LEVEL_5,
+                                    .accounts = accounts,
+                                    .buckets = im_level(im) >= WK_LEVEL_6,
+                                    .applications = im_level(im) >= WK_LEVEL_7,
+                                    .entry_rows = im_level(im) >= WK_LEVEL_7 };
 }
 
 static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group_change r,

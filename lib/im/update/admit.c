@@ -115,8 +115,8 @@ static bool admit_adds_words(const struct lookup *l)
     const struct im_update *u = &l->u;
 
     return l->waiting->op == IM_REACT && u->key.type == WKIM_CHANNEL_LIVE &&
-           u->flags & IM_UPDATE_AS_USER &&
-           u->flags & IM_UPDATE_ON && im_spelling_is_words(u->emoji);
+           u->flags & IM_UPDATE_AS_USER && u->flags & IM_UPDATE_ON &&
+           im_spelling_is_words(u->emoji);
 }
 
 static void admit_find_reaction(struct im_slot *is, struct wk_call *c)

@@ -12,7 +12,7 @@ class Example(unittest.TestCase):
         nodes = [srv.Server(root=self.enterContext(tempfile.TemporaryDirectory())) for _ in range(2)]
         members = [f"{i}@127.0.0.1:{node.ports['cluster']}" for i, node in enumerate(nodes, 1)]
         for i, node in enumerate(nodes, 1):
-            node.options["cluster"].update(nodeId=i, initNodes=members, slotCount=4)
+            node.options["cluster"].update(nodeId=i, initNodes=members, slotCount=4, joinToken="9f3c1b7e5a0d4c68")
             node.write_config()
         build = srv.ROOT / "build"
         program = self.enterContext(subprocess.Popen(

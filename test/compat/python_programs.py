@@ -130,7 +130,7 @@ class Overrides(Inbox):
                 return []
 
         async def main():
-            async with Old(self.data, SMALL) as node:
+            async with Old(self.data, {**SMALL, "conversation.countQuiet": "true"}) as node:  # The message has no red dot.
                 self.assertIn(b"hello", (await Embedded(node).payloads("bob", Chat("ann", 1), [1], True))[1])
                 self.assertEqual((await Embedded(node).standing("bob", Chat("ann", 1))).unread, 1)
         asyncio.run(main())

@@ -20,7 +20,7 @@ static const struct change {
     const char *since;  /* the first value of `defaults` that gave today's */
     const char *effect; /* of today's value */
 } changes[] = {
-    { "tokenAuthOn", "false", "0.6", "a login needs the user's token" },
+    { "tokenAuthOn", "false", "0.6", "a login needs its token, once all nodes ask for one" },
     { "customerService.visitorsOn", "true", "0.6", "visitors need a token too" },
     { "event.pushPrivate", "true", "0.7", "a stream's private lanes reach only its sender" },
     { "demo.on", "true", "0.6", "the demo is not served" },
@@ -35,7 +35,7 @@ static const struct change {
     { "clients.groupAddsPerHour", "0", "0.6", "a user cannot add more people to groups" },
     { "clients.emptyChatsPerHour", "0", "0.6", "a user cannot keep settings for more empty chats" },
     { "clients.adminsModerate", "false", "0.6", "a group's admins can mute members and lift bans" },
-    { "conversation.countQuiet", "true", "0.6", "a message without red_dot is not unread" },
+    { "conversation.countQuiet", "true", "0.6", "no message without red_dot counts as unread" },
     { "streamCache.chunkInactivityTimeout", "0", "0.6", "a stream that pauses for longer ends" },
     { "files.bytesPerDay", "0", "0.6", "a user cannot upload more" },
     { "manager.allUsers", "false", "0.6", "the console also lists users without a stored token" },

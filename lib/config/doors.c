@@ -42,7 +42,7 @@ static bool door_opens_api(const wkim_config *c, const char *key)
 }
 
 static const struct wk_door doors[] = {
-    { "tokenAuthOn", "a login as any user needs no token", door_skips_tokens },
+    { "tokenAuthOn", "a login needs no token, through any node of the cluster", door_skips_tokens },
     { "httpOpen", "whoever reaches the HTTP API can read and change everything", door_opens_api },
     { "customerService.visitorsOn", "visitors sign in without a token, and can write to users",
       door_is_on },

@@ -2,13 +2,16 @@
  * the checks with which they refuse a start.  Those checks use no network and change no file. */
 #include "service/service.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/folder.h"
 #include "config/changes.h"
+#include "config/doors.h"
 #include "config/first_start.h"
 #include "config/load/load.h"
 #include "fulltext/fulltext.h"
@@ -92,6 +95,19 @@ static void check_minutes(const wkim_config *cfg, struct wk_problems *p)
     }
 }
 
+/* This is no error, because the file may be checked on a machine that does not have the data. */
+static void check_join_token(const wkim_config *cfg, struct wk_problems *p)
+{
+    char state[PATH_MAX];
+
+    (void)snprintf(state, sizeof(state), "%s/state", wkim_config_get(cfg, "dataDir"));
+    if (wk_door_cluster_needs_token(cfg) && wk_folder_has(state) == 0)
+        wk_problems_add(p, 0,
+                        "config: cluster.joinToken: is not set, and dataDir has no data, so this "
+                        "node would not start. Give all nodes one random token, or replace a node "
+                        "with cluster.joinTokenOptional: true");
+}
+
 static void check_note(void *problems, int level, const char *text)
 {
     wk_problems_add(problems, level, "%s", text);
@@ -138,6 +154,7 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
         check_callbacks(cfg, &problems);
         check_sign_in(cfg, &problems);
         check_minutes(cfg, &problems);
+        check_join_token(cfg, &problems);
         check_upgrade(cfg, path, &problems);
     }
     return problems.errors ? wk_refuse(WKIM_ECONFIG, "%s", problems.first.text) : WKIM_OK;

@@ -156,6 +156,9 @@ class NewCluster(Case):
 
     def test_it_needs_a_token_also_at_the_second_start(self):
         server = self.first_node({})
+        done = subprocess.run([srv.PROGRAM, "check-config", "--strict-config", "--config", server.config], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 78)
+        self.assertIn("so this node would not start", done.stderr)
         for _ in range(2):
             server.launch()
             self.assertNotEqual(server.process.wait(60), 0)

@@ -1,5 +1,5 @@
 /* The access rule: what a user may do in a channel.  Call rules: node.h.  Channels are named as in
- * message.h.  All of this needs feature level 3.
+ * message.h.
  *
  * Participants and subscribers may read a channel, and anyone an info channel, unless they are on
  * its deny list or it is disbanded.  They do not see messages from before they last deleted the
@@ -35,7 +35,7 @@ enum wkim_action {
  *     send.enforce = 1;
  *
  * Returns uid, unless it is empty or no user can have it, like the system account's.  Then every
- * call that gets the result returns WKIM_EINVAL.  Any thread; it works at every feature level. */
+ * call that gets the result returns WKIM_EINVAL.  Any thread. */
 WKIM_API wkim_slice wkim_as_user(wkim_slice uid);
 
 typedef struct wkim_access {

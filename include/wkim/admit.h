@@ -60,10 +60,9 @@ typedef struct wkim_admit_options {
  * Before wkim_node_start; a later call replaces an earlier one for its `kinds`, so that logins and
  * SENDs can have different options.  WKIM_EINVAL: the node is started, there is neither a queue nor
  * a callback or there are both, or an option is unknown. */
-WKIM_API int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
-/* The name under which these headers link it.  Both do the same. */
-WKIM_API int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
 #define wkim_node_admit wkim_node_admit_v2
+/* The symbol of wkim_node_admit. */
+WKIM_API int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
 
 typedef struct wkim_offer {
     size_t size;

@@ -5,9 +5,7 @@
  * compressed and with checksums, but not encrypted.  It holds no configuration.  On request, the
  * attachments of files.dir are saved beside it, in the subfolder `files`.
  *
- * From feature level 3 on, any node saves all slots.  Below it, a node saves those of which it has
- * a replica.  With slots < slot_count the backup is incomplete: ask other nodes, too, and put their
- * files into one folder. */
+ * Any node saves all slots, also those of which it has no replica. */
 #ifndef WKIM_BACKUP_H
 #define WKIM_BACKUP_H
 
@@ -31,7 +29,6 @@ WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
  * file is left:
  *   WKIM_EEXIST     the folder has a file of this node already, which stays
  *   WKIM_ENOLEADER, WKIM_ETIMEOUT  a slot does not serve or lags for 30 s, or a node was lost
- *   WKIM_ENOTFOUND  this node has no replicas, below feature level 3
  *   WKIM_ENOSPC     the file would not leave storage.reserve free
  *   WKIM_ESTOPPED   the node stops;  WKIM_EIO
  * At once WKIM_EBUSY: another backup of this node is under way. */
@@ -74,11 +71,11 @@ WKIM_API int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *opti
                                    uint64_t tag);
 
 /* Starts the same backup as a stream, which needs no disk space: read it to its end, then close it.
- * It fails when no call names it for lease_ms (0: never).  Later calls return the errors above, or
- * WKIM_EUNSUPPORTED if it would be incomplete.  A stream that has failed needs no close. */
+ * It fails when no call names it for lease_ms (0: never).  Later calls return the errors above.
+ * A stream that has failed needs no close. */
 WKIM_API int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id);
 /* The same, in an order in which unchanged history gives unchanged bytes, for tools such as restic.
- * It takes longer, above all the first read.  WKIM_EUNSUPPORTED below feature level 4. */
+ * It takes longer, above all the first read. */
 WKIM_API int wkim_backup_stream_open_dedup(wkim_node *n, uint32_t lease_ms, uint64_t *id);
 /* The same with options.  With `files`, save the attachments between the last read and the close,
  * with wkim_backup_copy_files. */

@@ -16,8 +16,8 @@ enum wkim_channel_flag {
     WKIM_CHANNEL_FLAG_SEND_BAN = 4,
     WKIM_CHANNEL_FLAG_LARGE = 8,
     WKIM_CHANNEL_FLAG_ALLOW_STRANGER = 16,
-    /* What members see in enforced reads and search (access.h; feature level 3).  Give at most one
-     * of these three; without any, the channel keeps its setting. */
+    /* What members see in enforced reads and search (access.h).  Give at most one of these three;
+     * without any, the channel keeps its setting. */
     WKIM_CHANNEL_FLAG_HISTORY_ALL = 256,
     WKIM_CHANNEL_FLAG_HISTORY_JOINED = 512,  /* only messages since they joined */
     WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024 /* follow channel.history again; never returned */

@@ -39,8 +39,7 @@ typedef struct wkim_mention {
     size_t size;
     uint64_t message_seq; /* the first unread message that mentions the user or all; 0: none */
 } wkim_mention;
-/* Of wkim_reply_conversation(r, i); owned by the reply.  NULL from a remote node of release 0.3.
- * Messages that were stored below feature level 4 mention nobody. */
+/* Of wkim_reply_conversation(r, i); owned by the reply. */
 WKIM_API const wkim_mention *wkim_reply_conversation_mention(const wkim_reply *r, size_t i);
 
 typedef struct wkim_channel_pos {
@@ -89,7 +88,7 @@ typedef struct wkim_channel_name {
     wkim_slice stored_id;
     uint8_t channel_type;
     uint8_t reserved[7];
-    uint64_t deleted_to_seq; /* as in wkim_conversation; may be 0 below feature level 2 */
+    uint64_t deleted_to_seq; /* as in wkim_conversation */
 } wkim_channel_name;
 WKIM_API const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i);
 /* Channels that uid has a conversation of.  100,000 at most: groups first then, visitors last. */
@@ -135,7 +134,7 @@ WKIM_API int wkim_conversation_list(wkim_node *n, const wkim_conversation_page *
 WKIM_API int wkim_conversation_retry(wkim_node *n, wkim_slice uid, const wkim_channel_pos *channels,
                                      size_t n_channels, wkim_queue *q, uint64_t tag);
 
-/* ---- settings, clearing and reading: these calls need feature level 3 ------------------------ */
+/* ---- settings, clearing and reading ---------------------------------------------------------- */
 
 #define WKIM_MUTE_ALWAYS (-1)
 #define WKIM_CONVERSATION_EXTRA_MAX 1024 /* bytes */

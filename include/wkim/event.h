@@ -40,10 +40,10 @@ typedef struct wkim_event {
  *
  * A crash can lose the last second of deltas.  To lose none, set append_only on each delta and on
  * the end, and give the end the whole text.  A delta is then WKIM_ECONFLICT unless it begins at
- * text_offset: post the whole text as a snapshot.  A snapshot or end with append_only (feature
- * level 6) is WKIM_ECONFLICT if it would undo what somebody else has written to the lane.  With
- * allow_longer, a lane that has more text than expected is no conflict: a delta is appended, and an
- * end leaves the text as it is.  Calls that do not wait for each other need that to stay in order.
+ * text_offset: post the whole text as a snapshot.  A snapshot or end with append_only is
+ * WKIM_ECONFLICT if it would undo what somebody else has written to the lane.  With allow_longer, a
+ * lane that has more text than expected is no conflict: a delta is appended, and an end leaves the
+ * text as it is.  Calls that do not wait for each other need that to stay in order.
  *
  * An empty `text` is no final text.  To withdraw an answer (docs/features/streams.md), end it with
  * the payload {"snapshot":{"kind":"text","text":""}}.

@@ -1,8 +1,8 @@
 /* The change feed: each slot lists its changed messages, reactions, read positions, members and
  * channels in order.  docs/features/feed.md describes the JSON.  Call rules: node.h.
  *
- * Reading and acknowledging need feature level 2 and feed.on or search.on; otherwise they return
- * WKIM_EUNSUPPORTED.  Cursors are ASCII text, valid for one slot on every node. */
+ * Reading and acknowledging need feed.on or search.on; otherwise they return WKIM_EUNSUPPORTED.
+ * Cursors are ASCII text, valid for one slot on every node. */
 #ifndef WKIM_FEED_H
 #define WKIM_FEED_H
 

@@ -1,12 +1,12 @@
 /* Attachments: the node signs URLs, and clients move the bytes themselves.  Call rules: node.h.
- * Channels are named as in message.h.  The calls need feature level 3, and return WKIM_ECONFIG
- * without files.s3.publicUrl or files.dir.  A folder is served by the client API of a service, so
- * a plain node needs files.publicUrl for the calls that give URLs.  While the folder cannot be
- * used, the calls may return WKIM_EBUSY, and an upload also WKIM_ENOSPC.
+ * Channels are named as in message.h.  The calls return WKIM_ECONFIG without files.s3.publicUrl or
+ * files.dir.  A folder is served by the client API of a service, so a plain node needs
+ * files.publicUrl for the calls that give URLs.  While the folder cannot be used, the calls may
+ * return WKIM_EBUSY, and an upload also WKIM_ENOSPC.
  *
- * From feature level 8, the node keeps a record of each file of a channel.  A message carries a
- * file if its payload has the id, and it is from the uploader or the back-end.  The file ends with
- * the last such message.  Users then get no link, and files.deleteAfter says when its bytes go. */
+ * The node keeps a record of each file of a channel.  A message carries a file if its payload has
+ * the id, and it is from the uploader or the back-end.  The file ends with the last such message.
+ * Users then get no link, and files.deleteAfter says when its bytes go. */
 #ifndef WKIM_FILE_H
 #define WKIM_FILE_H
 
@@ -46,8 +46,7 @@ typedef struct wkim_upload {
     uint64_t bytes;
     uint8_t channel_type;
     /* 1: a stored message will have the id in its payload, unencrypted.  Until then only the
-     * uploader gets links, and after a week without that message the file ends.  Below feature
-     * level 8 it has no effect. */
+     * uploader gets links, and after a week without that message the file ends. */
     uint8_t for_message;
     uint8_t reserved[6];
 } wkim_upload;
@@ -56,8 +55,8 @@ WKIM_API int wkim_file_upload_with(wkim_node *n, const wkim_upload *upload, wkim
                                    uint64_t tag);
 
 /* Answers a wkim_file with a GET URL for each id, or WKIM_EDENIED unless login_uid may read the
- * channel, or if a file belongs to a message from before the user joined (feature level 4).  For a
- * file that has ended, the wkim_reply_refusal is "file_ended".
+ * channel, or if a file belongs to a message from before the user joined.  For a file that has
+ * ended, the wkim_reply_refusal is "file_ended".
  * Returns WKIM_EDENIED for an id of another channel, and WKIM_EINVAL for a malformed one. */
 WKIM_API int wkim_file_links(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                              uint8_t channel_type, const wkim_slice *file_ids, size_t n_file_ids,
@@ -110,17 +109,17 @@ WKIM_API const wkim_file_info *wkim_reply_file_info(const wkim_reply *r, size_t 
  * which sees all, and names a direct chat "a@b".  kind is an enum wkim_file_kind.  cursor is empty
  * or that of the last wkim_page.  A limit of 0 means 50, and one above WKIM_FILE_PAGE_MAX counts as
  * that.  Answers wkim_file_info and a wkim_page, which may be short although there is more, or
- * WKIM_EDENIED unless the user may read the channel.  Needs feature level 8. */
+ * WKIM_EDENIED unless the user may read the channel. */
 WKIM_API int wkim_file_list(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                             uint8_t channel_type, uint8_t kind, wkim_slice cursor, uint32_t limit,
                             wkim_queue *q, uint64_t tag);
 /* For the back-end and for moderators: it asks no access rule, and signs a link also for a file
  * that has ended.  Answers one wkim_file_info; without a record, that has only the id and the URL.
- * It may ask every slot, because an id does not name its channel.  Needs feature level 8. */
+ * It may ask every slot, because an id does not name its channel. */
 WKIM_API int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 /* Ends the file, whatever carries it, and has its bytes deleted at once, also without
  * files.deleteAfter.  The answer comes when that decision is stored, and wkim_file_get shows the
- * progress.  Answers WKIM_ENOTFOUND if the file has no record.  Needs feature level 8. */
+ * progress.  Answers WKIM_ENOTFOUND if the file has no record. */
 WKIM_API int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 
 /* These two are for a node in this process that has files.dir, and need no client API.  They block

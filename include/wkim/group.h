@@ -1,6 +1,5 @@
 /* Groups (channel type 2) with an owner, admins and muted members (docs/features/groups.md).
- * Call rules: node.h.  All of this needs feature level 4, and fails with WKIM_ECONFIG if a data
- * source supplies the members.
+ * Call rules: node.h.  All of this fails with WKIM_ECONFIG if a data source supplies the members.
  *
  * A call with a login_uid is judged as that user.  Without one it acts as the back-end, which may
  * do everything.  A refusal has a wkim_reply_refusal:
@@ -35,11 +34,9 @@ enum wkim_group_action {
     WKIM_GROUP_MUTE = 6,     /* member, mute_until */
     WKIM_GROUP_SETTINGS = 7, /* who_adds, who_sends, max_members; 0 keeps the value */
     WKIM_GROUP_DISBAND = 8,
-    /* From feature level 5: */
     WKIM_GROUP_UNBAN = 9,     /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
     WKIM_GROUP_STAY_OUT = 10, /* as LEAVE.  With ban, no user can add login_uid again, until it is
                                * repeated without */
-    /* From feature level 6: */
     WKIM_GROUP_CLEAR = 11,      /* through_seq.  Deletes a room's history for everybody */
     WKIM_GROUP_INVITE = 12,     /* expires_at, approval.  Answers a new code, and ends the old */
     WKIM_GROUP_END_INVITE = 13, /* ends the code, if there is one */
@@ -63,8 +60,8 @@ typedef struct wkim_group_request {
     uint32_t max_members; /* the back-end only */
     int32_t ban;          /* not 0: also puts them on the deny list */
     /* 0 means 2.  9 names an open room (room.h), which has no owner and counts every user as a
-     * member.  It takes ROLE and MUTE, and from feature level 6 also REMOVE with ban, UNBAN, CLEAR
-     * and SETTINGS with who_sends and slow_mode.  All but the bans work with a data source. */
+     * member.  It takes ROLE, MUTE, REMOVE with ban, UNBAN, CLEAR, and SETTINGS with who_sends and
+     * slow_mode.  All but the bans work with a data source. */
     uint8_t channel_type;
     uint8_t reserved[7];
     uint64_t through_seq; /* the last message to delete, at least 1 */
@@ -118,18 +115,18 @@ WKIM_API int wkim_group_change(wkim_node *n, const wkim_group_request *request, 
  * wkim_channel_list_get lists all members. */
 WKIM_API int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                             wkim_queue *q, uint64_t tag);
-/* As wkim_group_get, from feature level 6.  The wkim_group also has history, and the invitation if
- * login_uid may add people. */
+/* As wkim_group_get.  The wkim_group also has history, and the invitation if login_uid may add
+ * people. */
 WKIM_API int wkim_group_joining(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                 wkim_queue *q, uint64_t tag);
-/* Shows a group to a user who has its invitation, from feature level 6.  Answers a wkim_group with
- * only member_count, history, approval and the profile, and with approval the owner.  A wrong or
- * ended code, an unknown group and a banned user all get "channel_not_accessible". */
+/* Shows a group to a user who has its invitation.  Answers a wkim_group with only member_count,
+ * history, approval and the profile, and with approval the owner.  A wrong or ended code, an
+ * unknown group and a banned user all get "channel_not_accessible". */
 WKIM_API int wkim_group_preview(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                 wkim_slice code, wkim_queue *q, uint64_t tag);
-/* For admins of a group (channel_type 2) or an open room (9), from feature level 6.  Answers
- * wkim_page and a wkim_group_member for each muted user, in the order of their uids.  cursor is
- * empty or that of the previous page.  limit is at most WKIM_GROUP_UIDS_MAX, which 0 stands for. */
+/* For admins of a group (channel_type 2) or an open room (9).  Answers wkim_page and a
+ * wkim_group_member for each muted user, in the order of their uids.  cursor is empty or that of
+ * the previous page.  limit is at most WKIM_GROUP_UIDS_MAX, which 0 stands for. */
 WKIM_API int wkim_group_mutes(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                               uint8_t channel_type, wkim_slice cursor, uint32_t limit,
                               wkim_queue *q, uint64_t tag);

@@ -56,7 +56,7 @@ typedef struct wkim_import_options {
     void (*progress)(void *user, const wkim_import_counts *so_far); /* some times a second */
     void *user;
     /* Afterwards every channel continues this many sequence numbers later, as after a restore
-     * (wkim/backup.h).  Needs feature level 4. */
+     * (wkim/backup.h). */
     uint64_t skip_seq;
     /* The rest is for wkim_import_continue.  allow_emptying: a chat may lose all or most of its
      * messages, and the export may end before the node's newest message. */
@@ -102,8 +102,7 @@ typedef struct wkim_import_changes {
 /* As wkim_import_bundle without `fresh`, for one bundle from wkim-convert with a newer export.
  * Each of its chats that is empty here, or holds only what imports have brought, gets the export's
  * messages, members and reactions.  It loses those that the export lacks, but only where the export
- * is known to be complete.  A chat that has been used on this node is refused whole.  Needs feature
- * level 7.
+ * is known to be complete.  A chat that has been used on this node is refused whole.
  *
  * A dry run needs the node too.  It reports what the import would, and stores nothing.
  * WKIM_EINVAL, before anything is written: the bundle is of another kind, or it needs

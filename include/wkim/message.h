@@ -69,7 +69,7 @@ typedef struct wkim_sent {
 WKIM_API const wkim_sent *wkim_reply_sent(const wkim_reply *r);
 /* Stored and synced before it answers: wkim_sent, also when the send failed.  A refusal is code
  * WKIM_EDENIED with its reason, and WKIM_EBUSY means that a check could not be made.  The repeat of
- * a stored message gets the first result, from feature level 6 also if it would be refused now. */
+ * a stored message gets the first result, also if it would be refused now. */
 WKIM_API int wkim_message_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag);
 
 /* Which messages a page of history shows.  A reply is a message whose topic is "re:" and the
@@ -95,7 +95,6 @@ typedef struct wkim_message_range {
     uint64_t max_bytes;       /* of the page, which has one message at least; events may add half as
                                * much.  0, and at most: 32 MiB */
     uint64_t enforce; /* 1: only what login_uid may read (access.h) */
-    /* These need feature level 6. */
     uint64_t root_seq;      /* with WKIM_VIEW_THREAD only */
     uint32_t view;          /* enum wkim_view */
     uint8_t with_threads;   /* 1: the reply has wkim_reply_thread */

@@ -232,10 +232,9 @@ WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
  * The answer reserves nothing, so ask and stop one node at a time.  A service collects the reports
  * of the other nodes, as wkim_node_health does.  A plain node judges by what the cluster links tell
  * it about their replicas, disks and threads.  A remote node must have exactly one URL, else
- * WKIM_EINVAL, and a server of release 0.8 or later, else WKIM_EUNSUPPORTED. */
+ * WKIM_EINVAL. */
 WKIM_API int wkim_node_may_stop(wkim_node *n, wkim_queue *q, uint64_t tag);
-/* Gives the same answer for a server of any release, from the bodies of its GET /cluster/status and
- * GET /cluster/health.  health is NULL for a server before 0.3, whose status has no `replication`.
+/* Gives the same answer from the bodies of a server's GET /cluster/status and GET /cluster/health.
  * cfg is any configuration, and has no effect.  Owned: wkim_text_free.  WKIM_EINVAL: a text is not
  * such a body. */
 WKIM_API int wkim_status_judge(const wkim_config *cfg, const char *status, const char *health,
@@ -336,7 +335,7 @@ typedef struct wkim_conn_page {
     uint32_t limit;      /* of connections; 0: all */
     uint32_t order;      /* enum wkim_conn_order; others: WKIM_EINVAL */
     uint32_t descending; /* not 0: the greatest first */
-    uint32_t exact_uid;  /* not 0: uid must match in full; needs feature level 2 */
+    uint32_t exact_uid;  /* not 0: uid must match in full */
     uint32_t reserved;
 } wkim_conn_page;
 /* As wkim_node_connections, but in order, and only those of the page are described, which is what

@@ -1,6 +1,6 @@
 /* People: profiles of users and groups, blocking, privacy, presence and reports
- * (docs/features/people.md).  Call rules: node.h.  All calls need feature level 4, and are safe to
- * repeat.  A refusal has a name in wkim_reply_refusal. */
+ * (docs/features/people.md).  Call rules: node.h.  All calls are safe to repeat.  A refusal has a
+ * name in wkim_reply_refusal. */
 #ifndef WKIM_PROFILE_H
 #define WKIM_PROFILE_H
 

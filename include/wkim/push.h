@@ -1,6 +1,5 @@
 /* Push notifications.  The node keeps the registrations of devices and decides who is notified; the
- * receiver of the event msg.push talks to the providers.  Call rules: node.h.  All of this needs
- * feature level 3. */
+ * receiver of the event msg.push talks to the providers.  Call rules: node.h. */
 #ifndef WKIM_PUSH_H
 #define WKIM_PUSH_H
 

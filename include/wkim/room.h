@@ -1,5 +1,5 @@
 /* Live rooms: channels of type 9 that anybody may watch (docs/features/rooms.md).  Call rules:
- * node.h.  All of this needs feature level 5.  Rooms are moderated with wkim/group.h. */
+ * node.h.  Rooms are moderated with wkim/group.h. */
 #ifndef WKIM_ROOM_H
 #define WKIM_ROOM_H
 
@@ -34,8 +34,8 @@ WKIM_API int wkim_room_set(wkim_node *n, wkim_slice channel_id, int open, int sl
 /* Answers wkim_room or WKIM_ENOTFOUND.  With a login_uid, it is an enforced read (access.h). */
 WKIM_API int wkim_room_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
                            uint64_t tag);
-/* Answers wkim_room_state, from feature level 6.  WKIM_EDENIED: login_uid may not read the room,
- * or there is none.  WKIM_EINVAL: it is closed. */
+/* Answers wkim_room_state.  WKIM_EDENIED: login_uid may not read the room, or there is none.
+ * WKIM_EINVAL: it is closed. */
 WKIM_API int wkim_room_state_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                  wkim_queue *q, uint64_t tag);
 /* Makes the current connections of a device join, or with on 0 leave.  An empty device_id means all

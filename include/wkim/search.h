@@ -1,5 +1,5 @@
 /* Searching the whole cluster for users, devices, channels, conversations and messages, for
- * administration tools.  Needs feature level 2.  Call rules: node.h.
+ * administration tools.  Call rules: node.h.
  *
  * A search scans the slots in short steps on reader threads.  Results are sorted by rank, the
  * highest (newest) first.  The rank of a message is its message_id, or its message_seq when the

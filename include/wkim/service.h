@@ -89,7 +89,7 @@ enum wkim_scope {
 };
 /* Searches message text and waits for the result.  Request and result are the JSON of
  * docs/features/search.md.  Owned: wkim_text_free.  WKIM_EINVAL: a bad request.  WKIM_ETIMEOUT: it
- * took two seconds.  WKIM_EUNSUPPORTED: search.on is not set, or the feature level is below 2. */
+ * took two seconds.  WKIM_EUNSUPPORTED: search.on is not set. */
 WKIM_API int wkim_service_search(wkim_service *s, int scope, const char *request, char **out);
 
 /* Closes the ports, finishes HTTP requests under way and stops the node within timeout_ms, as

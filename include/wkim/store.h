@@ -18,8 +18,7 @@ extern "C" {
  * it is answered and takes effect at most once.  If the answer is WKIM_EUNKNOWN, WKIM_ETIMEOUT or
  * another failure of the node, it may or may not have taken effect.
  *
- * The calls return WKIM_EINVAL for an empty partition or key, and WKIM_ETOOBIG beyond the limits.
- * They return WKIM_EUNSUPPORTED while the cluster's feature level is below 2. */
+ * Calls return WKIM_EINVAL for an empty partition or key, and WKIM_ETOOBIG beyond the limits. */
 #define WKIM_STORE_PARTITION_MAX 4096 /* bytes */
 #define WKIM_STORE_KEY_MAX 1024       /* bytes */
 #define WKIM_STORE_VALUE_MAX 1048576  /* bytes; a value may be empty */

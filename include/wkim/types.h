@@ -85,8 +85,8 @@ enum wkim_flag {
     WKIM_FLAG_RED_DOT = 2,
     WKIM_FLAG_SYNC_ONCE = 4,
     WKIM_FLAG_DUP = 8,
-    /* Only in wkim_send, from feature level 7: the send does not mark the chat as read for its
-     * sender.  It is no part of a frame. */
+    /* Only in wkim_send: the send does not mark the chat as read for its sender.  It is no part of
+     * a frame. */
     WKIM_FLAG_KEEP_UNREAD = 16
 };
 

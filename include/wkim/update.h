@@ -1,5 +1,5 @@
 /* Editing, recalling and pinning messages, reactions and read receipts.  Call rules: node.h.
- * Channels are named as in message.h.  All calls need feature level 2.
+ * Channels are named as in message.h.
  *
  * An edit or recall replaces the stored message, so every read returns the current content; see
  * `version`, `updated_ms` and `revoker` of wkim_message.  Connections that enabled
@@ -71,7 +71,7 @@ typedef struct wkim_react {
     uint8_t channel_type;
     uint8_t on; /* wkim_reaction_set: 1 adds, 0 removes */
     uint8_t reserved[2];
-    uint64_t enforce; /* 1: from feature level 3, hide all that an enforced read hides */
+    uint64_t enforce; /* 1: hide all that an enforced read hides */
 } wkim_react;
 /* Adds or removes a reaction of login_uid, who must be allowed to send.  Repeatable. */
 WKIM_API int wkim_reaction_set(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag);
@@ -95,9 +95,9 @@ typedef struct wkim_pin {
     uint8_t reserved[6];
 } wkim_pin;
 /* Pins a message for all who can read the channel, or unpins it.  wkim_message_sync with
- * WKIM_VIEW_PINNED reads the pins.  Repeatable; needs feature level 6.  The reply has only a code:
- * WKIM_EDENIED, WKIM_ENOTFOUND, WKIM_ECONFLICT if the channel has WKIM_PINS_MAX pins, or
- * WKIM_EUNSUPPORTED for a recalled message.  wkim_reply_refusal names the cause. */
+ * WKIM_VIEW_PINNED reads the pins.  Repeatable.  The reply has only a code: WKIM_EDENIED,
+ * WKIM_ENOTFOUND, WKIM_ECONFLICT if the channel has WKIM_PINS_MAX pins, or WKIM_EUNSUPPORTED for a
+ * recalled message.  wkim_reply_refusal names the cause. */
 WKIM_API int wkim_message_pin(wkim_node *n, const wkim_pin *p, wkim_queue *q, uint64_t tag);
 
 /* Advances the read position of a member, at most to the newest message. */
@@ -111,10 +111,9 @@ WKIM_API int wkim_receipts_get(wkim_node *n, wkim_slice login_uid, wkim_slice ch
 enum wkim_include {
     WKIM_INCLUDE_REACTIONS = 1,
     WKIM_INCLUDE_RECEIPTS = 2,
-    /* These two need feature level 3. */
     WKIM_INCLUDE_DELETIONS = 4, /* the caller applies wkim_deletions; otherwise a deletion resets */
     WKIM_INCLUDE_STREAMS = 8,   /* also messages of which a stream lane has ended */
-    WKIM_INCLUDE_PINS = 16      /* sets pins_changed; needs feature level 6 */
+    WKIM_INCLUDE_PINS = 16      /* sets pins_changed */
 };
 typedef struct wkim_updates_query {
     size_t size;
@@ -124,7 +123,7 @@ typedef struct wkim_updates_query {
     uint8_t channel_type;
     uint8_t include; /* WKIM_INCLUDE_* */
     uint8_t reserved[2];
-    uint64_t enforce; /* 1: from feature level 3, hide all that an enforced read hides */
+    uint64_t enforce; /* 1: hide all that an enforced read hides */
 } wkim_updates_query;
 /* What changed since the cursor, for a member: the current messages (wkim_reply_message) and
  * wkim_updates. */
@@ -178,7 +177,7 @@ enum wkim_change_kind {
     WKIM_CHANGE_DELETED = 3, /* also by an erasure */
     WKIM_CHANGE_EXPIRED = 4,
     WKIM_CHANGE_TRIMMED = 5, /* all messages up to message_seq are gone */
-    WKIM_CHANGE_STREAM = 6,  /* a lane has ended or was erased; from feature level 3 */
+    WKIM_CHANGE_STREAM = 6,  /* a lane has ended or was erased */
     WKIM_CHANGE_REACTION = 7,
     WKIM_CHANGE_READ = 8 /* a member has read up to message_seq */
 };

@@ -13,8 +13,7 @@ extern "C" {
 WKIM_API int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token,
                                  uint8_t device_flag, uint8_t device_level, wkim_queue *q,
                                  uint64_t tag);
-/* The same, but logins with the token are refused after expire_s seconds (0: never).  An expiry
- * needs feature level 2. */
+/* The same, but logins with the token are refused after expire_s seconds (0: never). */
 WKIM_API int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
                                           uint8_t device_flag, uint8_t device_level,
                                           uint32_t expire_s, wkim_queue *q, uint64_t tag);
@@ -31,7 +30,7 @@ WKIM_API int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_
 
 /* Erases a user with their messages and memberships, for good (docs/reference/manager-api.md).
  * Answers once the task is stored; the cluster then carries it out, also across restarts.  A repeat
- * leaves a running task alone.  The node's audit log records the call.  Needs feature level 2. */
+ * leaves a running task alone.  The node's audit log records the call. */
 WKIM_API int wkim_user_erase(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
 typedef struct wkim_erasure {
     size_t size;

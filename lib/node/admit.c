@@ -1,8 +1,6 @@
 #include "node/admit.h"
 #include "node/reply.h"
 
-#undef wkim_node_admit
-
 #define TIMEOUT_MS 3000
 #define PATIENCE_MS 1000 /* a shorter wait is taken for a turn of an event loop */
 #define MAX_BYTES (64u << 20)
@@ -122,11 +120,6 @@ int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *gi
     if (rc == WKIM_OK && opt.kinds & WKIM_ADMIT_LOGIN)
         rc = admit_set(&n->admit_login, q, &opt);
     return rc;
-}
-
-int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
-{
-    return wkim_node_admit_v2(n, q, given);
 }
 
 struct wk_sender wk_admit_caller(const struct wk_api_call *call)

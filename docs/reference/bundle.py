@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import tomllib
-from generated import FOLDER, ROOT, anchor, closing_line, page, table, write_or_check
+from generated import FOLDER, ROOT, anchor, page, table, write_or_check
 
 Table = dict[str, Any]
 Members = dict[str, str]  # the form of each member, by its name
@@ -83,7 +83,7 @@ def render(whole: Table, kinds: dict[str, Members], lists: list[str]) -> str:
             if "like" not in kind:
                 parts.append(table(["Field", "Type", "Description"], ([f"`{name}`", types[kinds[kind["name"]][name]][0], text]
                                                                        for name, text in descriptions(kind, whole).items())))
-    text = page("lib/bundle/item.c and docs/reference/bundle.toml", [*parts, closing_line("imports")])
+    text = page("lib/bundle/item.c and docs/reference/bundle.toml", parts)
     for mark, insert in inserts.items():
         text = text.replace(mark, insert)
     return text

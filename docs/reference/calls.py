@@ -14,8 +14,6 @@ import sys
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from generated import closing_line
-
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/reference/calls.md"
 HEADERS = {path.name: re.sub(r"/\*.*?\*/", "", path.read_text(), flags=re.S)
@@ -113,7 +111,7 @@ def markdown(calls: dict[str, Call]) -> str:
     for title, paragraphs, (head, *rows) in sections(calls):
         table = [f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(row)} |" for row in rows)]
         parts += [f"## [{title}](../../include/wkim/{title})" if title in HEADERS else f"## {title}", *paragraphs, "\n".join(table)]
-    return "\n\n".join([*parts, closing_line("embedding")]) + "\n"
+    return "\n\n".join(parts) + "\n"
 
 
 def doxygen(calls: dict[str, Call]) -> str:

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import tomllib
-from generated import FOLDER, ROOT, anchor, closing_line, page, table, write_or_check
+from generated import FOLDER, ROOT, anchor, page, table, write_or_check
 
 Table = dict[str, Any]
 # How lib spells the type of an event where it makes or filters one.
@@ -40,8 +40,6 @@ def render(name: str, whole: Table) -> str:
         parts += described("##", section["title"], section)
         for row in section.get("row", []):
             parts += described("###", row["name"], row)
-    if "compatibility" in whole:
-        parts.append(closing_line(whole["compatibility"]))
     return page(f"docs/reference/{name}.toml", parts)
 
 

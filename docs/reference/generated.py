@@ -25,11 +25,6 @@ def page(source: str, parts: Iterable[str]) -> str:
     return note + "\n\n".join(part.strip() for part in parts if part) + "\n"
 
 
-def closing_line(feature: str) -> str:
-    """The last line of a page on which something differs for older servers.  `feature` is a section of compatibility.md."""
-    return f"[Compatibility](compatibility.md#{feature}) says what differs on an older server."
-
-
 def write_or_check(pages: dict[str, str], problems: Iterable[str] = ()) -> bool:
     """Writes the pages if the command line has --write, and otherwise compares them.  True if something failed."""
     found = list(problems)

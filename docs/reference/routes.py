@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from generated import ROOT, anchor, closing_line, page, table, write_or_check
+from generated import ROOT, anchor, page, table, write_or_check
 
 sys.path.append(str(ROOT / "test/api"))
 from server import Server  # type: ignore[attr-defined]  # mypy takes the folder server for this module
@@ -265,7 +265,7 @@ def routes_page(introduction: str, spec: Json, api: Json) -> str:
                 parts.append(f"Its fields are those of [the same route of the HTTP API](routes.md#{anchor(title)}).")
             else:
                 parts += reference.route(path, operation)
-    return page(SOURCE, [*parts, *reference.objects(), closing_line("the-back-end" if spec is api else "the-console")])
+    return page(SOURCE, [*parts, *reference.objects()])
 
 
 def request_fields(operation: Json, reference: Reference) -> dict[str, list[str]]:
@@ -307,7 +307,7 @@ def client_page(spec: Json, api: Json) -> str:
                 purpose += " **Apps also leave out " + " and ".join(f"`{field}`" for field in left_out) + ".**"
             rows.append([f'<a id="{anchor(title)}"></a>[`{title}`](routes.md#{anchor(title)})', purpose])
         parts += [f"## {name}", table(["Route", "Purpose"], rows), *in_full]
-    return page(SOURCE, [*parts, *reference.objects(), closing_line("sign-in-and-clients")])
+    return page(SOURCE, [*parts, *reference.objects()])
 
 
 def webhooks_page(spec: Json) -> str:

@@ -21,9 +21,9 @@ ROOT = config_reference.ROOT
 DOCS = ROOT / "docs"
 BLOCK = re.compile(r"^```.*?^```$", re.M | re.S)
 SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs", ".java", ".sh", ".mk", ".yaml", ".yml", ".tpl",
-           ".conf", ".cfg", ".txt", "README", "Dockerfile", "Makefile", "wkim-backup")
+           ".conf", ".cfg", ".txt", "README", "Caddyfile", "Dockerfile", "Makefile", "wkim-backup")
 ENGLISH_ONLY = "--english" in sys.argv
-ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/reference/compatibility.md", "docs/operations/upgrade.md", "docs/operations/migration.md"}
+ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/operations/upgrade.md", "docs/internals/feature-levels.md"}
 # The wordings that tell of an older server.  A page may set a switch, and explain what a feature level is.
 OLDER_SERVER = re.compile("|".join([
     r"\b(with|without|needs?|unless you set|part of) (the server's )?(`defaults|defaults 0)",
@@ -59,10 +59,6 @@ def resolves(target, anchor):
     return target.exists() and (not anchor or page.exists() and anchor in anchors(page.resolve()))
 
 
-def forwards(page):
-    return page.suffix == ".md" and page.read_text().startswith("# This page has moved")
-
-
 def links_resolve():
     for page in files(".md"):
         prose = re.sub(r"`[^`]*`", "", BLOCK.sub("", page.read_text()))
@@ -70,12 +66,10 @@ def links_resolve():
             path, _, anchor = unquote(link).partition("#")
             if not resolves(page.parent / path if path else page, anchor):
                 yield f"{page.relative_to(ROOT)}: broken link {link}"
-            elif path and forwards(page.parent / path):
-                yield f"{page.relative_to(ROOT)}: {path} has moved, so link to the page that it leads to"
 
 
 def addresses_in_the_source_exist():
-    """Messages, headers, alerts and comments name pages.  Only addresses.txt, for the releases, names forwarding ones."""
+    """Messages, headers, alerts and comments name pages and sections."""
     for source in files(*SOURCES):
         text = source.read_text(errors="replace")
         if source.name == "problems.def":
@@ -83,8 +77,6 @@ def addresses_in_the_source_exist():
         for path, anchor in re.findall(r"(?<![/\w])(docs/[\w./-]+\.md)(?:#([\w-]+))?", text):
             if not resolves(ROOT / path, anchor):
                 yield f"{source.relative_to(ROOT)}: no such page or section {path}#{anchor}"
-            elif forwards(ROOT / path) and source.name != "addresses.txt":
-                yield f"{source.relative_to(ROOT)}: {path} has moved, so name the page that it leads to"
 
 
 def index_lists_every_page():
@@ -134,7 +126,7 @@ def pages_describe_a_new_server() -> Iterator[str]:
         text = re.sub(r"\[((?:[^][]|\[[^]]*\])*)\]\([^)\s]*\)", r"\1", page.read_text())  # a link becomes its text
         for found in OLDER_SERVER.finditer(" ".join(text.split())):
             yield (f"{page.relative_to(ROOT)}: \"{found[0]}\" tells of an older server. "
-                   "Describe a new one, and move the difference to docs/reference/compatibility.toml")
+                   "Describe a new one, and put what an upgrade needs into CHANGELOG.md or docs/operations/upgrade.md")
 
 
 def nothing_sets_defaults() -> Iterator[str]:

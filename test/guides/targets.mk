@@ -1,8 +1,7 @@
 .PHONY: references
 references: server ## the bindings and the manual cover the whole API, and the generated pages are current
 	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
-	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py" \
-	  "python3 docs/reference/compatibility.py"
+	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py"
 
 .PHONY: readme-commands
 readme-commands: all examples web ## the commands of the README and of the examples, in a container (root)
@@ -14,7 +13,6 @@ config-docs:
 	@python3 test/guides/config_reference.py
 	@python3 docs/reference/bundle.py --write
 	@python3 docs/reference/calls.py --write
-	@python3 docs/reference/compatibility.py --write
 
 # The routes come from the server's own description. config-docs is the part that needs no build.
 reference-docs: config-docs server ## regenerate the pages in docs/reference

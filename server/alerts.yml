@@ -1,1 +1,0 @@
-../examples/monitoring/alerts.yml

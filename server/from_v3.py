@@ -1,1 +1,0 @@
-tools/from_v3.py

@@ -183,7 +183,7 @@ class Failures(Site):
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
         for page, anchor in re.findall(r'"([\w/-]+\.md)#([\w-]+)"', (three.ROOT / "lib/node/health/problems.def").read_text()):
             headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)
-            self.assertIn(anchor, [heading.lower().replace(",", "").replace(" ", "-") for heading in headings])
+            self.assertIn(anchor, [re.sub(r"[,.]", "", heading.lower()).replace(" ", "-") for heading in headings])
 
 
 for name, case in (QUICK | SLOW if os.environ.get("WKIM_ALL_FAILURES") else QUICK).items():

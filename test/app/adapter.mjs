@@ -5,7 +5,7 @@ import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { behindProxy } from './bucket.mjs';
 import { App, RUNS, same } from './client.mjs';
-import { belowLevel6, communities } from './communities.mjs';
+import { communities } from './communities.mjs';
 import { moderation } from './moderation.mjs';
 import { rooms } from './rooms.mjs';
 import { Site } from './site.mjs';
@@ -159,7 +159,6 @@ try {
   await Promise.all(RUNS.map((run) => rooms(run, server)));
   await Promise.all(RUNS.map((run) => moderation(run, server)));
   await Promise.all(RUNS.map((run) => communities(run, server)));
-  await test('below feature level 6, a view fails at its first request and names the cause', () => belowLevel6(RUNS.find((run) => !run.bare)));
 } finally {
   await Promise.all([server.end(), site.end()]);
 }

@@ -1,8 +1,5 @@
 // The adapter's invitations, pins, threads and notices for some members; part of adapter.mjs.
 import assert from 'node:assert/strict';
-import { readdirSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { Server } from '../sdk/server.mjs';
 import { eventually, test } from '../sdk/suite.mjs';
 import { App, same } from './client.mjs';
 import { shownInThreads } from './watcher.mjs';
@@ -17,41 +14,6 @@ function follow(c, channel, options) {
     shows: (wanted) => eventually(wanted, () => !timeline.getSnapshot().loading && text() === wanted, 30000)
       .catch(() => assert.fail(`expected "${wanted}", not "${text()}" (${timeline.getSnapshot().error})`)),
   };
-}
-
-export async function belowLevel6(run) {
-  const server = await Server.one({ clientApi: { addr: '127.0.0.1:5401' }, cluster: { slotCount: 2 }, storage: { sync: false } });
-  try {
-    await server.start();
-    await server.stop();
-    const { rootDir } = server.options;
-    const format = readdirSync(rootDir, { recursive: true }).find((name) => name.endsWith('state/FORMAT'));
-    writeFileSync(path.join(rootDir, format), 'wkim store 7\n'); // As release 0.5.0 leaves it.
-    await server.start();
-    await server.group('old', ['uma']);
-    await server.send('uma', 'old', 2, { type: 1, content: 'read' }, { wait: 1 });
-    let refusals = 0;
-    const counting = (url, init) => fetch(url, init).then((response) => {
-      refusals += url.endsWith('/messagesync') && response.status === 503;
-      return response;
-    });
-    const uma = await new App(run, server).install('uma', { fetch: counting }).synced();
-    await uma.chat.read(uma.channel('old', 2), 1); // The main view reads its newest and unread pages from the plain history.
-    for (const options of [{ view: 'main', at: 1 }, { view: 'thread', rootSeq: 1 }, { view: 'pinned' }]) {
-      refusals = 0;
-      const timeline = uma.chat.timeline(uma.channel('old', 2), options);
-      let failed;
-      const stop = timeline.subscribe(() => {
-        if (timeline.getSnapshot().error) failed ??= { message: timeline.getSnapshot().error.message, refusals };
-      });
-      await eventually(`the view ${options.view} fails`, () => failed).finally(stop);
-      assert.match(failed.message, /needs feature level 6.*wkim-server upgrade/);
-      assert.equal(failed.refusals, 1);
-    }
-    uma.chat.close();
-  } finally {
-    await server.end();
-  }
 }
 
 export async function communities(run, server) {

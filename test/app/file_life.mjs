@@ -156,15 +156,6 @@ async function sharing({ check, deviceOf, becomes, storedBy }, { put, post, stat
       await becomes(() => [statesOf(tab), tab.errors], [failed, failed.map(() => 'file_ended')]);
     }
   });
-  const answers = { 'has no such route': { status: 404, body: '', header() {} }, 'is below level 8': { status: 503, body: '', header: (name) => name === 'X-WK-Upgrade-Needed' && '8' } };
-  for (const [i, [name, answer]] of Object.entries(answers).entries()) {
-    await check(`a file is shared again by its id if the server ${name} for the list`, async () => {
-      const { device, tab, url, share } = await received(`endless${i}`);
-      device.answer = (route) => route === '/file/list' && answer;
-      await tab.acked(await share());
-      same([(await payloads(device.uid))[0].url, tab.errors], [url, []]);
-    });
-  }
   await check('without fetch, a file is shared again by its id, and the app is told', async () => {
     const { tab, url, share } = await received('uncopied', { run: RUNS.find(({ bare }) => bare) });
     await tab.acked(await share());

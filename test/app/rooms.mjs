@@ -37,12 +37,12 @@ export async function rooms(run, server) {
   chat.on('room', (event) => channel.isEqual(event.channel) && states.push(event.reason ?? event.state));
 
   if (c.bare) {
-    await check('a join fails if SUB gets no answer, as from an old server', async () => {
+    await check('a join fails if SUB gets no answer, although the connection works', async () => {
       const restore = intercept(c, 'send', SUB, () => undefined);
       const joining = chat.rooms.join(id);
       c.timers.at(-1).fire();
       restore();
-      await assert.rejects(joining, { code: 'no_answer', message: /0\.5\.0/ });
+      await assert.rejects(joining, { code: 'no_answer', message: /although the connection works/ });
     });
     await check('a join survives a socket that falls silent before the first SUBACK', async () => {
       await server.post('/channel', { channel_id: `silent-${run.name}`, channel_type: 9, open: 1 });
@@ -80,7 +80,7 @@ export async function rooms(run, server) {
     same(await acksFor({}), 1);
     restore();
 
-    // It reconnects to a server that ignores SUB, as those before 0.5.0 do.
+    // It reconnects, and its SUB is lost.
     intercept(other, 'send', SUB, () => undefined);
     await other.away(() => {});
     same(await acksFor({}), 1);

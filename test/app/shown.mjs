@@ -89,7 +89,7 @@ const CASES = {
     };
     await chat.read(1);
     await w.idle();
-    w.chat.sync.history.lacksState = true; // Otherwise one request has all of it.
+    w.chat.sync.history.canOpen = () => false; // As for a chat that is not listed. Otherwise one request has all of it.
     w.chat.show(chat.of(w), (update) => draw(update.reads), { reads: true });
     await Promise.all([w.chat.reads(chat.of(w)).then(draw), open(w, chat)]);
     await eventually('the receipt', () => reads.get('ann') === 2);
@@ -178,7 +178,7 @@ const CASES = {
     await view.shows('a♥1! long♥1');
     assert.deepEqual(w.requests, [CURSOR, CURSOR]);
   },
-  async 'with a server that ignores the list, hints do the same work'(uid) {
+  async 'if the server does not get the list, hints do the same work'(uid) {
     const chat = await chatOf(uid, ['a', 'b']);
     const [w, updates] = [await Watcher.of(server, uid), []];
     const { connectManager } = w.sdk;

@@ -97,6 +97,7 @@ async function streams(run) {
     await ann.away(() => think('the '));
     await bot.write('a secret', { event_key: 'notes', visibility: 'private' });
     await bot.write(null, { event_key: 'reasoning' });
+    await bot.post('delta', { kind: 'tool', name: 'timetable' }, { event_key: 'reasoning' });
     await think('train');
     await thinks('嗯, the train');
     same([heard.stream, heard.answer[0], Object.keys(message.streamLanes)], [[], 'open 嗯, ', ['reasoning']]);

@@ -39,7 +39,7 @@ class Signatures(srv.Running, unittest.TestCase):
 
     def test_the_endpoint_names_the_bucket_or_has_a_path(self):
         self.check("https://my.chat.s3.example.com/", publicUrl="https://My.Chat.s3.example.com", pathStyle=False)
-        self.check("https://my.chat.example.com/my.chat/", publicUrl="https://my.chat.example.com")  # as in 0.3.0
+        self.check("https://my.chat.example.com/my.chat/", publicUrl="https://my.chat.example.com")
         self.check("https://example.com/s3/my.chat/", publicUrl="https://example.com/s3/my.chat/", pathStyle=False)
         self.check("https://example.com/v1/not-my.chat/my.chat/", publicUrl="https://example.com/v1/not-my.chat")
         self.check("https://example.com/s3/my.chat/", "/s3", publicUrl="https://example.com/s3/my.chat", proxyStripsPath=True)

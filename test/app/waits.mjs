@@ -17,6 +17,14 @@ function messagesOf(tab) {
 
 async function responses({ check, deviceOf, becomes, listOf, server }) {
   const { ClientApi } = new App(RUNS.find(({ bare }) => !bare), server).adapter;
+  await check('a request that needs a higher feature level fails at once, although its status is 503', async () => {
+    const body = JSON.stringify({ status: 503, code: 'unavailable', msg: 'run wkim-server upgrade' });
+    let requests = 0;
+    const request = async () => ++requests && { status: 503, body, header: (name) => (name === 'X-WK-Upgrade-Needed' ? '1' : undefined) };
+    const api = new ClientApi({ url: '/im', uid: 'u', token: 't', platform: { request } });
+    await assert.rejects(api.post('/feature'), { status: 503, message: 'run wkim-server upgrade' });
+    same(requests, 1);
+  });
   await check('each part of a response renews its limit, and an error says how far the response came', async () => {
     const open = [];
     const origin = createServer((_, response) => open.push(response)).listen(0, '127.0.0.1');

@@ -62,8 +62,6 @@ export function succeeded({ status }: HttpResponse): boolean {
 /** Errors that last until the operator upgrades the cluster. Their status and code are those of a temporary one. */
 const upgradeNeeded = new WeakSet<ApiError>();
 
-export const needsUpgrade = (error: ApiError): boolean => upgradeNeeded.has(error);
-
 /** Repeats an idempotent action after temporary failures. */
 export async function retrying<T>(action: () => Promise<T>, tries: number = TRIES): Promise<T> {
   for (let failures = 0; ; failures++) {

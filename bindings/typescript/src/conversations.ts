@@ -36,7 +36,7 @@ export interface Positions extends Pick<ConversationRow, 'read_seq' | 'deleted_t
   last_msg_seq: number;
 }
 
-/** What `include_state` adds to a response. An older server has no such member, and a newer one may leave out any part. */
+/** What `include_state` adds to a response. The server leaves out a part that it cannot read. */
 export interface ChatState {
   conversation?: Positions;
   update_cursor?: string;

@@ -1,10 +1,10 @@
-// From feature level 8, a file ends with the last message of its uploader that has its id. One that was declared to be for a
-// message also ends after a week without one. The server stores a message whose file has ended, so the adapter has to ask first.
+// A file ends with the last message of its uploader that has its id. One that was declared to be for a message also ends
+// after a week without one. The server stores a message whose file has ended, so the adapter has to ask first.
 //
 // It asks only if the answer can be trusted to mean "never sent". A message whose SENDACK was lost may have been stored and
 // deleted since, which ends its file too. Sent with the same bytes it stays deleted, and with a new id it would come back.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, needsUpgrade } from './api.js';
+import { ApiError } from './api.js';
 import { toLatin1 } from './bytes.js';
 import type { Context } from './context.js';
 import { FILE_ID, belongsTo, isUploadedBy } from './file_ids.js';
@@ -13,7 +13,7 @@ import type { MessageRow } from './messages.js';
 import type { Outgoing } from './outgoing.js';
 
 const OLD_MS = 6 * 86_400_000; // The server's week, less a day for clocks that differ.
-const [FORBIDDEN, NO_ROUTE] = [403, 404];
+const FORBIDDEN = 403;
 
 /** A file of a message that is not stored, or of a command, would end after a week although it was sent. */
 export const canCarry = ({ noPersist, syncOnce }: wk.SendPacket): boolean => !noPersist && !syncOnce;
@@ -27,12 +27,6 @@ export function showsUrl(content: wk.Message['content'], probe: string): boolean
   } finally {
     Object.assign(content, { url, remoteUrl });
   }
-}
-
-/** False before release 0.9.0 and below level 8, where no file ends. */
-export function filesCanEnd(context: Context, channel: wk.Channel): Promise<boolean> {
-  return context.post('/file/list', channel, { limit: 1 })
-    .then(() => true, (error) => (error?.status === NO_ROUTE || needsUpgrade(error) ? false : Promise.reject(error)));
 }
 
 /** The user's own message with this client_msg_no, if the server shows it. */

@@ -7,7 +7,6 @@ import { ApiError, retrying } from './api.js';
 import { pictureClass } from './content.js';
 import type { Context } from './context.js';
 import { belongsTo, isForeign, isUploadedBy } from './file_ids.js';
-import { filesCanEnd } from './file_life.js';
 import { fileLink } from './links.js';
 import type { Canceller } from './platform.js';
 import { type Destination, Transfer, download } from './transfer.js';
@@ -63,7 +62,7 @@ export async function copyFile(context: Context, to: ChatDestination, fileId: st
   };
   if (home !== to.channel) return copy();
   await retrying(link);
-  if (!to.forMessage || isUploadedBy(context.im.config.uid as string, fileId) || !await filesCanEnd(context, home)) return fileId;
+  if (!to.forMessage || isUploadedBy(context.im.config.uid as string, fileId)) return fileId;
   // The id works in this chat for now, so the message can do without a copy, as it has to where there is no `fetch`.
   return copy().catch(async (error) => {
     if (!(error instanceof ApiError) || error.temporary) throw error;

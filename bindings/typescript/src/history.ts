@@ -58,8 +58,6 @@ export class History {
   private readonly firstCursors = new Map<string, Promise<string>>();
   /** By channel, the calls of `reads` in this turn, which `open` can answer. Undefined leaves them to ask by themselves. */
   private readonly wantedReads = new Map<string, ((reads?: ReadRow[]) => void)[]>();
-  /** A response has shown that the server does not know `include_state`. */
-  private lacksState = false;
   private readonly seen = new Set<string>();
   /** Apart, so that a busy room does not push out the chats' messages. */
   private readonly seenInRooms = new Set<string>();
@@ -179,7 +177,7 @@ export class History {
 
   /** Whether `open` saves requests. A live channel has no state. */
   canOpen(channel: wk.Channel): boolean {
-    return !this.lacksState && channel.channelType !== LIVE && this.positions.get(channel.getChannelKey())?.newest !== undefined;
+    return channel.channelType !== LIVE && this.positions.get(channel.getChannelKey())?.newest !== undefined;
   }
 
   /** For a chat that `canOpen`. Does `watch` and then `page` with one request, which can also bring the receipts and the conversation. */
@@ -198,7 +196,6 @@ export class History {
       const read = this.page(channel, words.length ? { ...range, include_state: words } : range);
       if (!cursor) void this.firstCursor(channel, read.then(({ state }) => state?.update_cursor, () => undefined));
       const [page] = await Promise.all([read, this.watch(channel)]);
-      if (words.length) this.lacksState = !page.state;
       // A cursor that was read after the page would miss the changes between them.
       if (!cursor && !page.state?.update_cursor) return await this.page(channel, range);
       reads = page.state?.reads;
@@ -215,10 +212,6 @@ export class History {
       '/channel/messagesync', channel, { include: ['reactions'], ...range });
     // A chat's changes wait only until there is a cursor to compare them with.
     const page = await (channel.channelType === LIVE || !this.loaded(channel) ? this.changes.during(channel, read) : read);
-    // An older server ignores the view, and would pass its whole history off as the pins.
-    if ('view' in range && page.through_seq === undefined) {
-      throw new ApiError(400, 'invalid_request', 'pins and threads need a server of version 0.6.0 or later');
-    }
     return { messages: this.messagesOf(channel, page.messages), more: Boolean(page.more), through: page.through_seq, state: page.state };
   }
 
@@ -394,9 +387,8 @@ export class History {
   private async follow(position: Position): Promise<boolean> {
     const { channel, cursor } = position;
     const reads = this.shown.hasReads(channel) ? ['reads'] : [];
-    const withoutPins = (): Promise<UpdatePage> => this.updates(channel, cursor, cursor ? undefined : 1, reads);
-    // A server without pins refuses to be asked about them, and the chat's other changes must still arrive.
-    const page = await (this.pinListeners.has(channel.getChannelKey()) ? this.updates(channel, cursor, 1, [...reads, 'pins']).catch(withoutPins) : withoutPins());
+    const pins = this.pinListeners.has(channel.getChannelKey()) ? ['pins'] : [];
+    const page = await this.updates(channel, cursor, cursor ? undefined : 1, [...reads, ...pins]);
     if (!reads.length && this.shown.hasReads(channel)) return true; // They have been asked for meanwhile.
     if (page.pins_changed ?? true) this.pinsChanged(channel); // If the page does not say, they may have.
     this.advance(position, page.next_update_cursor, {

@@ -100,19 +100,16 @@ function applyFinish(answer: Answer, { lanes: listed, payload }: StreamEvent): b
   return [...unlisted.values()].every(({ text }) => !text);
 }
 
-function applyDelta({ lanes }: Answer, lane: Lane, event: StreamEvent, held: boolean): boolean {
-  const { event_key: key, payload, text_offset: offset } = event;
-  const delta = payload?.delta ?? '';
-  if (payload?.kind !== 'text' || typeof delta !== 'string') return !lane.text; // Servers before 0.6 let it replace text.
-  if (offset === undefined ? !held : offset === lane.bytes) { // Servers before 0.5 give no offset.
-    if (delta) lanes.set(key, { text: lane.text + delta, bytes: lane.bytes + utf8(delta).length, status: 'open' });
-    return true;
-  }
-  return offset !== undefined && offset < lane.bytes && utf8(lane.text).startsWith(utf8(delta), offset);
+function applyDelta({ lanes }: Answer, lane: Lane, { event_key: key, payload, text_offset: offset }: StreamEvent): boolean {
+  if (offset === undefined) return true; // Only a piece of text has an offset. Any other delta leaves the text as it is.
+  const delta = typeof payload?.delta === 'string' ? payload.delta : '';
+  if (offset !== lane.bytes) return offset < lane.bytes && utf8(lane.text).startsWith(utf8(delta), offset);
+  if (delta) lanes.set(key, { text: lane.text + delta, bytes: lane.bytes + utf8(delta).length, status: 'open' });
+  return true;
 }
 
-/** Returns whether the answer is certain to be the server's. A `held` event may be part of it already. */
-export function apply(answer: Answer, event: StreamEvent, held: boolean): boolean {
+/** Returns whether the answer is certain to be the server's. The event may be part of it already. */
+export function apply(answer: Answer, event: StreamEvent): boolean {
   const { type, event_key: key, payload, stream_state: state } = event;
   const lane = answer.lanes.get(key) ?? laneOf('', 'open');
   const end = ENDS.get(type);
@@ -120,7 +117,7 @@ export function apply(answer: Answer, event: StreamEvent, held: boolean): boolea
   if (type === 'stream.finish') return applyFinish(answer, event);
   if (lane.status !== 'open' || !(end || type === 'stream.delta' || type === 'stream.snapshot')) return true;
   const text = wholeText(end ? payload?.snapshot : payload);
-  if (type === 'stream.delta' && text === undefined) return applyDelta(answer, lane, event, held);
+  if (type === 'stream.delta' && text === undefined) return applyDelta(answer, lane, event);
   if (key === 'main' && end === 'error' && typeof payload?.error === 'string') answer.error = payload.error;
   const withdrawn = text === '' && end !== 'closed'; // The server removes an empty final text that has no effect.
   answer.lanes.set(key, end && !text && !withdrawn ? { ...lane, status: end } : laneOf(text ?? '', end ?? 'open'));

@@ -2,7 +2,7 @@
 //
 // A position at the chat's newest message leaves nothing unread, so the adapter needs no answer for it. For any other,
 // the mark's response has the counts. The hint that follows a mark names its position, on this device and on the
-// user's others. Whenever these do not settle it, or the server is too old to give them, the conversation is read.
+// user's others. Whenever these do not settle it, the conversation is read.
 import type * as wk from 'wukongimjssdk';
 import type { Context } from './context.js';
 import type { ChatState, Conversations } from './conversations.js';

@@ -49,7 +49,7 @@ function cancelled(why: string): ApiError {
 
 function refused({ channelID }: wk.Channel, reason: number): ApiError {
   const error = reason === NO_ANSWER
-    ? new ApiError(0, 'no_answer', `joining ${channelID} got no answer: rooms need a server of version 0.5.0 or later`)
+    ? new ApiError(0, 'no_answer', `joining ${channelID} got no answer, although the connection works`)
     : new ApiError(isTemporary(reason) ? 503 : 403, 'join_refused', `joining ${channelID} was refused with reason ${reason}`);
   return Object.assign(error, { reason });
 }
@@ -59,8 +59,6 @@ export class Rooms {
   private numbers = 0;
   /** Runs while a join is unanswered. The server answers one SUB after another, so each SUBACK restarts it. */
   private watchdog?: Silence;
-  /** A server has answered before, so silence is first blamed on the connection. */
-  private supported = false;
   /** The unanswered SUBs behind which a PING was sent. Its PONG proves that the server has ignored them. */
   private doubted: (string | undefined)[] = [];
   private ended = false;
@@ -155,10 +153,8 @@ export class Rooms {
   }
 
   private silent(): void {
-    const { supported, context: { im: { connectManager } } } = this;
+    const { connectManager } = this.context.im;
     if (!connectManager.connected()) return;
-    this.supported = false;
-    if (supported) return connectManager.reConnect();
     this.doubted = this.unanswered().map(({ number }) => number);
     connectManager.sendPing(); // If the socket is dead, the liveness check replaces it, and the SUBs are repeated.
   }
@@ -181,7 +177,6 @@ export class Rooms {
 
   private answered({ clientMsgNo, channelID, action, reasonCode }: wk.SubackPacket): void {
     const room = this.unanswered().find(({ number }) => number === clientMsgNo);
-    this.supported = true;
     if (action === JOIN && reasonCode === SUCCESS) this.remember(channelID); // also if it has been left meanwhile
     if (room) room.number = undefined;
     this.restartWatchdog();

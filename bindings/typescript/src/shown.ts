@@ -1,6 +1,6 @@
 // Tells the server which chats the app shows. It pushes their changes, and of other chats only hints for the list.
 //
-// An older server ignores the list and hints at everything, so nothing here depends on its answer.
+// Until the server has the list, it hints at everything, so nothing here depends on its answer.
 import type * as wk from 'wukongimjssdk';
 import { type Context, LIVE, type Update, channelFields } from './context.js';
 import { eventFrame } from './packets.js';

@@ -121,7 +121,7 @@ export class RoomStatuses {
     this.sync.touchIfFollowed(channel);
     if (!watch) return;
     this.change(watch, type === 'room_updated' ? settingsOf(data) : standingOf(data));
-    // The read after the join can have failed for good, as on a node that was not upgraded yet.
+    // The read after the join can have failed for good.
     if (!before && !watch.meanwhile) this.refresh(channel);
     // Only the server knows what another period makes of a wait that has begun.
     if (before && before.nextSendAt > Date.now() && watch.status?.slow_mode !== before.slow_mode) this.refresh(channel);

@@ -141,7 +141,7 @@ export class Streams {
     }
     if (stream.hidden.has(event.event_key)) return this.change(stream, stream.answer);
     const answer = copyOf(stream.answer);
-    const certain = apply(answer, event, false) || !stream.message.messageSeq; // An unstored one cannot be read.
+    const certain = apply(answer, event) || !stream.message.messageSeq; // An unstored one cannot be read.
     stream.held?.push(event);
     if (certain) this.change(stream, answer);
     if (stream.held) return;
@@ -241,7 +241,7 @@ export class Streams {
       const next = copyOf(answer);
       if (event.text_offset && !answer.lanes.has(event.event_key)) stream.hidden.add(event.event_key);
       if (stream.hidden.has(event.event_key)) continue;
-      if (!apply(next, event, true)) {
+      if (!apply(next, event)) {
         stream.stale = true;
         break;
       }

@@ -42,7 +42,7 @@ export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message
     toolButton('plus', t('moreEmoji'), () => emojiDialog(store, anchor, react), { id: 'more-emoji' }));
   menu(store, event, t('actions'), () => [
     writes() && choice('reply', 'reply', () => store.emit('reply', { c, m })),
-    writes() && store.communities && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),
+    writes() && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),
     pinChoice(store, c, m),
     Boolean(navigator.clipboard && textOf(m)) && choice('copy', 'copy', () => store.attempt(copy())),
     writes() && mine && m.kind === 'text' && !m.stream && choice('edit', 'edit', () => editDialog(store, c, m)),

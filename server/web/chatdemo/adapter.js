@@ -235,11 +235,6 @@ export class Link {
     return subscribe(tell);
   }
 
-  // An older server's API port lists plain uids.
-  async members(c, limit) {
-    return (await this.chat.members(channelOf(c), { limit })).map((member) => member.uid ? member : { uid: member });
-  }
-
   async original(c, messageSeq) {
     const original = await this.chat.original({ channel: channelOf(c), content: { reply: { messageSeq } } });
     return original ? plain(original) : null;
@@ -258,6 +253,7 @@ export class Link {
   get hasUnsent() { return this.chat.observe.unsent().getSnapshot().length > 0; }
   get people() { return this.chat.people; }
   get rooms() { return this.chat.rooms; }
+  members(c, limit) { return this.chat.members(channelOf(c), { limit }); }
   group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }
   profile(c, maxAgeMs) { return this.chat.profile(channelOf(c), maxAgeMs); }
   setProfile(changes, group) { return this.chat.setProfile(changes, group && channelOf(group)); }

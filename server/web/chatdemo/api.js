@@ -66,9 +66,8 @@ class PublicApi {
     this.base = (config.client_api_url || `//${location.hostname}:${config.client_api_port}`).replace(/\/+$/, '');
     this.backend = config.backend_url.replace(/\/+$/, '');
     this.token = token;
-    this.selfService = Boolean(config.self_service) && config.level >= 4;
-    this.modes = this.backend || this.selfService ? ['person', 'make'] : ['person'];
-    if (config.level >= 6) this.modes.push('room');
+    this.selfService = Boolean(config.self_service);
+    this.modes = this.backend || this.selfService ? ['person', 'make', 'room'] : ['person', 'room'];
   }
 
   // Without a back-end, the password is the token. A development server also names the group and the room of its sample.
@@ -87,10 +86,9 @@ class PublicApi {
 }
 
 class OpenApi {
-  constructor(config, base) {
-    this.level = config.level;
+  constructor(base) {
     this.base = base;
-    this.modes = ['person', 'join', 'make', ...config.level >= 6 ? ['room'] : []];
+    this.modes = ['person', 'join', 'make', 'room'];
   }
 
   call(path, body) {
@@ -109,16 +107,10 @@ class OpenApi {
 
   // Sends a request of the client API to the back-end's port, which wants the user in the body.
   fetch = async (url, { method, body, headers, signal }) => {
-    const uid = decodeURIComponent(headers['X-WK-Uid']);
-    const path = url.slice(this.base.length);
-    const post = (to, more) => fetch(this.base + to, { method, signal, headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify({ ...JSON.parse(body), uid, ...more }) });
     if (!body) return fetch(url, { signal });
-    if (path.endsWith('search')) return post(path);
-    if (this.level >= 3 || path.startsWith('/message/')) return post(path, { login_uid: uid, enforce: true });
-    if (path !== '/conversations/read') return post(path, { login_uid: uid, include: ['reactions', 'reads'] });
-    if (this.level === 2) await post('/channel/read', { login_uid: uid });
-    return post('/conversations/clearUnread');
+    const uid = decodeURIComponent(headers['X-WK-Uid']);
+    const actor = url.endsWith('search') ? { uid } : { uid, login_uid: uid, enforce: true };
+    return fetch(url, { method, signal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ ...JSON.parse(body), ...actor }) });
   };
 
   // A set of those who are.
@@ -150,7 +142,7 @@ class OpenApi {
     const group = { channel_id: id, channel_type: GROUP };
     await this.call('/channel', { ...group, subscribers: uids });
     // With a data source there are no roles, and the group stays the back-end's.
-    const info = this.level >= 4 && await this.call('/group/info', group).catch(() => null);
+    const info = await this.call('/group/info', group).catch(() => null);
     if (info && !info.owner) await this.call('/group/member', { ...group, member: uids[0], role: 'owner' });
     return id;
   }
@@ -158,14 +150,14 @@ class OpenApi {
 
 // On a public node, no address comes from the page's link: it could lead a password elsewhere.
 export function apiOf(config, { api, token }) {
-  return config.client_api_port ? new PublicApi(config, token) : new OpenApi(config, api);
+  return config.client_api_port ? new PublicApi(config, token) : new OpenApi(api);
 }
 
 // Pages that come from elsewhere have no such route.
 async function fetchConfig() {
   const answer = await fetch('config', { signal: timeLimit() });
   if (answer.status >= 500) throw new Error(`config: ${answer.status}`);
-  return answer.status === 404 ? { level: 2 } : answer.json();
+  return answer.status === 404 ? {} : answer.json();
 }
 
 // Without a network, or on a very slow one, the page starts with the settings of its last visit.  `unreachable` tells the first case.

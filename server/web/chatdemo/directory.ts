@@ -26,8 +26,7 @@ export function isMuted({ mute_until: until = 0 }: { mute_until?: number }): boo
 
 export class Directory {
   blocked = new Set<string>();
-  /** Whether the server has profiles and roles, and whether users may change them. */
-  readonly readable: boolean;
+  /** Whether the user may change profiles and roles. */
   readonly writable: boolean;
   private readonly profiles = new Map<string, Profile>();
   private readonly askedAt = new Map<string, number>();
@@ -35,9 +34,8 @@ export class Directory {
   private readonly changed: () => void = batched(() => this.store.emit('people', null));
 
   constructor(private readonly store: Store) {
-    const { level, self_service: selfService, client_api_port: port } = store.config;
-    this.readable = level >= 4;
-    this.writable = this.readable && Boolean(selfService || !port) && !store.visitor;
+    const { self_service: selfService, client_api_port: port } = store.config;
+    this.writable = Boolean(selfService || !port) && !store.visitor;
   }
 
   /** What is known now. Whatever the page draws is thereby kept current. */
@@ -48,7 +46,7 @@ export class Directory {
 
   async ask(id: string, type: number, maxAgeMs?: number): Promise<void> {
     this.askedAt.set(`${type}:${id}`, Date.now());
-    if (this.readable && id) await this.store.connection.profile({ id, type }, maxAgeMs);
+    if (id) await this.store.connection.profile({ id, type }, maxAgeMs);
   }
 
   received(id: string, type: number, profile: Profile): void {
@@ -133,7 +131,7 @@ export class Directory {
     const { connection } = this.store;
     try {
       const [group, members] = await Promise.all(
-        [this.readable ? connection.group('info', c, { joining: this.store.communities }).catch(unlessOff) : undefined,
+        [connection.group('info', c, { joining: true }).catch(unlessOff),
           known ?? connection.members(c, c.inspected ? undefined : MEMBERS_MAX)]);
       Object.assign(c, { group, outside: false, members: members.sort(byRank) });
     } catch (error) {

@@ -124,7 +124,7 @@ export function messageRow(store, c, m, onOpen) {
         node.dataset.stream = m.stream.state;
         setText(why, endingOf(m));
       }
-      actions.hidden = store.config.level < 2 || !m.seq || store.visitor;
+      actions.hidden = !m.seq || store.visitor;
       for (const part of [...parts, picture, upload, reactions, replies, ...buttons]) part?.draw();
       const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');

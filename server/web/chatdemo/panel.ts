@@ -43,7 +43,7 @@ function groupSections(store: Store, c: Chat, onOpen: OpenChat): View[] {
   return [
     forRole(store, c, 'admin', section(t('membersMay'),
       permission('who_sends', 'send', t('sendMessages')), permission('who_adds', 'group', t('addPeople')))),
-    ...store.communities ? [joiningSection(store, c)] : [],
+    joiningSection(store, c),
     roster(store, c, onOpen),
     forRole(store, c, 'member', section('', exit('member', 'leave', 'leave'), exit('owner', 'disband', 'trash'))),
   ];
@@ -72,7 +72,7 @@ export function panel(store: Store, c: Chat, onOpen: OpenChat, onClose: () => vo
     { node: toolButton('edit', t(c.type === ROOM ? 'editRoom' : 'editGroup'), () => store.attempt(profileDialog(store, c)), { id: 'edit-group' }) });
   const notifications = toggle(store, { id: 'notifications', icon: 'bell', text: t('notifications') },
     () => !c.mute, (on) => store.connection.settings(c, { mute_until: on ? 0 : -1 }));
-  const chatSections = (): View[] => [...store.config.level >= 3 ? [section('', notifications)] : [],
+  const chatSections = (): View[] => [section('', notifications),
     ...c.type === GROUP ? groupSections(store, c, onOpen) : [blockSection(store, c.id)]];
   const parts: View[] = [portrait(store, c.id, c.type), ...c.type === ROOM ? roomSections(store, c) : chatSections()];
   return {

@@ -11,7 +11,7 @@ import { summary } from './quote.js';
 import { wholeMessage } from './whole.js';
 
 function mayPin(store: Store, c: Chat): boolean {
-  return store.communities && store.directory.writable && !whyLocked(store, c)
+  return store.directory.writable && !whyLocked(store, c)
     && (c.type === PERSON || rank((c.room ?? c.group)?.role) >= rank('admin'));
 }
 
@@ -57,12 +57,12 @@ export function pinnedBar(store: Store, c: Chat): View & { stop(): void } {
   const [title, text] = [h('strong', null), h('span', { class: 'digest' })];
   const node = h('button', { class: 'pinned-bar', type: 'button', id: 'pinned-bar', hidden: true, onclick: () => pinsDialog(store, c) },
     icon('pinned'), h('span', null, title, text));
-  const timeline = store.communities && store.connection.timeline(c, { view: 'pinned' }, (messages: Message[], view: Chat['view']) => {
-    if (view.hasOlder && !view.loading && !view.error) void timeline?.older(); // Very long messages fill a page early.
+  const timeline = store.connection.timeline(c, { view: 'pinned' }, (messages: Message[], view: Chat['view']) => {
+    if (view.hasOlder && !view.loading && !view.error) void timeline.older(); // Very long messages fill a page early.
     if (!messages.length && !c.pins.length) return;
     c.pins = messages;
     store.emit('people', null); // Open dialogs follow this event too.
-  }) || undefined;
+  });
   return {
     node,
     draw() {
@@ -72,7 +72,7 @@ export function pinnedBar(store: Store, c: Chat): View & { stop(): void } {
       setText(text, n ? summary(c.pins[n - 1]) : '');
     },
     stop() {
-      timeline?.stop();
+      timeline.stop();
       c.pins = [];
     },
   };

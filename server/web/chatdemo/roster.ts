@@ -135,7 +135,7 @@ export function roster(store: Store, c: Chat, onOpen: OpenChat): View {
     node.hidden = !uids.length;
     search.hidden = uids.length < SEARCH_FROM && !search.value;
     more.hidden = found.length <= shown;
-    bans.hidden = store.config.level < 5 || !store.config.bans || store.directory.power(c) < rank('admin');
+    bans.hidden = !store.config.bans || store.directory.power(c) < rank('admin');
     add.hidden = !c.group || isMuted(c.group) || store.directory.power(c) < rank(c.group.who_adds === 'all' ? 'member' : 'admin');
   }
   return { node, draw };

@@ -12,7 +12,7 @@ export function settingsButton(store: Store, c: Chat, onInfo: () => void): HTMLE
     submit: () => store.connection.clear(c, seq) }, t('clearAbout'));
   return toolButton('more', t('chatSettings'), (event) => menu(store, event, t('chatSettings'), () => [
     { id: 'info', icon: 'group', text: t(c.type === GROUP ? 'groupInfo' : 'personInfo'), action: onInfo },
-    Boolean(store.config.files) && store.config.level >= 8 && { id: 'chat-files', icon: 'file', text: t('chatFiles'), action: () => filesDialog(store, c) },
+    Boolean(store.config.files) && { id: 'chat-files', icon: 'file', text: t('chatFiles'), action: () => filesDialog(store, c) },
     { id: 'mute', icon: 'muted', text: t(c.mute ? 'unmute' : 'mute'), action: () => change({ mute_until: c.mute ? 0 : -1 }) },
     { id: 'pin', icon: 'pinned', text: t(c.top ? 'unpin' : 'pin'), action: () => change({ pinned: !c.top }) },
     { id: 'clear', icon: 'trash', text: t('clear'), danger: true, action: () => confirmClear(store.newestSeq(c)) },

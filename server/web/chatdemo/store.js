@@ -35,7 +35,6 @@ export class Store extends EventTarget {
     this.updates = new Updates(this);
     this.live = new Live(this);
     this.robot = robot;
-    this.communities = config.level >= 6; // invitations, pins and threads
     this.ready = false;
     this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
@@ -178,7 +177,7 @@ export class Store extends EventTarget {
       old.timeline.stop();
       Object.assign(old, { timeline: undefined, messages: [], view: {}, loaded: false });
     }
-    if (!c.timeline) this.load(c, this.communities ? { view: 'main' } : {});
+    if (!c.timeline) this.load(c, { view: 'main' });
     this.updates.follow(c);
   }
 
@@ -222,7 +221,7 @@ export class Store extends EventTarget {
 
   // Follows a jump to a message that the list does not have: into its thread, or out of one.
   async reveal(c, seq) {
-    const m = this.communities && await this.connection.original(c, seq);
+    const m = await this.connection.original(c, seq);
     if (m === null) this.problem({ code: 'message_not_found' });
     if (!m || m.rootSeq === c.rootSeq || !this.shows(c)) return;
     this.emit('thread', { rootSeq: m.rootSeq, at: seq });

@@ -33,8 +33,7 @@ function heading({ store, c, onBack, onInfo, onSignOut }) {
     node: h('header', { class: 'thread-head' }, !store.visitor && onBack && toolButton('back', t('back'), onBack, { class: 'tool back' }),
       h('div', { class: 'row subject' }, picture.node,
         h('div', { class: 'thread-text' }, h('div', { class: 'row' }, name, handle), h('div', { class: 'about' }, about, link.line))),
-      c.type === ROOM ? toolButton('sliders', t('roomInfo'), onInfo, { id: 'room-info' })
-        : store.config.level >= 3 && settingsButton(store, c, onInfo)),
+      c.type === ROOM ? toolButton('sliders', t('roomInfo'), onInfo, { id: 'room-info' }) : settingsButton(store, c, onInfo)),
     draw() {
       picture.draw();
       link.line.hidden = store.link.state === 'online';

@@ -23,7 +23,7 @@ export class Updates {
     const { store, store: { connection } } = this;
     this.stop();
     this.stops.push(connection.show(c, (update: Update) => this.apply(c, update)));
-    if (store.config.level < 2 || c.type === ROOM) return;
+    if (c.type === ROOM) return;
     this.stops.push(connection.reads(c, (reads: Chat['reads']) => {
       c.reads = reads;
       store.emit('messages', c);

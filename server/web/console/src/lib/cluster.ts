@@ -42,8 +42,7 @@ export interface Cluster {
   level: number;
   slot_count: number;
   slot_replicas: number;
-  /** Missing if a node of an older release answers. */
-  replication?: Tolerance & { count: number; per_slot: number; pending: number };
+  replication: Tolerance & { count: number; per_slot: number; pending: number };
   warnings?: string[];
   nodes: Node[];
   slots: Slot[];
@@ -64,7 +63,7 @@ export interface Health {
   nodes_online: number;
   slots_total: number;
   slots_with_leader: number;
-  replication?: Tolerance;
+  replication: Tolerance;
   tiles: Metrics;
   nodes: {
     id: number;

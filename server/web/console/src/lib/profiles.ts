@@ -1,6 +1,6 @@
 import { useQuery, type UseQueryResult } from '@tanstack/react-query';
 import type { ChannelKey } from '../ui/values';
-import { ApiError, post } from './api';
+import { post } from './api';
 import { can } from './session';
 
 export const PERSON = 1;
@@ -29,24 +29,19 @@ export async function profiles(keys: ChannelKey[]): Promise<(Profile | null)[]> 
   const id = (key: ChannelKey) => `${key.channel_type}/${key.channel_id}`;
   const wanted = [...new Map(keys.filter(readable).map((key) => [id(key), key])).values()];
   const found = new Map<string, Profile>();
-  try {
-    for (let at = 0; at < wanted.length; at += BATCH) {
-      const batch = wanted.slice(at, at + BATCH);
-      const { users, channels } = await post<{
-        users: (Profile & { uid: string })[];
-        channels: (Profile & ChannelKey)[];
-      }>('profiles', {
-        uids: batch.filter((key) => key.channel_type === PERSON).map((key) => key.channel_id),
-        channels: batch
-          .filter((key) => key.channel_type !== PERSON)
-          .map(({ channel_id, channel_type }) => ({ channel_id, channel_type })),
-      });
-      for (const user of users) found.set(id(person(user.uid)), user);
-      for (const channel of channels) found.set(id(channel), channel);
-    }
-  } catch (error) {
-    // A cluster that is not upgraded yet has no profiles, and its older nodes lack the route.
-    if (!(error instanceof ApiError && (error.status === 404 || /feature level/.test(error.message)))) throw error;
+  for (let at = 0; at < wanted.length; at += BATCH) {
+    const batch = wanted.slice(at, at + BATCH);
+    const { users, channels } = await post<{
+      users: (Profile & { uid: string })[];
+      channels: (Profile & ChannelKey)[];
+    }>('profiles', {
+      uids: batch.filter((key) => key.channel_type === PERSON).map((key) => key.channel_id),
+      channels: batch
+        .filter((key) => key.channel_type !== PERSON)
+        .map(({ channel_id, channel_type }) => ({ channel_id, channel_type })),
+    });
+    for (const user of users) found.set(id(person(user.uid)), user);
+    for (const channel of channels) found.set(id(channel), channel);
   }
   return keys.map((key) => found.get(id(key)) ?? null);
 }

@@ -106,8 +106,8 @@ export function ErasureStatus({ uid }: { uid: string }): ReactNode {
   useEffect(() => {
     if (done) void queries.invalidateQueries();
   }, [done]);
-  // 404: never erased. 409: the cluster's feature level has no erasure.
-  if (!data) return !hasStatus(error, 404, 409) && <Failure error={error} />;
+  // 404: never erased.
+  if (!data) return !hasStatus(error, 404) && <Failure error={error} />;
   return (
     <>
       <Card

@@ -83,7 +83,7 @@ function Verdict({ health, stale }: { health: Health; stale: boolean }): ReactNo
             `${nodes_online}/${nodes_total} 个节点在线 · ${slots_with_leader}/${slots_total} 个槽可用`,
           )}
         </p>
-        {health.replication && <p className="dim">{toleranceText(health.replication)}</p>}
+        <p className="dim">{toleranceText(health.replication)}</p>
         <ul className="reasons">
           {health.reasons.map((reason, i) => {
             const [grant, path] = reasonPage(reason);

@@ -30,7 +30,7 @@ function countLabel(count: number): string {
 /** The replica count, what it achieves, and the progress of a change. */
 export function Replicas({ cluster }: { cluster: Cluster }): ReactNode {
   const { replication, slot_count } = cluster;
-  if (!replication?.per_slot) return null;
+  if (!replication.per_slot) return null;
   const { count, per_slot, pending } = replication;
   const total = Math.max(slot_count * per_slot, pending);
   return (

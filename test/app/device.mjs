@@ -28,16 +28,22 @@ export async function mockBucket() {
     files: { s3: { publicUrl: `http://127.0.0.1:${server.address().port}`, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } });
 }
 
-export const RELEASES = { '0.7.0': '38844edc', '0.8.0': '107f96da', '0.9.0': '1ccc7bde' };
+export const RELEASE = { version: '0.9.0', commit: '1ccc7bde' };
 
-// The adapter of a release, from git, as a script that defines `released`. `more` are further exports.
-// It has the packages of 0.7.0's demo, of which `idb` is kept for this.
-export function releasedScript(more = '', version = '0.7.0') {
+// The items that an earlier adapter has left in a storage, by their keys for this address and user. `at` is the time of that.
+export function recordedCache(name, url, uid) {
+  const { at, items } = JSON.parse(fs.readFileSync(new URL(`caches/${name}.json`, import.meta.url)));
+  const prefix = `wkim:${encodeURIComponent(url)}:${encodeURIComponent(uid)}:`;
+  return { at, items: Object.entries(items).map(([key, value]) => [prefix + key, value]) };
+}
+
+// The adapter of the last release, from git, as a script that defines `released`.
+export function releasedScript() {
   const [folder, web] = [fs.mkdtempSync(`${os.tmpdir()}/wkim-adapter-`), `${repository}/server/web/`];
   try {
-    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', `${RELEASES[version]}:bindings/typescript/src`], { cwd: repository }) });
+    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', `${RELEASE.commit}:bindings/typescript/src`], { cwd: repository }) });
     return createRequire(web)('esbuild').buildSync({ bundle: true, write: false, globalName: 'released', nodePaths: [`${web}node_modules`],
-      stdin: { resolveDir: folder, contents: `export * as adapter from './index.ts'; export { cache } from './cache/index.ts'; ${more}` } }).outputFiles[0].text;
+      stdin: { resolveDir: folder, contents: "export * as adapter from './index.ts'; export { cache } from './cache/index.ts';" } }).outputFiles[0].text;
   } finally {
     fs.rmSync(folder, { recursive: true });
   }
@@ -117,7 +123,7 @@ export class Device {
   itemMax = Infinity;
   totalMax = Infinity;
   unreadable = new Set();
-  /** Whether the storage has the method `remove`, which 0.7.0 did not ask for. */
+  /** Whether the storage has the method `remove`, which is optional. */
   removes = false;
 
   constructor(server, uid) {
@@ -131,6 +137,13 @@ export class Device {
   // Whether the storage has a message with these words, whose payload is in base64.
   holds(words) {
     return [...this.text.matchAll(/"payload":"([^"]*)"/g)].some(([, payload]) => atob(payload).includes(words));
+  }
+
+  // Fills the storage from a file in caches/, and returns the time at which that was recorded.
+  restore(name) {
+    const { at, items } = recordedCache(name, `http://${this.server.options.clientApi.addr}`, this.uid);
+    for (const [key, value] of items) this.items.set(key, value);
+    return at;
   }
 
   storage(tab) {

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { eventually } from '../sdk/suite.mjs';
 import { App, RUNS, same } from './client.mjs';
-import { EXPIRED, never, releasedScript, sendFile, show, watchTimers, wordsOf } from './device.mjs';
+import { EXPIRED, never, sendFile, show, watchTimers, wordsOf } from './device.mjs';
 
 const ANDROID = { itemMax: 2 << 20, totalMax: 6 << 20 };
 const unsentOf = (tab) => Array.from(tab.chat.unsent(), wordsOf);
@@ -202,8 +202,8 @@ async function copies({ check, deviceOf, becomes, storedBy }) {
 
 async function phones({ check, deviceOf, becomes, storedBy, bucket }) {
   const photo = bytesOf(2_500_000);
-  const phone = async (uid, more) => {
-    const device = Object.assign(await deviceOf(uid, `${uid}-b`), ANDROID, more);
+  const phone = async (uid) => {
+    const device = Object.assign(await deviceOf(uid, `${uid}-b`), ANDROID);
     device.disconnect();
     return device;
   };
@@ -213,7 +213,7 @@ async function phones({ check, deviceOf, becomes, storedBy, bucket }) {
     return device.open(options);
   };
   const hasPhoto = () => [...bucket.objects].some(([key, bytes]) => bytes.equals(photo) && bucket.objects.delete(key));
-  await check("on a phone with 0.7.0's storage, a photo is saved in pieces, and one that does not fit leaves nothing", async () => {
+  await check("on a phone whose storage lacks remove, a photo is saved in pieces, and one that does not fit leaves nothing", async () => {
     const device = await phone('phone');
     const tab = await device.open({ run: RUNS.find(({ bare }) => bare) });
     await attach(tab, 'phone', 'photo', fileOf(photo));
@@ -242,19 +242,16 @@ async function phones({ check, deviceOf, becomes, storedBy, bucket }) {
     await restart(device);
     await eventually('the photo has arrived whole', hasPhoto);
   });
-  const old = new Function(`${releasedScript()}; return released;`)();
-  for (const removes of [false, true]) {
-    await check(`0.7.0's outbox is sent, and its unreadable photo costs only itself, ${removes ? 'with' : 'without'} the storage's remove`, async () => {
-      const device = await phone(`upgraded${Number(removes)}`, { removes });
+  for (const [version, removes] of [['0.7.0', false], ['0.7.0', true], ['0.8.0', true]]) {
+    await check(`${version}'s outbox is sent, and its unreadable photo costs only itself, ${removes ? 'with' : 'without'} the storage's remove`, async () => {
+      const device = Object.assign(await deviceOf(`upgraded-${version}-${removes}`, 'album', 'trip'), { removes });
       const { uid } = device;
-      const before = await device.open({ release: old });
-      await Promise.all([attach(before, uid, 'photo', fileOf(photo)), before.send(uid, 2, 'caption'),
-        attach(before, `${uid}-b`, 'scan', fileOf(Buffer.alloc(1e6, 'x'))), before.send(`${uid}-b`, 2, 'text')]);
-      await eventually('it is saved', () => ['photo', 'caption', 'scan', 'text'].every((words) => device.holds(words)));
-      const tab = await restart(device);
+      device.restore(`outbox-${version}`);
+      device.unreadable.add(fileKeys(device).find((key) => device.items.get(key).endsWith(btoa('the photo'))));
+      const tab = await device.open({ limits: { maxItemBytes: 4096 } }); // The scan's item is larger than a piece.
       const errors = errorsOf(tab);
-      await becomes(async () => [await storedBy(uid, uid), (await storedBy(uid, `${uid}-b`)).map(({ length }) => length), statesOf(tab)],
-        [['caption'], [1e6, 4], [['photo', 'Fail']]]);
+      await becomes(async () => [await storedBy(uid, 'album'), await storedBy(uid, 'trip'), statesOf(tab)],
+        [['caption'], ['x'.repeat(3300), 'text'], [['photo', 'Fail']]]);
       assert.match(String(errors), /saved file .* cannot be read.*too big/);
       const outcome = await tab.chat.signOut().then(() => 'done', () => 'rejected');
       same([outcome, device.items.size, fileKeys(device).length], removes ? ['done', 0, 0] : ['rejected', 1, 1]);

@@ -1,15 +1,16 @@
-// An app that was written for an earlier release, on that release's adapter and on this one; part of offline.mjs.
+// An app that was written for the last release, on that release's adapter and on this one, and the caches of all releases; part of offline.mjs.
 // Two users take the same steps in groups of their own, and after each step their apps must have seen the same.
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import { eventually } from '../sdk/suite.mjs';
-import { RELEASES, releasedScript, sendFile, show, wordsOf } from './device.mjs';
+import { RUNS } from './client.mjs';
+import { RELEASE, releasedScript, sendFile, show, wordsOf } from './device.mjs';
 
 // It has every field of the object, so that an added one shows, and the values of those that do not name a time or an id.
 const formOf = (m) => m && [Object.keys(m).sort(), wordsOf(m), m.messageSeq, m.status, m.reason, m.send, m.rootSeq, m.thread, m.threadLine,
   m.remoteExtra.isEdit, m.reactions?.map(({ emoji, count, mine }) => [emoji, count, mine])];
 
-async function start(device, options, version) {
+async function start(device, options) {
   const tab = await device.open(options);
   const { chat, sdk: { chatManager }, uid } = tab;
   const events = { connection: [], message: [], status: [], task: [], upload: [], update: new Set() };
@@ -19,7 +20,7 @@ async function start(device, options, version) {
   chatManager.addMessageListener((message) => events.message.push(wordsOf(message)));
   chatManager.addMessageStatusListener(({ reasonCode }) => events.status.push(reasonCode));
   tab.sdk.taskManager.addListener((task) => events.task.push([task.status, task.progress()]));
-  if (version !== '0.7.0') chat.on('upload', ({ message, progress }) => events.upload.push([wordsOf(message), progress]));
+  chat.on('upload', ({ message, progress }) => events.upload.push([wordsOf(message), progress]));
   await tab.synced();
   const views = [show(tab, uid), show(tab, uid, { view: 'main' })];
   const list = chat.observe.conversations();
@@ -59,12 +60,13 @@ const stepsOf = ({ server, say, change }) => [
   [({ chat, views }) => chat.recall(views[0].snapshot().messages[0]).catch(({ name, status, code }) => [name, status, code]), /"missed"/],
 ];
 
-async function compare(world, version) {
-  const release = new Function(`${releasedScript('', version)}; return released;`)();
+async function compare(world) {
+  const { version } = RELEASE;
+  const release = new Function(`${releasedScript()}; return released;`)();
   for (const [name, limits] of Object.entries({ with: {}, without: null })) {
     await world.check(`${name} the cache, an app for ${version} sees the same events and values`, async () => {
       const apps = await Promise.all([['old', release], ['new']].map(async ([age, adapter]) =>
-        start(await world.deviceOf(`${age}-${name}-${version}`), { limits, release: adapter }, version)));
+        start(await world.deviceOf(`${age}-${name}-${version}`), { limits, release: adapter })));
       for (const [i, [step, sign]] of stepsOf(world).entries()) {
         const [before, now] = await Promise.all(apps.map(step));
         assert.deepEqual(now, before, `the result of step ${i}`);
@@ -87,5 +89,17 @@ async function compare(world, version) {
 }
 
 export async function released(world) {
-  for (const version of Object.keys(RELEASES)) await compare(world, version);
+  await compare(world);
+  for (const version of ['0.7.0', '0.8.0']) {
+    await world.check(`the cache that ${version} has stored opens without a network`, async () => {
+      const device = await world.deviceOf(`stored-${version}`);
+      const { uid } = device;
+      const at = device.restore(`copy-${version}`);
+      device.disconnect();
+      const tab = await device.open({ run: RUNS.find(({ bare }) => bare) });
+      tab.clock.now = () => at; // A copy ends after 30 days. The storage has not answered yet.
+      const chat = show(tab, uid);
+      await world.becomes(() => [chat(), world.listOf(tab)], [[`${uid} 1`], [[uid, 1, `${uid} 1`]]]);
+    });
+  }
 }

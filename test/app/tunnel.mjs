@@ -9,7 +9,7 @@ import path from 'node:path';
 import { eventually, say, states, storedItems, texts } from '../browser/chatdemo.mjs';
 import { repository } from '../sdk/server.mjs';
 import { test } from '../sdk/suite.mjs';
-import { releasedScript } from './device.mjs';
+import { recordedCache } from './device.mjs';
 
 const TRIP = { channel_id: 'trip', channel_type: 2 };
 const ROW = '.chat-row[data-key="2:trip"]';
@@ -131,14 +131,12 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
     const url = decodeURIComponent(/wkim:([^:]*):tom:/.exec(await storedItems(page))[1]);
     const chat = page.url();
     await page.goto(new URL('licences.txt', chat).href);
-    await page.evaluate(`${releasedScript("export { indexedDb } from './cache/indexeddb.ts'; export * as sdk from 'wukongimjssdk';")}; window.old = released; 0`);
-    const no = await page.evaluate(async (address) => {
-      const { adapter, cache, indexedDb, sdk } = window.old;
-      const { im, MessageFile } = adapter.install(sdk, { url: address, uid: 'tom', token: () => new Promise(() => {}), cache: cache(indexedDb()) });
-      return (await im.chatManager.send(new MessageFile(new File(['of 0.7.0'], 'old.txt')), new sdk.Channel('trip', 2))).clientMsgNo;
-    }, url);
-    // 0.7.0 writes the row after the file. The journal may still hold the row of an earlier file, so wait for this one.
-    await eventually(async () => (await storedItems(page)).includes(`"clientMsgNo":"${no}"`), true);
+    await page.evaluate((items) => new Promise((done, fail) => {
+      indexedDB.open('wkim', 1).onsuccess = ({ target: { result: database } }) => {
+        const transaction = Object.assign(database.transaction('items', 'readwrite'), { oncomplete: () => done(database.close()), onabort: fail });
+        for (const [key, value] of items) transaction.objectStore('items').put(value, key);
+      };
+    }), recordedCache('file-0.7.0', url, 'tom').items);
     await page.goto(chat);
     await eventually(async () => [bucket.read((await stored()).at(-1).url), (await storedItems(page)).includes(':file:')], ['of 0.7.0', false]);
   });

@@ -452,7 +452,11 @@ class Comparison:
 def uids_in(path: Path) -> Iterator[str]:
     """The lines of a file, or everybody who has a conversation in an export of version 3."""
     if not path.is_dir():
-        yield from filter(None, (line.strip() for line in path.read_text(encoding="utf-8-sig").split("\n")))
+        try:
+            text = path.read_text(encoding="utf-8-sig")
+        except UnicodeDecodeError as error:
+            raise Failure(f"{path} is not UTF-8: {error}") from None
+        yield from filter(None, (line.strip() for line in text.split("\n")))
         return
     yield from (row["uid"] for row in memberships_in(path))
 

@@ -242,6 +242,8 @@ class Compare(test_from_v3.Folder):
         self.assertIn('"eve", chat "dan" of type 1: the conversation is missing', self.compare(1, "--users", "export", **token))
         (self.dir / "uids").write_text("nobody\n")
         self.assertIn("nothing was compared", self.compare(2, "--users", "uids", **token))
+        (self.dir / "uids").write_text("eve\n", encoding="utf-16")
+        self.assertIn("uids is not UTF-8", self.compare(2, "--users", "uids", **token))
         self.old.unreadable = "room"
         self.assertIn('not compared: user "bob", chat "room"', self.compare(2, **token))
         self.assertIn("Name the old server first", self.command(2, *TOOL, self.new.base, self.old.url, WKIM_OLD_TOKEN="secret"))

@@ -114,6 +114,12 @@ class Settings(Folder):
                                                             "messageRetry.on": "false", "proto.namedSystemSender": "true"})
         self.assertIn("exists", self.command(2, *convert))
 
+    def test_the_file_must_be_utf8(self) -> None:
+        convert = *TOOL, "config", "old.toml", "--out", "wk.yaml"
+        for encoding, code, said in ("utf-16", 2, "old.toml is not UTF-8"), ("utf-8-sig", 0, "Wrote wk.yaml"):
+            (self.dir / "old.toml").write_text("node = {id = 1, data_dir = 'old'}\n", encoding=encoding)
+            self.assertIn(said, self.command(code, *convert))
+
     def convert(self, code: int, text: str) -> tuple[str, str]:
         """What the tool said, and the resulting settings."""
         (self.dir / "old.toml").write_text("node.id = 1\n" + text)

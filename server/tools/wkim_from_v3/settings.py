@@ -191,7 +191,10 @@ def convert(source: Path, out: Path, report: Report) -> None:
     import tomllib  # here, so that `data` also runs before Python 3.11
 
     keys = key_table()
-    old = dict(flatten(tomllib.loads(source.read_text(encoding="utf-8-sig"))))
+    try:
+        old = dict(flatten(tomllib.loads(source.read_text(encoding="utf-8-sig"))))
+    except UnicodeDecodeError as error:
+        raise ValueError(f"{source} is not UTF-8: {error}") from None
     if not old.keys() & keys.keys():
         raise ValueError(f"{source} has no settings of WuKongIM 3")
     settings = Settings(old, report)

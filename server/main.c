@@ -95,6 +95,9 @@ static int main_run(struct server *s, int argc, char **argv)
     const char *data = wkim_config_get(s->config, "dataDir");
     const int rc = o->command == WK_COMMAND_STOP ? 0 : main_judge(s);
 
+    /* The values help to find a problem, and wkim-setup reads them before the keys' files exist. */
+    if (rc && o->command == WK_COMMAND_CHECK && o->verbose)
+        wk_settings_print(s->config);
     if (rc)
         return rc;
     switch (o->command) {

@@ -44,4 +44,5 @@ guides: lib server load web app-packages ## check the manual's links and run its
 .PHONY: setup-test
 setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root)
 	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager $(DEPS_GUIDES))
-	@sh test/suites.sh "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-cluster.md test/guides/setup.md"
+	@sh test/suites.sh "python3 test/guides/test_setup_config.py" \
+	  "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-cluster.md test/guides/setup.md"

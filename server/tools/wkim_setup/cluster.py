@@ -99,7 +99,7 @@ def plan_grow(plan: Plan, args: argparse.Namespace) -> None:
     state, layout = plan.state, plan.layout
     if not plan.owns(layout.config) or not state.is_first:
         raise Failure("run `grow` on the first machine, which wkim-setup has set up")
-    present = Config(layout.config.read_bytes())
+    present = Config(layout, layout.config.read_bytes())
     if not checks.has_entries(present.data_dir):
         raise Failure(f"{present.data_dir} has no data. Finish the set-up or the restore first")
     set_nodes(plan, args.addresses or list(state.nodes), present)
@@ -172,7 +172,7 @@ def plan_join(plan: Plan, args: argparse.Namespace) -> None:
         state.keys = before.keys
         if (before.server, before.join_token, before.nodes.get(own[0])) != (state.server, state.join_token, state.nodes[own[0]]):
             raise Failure(f"this machine has a node of another cluster. To give it up, run `systemctl stop wkim`, and move "
-                          f"{layout.config_dir} and {Config(layout.config.read_bytes()).root_dir} aside")
+                          f"{layout.config_dir} and {Config(layout, layout.config.read_bytes()).root_dir} aside")
     plan_certificate(plan, brought.files.pop(layout.authority).content, brought.extras[own[0]])
     config = node.plan_node(plan)
     check_shared_folder(config)

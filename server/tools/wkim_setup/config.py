@@ -1,12 +1,14 @@
 """The keys of wk.yaml that wkim-setup sets. It changes their lines alone, so the rest of the file is the operator's.
 
-The server remains the judge of the file: `check` asks it whether the result is valid and means what was intended.
+Only the server reads YAML. The values come from its `check-config -v`, and `check` asks it whether the result of a
+change is valid and means what was intended.
 """
 
 from __future__ import annotations
 
 import json
 import re
+import subprocess
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -17,6 +19,10 @@ from .state import State
 
 TCP_PORT, WEBSOCKET_PORT, API_PORT, MANAGER_PORT, CLIENT_API_PORT, CLUSTER_PORT = 5100, 5200, 5001, 5300, 5400, 11110
 ENTRY = re.compile(r"( *)([\w.]+):(?=\s|$)(.*)")
+# A line of `check-config -v` for a key that the file sets, and what it has in place of a secret.
+SHOWN = re.compile(r"([\w.]+): ((?:(?!  # ).)*)(?:  # no effect)?")
+MASK = "******"
+PLAIN_SECRET = re.compile(r"""\s*(?:"([^"\\]*)"|'([^']*)'|([^\s"'*&!>|]\S*))(?:\s+#.*)?\s*""")
 
 
 def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
@@ -56,11 +62,34 @@ def items(value: object) -> list[str]:
 
 
 class Config:
-    def __init__(self, content: bytes) -> None:
-        self.lines = content.decode(errors="surrogateescape").splitlines()
+    def __init__(self, layout: Layout, content: bytes) -> None:
+        self.layout = layout
+        self.values: dict[str, str] | None = None
+        try:
+            self.lines = content.decode("utf-8-sig").splitlines()
+        except UnicodeDecodeError as error:
+            raise system.Failure(f"{layout.config} is not UTF-8: {error}") from None
 
     def encode(self) -> bytes:
-        return "".join(line + "\n" for line in self.lines).encode(errors="surrogateescape")
+        return "".join(line + "\n" for line in self.lines).encode()
+
+    def ask_server(self, *options: str) -> subprocess.CompletedProcess[str]:
+        with tempfile.NamedTemporaryFile(prefix="wkim-setup-", suffix=".yaml") as draft:
+            draft.write(self.encode())
+            draft.flush()
+            return system.attempt(self.layout.server, "check-config", "-c", draft.name, *options)
+
+    def refusal(self, result: subprocess.CompletedProcess[str]) -> system.Failure:
+        return system.Failure(f"the server would refuse {self.layout.config}\n{result.stdout}".rstrip())
+
+    def read_values(self) -> dict[str, str]:
+        """The server also shows the values of a file that it refuses, as it does until the files of the keys are written."""
+        result = self.ask_server("-v")
+        shown = (SHOWN.fullmatch(line) for line in result.stdout.split("\n"))
+        values = {row[1]: row[2] for row in shown if row and row[1] not in ("config", "warning", "info")}
+        if result.returncode != 0 and not values:
+            raise self.refusal(self.ask_server())
+        return values
 
     def find(self, key: str) -> tuple[range, re.Match[str]] | None:
         """The lines of a key, which may be dotted or stand in sections. The last one wins, as in the server."""
@@ -78,9 +107,19 @@ class Config:
         return found
 
     def get(self, key: str) -> str:
+        """The value that the file gives to a key. A default is not one."""
+        if self.values is None:
+            self.values = self.read_values()
+        value = self.values.get(key, "")
+        return self.secret(key) if value == MASK else value
+
+    def secret(self, key: str) -> str:
+        """The server shows no secret, so that has to stand plainly in its own line."""
         found = self.find(key)
-        lines = [found[1][3], *self.lines[found[0].start + 1 : found[0].stop]] if found else []
-        return " ".join(re.sub(r"\s#.*", "", line) for line in lines).strip().strip("\"'")
+        plain = found and PLAIN_SECRET.fullmatch("\n".join([found[1][3], *self.lines[found[0].start + 1 : found[0].stop]]))
+        if not plain:
+            raise system.Failure(f"cannot read {key} in {self.layout.config}. Write that key and its value on a line of their own")
+        return "".join(plain.groups(""))
 
     def set(self, key: str, value: object) -> None:
         """None removes the key."""
@@ -88,6 +127,7 @@ class Config:
         if found := self.find(key):
             place, name = found[0], found[1][1] + found[1][2]
         self.lines[place.start : place.stop] = [] if value is None else [f"{name}: {json.dumps(value, ensure_ascii=False)}"]
+        self.values = None
 
     @property
     def root_dir(self) -> Path:
@@ -109,18 +149,13 @@ def from_init(layout: Layout, keys: dict[str, Any]) -> Config:
     with tempfile.TemporaryDirectory(prefix="wkim-setup-") as folder:
         options = [word for key, value in keys.items() for word in ("--set", f"{key}={','.join(items(value))}")]
         system.run(layout.server, "init", "--out", folder, *options)
-        return Config(Path(folder, "wk.yaml").read_bytes())
+        return Config(layout, Path(folder, "wk.yaml").read_bytes())
 
 
-def check(layout: Layout, config: Config, changed: dict[str, Any], strict: bool) -> None:
-    with tempfile.NamedTemporaryFile(prefix="wkim-setup-", suffix=".yaml") as draft:
-        draft.write(config.encode())
-        draft.flush()
-        result = system.attempt(layout.server, "check-config", "-c", draft.name, *(["--strict-config"] if strict else []))
-        if result.returncode != 0:
-            raise system.Failure(f"the server would refuse {layout.config}\n{result.stdout}".rstrip())
-        effective = Config(system.run(layout.server, "check-config", "-v", "-c", draft.name).encode())
+def check(config: Config, changed: dict[str, Any], strict: bool) -> None:
+    result = config.ask_server(*(["--strict-config"] if strict else []))
+    if result.returncode != 0:
+        raise config.refusal(result)
     for key, value in changed.items():
-        is_shown = value is not None and key != "cluster.joinToken"
-        if is_shown and items(effective.get(key)) != items(value):
-            raise system.Failure(f"cannot set {key} in {layout.config}. Write that key on a line of its own")
+        if items(config.get(key)) != items(value):
+            raise system.Failure(f"cannot set {key} in {config.layout.config}. Write that key on a line of its own")

@@ -55,7 +55,7 @@ def new_config(plan: Plan, wanted: dict[str, Any]) -> Config:
     """The file for a machine that has none of ours. It refuses a machine that has a server of somebody else."""
     layout = plan.layout
     if brought := plan.brought.files.get(layout.config):
-        result = Config(brought.content)
+        result = Config(layout, brought.content)
     else:
         result = config.from_init(layout, wanted)
         if not plan.owns(layout.app_key):
@@ -99,7 +99,7 @@ def plan_config(plan: Plan) -> Config:
     path, state = plan.layout.config, plan.state
     wanted = config.wanted_keys(plan.layout, state)
     is_new = not plan.owns(path)
-    result = new_config(plan, wanted) if is_new else Config(path.read_bytes())
+    result = new_config(plan, wanted) if is_new else Config(plan.layout, path.read_bytes())
     old_files, old_content = result.files_dir, result.encode()
     changes = keys_to_change(plan, result, wanted, is_new)
     # Only an empty node reads its seeds, but one that has started without any warns of that until its next start.
@@ -110,10 +110,10 @@ def plan_config(plan: Plan) -> Config:
     moves_files = not is_new and "files.dir" in changes and bool(state.shared_folder)
 
     def write() -> None:
-        config.check(plan.layout, result, changes, strict=is_new and not plan.brought.files)
+        config.check(result, changes, strict=is_new and not plan.brought.files)
         if moves_files:
             copy_attachments(old_files, state.shared_folder)
-        if not is_new and Config(path.read_bytes()).encode() != old_content:
+        if not is_new and Config(plan.layout, path.read_bytes()).encode() != old_content:
             raise Failure(f"{path} was edited just now. Repeat the command")
         plan.write(path, File(result.encode(), 0o640, USER), SERVICE if needs_restart else "")
         state.keys = wanted

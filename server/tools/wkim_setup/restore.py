@@ -122,7 +122,7 @@ def choose_backup(plan: Plan, volume: Path, source: Path) -> Path:
 
 
 def refuse_data(plan: Plan) -> None:
-    config = Config(plan.layout.config.read_bytes())
+    config = Config(plan.layout, plan.layout.config.read_bytes())
     if checks.has_entries(config.data_dir) or system.is_running(node.SERVICE):
         raise Failure("this machine has a server with data, so nothing is restored. To give that data up, run "
                       f"`systemctl stop wkim`, and move {config.root_dir} aside")

@@ -321,18 +321,17 @@ static int restore_store(struct restore *r, const char *path)
     if (rc == WKIM_OK)
         rc = restore_pass(r);
     r->state.skip += r->skip_seq;
-    if (r->skip_seq && r->newest.level < WK_LEVEL_4)
-        r->newest.level = WK_LEVEL_4;
+    if (r->newest.level < WK_LEVEL_FLOOR)
+        r->newest.level = WK_LEVEL_FLOOR;
     if (rc == WKIM_OK)
         rc = wk_store_raise_level(store, r->newest.level, r->err);
-    if (rc == WKIM_OK && r->newest.level >= WK_LEVEL_2)
+    if (rc == WKIM_OK)
         rc = restore_epoch(r, store);
     if (rc == WKIM_OK) {
         for (uint32_t i = 0; i < r->newest.slot_count; i++) {
             wk_slot_store_alone(r->txn, i, &r->newest.applied[i]);
             im_forget_nodes(r->txn, i);
-            if (r->newest.level >= WK_LEVEL_4)
-                im_restored_put(r->txn, i, &r->state);
+            im_restored_put(r->txn, i, &r->state);
         }
         const uint8_t replicas = (uint8_t)r->newest.replicas;
         if (replicas)

@@ -246,7 +246,8 @@ struct wk_cluster_options {
     /* Of WK_SLOT_CONTROL; borrowed.  With it a node has only the slots that wk_slot_open names.
      * NULL: there is no such group, and a node has all slots. */
     const struct wk_slot_machine *control;
-    /* The cluster's feature level; borrowed.  From level 2 on idle groups are quiet.  NULL: 1. */
+    /* The cluster's feature level, or 0 before there is a cluster; borrowed.  Below the floor
+     * (base/level.h), slots open and vote, but this node neither serves them nor calls them. */
     const _Atomic uint32_t *level;
     uint64_t request_ms;          /* a call to another node is answered by then; 0: 10 s */
     uint64_t ride_ms;             /* the longest wait of a command that rides; 0: none */
@@ -466,6 +467,8 @@ bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_
  * what was applied before the first question at which the heir was there is settled
  * (machine.settle), or wait_ms have passed since.  @shard */
 bool wk_slot_settle(struct wk_slot *s, uint16_t node, uint64_t wait_ms);
+/* Call when `level` of the options has risen, so that what has waited for it goes on.  @shard */
+void wk_slot_level_raised(struct wk_slot *s);
 /* If calls reach no leader of the slot, asks these nodes whether one of them leads it.  @shard */
 void wk_slot_find_leader(struct wk_slot *s, const uint16_t *nodes, uint32_t n);
 

@@ -137,7 +137,7 @@ bool wk_dispatch_reaches(const struct wk_slot *s)
 {
     const uint16_t node = wk_route_node(wk_route(s));
 
-    if (!node)
+    if (!node || wk_slot_awaits_floor(s))
         return false;
     if (node == (uint16_t)s->cluster->opt.node_id)
         return s->serving;

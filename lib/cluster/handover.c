@@ -42,8 +42,11 @@ bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_
            now_ms < atomic_load(&c->slow_ms[node]) || wk_vitals_fitness(c, node, now_ms) != WK_FIT;
 }
 
+/* Nodes of the previous release serve below the floor, so this one leaves the slots to them. */
 static enum wk_fitness handover_fitness(const struct wk_slot_runner *r)
 {
+    if (atomic_load(r->cluster->opt.level) && !wk_cluster_at_floor(r->cluster))
+        return WK_UNFIT;
     return wk_vitals_fitness(r->cluster, (uint16_t)r->cluster->opt.node_id, r->shard->now_ms);
 }
 

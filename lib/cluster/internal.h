@@ -456,6 +456,10 @@ void wk_slot_lead_ends(struct wk_slot *s);
 void wk_slot_end_calls(struct wk_slot *s, int batched, int proposed);
 void wk_slot_propose_stage(struct wk_shard *sh, struct wk_deferred *h);
 void wk_slot_apply_round(struct wk_slot_runner *r);
+/* The node has a cluster, which has reached the floor of feature levels.  Until then it speaks only
+ * Raft and the controller's protocol, so that its data still suits the release that wrote it. */
+bool wk_cluster_at_floor(const struct wk_cluster *c);
+bool wk_slot_awaits_floor(const struct wk_slot *s); /* the controller does not */
 void wk_slot_maybe_serve(struct wk_slot *s); /* a new leader begins to, if it can */
 /* apply.c: an entry, from the log or from s->apply_pending, which then becomes *pending. */
 int wk_apply_entry_bytes(struct wk_slot *s, uint64_t index, struct wk_pending **pending,

@@ -1,6 +1,8 @@
 /* What the leader of a slot does: calls, commands of a round -> one entry, which replica.c carries
  * on. */
 #include "cluster/internal.h"
+#include "base/level.h"
+#include "cluster/remote.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
@@ -63,6 +65,25 @@ void wk_slot_lead_begins(struct wk_slot *s)
     wk_slot_watch(s);
 }
 
+bool wk_cluster_at_floor(const struct wk_cluster *c)
+{
+    return atomic_load_explicit(c->opt.level, memory_order_relaxed) >= WK_LEVEL_FLOOR;
+}
+
+bool wk_slot_awaits_floor(const struct wk_slot *s)
+{
+    return !wk_cluster_at_floor(s->cluster) && s->id != WK_SLOT_CONTROL;
+}
+
+void wk_slot_level_raised(struct wk_slot *s)
+{
+    WK_ASSERT_SHARD(s->shard);
+    if (s->leading && s->standing.yields)
+        wk_slot_maybe_serve(s);
+    wk_dispatch_turn(s);
+    wk_slot_count(s);
+}
+
 /* The first entry of our own term is applied: everything before it is, too.  In front of an entry
  * that cannot be applied reads are answered from the state so far. */
 void wk_slot_maybe_serve(struct wk_slot *s)
@@ -75,7 +96,7 @@ void wk_slot_maybe_serve(struct wk_slot *s)
     wk_raft_status(s->raft, &st);
     if (s->applied_term != st.term && !s->bad.index)
         return;
-    s->standing.yields = !wk_rank_may_serve(s);
+    s->standing.yields = wk_slot_awaits_floor(s) || !wk_rank_may_serve(s);
     if (s->standing.yields)
         return;
     s->serving = s->state != NULL;

@@ -1,5 +1,6 @@
 #include "control/control.h"
 #include <stdio.h>
+#include "base/level.h"
 #include "base/mem.h"
 #include "control/internal.h"
 #include "control/survivor.h"
@@ -81,6 +82,19 @@ static void control_discard_awaited(struct wk_control *k, uint16_t to)
     atomic_store(&k->discards_awaited, false);
 }
 
+/* Each member reports the level that it supports (control_tell_self).  Every member asks for the
+ * floor, because the controller's leader may run the previous release, which does not. */
+static void control_raise_to_floor(struct wk_control *k, uint16_t to)
+{
+    const struct wk_members *m = wk_control_m(k);
+    const struct wk_members_command raise = { .op = WK_MEMBERS_LEVEL, .level = WK_LEVEL_FLOOR };
+
+    for (const struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++)
+        if (n->state != WK_MEMBERS_REMOVED && n->level < WK_LEVEL_FLOOR)
+            return;
+    wk_control_wish(k, &raise, to);
+}
+
 void wk_control_discard_awaited(struct wk_control *k)
 {
     atomic_store(&k->discards_awaited, true);
@@ -135,6 +149,8 @@ static void control_beat(struct wk_timer *t)
             control_tell_self(k, to);
         if (to && atomic_load(&k->discards_awaited))
             control_discard_awaited(k, to);
+        if (to && wk_control_m(k)->level < WK_LEVEL_FLOOR)
+            control_raise_to_floor(k, to);
         if (to && to != k->own.id)
             wk_control_pulse(k, to);
     }

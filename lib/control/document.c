@@ -71,15 +71,16 @@ bool wk_control_is_out(const struct wk_control *k)
     return atomic_load_explicit(&k->is_out, memory_order_acquire);
 }
 
+/* The node comes first, so that the slots find the document's feature level. */
 void wk_control_document_tell(struct wk_control *k)
 {
+    if (k->opt.changed && k->newest)
+        k->opt.changed(k->opt.user, wk_control_m(k));
     for (uint32_t i = 0; i < k->opt.n_shards; i++) {
         struct wk_control_shard *p = &k->shards[i];
         if (!atomic_exchange(&p->told, true))
             wk_shard_post(p->shard, &p->news);
     }
-    if (k->opt.changed && k->newest)
-        k->opt.changed(k->opt.user, wk_control_m(k));
 }
 
 void wk_control_document_forget(struct wk_control *k)

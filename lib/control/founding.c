@@ -106,10 +106,12 @@ static void founding_propose(struct wk_control *k)
         return;
     uint32_t there = c.n_nodes = 1;
     ids[0] = k->own.id;
-    if (k->holds) /* existing data keeps its level, so that the node can still roll back */
-        c.level = wk_store_level(k->opt.store);
-    else
+    if (k->holds) { /* existing data rises only to the floor, so that the node can roll back */
+        const uint32_t stored = wk_store_level(k->opt.store);
+        c.level = stored > WK_LEVEL_FLOOR ? stored : WK_LEVEL_FLOOR;
+    } else {
         there = wk_found_nodes(k->found, ids, &c.n_nodes);
+    }
     if (there < c.n_nodes && k->home->now_ms < k->leads_ms + FOUNDING_WAIT_MS)
         return;
     for (uint32_t i = 0; i < there; i++) {

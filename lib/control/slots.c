@@ -181,6 +181,15 @@ static void slots_timer(struct wk_timer *t)
     slots_look(WK_CONTAINER(t, struct wk_control_shard, look), false);
 }
 
+static void slots_level_raised(const struct wk_control_shard *p)
+{
+    const struct wk_control *k = p->k;
+
+    for (uint32_t i = p->shard->index; i < wk_cluster_slot_count(k->cluster);
+         i = wk_slot_after(i, k->opt.n_shards))
+        wk_slot_level_raised(wk_cluster_slot(k->cluster, i));
+}
+
 static void slots_news(struct wk_shard *sh, struct wk_post *post)
 {
     struct wk_control_shard *p = WK_CONTAINER(post, struct wk_control_shard, news);
@@ -193,6 +202,8 @@ static void slots_news(struct wk_shard *sh, struct wk_post *post)
     if (p->doc)
         atomic_fetch_add(&p->doc->refs, 1);
     pthread_mutex_unlock(&p->k->lock);
+    if (old && p->doc && p->doc->m.level > old->m.level)
+        slots_level_raised(p);
     wk_control_document_unref(old);
     slots_look(p, true);
     atomic_store(&p->version, p->doc ? p->doc->m.version : 0);

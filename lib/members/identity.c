@@ -1,5 +1,6 @@
 /* Node ids are typed by people, data is copied, restored and lost: who may speak under an id? */
 #include "members/internal.h"
+#include "base/level.h"
 #include "members/recovery.h"
 #include "members/repaired.h"
 
@@ -104,6 +105,13 @@ enum wk_members_verdict wk_members_identify(const struct wk_members *m,
                 "cluster.nodeId, and never start a copy of its data",
                 c->id);
         return WK_MEMBERS_TWICE;
+    }
+    if (c->level < WK_LEVEL_FLOOR) {
+        wk_fail(err, WKIM_EDENIED,
+                "node %u runs a release before " WK_LEVEL_FLOOR_RELEASE ": stop all nodes, or go "
+                "through " WK_LEVEL_FLOOR_RELEASE ". Do not run recover. See " WK_LEVEL_FLOOR_MANUAL,
+                c->id);
+        return WK_MEMBERS_TOO_OLD;
     }
     if (c->level < m->level) {
         wk_fail(err, WKIM_EDENIED,

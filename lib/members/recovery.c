@@ -438,10 +438,10 @@ void wk_recovery_begin(struct wk_members *m, const struct wk_recovery_plan *p, u
 {
     WK_ASSERT(p->verdict == WK_RECOVERY_POSSIBLE && wk_era(p->term) > wk_era(m->version));
     m->version = wk_era(p->term) << WK_ERA_SHIFT;
-    if (p->n_slots) {
+    if (p->n_slots)
         m->epoch = epoch > m->epoch ? epoch : m->epoch + 1;
-        m->level = m->level > WK_LEVEL_4 ? m->level : WK_LEVEL_4; /* for the mark of a restore */
-    }
+    if (m->level < WK_LEVEL_FLOOR)
+        m->level = WK_LEVEL_FLOOR;
     for (struct wk_members_node *n = m->nodes; n < m->nodes + m->n_nodes; n++) {
         n->changed = m->version;
         if (!wk_node_set_has(&p->named, n->id) || wk_node_set_has(&p->survivors, n->id) ||

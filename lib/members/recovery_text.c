@@ -2,7 +2,6 @@
 #include "members/recovery.h"
 
 #include "base/json_write.h"
-#include "base/level.h"
 
 static const struct {
     const char *name, *text;
@@ -81,8 +80,6 @@ static void text_plan(struct wk_buf *out, const struct wk_members *m,
                   "A node that is only out of reach looks the same as a lost one, and may still "
                   "be serving clients. Those writes would be lost too, so check first.\n",
                   p->n_slots);
-    if (m->level < WK_LEVEL_4)
-        wk_buf_printf(out, "The feature level rises to 4, so no release before 0.4 can join.\n");
 }
 
 void wk_recovery_json(struct wk_buf *out, const struct wk_members *m,

@@ -9,8 +9,8 @@
  * node where a request enters: a slot's leader may learn of a new level later.  Any thread. */
 int wk_api_require_level(const struct wkim_node *n, uint32_t level, const char *feature);
 
-/* Sets the level of a single node: the newest for a new data directory, otherwise the stored one.
- * Call after wk_node_links_new and before wk_cluster_new. */
+/* Sets the level of a single node: the newest for a new data directory, otherwise the stored one,
+ * which is first raised to the floor.  Call after wk_node_links_new and before wk_cluster_new. */
 int wk_node_level_open(struct wkim_node *n, struct wkim_error *err);
 /* Records that the cluster is at least at this level.  Any thread. */
 void wk_node_level_reached(struct wkim_node *n, uint32_t level);

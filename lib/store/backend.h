@@ -89,8 +89,6 @@ int wk_format_write(const char *dir, uint32_t format, struct wkim_error *err);
  * releases refuse the store.  wk_format_open returns the format without it. */
 #define WK_FORMAT_CONVERTING 1000u
 bool wk_format_converting(const char *dir);
-/* The level for a copy of the store in dir: the newest if its file cannot be read. */
-uint32_t wk_format_level(const char *dir);
 
 /* Takes the next operation off *ops; false at the end.  The bytes are our own. */
 static inline bool wk_op_next(wkim_slice *ops, struct wk_op *op, wkim_slice *key, wkim_slice *value)

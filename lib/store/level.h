@@ -14,6 +14,8 @@ static inline uint32_t wk_store_level_of(uint32_t format)
     return format > WK_STORE_FORMAT_OF(WK_LEVEL_1) ? format - WK_STORE_FORMAT_OF(0) : WK_LEVEL_1;
 }
 
+/* The level of the store in dir, or the newest if its file cannot be read. */
+uint32_t wk_format_level(const char *dir);
 /* A new store is at level 1.  Any thread. */
 uint32_t wk_store_level(const struct wk_store *s);
 /* Durable on return; does nothing if the store has reached the level.  One thread at a time. */

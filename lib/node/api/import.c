@@ -19,6 +19,7 @@
 #include "node/discovery.h"
 #include "node/hook.h"
 #include "node/level.h"
+#include "store/level.h"
 
 #define PROGRESS_RECORDS 1024 /* between two looks at the clock */
 #define PROGRESS_MS 250
@@ -147,6 +148,22 @@ static int import_start_node(struct wkim_node *n, wkim_error *err)
     return rc;
 }
 
+/* An import starts the node, and the start raises old data for good.  That must not happen for a
+ * dry run, or for an import that is then refused.  An unfinished import has no other way out. */
+static int import_check_floor(const struct importing *i, wkim_error *err)
+{
+    const char *dir = i->node->data_dir;
+    char state[PATH_MAX];
+    uint64_t sources;
+
+    (void)snprintf(state, sizeof(state), "%s/state", dir);
+    if (wk_format_level(state) >= WK_LEVEL_FLOOR ||
+        (!i->dry_run && wk_mark_read(dir, WK_MARK_IMPORT, &sources, err) > 0))
+        return WKIM_OK;
+    return wk_fail(err, WKIM_EVERSION, "\"%.100s\" has data of an earlier feature level: start and "
+                   "stop the node once, then import. See " WK_LEVEL_FLOOR_MANUAL, dir);
+}
+
 static int import_begin(struct importing *i, wkim_error *err)
 {
     const char *dir = i->node->data_dir;
@@ -155,8 +172,10 @@ static int import_begin(struct importing *i, wkim_error *err)
     if (import_would_join(i->node))
         return wk_fail(err, WKIM_EUNSUPPORTED, "with discovery, the node joins a cluster and "
                        "cannot bring data: put this node alone into cluster.initNodes");
-    int rc = import_mark_new(i, err);
+    int rc = import_check_floor(i, err);
 
+    if (rc == WKIM_OK)
+        rc = import_mark_new(i, err);
     if (rc == WKIM_OK)
         rc = import_start_node(i->node, err);
     if (rc != WKIM_OK || (rc = import_has_data(i->node)) < 0)

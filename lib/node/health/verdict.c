@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/doc.h"
+#include "base/level.h"
 #include "cluster/stopping.h"
 #include "control/recovery.h"
 #include "node/contact.h"
@@ -217,6 +218,36 @@ static void verdict_slots(wkim_node *n, const struct wk_status *s, const json_t 
         wk_problem_add(list, WK_PROBLEM_NO_CLUSTER, 0, 0, "this node has not joined a cluster yet");
 }
 
+/* No slot is served below the floor, and waiting for an election would not help.  A member that is
+ * linked supports the floor, and reports that as soon as the controller has a leader. */
+static void verdict_floor(wkim_node *own, const struct wk_status *s, json_t *list)
+{
+    bool awaits = false;
+
+    for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
+        struct wkim_error why;
+
+        if (n->linked || n->member->level >= WK_LEVEL_FLOOR)
+            continue;
+        const bool runs_old_release =
+            wk_node_refuses(own, n->id, &why) && strstr(why.text, WK_LEVEL_FLOOR_MANUAL);
+
+        awaits = true;
+        wk_problem_add(list,
+                       runs_old_release ? WK_PROBLEM_FLOOR_AWAITS_RELEASE
+                                        : WK_PROBLEM_FLOOR_AWAITS_NODE,
+                       n->id, 0,
+                       "this node serves nothing until the cluster has risen from feature level %u "
+                       "to %u, which waits for node %u",
+                       s->members.level, WK_LEVEL_FLOOR, n->id);
+    }
+    if (!awaits)
+        wk_problem_add(list, WK_PROBLEM_FLOOR_RAISING, 0, 0,
+                       "this node serves nothing until the cluster has risen from feature level %u "
+                       "to %u",
+                       s->members.level, WK_LEVEL_FLOOR);
+}
+
 /* A recovery takes the lost nodes off the list, so nothing else would miss them. */
 static void verdict_lost_replicas(const struct wk_members *m, json_t *list)
 {
@@ -234,7 +265,7 @@ static void verdict_lost_replicas(const struct wk_members *m, json_t *list)
 
 static void verdict_versions(const struct wk_status *s, json_t *list)
 {
-    bool mixed = false, upgradable = s->n_nodes > 0;
+    bool mixed = false, upgradable = s->n_nodes > 0 && s->members.level >= WK_LEVEL_FLOOR;
     const char *seen = "";
 
     for (uint32_t i = 0; i < s->n_nodes; i++) {
@@ -285,7 +316,9 @@ bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         const bool cut_off =
             wk_survey_is_cut_off(n->cluster) || wk_survey_obstacle(n->cluster, wk_node_now_ms(n));
 
-        if (!faults.n_links || !cut_off) /* else they do have leaders */
+        if (s->n_slots && s->members.level < WK_LEVEL_FLOOR)
+            verdict_floor(n, s, list);
+        else if (!faults.n_links || !cut_off) /* else they do have leaders */
             verdict_slots(n, s, waits, list);
         verdict_links(&faults, list);
         verdict_stalls(&faults, list);

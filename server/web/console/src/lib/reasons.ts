@@ -31,6 +31,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   link_down: (r) => `节点 ${r.nodes?.join(' 与 ')} 之间的连接已中断，流量由节点 ${r.n} 中转`,
   link_not_relayed: (r) => `节点 ${r.nodes?.join(' 与 ')} 之间的连接已中断，且没有节点可以中转`,
   node_not_ready: (r) => `节点 ${r.node} 尚未就绪`,
+  level_too_low: (r) => (r.node ? `集群的功能级别过低，正在等待节点 ${r.node}` : '正在提升集群的功能级别'),
   slots_without_leader: (r) => `${r.n} 个槽没有领导者`,
   disk_filling: (r) => `按当前增速，节点 ${r.node} 的磁盘还可使用 ${r.n ?? 0} 天`,
   disk_low: (r) => `节点 ${r.node} 的磁盘仅剩 ${r.n ?? 0}%`,

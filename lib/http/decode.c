@@ -316,19 +316,6 @@ static int decode_get_plain(struct decoding *d, const struct wk_field *f, const 
     }
 }
 
-bool wk_field_is_lenient(const struct wk_field *f)
-{
-    return WK_FIELD_RELEASE(f) >= 8;
-}
-
-static int decode_get_member(struct decoding *d, const struct wk_field *f, const json_t *v,
-                             char *out)
-{
-    const int rc = decode_get_plain(d, f, v, out + f->at);
-
-    return rc == WKIM_EPROTO && wk_field_is_lenient(f) ? WKIM_OK : rc;
-}
-
 /* Fields of an object that holds no objects. */
 static int decode_get_leaf(struct decoding *d, const struct wk_field *f, const json_t *object,
                            char *out)
@@ -345,7 +332,7 @@ static int decode_get_leaf(struct decoding *d, const struct wk_field *f, const j
         for (size_t i = 0; i < f->sub_count; i++) {
             if (json_is_null(v) || strcasecmp(key, fields[i].name) != 0)
                 continue;
-            int rc = decode_get_member(d, &fields[i], v, out);
+            int rc = decode_get_plain(d, &fields[i], v, out + fields[i].at);
 
             if (rc != WKIM_OK)
                 return rc;
@@ -392,10 +379,7 @@ static int decode_get_field(struct decoding *d, const struct wk_field *f, const 
         return decode_get_leaf(d, f, v, out + f->at);
     if (f->kind == WK_FIELD_OBJECTS)
         return decode_get_objects(d, f, v, (struct wk_objects *)(void *)(out + f->at));
-    const int rc = decode_get_member(d, f, v, out);
-    const bool never_checked = WK_FIELD_RELEASE(f) && WK_FIELD_RELEASE(f) < 6;
-
-    return rc == WKIM_EPROTO && never_checked ? WKIM_OK : rc;
+    return decode_get_plain(d, f, v, out + f->at);
 }
 
 /* 1: the text ends within a literal or number, so the body may have been cut off there. */

@@ -55,21 +55,13 @@ enum wk_field_flag {
     WK_FIELD_SECONDS = 2
 };
 
-/* The flag of a field that its route got in release 0.N, so that callers may use its name for
- * something else.  From release 0.8 on, a value of another type is ignored, and the handler must
- * ignore one that means nothing to it.  Fields from before 0.6 ignore another type only at the top
- * level of the body.  Those of 0.6 and 0.7 are checked like any other, and have no flag. */
-#define WK_FIELD_ADDED(release) ((release) << 8)
-/* That release, or 0 for a field without the flag. */
-#define WK_FIELD_RELEASE(field) ((field)->flags >> 8)
-
 struct wk_field {
     const char *name;
     enum wk_field_kind kind;
     size_t at; /* offsetof */
     const struct wk_field *sub;
     size_t sub_count, sub_size;
-    unsigned flags; /* enum wk_field_flag and WK_FIELD_ADDED */
+    unsigned flags; /* enum wk_field_flag */
 };
 
 /* One member whose JSON name is its C name. */
@@ -91,8 +83,6 @@ struct wk_body {
 /* Decode the body as an object into the zeroed struct at out, to which the fields of `body` belong.
  * WKIM_OK, or the request has been answered. */
 int wk_decode_object(struct wk_req *r, const struct wk_body *body, void *out);
-/* Whether a wrong value of this field is ignored at any depth of the body (WK_FIELD_ADDED). */
-bool wk_field_is_lenient(const struct wk_field *f);
 /* Parses a long body on another thread and runs `then` afterwards.  0: the body is short,
  * nothing was done. */
 int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r));

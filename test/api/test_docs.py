@@ -7,7 +7,6 @@ A route without purpose, example or a meaning for each of its names fails, and s
 answer that the description does not have.
 """
 import base64
-import copy
 import json
 import re
 import unittest
@@ -19,7 +18,6 @@ import wkproto
 from receiver import Endpoint, Receiver
 
 GROUP = {"channel_id": "room", "channel_type": 2}
-RELEASED = srv.ROOT / "test/api/released_fields.txt"
 HELLO = base64.b64encode(b'{"type":1,"content":"hello"}').decode()
 KINDS = {"string": str, "integer": int, "number": (int, float), "boolean": bool, "array": list, "object": dict,
          "null": type(None)}
@@ -82,45 +80,6 @@ def request(path, op):
             query[p["name"]] = p["example"]
     body = op["requestBody"]["content"]["application/json"]["example"] if "requestBody" in op else None
     return path, query, body
-
-
-def json_body(op):
-    return op.get("requestBody", {}).get("content", {}).get("application/json", {})
-
-
-def request_fields(op):
-    """The fields of the request's body; those of a nested object or a list of objects as outer.inner."""
-    outer = json_body(op).get("schema", {}).get("properties", {})
-    return {*outer, *(f"{name}.{inner}" for name, schema in outer.items() for inner in schema.get("items", schema).get("properties", ()))}
-
-
-def write_released_fields():
-    """Run it with a release as WKIM_SERVER."""
-    server = srv.Server({"mode": "debug", "cluster": {"slotCount": 1}})
-    try:
-        spec = server.start().call("GET", "/docs/openapi.json")[1]
-    finally:
-        server.close()
-    rows = sorted(" ".join([method, path, *sorted(request_fields(op))]) for path, method, op in operations(spec) if method != "GET")
-    RELEASED.write_text(f"# The request fields of release {spec['info']['version']}. With that release as WKIM_SERVER, this writes them:\n"
-                        "# cd test/api && python3 -c 'import test_docs; test_docs.write_released_fields()'\n" + "\n".join(rows) + "\n")
-
-
-def with_field(op, field, value):
-    op = copy.deepcopy(op)
-    place = json_body(op)["example"]
-    *outer, name = field.split(".")
-    for step in outer:
-        place = place[step][0] if isinstance(place.get(step), list) else place.setdefault(step, {})
-    place[name] = value
-    return op
-
-
-def outline(answer):
-    """The names in an answer, without its values."""
-    if isinstance(answer, dict):
-        return {name: outline(value) for name, value in answer.items()}
-    return [outline(item) for item in answer[:1]] if isinstance(answer, list) else None
 
 
 class Docs(srv.Running, unittest.TestCase):
@@ -251,18 +210,6 @@ class Docs(srv.Running, unittest.TestCase):
                     self.assertEqual(bool(answer), bool(shown["example"]), "an example with nothing in it")
                 else:
                     self.assertIsInstance(answer, str)
-
-    def test_a_field_that_a_released_route_has_gained_may_be_the_callers_own(self):
-        self.begin()
-        lines = RELEASED.read_text().splitlines()
-        released = {(path, method): set(fields) for method, path, *fields in (line.split() for line in lines if line[0] != "#")}
-        self.assertIn("login_uid", released["/channel/messagesync", "POST"])
-        for path, method, op in operations(self.spec):
-            for field in sorted(request_fields(op) - released.get((path, method), request_fields(op))):
-                plain = self.example(path, method, op)
-                for value in "own", 7, -1.5, ["own"], {"own": 1}:
-                    status, answer = self.example(path, method, with_field(op, field, value))
-                    self.assertEqual((status, outline(answer)), (200, outline(plain[1])), (path, field, value, answer))
 
     def test_not_found_with_status_200_fits_the_schema(self):
         self.server = self.serve({"mode": "debug"})

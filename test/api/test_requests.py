@@ -56,10 +56,10 @@ class Requests(srv.Running, unittest.TestCase):
         self.refused("subscribers: invalid", "/channel", raw=b'{"channel_id":"g","channel_type":2,"subscribers":["\xe9"]}')
         self.refused("token: invalid", "/user/token/batch", {"users": [{"uid": "a", "token": "\udc00"}]})
 
-    def test_fields_unknown_to_version_2_may_have_another_type(self):
-        for field in ("setting", "topic", "wait", "device_id", "no_persist", "red_dot", "sync_once"):
-            self.ok("/message/send", message("added", **{field: {"receipt": 1}}))
-        self.assertEqual([m["setting"] for m in self.stored("added")], [0] * 7)
+    def test_an_option_of_another_type_is_refused(self):
+        for field in ("setting", "topic", "wait", "device_id", "no_persist", "red_dot", "sync_once", "sender_uid"):
+            self.refused(f".{field} of", "/message/send", message("added", **{field: {"receipt": 1}}))
+        self.assertEqual(self.stored("added"), [])
 
     def test_a_batch_warns_of_the_channel_type_that_it_ignores(self):
         server = self.serve()

@@ -18,7 +18,7 @@
 const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS] = {
     F(channel_id, STR),     F(channel_type, U8), F(large, I64),
     F(ban, I64),            F(disband, I64),     F(send_ban, I64),
-    F(allow_stranger, I64), WK_FIELD_WITH(struct wk_channel_body, history, STR, WK_FIELD_ADDED(3)),
+    F(allow_stranger, I64), F(history, STR),
     F(open, JSON),          F(slow_mode, JSON),
     F(reset, I64),          F(subscribers, STRS), F(member_specs, JSON),
 };

@@ -36,14 +36,14 @@ static const struct wk_field list_fields[] = {
     F(cursor, STR),
     F(completed_coverage, I64),
     F(limit, I64),
-    WK_FIELD_WITH(struct list_body, preview_bytes, U32, WK_FIELD_ADDED(8)),
+    F(preview_bytes, U32),
 };
 static const struct wk_field retry_fields[] = {
     F(uid, STR),
     F(enforce, BOOL),
     F(include_profiles, BOOL),
     WK_CHANNEL_NAMES(struct list_body, channels),
-    WK_FIELD_WITH(struct list_body, preview_bytes, U32, WK_FIELD_ADDED(8)),
+    F(preview_bytes, U32),
 };
 #undef F
 WK_BODY(conversation_list, "conversationListReq", list_fields);

@@ -23,9 +23,7 @@ static const struct wk_field settings_fields[] = { USER, CHANNEL, F(mute_until, 
                                                    F(pinned, BOOL), F(extra, STR) };
 static const struct wk_field position_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL) };
 static const struct wk_field read_fields[] = {
-    USER, CHANNEL, F(message_seq, DECIMAL),
-    WK_FIELD_WITH(struct state_body, can_wait, BOOL, WK_FIELD_ADDED(9)),
-    WK_FIELD_WITH(struct state_body, include_state, STRS, WK_FIELD_ADDED(9))
+    USER, CHANNEL, F(message_seq, DECIMAL), F(can_wait, BOOL), F(include_state, STRS)
 };
 static const struct wk_field unread_fields[] = { USER };
 WK_BODY(conversation_settings, "conversation_settings", settings_fields);

@@ -34,14 +34,12 @@ static const struct wk_field event_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),   F(message_id, I64),
     F(client_msg_no, STR), F(event_id, STR), F(event_type, STR), F(event_key, STR),
     F(visibility, STR), F(occurred_at, I64), F(payload, JSON), F(enforce, BOOL),
-    WK_FIELD_WITH(struct event_body, login_uid, STR, WK_FIELD_ADDED(3)), F(text_offset, I64),
-    WK_FIELD_WITH(struct event_body, append_only, BOOL, WK_FIELD_ADDED(8)),
+    F(login_uid, STR), F(text_offset, I64), F(append_only, BOOL),
 };
 static const struct wk_field sync_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),
     F(client_msg_no, STR), F(event_key, STR), F(from_msg_event_seq, U64),
-    F(limit, I64), F(include_private, U8), F(enforce, BOOL),
-    WK_FIELD_WITH(struct event_body, login_uid, STR, WK_FIELD_ADDED(3)),
+    F(limit, I64), F(include_private, U8), F(enforce, BOOL), F(login_uid, STR),
 };
 #undef F
 WK_BODY(event, "messageEventReq", event_fields);

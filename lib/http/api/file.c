@@ -23,11 +23,9 @@ struct file_body {
 
 #define F(name, kind) WK_FIELD(struct file_body, name, kind)
 #define CHANNEL                                                                                    \
-    F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8),                       \
-        WK_FIELD_WITH(struct file_body, avatar, BOOL, WK_FIELD_ADDED(4))
+    F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8), F(avatar, BOOL)
 static const struct wk_field upload_fields[] = {
-    CHANNEL, F(size, U64), F(content_type, STR), F(enforce, BOOL),
-    WK_FIELD_WITH(struct file_body, for_message, BOOL, WK_FIELD_ADDED(9))
+    CHANNEL, F(size, U64), F(content_type, STR), F(enforce, BOOL), F(for_message, BOOL)
 };
 static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS) };
 static const struct wk_field list_fields[] = { F(login_uid, STR),   F(channel_id, STR),

@@ -48,8 +48,6 @@ static const struct wk_field header_fields[] = {
 };
 
 #define F(name, kind) WK_FIELD(struct send_body, name, kind)
-#define ADDED(name, kind) \
-    WK_FIELD_WITH(struct send_body, name, kind, WK_FIELD_ADDED(2) | WK_FIELD_TEXT)
 static const struct wk_field send_fields[] = {
     {"header", WK_FIELD_OBJECT, offsetof(struct send_body, header), header_fields,
      WK_COUNT(header_fields), 0, 0},
@@ -58,22 +56,21 @@ static const struct wk_field send_fields[] = {
     F(subscribers, STRS),
     F(payload, BYTES),
     F(expire, U32),
-    ADDED(topic, STR),
-    ADDED(setting, U8),
-    ADDED(no_persist, I64),
-    ADDED(red_dot, I64),
-    ADDED(sync_once, I64),
+    WK_FIELD_WITH(struct send_body, topic, STR, WK_FIELD_TEXT),
+    F(setting, U8),
+    F(no_persist, I64),
+    F(red_dot, I64),
+    F(sync_once, I64),
     F(enforce, BOOL),
     F(channel_id, STR),
     F(channel_type, U8),
     F(is_stream, I64),
     WK_FIELD_WITH(struct send_body, tag_key, STR, WK_FIELD_TEXT),
-    ADDED(device_id, STR),
-    ADDED(wait, I64),
-    WK_FIELD_WITH(struct send_body, sender_uid, STR, WK_FIELD_ADDED(5)),
+    WK_FIELD_WITH(struct send_body, device_id, STR, WK_FIELD_TEXT),
+    F(wait, I64),
+    F(sender_uid, STR),
     WK_FIELD(struct send_body, keep_unread, BOOL),
 };
-#undef ADDED
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
 /* The first 12 fields: a batch ignores the others. */

@@ -46,10 +46,10 @@ static const struct wk_field range_fields[] = {
     WK_FIELD(struct range_body, view, STR),
     WK_FIELD(struct range_body, root_seq, U64),
     WK_FIELD_WITH(struct range_body, event_summary_mode, STR, WK_FIELD_TEXT),
-    WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED(2)),
-    WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED(2)),
-    WK_FIELD_WITH(struct range_body, page_bytes, U32, WK_FIELD_ADDED(8)),
-    WK_FIELD_WITH(struct range_body, include_state, STRS, WK_FIELD_ADDED(9)),
+    F(include_event_meta, I64),
+    F(include, STRS),
+    F(page_bytes, U32),
+    F(include_state, STRS),
 };
 #undef F
 WK_BODY(messagesync, "channelMessageSyncReq", range_fields);

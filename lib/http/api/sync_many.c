@@ -90,7 +90,7 @@ static const struct wk_field sync_fields[] = {
 static const struct wk_field batch_fields[] = {
     WK_FIELD(struct many, login_uid, STR),
     WK_FIELD(struct many, enforce, BOOL),
-    WK_FIELD_WITH(struct many, include, STRS, WK_FIELD_ADDED(2)),
+    WK_FIELD(struct many, include, STRS),
     {"items", WK_FIELD_OBJECTS, offsetof(struct many, items), item_fields, WK_COUNT(item_fields),
      sizeof(struct item), 0},
 };

@@ -61,7 +61,7 @@ static bool restrict_object(struct wk_req *r, json_t *object, const struct wk_fi
         if (restrict_is_user(key) && json_string_length(v) &&
             !wk_slice_eq(restrict_text(v), r->user))
             return restrict_refuse(r, 403, "the body names another user than X-WK-Uid");
-        if (!f || wk_field_is_lenient(f))
+        if (!f)
             continue;
         /* The decoder ignores case, so a second spelling could override what is set here. */
         if (strcmp(f->name, key) != 0)

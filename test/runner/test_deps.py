@@ -89,7 +89,7 @@ class Install(WithoutApt):
         version = self.make("--eval", "version: ; @echo $(VERSION)", "version")[1].strip()
         libraries = [f"libwkim{name}{end}" for name in ("", "-node", "-codec") for end in (".a", f".so.{version}")]
         (self.folder / "build").mkdir()
-        for name in *libraries, "libwkim-legacy.a", "wkim-server", "wkload", "wkim-mirror":
+        for name in *libraries, "wkim-server", "wkload", "wkim-mirror":
             (self.folder / "build" / name).touch()
         self.prefix = self.folder / "stage/opt/wkim"
 
@@ -103,7 +103,7 @@ class Install(WithoutApt):
 
     def install(self):
         """Returns what it says that it left out."""
-        built = ("all", "lib", "server", "load", "mirror", self.folder / "build/libwkim-legacy.a")
+        built = ("all", "lib", "server", "load", "mirror")
         code, output = self.make("install", "PREFIX=/opt/wkim", f"DESTDIR={self.folder}/stage",
                                  "MAKE=make " + " ".join(f"-o {target}" for target in built))
         self.assertEqual(code, 0, output)

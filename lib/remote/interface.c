@@ -61,7 +61,7 @@ RESTORE_CALL
 #define WK_PART(...)
 WK_STRUCT(wk_query, 0, VALUE(int64_t, number) VALUE(wkim_slice, text) VALUE(wkim_node_stats, stats))
 WK_STRUCT(wk_result, 0, VALUE(int32_t, code) VALUE(int32_t, reason) VALUE(wkim_slice, error)
-    VALUE(wkim_slice, refusal) VALUE(uint64_t, count) VALUE(uint8_t, keep_code))
+    VALUE(wkim_slice, refusal) VALUE(uint64_t, count))
 #include "remote/interface.def"
 #undef AT
 

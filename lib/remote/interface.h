@@ -40,7 +40,6 @@ typedef struct wk_result {
     int32_t code, reason;
     wkim_slice error, refusal;
     uint64_t count;
-    uint8_t keep_code; /* a server up to 0.9.0 can make an outage a refusal */
 } wk_result;
 
 #define WK_STRUCT(name, ...) const struct wk_wire_type *wk_type_##name(void);

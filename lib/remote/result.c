@@ -53,8 +53,6 @@ void wk_result_put(struct wk_buf *out, size_t index, const wkim_reply *reply)
                        .error = wk_str(wkim_reply_error(reply)),
                        .refusal = wk_str(wkim_reply_refusal(reply)),
                        .count = wkim_reply_count(reply) };
-
-    head.keep_code = wk_err_of_verdict(head.code, head.reason) != head.code;
     const size_t start = result_open(out, index, head);
 
     for (const struct wk_accessor *a = wk_accessors; a->get; a++) {
@@ -186,9 +184,7 @@ int wk_result_read(wkim_reply *reply, wkim_slice bytes)
         rc = c.bad ? WKIM_EPROTO : result_index_recents(reply);
     if (rc != WKIM_OK)
         return rc;
-    /* A server of release 0.5 reports a send that it could not check as refused. */
-    const int code = head.keep_code ? head.code : wk_err_of_verdict(head.code, head.reason);
-    reply->code = wk_fail(&r->error, code, "%.*s", (int)head.error.n, head.error.p);
+    reply->code = wk_fail(&r->error, head.code, "%.*s", (int)head.error.n, head.error.p);
     reply->reason = head.reason;
     reply->n_items = head.count;
     (void)snprintf(r->refusal, sizeof(r->refusal), "%.*s", (int)head.refusal.n, head.refusal.p);

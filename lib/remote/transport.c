@@ -172,7 +172,7 @@ static enum failure transport_classify(const struct request *r, const char **why
     }
     *why = c->status == 401 || c->status == 403
                ? "access is denied: the token must be the server's managerToken"
-               : "this is not the HTTP API (httpAddr) of a libwkim newer than 0.2.0";
+               : "this is not the HTTP API (httpAddr) of a libwkim server";
     return REFUSED;
 }
 

@@ -253,7 +253,7 @@ class Remote(Served):
         self.assertRaisesRegex(wkim.Error, "EUNKNOWN.*stopping", node.store.put, "a", "b", b"d")
         proxy.canned = [under_way]
         self.assertEqual(node.store.get("a", "b").value, b"c")
-        proxy.canned = [failure(wkim.ErrorCode.EDENIED, 15)]  # as from release 0.5
+        proxy.canned = [failure(wkim.ErrorCode.EBUSY, 15)]
         self.assertRaisesRegex(wkim.Error, "EBUSY", node.send, "ben", "hello")
 
     def test_a_server_without_deduplication_or_token_refuses_what_needs_them(self):

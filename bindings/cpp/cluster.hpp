@@ -141,7 +141,7 @@ public:
     Result<> check_ready() const { return caller_.now(wkim_node_check_ready); }
     // Whether every slot has a leader. For a readiness probe, use check_ready().
     bool ready() const { return caller_.native() && wkim_node_ready(caller_.native()); }
-    // The feature level; 0 if the node is closed. Records need level 2.
+    // The feature level; 0 if the node is closed.
     uint32_t level() const { return caller_.native() ? wkim_node_level(caller_.native()) : 0; }
     // Indexed by slot number. `path` is valid until the node is closed.
     Result<std::vector<wkim_slot_info>> slot_health() const

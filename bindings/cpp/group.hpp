@@ -1,4 +1,4 @@
-// Groups with an owner, admins and muted members (wkim/group.h). Needs feature level 4.
+// Groups with an owner, admins and muted members (wkim/group.h).
 #ifndef WKIM_GROUP_HPP
 #define WKIM_GROUP_HPP
 
@@ -127,14 +127,13 @@ public:
         return change(r, uids.slices);
     }
     Call<> leave(std::string_view id) { return change(request(WKIM_GROUP_LEAVE, id)); }
-    // Leaves, and no user can add the user again; false undoes that. Needs feature level 5.
+    // Leaves, and no user can add the user again; false undoes that.
     Call<> stay_out(std::string_view id, bool on = true)
     {
         wkim_group_request r = request(WKIM_GROUP_STAY_OUT, id);
         r.ban = on;
         return change(r);
     }
-    // Needs feature level 5.
     Call<> unban(std::string_view id, const Uids &uids)
     {
         return change(request(WKIM_GROUP_UNBAN, id), uids.slices);
@@ -170,7 +169,7 @@ public:
         return caller_.call<GroupInfo>(wkim_group_get, uid_, id);
     }
 
-    // Makes a new code and ends the old one. This and the calls below need feature level 6.
+    // Makes a new code and ends the old one.
     Call<GroupInvite> invite(std::string_view id, const InviteOptions &options = {})
     {
         wkim_group_request r = request(WKIM_GROUP_INVITE, id);

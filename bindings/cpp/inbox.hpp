@@ -1,4 +1,4 @@
-// One user's state of their conversations (wkim/conversation.h). Needs feature level 3.
+// One user's state of their conversations (wkim/conversation.h).
 #ifndef WKIM_INBOX_HPP
 #define WKIM_INBOX_HPP
 

@@ -1,4 +1,4 @@
-// Profiles, blocking, presence and reports (wkim/profile.h). Needs feature level 4.
+// Profiles, blocking, presence and reports (wkim/profile.h).
 #ifndef WKIM_PEOPLE_HPP
 #define WKIM_PEOPLE_HPP
 

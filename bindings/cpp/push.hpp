@@ -1,4 +1,4 @@
-// Push registrations, and the devices of Node::on_push (wkim/push.h). Needs feature level 3.
+// Push registrations, and the devices of Node::on_push (wkim/push.h).
 #ifndef WKIM_PUSH_HPP
 #define WKIM_PUSH_HPP
 

@@ -1,4 +1,4 @@
-// Live rooms, which anybody may watch (wkim/room.h). Needs feature level 5.
+// Live rooms, which anybody may watch (wkim/room.h).
 #ifndef WKIM_ROOM_HPP
 #define WKIM_ROOM_HPP
 
@@ -92,7 +92,6 @@ public:
         return change(WKIM_GROUP_MUTE, id, member, WKIM_ROLE_MEMBER, until);
     }
 
-    // The rest needs feature level 6.
     Call<LiveRoomState> state(std::string_view id)
     {
         return caller_.call<LiveRoomState>(wkim_room_state_get, uid_, id);

@@ -98,9 +98,6 @@ public:
     // split between two calls, and bytes that are not UTF-8 become U+FFFD.
     Call<Lane> append(std::string_view text)
     {
-        // Below feature level 7, a leader may take the text that is there for a conflict.
-        if (text_->continued && text_->checked && text_->pieces.empty() && caller_.native())
-            text_->checked = wkim_node_level(caller_.native()) >= 7;
         return write(detail::StreamWrite::delta(loop(), text_, text), text_->lane, "stream.delta");
     }
     // A Stream whose append(), close() and fail() work on another lane, such as "reasoning". Keep

@@ -260,17 +260,15 @@ private:
             return Step::done;
         if (needs_whole_)
             return after_moderated(code);
-        if (fill_) {
-            const bool by_check = code == WKIM_EINVAL || code == WKIM_EUNSUPPORTED;
-            return code == WKIM_ECONFLICT || by_check ? Step::plain : Step::done;
-        }
+        if (fill_)
+            return code == WKIM_ECONFLICT || code == WKIM_EINVAL ? Step::plain : Step::done;
         if (code == WKIM_ECONFLICT && step_ == Step::length)
             return Step::done;
         if (code == WKIM_ECONFLICT && step_ == Step::checked && !stream_->calls->is_oldest(number_))
             return Step::first; // an earlier call deals with the cause
         if (code == WKIM_ECONFLICT && step_ == Step::checked && stream_->checked && offset_ + sent_)
             return Step::restore;
-        if (code == WKIM_ECONFLICT || code == WKIM_EUNSUPPORTED) {
+        if (code == WKIM_ECONFLICT) {
             stream_->checked = false;
             return Step::plain;
         }
@@ -292,7 +290,7 @@ private:
             stream_->checked = false;
             return Step::whole;
         }
-        if ((code != WKIM_ECONFLICT && code != WKIM_EUNSUPPORTED) || has_read_)
+        if (code != WKIM_ECONFLICT || has_read_)
             return Step::done;
         if (step_ == Step::length && offset_)
             return Step::restore;

@@ -171,7 +171,7 @@ public:
         q.include = CatchUpPage::everything;
         return caller_.call<CatchUpPage>(wkim_updates_sync, &q);
     }
-    // Like catch_up(), and also says whether the pins have changed. Needs feature level 6.
+    // Like catch_up(), and also says whether the pins have changed.
     Call<PinsCatchUpPage> catch_up_with_pins(std::string_view cursor = {})
     {
         auto q = request<wkim_updates_query>();

@@ -27,7 +27,7 @@ const (
 )
 
 // Viewer reads only what one user may read. A refused call has the Error.Refusal
-// "channel_not_accessible". It needs feature level 3.
+// "channel_not_accessible".
 type Viewer struct {
 	node *Node
 	uid  string

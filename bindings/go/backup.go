@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Backup describes a backup.  Below feature level 3, a node saves only the slots of which it has a replica.
+// Backup describes a backup.
 type Backup struct {
 	Time      time.Time // all that was acknowledged before is in it
 	Bytes     uint64

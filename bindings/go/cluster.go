@@ -139,7 +139,7 @@ func (n *Node) UpgradeCluster(ctx context.Context) error {
 	return n.changeCluster(ctx, C.WKIM_CLUSTER_UPGRADE, 0, 0, 0)
 }
 
-// FeatureLevel returns the feature level of the cluster. Records need level 2.
+// FeatureLevel returns the feature level of the cluster.
 func (n *Node) FeatureLevel(ctx context.Context) (level int, err error) {
 	return query(ctx, n, func(level *int) C.int {
 		if *level = int(C.wkim_node_level(n.c)); *level == 0 && n.remote {

@@ -31,7 +31,7 @@ type UnreadTotal struct {
 	Partial      bool   // the user has over 250,000 live conversations, so some may not be counted
 }
 
-// Inbox is one user's state of their conversations. It needs feature level 3.
+// Inbox is one user's state of their conversations.
 type Inbox struct {
 	node    *Node
 	uid     string

@@ -45,7 +45,7 @@ type GroupInfo struct {
 }
 
 // Groups manages groups, each named by the ID of its Channel. Error.Refusal says why a call was
-// refused. It needs feature level 4.
+// refused.
 type Groups struct {
 	node *Node
 	uid  string
@@ -119,7 +119,6 @@ func (g Groups) Leave(ctx context.Context, id string) error {
 }
 
 // StayOut is Leave, after which no user can add the user again. With false, it undoes that.
-// It needs feature level 5.
 func (g Groups) StayOut(ctx context.Context, id string, on bool) error {
 	c := groupChange{id: id}
 	if on {
@@ -128,7 +127,7 @@ func (g Groups) StayOut(ctx context.Context, id string, on bool) error {
 	return g.change(ctx, C.WKIM_GROUP_STAY_OUT, c)
 }
 
-// Unban takes users off the deny list. It needs feature level 5.
+// Unban takes users off the deny list.
 func (g Groups) Unban(ctx context.Context, id string, uids ...string) error {
 	return g.change(ctx, C.WKIM_GROUP_UNBAN, groupChange{id: id, uids: uids})
 }

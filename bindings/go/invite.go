@@ -39,7 +39,7 @@ type GroupPreview struct {
 	Owner               string // "" without Approval
 }
 
-// Invite returns a new invitation code, and ends the old one. Invitations need feature level 6.
+// Invite returns a new invitation code, and ends the old one.
 func (g Groups) Invite(ctx context.Context, id string, o InviteOptions) (code string, err error) {
 	c := groupChange{id: id, numbers: C.wkim_group_request{expires_at: C.int64_t(o.ExpiresAt)}}
 	if o.Approval {
@@ -74,7 +74,6 @@ func (g Groups) Join(ctx context.Context, id, code string) error {
 }
 
 // SetHistory lets the owner choose whether members see the messages from before they joined.
-// It needs feature level 6.
 func (g Groups) SetHistory(ctx context.Context, id string, h GroupHistory) error {
 	return g.change(ctx, C.WKIM_GROUP_SETTINGS, groupChange{id: id, numbers: C.wkim_group_request{history: C.int32_t(h)}})
 }

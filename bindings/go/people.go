@@ -73,7 +73,6 @@ func reportsOf(rows []reportRow) []Report {
 }
 
 // People has profiles, blocking, presence and reporting. Error.Refusal says why a call was refused.
-// It needs feature level 4.
 type People struct {
 	node *Node
 	uid  string

@@ -31,7 +31,7 @@ type PinsCatchUpPage struct {
 	PinsChanged bool
 }
 
-// CatchUpWithPins is CatchUp with the changes of pins.  It needs feature level 6.
+// CatchUpWithPins is CatchUp with the changes of pins.
 func (u Updates) CatchUpWithPins(ctx context.Context, cursor string) (PinsCatchUpPage, error) {
 	return u.catchUpWithPins(ctx, cursor, 0)
 }

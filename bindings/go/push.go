@@ -65,7 +65,7 @@ func (d *dispatcher) handlePush(ctx context.Context, body []byte) error {
 	return handler(ctx, event.message(), event.Devices)
 }
 
-// RegisterPush adds a registration, or replaces that of the same device or token. It needs feature level 3.
+// RegisterPush adds a registration, or replaces that of the same device or token.
 func (n *Node) RegisterPush(ctx context.Context, d PushDevice) error {
 	return n.exec(ctx, func(a *arguments) C.int {
 		device := C.wkim_push_device{size: C.sizeof_wkim_push_device, uid: a.text(d.UID), device_id: a.text(d.DeviceID),

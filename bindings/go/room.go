@@ -27,8 +27,7 @@ type LiveRoomState struct {
 	SlowModeLeft        time.Duration
 }
 
-// LiveRooms acts in channels of type 9 that anybody may watch. It needs feature level 5, and level 6
-// for State, Mutes, Ban, Unban, SetSlowMode, SetWhoSends and Clear.
+// LiveRooms acts in channels of type 9 that anybody may watch.
 type LiveRooms struct {
 	node *Node
 	uid  string

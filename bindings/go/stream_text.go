@@ -84,9 +84,9 @@ func refusedAs(err error, refusal string) bool {
 	return errors.As(err, &failed) && failed.Refusal == refusal
 }
 
-// uncheckable means another writer, or a cluster of an older version.
+// uncheckable means that the lane has another writer.
 func uncheckable(err error) bool {
-	return errors.Is(err, ErrConflict) || errors.Is(err, ErrUnsupported)
+	return errors.Is(err, ErrConflict)
 }
 
 func temporary(err error) bool {

@@ -11,7 +11,7 @@ import (
 // View says which messages of the history a page shows.
 type View int
 
-// The views. They need feature level 6.
+// The views.
 const (
 	ViewAll    View = C.WKIM_VIEW_ALL
 	ViewMain   View = C.WKIM_VIEW_MAIN   // all but the replies to roots that the reader can see

@@ -12,7 +12,6 @@ import (
 const (
 	liveChannel           = 9
 	joinTries             = 5 // of the first join; later ones go on
-	methodNotFound Reason = -32601
 )
 
 // ErrLeft is returned after Room.Leave.
@@ -113,9 +112,6 @@ func (r *Room) request(ctx context.Context, method string) error {
 func (r *Room) subscribe(ctx context.Context, tries int) error {
 	for tried := 1; ; tried++ {
 		err := r.request(ctx, "subscribe")
-		if errors.Is(err, methodNotFound) {
-			return errors.New("rooms need a server of version 0.5.0 or later")
-		}
 		// Not errors.Is: a wrapped Reason is that with which the client has ended.
 		if tried == tries || err != ErrLost && err != ReasonSystemError && err != ReasonRateLimit {
 			return err

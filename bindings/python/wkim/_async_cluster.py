@@ -31,7 +31,7 @@ class Cluster:
         return from_json(Replication, status["replication"])
 
     def level(self) -> int:
-        """The cluster's feature level.  The store needs level 2."""
+        """The cluster's feature level."""
         return self._node._running().call(LIB.wkim_node_level)
 
     def slots_ready(self) -> tuple[int, int]:

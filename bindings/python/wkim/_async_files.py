@@ -33,12 +33,8 @@ class FileCalls(Caller):
 
         for_message declares that a stored message will have the id, unencrypted.  Until then only the uploader gets
         links, and after a week without that message the file ends."""
-        if for_message:
-            files = await self._call(_files, LIB.wkim_file_upload_with,
-                                     _upload(channel_id, channel_type, size, content_type, login_uid, True))
-        else:  # A server before 0.9.0 has only this call.
-            files = await self._call(_files, LIB.wkim_file_upload, put(login_uid), put(channel_id), _kind(channel_type),
-                                     size, put(content_type))
+        files = await self._call(_files, LIB.wkim_file_upload_with,
+                                 _upload(channel_id, channel_type, size, content_type, login_uid, for_message))
         return files[0]
 
     async def file_links(self, channel_id: str, file_ids: Sequence[str], *, login_uid: str,
@@ -46,10 +42,8 @@ class FileCalls(Caller):
         """Signs downloads of up to 100 files of the channel, if the user may read it.
 
         `names` has, for each id, the name under which browsers save the file."""
-        call = LIB.wkim_file_links_named if names else LIB.wkim_file_links  # A server of 0.3.0 has only the second.
-        named = (_slices(names, "names"), len(names)) if names else ()
-        return await self._call(_files, call, put(login_uid), put(channel_id), _kind(channel_type),
-                                _slices(file_ids, "file_ids"), len(file_ids), *named)
+        return await self._call(_files, LIB.wkim_file_links_named, put(login_uid), put(channel_id), _kind(channel_type),
+                                _slices(file_ids, "file_ids"), len(file_ids), _slices(names, "names"), len(names))
 
     async def file_list(self, channel_id: str, *, login_uid: Optional[str] = None, channel_type: int = ChannelType.PERSON,
                         kind: int = FileKind.ANY, cursor: str = "", limit: int = 0) -> tuple[list[FileInfo], Page]:

@@ -15,7 +15,7 @@ from ._social import (GroupInfo, GroupJoining, GroupPreview, NewGroup, actor, re
 
 class Groups:
     """A call with login_uid is judged as that user, and Error.refusal says why it was refused.  Without one it acts
-    as the back-end.  Needs feature level 4."""
+    as the back-end."""
 
     def __init__(self, node: Caller) -> None:
         self._node = node
@@ -44,11 +44,11 @@ class Groups:
         await self._change(GroupAction.LEAVE, login_uid, channel_id)
 
     async def stay_out(self, channel_id: str, on: bool = True, *, login_uid: str) -> None:
-        """Leaves, and no user can add login_uid again.  on=False undoes that.  Needs feature level 5."""
+        """Leaves, and no user can add login_uid again.  on=False undoes that."""
         await self._change(GroupAction.STAY_OUT, login_uid, channel_id, ban=int(on))
 
     async def unban(self, channel_id: str, uids: Sequence[str], *, login_uid: Optional[str] = None) -> None:
-        """Node.members with of=List.DENY lists the bans.  Needs feature level 5."""
+        """Node.members with of=List.DENY lists the bans."""
         await self._change(GroupAction.UNBAN, login_uid, channel_id, uids)
 
     async def set_role(self, channel_id: str, member: str, role: Role, *, login_uid: Optional[str] = None) -> None:
@@ -79,7 +79,7 @@ class Groups:
     async def invite(self, channel_id: str, *, expires_at: int = 0, approval: bool = False,
                      login_uid: Optional[str] = None) -> str:
         """Returns a new invitation code, and ends the old one.  expires_at is a Unix time in seconds; 0 is never.
-        With approval, the code shows the group but admits nobody.  This and the calls below need feature level 6."""
+        With approval, the code shows the group but admits nobody."""
         request = struct(_abi.GroupRequestC, action=GroupAction.INVITE, login_uid=actor(login_uid),
                          channel_id=put(channel_id), expires_at=expires_at, approval=int(approval))
         return await self._node._call(read_code, LIB.wkim_group_change, ctypes.byref(request))

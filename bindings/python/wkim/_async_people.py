@@ -22,7 +22,7 @@ def _profile(of: Slice, channel_type: int, **members: Any) -> Any:
 
 class People:
     """A call with login_uid is judged as that user, and Error.refusal says why it was refused.  Without one it acts
-    as the back-end.  Needs feature level 4."""
+    as the back-end."""
 
     def __init__(self, node: Caller) -> None:
         self._node = node

@@ -11,7 +11,7 @@ from ._library import LIB, put, struct
 
 
 class PushRegistry:
-    """Needs feature level 3."""
+    """The devices that are registered for push notifications."""
 
     def __init__(self, node: Caller) -> None:
         self._node = node

@@ -13,8 +13,7 @@ from ._social import LiveRoomInfo, LiveRoomState, actor, read_room, read_room_st
 
 
 class LiveRooms:
-    """A call with login_uid is judged as that user; without one it acts as the back-end.  Needs feature level 5,
-    and from `mutes` on level 6."""
+    """A call with login_uid is judged as that user; without one it acts as the back-end."""
 
     def __init__(self, node: Caller) -> None:
         self._node = node

@@ -25,7 +25,6 @@ from ._text import KEEP_ALIVE_S, SILENCE_S_MAX, Pieces, character_start
 
 RETRY_S = 30
 TEMPORARY = (Err.EBUSY, Err.ENOLEADER, Err.ENOTLEADER, Err.ETIMEOUT, Err.EUNKNOWN)
-UNCHECKABLE = (Err.ECONFLICT, Err.EUNSUPPORTED)  # another writer, or a cluster of an older version
 # The limits of docs/features/streams.md.  A part fits into an event even if JSON escapes all of it.
 PAYLOAD_BYTES_MAX, PART_BYTES_MAX = 1032192, 128 << 10
 LANE_BYTES_MAX, USER_LANE_BYTES_MAX = 4 << 20, 1 << 20
@@ -110,8 +109,8 @@ class StreamWriter:
                 if error.refusal == "snapshot_required" and piece:
                     await self.__learn_text()
                     self.__moderated, self.__checked = True, False
-                elif self.__checked and error.code in UNCHECKABLE:
-                    self.__checked = error.code == Err.ECONFLICT and await self.__restore()
+                elif self.__checked and error.code == Err.ECONFLICT:
+                    self.__checked = await self.__restore()
                 else:
                     raise
         return await self.__post("stream.snapshot", _whole(self.__text + piece))
@@ -142,7 +141,7 @@ class StreamWriter:
             if self.__text:
                 await self.__post("stream.snapshot", _whole(self.__text), True)
         except Error as error:
-            if error.code not in UNCHECKABLE:
+            if error.code != Err.ECONFLICT:
                 raise
             return False
         return bool(self.__text)
@@ -164,7 +163,7 @@ class StreamWriter:
                     if error.code == Err.ETOOBIG:  # for one event, so only its length can be checked
                         with contextlib.suppress(Refused):
                             await self.__append(b"")
-                    elif error.code not in (*UNCHECKABLE, Err.EDENIED):
+                    elif error.code not in (Err.ECONFLICT, Err.EDENIED):
                         raise
             await self.__post(event_type, None)
 

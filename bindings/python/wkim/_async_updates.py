@@ -91,6 +91,6 @@ class Updates:
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=CATCH_UP, enforce=int(enforce)))
 
     async def catch_up_with_pins(self, cursor: str = "", *, limit: int = 100, enforce: bool = False) -> PinsCatchUpPage:
-        """Like catch_up, and also says whether the pins have changed.  Needs feature level 6."""
+        """Like catch_up, and also says whether the pins have changed."""
         return await self._node._call(read_pins_catch_up, LIB.wkim_updates_sync, self._request(
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=CATCH_UP | Include.PINS, enforce=int(enforce)))

@@ -34,7 +34,6 @@ PING_S = 30
 CONNECT_S = 10
 PAUSE_S_MAX = 5
 JOIN_TRIES = 5  # of the first join; later ones go on
-METHOD_NOT_FOUND = -32601
 UNREAD_MAX = 100000
 REMEMBERED_IDS = 10000
 REQUEST_BYTES_MAX = 1 << 20  # the server closes the connection after a longer one
@@ -55,8 +54,6 @@ def _refused(what: str, reason: int) -> Refused:
 
 def _result(what: str, response: dict[str, Any]) -> dict[str, Any]:
     reason = response["error"]["code"] if "error" in response else response["result"].get("reasonCode", Reason.SUCCESS)
-    if reason == METHOD_NOT_FOUND and what == "subscribe":
-        raise Error(Err.EUNSUPPORTED, "rooms need a server of version 0.5.0 or later")
     if reason < 0:
         raise Error(Err.EINVAL, "%s: %s" % (what, response["error"]["message"]))
     if reason != Reason.SUCCESS:

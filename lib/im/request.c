@@ -40,3 +40,26 @@ struct im_viewer im_viewer_decode(struct wk_cursor *c)
     }
     return viewer;
 }
+
+/* A zero as a varint of three bytes.  Varints are written in their shortest form, so none begins
+ * like this, and no key does, whose length follows its type.  A flag is 0 or 1. */
+static const uint8_t request_tag_mark[] = { 0x80, 0x80, 0x00 };
+
+void im_tag_put(struct wk_buf *out, uint8_t number)
+{
+    wk_buf_bytes(out, request_tag_mark, sizeof(request_tag_mark));
+    wk_buf_u8(out, number);
+}
+
+bool im_tag_take(struct wk_cursor *c, uint8_t number)
+{
+    struct wk_cursor after = *c;
+    const wkim_slice mark = wk_cursor_bytes(&after, sizeof(request_tag_mark));
+
+    if (!mark.p || memcmp(mark.p, request_tag_mark, mark.n) != 0)
+        return false;
+    if (wk_cursor_u8(&after) != number && !after.bad)
+        return false;
+    *c = after; /* A mark without a number leaves it bad. */
+    return true;
+}

@@ -6,7 +6,9 @@
  * declares struct im_pin, im_pin_encode(buffer, &pin), im_pin_decode(&pin, bytes), which returns
  * WKIM_OK or WKIM_EPROTO, and im_pin_next(&pin, &cursor), which reads one of several items and is
  * false at their end or on bad bytes.  Decoded fields borrow from the input.  Where operations
- * share a released layout, a field has one name for each meaning: X(u64, page_size, last_seq). */
+ * share a released layout, a field has one name for each meaning: X(u64, page_size, last_seq).
+ *
+ * A released layout can gain only a numbered tag: see IM_TAG_KINDS. */
 #ifndef WK_IM_REQUEST_H
 #define WK_IM_REQUEST_H
 #include "im/im.h"
@@ -29,6 +31,10 @@ struct im_viewer {
 void im_viewer_encode(struct wk_buf *out, struct im_viewer viewer);
 struct im_viewer im_viewer_decode(struct wk_cursor *c);
 
+void im_tag_put(struct wk_buf *out, uint8_t number);
+/* Reads the tag with this number, if it comes next. */
+bool im_tag_take(struct wk_cursor *c, uint8_t number);
+
 /* clang-format off */
 #define IM_KIND(kind, type, put, get) \
     typedef type im_##kind##_field; \
@@ -46,7 +52,18 @@ IM_KIND(key, struct wk_channel_key, im_channel_key_encode(b, v.type, v.id),
         im_channel_key_decode(at, v))
 IM_KIND(u64s, struct im_list, im_list_encode(b, &v, false), *v = im_list_decode(at, false))
 IM_KIND(strs, struct im_list, im_list_encode(b, &v, true), *v = im_list_decode(at, true))
-/* Has no bytes while it is 0, so a released layout can gain it in front of a u64 below 2^63. */
+/* X(tag1, name) is a number and X(tag1_str, name) a string.  They have no bytes while they are 0 or
+ * empty.  Each tag of a layout has its own number, and they stand in front of a flag, varint, str,
+ * uid, key or list that is not the first field.  test/layouts checks that. */
+#define IM_TAG_KINDS(number) \
+    IM_KIND(tag##number, uint64_t, if (v) { im_tag_put(b, number); wk_buf_varint(b, v); }, \
+            *v = im_tag_take(at, number) ? wk_cursor_varint(at) : 0) \
+    IM_KIND(tag##number##_str, wkim_slice, if (v.n) { im_tag_put(b, number); wk_buf_str(b, v); }, \
+            *v = im_tag_take(at, number) ? wk_cursor_str(at) : WK_LIT(""))
+IM_TAG_KINDS(1) IM_TAG_KINDS(2) IM_TAG_KINDS(3) IM_TAG_KINDS(4)
+IM_TAG_KINDS(5) IM_TAG_KINDS(6) IM_TAG_KINDS(7) IM_TAG_KINDS(8)
+/* A tag without a number, for the released fields that have one.  It has no bytes while it is 0,
+ * and takes any following field that begins with IM_TAG for itself. */
 #define IM_TAG 0xff
 IM_KIND(tagged, uint64_t, if (v) { wk_buf_u8(b, IM_TAG); wk_buf_varint(b, v); },
         *v = wk_cursor_left(at) && *at->p == IM_TAG && wk_cursor_u8(at) ? wk_cursor_varint(at) : 0)

@@ -23,19 +23,26 @@ OPEN = "# Not released yet: `make layouts-record` writes this file."
 GONE = "nothing"
 # The decoder refuses these kinds when they are empty, so every sample has them.
 REQUIRED = ("key", "uid")
-# A tagged field starts with 0xff, so the field after it must never do so.
-AFTER_TAGGED = ("flag", "opt_flag", "u64", "opt_u64")
+TAG = re.compile(r"tag(\d+)(?:_str)?")
+# No value of these kinds begins with the mark of a tag (lib/im/request.c).
+AFTER_TAG = ("flag", "opt_flag", "varint", "str", "uid", "key", "u64s", "strs")
+# These read whatever follows them, even if they were written without bytes.
+GREEDY = ("bytes", "viewer")
 
 ADVICE = {
     "changed": """\
 A released layout has changed. Stored rows, logs and older nodes still have the old bytes, which this build would
 misread. Undo the change, and do one of these instead:
-  - To add a field to an IM_REQUEST, put X(tagged, name) in front of a flag or a u64, or last, but not
-    right after a `bytes`, `viewer` or `tagged` field. It has no bytes while it is 0.
+  - To add a field to an IM_REQUEST, put X(tag1, name) or X(tag1_str, name) in front of a flag, varint, str, uid, key
+    or list that is not the first field. It has no bytes while it is 0 or empty. The next one is tag2.
+    If the layout has no such place, define a new one.
   - To add a field to a hand-written row, write a new format only when the field is set (lib/store/README).
   - To remove, move or retype a field, leave this layout as it is and define a new one, for a new operation or table.
 Set the new field, or use the new layout, only from a new feature level. Then run `make layouts-record`.
 CONTRIBUTING.md has an example: "A new setting of a group". For a mere new name, see test/layouts/README.""",
+    "tag": """\
+A decoder could not tell whether this field is there. A new layout needs no tags, so give it plain fields.
+test/layouts/README says where a tag may stand.""",
     "unrecorded": """\
 A layout or a field that is new since the last release has no recorded bytes, or other ones. Make sure that it is
 only stored or sent from a new feature level, run `make layouts-record`, and commit the file that it writes.""",
@@ -59,6 +66,12 @@ class Problem:
 class Field:
     kind: str
     names: tuple[str, ...]
+
+    @property
+    def tag(self) -> str | None:
+        """The number of a numbered tag."""
+        found = TAG.fullmatch(self.kind)
+        return found[1] if found else None
 
     def continues(self, released: Field) -> bool:
         """A field may gain further names, as long as its first one stays."""
@@ -107,7 +120,7 @@ class Build:
             samples = {"all": values, "none": required}
             for value, field in zip(values, fields):
                 # These fields may look like their neighbours in "all", or select a format.
-                if field.kind in ("flag", "opt_flag", "tagged", "member"):
+                if field.kind in ("flag", "opt_flag", "tagged", "member") or field.tag:
                     samples[f"only:{field.names[0]}"] = [*required, value]
             keys += [(name, key) for key in samples]
             questions += [" ".join([name, *chosen]) for chosen in samples.values()]
@@ -125,6 +138,28 @@ class Build:
         return records
 
 
+def tag_problem(fields: list[Field]) -> str | None:
+    """Why a decoder could mistake a numbered tag for other bytes, or other bytes for it."""
+    numbers: dict[str, str] = {}
+    for i, field in enumerate(fields):
+        if not field.tag:
+            continue
+        name = field.names[0]
+        following = next((other for other in fields[i:] if not other.tag), None)
+        if field.tag in numbers:
+            return f"{name} has the number of {numbers[field.tag]}"
+        if i == 0:
+            return f"{name} is the first field, which is also read without the layout, as to find a request's slot"
+        if greedy := [other for other in fields[:i] if other.kind in GREEDY]:
+            return f"{name} would be read as a part of {greedy[0].names[0]}"
+        if not following:
+            return f"whatever follows the layout could be read as {name}"
+        if following.kind not in AFTER_TAG:
+            return f"the first bytes of {following.kind} {following.names[0]} could be read as {name}"
+        numbers[field.tag] = name
+    return None
+
+
 def field_problem(released: list[Field], now: list[Field]) -> str | None:
     """Why `now` is neither the released list nor a safe extension of it."""
     kept = {old: next((field for field in now if field.continues(old)), None) for old in released}
@@ -136,14 +171,10 @@ def field_problem(released: list[Field], now: list[Field]) -> str | None:
     for old, field in zip(released, [field for field in now if field in kept.values()]):
         if field != kept[old]:
             return f"{field.names[0]} has taken the place of {old.names[0]}"
-    for field, following in zip(now, [*now[1:], None]):
-        if field in kept.values():
-            continue
-        if field.kind != "tagged":
-            return f"{field.kind} {field.names[0]} was added, and only a tagged field can be"
-        if following and following.kind not in AFTER_TAGGED:
-            return f"the first byte of {following.kind} {following.names[0]} could be read as {field.names[0]}"
-    return None
+    for field in now:
+        if field not in kept.values() and not field.tag:
+            return f"{field.kind} {field.names[0]} was added, and only a numbered tag can be"
+    return tag_problem(now)
 
 
 def check_release(build: Build, version: str, records: Records) -> list[Problem]:
@@ -164,14 +195,14 @@ def check_release(build: Build, version: str, records: Records) -> list[Problem]
     return problems
 
 
-def unreadable_fields(released: Records, new: Records) -> list[Problem]:
-    """The fields that were added to a released IM_REQUEST, and do not come back from its decoder."""
+def unsafe_new_layouts(released: Records, new: Records) -> list[Problem]:
+    """The layouts that no release has, and whose tags are ambiguous."""
     problems = []
-    for name in new.keys() & released.keys():
-        for field in fields_of(new[name]["fields"]):
-            key = f"only:{field.names[0]}"
-            if field.kind == "tagged" and key not in released[name] and "lost=" in new[name][key]:
-                problems.append(Problem("changed", name, f"{field.names[0]} is read as a part of another field"))
+    for name in sorted(new.keys() - released.keys()):
+        fields = fields_of(new[name]["fields"])
+        unnumbered = [field.names[0] for field in fields if field.kind == "tagged"]
+        if why := f"{unnumbered[0]} is a tag without a number" if unnumbered else tag_problem(fields):
+            problems.append(Problem("tag", name, why))
     return problems
 
 
@@ -219,7 +250,7 @@ def run(options: argparse.Namespace) -> int:
     broken = {problem.name for problem in problems}
     new = build.sample({name: line for name, line in build.layouts.items()
                         if name not in broken and line != released.get(name, {}).get("fields")})
-    problems += unreadable_fields(released, new)
+    problems += unsafe_new_layouts(released, new)
 
     pending = {} if own in frozen else read(own)
     reviewed = {place: lines for place, lines in pending.items() if "writes" in lines}
@@ -245,7 +276,7 @@ def run(options: argparse.Namespace) -> int:
             now = {"writes": build.writers.get(place, GONE)}
             if now != released.get(place):
                 reviewed[place] = now
-    elif any(problem.advice == "changed" for problem in problems):
+    elif any(problem.advice in ("changed", "tag") for problem in problems):
         return report(problems, total)
     write(own, FROZEN if options.command == "freeze" else OPEN, {**new, **reviewed})
     print(f"{own.name} has {len(new)} layouts and {len(reviewed)} hand-written encoders")

@@ -119,7 +119,7 @@ static void set_plain(void *row, const struct field *f, unsigned n)
     }
 }
 
-/* The kind `profile` holds the layout im_profile.  That may gain tagged fields, which stay 0. */
+/* The kind `profile` holds the layout im_profile.  That may gain tags, which stay empty. */
 static void set(void *row, const struct field *f, unsigned n)
 {
     if (f->type != NESTED) {
@@ -128,7 +128,7 @@ static void set(void *row, const struct field *f, unsigned n)
     }
     const struct layout *inner = layout_named("im_", f->kind);
     for (size_t i = 0; i < inner->n_fields; i++) {
-        if (!is_kind(&inner->fields[i], "tagged"))
+        if (strncmp(inner->fields[i].kind, "tag", strlen("tag")) != 0)
             set_plain((char *)row + f->offset, &inner->fields[i], ++n % N_MAX);
     }
 }

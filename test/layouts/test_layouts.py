@@ -31,11 +31,31 @@ class Fields(unittest.TestCase):
         self.assertIn("all_add has taken the place", self.problem("flag:owned flag:all_add", "flag:all_add flag:owned"))
         self.assertIn("another kind", self.problem("flag:all_add", "u8:all_add"))
 
-    def test_only_a_tagged_field_that_old_bytes_cannot_look_like_may_be_added(self) -> None:
-        self.assertIn("only a tagged", self.problem("flag:all_add", "flag:all_add flag:more"))
-        self.assertIn("only a tagged", self.problem("bytes:invite", "bytes:invite opt_u64:more"))
-        self.assertIn("could be read as more", self.problem("u32:", "tagged:more u32:"))
-        self.assertIsNone(self.problem("flag:all_add", "tagged:more flag:all_add"))
+    def test_only_a_numbered_tag_may_be_added(self) -> None:
+        self.assertIn("only a numbered tag", self.problem("flag:all_add", "flag:all_add flag:more"))
+        self.assertIn("only a numbered tag", self.problem("bytes:invite", "bytes:invite opt_u64:more"))
+        self.assertIn("only a numbered tag", self.problem("flag:all_add", "tagged:more flag:all_add"))
+        self.assertIsNone(self.problem("flag:all_add", "tag1:more tag2_str:text flag:all_add"))
+
+    def test_no_field_may_come_before_a_number_that_can_begin_like_it(self) -> None:
+        """A permanent mute is -1, so it begins with the byte of a `tagged` field."""
+        line = layouts.read(layouts.HERE / "0.8.0.txt")["im_group_change"]["fields"]
+        for kind in ("tagged", "tag1", "tag1_str"):
+            for number in ("u64:mute_until", "u64:content", "u32:max_members", "u8:who_adds"):
+                grown = line.replace(number, f"{kind}:more {number}")
+                self.assertIsNotNone(layouts.field_problem(layouts.fields_of(line), layouts.fields_of(grown)), grown)
+
+    def test_a_tag_stands_where_no_other_bytes_can_look_like_it(self) -> None:
+        self.assertIsNone(self.problem("str:entries", "tag1:more str:entries"))
+        self.assertIn("u32 max_members could be read as more", self.problem("u32:", "tag1:more tag2:next u32:"))
+        self.assertIn("bytes invite could be read as more", self.problem("bytes:", "tag1:more bytes:"))
+        self.assertIn("tagged part could be read as more", self.problem("tagged:", "tag1:more tagged:"))
+        self.assertIn("more is the first field", self.problem("flag:owned", "tag1:more flag:owned"))
+        self.assertIn("whatever follows the layout", layouts.tag_problem(layouts.fields_of("uid:uid tag1:more")))
+        self.assertIn("a part of viewer", layouts.tag_problem(layouts.fields_of("key:key viewer:viewer tag1:more opt_flag:on")))
+
+    def test_each_tag_has_its_own_number(self) -> None:
+        self.assertIn("text has the number of more", self.problem("flag:all_add", "tag1:more tag1_str:text flag:all_add"))
 
     def test_a_field_may_gain_a_name(self) -> None:
         self.assertIsNone(self.problem("str:entries", "str:entries,other"))
@@ -48,8 +68,9 @@ class Commands(unittest.TestCase):
         self.root = Path(folder.name)
         self.released, self.own = self.root / "1.0.0.txt", self.root / "1.1.0.txt"
         self.write_source("lib/store/row.c", "row->a", "row->b")
-        self.set_version(0)
-        self.assertEqual(self.run_tool("freeze")[0], 0)
+        build = layouts.Build(self.root, PROBE)
+        writers = {place: {"writes": writes} for place, writes in build.writers.items()}
+        layouts.write(self.released, layouts.FROZEN, {**build.sample(build.layouts), **writers})
         self.set_version(1)
 
     def write_source(self, name: str, *values: str) -> None:
@@ -94,24 +115,21 @@ class Commands(unittest.TestCase):
         self.assertFalse(self.own.exists())
 
     def test_a_frozen_version_is_not_written_again(self) -> None:
-        self.set_version(0)
+        self.assertEqual(self.run_tool("freeze")[0], 0)
         for command in ("record", "freeze"):
-            with self.assertRaisesRegex(SystemExit, "1.0.0 is released"):
+            with self.assertRaisesRegex(SystemExit, "1.1.0 is released"):
                 self.run_tool(command)
 
-    def test_a_tagged_field_that_its_neighbour_would_take_is_refused(self) -> None:
+    def test_a_tag_without_a_number_cannot_be_recorded(self) -> None:
         records = layouts.read(self.released)
-        build = layouts.Build(self.root, PROBE)
-
-        def release_without(name: str, field: str) -> None:
-            records.update(build.sample({name: records[name]["fields"].replace(f" tagged:{field}", "")}))
-            layouts.write(self.released, layouts.FROZEN, records)
-
-        release_without("im_profile_change", "by_room_admin")
-        self.assert_fails("check", "im_profile_change", "make layouts-record")
-        self.assertEqual(self.run_tool("record")[0], 0)
-        release_without("im_group_rules", "applications")
-        self.assert_fails("record", "applications is read as a part of another field")
+        without = records["im_profile_change"]["fields"].replace(" tagged:by_room_admin", "")
+        records.update(layouts.Build(self.root, PROBE).sample({"im_profile_change": without}))
+        del records["im_group_rules"]
+        layouts.write(self.released, layouts.FROZEN, records)
+        for command in ("check", "record", "freeze"):
+            self.assert_fails(command, "im_profile_change: since release 1.0.0, tagged by_room_admin was added",
+                              "im_group_rules: buckets is a tag without a number")
+        self.assertFalse(self.own.exists())
 
     def test_a_changed_encoder_is_recorded_only_by_name(self) -> None:
         self.write_source("lib/store/row.c", "row->b", "row->a")

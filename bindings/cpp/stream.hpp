@@ -71,7 +71,6 @@ public:
         text_->to = {std::string(to.id), to.kind()};
         text_->name = detail::unique_id(caller.native());
         text_->client_msg_no = msg_no.empty() ? text_->name : msg_no;
-        text_->continued = true;
     }
     // Copies share the text. Declaring this keeps a Stream usable after it was moved from.
     Stream(const Stream &) = default;
@@ -89,7 +88,6 @@ public:
                                       .flags = flags,
                                       .setting = WKIM_SETTING_STREAM});
         s.enforce = !text_->actor.empty();
-        text_->continued = false;
         if (loop().stop_node) // the Node's own thread cannot write while it closes
             return caller_.call<Sent>(wkim_message_send, &s);
         return open_awaited(s);
@@ -108,7 +106,6 @@ public:
         other.text_->actor = text_->actor;
         other.text_->lane = key;
         other.text_->calls = text_->calls;
-        other.text_->continued = text_->continued;
         return other;
     }
     // close() and fail() end the main lane; finish() then marks the whole message as complete.

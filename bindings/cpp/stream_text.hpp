@@ -72,7 +72,6 @@ struct StreamText {
     Characters characters{};           // holds an incomplete one that follows the pieces
     size_t replaced = 0;               // the pieces before the program's own snapshot
     size_t running = 0;                // calls under way in this lane
-    bool continued = false;            // the message was not opened by this Stream
     bool checked = true;               // the lane is known to have no less than the pieces
     bool takes_deltas = false;         // one with text has been accepted
     bool moderated = false;            // the node takes only whole texts

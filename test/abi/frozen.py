@@ -68,10 +68,18 @@ def probe(text, folder, versions):
     return folder / SONAME
 
 
+def unreachable(version):
+    """The symbols that no program of that version links, because its headers make their names stand for others."""
+    return re.findall(r"^#define (wkim_\w+) wkim_\w+$", "".join(h.read_text() for h in version.glob("wkim/*.h")), re.M)
+
+
 def difference(version, text, folder, versions):
     """What abidiff objects to; empty: nothing."""
     library = probe(without_later_members(text, version / DUMP), folder, versions)
-    done = subprocess.run(["abidiff", "--no-default-suppression", "--no-architecture", "--no-added-syms",
+    (folder / "may_go").write_text("".join("[suppress_function]\nsymbol_name = %s\nchange_kind = deleted-function\n" % name
+                                           for name in unreachable(version)))
+    done = subprocess.run(["abidiff", "--suppressions", folder / "may_go",
+                           "--no-default-suppression", "--no-architecture", "--no-added-syms",
                            version / DUMP, library], text=True, stdout=subprocess.PIPE)
     if done.returncode not in (0, 4, 12):       # 4: a change, 8: an incompatible one
         sys.exit("abidiff itself failed with %d" % done.returncode)

@@ -31,30 +31,22 @@ struct ProfileChange {
     std::optional<bool> name_locked{}, known_only{};
 };
 
-namespace detail {
-// What a MessageReport has gained since its members were released.
-struct Reported : Growing {
-    std::string streamed_{};
-    bool edited_ = false;
-};
-} // namespace detail
-
 // A message as it was when a user reported it.
-struct MessageReport : detail::Reported {
+struct MessageReport : detail::Growing {
     std::string id, reporter, reason, from, payload;
     ChannelName channel; // as stored
     int64_t message_id = 0;
     uint64_t seq = 0, timestamp_ms = 0, reported_ms = 0;
     bool truncated = false;
+    std::string streamed{};  // the text that had been streamed into the message
+    bool was_edited = false; // the author had edited or recalled it, or replaced streamed text
 
-    // The text that had been streamed into the message.
-    const std::string &stream_text() const { return streamed_; }
-    // Whether the author had edited or recalled the message, or replaced streamed text.
-    bool edited() const { return edited_; }
+    const std::string &stream_text() const { return streamed; }
+    bool edited() const { return was_edited; }
 
     static MessageReport from_json(detail::Json j)
     {
-        return {{{}, j["stream_data"].base64(), j["edited"].is_true()},
+        return {{},
                 j["id"].text(),
                 j["reporter"].text(),
                 j["reason"].text(),
@@ -65,7 +57,9 @@ struct MessageReport : detail::Reported {
                 j["message_seq"].number(),
                 j["timestamp_ms"].number(),
                 j["reported_ms"].number(),
-                j["truncated"].is_true()};
+                j["truncated"].is_true(),
+                j["stream_data"].base64(),
+                j["edited"].is_true()};
     }
 };
 

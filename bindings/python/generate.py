@@ -18,12 +18,11 @@ BYTES = {"payload", "json", "events", "value", "body"}
 FILLED = ["wkim_backup_status", "wkim_slot_info", "wkim_node_stats", "wkim_discovery_info", "wkim_import_counts",
           "wkim_import_changes", "wkim_import_missing"]
 # Dataclasses with methods written by hand in _extras.py.
-EXTRAS = {"Backup", "ImportCounts", "Message", "Offer"}
-# Fields that 0.2.0 added to classes of 0.1.0.  Add no more: a released class keeps its fields.
-ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'},
-         "wkim_channel_name": {"deleted_to_seq": " = field(default=0, compare=False)"}}
-# Members of C structs that came after their class was released.
-HIDDEN = {"wkim_page": ["through_seq"], "wkim_offer": ["edited_message_id"]}
+EXTRAS = {"Message", "Offer"}
+# Results that also say what a backup, a check, a restore or an export has done with the attachments.
+WITH_FILES = {"wkim_backup", "wkim_import_counts"}
+# Every field has a default, so that a new member of a struct breaks no call of a constructor.
+DEFAULTS = {"int": "0", "str": '""', "bytes": 'b""'}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
 from __future__ import annotations
@@ -32,10 +31,10 @@ import ctypes
 import enum
 from ctypes import (Structure, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8,
                     c_uint16, c_uint32, c_uint64, c_void_p)
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from typing import Any, Optional
 
-from . import _compat, _extras
+from . import _extras
 
 
 class Slice(Structure):
@@ -123,7 +122,7 @@ def structures(text):
         yield "\n\nclass %sC(Structure):\n    _fields_ = [%s\n    ]\n" % (camel(name), rows)
     for name in dict.fromkeys(re.findall(r"WKIM_API const (wkim_\w+) \*wkim_(?:reply|store)_", text) + FILLED):
         yield from dataclass_of(name, members[name])
-    yield from dataclass_of("wkim_packet", members["wkim_packet"], {"int": " = 0", "str": ' = ""', "bytes": ' = b""'})
+    yield from dataclass_of("wkim_packet", members["wkim_packet"])
 
 
 def python_type(name, kind):
@@ -132,18 +131,16 @@ def python_type(name, kind):
     return "bytes" if name in BYTES else "str"
 
 
-def dataclass_of(name, rows, defaults=None):
+def dataclass_of(name, rows):
     """A class that owns its values, and how it is read from the memory of an answer."""
-    rows = [r for r in rows if r[0] not in ("size", "reserved", *HIDDEN.get(name, ()))]
+    rows = [r for r in rows if r[0] not in ("size", "reserved")]
     kinds = [python_type(n, t) for n, t in rows]
     reads = {"bytes": "_bytes(c.%s)", "str": "_text(c.%s)", "int": "c.%s"}
     base = "(_extras.%s)" % camel(name) if camel(name) in EXTRAS else ""
     yield "\n\n@dataclass(frozen=True)\nclass %s%s:\n%s\n" % (
-        camel(name), base, "\n".join(
-            "    %s: %s%s" % (n, k, ADDED.get(name, {}).get(n) or (defaults or {}).get(k, ""))
-            for (n, _), k in zip(rows, kinds)))
-    if name in ADDED:
-        yield "\n\n_compat.added_later(*(one for one in fields(%s) if one.name in %r))\n" % (camel(name), list(ADDED[name]))
+        camel(name), base, "\n".join("    %s: %s = %s" % (n, k, DEFAULTS[k]) for (n, _), k in zip(rows, kinds)))
+    if name in WITH_FILES:
+        yield "    files: Optional[BackupFiles] = field(default=None, compare=False)  # the attachments; None for an import\n"
     yield "\n\ndef read_%s(address: int) -> %s:\n    c = _copy(%sC, address)\n    return %s(%s)\n" % (
         name[5:], camel(name), camel(name), camel(name),
         ", ".join(("_string(c.%s)" if t.startswith("c_char") else reads[k]) % n for (n, t), k in zip(rows, kinds)))

@@ -1,5 +1,5 @@
-/* Refuses every offer, and prints their number and the result of an enforced edit.  Builds with the
- * headers of 0.2.0 and later.  usage: edit_offers DATA_DIR */
+/* Refuses every offer, and prints their number and the result of an enforced edit.
+ * usage: edit_offers DATA_DIR */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

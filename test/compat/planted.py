@@ -48,18 +48,18 @@ class Planted(unittest.TestCase):
         self.assertRegex(self.compat("test_data.Folders.test_after_sigterm", 1),
                          "the releases read the rows differently")
 
-    def test_a_new_python_field_is_found(self):
-        self.plant("bindings/python/wkim/_results.py", "    stream_status: str\n", "    stream_status: str\n    planted: int = 0\n")
-        self.assertRegex(self.compat("test_bindings.Python.test_classes", 1), "EventState.*planted")
+    def test_a_renamed_python_field_is_found(self):
+        self.plant("bindings/python/wkim/_results.py", "    stream_status: str\n", "    planted: str\n")
+        self.assertIn("EventState.stream_status", self.compat("test_bindings.Python", 1))
 
-    def test_a_new_go_field_is_found(self):
+    def test_a_renamed_go_field_is_found(self):
         (self.tree / "build/libwkim.so").symlink_to(BUILD / "libwkim.so")
-        self.plant("bindings/go/record.go", "grows with each write\n", "grows with each write\n\tPlanted int\n")
-        self.assertRegex(self.compat("test_bindings.Go", 1), r"cannot convert .*wkim\.Record")
+        self.plant("bindings/go/people.go", "\tReporter ", "\tPlanted ")
+        self.assertIn("Report.Reporter: removed", self.compat("test_bindings.Go", 1))
 
-    def test_a_new_cpp_field_is_found(self):
-        self.plant("bindings/cpp/store.hpp", "struct Record {", "struct Record { int planted = 0;")
-        self.assertRegex(self.compat("test_bindings.Cpp", 1), "wkim::Record' decomposes into")
+    def test_a_renamed_cpp_field_is_found(self):
+        self.plant("bindings/cpp/people.hpp", "std::string id, reporter,", "std::string id, planted,")
+        self.assertIn("wkim::MessageReport::reporter", self.compat("test_bindings.Cpp", 1))
 
     def test_a_changed_public_signature_is_found(self):
         test = "test_programs.Programs.test_public_signatures"

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	liveChannel           = 9
-	joinTries             = 5 // of the first join; later ones go on
+	liveChannel = 9
+	joinTries   = 5 // of the first join; later ones go on
 )
 
 // ErrLeft is returned after Room.Leave.

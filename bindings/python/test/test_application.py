@@ -1,10 +1,12 @@
 """The service, callbacks, conversations, streams, the cluster and storage.  test_wkim.py runs these too."""
 import asyncio
 import copy
+import dataclasses
 import http.client
 import json
 import os
 import pathlib
+import pickle
 import queue
 import socket
 import threading
@@ -48,7 +50,13 @@ class Calls(Folder):
         self.assertNotEqual(before, after)
         self.assertEqual(len({before, after}), 2)
         self.assertEqual({wkim.Conversation(**vars(after))}, {after})
-        self.assertNotEqual(wkim.Conversation(**vars(after), recents=()), after)
+        self.assertEqual(pickle.loads(pickle.dumps(after)).last_message, after.recents[0])
+        self.assertIsNone(dataclasses.replace(after, recents=()).last_message)
+
+    def test_a_copy_of_a_refusal_keeps_a_reason_of_the_program(self):
+        for number in 11, 200:
+            error = pickle.loads(pickle.dumps(wkim.Refused(-1, "no", number)))
+            self.assertEqual((type(error.reason), error.reason), (wkim.Reason, number))
 
     def test_conversations_have_recents_and_are_marked_read(self):
         node, alice = self.node, [wkim.ChannelPosition("alice")]

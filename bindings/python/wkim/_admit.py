@@ -26,7 +26,7 @@ class Replace:
 @dataclass(frozen=True)
 class EditOffer(Offer):
     """What on_send gets for an enforced edit.  It has no connection."""
-    message_id: int
+    message_id: int = 0
 
 
 # True accepts, False refuses, a Reason or a number of your own (2 to 255) refuses with it.
@@ -59,9 +59,8 @@ class Decision:
         self._source = source
         self._reply: Optional[int] = reply
         self.offer = _abi.read_offer(LIB.wkim_reply_offer(reply))
-        edited = _abi._copy(_abi.OfferC, LIB.wkim_reply_offer(reply)).edited_message_id
-        if edited:
-            self.offer = EditOffer(**vars(self.offer), message_id=edited)
+        if self.offer.edited_message_id:
+            self.offer = EditOffer(**vars(self.offer), message_id=self.offer.edited_message_id)
         self.handler = admission.handlers[self.offer.kind]
         self.deadline = time.monotonic() + admission.timeout
 

@@ -8,7 +8,6 @@ from . import _abi
 from ._abi import ChannelName, ChannelType, ConversationSettings, Coverage, Message, Page, Unread, UnreadTotal
 from ._aio import Caller
 from ._calls import _each, _kind, _messages, _nothing, _numbers
-from ._compat import if_given
 from ._library import LIB, Error, fit, put, struct
 from ._results import ChannelPosition, Conversation
 
@@ -77,7 +76,7 @@ class ConversationCalls(Caller):
         """All chats of uid, in an order that new messages do not change.  EAGAIN: one cannot be read now."""
         page = Page(cursor="", more=1)
         while page.more:
-            found, page, _ = await self.conversation_changes(uid, cursor=page.cursor, limit=page_size, **if_given(enforce=enforce))
+            found, page, _ = await self.conversation_changes(uid, cursor=page.cursor, limit=page_size, enforce=enforce)
             for one in found:
                 if one.state == _abi.ConversationState.UNRESOLVED:
                     raise Error(_abi.Err.EAGAIN, "the conversation %r cannot be read now" % one.channel_id)

@@ -14,7 +14,6 @@ from ._async_streams import StreamWriter
 from ._batch import read_sent
 from ._calls import _json, _kind, _messages, _nothing, _numbers, _slices
 from ._closing import answering
-from ._compat import if_given, taking
 from ._extras import SYSTEM_UID, Payload, encode
 from ._library import LIB, Error, put, put_bytes, struct
 from ._results import EventState, MessageEvent, Trace, from_json
@@ -76,9 +75,8 @@ class MessageCalls(Caller):
         The stream ends with stream.close, after an exception with stream.error, or with stream.cancel.  Text that a
         crash has lost is posted again.  With enforce, all of it is checked and moderated as for a client of from_uid."""
         with answering(self._running(), current()):
-            send = taking("setting", MessageCalls.send, self)
-            sent = await send(channel_id, payload, from_uid=from_uid, channel_type=channel_type, client_msg_no=client_msg_no,
-                              flags=flags, setting=Setting.STREAM, **if_given(enforce=enforce, topic=topic))
+            sent = await self.send(channel_id, payload, from_uid=from_uid, channel_type=channel_type, client_msg_no=client_msg_no,
+                                   flags=flags, setting=Setting.STREAM, enforce=enforce, topic=topic)
             writer = StreamWriter(self, sent, channel_id, channel_type, from_uid or SYSTEM_UID, enforce=enforce)
             try:
                 async with repeating(writer._keep_alive, KEEP_ALIVE_S):

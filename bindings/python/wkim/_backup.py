@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import dataclasses
 import os
 from typing import Any, Callable, Optional
 
@@ -16,7 +17,7 @@ MISSING = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_char_p)
 
 
 def backup_of(reply: Any) -> Backup:
-    return read_backup(LIB.wkim_reply_backup(reply))._with_files(read_backup_files(LIB.wkim_reply_backup_files(reply)))
+    return dataclasses.replace(read_backup(LIB.wkim_reply_backup(reply)), files=read_backup_files(LIB.wkim_reply_backup_files(reply)))
 
 
 def warn_of_left_out(done: Backup, advice: str) -> Backup:
@@ -34,7 +35,7 @@ def _read(function: Any, folder: Path, on_missing: Optional[OnMissingFile], **me
     options = struct(RestoreOptionsC, dir=terminated(folder), files=ctypes.addressof(files),
                      missing=ctypes.cast(missing, ctypes.c_void_p) if missing else None, **members)
     call(function, ctypes.byref(options), ctypes.byref(out))
-    return read_backup(ctypes.addressof(out))._with_files(read_backup_files(ctypes.addressof(files)))
+    return dataclasses.replace(read_backup(ctypes.addressof(out)), files=read_backup_files(ctypes.addressof(files)))
 
 
 def check_backup(folder: Path, *, on_missing: Optional[OnMissingFile] = None) -> Backup:

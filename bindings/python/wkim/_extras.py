@@ -3,12 +3,7 @@ from __future__ import annotations
 
 import base64
 import json
-from typing import TYPE_CHECKING, Any, Optional, TypeVar, Union
-
-from ._compat import Overridable
-
-if TYPE_CHECKING:
-    from ._abi import BackupFiles
+from typing import Any, Union
 
 Payload = Union[str, bytes, dict[str, Any]]
 PERSON = 1
@@ -65,31 +60,3 @@ class Message(Content):
             return base
         first, _, second = base.partition("@")
         return second if first == self.from_uid else first
-
-
-W = TypeVar("W", bound="WithFiles")
-
-
-class WithFiles:
-    """`files` is no field, and not in vars(), because the classes that have it were released without it."""
-    __slots__ = ("_files",)
-
-    @Overridable
-    def files(self) -> Optional[BackupFiles]:
-        """What a backup, a check, a restore or an export has done with the attachments.  None in a copy, and for an import."""
-        return getattr(self, "_files", None)
-
-    def _with_files(self: W, files: BackupFiles) -> W:
-        object.__setattr__(self, "_files", files)
-        return self
-
-    def __getstate__(self) -> dict[str, Any]:
-        return vars(self)
-
-
-class Backup(WithFiles):
-    """A backup.  `files.left_out` says whether attachments were left out."""
-
-
-class ImportCounts(WithFiles):
-    """What an import or an export has read."""

@@ -71,8 +71,8 @@ class StreamEnd:
 @dataclass(frozen=True)
 class PushTarget(PushDevice):
     """A device to notify."""
-    mentioned: bool
-    badge: Optional[int]  # the user's unread total, with push.badge
+    mentioned: bool = False
+    badge: Optional[int] = None  # the user's unread total, with push.badge
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,10 @@
 """Results of erasure, of the health check, of verification and of recovery."""
 from __future__ import annotations
 
-from ._compat import growing
+from dataclasses import dataclass
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class Erasure:
     """The progress of erasing a user, with the numbers of messages and memberships deleted so far."""
     started_ms: int
@@ -19,7 +19,7 @@ class Erasure:
         return self.finished_ms != 0
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class HealthProblem:
     key: str
     severity: str  # critical, degraded or notice
@@ -29,14 +29,14 @@ class HealthProblem:
     since_ms: int = 0
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class Health:
     verdict: str  # healthy, degraded or critical
     ready: bool  # of the node that answers
     reasons: list[HealthProblem]
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class StopAnswer:
     """Whether a node may be stopped now.  As a condition, it is true only if the node may."""
     node: int
@@ -49,7 +49,7 @@ class StopAnswer:
         return self.may_stop
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class Verification:
     """The progress of a node's latest check of its data, and what is not repaired yet (docs/operations/repair.md)."""
     state: str  # idle, running or done
@@ -71,7 +71,7 @@ class Verification:
         return self.state == "done"
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class RecoverySlot:
     """A slot without a majority, and the survivor that continues it."""
     slot: int
@@ -79,7 +79,7 @@ class RecoverySlot:
     replica: str  # intact, lossy, partial or empty
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class RecoveryPlan:
     """What a recovery does (docs/operations/recovery.md)."""
     nodes: list[int]  # whose data is given up

@@ -4,12 +4,11 @@ from __future__ import annotations
 import dataclasses
 import functools
 import typing
-from dataclasses import InitVar, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Optional, TypeVar
 
 from . import _abi
 from ._abi import ChannelType, Message
-from ._compat import added_later
 
 T = TypeVar("T")
 _type_hints: Any = functools.lru_cache(maxsize=None)(typing.get_type_hints)
@@ -30,54 +29,14 @@ def _convert(hint: Any, value: Any) -> Any:
     return from_json(hint, value) if isinstance(hint, type) and dataclasses.is_dataclass(hint) else value
 
 
-class _Omitted(tuple[Message, ...]):
-    """The `recents` of a conversation that was made without them, as from its JSON form."""
-
-
-class _Recents:
-    """Holds `recents` in a slot, so that vars() and asdict() of a conversation contain JSON values only."""
-    __slots__ = ("recents",)
-    recents: tuple[Message, ...]
-
-    def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "recents": self.recents}
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        for name, value in {"recents": _Omitted(), **state}.items():
-            object.__setattr__(self, name, value)
-
-
-_RECENTS: Any = field(default=_Omitted())
-
-
 @dataclass(frozen=True)
-class Conversation(_abi.Conversation, _Recents):
-    """`recents` has the newest messages first.  It is an attribute and an argument, but not a field.
-    It counts for == unless one of the two was made without it, and so never for the hash."""
-    if typing.TYPE_CHECKING:
-        recents: tuple[Message, ...] = ()
-    else:
-        recents: InitVar[tuple[Message, ...]] = _RECENTS
-
-        def __post_init__(self, recents):
-            object.__setattr__(self, "recents", recents)
-
-    def __eq__(self, other: object) -> bool:
-        if not isinstance(other, Conversation) or type(other) is not type(self):
-            return NotImplemented
-        omitted = isinstance(self.recents, _Omitted) or isinstance(other.recents, _Omitted)
-        return super().__eq__(other) and (omitted or self.recents == other.recents)
-
-    def __hash__(self) -> int:
-        return super().__hash__()
+class Conversation(_abi.Conversation):
+    """`recents` has the newest messages first."""
+    recents: tuple[Message, ...] = ()
 
     @property
     def last_message(self) -> Optional[Message]:
         return self.recents[0] if self.recents else None
-
-
-del Conversation.recents  # the default would hide the slot
-added_later(_RECENTS)
 
 
 class ChannelPosition(NamedTuple):

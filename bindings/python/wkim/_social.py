@@ -3,18 +3,18 @@ from __future__ import annotations
 
 import base64
 import ctypes
+from dataclasses import dataclass
 from typing import Any, Optional
 
 from . import _abi
 from ._abi import GroupHistory, GroupWho, Role
 from ._calls import _each
-from ._compat import Overridable, growing
 from ._extras import Content
 from ._library import LIB, Error, put
 from ._results import from_json
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class Profile:
     """Empty if it is unknown or hidden.  Other users do not see a user's flags."""
     name: str = ""
@@ -24,33 +24,8 @@ class Profile:
     known_only: bool = False
 
 
-class _Reported(Content):
-    """Keeps what a Report has gained in a slot, so that its fields, vars() and asdict() stay as they were released."""
-    __slots__ = ("_later",)
-
-    def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "_later": self._get_later()}
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        for name, value in state.items():
-            object.__setattr__(self, name, value)
-
-    def _get_later(self) -> tuple[str, bool]:
-        return getattr(self, "_later", ("", False))
-
-    @Overridable
-    def stream_text(self) -> str:
-        """The text that had been streamed into the message."""
-        return self._get_later()[0]
-
-    @Overridable
-    def edited(self) -> bool:
-        """The author had edited or recalled the message, or replaced streamed text."""
-        return self._get_later()[1]
-
-
-@growing(frozen=True)
-class Report(_Reported):
+@dataclass(frozen=True)
+class Report(Content):
     """A message as it was when `reporter` reported it.  channel_id is the stored id."""
     id: str
     reporter: str
@@ -64,15 +39,17 @@ class Report(_Reported):
     timestamp_ms: int
     payload: bytes
     truncated: bool
+    stream_text: str = ""  # the text that had been streamed into the message
+    edited: bool = False  # the author had edited or recalled the message, or replaced streamed text
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class NewGroup:
     channel_id: str
     skipped: list[str]
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class GroupInfo:
     owner: str  # "": the group belongs to the back-end
     admins: list[str]
@@ -83,7 +60,7 @@ class GroupInfo:
     max_members: int  # 0: no limit
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class GroupJoining:
     """What newcomers see, and the invitation."""
     history: GroupHistory
@@ -92,7 +69,7 @@ class GroupJoining:
     approval: bool
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class GroupPreview:
     """What an invitation shows of its group."""
     name: str
@@ -104,14 +81,14 @@ class GroupPreview:
     owner: str  # "" without approval
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class LiveRoomInfo:
     open: bool
     slow_mode: int  # seconds
     viewers: int  # connections
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class LiveRoomState:
     """What a viewer's page shows.  The last three belong to the user who asks."""
     name: str
@@ -124,7 +101,7 @@ class LiveRoomState:
     slow_mode_left_ms: int
 
 
-@growing(frozen=True)
+@dataclass(frozen=True)
 class GroupEvent:
     """An item of group.change.  The optional fields belong to single actions."""
     action: str  # create, add, remove, leave, role, mute, settings or disband
@@ -156,10 +133,9 @@ def read_profile(address: int) -> Profile:
 
 
 def read_report(row: dict[str, Any]) -> Report:
-    report = from_json(Report, {**row, "message_id": int(row["message_id"]), "payload": base64.b64decode(row["payload"])})
     streamed = base64.b64decode(row.get("stream_data", "")).decode("utf-8", "replace")
-    object.__setattr__(report, "_later", (streamed, row.get("edited", False)))
-    return report
+    return from_json(Report, {**row, "message_id": int(row["message_id"]), "payload": base64.b64decode(row["payload"]),
+                              "stream_text": streamed})
 
 
 def read_changed(reply: int) -> NewGroup:

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import ctypes
+import dataclasses
 import inspect
 import os
 import threading
@@ -127,4 +128,4 @@ class Transfer:
             counts = self._run(lambda *arguments: call(LIB.wkim_export_bundle, *arguments), _abi.ExportOptionsC,
                                {**members, "data_dir": LIB.wkim_config_get(config, b"dataDir"),
                                 "config": config, "files": ctypes.addressof(files)})
-        return counts._with_files(_abi.read_backup_files(ctypes.addressof(files)))
+        return dataclasses.replace(counts, files=_abi.read_backup_files(ctypes.addressof(files)))

@@ -25,6 +25,6 @@ class ViewPage:
 def read_view(reply: int) -> ViewPage:
     messages = _messages(reply)
     threads = {message.message_seq: _abi.read_thread(LIB.wkim_reply_thread(reply, i)) for i, message in enumerate(messages)}
-    page = _abi._copy(_abi.PageC, LIB.wkim_reply_page(reply))
+    page = _abi.read_page(LIB.wkim_reply_page(reply))
     return ViewPage(messages, {seq: thread for seq, thread in threads.items() if thread.count},
                     read_page(reply).reactions if LIB.wkim_reply_updates(reply) else [], bool(page.more), page.through_seq)

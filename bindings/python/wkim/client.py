@@ -15,7 +15,6 @@ from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Itera
 
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
 from ._catch_up import PAGE, CatchUp, stored_id
-from ._compat import if_given
 from ._extras import SYSTEM_UID, Payload, encode
 from ._library import RETRY_REASONS, Error, Path, Refused
 from ._native import LOGGER
@@ -206,7 +205,7 @@ class Client:
         With topic=message.topic, the answer stays in the message's thread."""
         to_sender = message.channel_type == ChannelType.PERSON and message.to == self.uid
         return await self.send((message.from_uid if to_sender else message.to) or SYSTEM_UID, payload,
-                               channel_type=message.channel_type, **if_given(topic=topic))
+                               channel_type=message.channel_type, topic=topic)
 
     async def receive(self, timeout: Optional[float] = None) -> Message:
         """The next message.  Raises ETIMEOUT, or what ended the client once all messages are read."""
@@ -522,18 +521,17 @@ class SyncClient:
     def send(self, channel_id: str, payload: Payload, *, channel_type: int = ChannelType.PERSON,
              client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0, topic: str = "") -> Sent:
         return self._wait(self._client.send(channel_id, payload, channel_type=channel_type,
-                                            client_msg_no=client_msg_no, flags=flags, expire_s=expire_s, **if_given(topic=topic)))
+                                            client_msg_no=client_msg_no, flags=flags, expire_s=expire_s, topic=topic))
 
     def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
                channel_type: int = ChannelType.PERSON, client_msg_no: str = "", topic: str = "") -> bool:
-        return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no,
-                                              **if_given(topic=topic)))
+        return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no, topic=topic))
 
     def join(self, channel_id: str, *, history: int = 0) -> SyncRoom:
         return SyncRoom(self._wait(self._client.join(channel_id, history=history)), self._wait)
 
     def reply(self, message: Message, payload: Payload, *, topic: str = "") -> Sent:
-        return self._wait(self._client.reply(message, payload, **if_given(topic=topic)))
+        return self._wait(self._client.reply(message, payload, topic=topic))
 
     def receive(self, timeout: Optional[float] = None) -> Message:
         return self._wait(self._client.receive(timeout))

@@ -36,7 +36,6 @@ from ._async_users import UserCalls
 from ._backup import backup_of, warn_of_left_out
 from ._batch import Outgoing
 from ._calls import _each, _json, _kind, _messages, _nothing, _owned_text, _page, _slices
-from ._compat import Overridable
 from ._discovery import Provider
 from ._extras import SYSTEM_UID as SYSTEM_UID
 from ._extras import Payload
@@ -149,7 +148,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         self._voices = {SYSTEM_UID}  # as whom `reply` has spoken in channels
         self.addresses = []
 
-    @Overridable
+    @property
     def store(self) -> Store:
         """The application's own replicated records."""
         return Store(self)
@@ -158,32 +157,32 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         """Edits, recalls, reactions and read receipts in a channel, as this user."""
         return Updates(self, login_uid, channel_id, channel_type)
 
-    @Overridable
+    @property
     def push(self) -> PushRegistry:
         """The devices that are registered for push notifications."""
         return PushRegistry(self)
 
-    @Overridable
+    @property
     def people(self) -> People:
         """Profiles, blocking, presence and reports."""
         return People(self)
 
-    @Overridable
+    @property
     def groups(self) -> Groups:
         """Groups with an owner, admins and muted members."""
         return Groups(self)
 
-    @Overridable
+    @property
     def live_rooms(self) -> LiveRooms:
         """Live rooms, which anybody may watch."""
         return LiveRooms(self)
 
-    @Overridable
+    @property
     def feed(self) -> Feed:
         """The change feed."""
         return Feed(self)
 
-    @Overridable
+    @property
     def cluster(self) -> Cluster:
         """Status and changes of the cluster."""
         return Cluster(self)
@@ -557,7 +556,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         self._running().call(LIB.wkim_node_stats_get, ctypes.byref(out))
         return _abi.read_node_stats(ctypes.addressof(out))
 
-    @Overridable
+    @property
     def ready(self) -> bool:
         """Whether every slot has a leader.  For a readiness probe, use probe()."""
         try:

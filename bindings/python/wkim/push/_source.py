@@ -10,11 +10,9 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from .._abi import ConversationState, Err
-from .._compat import taking
 from .._library import Error
 from .._results import ChannelPosition
 from ._config import Config
-from ..node import Node
 from ._note import Chat, Note, read_payload
 from ._provider import Json, Later, address, check_status
 
@@ -77,9 +75,8 @@ class Embedded(Source):
                 for device in await self._node.push.devices(uid)]
 
     async def payloads(self, uid: str, chat: Chat, seqs: list[int], enforce: bool) -> dict[int, bytes | None]:
-        find = taking("enforce", Node.find, self._node)
         try:
-            found = await find(chat.id, channel_type=chat.type, login_uid=uid, seqs=seqs, enforce=enforce)
+            found = await self._node.find(chat.id, channel_type=chat.type, login_uid=uid, seqs=seqs, enforce=enforce)
         except Error as error:
             if error.code != Err.EDENIED:
                 raise
@@ -92,7 +89,7 @@ class Embedded(Source):
     async def standing(self, uid: str, chat: Chat) -> Standing:
         channels = [ChannelPosition(chat.id, chat.type)]
         (settings,) = await self._node.conversation_settings(uid, channels)
-        for one in await taking("enforce", Node.conversations_retry, self._node)(uid, channels, enforce=True):
+        for one in await self._node.conversations_retry(uid, channels, enforce=True):
             if one.state == ConversationState.UNRESOLVED:
                 raise Later("the node cannot read the conversation now", 0)
             return Standing(max(one.readed_to_msg_seq, one.deleted_to_seq), one.unread, settings.mute_until)

@@ -27,7 +27,7 @@ from wkim_convert.account import Account
 from wkim_convert.history import History
 from wkim_convert.ids import Uids
 from wkim_convert.records import all_records
-from wkim_convert.rows import Reader
+from wkim_convert.rows import Reader, Source
 from wkim_from_v3 import bundle
 
 
@@ -42,15 +42,20 @@ def parse_arguments() -> argparse.Namespace:
     rows.add_argument("--members", type=Path, metavar="FILE", help="a table with the columns group, uid and role")
     rows.add_argument("--zone", help="the zone of times that have none, such as UTC, +08:00 or Europe/Berlin")
     rows.add_argument("--dates", choices=("dmy", "mdy"), help="whether the day or the month is first in 01/02/2024")
+    rows.add_argument("--encoding", metavar="NAME", help="of the table of messages, if it is not UTF-8: a code page such "
+                      'as cp1252 or gb18030 for Excel\'s "CSV", and utf-16 for its "Unicode Text"')
+    for name in "users", "groups", "members", "uids":
+        rows.add_argument(f"--{name}-encoding", metavar="NAME", help=f"the same for the table of --{name}")
     export = commands.add_parser("slack", help="convert the export of a Slack workspace")
     export.add_argument("source", type=Path, metavar="EXPORT", help="the ZIP file, or its folder")
+    export.add_argument("--uids-encoding", "--encoding", metavar="NAME",
+                        help="of the table of --uids, if it is not UTF-8, such as cp1252, gb18030 or utf-16")
     for command in rows, export:
         command.add_argument("--out", type=Path, metavar="DIR", help="the new bundle")
         command.add_argument("--uids", type=Path, metavar="FILE", help="a table that maps each user's id to a uid")
         command.add_argument("--files", type=Path, metavar="DIR", help="the folder with the files of the messages")
         command.add_argument("--since", metavar="TIME", help="for import --continue: the source has all messages from "
                              "this time on, or from 0; a date alone is the day on which it begins")
-        command.add_argument("--encoding", help="of tables that are not in Unicode, such as cp1252 or gb18030")
         command.add_argument("--format", choices=formats.WRITERS, help="of tables that can be read in several ways: "
                              + "; ".join(f"{name} is from {writers}" for name, writers in formats.WRITERS.items()))
         command.add_argument("--dry-run", action="store_true", help="check and count everything, but keep no bundle")
@@ -71,18 +76,28 @@ def write(history: History, out: Path, product: str, covered: dict[str, object])
     return written
 
 
+def source_of(args: argparse.Namespace, name: str) -> Source | None:
+    """The table of an option such as --users."""
+    path, encoding = vars(args).get(name), vars(args).get(f"{name}_encoding")
+    if encoding and not path:
+        raise ValueError(f"--{name}-encoding names the encoding of --{name}, which is not given")
+    return Source(path, encoding, f"--{name}-encoding") if path else None
+
+
 def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
-    reader = Reader(args.encoding, args.format, account)
+    reader = Reader(args.format, account)
+    users, groups, members, mapping = (source_of(args, name) for name in ("users", "groups", "members", "uids"))
     clock = times.Clock(args.zone, args.dates) if args.command == "table" else None
     downloads = attachments.Downloads(args.files) if args.files else None
     since = coverage.parse_since(args.since, vars(args).get("zone"), vars(args).get("dates"))
     with bundle.working_index(out) as db:
         history = History(db, out, account)
         uids = Uids(db)
-        if args.uids:
-            table.read_uids(reader, args.uids, uids)
+        if mapping:
+            table.read_uids(reader, mapping, uids)
         if clock:
-            table.Table(reader, history, uids, clock, downloads).read(args.source, args.users, args.groups, args.members)
+            messages = Source(args.source, args.encoding, "--encoding")
+            table.Table(reader, history, uids, clock, downloads).read(messages, users, groups, members)
         else:
             slack.read(args.source, history, uids, downloads)
         if args.uids:

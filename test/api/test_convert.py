@@ -110,7 +110,7 @@ class Tables(Converting):
                    {"id": 2.0, "time": (NOON + 60) * 1000, "from": "anna", "group": "team", "to": None, "text": "Café?"},
                    {"id": "3", "time": NOON + 120.0, "from": 1001, "group": "team", "text": "NULL", "thread": 2}]
         forms = {
-            **{name: CLEAN.encode(name) for name in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252")},
+            "marked": "\ufeff" + CLEAN,
             **{repr(mark): CLEAN.replace(",", mark).replace("e" + mark + " ", "e, ") for mark in ";\t|"},
             "windows": CLEAN.replace("\n", "\r\n"),
             "title": "sep=,\nChats, from January\n,,,\n\n" + CLEAN.replace("\n2,", "\n,,,,,,\n\n2,"),
@@ -126,34 +126,74 @@ class Tables(Converting):
                 self.table(0, content)
                 self.assertEqual(self.records(), clean)
 
-    def test_a_legacy_encoding_is_shown_or_asked_for(self):
-        for encoding, text, known in (("gb18030", "今天下午三点开会", True), ("cp932", "こんにちは、世界", True),
-                                      ("cp1252", "ação – 5 €", True), ("cp1251", "Привет, мир", False),
-                                      ("cp1250", "Właśnie wyszła", False), ("big5", "今天下午三點開會", False),
-                                      ("euc-kr", "오늘 오후 세 시에 회의가 있습니다", False)):
-            with self.subTest(encoding):
-                content = f'time,from,to,text\n{NOON},a,b,"{text}"\n'.encode(encoding)
-                self.assertIn(f"read as {encoding}" if known else "line 2, is not UTF-8", self.table(0 if known else 2, content))
-                self.table(0, content, *(() if known else ("--encoding", encoding)))
-                self.assertEqual(self.texts(), [text])
-        self.assertRegex(self.table(2, CLEAN.encode().replace(b"NULL", b"\xff")), "not valid utf-8.*line 5")
+    def test_a_table_in_any_usual_encoding_is_read_right_or_refused_with_the_option(self):
+        wide = "Grüße, 表示 🙂"
+        cases = [(option, mark, encoding, wide) for family in ("utf-16", "utf-32") for encoding in (family + "-le", family + "-be")
+                 for option, mark in ((family, "\ufeff"), (encoding, "\ufeff"), (encoding, ""))]
+        cases += [("utf-16-le", "", "utf-16-le", "ASCII alone"), ("gb18030", "\ufeff", "gb18030", wide)]
+        cases += [(encoding, "", encoding, text) for encoding, text in (
+            ("cp1252", "ação – 5 €"), ("latin-1", "Søren går på café"), ("cp1250", "Děkuji za zprávu"), ("cp1251", "Привет, мир"),
+            ("cp1254", "Yarın görüşürüz"), ("mac-roman", "Très bien"), ("gbk", "今天下午三点开会"), ("gb18030", wide),
+            ("big5", "許功蓋今天開會"), ("shift_jis", "ソフトの表示、ポスト"), ("cp932", "①こんにちは"), ("euc-kr", "오늘 오후"))]
+        cases += [("utf-8", mark, "utf-8", wide) for mark in ("", "\ufeff")]
+        for option, mark, encoding, text in cases:
+            forms = {"commas": (f'"time",from,to,text\r\n{NOON},a,b,x\r\n{NOON + 1},a,b,"{text}"\r\n', 3),
+                     "tabs": (f"time\tfrom\tto\ttext\r\n{NOON}\ta\tb\tx\r\n{NOON + 1}\ta\tb\t{text}\r\n", 3),
+                     "json": ("\n".join(json.dumps({"time": NOON + n, "from": "a", "to": "b", "text": one}, ensure_ascii=False)
+                                        for n, one in enumerate(("x", text))), 2)}
+            for name, (form, line) in forms.items():
+                with self.subTest(encoding=encoding, option=option, mark=mark, form=name):
+                    content = (mark + form).encode(encoding)
+                    self.table(0, content, "--encoding", option)
+                    self.assertEqual(self.texts(), ["x", text])
+                    if encoding == "utf-8":
+                        self.table(0, content)
+                        self.assertEqual(self.texts(), ["x", text])
+                        continue
+                    place = 1 if mark or encoding.startswith("utf") else line
+                    self.assertRegex(self.table(2, content), rf"messages.csv, line {place}, is not UTF-8 text.*"
+                                     '"Unicode Text" needs --encoding utf-16.*"CSV" needs the code page.*--encoding cp1252')
 
-    def test_a_code_page_is_taken_only_if_no_other_one_fits(self):
-        for encoding, known, text in (
-                ("cp1252", True, "Très bien, à demain. Ça va être prêt"), ("cp1252", True, "¿Cómo estás? Mañana aquí"),
-                ("cp1252", True, "Grüße, ça va"), ("cp1252", True, "It’s £5"), ("cp1252", True, "Søren går på café"),
-                ("cp1250", False, "Děkuji za zprávu. Přijdu ve čtvrtek"), ("cp1250", False, "Cześć, dziękuję"),
-                ("cp1250", False, "Előre köszönöm"), ("cp1250", False, "előre"), ("cp1250", False, "Čekam te kod kuće"),
-                ("cp1250", False, "Mulţumesc, până mâine"), ("cp1250", False, "Grüße an Łukasz"),
-                ("cp1254", False, "Yarın görüşürüz"), ("cp1254", False, "Nasılsın"), ("cp1257", False, "Ačiū, iki rytojaus"),
-                ("cp1251", False, "да"), ("cp1253", False, "Καλημέρα σας"), ("cp1255", False, "שלום לכולם")):
-            with self.subTest(text):
-                content = f'time,from,to,text\n{NOON},a,b,"{text}"\n'.encode(encoding)
-                output = self.table(0 if known else 2, content)
-                if not known:
-                    self.assertRegex(output, f"--encoding {encoding} +'.*{text[-3:]}")
-                    self.table(0, content, "--encoding", encoding)
-                self.assertEqual(self.texts(), [text])
+    def test_a_wrong_encoding_is_refused_with_the_cause(self):
+        for content, option, cause in (
+                *((CLEAN.encode(), name, "is valid UTF-8") for name in ("cp1252", "gb18030", "utf-16", "utf-16-le")),
+                (f"id,time,from,to,text\n1,{NOON},a,b,x\n".encode("utf-8-sig"), "cp1252", "is valid UTF-8"),
+                (CLEAN.encode("utf-16"), "cp1252", "line 1, is not cp1252"), (CLEAN.encode("utf-32"), "utf-16", "line 1, is not utf-16"),
+                (CLEAN.encode("utf-16-le"), "utf-16", "line 1, is not utf-16.*utf-16-le"),
+                (CLEAN.encode("utf-16-be"), "utf-16-le", "(is not|really) utf-16-le"),
+                (CLEAN.encode("utf-16")[:-1], "utf-16", "line 5, is not utf-16"), (CLEAN.encode("cp1252"), "gbk", "line 2, is not gbk"),
+                (CLEAN, "ansi", "--encoding ansi is unknown"), (CLEAN, "hex", "--encoding hex is unknown")):
+            with self.subTest(option=option, cause=cause):
+                self.assertRegex(self.table(2, content, "--encoding", option), cause)
+
+    def test_lossy_leaves_out_the_rows_that_are_not_in_the_encoding(self):
+        damaged = CLEAN.encode().replace(b"NULL", b"\xff")
+        self.assertIn("line 5, is not UTF-8", self.table(2, damaged))
+        self.assertRegex(self.table(1, damaged, "--lossy"), "the row is not UTF-8.*--encoding.*line 5")
+        self.assertEqual(self.texts(), ['Grüße, "Ben"\nbis bald', "Café?"])
+        for encoding in "utf-16", "utf-16-le":
+            self.assertIn("line 1, is not UTF-8", self.table(2, CLEAN.encode(encoding), "--lossy"))
+
+    def test_each_table_has_its_own_encoding(self):
+        for name, content in (("users", "uid,name\nanna,Änne\n"), ("groups", "group,name\nteam,Büro\n"),
+                              ("members", "group,uid\nteam,jörg\nteam,anna\nteam,1001\n"), ("uids", "id,uid\nanna,änne\n1001,ben\n")):
+            with self.subTest(name):
+                given, option = (f"--{name}", self.file("other.csv", content)), f"--{name}-encoding"
+                self.table(0, CLEAN, *given)
+                clean = self.records()
+                self.table(0, CLEAN.encode("cp1252"), "--encoding", "cp1252", *given)
+                self.assertEqual(self.records(), clean)
+                self.file("other.csv", content.encode("cp1252"))
+                self.assertRegex(self.table(2, CLEAN.encode("cp1252"), "--encoding", "cp1252", *given),
+                                 f"other.csv, line 2, is not UTF-8.* with {option}")
+                self.table(0, CLEAN, *given, option, "cp1252")
+                self.assertEqual(self.records(), clean)
+                self.assertIn(f"--{name}, which is not given", self.table(2, CLEAN, option, "cp1252"))
+        words = "slack", self.zipped(workspace()), "--uids", self.file("uids.csv", "id,uid\nU1,änne\nU2,b\nU3,c\nB1,d\n".encode("utf-16"))
+        self.assertIn("--uids-encoding utf-16", self.convert(2, *words))
+        for option in "--encoding", "--uids-encoding":
+            self.convert(0, *words, option, "utf-16")
+            self.assertIn("änne", {message["from_uid"] for message in self.records("message")})
 
     def test_a_database_format_is_read_right_or_asked_for(self):
         """The rows are as PostgreSQL 15, MariaDB 10.11 and SQLite 3.40 write them."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import csv
 import itertools
@@ -10,11 +11,10 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TextIO
+from typing import TextIO, cast
 
 from . import formats
 from .account import Account, Unreadable, quoted
-from .charsets import encoding_of
 from .formats import Header, Misfit
 
 Row = dict[str, str]
@@ -25,7 +25,62 @@ SEPARATORS = ",;\t|"
 ONE_A_LINE = "write each object on one line, as `jq -c '.[]'` does"
 MONGO_TYPES = {"$oid", "$date", "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"}
 RULE = re.compile(r"[-+|:= ─┼]*[-─]{3}[-+|:= ─┼]*")
-UNDECODED = re.compile(r"[\udc80-\udcff]")
+OTHER_FILES = {b"PK\x03\x04": "a spreadsheet or a ZIP file", b"\xd0\xcf\x11\xe0": "a spreadsheet",
+               b"\x1f\x8b": "compressed", b"SQLite format": "a database"}
+
+# Stands for bytes that the encoding does not allow, so that their line can be named. No valid text has it.
+UNDECODED = "\udc80"
+codecs.register_error("undecoded", lambda error: (UNDECODED, cast(UnicodeDecodeError, error).end))
+
+
+@dataclass(frozen=True)
+class Source:
+    """A table's file. It is UTF-8, unless `option` has named another encoding."""
+
+    path: Path
+    encoding: str | None
+    option: str
+
+    @contextlib.contextmanager
+    def opened(self, newline: str | None) -> Iterator[TextIO]:
+        with self.path.open(encoding=self.encoding or "utf-8", errors="undecoded", newline=newline) as text:
+            if text.read(1) != "\ufeff":
+                text.seek(0)
+            yield text
+
+    def misread(self) -> str:
+        """What follows "the row" or the number of a line."""
+        return (f"is not {self.encoding or 'UTF-8'} text; save the file as UTF-8, or name its encoding with {self.option}. "
+                f'Excel\'s "Unicode Text" needs {self.option} utf-16 (utf-16-le or utf-16-be without a byte order mark). '
+                f'Its "CSV" needs the code page of the system that saved it, such as {self.option} cp1252 (Western), '
+                "cp1251 (Cyrillic), gb18030 (Chinese) or cp932 (Japanese)")
+
+    def is_utf8_beyond_ascii(self) -> bool:
+        with Source(self.path, None, self.option).opened("") as text:
+            found = text.tell() > 0  # a byte order mark
+            while block := text.read(1 << 20):
+                if UNDECODED in block or "\0" in block:
+                    return False
+                found = found or not block.isascii()
+        return found
+
+    def check(self) -> None:
+        try:
+            is_other = codecs.lookup(self.encoding or "utf-8").name not in ("utf-8", "utf-8-sig")
+            "a".encode(self.encoding or "utf-8")  # some codecs are not for text
+        except LookupError:
+            raise ValueError(f"{self.option} {self.encoding} is unknown; examples are utf-16, cp1252, cp1251, gb18030 "
+                             "and big5") from None
+        if self.path.exists() and not self.path.is_file():
+            raise ValueError(f"{self.path} is not a regular file; a table is read twice, so it cannot come from a pipe")
+        with self.path.open("rb") as file:
+            start = file.read(16)
+        for mark, kind in OTHER_FILES.items():
+            if start.startswith(mark):
+                raise ValueError(f"{self.path} is {kind}: save the table as CSV or JSON Lines")
+        if is_other and self.is_utf8_beyond_ascii():  # a code page takes nearly any bytes, so no line would be refused
+            raise ValueError(f"{self.path} is valid UTF-8, which {self.option} {self.encoding} would garble: leave that "
+                             f"option out. If the file really is {self.encoding}, convert it to UTF-8 first")
 
 
 @dataclass(frozen=True)
@@ -68,9 +123,9 @@ def cell_of(name: str, value: object) -> str:
 class File:
     """One pass over a table. `line` is where the current row begins."""
 
-    def __init__(self, path: Path, encoding: str, columns: Columns, account: Account) -> None:
-        self.path, self.encoding, self.columns, self.account = path, encoding, columns, account
-        self.known, self.size = columns.known(), path.stat().st_size
+    def __init__(self, source: Source, columns: Columns, account: Account) -> None:
+        self.source, self.path, self.columns, self.account = source, source.path, columns, account
+        self.known, self.size = columns.known(), self.path.stat().st_size
         self.line = self.lines_read = self.row_length = 0
         self.damaged = False  # the current row has bytes that its encoding does not allow
         self.unknown: set[str] = set()
@@ -82,31 +137,34 @@ class File:
     def next_row(self) -> None:
         self.line, self.row_length, self.damaged = self.lines_read + 1, 0, False
 
-    def opened(self, newline: str | None) -> TextIO:
-        return self.path.open(encoding=self.encoding, errors="surrogateescape", newline=newline)
+    def misread(self, line: int) -> ValueError:
+        return ValueError(f"{self.path}, line {line}, {self.source.misread()}")
 
     def lines(self, newline: str | None = None) -> Iterator[str]:
         """Each ends with a line feed. With `newline`, no other characters end a line."""
         self.lines_read = 0
-        with self.opened(newline) as text:
+        with self.source.opened(newline) as text:
             while line := text.readline(ROW_MAX + 1):
                 self.lines_read += 1
                 self.row_length += len(line)
+                if UNDECODED in line:
+                    if not self.account.lossy:
+                        raise self.misread(self.lines_read)
+                    self.damaged = True
                 if self.row_length > ROW_MAX:
                     raise ValueError(f"{self.place()}: the row has more than {ROW_MAX} characters; is a quote not closed?")
-                self.damaged = self.damaged or (not line.isascii() and bool(UNDECODED.search(line)))
                 if self.lines_read % 8192 == 0 and (done := text.buffer.tell()) < self.size:
                     self.account.progress(f"MiB of {self.path.name} read", done >> 20, (self.size >> 20) + 1)
                 yield line.replace("\r\n", "\n") if newline == "\r\n" else line
 
     def rows(self, named: str | None) -> Iterator[Row | Unreadable]:
-        with self.opened(None) as text:
+        with self.source.opened(None) as text:
             start = text.read(65536).lstrip("\ufeff \t\n")
         if not start:
             raise ValueError(f"{self.path} is empty")
         if re.match(r"(\[\s*)?\{ *\n", start):
             raise ValueError(f"{self.path} is JSON, but not JSON Lines: {ONE_A_LINE}")
-        if not re.match(r"(```.*\n|(#|//).*\n)*(\[\s*)?\{", start):
+        if not re.match(r"(```.*\n|(#|//).*\n)*(\[\s*)?\{(?!\0)", start):
             return self.separated_rows(named)
         if named and self.columns.are_messages:
             self.account.notes.append(f"{self.path} is JSON Lines, so --format does not apply to it")
@@ -144,6 +202,8 @@ class File:
         self.next_row()
         nearest: tuple[list[str], list[str], int] | None = None
         for line in itertools.islice(self.lines(), TITLE_LINES_MAX):
+            if "\0" in line:  # UTF-16 without a mark can be valid UTF-8
+                raise self.misread(self.lines_read)
             for separator in SEPARATORS:
                 try:
                     cells = next(csv.reader([line], delimiter=separator, skipinitialspace=True), [])
@@ -157,11 +217,13 @@ class File:
                     nearest = lacking, cells, self.lines_read
             self.next_row()
         assert nearest
+        read_as = f". Is it really {self.source.encoding}, as {self.source.option} says?" if self.source.encoding else ""
         raise ValueError(f"{self.path} has no header with the columns that are needed: line {nearest[2]} has "
-                         f"{quoted(nearest[1])}, and lacks: {'; '.join(nearest[0])}. A table's first line must name its columns")
+                         f"{quoted(nearest[1])}, and lacks: {'; '.join(nearest[0])}. A table's first line must name its "
+                         f"columns{read_as}")
 
     def line_end(self, header: Header) -> str:
-        with self.opened("") as text:
+        with self.source.opened("") as text:
             line = next(itertools.islice(text, header.line - 1, None))
         return line[len(line.rstrip("\r\n")):] or "\n"
 
@@ -176,7 +238,7 @@ class File:
             self.next_row()
 
     def contains(self, pattern: str) -> bool:
-        with self.opened("") as text:
+        with self.source.opened("") as text:
             return any(re.search(pattern, block + text.readline(ROW_MAX)) for block in iter(lambda: text.read(1 << 20), ""))
 
     def rivals(self, header: Header) -> list[str]:
@@ -197,7 +259,7 @@ class File:
         cannot be in that format."""
         def as_csv() -> Iterator[list[str]]:
             with contextlib.suppress(Misfit, ValueError):
-                yield from File(self.path, self.encoding, self.columns, self.account).cells(header, "csv")
+                yield from File(self.source, self.columns, self.account).cells(header, "csv")
 
         first, usual = None, as_csv()
         wanted = [n for n, name in enumerate(self.columns.names(header.cells)) if name in self.known]
@@ -261,27 +323,20 @@ class File:
 
 
 class Reader:
-    def __init__(self, encoding: str | None, format_name: str | None, account: Account) -> None:
-        self.encoding, self.format, self.account = encoding, format_name, account
+    def __init__(self, format_name: str | None, account: Account) -> None:
+        self.format, self.account = format_name, account
         csv.field_size_limit(ROW_MAX)
-        try:
-            "a".encode(encoding or "utf-8")
-        except LookupError:
-            raise ValueError(f"--encoding {encoding} is unknown; examples are cp1252, cp1251, gb18030 and big5") from None
 
-    def read(self, path: Path, columns: Columns, take: Callable[[Row, int], None]) -> None:
+    def read(self, source: Source, columns: Columns, take: Callable[[Row, int], None]) -> None:
         """Calls take(row, line) for each row. It may raise Unreadable, which is reported with the line."""
-        if path.exists() and not path.is_file():
-            raise ValueError(f"{path} is not a regular file; a table is read twice, so it cannot come from a pipe")
-        encoding = encoding_of(path, self.encoding, self.account)
-        file = File(path, encoding, columns, self.account)
+        source.check()
+        file = File(source, columns, self.account)
         try:
             for row in file.rows(self.format):
                 self.account.messages_read += columns.are_messages
                 try:
                     if file.damaged:
-                        raise Unreadable(f"the row is not valid {encoding}; if the file has another encoding, "
-                                         "give --encoding")
+                        raise Unreadable(f"the row {source.misread()}")
                     if isinstance(row, Unreadable):
                         raise row
                     if file.format == "escaped" and row.get("text") == "NULL":
@@ -293,7 +348,7 @@ class Reader:
                 except UnicodeEncodeError:
                     self.account.refuse(Unreadable("a text has half of a surrogate pair"), file.place(),
                                         columns.are_messages)
-        except UnicodeError as error:
-            raise ValueError(f"{path} is not valid {encoding} after line {file.lines_read}: {error}") from None
+        except UnicodeError:  # utf-16 and utf-32 need a byte order mark
+            raise file.misread(file.lines_read + 1) from None
         if file.unknown:
-            self.account.notes.append(f"these columns of {path} are not carried: {quoted(sorted(file.unknown))}")
+            self.account.notes.append(f"these columns of {source.path} are not carried: {quoted(sorted(file.unknown))}")

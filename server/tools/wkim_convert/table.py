@@ -7,13 +7,12 @@ import dataclasses
 import json
 import re
 import unicodedata
-from pathlib import Path
 
 from . import ids
 from .account import Unreadable, quoted
 from .attachments import Attachment, Downloads, WrongFile
 from .history import ADMIN, MEMBER, OWNER, Group, History, Message, marks_of, text_payload
-from .rows import Columns, Reader, Row
+from .rows import Columns, Reader, Row, Source
 from .times import Clock
 
 MESSAGES = Columns((("time",), ("from",), ("to", "group"), ("text", "payload")), ("id", "thread"),
@@ -79,12 +78,12 @@ def payload_of(row: Row) -> bytes:
                          payload) from None
 
 
-def read_uids(reader: Reader, path: Path, uids: ids.Uids) -> None:
+def read_uids(reader: Reader, source: Source, uids: ids.Uids) -> None:
     def take(row: Row, _line: int) -> None:
         if identifier(row, "uid"):  # a row that nobody has filled in keeps the id
             uids.add(identifier(row, "id", required=True), identifier(row, "uid"))
 
-    reader.read(path, UIDS, take)
+    reader.read(source, UIDS, take)
 
 
 class Table:
@@ -92,18 +91,18 @@ class Table:
         self.reader, self.history, self.uids, self.clock = reader, history, uids, clock
         self.account, self.downloads = history.account, downloads
 
-    def read(self, messages: Path, users: Path | None, groups: Path | None, members: Path | None) -> None:
-        for path, columns, take in ((users, USERS, self.user), (groups, GROUPS, self.group),
-                                    (members, MEMBERS, self.member), (messages, WITH_FILES if self.downloads else MESSAGES, self.message)):
-            if path:
-                self.reader.read(path, columns, take)
+    def read(self, messages: Source, users: Source | None, groups: Source | None, members: Source | None) -> None:
+        for source, columns, take in ((users, USERS, self.user), (groups, GROUPS, self.group),
+                                      (members, MEMBERS, self.member), (messages, WITH_FILES if self.downloads else MESSAGES, self.message)):
+            if source:
+                self.reader.read(source, columns, take)
         coverage = self.history.coverage
         coverage.has_member_lists, coverage.lacks_rows = bool(members), self.account.has_unreadable_messages
         if members:
             self.history.flush()
             for (group,) in self.history.db.execute("""select chat from staged where not instr(chat, '@')
                     and chat not in (select id from groups where listed) group by chat"""):
-                self.account.warn(f"a group is not in {members}, so those who wrote in it are its members", quoted(group))
+                self.account.warn(f"a group is not in {members.path}, so those who wrote in it are its members", quoted(group))
         self.history.sort()
         if members:
             coverage.unlisted = {group for (group,) in self.history.db.execute("select id from groups where not listed")}

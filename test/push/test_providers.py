@@ -369,7 +369,8 @@ class Providers(three.Running, unittest.TestCase):
             file.write_bytes(content if isinstance(content, bytes) else content.encode())
             return str(file)
 
-        for form in (private, printed, printed.encode("utf-16"), json.dumps({"publicKey": public, "privateKey": private}),
+        for form in (private, printed, printed.replace("\n", "\r\n").encode("utf-8-sig"),
+                     json.dumps({"publicKey": public, "privateKey": private}),
                      f"VAPID_PUBLIC_KEY={public}\nVAPID_PRIVATE_KEY='{private}'", json.dumps(text), text.replace("\n", "\\n"),
                      text.replace("\n", " "), body, base64.b64decode(body), base64.b64encode(text.encode())):
             with self.subTest(form):
@@ -380,7 +381,9 @@ class Providers(three.Running, unittest.TestCase):
                                    serialization.BestAvailableEncryption(b"word"))
         for name, form, cause in (("web.keyFile", public, "a public key"), ("apns.keyFile", text[:-40], "cut off"),
                                   ("web.keyFile", printed.replace(private, "B" * 43), "not a pair"),
-                                  ("apns.keyFile", locked, "encrypted"), ("apns.keyFile", b"\x30\x82\xff", "no private key"),
+                                  ("apns.keyFile", locked, "encrypted"), ("apns.keyFile", "words", "no private key"),
+                                  *((name, form, "given is not UTF-8") for name in ("web.keyFile", "fcm.credentialsFile")
+                                    for form in (b"\x30\x82\xff", *map(printed.encode, ("utf-16", "utf-16-le", "utf-32")))),
                                   ("apns.keyFile", self.site.cert.read_text(), "a certificate"), ("caFile", text, "no cert"),
                                   ("fcm.credentialsFile", '{"project_info": {}}', "google-services.json"),
                                   ("apps.shop.apns.keyFile", "", "no private key")):

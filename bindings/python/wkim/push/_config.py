@@ -1,7 +1,6 @@
 """The keys of wkim-push."""
 from __future__ import annotations
 
-import codecs
 import contextlib
 import os
 import re
@@ -120,10 +119,12 @@ def read_bytes(config: Config, key: str) -> bytes:
         raise ValueError(f"cannot read {os.path.abspath(path)}: {error.strerror}") from None
 
 
-def decode(data: bytes) -> str:
-    """PowerShell redirects output as UTF-16."""
-    wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if wide else "utf-8-sig", errors="replace").strip()
+def decode(data: bytes, path: str) -> str:
+    """UTF-16 without a mark can be valid UTF-8, but it then has NULs."""
+    with contextlib.suppress(UnicodeError):
+        if b"\0" not in data:
+            return data.decode("utf-8-sig").strip()
+    raise ValueError(f"{path} is not UTF-8 text: convert it from UTF-16 or its code page")
 
 
 def tls_context(config: Config) -> ssl.SSLContext:
@@ -131,4 +132,4 @@ def tls_context(config: Config) -> ssl.SSLContext:
         try:
             return ssl.create_default_context(cafile=config["caFile"] or None)
         except ssl.SSLError:
-            raise ValueError("holds no certificates in PEM format") from None
+            raise ValueError("holds no certificates in PEM format, or is not UTF-8") from None

@@ -23,7 +23,7 @@ WHERE = "create one in the Firebase console, under Project settings, Service acc
 
 
 def _read_account(config: Config) -> Json:
-    text = decode(read_bytes(config, "fcm.credentialsFile"))
+    text = decode(read_bytes(config, "fcm.credentialsFile"), config["fcm.credentialsFile"])
     try:
         account = json.loads(text, strict=False)
     except ValueError:

@@ -80,7 +80,7 @@ def parse(text: str) -> Any:
 def read_p256(config: Config, name: str, expected: str) -> Any:
     with blame(name):
         data = read_bytes(config, name)
-        key = _from_der(data) or parse(decode(data))
+        key = _from_der(data) or parse(decode(data, config[name]))
         if not key:
             raise ValueError(f"holds no private key; it must be {expected}")
         if not isinstance(key, ec.EllipticCurvePrivateKey) or not isinstance(key.curve, ec.SECP256R1):

@@ -1,5 +1,5 @@
-/* The one reader of files that hold a secret or a key.  Editors and shells add byte order marks,
- * blanks and line breaks, or save UTF-16.  None of that may turn it into another secret. */
+/* The one reader of files that hold a secret or a key.  They are UTF-8.  Editors and shells add
+ * byte order marks, blanks and line breaks, none of which may turn it into another secret. */
 #ifndef WK_BASE_SECRET_H
 #define WK_BASE_SECRET_H
 #include "base/buf.h"
@@ -9,9 +9,8 @@
 
 struct wk_secret_file {
     wkim_slice raw;  /* the file as it is */
-    wkim_slice text; /* as it was typed: without byte order mark and surrounding white space */
-    bool converted;  /* from UTF-16 or UTF-32; other bytes stay, so text may not be UTF-8 */
-    struct wk_buf file, utf8;
+    wkim_slice text; /* without byte order mark and surrounding white space; not yet checked */
+    struct wk_buf file;
 };
 
 /* Blocks.  False leaves the cause in errno: ETIME for a pipe whose writer has not come or finished
@@ -21,6 +20,8 @@ void wk_secret_file_fini(struct wk_secret_file *s); /* wipes the memory */
 
 wkim_slice wk_secret_skip_bom(wkim_slice text); /* that of UTF-8 */
 wkim_slice wk_secret_trim(wkim_slice text);     /* also drops surrounding white space */
-/* NULL for one line of UTF-8.  Otherwise the cause, which continues a sentence: "is empty". */
+/* NULL for UTF-8 text.  Otherwise the cause, which continues a sentence: "is not UTF-8 text". */
+const char *wk_secret_text_problem(wkim_slice text);
+/* The same, but the text must also be one line that is not empty. */
 const char *wk_secret_line_problem(wkim_slice text);
 #endif

@@ -40,15 +40,16 @@ static bool pem_use_key(SSL_CTX *ctx, const char *file, wkim_error *why)
     SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
     return pem_check(ok, file,
                      encrypted ? "is encrypted: remove the passphrase with openssl pkey"
-                               : "holds no PEM private key that belongs to the certificate",
+                               : "holds no PEM private key that belongs to the certificate, "
+                                 "or is not UTF-8",
                      why);
 }
 
 bool wk_pem_trust(X509_STORE *store, const char *ca, wkim_error *why)
 {
     ERR_clear_error();
-    return pem_check(X509_STORE_load_file(store, ca) == 1, ca, "is no list of PEM certificates",
-                     why);
+    return pem_check(X509_STORE_load_file(store, ca) == 1, ca,
+                     "is no list of PEM certificates, or is not UTF-8", why);
 }
 
 const char *wk_pem_load(SSL_CTX *ctx, const char *ca, const char *cert, const char *key,
@@ -61,7 +62,7 @@ const char *wk_pem_load(SSL_CTX *ctx, const char *ca, const char *cert, const ch
     if (!*cert && !*key)
         return NULL;
     if (!pem_check(SSL_CTX_use_certificate_chain_file(ctx, cert) == 1, cert,
-                   "holds no PEM certificate chain that can be used", why))
+                   "holds no PEM certificate chain that can be used, or is not UTF-8", why))
         return "certFile";
     return pem_use_key(ctx, key, why) ? NULL : "keyFile";
 }

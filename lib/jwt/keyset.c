@@ -1,12 +1,14 @@
 #include "jwt/keyset.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/secret.h"
 
 #define NO_MEMORY "out of memory"
+#define PATH_SHOWN 100 /* bytes; an error's text must have room for the cause too */
 
 void wk_jwt_keyset_fini(struct wk_jwt_keyset *set)
 {
@@ -113,30 +115,47 @@ const char *wk_jwt_keyset_add_json(struct wk_jwt_keyset *set, wkim_slice text, u
     return set->n > before ? NULL : "the key set has no signing key of a usable algorithm and size";
 }
 
+/* NULL for UTF-8 text.  Like strerror's, the result lasts until this thread's next call. */
+static const char *keyset_text_problem(const struct wk_secret_file *file, const char *path,
+                                       const char *advice)
+{
+    static _Thread_local char sentence[200];
+    const char *problem = wk_secret_text_problem(file->text);
+    const size_t n = strlen(path);
+
+    if (!problem)
+        return NULL;
+    (void)snprintf(sentence, sizeof(sentence), "%s%s %s%s", n > PATH_SHOWN ? "..." : "",
+                   n > PATH_SHOWN ? path + n - PATH_SHOWN : path, problem, advice);
+    return sentence;
+}
+
 const char *wk_jwt_keyset_add_json_file(struct wk_jwt_keyset *set, const char *path)
 {
     struct wk_secret_file file;
     const char *problem =
-        wk_secret_file_read(&file, path)
-            ? wk_jwt_keyset_add_json(set, file.text, WK_JWT_PUBLIC | WK_JWT_HMAC, NULL)
-            : strerror(errno);
+        wk_secret_file_read(&file, path) ? keyset_text_problem(&file, path, "") : strerror(errno);
 
+    if (!problem)
+        problem = wk_jwt_keyset_add_json(set, file.text, WK_JWT_PUBLIC | WK_JWT_HMAC, NULL);
     wk_secret_file_fini(&file);
     return problem;
 }
 
-/* The issuer may sign with what was typed, or with the bytes of the same file, which may be random
- * ones that only look like white space or UTF-16.  So both are keys. */
+/* The issuer may read the same file, and keep the blanks around the secret.  So both are keys. */
 static const char *keyset_add_secret(struct wk_jwt_keyset *set, const struct wk_secret_file *file,
-                                     unsigned algorithm, const char *id,
+                                     const char *path, unsigned algorithm, const char *id,
                                      const char *const console[2])
 {
+    const char *problem = keyset_text_problem(file, path, "; write a binary key as a JWK");
     const wkim_slice typed = file->text;
     wkim_slice bytes = wk_secret_skip_bom(file->raw);
 
+    if (problem)
+        return problem;
     while (bytes.n && (bytes.p[bytes.n - 1] == '\n' || bytes.p[bytes.n - 1] == '\r'))
         bytes.n--;
-    if ((file->converted ? typed.n : bytes.n) < WK_JWT_SECRET_BYTES_MIN)
+    if (typed.n < WK_JWT_SECRET_BYTES_MIN)
         return wk_jwt_key_needs(algorithm);
     if (memmem(typed.p, typed.n, "-----BEGIN", 10))
         return "a PEM file is no HS secret: use the key's algorithm, such as RS256 or ES256";
@@ -149,20 +168,23 @@ static const char *keyset_add_secret(struct wk_jwt_keyset *set, const struct wk_
                        "tokens"
                      : "the secret must differ from jwt.secret, which signs console tokens";
     bool ok = keyset_add(set, wk_jwt_key_of_secret(bytes), algorithm, id);
-    if (typed.n >= WK_JWT_SECRET_BYTES_MIN && !wk_slice_eq(typed, bytes))
+    if (!wk_slice_eq(typed, bytes))
         ok &= keyset_add(set, wk_jwt_key_of_secret(typed), algorithm, id);
     return ok ? NULL : NO_MEMORY;
 }
 
+/* A file that is no text can only be DER. */
 static const char *keyset_add_public(struct wk_jwt_keyset *set, const struct wk_secret_file *file,
-                                     unsigned algorithm, const char *id)
+                                     const char *path, unsigned algorithm, const char *id)
 {
+    const char *not_text = keyset_text_problem(file, path, "; it is no DER key either");
     struct wk_jwt_key key;
 
-    if (file->text.n && (*file->text.p == '{' || *file->text.p == '['))
+    if (!not_text && file->text.n && (*file->text.p == '{' || *file->text.p == '['))
         return wk_jwt_keyset_add_json(set, file->text, algorithm, id);
-    if (!wk_jwt_key_parse(&key, file->text) && !wk_jwt_key_parse(&key, file->raw))
-        return "the file holds no PEM public key, certificate or JSON Web Key";
+    if (!wk_jwt_key_parse(&key, not_text ? file->raw : file->text))
+        return not_text ? not_text
+                        : "the file holds no PEM public key, certificate or JSON Web Key";
     if (!keyset_add(set, key, algorithm, id))
         return NO_MEMORY;
     return key.algorithms & algorithm ? NULL : wk_jwt_key_needs(algorithm);
@@ -185,9 +207,9 @@ const char *wk_jwt_keyset_add_item(struct wk_jwt_keyset *set, const char *item,
     else if (!wk_secret_file_read(&file, path))
         problem = strerror(errno);
     else if (algorithm & WK_JWT_HMAC)
-        problem = keyset_add_secret(set, &file, algorithm, id, console_secrets);
+        problem = keyset_add_secret(set, &file, path, algorithm, id, console_secrets);
     else
-        problem = keyset_add_public(set, &file, algorithm, id);
+        problem = keyset_add_public(set, &file, path, algorithm, id);
     wk_secret_file_fini(&file);
     wk_free(copy);
     return problem;

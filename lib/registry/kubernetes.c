@@ -31,15 +31,18 @@ struct kubernetes {
 static int kubernetes_read_line(const char *path, char *out, int cap)
 {
     struct wk_secret_file file;
+    const char *problem;
     int rc = WKIM_OK;
 
-    if (wk_secret_file_read(&file, path)) {
+    if (!wk_secret_file_read(&file, path)) {
+        rc = wk_refuse(WKIM_EIO, "cannot read %s: %s", path, strerror(errno));
+    } else if ((problem = wk_secret_text_problem(file.text))) {
+        rc = wk_refuse(WKIM_EIO, "%s %s", path, problem);
+    } else {
         (void)snprintf(out, (size_t)cap, "%.*s", (int)file.text.n, (const char *)file.text.p);
         out[strcspn(out, "\r\n")] = '\0';
         if (!*out || strlen(out) + 1 == (size_t)cap)
             rc = wk_refuse(WKIM_EIO, "%s must hold a line of 1 to %d bytes", path, cap - 2);
-    } else {
-        rc = wk_refuse(WKIM_EIO, "cannot read %s: %s", path, strerror(errno));
     }
     wk_secret_file_fini(&file);
     return rc;

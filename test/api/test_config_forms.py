@@ -38,7 +38,7 @@ class Forms(unittest.TestCase):
     def test_a_value_can_come_from_a_file(self):
         with tempfile.NamedTemporaryFile() as file:
             path = pathlib.Path(file.name)
-            for content in (b"eu-1", b"eu-1\n", b"\xef\xbb\xbfeu-1\r\n", "eu-1\r\n".encode("utf-16")):
+            for content in (b"eu-1", b"eu-1\n", b"\xef\xbb\xbfeu-1\r\n"):
                 path.write_bytes(content)
                 self.expect("cluster: {zone: other}", "cluster.zone: eu-1", WK_CLUSTER_ZONE_FILE=file.name)
             path.write_text("10.0.0.1\n10.0.0.2\n")

@@ -2,6 +2,7 @@
 import base64
 import hmac
 import json
+import os
 import subprocess
 import time
 import unittest
@@ -11,6 +12,11 @@ import wkproto
 
 SECRET = "a typed secret of at least 32 bytes"
 WIDE = SECRET + " 密码🔑"
+UTF8 = [f"{mark}{WIDE}{end}".encode() for mark in ("", "\ufeff") for end in ("", "\n", "\r\n")]
+NOT_UTF8 = [f"{mark}{SECRET}\r\n".encode(name) for name in ("utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be")
+            for mark in ("", "\ufeff")]
+NOT_UTF8 += [(SECRET + text).encode(name) for name, text in (("cp1252", "é"), ("gbk", "密码"), ("gb18030", "🔑"), ("shift_jis", "鍵"))]
+NOT_UTF8 += [("пароль" * 6).encode("utf-16-le")]  # valid UTF-8, and without a NUL
 
 
 def token(key, kid=None, **claims):
@@ -21,8 +27,8 @@ def token(key, kid=None, **claims):
     return (text + b"." + encoded(hmac.digest(key, text, "sha256"))).decode()
 
 
-def run(*words, typed=b""):
-    done = subprocess.run([srv.PROGRAM, *words], input=typed, capture_output=True, timeout=60, check=False)
+def run(*words, typed=b"", **env):
+    done = subprocess.run([srv.PROGRAM, *words], input=typed, capture_output=True, timeout=60, check=False, env={**os.environ, **env})
     return done.returncode, (done.stdout + done.stderr).decode()
 
 
@@ -49,21 +55,46 @@ class SecretFiles(srv.Running, unittest.TestCase):
         return node.call("POST", "/manager/login", {"username": "admin", "password": password}, port="manager")[0] == 200
 
     def test_keys_of_client_tokens(self):
-        cases = [(f"\ufeff{WIDE}\r\n".encode(name), WIDE.encode()) for name in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le")]
-        cases += [(content, SECRET.encode()) for content in (SECRET.encode("utf-16-le"), f"\n{SECRET} \r\n".encode())]
-        cases += [(raw, raw) for raw in (b"\xff\xfe" + bytes(range(100, 130)), b" " + bytes(31), SECRET.encode("utf-16"))]
+        binary, spaced = b"\xff\xfe" + bytes(range(30)), f" {SECRET} \r\n".encode()
+        cases = [*((content, WIDE.encode()) for content in UTF8), (spaced, SECRET.encode()), (spaced, spaced[:-2]),
+                 (json.dumps({"kty": "oct", "k": base64.urlsafe_b64encode(binary).decode()}).encode(), binary)]
         node = self.with_keys(*(content for content, _ in cases)).start()
         self.assertEqual([self.reason(node, token(key, str(n), sub="anna")) for n, (_, key) in enumerate(cases)],
                          [1] * len(cases))
-        self.assertIn("32 bytes", run("check-config", "-c", self.with_keys(SECRET[:20].encode("utf-16")).config)[1])
+        self.assertIn("32 bytes", run("check-config", "-c", self.with_keys(SECRET[:20].encode() + b" " * 20).config)[1])
+
+    def test_a_file_in_another_encoding_is_refused_with_its_name(self):
+        node = self.node({})
+        data = node.root / "data"
+        file, check = data / "given", ("check-config", "-c", node.config)
+        readers = [(data / "admin.password", ("-c", node.config), {}), (data / "jwt.secret", ("-c", node.config), {}),
+                   *((file, (*check, "--set", "clientJwt.audience=chat", "--set", setting), {}) for setting in (
+                       f"clientJwt.keys=k:HS256:{file}", f"clientJwt.keys=k:RS256:{file}", f"clientJwt.jwks={file}")),
+                   (file, check, {"WK_MANAGERTOKEN_FILE": file}), (file, check, {"WK_AUTH_USERS_FILE": file}),
+                   (file, check, {"WK_MANAGERTOKEN_FILE": file, "WK_MANAGERTOKEN": SECRET})]
+        for path, words, env in readers:
+            for content in NOT_UTF8:
+                with self.subTest(path=path.name, words=words[-1], env=env, content=content[:8]):
+                    path.write_bytes(content)
+                    status, output = run(*words, **env)
+                    self.assertRegex(output, f'data/{path.name}"? is not UTF-8 text: convert it from UTF-16')
+                    self.assertEqual((status, path.read_bytes()), (78, content))
+            path.unlink()
+
+    def test_a_mark_and_a_line_end_are_not_part_of_a_variables_file(self):
+        node = self.node({})
+        for content in UTF8:
+            (node.root / "token").write_bytes(content)
+            for value, status in (WIDE, 0), (SECRET, 78):  # the two variables must agree
+                self.assertEqual(run("check-config", "-c", node.config, WK_MANAGERTOKEN_FILE=node.root / "token",
+                                     WK_MANAGERTOKEN=value)[0], status)
 
     def test_typed_console_credentials_are_used_and_kept(self):
-        for content, *readings in [(b"Blue-Kettle-2031\n", "Blue-Kettle-2031"), (f"{WIDE}\r\n".encode("utf-16"), WIDE),
-                                   (b"a" * 63 + b"\n", "a" * 63), (b"b" * 80 + b"\n", "b" * 80, "b" * 64),
-                                   (b"c" * 64 + b"\nwrapped\n", "c" * 64)]:
+        for content, typed in [(b"Blue-Kettle-2031\n", "Blue-Kettle-2031"), (UTF8[-1], WIDE), (b"a" * 64 + b"\r\n", "a" * 64),
+                               (b"b" * 65 + b"\n", "b" * 65)]:
             files = {"admin.password": content, "jwt.secret": content}
             node = self.node(files).start()
-            for text, right in *((text, True) for text in readings), (readings[0] + "x", False):
+            for text, right in (typed, True), (typed + "x", False), (typed[:-1], False):
                 bearer = {"Authorization": "Bearer " + token(text.encode(), username="admin")}
                 self.assertEqual(self.signs_in(node, text), right, text)
                 self.assertEqual(node.call("GET", "/cluster/nodes", headers=bearer, port="manager")[0], 200 if right else 401)
@@ -71,8 +102,9 @@ class SecretFiles(srv.Running, unittest.TestCase):
             node.stop()
 
     def test_unusable_console_credentials_are_named_and_kept(self):
-        for name, content, cause in [("admin.password", b"\r\n", "is empty"), ("admin.password", b"caf\xe9", "is not UTF-8"),
-                                     ("admin.password", b"a\nb", "has more than one"), ("jwt.secret", b"abc", "has fewer")]:
+        for name, content, cause in [("admin.password", b"\r\n", "is empty"), ("admin.password", b"a\nb", "has more than one"),
+                                     ("admin.password", b"c" * 64 + b"\nwrapped\n", "has more than one"),
+                                     ("jwt.secret", b"abc", "has fewer")]:
             node = self.node({name: content})
             status, output = run("-c", node.config)
             self.assertIn(f"{name} {cause}", output)

@@ -74,6 +74,17 @@ class SignIn(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/nodes/1003/remove", {"force": 1})[0], 200), 60)
         self.expect(nodes[:2], removed, [401] * 2)
 
+    def test_files_that_are_too_long_to_share_give_a_session_for_every_node(self):
+        cluster = self.serve(SMALL, start=False)
+        for i, node in enumerate(cluster.nodes):
+            (node.root / "data").mkdir()
+            for name in FILES:
+                (node.root / name).write_text(f"{i}" + "密" * 30, encoding="utf-8")
+        cluster.start()
+        for i, node in enumerate(cluster.nodes):
+            self.expect(cluster.nodes, login(node.ports["manager"], "admin", f"{i}" + "密" * 30), [200] * 3)
+            self.assertRaises(AssertionError, login, node.ports["manager"], "admin", f"{i}" + "密" * 21)
+
     def test_a_replaced_password_file_is_reloaded_and_sessions_end(self):
         nodes = self.serve(dict(SMALL, logger={"level": "info"})).nodes
         old, session, ports = password(nodes[0]), admin(nodes[0]), [node.ports["manager"] for node in nodes]

@@ -220,7 +220,7 @@ class Providers(srv.Running, unittest.TestCase):
             self.assertEqual((login(node, sign(NEW, kid)), plain.requests), (CLOSED, 0))
 
     def test_a_file_is_read_again_and_a_withdrawn_key_stops_working(self):
-        node = self.node(self.file(json.dumps(key_set(old=OLD)).encode("utf-16")), jwksRefresh="5s")
+        node = self.node(self.file(json.dumps(key_set(old=OLD)).encode("utf-8-sig")), jwksRefresh="5s")
         self.assertEqual(login(node, sign()), ACCEPTED)
         self.file(key_set(old=OLD, new=NEW))
         self.assertEqual(login(node, sign(NEW, None)), ACCEPTED)
@@ -248,7 +248,7 @@ class Providers(srv.Running, unittest.TestCase):
 
     def test_the_forms_of_a_public_key(self):
         pem, der = (OLD.public_key().public_bytes(e, PublicFormat.SubjectPublicKeyInfo) for e in (Encoding.PEM, Encoding.DER))
-        forms = [der, base64.b64encode(der), pem.replace(b"\n", b" "), pem.decode(), pem.decode().encode("utf-16"),
+        forms = [der, base64.b64encode(der), pem.replace(b"\n", b" "), pem.decode(), pem.decode().replace("\n", "\r\n").encode("utf-8-sig"),
                  OLD.public_key().public_bytes(Encoding.PEM, PublicFormat.PKCS1), jwk(OLD.public_key(), None),
                  key_set(other=NEW, k7=OLD)]
         node = self.node(keys=[f"k{n}:RS256:{self.file(form, str(n))}" for n, form in enumerate(forms)])

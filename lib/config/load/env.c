@@ -134,9 +134,7 @@ static const char *env_content_problem(const char *key, wkim_slice text)
 
     if (!text.n && wk_config_is_temporary(i))
         return NULL;
-    if (text.n && is_list && wk_slice_is_utf8(text) && !memchr(text.p, 0, text.n))
-        return NULL;
-    return wk_secret_line_problem(text);
+    return text.n && is_list ? wk_secret_text_problem(text) : wk_secret_line_problem(text);
 }
 
 static const char *env_read_problem(int error)
@@ -162,7 +160,7 @@ static void env_put_file(wkim_config *cfg, char *const *environment, const char 
     if (!wk_secret_file_read(&file, path)) {
         wk_problems_add(p, 1, "config: %s: cannot read \"%s\": %s [%s]", key, path,
                         env_read_problem(errno), where);
-    } else if (plain) {
+    } else if (plain && !wk_secret_text_problem(file.text)) {
         if (!wk_slice_eq(wk_secret_trim(wk_str(plain)), file.text))
             wk_problems_add(p, 1, "config: %s: %.*s and %.*s give different values: keep one", key,
                             plain_n, entry, n, entry);

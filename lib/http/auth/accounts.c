@@ -42,7 +42,7 @@ struct wk_accounts {
     const char *nobody; /* what passwords of unknown names are compared with; of users, or fixed */
     int64_t expire_s;
     const char *generated[WK_CREDENTIALS]; /* borrowed; NULL: it is configured */
-    char *other_reading[WK_CREDENTIALS];   /* of its file, also accepted; or NULL */
+    char *too_long[WK_CREDENTIALS];        /* to share, so `generated` is its digest; or NULL */
     struct wk_keyring *keyring;            /* borrowed; may be NULL */
 };
 
@@ -91,20 +91,24 @@ static int account_read_accounts(struct wk_accounts *a, const wkim_config *cfg)
 
 static const char *account_secret_problem(enum wk_credential kind, wkim_slice text)
 {
-    if (kind == WK_CREDENTIAL_PASSWORD || memchr(text.p, 0, text.n))
+    if (kind == WK_CREDENTIAL_PASSWORD)
         return wk_secret_line_problem(text);
-    return text.n < SIGNING_KEY_BYTES_MIN ? "has fewer than 16 bytes" : NULL;
+    const char *problem = wk_secret_text_problem(text);
+
+    return !problem && text.n < SIGNING_KEY_BYTES_MIN ? "has fewer than 16 bytes" : problem;
 }
 
-static wkim_slice account_first_bytes(wkim_slice text)
+static char *account_hex(const uint8_t bytes[SECRET_BYTES])
 {
-    const size_t n = text.n < WK_CREDENTIAL_CHARS ? text.n : WK_CREDENTIAL_CHARS;
+    char *text = wk_malloc(2 * SECRET_BYTES + 1);
 
-    return wk_slice(text.p, strnlen((const char *)text.p, n));
+    for (size_t i = 0; text && i < SECRET_BYTES; i++)
+        snprintf(text + 2 * i, 3, "%02x", bytes[i]);
+    return text;
 }
 
-/* A file has two readings: what was typed, and its first 64 bytes, which is how release 0.2.0 reads
- * it.  *out is one that is short enough to share.  WKIM_ENOTFOUND: there is no file or no byte. */
+/* *out is what the nodes share, and make tokens with: the secret, or the digest of one that is too
+ * long for the keyring.  WKIM_ENOTFOUND: there is no file or no byte. */
 static int account_read_secret(struct wk_accounts *a, const char *path, enum wk_credential kind,
                                char **out)
 {
@@ -117,22 +121,21 @@ static int account_read_secret(struct wk_accounts *a, const char *path, enum wk_
                    ? WKIM_ENOTFOUND
                    : wk_refuse(WKIM_EIO, "cannot read %.150s: %s", path, strerror(error));
     }
-    const wkim_slice typed = file.text;
-    const wkim_slice first = account_first_bytes(file.converted ? typed : file.raw);
-    const char *problem = account_secret_problem(kind, typed);
-    const bool has_first = file.raw.n >= WK_CREDENTIAL_CHARS &&
-                           !account_secret_problem(kind, wk_secret_trim(first));
-    const bool fits = !problem && typed.n <= WK_CREDENTIAL_CHARS;
-    const wkim_slice shared = fits ? typed : has_first ? first : account_first_bytes(typed);
-    const wkim_slice other = problem || (fits && has_first) ? first : typed;
-    const bool differs = !wk_slice_eq(shared, other);
+    const char *problem = account_secret_problem(kind, file.text);
     int rc = WKIM_OK;
 
-    if (problem && !has_first)
+    if (problem) {
         rc = wk_refuse(WKIM_ECONFIG, "%.120s %s; delete it to have one generated", path, problem);
-    else if (!(*out = wk_strdup_n(shared.p, shared.n)) ||
-             (differs && !(a->other_reading[kind] = wk_strdup_n(other.p, other.n))))
+    } else if (!(*out = wk_strdup_n(file.text.p, file.text.n))) {
         rc = WKIM_ENOMEM;
+    } else if (file.text.n > WK_CREDENTIAL_CHARS) {
+        uint8_t digest[SECRET_BYTES];
+
+        wk_hmac_sha256(digest, file.text, (wkim_slice[]){wk_str("shared credential")}, 1);
+        a->too_long[kind] = *out;
+        *out = account_hex(digest);
+        rc = *out ? WKIM_OK : WKIM_ENOMEM;
+    }
     wk_secret_file_fini(&file);
     return rc;
 }
@@ -154,15 +157,8 @@ static void account_write_secret(const char *path, const char *text)
 static char *account_make_secret(void)
 {
     uint8_t bytes[SECRET_BYTES];
-    char *text = wk_malloc(2 * SECRET_BYTES + 1);
 
-    if (!text || getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes)) {
-        wk_free(text);
-        return NULL;
-    }
-    for (size_t i = 0; i < SECRET_BYTES; i++)
-        snprintf(text + 2 * i, 3, "%02x", bytes[i]);
-    return text;
+    return getrandom(bytes, sizeof(bytes), 0) == (ssize_t)sizeof(bytes) ? account_hex(bytes) : NULL;
 }
 
 static bool account_path(const wkim_config *cfg, enum wk_credential kind, char path[PATH_BYTES])
@@ -185,7 +181,9 @@ void wk_accounts_file_write(const wkim_config *cfg, enum wk_credential kind, con
 {
     char path[PATH_BYTES];
 
-    if (account_path(cfg, kind, path))
+    /* The text comes from another node.  One that the next start would refuse is not kept. */
+    if (!account_secret_problem(kind, wk_secret_trim(wk_str(text))) &&
+        account_path(cfg, kind, path))
         account_write_secret(path, text);
 }
 
@@ -268,7 +266,7 @@ void wk_accounts_free(struct wk_accounts *a)
         wk_free(a->users[i].permissions);
     }
     for (int kind = 0; kind < WK_CREDENTIALS; kind++)
-        wk_free(a->other_reading[kind]);
+        wk_free(a->too_long[kind]);
     wk_free(a->users);
     wk_free(a->secret);
     wk_free(a->previous_secret);
@@ -328,9 +326,8 @@ int wk_accounts_know(const struct wk_accounts *a, wkim_slice name, wkim_slice pa
     int right = wk_password_is(u ? u->password : a->nobody, password);
     char other[WK_CREDENTIAL_CHARS + 1];
 
-    if (a->other_reading[WK_CREDENTIAL_PASSWORD])
-        right |=
-            wk_password_is(a->other_reading[WK_CREDENTIAL_PASSWORD], password) && u == &a->users[0];
+    if (a->too_long[WK_CREDENTIAL_PASSWORD])
+        right |= wk_password_is(a->too_long[WK_CREDENTIAL_PASSWORD], password) && u == &a->users[0];
     for (size_t at = 0; account_next_shared(a, WK_CREDENTIAL_PASSWORD, &at, other);)
         right |= wk_password_is(other, password) && u == &a->users[0];
     return u && right;
@@ -414,8 +411,7 @@ char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t no
 const char *wk_accounts_login(const struct wk_accounts *a, wkim_slice token, int64_t now_s,
                               struct wk_login *out)
 {
-    const char *own[] = {a->secret, a->previous_secret,
-                         a->other_reading[WK_CREDENTIAL_SIGNING_KEY]};
+    const char *own[] = {a->secret, a->previous_secret, a->too_long[WK_CREDENTIAL_SIGNING_KEY]};
     const char *key = NULL;
     struct wk_jwt_claims c;
     char other[WK_CREDENTIAL_CHARS + 1];

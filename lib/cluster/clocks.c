@@ -30,7 +30,7 @@ struct peer {
     struct span system, time;
     struct wk_clocks_state state;
     int64_t asked_us, heard_us; /* of the last answer; 0: none since the last hello */
-    bool known, linked, old, settled;
+    bool known, linked, settled;
 };
 
 struct wk_clocks {
@@ -171,7 +171,7 @@ static void clocks_gather(struct wk_clocks *k, bool hellos)
     k->n_votes = 1;
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const struct peer *p = &k->peers[node];
-        if (p->linked && p->known && (hellos || p->old || clocks_has_answered(k, p)))
+        if (p->linked && p->known && (hellos || clocks_has_answered(k, p)))
             k->votes[k->n_votes++] = (struct vote){ p->system, node };
     }
 }
@@ -356,7 +356,7 @@ static bool clocks_is_confirmed(const struct wk_clocks *k)
 {
     for (uint32_t i = 1; i < k->n_votes; i++) {
         const struct peer *p = &k->peers[k->votes[i].node];
-        if (!p->old && p->asked_us < k->doubted_us)
+        if (p->asked_us < k->doubted_us)
             return false;
     }
     return true;
@@ -431,7 +431,7 @@ void wk_clocks_set_members(struct wk_clocks *k, uint32_t count)
     pthread_mutex_unlock(&k->lock);
 }
 
-void wk_clocks_hello(struct wk_clocks *k, uint16_t node, uint64_t clock_ms, bool answers)
+void wk_clocks_hello(struct wk_clocks *k, uint16_t node, uint64_t clock_ms)
 {
     WK_ASSERT(node < WK_NODES_MAX);
     if (!clock_ms || clock_ms >= TIME_MAX_US / 1000)
@@ -439,24 +439,22 @@ void wk_clocks_hello(struct wk_clocks *k, uint16_t node, uint64_t clock_ms, bool
     clocks_lock(k);
     struct peer *p = &k->peers[node];
     const int64_t lo = (int64_t)clock_ms * 1000 - k->now_us;
-    if (!answers || !clocks_has_answered(k, p))
+    if (!clocks_has_answered(k, p))
         *p = (struct peer){ .system = { lo, lo + ROUND_TRIP_MAX_US },
                             .known = true,
-                            .linked = p->linked,
-                            .old = !answers };
+                            .linked = p->linked };
     pthread_mutex_unlock(&k->lock);
 }
 
-bool wk_clocks_link(struct wk_clocks *k, uint16_t node, bool up)
+void wk_clocks_link(struct wk_clocks *k, uint16_t node, bool up)
 {
     WK_ASSERT(node < WK_NODES_MAX);
     clocks_lock(k);
-    const bool came = up && !k->peers[node].linked, probe = up && !k->peers[node].old;
+    const bool came = up && !k->peers[node].linked;
     k->peers[node].linked = up;
     if (came && !k->settled)
         clocks_judge(k);
     pthread_mutex_unlock(&k->lock);
-    return probe;
 }
 
 /* A slow answer that fits the earlier ones takes nothing from their precision. */
@@ -575,18 +573,6 @@ void wk_clocks_status(struct wk_clocks *k, struct wk_clocks_status *out)
         out->stepped = k->stepped;
     }
     pthread_mutex_unlock(&k->lock);
-}
-
-int64_t wk_clocks_old_offset_ms(struct wk_clocks *k, uint16_t node)
-{
-    WK_ASSERT(node < WK_NODES_MAX);
-    clocks_lock(k);
-    const struct peer *p = &k->peers[node];
-    const bool wrong =
-        k->settled && p->linked && p->old && llabs(clocks_distance(p->system, k->base)) > WRONG_US;
-    const int64_t offset_ms = wrong ? (p->system.lo - k->base) / 1000 : 0;
-    pthread_mutex_unlock(&k->lock);
-    return offset_ms;
 }
 
 static void clocks_tell(struct wk_clocks *k)

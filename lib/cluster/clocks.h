@@ -51,11 +51,10 @@ void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out,
 
 /* The nodes of which a majority has to agree, with this one.  Until then nothing is settled. */
 void wk_clocks_set_members(struct wk_clocks *k, uint32_t count);
-/* The system clock in a hello.  `answers`: the node's release answers probes; if not, this reading
- * stands for as long as the link. */
-void wk_clocks_hello(struct wk_clocks *k, uint16_t node, uint64_t clock_ms, bool answers);
-/* Only linked members count.  Returns whether to probe the node. */
-bool wk_clocks_link(struct wk_clocks *k, uint16_t node, bool up);
+/* The system clock in a hello. */
+void wk_clocks_hello(struct wk_clocks *k, uint16_t node, uint64_t clock_ms);
+/* Only linked members count. */
+void wk_clocks_link(struct wk_clocks *k, uint16_t node, bool up);
 void wk_clocks_answer(struct wk_clocks *k, struct wk_buf *out);
 /* A peer's answer to the probe that left at asked_us on the monotonic clock. */
 void wk_clocks_heard(struct wk_clocks *k, uint16_t node, uint64_t asked_us, wkim_slice answer);
@@ -70,7 +69,4 @@ struct wk_clocks_status {
     bool stepped;
 };
 void wk_clocks_status(struct wk_clocks *k, struct wk_clocks_status *out);
-/* How far the clock of a node that answers no probes was ahead when its link opened; 0: it was
- * right, or the node reports on itself. */
-int64_t wk_clocks_old_offset_ms(struct wk_clocks *k, uint16_t node);
 #endif

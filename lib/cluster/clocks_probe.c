@@ -38,8 +38,12 @@ static void probe_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
 
 static void probe_send(struct wk_cluster *c, struct wk_shard *s, uint16_t node)
 {
-    if (s != c->slots[0].shard ||
-        !wk_clocks_link(c->opt.clocks, node, wk_cluster_member_link(c, node) != 0))
+    if (s != c->slots[0].shard)
+        return;
+    const bool is_linked = wk_cluster_member_link(c, node) != 0;
+
+    wk_clocks_link(c->opt.clocks, node, is_linked);
+    if (!is_linked)
         return;
     (void)probe_begin(c, node, false, wk_clock_now_us(c->opt.clock));
     wk_wire_end(c->wire, s);

@@ -4,7 +4,7 @@
  * handler that goes on to ask other slots starts that round early, so that the two waits overlap.
  *
  * Nobody is asked with one voter, for what ends in the log of the slot, and for what a handler
- * marks as confirmed.  Otherwise there are three ways, the first two from feature level 5:
+ * marks as confirmed.  Otherwise there are three ways:
  *   - A read comes from a voter that is a quorum with the leader.  The answer leaves at once, and
  *     the voter drops it unless it still follows in that term when it arrives (remote.c).
  *   - The leader asks its voters.  One frame to a node has the questions of all slots of a shard's
@@ -16,7 +16,6 @@
  * Whom it asks never changes what an answer proves, only how soon one comes. */
 #include "cluster/confirm.h"
 #include "base/cursor.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
 
@@ -28,9 +27,7 @@ static bool confirm_has_witnesses(const struct wk_slot *s)
 {
     const struct wk_cluster *c = s->cluster;
 
-    return s->raft && s->cure != WK_CURE_OPEN && !s->machine->admits && c->opt.level &&
-           atomic_load_explicit(c->opt.level, memory_order_relaxed) >= WK_LEVEL_5 &&
-           !wk_cluster_is_outdated(c);
+    return s->raft && s->cure != WK_CURE_OPEN && !s->machine->admits && !wk_cluster_is_outdated(c);
 }
 
 static bool confirm_is_member(const struct wk_slot *s, uint16_t node, uint64_t member)

@@ -187,10 +187,6 @@ static int cut_new(struct cut **out, struct wk_slot *s, uint16_t node,
         return WKIM_ENOTFOUND; /* the one that it read is gone: it begins anew */
     if (!cut_is_member(s, node))
         return WKIM_EDENIED;
-    /* An earlier release would delete the rows that this replica has lost. */
-    if (s->standing.lossy.is && s->id != WK_SLOT_CONTROL && wk_cluster_can_repair(c) &&
-        !wk_standing_is_reported(c, node))
-        return WKIM_EDENIED;
     if (atomic_fetch_add(&c->cuts, 1) >= CUTS_MAX) {
         atomic_fetch_sub(&c->cuts, 1);
         return WKIM_EBUSY;

@@ -98,7 +98,7 @@ static void handover_tell_sick(struct wk_slot_runner *r, uint8_t health)
         return;
     r->sick_told_ms = now_ms;
     const uint8_t said[] = { health, (uint8_t)r->cluster->space.level };
-    handover_tell_all(r, WK_WIRE_SICK, wk_slice(said, wk_space_is_shared(r->cluster) ? 2 : 1));
+    handover_tell_all(r, WK_WIRE_SICK, wk_slice(said, sizeof(said)));
 }
 
 static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)

@@ -2,6 +2,7 @@
 #ifndef WK_CLUSTER_INTERNAL_H
 #define WK_CLUSTER_INTERNAL_H
 #include <pthread.h>
+#include "base/level.h"
 #include "cluster/cluster.h"
 #include "cluster/disk_history.h"
 #include "cluster/driven.h"
@@ -69,7 +70,7 @@ struct wk_retire_question {
     uint64_t until_ms; /* so long no other question is taken */
 };
 
-/* A command of checksum.c.  It changes no rows; from feature level 5. */
+/* A command of checksum.c.  It changes no rows. */
 #define WK_SLOT_CHECK 0xfffe
 
 /* What the verifier knows of a replica, and wants from it (repair.h). */
@@ -397,7 +398,6 @@ void wk_clocks_listen(struct wk_cluster *c);
 void wk_clocks_start(struct wk_cluster *c, const struct wk_shard *s);
 
 /* quiet.c: idle groups get no ticks.  @shard */
-bool wk_quiet_is_enabled(const struct wk_cluster *c); /* by the feature level */
 bool wk_quiet_beat_is_due(const struct wk_slot_runner *r); /* at this tick of this shard */
 void wk_quiet_count_beats(struct wk_slot_runner *r); /* at each tick, before those of the slots */
 /* At each tick too.  hands_over: the node wants to give all its leaderships away. */
@@ -456,10 +456,6 @@ void wk_slot_lead_ends(struct wk_slot *s);
 void wk_slot_end_calls(struct wk_slot *s, int batched, int proposed);
 void wk_slot_propose_stage(struct wk_shard *sh, struct wk_deferred *h);
 void wk_slot_apply_round(struct wk_slot_runner *r);
-/* The node has a cluster, which has reached the floor of feature levels.  Until then it speaks only
- * Raft and the controller's protocol, so that its data still suits the release that wrote it. */
-bool wk_cluster_at_floor(const struct wk_cluster *c);
-bool wk_slot_awaits_floor(const struct wk_slot *s); /* the controller does not */
 void wk_slot_maybe_serve(struct wk_slot *s); /* a new leader begins to, if it can */
 /* apply.c: an entry, from the log or from s->apply_pending, which then becomes *pending. */
 int wk_apply_entry_bytes(struct wk_slot *s, uint64_t index, struct wk_pending **pending,
@@ -502,4 +498,17 @@ bool wk_skip_names(wkim_slice entry, const struct wk_slot_trouble *bad); /* it s
 /* open.c: repeats the read that failed and updates read_rc.  The core may never ask again: a former
  * leader no longer needs the entries that it was sending. */
 void wk_replica_read_again(struct wk_slot *s);
+
+/* The node has a cluster, which has reached the floor of feature levels.  Until then no group is
+ * quiet, and nothing new is stored, so that the data still suits the release that wrote it. */
+static inline bool wk_cluster_at_floor(const struct wk_cluster *c)
+{
+    return atomic_load_explicit(c->opt.level, memory_order_relaxed) >= WK_LEVEL_FLOOR;
+}
+
+/* The controller does not wait, because it raises the level. */
+static inline bool wk_slot_awaits_floor(const struct wk_slot *s)
+{
+    return !wk_cluster_at_floor(s->cluster) && s->id != WK_SLOT_CONTROL;
+}
 #endif

@@ -1,5 +1,5 @@
-/* Whether the direct connection to each peer carries full-size frames in time, from feature
- * level 5. It is probed also while a tunnel has its traffic.  For survey.c, unless noted. */
+/* Whether the direct connection to each peer carries full-size frames in time.
+ * It is probed also while a tunnel has its traffic.  For survey.c, unless noted. */
 #ifndef WK_CLUSTER_PATH_H
 #define WK_CLUSTER_PATH_H
 #include "cluster/cluster.h"

@@ -6,7 +6,6 @@
 #include "cluster/remote.h"
 #include "base/cores.h"
 #include "base/cursor.h"
-#include "base/level.h"
 #include "cluster/rank.h"
 #include "cluster/seed.h"
 #include "cluster/stopping.h"
@@ -60,7 +59,7 @@ static bool peers_declines(struct wk_slot *s, const struct wk_raft_msg *m, size_
     if (s->repair.declines && m->type == WK_RAFT_MSG_APPEND && m->n_entries)
         return true; /* refill.c */
     if (m->type != WK_RAFT_MSG_APPEND || !m->n_entries || s->id == WK_SLOT_CONTROL ||
-        !wk_space_is_shared(s->cluster) || wk_space_takes(s->cluster, bytes))
+        wk_space_takes(s->cluster, bytes))
         return false;
     for (uint32_t i = 0; i < m->n_entries; i++) {
         if (!peers_entry_adds(s, &m->entries[i]))
@@ -386,7 +385,7 @@ static void peers_ask_leader(struct wk_slot *s)
     struct wk_wire *w = s->cluster->wire;
 
     if (!node || node >= WK_NODES_MAX || node == s->cluster->opt.node_id ||
-        !wk_quiet_is_enabled(s->cluster) || (works && wk_raft_unheard_ticks(s->raft) < ASK_TICKS))
+        !wk_cluster_at_floor(s->cluster) || (works && wk_raft_unheard_ticks(s->raft) < ASK_TICKS))
         return;
     (void)wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_WHO, s->id);
     wk_wire_end(w, s->shard);
@@ -498,7 +497,7 @@ void wk_peers_tell(struct wk_slot *s, bool leads)
     const bool news = wk_route_learn(s, s->lead_term, (uint16_t)s->cluster->opt.node_id, leads);
 
     /* A quiet follower may not have heard of the next leader, which this node knows already. */
-    if (!w || (!news && (leads || !wk_quiet_is_enabled(s->cluster))))
+    if (!w || (!news && (leads || !wk_cluster_at_floor(s->cluster))))
         return;
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         if (wk_wire_link(w, s->shard, node))
@@ -558,7 +557,7 @@ static void peers_check_route(struct wk_slot *s, uint16_t node)
     const struct wk_cluster *c = s->cluster;
     const uint64_t route = wk_route(s);
 
-    if (wk_route_node(route) != node || !c->opt.level || atomic_load(c->opt.level) < WK_LEVEL_4)
+    if (wk_route_node(route) != node)
         return;
     wk_buf_u64(wk_wire_begin(c->wire, s->shard, node, WK_LINK_RAFT, WK_WIRE_WHO, s->id),
                wk_route_term(route));

@@ -16,15 +16,9 @@
 #include "cluster/quiet.h"
 #include "base/cores.h"
 #include "cluster/internal.h"
-#include "base/level.h"
 
 #define SILENT_TICKS 5 /* without a beat, a node is silent; half of an election timeout */
 #define STUCK_MS 200   /* a shard whose tick is so late is stuck */
-
-bool wk_quiet_is_enabled(const struct wk_cluster *c)
-{
-    return c->opt.level && atomic_load_explicit(c->opt.level, memory_order_relaxed) >= WK_LEVEL_2;
-}
 
 static uint8_t *quiet_state(const struct wk_slot *s)
 {
@@ -174,7 +168,7 @@ bool wk_quiet_beat_is_due(const struct wk_slot_runner *r)
 {
     const struct wk_cluster *c = r->cluster;
 
-    if (!wk_quiet_is_enabled(c))
+    if (!wk_cluster_at_floor(c))
         return false;
     for (uint32_t i = 0; i < c->opt.n_shards; i++) {
         const uint64_t due_ms = atomic_load(&c->runners[i].tick_due_ms);
@@ -191,7 +185,7 @@ void wk_quiet_count_beats(struct wk_slot_runner *r)
     struct wk_beats *b = &r->beats;
     bool changed = false; /* a node fell silent or began to beat */
 
-    if (!wk_quiet_is_enabled(r->cluster))
+    if (!wk_cluster_at_floor(r->cluster))
         return;
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         const uint16_t beats = atomic_load_explicit(&r->cluster->beats[node], memory_order_relaxed);

@@ -143,15 +143,15 @@ static bool rank_includes(const struct wk_slot *s, uint64_t member, struct wk_re
 }
 
 /* A lossy leader would hide messages, and give their sequence numbers to new ones.  But the
- * controller must admit the replacement of a node that is away, and below feature level 5 no merge
- * will ever end the wait. */
+ * controller must admit the replacement of a node that is away, and a single node has nobody to
+ * merge with. */
 bool wk_rank_may_serve(const struct wk_slot *s)
 {
-    const bool control = s->id == WK_SLOT_CONTROL, merges = wk_cluster_can_repair(s->cluster);
+    const bool control = s->id == WK_SLOT_CONTROL;
 
     if (!s->standing.lossy.is)
         return true;
-    if (merges && !control)
+    if (s->cluster->wire && !control)
         return false;
     const struct wk_others o = wk_rank_others(s);
 

@@ -30,14 +30,13 @@ int wk_standing_load(struct wk_slot *s);          /* reads the lossy mark again 
 void wk_standing_update(struct wk_slot *s);       /* after anything that may change it */
 void wk_standing_tick(struct wk_slot *s);         /* of a replica that is awake */
 int wk_standing_mark(struct wk_slot *s, bool is); /* stores whether the replica is lossy */
-/* Any thread.  A node of an earlier release reports nothing, and its replicas count as current. */
+/* Any thread. */
 struct wk_replica_record wk_standing_of(const struct wk_slot *s, uint64_t member);
 bool wk_standing_is_reported(const struct wk_cluster *c, uint64_t member);
 
 /* For survey.c, on its shard.  The standings precede each of its reports. */
 bool wk_standing_collect(struct wk_cluster *c); /* true: they have changed */
 void wk_standing_send(struct wk_cluster *c, uint16_t node);
-void wk_standing_report_ends(struct wk_cluster *c, uint16_t node);
 
 /* fault.c */
 void wk_slot_declare_lossy(struct wk_slot *s); /* `verify --merge` has begun on some member */

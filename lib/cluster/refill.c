@@ -149,10 +149,8 @@ enum wk_outlook wk_refill_outlook(const struct wk_slot *s)
     }
     const bool lossy = wk_standing_own(s->cluster, s->id) == WK_REPLICA_LOSSY;
 
-    if (!whole && !lossy && !o.count[WK_REPLICA_COPYING])
+    if ((!whole && !lossy && !o.count[WK_REPLICA_COPYING]) || !wk_cluster_can_repair(s->cluster))
         return stuck;
-    if (!wk_cluster_can_repair(s->cluster))
-        return WK_OUTLOOK_NEEDS_LEVEL;
     if (away && (whole < 2 || whole <= s->conf.n_voters / 2))
         return WK_OUTLOOK_NEEDS_NODE;
     if (!whole && o.count[WK_REPLICA_DAMAGED])
@@ -255,7 +253,7 @@ static int refill_gaps(struct wk_cluster *c, uint64_t table, const struct wk_gap
                        const struct wk_table_pace *pace, struct wkim_error *err)
 {
     if (!wk_cluster_can_repair(c))
-        return wk_fail(err, WKIM_EUNSUPPORTED, "a repair needs other replicas and feature level 5");
+        return wk_fail(err, WKIM_EUNSUPPORTED, "a repair needs other replicas");
     struct wk_comparison *found = wk_calloc(c->n_groups, sizeof(*found));
     int rc = found ? refill_find_sources(c, gaps, pace, found, err) : WKIM_ENOMEM;
 

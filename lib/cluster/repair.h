@@ -2,7 +2,6 @@
  * the verifier's thread, and block. */
 #ifndef WK_CLUSTER_REPAIR_H
 #define WK_CLUSTER_REPAIR_H
-#include "base/level.h"
 #include "base/limits.h"
 #include "cluster/aside.h"
 #include "cluster/seed.h"
@@ -79,7 +78,7 @@ struct wk_comparison {
 
 static inline bool wk_cluster_can_repair(const struct wk_cluster *c)
 {
-    return c->wire && c->opt.level && *c->opt.level >= WK_LEVEL_5;
+    return c->wire && wk_cluster_at_floor(c);
 }
 
 /* checksum.c */

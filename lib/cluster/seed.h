@@ -17,7 +17,7 @@ enum wk_part_flag {
     WK_PART_SAME = 1, /* the asker has these rows */
     WK_PART_SLOWLY = 2, /* the log of the source is busy */
     WK_PART_LOSSY = 4, /* the source lacks rows (lossy.h) */
-    WK_PART_LOSS = 8   /* in the first step, from feature level 7: where it lacks them */
+    WK_PART_LOSS = 8   /* in the first step: where it lacks them */
 };
 
 /* An item of WK_WIRE_PART, from the flags on. */

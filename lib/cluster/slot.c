@@ -1,7 +1,6 @@
 /* What the leader of a slot does: calls, commands of a round -> one entry, which replica.c carries
  * on. */
 #include "cluster/internal.h"
-#include "base/level.h"
 #include "cluster/remote.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -63,16 +62,6 @@ void wk_slot_lead_begins(struct wk_slot *s)
         s->lead_term = s->hard_term;
     wk_count(&wk_slot_runner(s)->count.elections_won, 1);
     wk_slot_watch(s);
-}
-
-bool wk_cluster_at_floor(const struct wk_cluster *c)
-{
-    return atomic_load_explicit(c->opt.level, memory_order_relaxed) >= WK_LEVEL_FLOOR;
-}
-
-bool wk_slot_awaits_floor(const struct wk_slot *s)
-{
-    return !wk_cluster_at_floor(s->cluster) && s->id != WK_SLOT_CONTROL;
 }
 
 void wk_slot_level_raised(struct wk_slot *s)

@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/disk.h"
-#include "base/level.h"
 #include "cluster/internal.h"
 
 #define STEP_BYTES (UINT64_C(64) << 10) /* less of the log is not worth counting */
@@ -103,11 +102,6 @@ bool wk_space_takes(struct wk_cluster *c, uint64_t bytes)
 uint64_t wk_cluster_free_bytes(const struct wk_cluster *c)
 {
     return c->space.free_bytes;
-}
-
-bool wk_space_is_shared(const struct wk_cluster *c)
-{
-    return c->opt.level && *c->opt.level >= WK_LEVEL_5;
 }
 
 void wk_space_heard(struct wk_cluster *c, uint16_t node, uint8_t level, uint64_t until_ms)

@@ -44,7 +44,6 @@ bool wk_space_takes(struct wk_cluster *c, uint64_t bytes);
 
 /* Any thread. */
 void wk_space_heard(struct wk_cluster *c, uint16_t node, uint8_t level, uint64_t until_ms);
-bool wk_space_is_shared(const struct wk_cluster *c); /* peers tell each other their levels */
 bool wk_space_any_peer(const struct wk_cluster *c, enum wk_space_level level, uint64_t now_ms);
 
 /* @shard */

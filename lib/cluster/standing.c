@@ -14,7 +14,6 @@
 #include "cluster/standing.h"
 
 #include "base/cursor.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "cluster/rank.h"
 #include "cluster/repair.h"
@@ -26,7 +25,6 @@
 
 struct peer {
     _Atomic uint32_t link;      /* over which the report came */
-    _Atomic bool silent;        /* it runs an earlier release */
     _Atomic uint64_t member[2]; /* in the slots, and in the controller's group */
     _Atomic uint8_t records[];
 };
@@ -219,7 +217,7 @@ static enum wk_replica_standing standing_as_stored(struct wk_slot *s, bool has_d
 
 static bool standing_is_exchanged(const struct wk_cluster *c)
 {
-    return c->standings && c->opt.level && *c->opt.level >= WK_LEVEL_4;
+    return c->standings && *c->opt.level;
 }
 
 /* NULL: nothing has come over the present link. */
@@ -244,9 +242,9 @@ static struct wk_replica_record standing_on(const struct wk_slot *s, uint16_t no
             return standing_decode(WK_REPLICA_AWAY);
         const struct peer *p = standing_peer(c, node);
 
-        if (!p || p->silent)
-            return standing_decode(!p && standing_is_exchanged(c) ? WK_REPLICA_BEHIND
-                                                                  : WK_REPLICA_CURRENT);
+        if (!p)
+            return standing_decode(standing_is_exchanged(c) ? WK_REPLICA_BEHIND
+                                                            : WK_REPLICA_CURRENT);
         runs = p->member[s->id == WK_SLOT_CONTROL];
         byte = p->records[s - c->slots];
     }
@@ -260,9 +258,7 @@ struct wk_replica_record wk_standing_of(const struct wk_slot *s, uint64_t member
 
 bool wk_standing_is_reported(const struct wk_cluster *c, uint64_t member)
 {
-    const struct peer *p = standing_peer(c, wk_member_node(member));
-
-    return p && !p->silent;
+    return standing_peer(c, wk_member_node(member)) != NULL;
 }
 
 enum wk_replica_standing wk_standing_own(const struct wk_cluster *c, uint32_t slot)
@@ -302,7 +298,6 @@ bool wk_standing_falls_short(const struct wk_cluster *c, uint16_t node, uint32_t
     return wk_record_is_bad(r) || standing_lags(r);
 }
 
-/* Below the feature level of repairs nothing would end that state, so it is not reported. */
 bool wk_standing_lacks_whole(const struct wk_cluster *c, uint32_t slot)
 {
     bool bad = false;
@@ -413,19 +408,7 @@ static void standing_receive(struct wk_cluster *c, uint32_t slot, uint16_t node,
     }
     p->member[0] = member;
     p->member[1] = controller;
-    p->silent = false;
     p->link = wk_wire_link(c->wire, c->slots[0].shard, node);
-}
-
-void wk_standing_report_ends(struct wk_cluster *c, uint16_t node)
-{
-    const uint32_t link = wk_wire_link(c->wire, c->slots[0].shard, node);
-    struct peer *p = standing_peer_made(c, node);
-
-    if (p && p->link != link) {
-        p->silent = true;
-        p->link = link;
-    }
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */

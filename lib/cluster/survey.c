@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "base/cursor.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
 #include "cluster/path.h"
@@ -92,7 +91,6 @@ static void survey_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, w
 
     if (slot != 0)
         return;
-    wk_standing_report_ends(c, node);
     if (!s->reports[node])
         s->reports[node] = wk_calloc(1, sizeof(*s->reports[node]));
     struct wk_report *r = s->reports[node];
@@ -689,7 +687,7 @@ static void survey_tick(struct wk_timer *t)
 
     (void)wk_timer_arm(&s->shard->timers, t, now_ms + TICK_MS);
     wk_tunnels_tick(c->tunnels);
-    if (!c->opt.level || atomic_load(c->opt.level) < WK_LEVEL_4 || !atomic_load(&c->belongs))
+    if (!atomic_load(c->opt.level) || !atomic_load(&c->belongs))
         return;
     /* A long stall is judged before the next one can begin. */
     const bool due = now_ms >= s->sampled_ms + SAMPLE_MS || s->stalled;

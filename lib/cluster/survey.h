@@ -1,6 +1,6 @@
 /* Faults of nodes that still run, and of the links between them.
  *
- * From feature level 4 on, each node tells the others once a second whom it reaches and how long
+ * Each node tells the others once a second whom it reaches and how long
  * its work takes.  With these reports it judges its own resources (vitals.h) and paths (path.h),
  * opens tunnels (tunnel.h), and derives the same list of faults as every other node.  Any thread.
  */

@@ -14,7 +14,6 @@
 #include <pthread.h>
 
 #include "base/cursor.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "cluster/wire.h"
 
@@ -350,7 +349,7 @@ int wk_tunnels_receive(struct wk_tunnels *t, uint16_t from, struct wk_blob *fram
 
 bool wk_tunnels_are_probed(const struct wk_tunnels *t)
 {
-    return t->opt->probes && t->opt->level && atomic_load(t->opt->level) >= WK_LEVEL_5;
+    return t->opt->probes;
 }
 
 void wk_tunnels_connected(struct wk_tunnels *t, uint16_t node, uint32_t link)

@@ -332,7 +332,7 @@ static enum wk_outlook verify_table_outlook(int rc)
 {
     switch (rc) {
     case WKIM_ENOSPC: return WK_OUTLOOK_NEEDS_SPACE;
-    case WKIM_EUNSUPPORTED: return WK_OUTLOOK_NEEDS_LEVEL;
+    case WKIM_EUNSUPPORTED:
     case WKIM_ECORRUPT:
     case WKIM_EIO: return WK_OUTLOOK_NEEDS_TOOL;
     default: return WK_OUTLOOK_REPAIRS;
@@ -442,7 +442,7 @@ static void verify_put_back(struct wk_verify *v, struct wk_slot *s)
     const bool sound = wk_standing_own(c, s->id) == WK_REPLICA_CURRENT && !s->repair.merges &&
                        s->repair.finding == WK_FINDING_NONE;
 
-    if (!sound || !c->opt.level || *c->opt.level < WK_LEVEL_7 || wk_now_ms() < v->put_back_ms)
+    if (!sound || !wk_cluster_at_floor(c) || wk_now_ms() < v->put_back_ms)
         return;
     const int rc = v->hooks.put_back(v->hooks.user, s->id);
 

@@ -29,7 +29,6 @@ enum wk_outlook {
     WK_OUTLOOK_NEEDS_SPACE, /* it will, once it has space */
     WK_OUTLOOK_NEEDS_NODE,  /* it will, once a replica that is away is back or replaced */
     WK_OUTLOOK_NEEDS_PEER,  /* another replica needs `repair-data --lossy` first */
-    WK_OUTLOOK_NEEDS_LEVEL, /* it would from feature level 5 on */
     WK_OUTLOOK_DISPUTED,    /* the other replicas differ */
     WK_OUTLOOK_NEEDS_TOOL   /* only `repair-data --lossy` can help */
 };
@@ -52,7 +51,7 @@ struct wk_verify_status {
 struct wk_verify_status wk_verify_status(struct wk_cluster *c);
 void wk_verify_now(struct wk_cluster *c); /* begins a new pass */
 /* Merges the replicas of the slots that are disputed on this node, as soon as all are current.
- * From feature level 7 on, it then puts back the messages that were set aside. */
+ * It then puts back the messages that were set aside. */
 void wk_verify_merge(struct wk_cluster *c);
 
 /* For the hooks. */

@@ -184,8 +184,8 @@ static void wire_link(struct wk_cluster *cl, uint16_t node, uint32_t link)
     struct wk_wire *w = cl->wire;
 
     if (cl->opt.clocks) /* the hello counts before any frame does */
-        (void)wk_clocks_link(cl->opt.clocks, node,
-                             link && wk_cluster_standing(cl, node) == WK_STANDING_MEMBER);
+        wk_clocks_link(cl->opt.clocks, node,
+                       link && wk_cluster_standing(cl, node) == WK_STANDING_MEMBER);
     atomic_store(&w->links[node], link);
     for (uint32_t i = 0; i < w->n_shards; i++) {
         if (!atomic_exchange(&w->per[i].told, true))

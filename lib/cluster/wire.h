@@ -18,23 +18,23 @@ enum wk_wire_kind {
     WK_WIRE_OUT = 6,    /* the same, u64 entry by which it was none any more */
     WK_WIRE_SEED = 7,   /* a question for the rows of the slot (seed.h) */
     WK_WIRE_PART = 8,
-    WK_WIRE_WHO = 9,    /* if the receiver leads the slot, it wakes and sends LED.  Empty, or from
-                         * level 4 a u64 term: if it no longer leads in that one, LED says so */
+    WK_WIRE_WHO = 9,    /* if the receiver leads the slot, it wakes and sends LED.  Empty, or
+                         * a u64 term: if it no longer leads in that one, LED says so */
     WK_WIRE_STOPS = 10, /* empty: the sender stops, and wants no leadership while this link lasts */
     WK_WIRE_SICK = 11,  /* u8 enum wk_health of the sender; well: it is slow; again each second.
-                         * From level 5, u8 enum wk_space_level follows */
+                         * Then u8 enum wk_space_level */
     WK_WIRE_ALL_HAVE = 12, /* u64 index up to which every member has the log */
-    WK_WIRE_BEAT = 13,  /* empty: all shards of the sender tick (quiet.c); feature level 2 */
-    WK_WIRE_REPORT = 14, /* the sender's links and sync time (survey.c); feature level 4 */
-    WK_WIRE_TUNNEL = 15, /* a whole frame to or from a relay (tunnel.c); feature level 4 */
-    WK_WIRE_CLOCK = 16, /* clocks_probe.c; only to nodes that support feature level 4 */
-    WK_WIRE_PROBE = 20, /* a whole frame that tests a connection (path.c); feature level 5 */
-    WK_WIRE_VERIFY = 21, /* checksum.c; feature level 5 */
-    /* Of feature level 5 (confirm.c): */
+    WK_WIRE_BEAT = 13,  /* empty: all shards of the sender tick (quiet.c) */
+    WK_WIRE_REPORT = 14, /* the sender's links and sync time (survey.c) */
+    WK_WIRE_TUNNEL = 15, /* a whole frame to or from a relay (tunnel.c) */
+    WK_WIRE_CLOCK = 16, /* clocks_probe.c */
+    WK_WIRE_PROBE = 20, /* a whole frame that tests a connection (path.c) */
+    WK_WIRE_VERIFY = 21, /* checksum.c */
+    /* Of confirm.c: */
     WK_WIRE_READ = 24,    /* u64 member that will witness the answer, then as CALL */
     WK_WIRE_CONFIRM = 25, /* u64 term, u64 round: does the receiver follow the sender? */
     WK_WIRE_FOLLOWS = 26, /* the same, u64 member: it does */
-    WK_WIRE_STANDING = 27, /* of the sender's replicas (standing.c); earlier releases ignore it */
+    WK_WIRE_STANDING = 27, /* of the sender's replicas (standing.c) */
     WK_WIRE_CAN_WAIT = 28, /* u64 number of the next call (wk_call.memory); likewise ignored */
     WK_WIRE_RIDES = 29,    /* u64 number of the next call (wk_call.rides); likewise ignored */
     WK_WIRE_KINDS

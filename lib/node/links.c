@@ -173,7 +173,7 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
     if (v != WK_MEMBERS_KNOWN && v != WK_MEMBERS_NEW && v != WK_MEMBERS_REPLACES)
         return v == WK_MEMBERS_ROLLED_BACK ? WKIM_ECORRUPT : WKIM_EDENIED;
     if (proved) {
-        wk_clocks_hello(n->time.clocks, h->node, h->clock_ms, h->level >= WK_LEVEL_4);
+        wk_clocks_hello(n->time.clocks, h->node, h->clock_ms);
         wk_node_met_write(n, &claim);
     }
     return WKIM_OK;

@@ -29,7 +29,6 @@ for seed in $(sed -e 's/#.*//' -e 's/ .*//' "$here/nodes/regressions.txt"); do r
 echo "seeds from $first on: $3, of whole nodes $4"
 run "$sim" --seed "$first" --seeds "$3"
 run "$nodes" --seed "$first" --seeds "$4"
-run "$nodes" --seed "$first" --seeds $(($4 / 4 + 4)) --level 5
 run "$nodes" --seed "$first" --seeds $(($4 / 20 + 4)) --nodes 5 --moves 3 --length 15000
 run "$nodes" --seed "$first" --seeds $(($4 / 10 + 4)) --nodes 3 --gray 2
 run "$nodes" --seed "$first" --seeds $(($4 / 20 + 4)) --nodes 5 --moves 2 --gray 2

@@ -47,15 +47,3 @@ void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list)
                        c.stepped ? "" : " while it was stopped", left);
     }
 }
-
-void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list)
-{
-    for (const struct wk_status_node *o = s->nodes; o < s->nodes + s->n_nodes; o++) {
-        const int64_t offset_ms = wk_clocks_old_offset_ms(n->time.clocks, o->id);
-
-        if (offset_ms)
-            clock_add_offset(list, o->id, offset_ms,
-                             " as of its last connection; its release does not correct that, so "
-                             "upgrade or restart it once the clock is right");
-    }
-}

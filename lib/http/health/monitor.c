@@ -48,8 +48,7 @@ json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s)
 {
     json_t *problems = json_array();
 
-    if (wk_check_cluster(m->http->node, s, problems))
-        wk_check_old_clocks(m->http->node, s, problems);
+    wk_check_cluster(m->http->node, s, problems);
     pthread_mutex_lock(&m->lock);
     wk_problem_track(problems, &m->shared, wk_clock_wall_ms(m->http->node->clock));
     pthread_mutex_unlock(&m->lock);

@@ -56,9 +56,8 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
 /* The part that needs only figures, which is all that a node of release 0.2 reports.
  * own: this node if the report is its own, or else NULL. */
 void wk_check_figures(const wkim_node *own, const json_t *report, long long id, json_t *list);
-/* clock.c: this node's clock, and those of peers whose release does not check its own */
+/* clock.c: this node's clock */
 void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);
-void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list);
 /* sign_in.c: this node's sign-in, and the nodes that accept other JWTs than the rest */
 void wk_check_sign_in(wkim_node *n, long long id, json_t *list);
 void wk_check_sign_in_keys(const struct wk_status *s, const json_t *answers, json_t *list);

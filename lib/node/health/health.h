@@ -7,7 +7,7 @@
 
 /* verdict.c: appends the problems in this node's view of the cluster.  False: the node hangs or is
  * shut out, so it knows nothing about the others. */
-bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
+void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
 /* identity.c: clones of peers; this node's `link_digests`, owned; the nodes whose tokens differ */
 void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
 json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);

@@ -60,7 +60,7 @@ static bool verdict_is_link_end(const struct wk_survey_faults *f, long long node
     return false;
 }
 
-/* The refusal may come from either end of the link, and from an earlier release. */
+/* The refusal may come from either end of the link. */
 static bool verdict_is_old_copy(const json_t *waits, uint16_t node)
 {
     const json_t *dial = wk_problem_find(waits, "node_unreachable", node);
@@ -302,11 +302,10 @@ static bool verdict_covers(const wkim_node *n, const struct wk_status *s,
     return verdict_is_own(wait) || (silent && verdict_is_link_end(faults, id));
 }
 
-bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
+void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
 {
     json_t *waits = wk_node_waits(n);
     struct wk_survey_faults faults;
-    bool sees_others = false;
 
     wk_survey_faults(n->cluster, &faults);
     /* A node that hangs, or that the others have shut out, knows nothing about them. */
@@ -328,8 +327,6 @@ bool wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         for (size_t i = 0; i < json_array_size(waits); i++)
             if (!verdict_covers(n, s, &faults, json_array_get(waits, i)))
                 wk_problem_add_wait(list, json_array_get(waits, i));
-        sees_others = true;
     }
     json_decref(waits);
-    return sees_others;
 }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/cores.h"
-#include "base/level.h"
 #include "cluster/survey.h"
 #include "defect.h"
 #include "node.h"
@@ -457,7 +456,7 @@ void gray_play(struct world *w)
     pass(&g, RESTART_S * WK_SIM_S);
     heal(&g);
     keep_three_replicas(&g);
-    const uint64_t kind = draw(&g.rng, w->plan.level >= WK_LEVEL_5 ? 32 : 6);
+    const uint64_t kind = draw(&g.rng, 32);
 
     if (kind == 0) {
         play_all_disks_slow(&g);

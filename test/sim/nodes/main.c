@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include "gray.h"
-#include "base/level.h"
 #include "live.h"
 #include "merge.h"
 #include "planner.h"
@@ -34,7 +33,6 @@ static const struct number {
     { "--without", offsetof(struct plan, without), UINT64_MAX },
     { "--length", offsetof(struct plan, length), 3600000 },
     { "--moves", offsetof(struct plan, moves), MOVES_PLANNED },
-    { "--level", offsetof(struct plan, level), WK_LEVEL_NEWEST },
     { "--gray", offsetof(struct plan, gray), GRAY_ON },
     { "--viewers", offsetof(struct plan, viewers), VIEWERS_MAX },
     { "--merge", offsetof(struct plan, merge), MERGE_ON },
@@ -167,7 +165,7 @@ int main(int argc, char **argv)
            U(n), (double)n * 1e6 / (double)(wk_now_us() - begun), U(c.faults), U(c.kills),
            U(c.cuts), U(c.stops), U(c.links), U(c.leaders), U(c.seeded), U(c.acked),
            U(c.refused), U(c.unknown), U(c.reads), U(c.quiet_faults));
-    if (!failed && n >= QUIET_SEEDS && o.plan.nodes != 1 && o.plan.level != 1 &&
+    if (!failed && n >= QUIET_SEEDS && o.plan.nodes != 1 &&
         c.quiet_faults * 100 < c.faults) {
         printf("FAILED: hardly any fault met a quiet group\n");
         failed = 1;

@@ -1,4 +1,5 @@
 #include "node.h"
+#include "base/level.h"
 #include "clock.h"
 #include "controller.h"
 #include "feed.h"
@@ -15,6 +16,8 @@
 #define STEP_US (2 * WK_SIM_S)  /* the most that each step of a stop takes */
 
 /* ---- what a node takes from outside ---------------------------------------------------------- */
+
+static const _Atomic uint32_t newest_level = WK_LEVEL_NEWEST;
 
 static void on_log(void *user, int level, const char *room, const char *event, const char *fields)
 {
@@ -250,7 +253,7 @@ static int make_cluster(struct node *n)
                                     .clock = wk_clocks_clock(n->clocks),
                                     .clocks = n->clocks,
                                     .machine = im_machine(n->im),
-                                    .level = &n->level,
+                                    .level = &newest_level,
                                     .log_segment_bytes = segment,
                                     .log_bytes_max = segment * (2 + draw(&n->host.rng, 6)),
                                     .reserve_bytes = 1000,

@@ -20,7 +20,6 @@ struct node {
     bool takes_calls;        /* clients reach it */
     bool ending;             /* what is answered now reaches nobody */
     uint32_t life;
-    _Atomic uint32_t level;  /* feature level, as far as it knows (quiet.h) */
     uint16_t generation;     /* disks before this one */
     struct wk_log log;
     uint64_t step_until_us;  /* of its stop */

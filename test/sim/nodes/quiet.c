@@ -1,26 +1,16 @@
 #include "quiet.h"
 #include "base/cores.h"
 #include <stdlib.h>
-#include "base/level.h"
 
 #define STRANDED_TICKS 10 /* an election timeout */
 
 struct quiet {
-    uint64_t level_2_us[NODES_MAX];
     uint32_t right_at[NODES_MAX][SLOTS_MAX]; /* the last tick at which a replica was not stranded */
 };
 
-struct quiet *quiet_new(const struct world *w)
+struct quiet *quiet_new(void)
 {
-    struct quiet *q = wk_sim_must(calloc(1, sizeof(*q)));
-    struct wk_rng r;
-
-    world_rng(w, &r, 'q', 0);
-    for (unsigned i = 0; i < NODES_MAX; i++)
-        q->level_2_us[i] = w->plan.level == 1   ? UINT64_MAX
-                           : w->plan.level != 3 ? 0
-                                                : draw(&r, w->plan.length * WK_SIM_MS);
-    return q;
+    return wk_sim_must(calloc(1, sizeof(struct quiet)));
 }
 
 void quiet_free(struct quiet *q)
@@ -55,16 +45,10 @@ void quiet_look(struct node *n, const struct wk_shard *sh)
     struct world *w = n->world;
     const struct wk_cluster *c = n->host.cluster;
     const uint32_t ticks = c->runners[sh->index].ticks;
-    const bool allowed = w->time.now_us >= w->quiet->level_2_us[n->id - 1];
 
-    atomic_store(&n->level, w->plan.level >= WK_LEVEL_4 ? (uint32_t)w->plan.level
-                            : allowed                   ? WK_LEVEL_2
-                                                        : WK_LEVEL_1);
     for (uint32_t i = sh->index; i < w->plan.slots; i = wk_slot_after(i, sh->count)) {
         const bool quiet = c->quiet[i] >= WK_QUIET_YES;
         uint32_t *right_at = &w->quiet->right_at[n->id - 1][i];
-        if (quiet && !allowed)
-            world_fail(w, "quiet", "slot %u is quiet on n%u at feature level 1", i, n->id);
         if (!quiet || w->was_slow || !is_stranded(w, &c->slots[i]))
             *right_at = ticks;
         else if (ticks > *right_at + STRANDED_TICKS)
@@ -83,7 +67,7 @@ bool quiet_is_led_by(const struct node *n)
 
 bool quiet_is_complete(const struct world *w)
 {
-    if (w->plan.nodes == 1 || w->plan.level == 1)
+    if (w->plan.nodes == 1)
         return true;
     for (unsigned k = 0; k < w->plan.nodes; k++) {
         const struct wk_sim_host *h = &w->nodes[k]->host;

@@ -1,5 +1,4 @@
 #include "world.h"
-#include "base/level.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,7 +51,6 @@ void plan_draw(struct plan *p)
         plan_number(&p->shards, 1 + draw(&r, 2));
         plan_number(&p->slots, 2 + draw(&r, 4));
         p->moves = 1;
-        p->level = WK_LEVEL_NEWEST;
         return;
     }
     if (p->merge == MERGE_ON) {
@@ -61,7 +59,6 @@ void plan_draw(struct plan *p)
         plan_number(&p->clients, 1);
         plan_number(&p->length, 500);
         plan_number(&p->moves, 1);
-        plan_number(&p->level, WK_LEVEL_NEWEST);
     }
     plan_number(&p->nodes, draw(&r, 3) ? 3 : 1);
     plan_number(&p->shards, 1 + draw(&r, 3));
@@ -71,11 +68,6 @@ void plan_draw(struct plan *p)
     plan_number(&p->faults, draw(&r, 12) ? 1 + draw(&r, 24) : 1);
     plan_number(&p->length, 500 + draw(&r, 10000));
     plan_number(&p->moves, p->seed % 3 == 2 ? 2 : 1);
-    if (p->viewers)
-        plan_number(&p->level, WK_LEVEL_NEWEST);
-    if (p->gray == GRAY_ON)
-        plan_number(&p->level, p->seed % 5 == 1 ? WK_LEVEL_4 : WK_LEVEL_NEWEST);
-    plan_number(&p->level, p->seed % 7 == 3 ? 1 : p->seed % 7 == 5 ? 3 : 2);
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -165,7 +157,7 @@ struct world *world_new(const struct plan *p, bool trace)
     w->book = book_new(w);
     refusals_watch(w->book);
     w->replicas = replicas_new(w);
-    w->quiet = quiet_new(w);
+    w->quiet = quiet_new();
     for (unsigned i = 0; i < p->nodes; i++)
         w->nodes[i] = node_new(w, (uint16_t)(i + 1));
     w->net = world_net(w);

@@ -20,7 +20,6 @@ struct plan {
     uint64_t length;  /* ms of faults and clients; then all is healed */
     uint64_t moves;   /* 2: logs get short, disks are lost, slots leave nodes; 1: none of it;
                        * 3: as 2, but slots move because the replica count changes */
-    uint64_t level;   /* feature level; 3: it rises from 1 to 2, at another moment on each node */
     uint64_t gray;    /* 2: lasting faults of links and disks follow (gray.h) */
     uint64_t viewers; /* of live channels (live.h); never drawn */
     uint64_t merge;   /* 2: in the end, replicas lose rows and are merged (merge.h) */

@@ -1,6 +1,5 @@
 /* Reads are confirmed by witnesses: with few messages, and never for a leader that was replaced. */
 #include "three.h"
-#include "base/level.h"
 #include "cluster/confirm.h"
 
 #define SLOTS 12
@@ -174,16 +173,6 @@ static void five_nodes_need_one_exchange_for_each_pair(void **state)
     assert_in_range(cost_of_reads(start(5), SLOTS), 4 * 2, 5 * 4 * 2);
     assert_int_equal(counters().quiet_slots, 5 * SLOTS);
     assert_int_equal(cost_of_reads((unsigned)nodes_leader(&n, 0), 1), 4 * 2); /* One is too few. */
-}
-
-static void below_level_5_heartbeats_confirm(void **state)
-{
-    (void)state;
-    const unsigned leader = start(3);
-
-    for (unsigned i = 0; i < n.n; i++)
-        n.node[i].level = WK_LEVEL_4;
-    assert_int_equal(cost_of_reads(leader, SLOTS), SLOTS * 2 * 2);
 }
 
 static void heartbeats_replace_lost_questions(void **state)
@@ -389,7 +378,6 @@ int main(void)
         cmocka_unit_test_teardown(after_a_missing_answer_all_voters_are_asked, gone),
         cmocka_unit_test_teardown(a_question_for_a_change_goes_to_all_voters, gone),
         cmocka_unit_test_teardown(five_nodes_need_one_exchange_for_each_pair, gone),
-        cmocka_unit_test_teardown(below_level_5_heartbeats_confirm, gone),
         cmocka_unit_test_teardown(heartbeats_replace_lost_questions, gone),
         cmocka_unit_test_teardown(an_asker_that_has_voted_since_asks_again, gone),
         cmocka_unit_test_teardown(two_of_five_confirm_nothing, gone),

@@ -303,7 +303,6 @@ static void start_together(uint32_t slots, uint32_t level)
         atomic_store(&n.node[i].level, level);
         nodes_start(&n, i);
     }
-    nodes_even(&n);
 }
 
 /* In about one group of ten, both followers time out at the same tick and split the vote. */
@@ -312,7 +311,8 @@ static void many_groups_elect_in_time_although_votes_are_split(void **state)
     const uint32_t slots = 600;
     (void)state;
 
-    start_together(slots, WK_LEVEL_2);
+    start_together(slots, WK_LEVEL_NEWEST);
+    nodes_even(&n);
     become_quiet();
     nodes_hold(&n, 0, true);
     nodes_pass(&n, 2200);
@@ -337,24 +337,37 @@ static void a_call_to_a_dormant_slot_times_out(void **state)
     cl_answer_fini(&a);
 }
 
-/* Nodes hear of a new level one after the other. */
-static void heartbeats_go_on_until_all_nodes_have_level_2(void **state)
+static uint32_t slots_in(unsigned node, enum wk_slot_phase phase)
 {
+    return wk_cluster_in_phase(n.node[node].cluster, phase);
+}
+
+/* Nodes hear of a new level one after the other, and the previous release serves at any level. */
+static void a_node_below_the_floor_neither_serves_nor_calls(void **state)
+{
+    struct wk_buf in = number(1);
     (void)state;
-    start_together(SLOTS, WK_LEVEL_1);
+
+    start_together(SLOTS, WK_LEVEL_FLOOR - 1);
     nodes_pass(&n, CALM_MS);
-    const uint64_t won = elections();
     for (unsigned i = 0; i < 3; i++) {
-        const uint64_t before = messages();
-        nodes_pass(&n, 3000);
-        assert_int_equal(messages() - before, SLOTS * 30 * 4);
-        assert_int_equal(counters(2).quiet_slots, 0);
-        if (i == 0)
-            assert_int_equal(atomic_load(&n.node[1].cluster->beats[1]), 0);
-        atomic_store(&n.node[i].level, WK_LEVEL_2);
+        assert_int_equal(slots_in(i, WK_SLOT_STARTING), SLOTS);
+        assert_int_equal(counters(i).quiet_slots, 0);
     }
+    atomic_store(&n.node[0].level, WK_LEVEL_FLOOR);
+    nodes_pass(&n, 15000);
+    assert_int_equal(slots_in(0, WK_SLOT_SERVING), SLOTS); /* the others have handed theirs over */
+    assert_int_equal(slots_in(1, WK_SLOT_STARTING), SLOTS);
+    struct cl_answer a = nodes_do(&n, 1, OP_ADD, 0, &in);
+    assert_int_equal(a.code, WKIM_ENOLEADER);
+    cl_answer_fini(&a);
+    for (unsigned i = 1; i < 3; i++)
+        atomic_store(&n.node[i].level, WK_LEVEL_FLOOR);
+    in = number(1);
+    a = nodes_do(&n, 1, OP_ADD, 0, &in);
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
     become_quiet();
-    assert_int_equal(elections(), won);
 }
 
 int main(void)
@@ -377,7 +390,7 @@ int main(void)
         THREE(lost_messages_leave_no_follower_behind),
         THREE(a_call_to_a_dormant_slot_times_out),
         cmocka_unit_test_teardown(many_groups_elect_in_time_although_votes_are_split, gone),
-        cmocka_unit_test_teardown(heartbeats_go_on_until_all_nodes_have_level_2, gone),
+        cmocka_unit_test_teardown(a_node_below_the_floor_neither_serves_nor_calls, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include "base/level.h"
 #include "cluster/tunnel.h"
 
 #define NODES 3
@@ -187,13 +186,11 @@ static void nothing_of_the_tunnel_arrives_after_a_connection(void **state)
 
 static void a_tunnel_replaces_a_connection_and_the_next_one_is_held(void **state)
 {
-    static const _Atomic uint32_t level = WK_LEVEL_5;
     struct wk_blob *frame = wk_blob_copy("d", 1);
 
     (void)state;
     for (uint16_t id = 1; id <= 2; id++) {
         ends[id].opt.probes = true;
-        ends[id].opt.level = &level;
         wk_tunnels_connected(ends[id].tunnels, (uint16_t)(3 - id), 7);
     }
     assert_true(wk_tunnel_open(ends[1].tunnels, 2, RELAY, true));

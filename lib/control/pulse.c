@@ -8,12 +8,11 @@
  *   question    u64 version of the document that is there, u64 that of the slots, then for each
  *               slot that the node leads: u16 slot, u8 busy, u8 percent, u16 node that gets a
  *               replica
- *   answer      what is waited for (JSON), as the controller's leader knows it; if both records
- *               have level 3, u16 groups that change, u8 node and u8 zone failures that they
+ *   answer      what is waited for (JSON), as the controller's leader knows it;
+ *               u16 groups that change, u8 node and u8 zone failures that they
  *               survive; then what changed in the document (members), or nothing */
 #include "control/internal.h"
 #include "base/cursor.h"
-#include "base/level.h"
 #include "base/mem.h"
 
 #define PULSE_VERSION 1
@@ -157,12 +156,6 @@ static void pulse_waits_put(struct wk_control *k, struct wk_buf *out)
     wk_buf_fini(&b);
 }
 
-/* Each pulse carries the sender's record, so this also holds right after a rollback. */
-static bool pulse_has_changes(const struct wk_control *k, uint16_t node)
-{
-    return k->opt.self.level >= WK_LEVEL_3 && k->peers[node]->node.level >= WK_LEVEL_3;
-}
-
 static void pulse_answer(struct wk_control *k, struct wk_call *c)
 {
     const struct wk_members *m = wk_control_m(k);
@@ -170,11 +163,9 @@ static void pulse_answer(struct wk_control *k, struct wk_call *c)
 
     pulse_head_put(k, &c->out);
     pulse_waits_put(k, &c->out);
-    if (pulse_has_changes(k, c->node)) {
-        wk_buf_u16(&c->out, k->changes.groups);
-        wk_buf_u8(&c->out, k->changes.tolerance.nodes);
-        wk_buf_u8(&c->out, k->changes.tolerance.zones);
-    }
+    wk_buf_u16(&c->out, k->changes.groups);
+    wk_buf_u8(&c->out, k->changes.tolerance.nodes);
+    wk_buf_u8(&c->out, k->changes.tolerance.zones);
     if (m && m->version > since)
         wk_members_encode(m, since, &c->out);
     c->code = c->out.oom ? WKIM_ENOMEM : WKIM_OK;
@@ -257,11 +248,9 @@ static void pulse_back(struct wk_call *c)
         rc = pulse_hear(k, node, &cur);
     const wkim_slice waits = wk_cursor_str(&cur);
     struct wk_control_changes changes = { 0 };
-    if (pulse_has_changes(k, node)) {
-        changes.groups = wk_cursor_u16(&cur);
-        changes.tolerance.nodes = wk_cursor_u8(&cur);
-        changes.tolerance.zones = wk_cursor_u8(&cur);
-    }
+    changes.groups = wk_cursor_u16(&cur);
+    changes.tolerance.nodes = wk_cursor_u8(&cur);
+    changes.tolerance.zones = wk_cursor_u8(&cur);
     if (rc == WKIM_OK && !cur.bad && k->belongs && !k->leads &&
         node == wk_cluster_leader(k->cluster, WK_SLOT_CONTROL)) {
         wk_control_note_told(k, waits);

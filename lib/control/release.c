@@ -1,8 +1,5 @@
 /* The releases that the members run, and whether they allow a higher feature level. */
 #include "control/internal.h"
-#include "base/level.h"
-
-#define RELEASE_0_1_0 WK_RELEASE(0, 1, 0) /* the only one whose hello names no release */
 
 /* The member's latest hello to this process.  Its level is 0 if there was none. */
 static struct wk_members_claim release_last_hello(struct wk_control *k, uint16_t id)
@@ -15,11 +12,7 @@ static struct wk_members_claim release_last_hello(struct wk_control *k, uint16_t
 
 uint32_t wk_control_release(struct wk_control *k, const struct wk_members_node *n)
 {
-    const struct wk_members_claim hello = release_last_hello(k, n->id);
-
-    if (hello.level)
-        return hello.release ? hello.release : RELEASE_0_1_0;
-    return n->level == WK_LEVEL_1 && !wk_members_awaits(n) ? RELEASE_0_1_0 : 0;
+    return release_last_hello(k, n->id).release;
 }
 
 /* The document alone is not enough: a member may have been rolled back since it last reported. */

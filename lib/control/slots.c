@@ -103,7 +103,7 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
         leader = NULL;
     wk_members_conf(m, &ms->place, &wanted);
     const bool stands_in = wk_standing_steer(s, &st, &wanted);
-    wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, m->level, &step);
+    wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, &step);
     const uint32_t busy = step.busy || stands_in ? wk_control_busy_report(p, slot, &st.conf) : 0;
     atomic_store_explicit(told,
                           1u | busy << 1 | (uint32_t)step.percent << 8 |

@@ -60,8 +60,7 @@ static struct wk_tolerance tolerance_as_placed(const struct wk_control *k,
     return tolerance_of(k, m, i < m->n_slots ? i : WK_SLOT_CONTROL, &conf, up);
 }
 
-/* Bit 0 is set, bits 1 to 3 hold the nodes and bits 4 to 6 the zones.  Releases before 0.3 send 1
- * and only compare with 0. */
+/* Bit 0 is set, bits 1 to 3 hold the nodes and bits 4 to 6 the zones. */
 uint8_t wk_control_busy_report(const struct wk_control_shard *p, uint32_t slot,
                                const struct wk_raft_conf *conf)
 {

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <sys/uio.h>
 #include <unistd.h>
-#include "base/level.h"
 #include "base/mem.h"
 #include "base/metric.h"
 #include "link/tls.h"
@@ -368,7 +367,7 @@ static void conn_tell_claimed(const struct wk_link_conn *c)
         return;
     wk_peer_theirs(c->peer, &h);
     if (h.node && h.node < WK_NODES_MAX)
-        l->events->claimed(l->user, &h, h.level < WK_LEVEL_7 || wk_peer_voids(c->peer) != 0);
+        l->events->claimed(l->user, &h, wk_peer_voids(c->peer) != 0);
 }
 
 /* Follows every event of a connection. */

@@ -19,7 +19,6 @@ struct found_peer {
     bool pinned; /* spoke with this node during the founding, with this uuid */
     bool candidate;   /* it can be nominated: it remembers a cluster in which it stored data */
     uint16_t nominee; /* 0: nobody yet */
-    bool has_flags;   /* releases before 0.7 send none */
     bool holds_back;  /* it waits for a node that may have data */
     bool proceeds;    /* the operator has ended its wait */
     uint8_t n_list;
@@ -153,14 +152,13 @@ int wk_found_heard(struct wk_found *f, const struct wk_members_claim *from, wkim
         if (i < WK_NOTE_NODES_MAX)
             told.list[told.n_list++] = id;
     }
-    if (wk_cursor_left(&c) > 0) {
+    if (wk_cursor_left(&c) > 0) { /* a member sends none of these */
         told.candidate = wk_cursor_u8(&c) != 0;
         told.nominee = wk_cursor_u16(&c);
+        const uint8_t flags = wk_cursor_u8(&c);
+        told.holds_back = flags & FOUND_FLAG_HOLDS_BACK;
+        told.proceeds = flags & FOUND_FLAG_PROCEEDS;
     }
-    told.has_flags = wk_cursor_left(&c) > 0;
-    const uint8_t flags = told.has_flags ? wk_cursor_u8(&c) : 0;
-    told.holds_back = flags & FOUND_FLAG_HOLDS_BACK;
-    told.proceeds = flags & FOUND_FLAG_PROCEEDS;
     if (c.bad || told.stage < FOUND_EMPTY || told.stage > FOUND_MEMBER || from->id == f->id)
         return wk_fail(err, WKIM_EPROTO, "what node %u tells of itself is damaged", from->id);
     memcpy(told.uuid, from->uuid, sizeof(told.uuid));
@@ -337,7 +335,7 @@ static bool found_may_proceed_alone(const struct wk_found *f)
     if (found_first_proceeding(f) != f->id || found_cluster_is_near(f))
         return false;
     for (const struct found_peer *p = f->peers; p < f->peers + f->n_peers; p++)
-        if (p->linked && p->has_flags && p->stage == FOUND_EMPTY && p->nominee != f->id)
+        if (p->linked && p->stage == FOUND_EMPTY && p->nominee != f->id)
             return false;
     return true;
 }

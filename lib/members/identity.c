@@ -109,7 +109,8 @@ enum wk_members_verdict wk_members_identify(const struct wk_members *m,
     if (c->level < WK_LEVEL_FLOOR) {
         wk_fail(err, WKIM_EDENIED,
                 "node %u runs a release before " WK_LEVEL_FLOOR_RELEASE ": stop all nodes, or go "
-                "through " WK_LEVEL_FLOOR_RELEASE ". Do not run recover. See " WK_LEVEL_FLOOR_MANUAL,
+                "through " WK_LEVEL_FLOOR_RELEASE ". Do not run recover. "
+                "See " WK_LEVEL_FLOOR_MANUAL,
                 c->id);
         return WK_MEMBERS_TOO_OLD;
     }

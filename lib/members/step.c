@@ -1,12 +1,11 @@
 #include "members/step.h"
 #include "base/error.h"
-#include "base/level.h"
 
 struct step {
     const struct wk_raft_status *now;
     const struct wk_raft_conf *wanted;
     uint64_t leader;
-    uint32_t slot, level;
+    uint32_t slot;
     struct wk_step *out;
 };
 
@@ -257,7 +256,7 @@ static bool step_voters(struct step *s)
     }
     if (surplus == 0 && missing == 0)
         return false;
-    if (c->n_voters == 1 && missing > 1 && s->level >= WK_LEVEL_4) {
+    if (c->n_voters == 1 && missing > 1) {
         if (ready > 1)
             step_promote_two(s, next, last);
         else
@@ -295,9 +294,9 @@ static uint64_t step_copying(const struct step *s)
 }
 
 void wk_members_step(const struct wk_raft_status *now, const struct wk_raft_conf *wanted,
-                     uint64_t leader, uint32_t slot, uint32_t level, struct wk_step *out)
+                     uint64_t leader, uint32_t slot, struct wk_step *out)
 {
-    struct step s = { now, wanted, leader, slot, level, out };
+    struct step s = { now, wanted, leader, slot, out };
 
     *out = (struct wk_step){ .kind = WK_STEP_NONE, .conf = now->conf };
     if (now->role != WK_RAFT_LEADER || wanted->n_voters == 0)

@@ -3,8 +3,8 @@
  *
  * A voter is added before another one is given up, and never so that those who answer are no
  * majority any more.  An even number of voters lasts only as long as the step after it can follow
- * at once: one more voter would stop the slot as one more that fails, and help nobody.  From
- * feature level 4 on, one voter becomes three without ever being two (R17 in raft/README). */
+ * at once: one more voter would stop the slot as one more that fails, and help nobody.  One
+ * voter becomes three without ever being two (R17 in raft/README). */
 #ifndef WK_MEMBERS_STEP_H
 #define WK_MEMBERS_STEP_H
 #include "members/note.h"
@@ -30,5 +30,5 @@ struct wk_step {
 
 /* wanted: wk_members_conf; leader: Raft member that should lead, 0: anybody. */
 void wk_members_step(const struct wk_raft_status *now, const struct wk_raft_conf *wanted,
-                     uint64_t leader, uint32_t slot, uint32_t level, struct wk_step *out);
+                     uint64_t leader, uint32_t slot, struct wk_step *out);
 #endif

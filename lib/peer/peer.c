@@ -156,9 +156,9 @@ static int peer_hello(struct wk_peer *p, const struct wk_blob *frame)
         peer_say(p, WK_PEER_KIND_HELLO, p->own.p, p->own.n);
     const enum wk_peer_refusal bad = wk_peer_hello_check(p);
     /* A proof in front of this refusal says that the dialler misses the node in its own cluster.
-     * Releases before 0.7 get none, because they would stop serving. */
+     * A node below the floor gets none, because it may stop serving. */
     const bool may_claim = bad == WK_PEER_CLUSTER && h.token && p->token.n;
-    if (may_claim && p->dials && p->named && p->expects == h.node && h.level >= WK_LEVEL_7)
+    if (may_claim && p->dials && p->named && p->expects == h.node && h.level >= WK_LEVEL_FLOOR)
         peer_send_proof(p, p->member);
     if (bad != WK_PEER_FINE && (p->dials || !may_claim))
         wk_peer_refuse(p, bad);

@@ -64,7 +64,7 @@ struct wk_peer_hello {
     wkim_slice addresses;  /* where it can be dialled: host:port, separated by blanks */
     wkim_slice notes;      /* ids that are taken in its cluster, a bit each (node/id.c) */
     uint64_t earlier[WK_PEER_EARLIER_BOOTS]; /* boots before this one, newest first; then 0 */
-    uint32_t release;      /* WK_RELEASE; 0: not sent, as by release 0.1 */
+    uint32_t release;      /* WK_RELEASE */
 };
 
 enum wk_peer_state { WK_PEER_HELLO, WK_PEER_ASKED, WK_PEER_PROOF, WK_PEER_OPEN, WK_PEER_CLOSED };
@@ -136,6 +136,6 @@ enum wk_peer_refusal wk_peer_refusal(const struct wk_peer *p);
 /* The other side has proved the token and then refused this node as WK_PEER_OUTDATED. */
 bool wk_peer_is_outdated(const struct wk_peer *p);
 /* The dialler has proved the token, and its cluster, another one, expects this node.
- * From release 0.7 on, wk_peer_voids is then its `member`.  Earlier ones claim only members. */
+ * wk_peer_voids is then its `member`. */
 bool wk_peer_is_claimed(const struct wk_peer *p);
 #endif

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "base/clock.h"
-#include "base/level.h"
 #include "members/step.h"
 
 #define NODES 9u
@@ -19,7 +18,6 @@ struct group {
     struct wk_raft_status st;
     bool up[NODES + 1];
     uint64_t match[NODES + 1];
-    uint32_t level;
 };
 
 static bool in(const uint64_t *ids, uint32_t n, uint64_t id)
@@ -106,7 +104,7 @@ static bool step_once(struct group *g, const struct wk_raft_conf *wanted, uint64
     const int spare_before = spare(g, &g->st.conf), spare_wanted = spare(g, wanted);
 
     look(g);
-    wk_members_step(&g->st, wanted, leader, 3, g->level, s);
+    wk_members_step(&g->st, wanted, leader, 3, s);
     if (s->kind == WK_STEP_TRANSFER) {
         assert_true(in(g->st.conf.voters, g->st.conf.n_voters, s->member) && g->up[s->member]);
         assert_int_not_equal(s->member, g->st.id);
@@ -115,9 +113,7 @@ static bool step_once(struct group *g, const struct wk_raft_conf *wanted, uint64
     if (s->kind != WK_STEP_CONF)
         return s->kind == WK_STEP_TRANSFER;
     assert_true(in(s->conf.voters, s->conf.n_voters, g->st.id));
-    if (g->level < WK_LEVEL_4)
-        assert_false(s->conf.joint);
-    else if (g->st.conf.n_voters == 1 && wanted->n_voters > 1)
+    if (g->st.conf.n_voters == 1 && wanted->n_voters > 1)
         assert_int_not_equal(s->conf.n_voters, 2);
     g->st.conf = s->conf;
     assert_true(serves(g));
@@ -142,7 +138,7 @@ static void copy_on(struct group *g, struct wk_rng *r)
 static void run(uint64_t seed)
 {
     struct wk_rng r;
-    struct group g = { .level = seed % 2 ? WK_LEVEL_3 : WK_LEVEL_4 };
+    struct group g = { 0 };
     struct wk_raft_conf wanted;
     struct wk_step s;
     uint64_t leader = 0;
@@ -240,11 +236,11 @@ static void a_wiped_node_loses_its_old_vote_before_it_gets_a_new_one(void **stat
     struct wk_step s;
     (void)state;
 
-    wk_members_step(&st, &wanted, 0, 3, WK_LEVEL_4, &s);
+    wk_members_step(&st, &wanted, 0, 3, &s);
     assert_int_equal(s.kind, WK_STEP_CONF);
     assert_false(in(s.conf.voters, s.conf.n_voters, 3));
     st.conf = s.conf;
-    wk_members_step(&st, &wanted, 0, 3, WK_LEVEL_4, &s);
+    wk_members_step(&st, &wanted, 0, 3, &s);
     assert_int_equal(s.conf.n_voters, 3);
     assert_true(in(s.conf.voters, 3, anew));
 }

@@ -1,7 +1,6 @@
 #include "places.h"
 #include "base/cores.h"
 #include <stdlib.h>
-#include "base/level.h"
 #include "members/step.h"
 #include "planner.h"
 #include "raft/internal.h"
@@ -68,7 +67,7 @@ static void places_step(const struct node *n, struct wk_slot *s)
         st.peers[i].recent_active &=
             places_member(w->nodes[(uint16_t)st.peers[i].id - 1]) == st.peers[i].id;
     places_wanted(w, s->id, &wanted);
-    wk_members_step(&st, &wanted, 0, s->id, s->id % 2 ? WK_LEVEL_3 : WK_LEVEL_4, &step);
+    wk_members_step(&st, &wanted, 0, s->id, &step);
     if (w->planner)
         planner_report(w->planner, s->id, &step);
     if (step.kind == WK_STEP_CONF)

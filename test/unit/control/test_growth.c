@@ -106,7 +106,9 @@ static void a_removed_node_founds_nothing_when_it_starts_again(void **state)
 
 static void slots_keep_three_replicas_while_a_replacement_joins(void **state)
 {
-    const struct wk_members_node comes = { .id = 4, .weight = 1, .level = 1, .uuid = { 4 } };
+    const struct wk_members_node comes = {
+        .id = 4, .weight = 1, .level = WK_LEVEL_NEWEST, .uuid = { 4 }
+    };
     (void)state;
 
     found(3);

@@ -1,6 +1,7 @@
 /* Nodes that found and join clusters by themselves; the slots count (counter.h). */
 #ifndef TEST_WORLD_H
 #define TEST_WORLD_H
+#include "base/level.h"
 #include "cluster/internal.h"
 #include "control/internal.h"
 #include "../cluster/counter.h"
@@ -23,7 +24,7 @@ static bool world_meet(unsigned a, unsigned b)
 static void world_control(struct cl *cl, struct wk_cluster_options *o)
 {
     const struct wk_control_options co = {
-        .self = { .id = cl->opt.node_id, .weight = 1, .level = 1 },
+        .self = { .id = cl->opt.node_id, .weight = 1, .level = WK_LEVEL_NEWEST },
         .list = list,
         .n_list = n_list,
         .last = remembered,

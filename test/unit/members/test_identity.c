@@ -1,4 +1,5 @@
 /* Who may speak under a node id: members, and nobody with copied, restored or lost data. */
+#include "base/level.h"
 #include "fixture.h"
 #include "members/recovery.h"
 
@@ -21,7 +22,9 @@ static int gone(void **state)
 static struct wk_members_claim claim_of(uint16_t id, uint8_t data)
 {
     const struct wk_members_node n = node_of(id, data);
-    struct wk_members_claim c = { .id = id, .boot = 5, .log_position = 1000, .level = 1 };
+    struct wk_members_claim c = {
+        .id = id, .boot = 5, .log_position = 1000, .level = WK_LEVEL_FLOOR
+    };
 
     memcpy(c.uuid, n.uuid, sizeof(c.uuid));
     return c;
@@ -140,8 +143,12 @@ static void strangers_are_told_why(void **state)
     c.cluster[0] = 200;
     says(WK_MEMBERS_FOREIGN, "another cluster", &c, NULL);
     c = claim_of(2, 1);
-    c.level = 0;
+    c.level = WK_LEVEL_FLOOR - 1;
+    says(WK_MEMBERS_TOO_OLD, "stop all nodes, or go through 0.9.0", &c, NULL);
+    c.level = WK_LEVEL_FLOOR;
+    m.level = WK_LEVEL_FLOOR + 1;
     says(WK_MEMBERS_TOO_OLD, "install a newer release", &c, NULL);
+    m.level = 1;
     assert_int_equal(
         apply(&m,
               &(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = 2, .force = true }),

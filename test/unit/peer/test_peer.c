@@ -1,4 +1,5 @@
 /* A connection between two nodes: who may open it, what arrives, what waits, when it ends. */
+#include "base/level.h"
 #include "peer_test.h"
 #include "base/hash.h"
 #include "peer/internal.h"
@@ -103,7 +104,7 @@ static void another_cluster_claims_only_an_expected_node_and_with_the_token(void
         b.own.cluster[0] = 2;
         a.expects = cases[i].expects;
         a.named = cases[i].named;
-        b.own.level = cases[i].old ? 6 : 7;
+        b.own.level = WK_LEVEL_FLOOR - cases[i].old;
         end_new(&a, SECOND);
         end_new(&b, SECOND);
         ends_talk(&a, &b, 1 << 20, NULL, SECOND);

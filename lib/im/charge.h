@@ -1,14 +1,14 @@
 /* Charges against a user's budgets (enum wk_budget), which hold in the whole cluster.
  *
- * The node that leads the user's slot keeps the buckets, in memory.  Below feature level 4 each
- * node charges its own.  Nothing is refunded, so charge a request after its other checks. */
+ * The node that leads the user's slot keeps the buckets, in memory.  Nothing is refunded, so
+ * charge a request after its other checks. */
 #ifndef WK_IM_CHARGE_H
 #define WK_IM_CHARGE_H
 #include "im/refusal.h"
 #include "im/request.h"
 
 /* budget: enum wk_budget.  limit: not 0, from the quota of the node that asks.
- * next, from level 6: nothing, or another im_charge, which is made if this one passes. */
+ * next: nothing, or another im_charge, which is made if this one passes. */
 #define IM_CHARGE_FIELDS(X)                                                                        \
     X(uid, uid) X(u8, budget) X(varint, count) X(varint, limit) X(bytes, next)
 IM_REQUEST(im_charge, IM_CHARGE_FIELDS)

@@ -6,7 +6,7 @@
 #ifndef WK_IM_CUTOFF_H
 #define WK_IM_CUTOFF_H
 #include "base/clock.h"
-#include "im/level.h"
+#include "im/internal.h"
 
 #define IM_CUTOFF_ALL UINT64_MAX
 
@@ -22,12 +22,12 @@ static inline uint64_t im_cutoff_ago(const struct im *im, uint64_t age_us)
     return age_us < now ? now - age_us : 0;
 }
 
-/* The last field of a request.  Below feature level 2 it is left out, which closes all clients. */
+/* The last field of a request.  Without it, all clients are closed. */
 static inline void im_cutoff_put(struct wk_buf *out, const struct im *im, uint64_t cutoff)
 {
     const uint64_t now = im_cutoff_now(im);
 
-    if (cutoff < now && im_level(im) >= WK_LEVEL_2)
+    if (cutoff < now)
         wk_buf_u64(out, (now - cutoff) / 64 * 63); /* the other clock may run slower */
 }
 

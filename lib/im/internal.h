@@ -281,15 +281,11 @@ struct im_slot {
         bool woken;             /* ... since the step under way began, which may not see them */
         bool loading;           /* the expiry index into its filter (channel/expiring.h) */
         bool scanning;          /* in the middle of a pass */
-        bool changed;           /* a channel has, since the last step began */
         struct im_pass {        /* history/keeper_due.c */
             uint8_t phase;
-            bool indexed;
             struct im_due_state state;
             uint64_t until_ms;               /* it handles what is due by then */
             uint64_t marks_from, queue_from; /* the index has no rows below */
-            bool changed;                    /* without an index, a pass waits for a change ... */
-            uint64_t earliest_ms;            /* ... or for this time */
         } pass;
         struct wk_buf cursor;
         struct wk_keep limits;  /* by which the pass goes */
@@ -390,7 +386,6 @@ struct im {
     struct wk_bucket member_bytes[IM_MEMBER_CELLS]; /* message/budget.c, by a hash of the uid */
     struct wk_rates budgets[WK_BUDGETS][WK_UID_CLASSES]; /* message/charge.c, as the next two */
     _Atomic uint64_t over_budget[WK_BUDGETS];
-    _Atomic bool budgets_logged;
     struct wk_rates typists[WK_UID_CLASSES]; /* message/typing.c */
     struct wk_rates slow_mode;               /* by live channel and uid */
     _Atomic uint64_t restore_serial; /* of the newest known restore state, << 1 | closed */
@@ -454,7 +449,7 @@ struct im_event_push {
     wkim_slice stored_id;
     wkim_slice only;       /* repeated str: these get it; empty: all receivers */
     struct wk_event event;
-    /* Of a live event of a message (message/tell.c).  Releases before 0.7.0 ignore both. */
+    /* Of a live event of a message (message/tell.c). */
     uint64_t message_seq;  /* not 0: users who have cleared this message do not get it */
     bool not_for_visitors; /* among the viewers of a room */
 };

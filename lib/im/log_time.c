@@ -1,11 +1,10 @@
 #include "im/log_time.h"
-#include "im/level.h"
 
 #define KEY WK_LIT("t") /* in IM_TABLE_REVISION, where the key of any channel is longer */
 
 void im_log_time_propose(struct im_slot *is, uint16_t op)
 {
-    if (!(im_op_bits(op) & IM_TIMED) || im_level(is->im) < WK_LEVEL_3)
+    if (!(im_op_bits(op) & IM_TIMED))
         return;
     const uint64_t now_ms = htobe64(im_wall_ms(is->im));
     im_propose_ahead(is, IM_LOG_TIME, wk_slice(&now_ms, sizeof(now_ms)));

@@ -1,6 +1,5 @@
 /* What is known of an operation without those who handle it. */
 #include "im/internal.h"
-#include "base/level.h"
 #include "im/frees.h"
 
 /* Two rows with one number do not compile: each is a case here. */
@@ -40,7 +39,7 @@ bool im_op_in_log(uint16_t op)
 
 uint32_t im_op_level(uint16_t op)
 {
-    return op < IM_OPS && ops[op].level ? ops[op].level : WK_LEVEL_1;
+    return op < IM_OPS ? ops[op].level : 0;
 }
 
 uint8_t im_op_bits(uint16_t op)

@@ -1,6 +1,6 @@
 #include "im/repeat.h"
+#include "im/internal.h"
 
-#include "im/level.h"
 
 struct lookup {
     struct wk_call call;
@@ -21,7 +21,6 @@ bool im_repeat_is_in_doubt(const struct im *im, const struct wk_call *send)
 
     return send->code == WKIM_EDENIED &&
            wkim_err_outcome(send->code, send->reason) == WKIM_OUTCOME_REFUSED &&
-           im_level(im) >= WK_LEVEL_6 &&
            im_send_read(&h, &r, &id, wk_blob_slice(send->in)) == WKIM_OK &&
            im_repeat_is_possible(im, &r);
 }

@@ -2,7 +2,6 @@
  * chat each of them lies in another table file.  So the leader has that row written early. */
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
-#include "im/level.h"
 #include "store/backend.h"
 
 /* Fewer are left to read, or they were sent within so short a time that they lie together. */
@@ -30,8 +29,7 @@ void im_checkpoint_if_due(struct im_slot *is, struct im_channel *ch)
     if (m->saved_seq >= ch->last_seq)
         m->unsaved_ms = now_ms;
     if (!m->loaded || ch->last_seq < m->saved_seq + UNSAVED_MESSAGES ||
-        now_ms < m->unsaved_ms + UNSAVED_MS || im_level(is->im) < WK_LEVEL_3 ||
-        !wk_slot_store(is->slot)->cached)
+        now_ms < m->unsaved_ms + UNSAVED_MS || !wk_slot_store(is->slot)->cached)
         return;
     m->unsaved_ms = now_ms;
     checkpoint_propose(is, ch);

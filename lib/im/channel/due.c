@@ -60,12 +60,11 @@ int im_due_load(struct im_slot *is)
     return rc;
 }
 
-/* Notes a change in the slot.  Returns whether it has an index. */
-static bool due_note_change(struct im_slot *is, struct wk_txn *txn)
+/* Whether the slot has an index, in which a change must be noted. */
+static bool due_has_index(struct im_slot *is, struct wk_txn *txn)
 {
     const int rc = im_due_load(is);
 
-    is->keep.changed = true;
     if (rc != WKIM_OK)
         wk_txn_fail(txn, rc);
     return is->due.state.generation != 0;
@@ -81,7 +80,7 @@ static void due_put_mark(struct im_slot *is, struct wk_txn *txn, struct wk_chann
 
 void im_due_mark(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)
 {
-    if (!due_note_change(is, txn) || ch->marked == is->due.state.generation)
+    if (!due_has_index(is, txn) || ch->marked == is->due.state.generation)
         return;
     ch->marked = is->due.state.generation;
     due_put_mark(is, txn, im_channel_key(ch));
@@ -89,7 +88,7 @@ void im_due_mark(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)
 
 void im_due_append(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq)
 {
-    if (!due_note_change(is, txn))
+    if (!due_has_index(is, txn))
         return;
     const struct wk_channel_key key = im_channel_key(ch);
     const struct wk_keep *own = &ch->row.keep, *node = &is->due.state.limits;
@@ -109,7 +108,7 @@ void im_due_mark_commands(struct im_slot *is, struct wk_txn *txn, const struct i
     const wkim_channel_id of = im_key_id(&key);
     struct wk_buf id = WK_BUF_INIT;
 
-    if (of.command || !due_note_change(is, txn))
+    if (of.command || !due_has_index(is, txn))
         return;
     wk_channel_id_put_command(&id, &of);
     if (id.oom)

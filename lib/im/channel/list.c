@@ -4,7 +4,6 @@
 #include <wkim/channel.h>
 #include "im/channel/readers.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "im/outbox.h"
 #include "im/request.h"
 
@@ -64,10 +63,9 @@ enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c)
         return im_list_split(is, c, &ch);
     /* In the command, so that every replica writes the same rows whatever its configuration. */
     ch.quiet |= is->im->opt.conversations_off;
-    c->in->p[ch.op_at] = (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0) |
-                                   (im_level(is->im) >= WK_LEVEL_3 ? IM_LIST_EXACT : 0) |
-                                   (im_level(is->im) >= WK_LEVEL_4 ? IM_LIST_SUSPENDS : 0));
-    if (im_level(is->im) >= WK_LEVEL_4 && im_pending_wanted(is->im, IM_PENDING_GROUP))
+    c->in->p[ch.op_at] =
+        (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0) | IM_LIST_EXACT | IM_LIST_SUSPENDS);
+    if (im_pending_wanted(is->im, IM_PENDING_GROUP))
         c->in->p[ch.op_at] |= IM_LIST_WEBHOOK;
     return WK_CALL_PROPOSE;
 }

@@ -2,7 +2,6 @@
 #include "crypto/crypto.h"
 #include "im/channel/index_scan.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "proto/content.h"
 
 #define EVERYBODY WK_LIT("")
@@ -105,11 +104,8 @@ int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_
 
 void im_mentions_expect(struct im_slot *is, wkim_slice bytes)
 {
-    const uint32_t level = im_level(is->im);
-    const int wanted = (level >= WK_LEVEL_4) + (level >= WK_LEVEL_5);
-
-    if (is->mentions < wanted && wk_content_may_mention(bytes))
-        im_propose_ahead(is, IM_MENTIONS_ON, wanted == OF_STRINGS ? WK_LIT("") : NUMBERS_ON);
+    if (is->mentions < OF_NUMBERS_TOO && wk_content_may_mention(bytes))
+        im_propose_ahead(is, IM_MENTIONS_ON, NUMBERS_ON);
 }
 
 void im_mentions_prefetch(struct im_slot *is, wkim_slice payload)

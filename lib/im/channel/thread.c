@@ -1,7 +1,6 @@
 #include "im/channel/thread.h"
 #include "im/channel/index_scan.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "proto/topic.h"
 
 #define SENDER_BYTES 48 /* of its end: enough to tell a visitor, whose messages do not expire */
@@ -76,8 +75,7 @@ void im_replies_expect(struct im_slot *is, wkim_slice bytes)
 {
     const wkim_slice start = WK_LIT(WK_TOPIC_REPLY);
 
-    if (!is->replies && bytes.n > start.n && im_level(is->im) >= WK_LEVEL_6 &&
-        memmem(bytes.p, bytes.n, start.p, start.n))
+    if (!is->replies && bytes.n > start.n && memmem(bytes.p, bytes.n, start.p, start.n))
         im_propose_ahead(is, IM_REPLIES_ON, WK_LIT(""));
 }
 

@@ -421,10 +421,7 @@ static void command_rows_read(struct im_slot *is, struct wk_call *c)
 
     v->rc = c->code;
     v->done = v->enforce ? command_ask_access : command_continue;
-    if (im_conv_view_can_rank(v))
-        im_conv_view_read(v, IM_STATE_NEWEST, v->done);
-    else
-        v->done(v);
+    im_conv_view_read(v, IM_STATE_NEWEST, v->done);
 }
 
 static void command_read_on(struct im_slot *is, struct wk_call *c)

@@ -7,7 +7,6 @@
 #include <sys/param.h>
 #include "im/channel/cache.h"
 #include "im/channel/summary.h"
-#include "im/level.h"
 
 #define ROWS_BYTES_MAX (192U << 10)   /* of an account that is cached: about 1,500 rows */
 #define OPENED_BYTES_MAX (512U << 10) /* after these, no other account is opened */
@@ -192,8 +191,7 @@ static void account_tidy_if_due(const struct im_account *a, size_t awake)
     struct im_slot *is = a->is;
     const bool knows_awake = a->whole || a->held[IM_ORDER_NEWEST];
 
-    if ((knows_awake && awake <= im_account_awake_max(is->im)) || im_shard_of(is)->tidying ||
-        im_level(is->im) < WK_LEVEL_5)
+    if ((knows_awake && awake <= im_account_awake_max(is->im)) || im_shard_of(is)->tidying)
         return;
     struct im_cached *e = im_summary_enter_account(is, a->uid, sizeof(struct cached));
     const uint64_t now_ms = im_wall_ms(is->im);

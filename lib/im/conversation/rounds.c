@@ -1,12 +1,11 @@
 /* Asks the channels' slots about the items of a view.  A caller names the parts of the channels'
- * state that it needs (channel/state.h).  From feature level 6, IM_CHANNEL_STATE brings them all in
- * one round, with one request for each slot.  Below it, each part is a round of the operation that
- * the older nodes know.  Either way the items end up with the same facts. */
+ * state that it needs (channel/state.h).  IM_CHANNEL_STATE brings several of them in one round,
+ * with one request for each slot.  A single part has an operation of its own.
+ * Either way the items end up with the same facts. */
 #include "im/conversation/view.h"
 #include "im/access_requests.h"
 #include "im/conversation/counts.h"
 #include "im/conversation/state.h"
-#include "im/level.h"
 
 /* How one operation is asked.  take() returns WKIM_OK, or why the item is unresolved. */
 struct im_conv_round {
@@ -263,8 +262,6 @@ static uint8_t rounds_choose(const struct im_conv_view *v)
 {
     const uint8_t before_access = v->wanted & (IM_STATE_ACCESS - 1);
 
-    if (im_level(v->is->im) < WK_LEVEL_6)
-        return v->wanted & -v->wanted;
     if (v->access_apart && (v->wanted & IM_STATE_ACCESS))
         return before_access ? before_access : IM_STATE_ACCESS;
     return v->wanted;
@@ -344,25 +341,15 @@ static void rounds_next(struct im_conv_view *v)
     }
 }
 
-bool im_conv_view_can_rank(const struct im_conv_view *v)
-{
-    const struct im *im = v->is->im;
-
-    return im->alone || im_level(im) >= WK_LEVEL_2;
-}
-
 void im_conv_view_read(struct im_conv_view *v, uint8_t parts, void (*done)(struct im_conv_view *v))
 {
     const struct im *im = v->is->im;
-    const uint32_t level = im_level(im);
 
-    if (!v->since_ms || level < WK_LEVEL_4)
-        parts &= (uint8_t)~IM_STATE_CHANGED;
-    if (!v->since_ms || (!im->alone && level < WK_LEVEL_3))
-        parts &= (uint8_t)~IM_STATE_REVISED;
+    if (!v->since_ms)
+        parts &= (uint8_t)~(IM_STATE_CHANGED | IM_STATE_REVISED);
     if (!v->enforce)
         parts &= (uint8_t)~IM_STATE_ACCESS;
-    if ((parts & IM_STATE_NEWEST) && (!v->heads_ahead || level < WK_LEVEL_6))
+    if ((parts & IM_STATE_NEWEST) && !v->heads_ahead)
         parts &= (uint8_t)~IM_STATE_HEAD;
     v->wanted = parts;
     v->records_access = v->followed && (parts & IM_STATE_ACCESS);

@@ -508,7 +508,7 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 
     if (v->rc == WKIM_OK)
         v->rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
-    if (v->followed || (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s)))
+    if (v->followed || (!s->by_channels && sync_ranking_pays(s)))
         parts |= IM_STATE_NEWEST;
     if (sync_needs_unread(s) && (s->chunked || v->n > sync_cap(s)))
         parts |= IM_STATE_UNREAD;

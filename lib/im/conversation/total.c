@@ -1,12 +1,11 @@
-/* The unread total.  From feature level 4, one round of IM_UNREAD counts for several users at once.
- * Below that, or if the data source has to be asked, the first user gets a view of all
+/* The unread total.  One round of IM_UNREAD counts for several users at once.
+ * If the data source has to be asked, the first user gets a view of all
  * conversations that reads no messages. */
 #include "im/conversation/state.h"
 #include "cluster/confirm.h"
 #include "im/conversation/counts.h"
 #include "im/conversation/view.h"
 #include "im/history_requests.h"
-#include "im/level.h"
 
 #define ROWS_MAX 250000 /* awake or unread ones of a user; with more, the total is partial */
 #define BATCH_ROWS 4096 /* after these, no other user is added */
@@ -206,14 +205,13 @@ static void total_opened(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_conv_unread_handle(struct im_slot *is, struct wk_call *c)
 {
-    const bool by_view = im_level(is->im) < WK_LEVEL_4;
     wkim_slice uids[IM_UNREAD_USERS_MAX];
     struct im_conv_unread r;
     size_t n = 0;
 
     c->code = im_conv_unread_decode(&r, wk_blob_slice(c->in));
     struct wk_cursor others = wk_cursor(r.others);
-    for (uids[n++] = r.uid; !by_view && wk_cursor_left(&others) && n < IM_UNREAD_USERS_MAX; n++)
+    for (uids[n++] = r.uid; wk_cursor_left(&others) && n < IM_UNREAD_USERS_MAX; n++)
         im_field_get_uid(&others, &uids[n]);
     const bool valid = c->code == WKIM_OK && !others.bad;
     struct total *t = valid ? wk_calloc(1, sizeof(*t) + n * sizeof(*t->accounts)) : NULL;
@@ -224,7 +222,6 @@ enum wk_call_result im_conv_unread_handle(struct im_slot *is, struct wk_call *c)
     t->view = (struct im_conv_view){ .is = is, .call = c, .enforce = r.enforce, .max = SIZE_MAX };
     t->request = r;
     t->now_ms = im_wall_ms(is->im);
-    t->by_view = by_view;
     t->n_accounts = t->n_open = n;
     for (size_t i = 0; i < n; i++)
         t->accounts[i].uid = t->uids[i] = uids[i];

@@ -109,8 +109,6 @@ void im_conv_view_put(const struct im_conv_view *v, const struct im_conv_item *i
  *   UNREAD   sets `news` of the items that have unread messages
  *   HEAD     sets the heads; together with NEWEST only some or none, as `has_head` tells */
 void im_conv_view_read(struct im_conv_view *v, uint8_t parts, void (*done)(struct im_conv_view *v));
-/* Whether every node knows IM_STATE_NEWEST. */
-bool im_conv_view_can_rank(const struct im_conv_view *v);
 /* When the items are those of the answer: ask once more for the ones that were cut, which share the
  * room that is left.  Then encode() writes the answer, a long one on a reader thread; done() frees
  * v, and the call is finished.  @shard */

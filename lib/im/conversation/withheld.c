@@ -3,7 +3,6 @@
  * and both the first denial and the first admission after it count as changes of the row. */
 #include "im/conversation/view.h"
 #include "im/actor.h"
-#include "im/level.h"
 #include "im/state_requests.h"
 
 struct marking {
@@ -42,11 +41,8 @@ static void withheld_marked(struct wk_call *c)
     v->done(v);
 }
 
-/* Below feature level 4 nothing is recorded, so whatever the source admits counts as changed. */
 static void withheld_collect(struct im_conv_view *v, struct wk_buf *items)
 {
-    const bool recorded = im_level(v->is->im) >= WK_LEVEL_4;
-
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
         const bool of_source = v->is->im->opt.source.members && it->type != WKIM_CHANNEL_PERSON;
@@ -54,9 +50,7 @@ static void withheld_collect(struct im_conv_view *v, struct wk_buf *items)
                                                     .withheld = it->denied && of_source };
         if (it->absent || (it->omit && !it->denied))
             continue;
-        if (!recorded) {
-            it->revised |= of_source;
-        } else if (item.withheld != it->row.withheld) {
+        if (item.withheld != it->row.withheld) {
             it->revised = true;
             im_conv_withheld_item_encode(items, &item);
         }

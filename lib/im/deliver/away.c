@@ -9,10 +9,8 @@
  * A single node holds its walks for msg.offline likewise, and looks at the sockets itself. */
 #include "im/deliver/post.h"
 #include "im/deliver/written.h"
-#include "im/level.h"
 #include "im/user/user.h"
 
-#define GRACE_MS 100   /* below level 4, a node that survives a push by this long has written it */
 #define SILENT_MS 5000 /* then the clients of a node count as away */
 /* Per node.  Unanswered calls take room that deliveries need, so beyond this nothing waits. */
 #define HELD_BYTES_MAX (16u << 20)
@@ -53,11 +51,6 @@ static bool away_is_last_call(const struct review *r, const struct im_walk *w)
 
 /* ---- a login --------------------------------------------------------------------------------- */
 
-static bool away_is_linked(const struct im *im, const struct im_holder *h)
-{
-    return h->here || wk_cluster_linked(im->opt.cluster, h->node);
-}
-
 /* The question must not overtake the message, also where that was pushed a second time. */
 static void away_ask(const struct review *r, const struct im_walk *w, uint32_t slot,
                      struct im_login *l)
@@ -67,10 +60,7 @@ static void away_ask(const struct review *r, const struct im_walk *w, uint32_t s
 
     if (l->written.asked || !h->whole || walked < w->last_push || walked < h->resent)
         return;
-    if (h->here || im_level(w->im) >= WK_LEVEL_4)
-        im_written_ask(r->ps, slot, l, walked);
-    else if (away_age_ms(r, w) >= GRACE_MS && away_is_linked(w->im, h))
-        l->written.number = w->last_push;
+    im_written_ask(r->ps, slot, l, walked);
 }
 
 static enum im_receipt away_unconfirmed(const struct review *r, const struct im_walk *w, bool whole)

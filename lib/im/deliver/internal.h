@@ -214,7 +214,7 @@ bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im
 
 enum im_push_bits {
     IM_PUSH_EVENT = 1,
-    IM_PUSH_WALKED = 2 /* from level 4: it is answered when the connections have it */
+    IM_PUSH_WALKED = 2 /* it is answered when the connections have it */
 };
 
 /* away.c: who has missed a stored message.  @shard of the walk */

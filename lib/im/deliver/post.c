@@ -6,7 +6,6 @@
  * settles all that waits. */
 #include "im/deliver/post.h"
 #include "base/cores.h"
-#include "im/level.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
@@ -100,7 +99,7 @@ static uint8_t post_bits(const struct im_walk *w)
 {
     if (w->parcel->is_event)
         return IM_PUSH_EVENT;
-    return im_away_is_deferred(w) && im_level(w->im) >= WK_LEVEL_4 ? IM_PUSH_WALKED : 0;
+    return im_away_is_deferred(w) ? IM_PUSH_WALKED : 0;
 }
 
 /* The call goes by the first slot of the shard, so that all of them keep their order. */

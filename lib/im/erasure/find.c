@@ -13,7 +13,6 @@
 #include "im/report_requests.h"
 #include "im/update/update.h"
 #include "store/browse.h"
-#include "im/level.h"
 
 /* A step ends when it reaches one of these. */
 #define SCANNED_BYTES_MAX (8u << 20)
@@ -119,7 +118,7 @@ static void find_own_chat(struct finding *f, const struct wk_channel_key *key)
 
     for (uint8_t i = 0; i < id.n_uids; i++)
         named |= wk_slice_eq(id.uids[i], f->uid);
-    if (!named || id.command || im_level(f->is->im) < WK_LEVEL_7)
+    if (!named || id.command)
         return;
     im_chat_hide_encode(&f->request, &(struct im_chat_hide){ .uid = f->uid, .key = *key });
     if (!f->request.oom && wk_slice_eq(wk_buf_slice(&f->request), wk_buf_slice(&f->hidden))) {
@@ -188,20 +187,12 @@ static int find_sent(struct finding *f, const struct wk_browse_row *row)
 
 static int find_conversation(struct finding *f, const struct wk_browse_row *row)
 {
-    if (im_level(f->is->im) >= WK_LEVEL_3) {
-        const struct im_conv_erase erase = { .uid = f->uid,
-                                             .key = row->channel,
-                                             .now_ms = im_wall_ms(f->is->im) };
-        im_conv_erase_encode(&f->request, &erase);
-        find_emit(f, IM_CONV_ERASE);
-        return WKIM_OK;
-    }
-    wk_buf_str(&f->request, f->uid);
-    im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
-    wk_buf_u8(&f->request, IM_CONV_DROP);
-    for (int unused = 0; unused < 3; unused++)
-        wk_buf_u64(&f->request, 0);
-    find_emit(f, IM_CONV_POSITION);
+    const struct im_conv_erase erase = { .uid = f->uid,
+                                         .key = row->channel,
+                                         .now_ms = im_wall_ms(f->is->im) };
+
+    im_conv_erase_encode(&f->request, &erase);
+    find_emit(f, IM_CONV_ERASE);
     return WKIM_OK;
 }
 
@@ -232,10 +223,8 @@ static void find_push_devices(struct finding *f)
 {
     const struct im_unregister all = { .uid = f->uid, .until_ms = UINT64_MAX };
 
-    if (im_level(f->is->im) >= WK_LEVEL_3) {
-        im_unregister_encode(&f->request, &all);
-        find_emit(f, IM_PUSH_UNREGISTER);
-    }
+    im_unregister_encode(&f->request, &all);
+    find_emit(f, IM_PUSH_UNREGISTER);
 }
 
 static void find_profile(struct finding *f)
@@ -243,10 +232,8 @@ static void find_profile(struct finding *f)
     const struct im_profile_change none = { .key = { WKIM_CHANNEL_PERSON, f->uid },
                                             .how = IM_PROFILE_REPLACE };
 
-    if (im_level(f->is->im) >= WK_LEVEL_4) {
-        im_profile_change_encode(&f->request, &none);
-        find_emit(f, IM_PROFILE_FORGET);
-    }
+    im_profile_change_encode(&f->request, &none);
+    find_emit(f, IM_PROFILE_FORGET);
 }
 
 static bool find_drops_report(const struct finding *f, wkim_slice sender, wkim_slice reporter)

@@ -3,7 +3,6 @@
 #include "im/event/internal.h"
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
-#include "im/level.h"
 #include "im/message/tombstone.h"
 
 #define SWEEP_MS 10000 /* at most between two looks at idle streams */
@@ -253,12 +252,9 @@ static int cache_load(struct im_slot *is, const struct im_event_target *t,
 {
     int rc = r->message_seq ? im_stream_of(is, r, out) : WKIM_OK;
 
-    if (rc != WKIM_OK || (*out && ((*out)->n_lanes || im_level(is->im) >= WK_LEVEL_3)))
+    if (rc != WKIM_OK || *out)
         return rc;
-    im_stream_free(*out);
     rc = im_stream_load(is, &t->key, t->client_msg_no, out);
-    if (rc == WKIM_OK && r->message_seq && (*out)->n_lanes)
-        return WKIM_ECONFLICT;
     if (rc == WKIM_OK && !r->from_uid.n && !im_stream_stands_alone(is->im, *out))
         return WKIM_ENOTFOUND;
     return rc;

@@ -3,7 +3,6 @@
  * answered. */
 #include "im/event/event.h"
 #include "im/event/internal.h"
-#include "im/level.h"
 #include "proto/event_payload.h"
 
 int im_events_open(struct im_slot *is, uint64_t seed)
@@ -97,8 +96,7 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         return im_event_result(c, rc);
     im_lane_repeat_note(l, &given);
     l->reuses_ids |= repeat == IM_LANE_REPEAT_ID_ONLY;
-    l->saves_seen = im_level(is->im) >= WK_LEVEL_5;
-    l->saves_half = im_level(is->im) >= WK_LEVEL_7;
+    l->saves_seen = l->saves_half = true;
     st->deltas++;
     e->text_offset = offset;
     if (e->bits & IM_EVENT_TEXT)

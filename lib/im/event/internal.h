@@ -109,7 +109,7 @@ struct im_stream *im_cache_running(struct im_slot *is, const struct im_event_tar
 #define IM_STREAMS_ALWAYS 4 /* a slot may have so many, however much memory other slots hold */
 /* The stream of the event, found or read.  WKIM_ENOTFOUND: there is no such message; WKIM_EBUSY: no
  * room; WKIM_EAGAIN: it is not a recent message, and the history was not searched;
- * WKIM_ECONFLICT: below feature level 3, another message has events under the client_msg_no. */
+ * WKIM_ECONFLICT: the stream is open under another name. */
 int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream **out);
 void im_cache_recount(struct im_slot *is, struct im_stream *st); /* after each change of its size */
 bool im_cache_clean(const struct im_stream *st); /* nothing of it is under way or unsaved */

@@ -7,7 +7,6 @@
  * the removal of the row by which timeout.c finds open streams. */
 #include "im/event/internal.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "im/stream_requests.h"
 
 enum { TOLD_WEBHOOK = 1, TOLD_PUSH = 2 }; /* the stage of an IM_STREAM_END after apply */
@@ -64,7 +63,7 @@ uint16_t im_life_begin_put(struct wk_buf *out, struct im_slot *is, struct im_str
         .goes_on = im_life_goes_on(st),
     };
 
-    if (im_level(im) < WK_LEVEL_6 || !st->message_seq || (end.goes_on && !answered) ||
+    if (!st->message_seq || (end.goes_on && !answered) ||
         !(im->opt.event_quiet_ms || end.webhook || im_pending_wanted(im, IM_PENDING_PUSH)))
         return IM_EVENT_PUT;
     if (!end.goes_on)

@@ -2,7 +2,6 @@
  * those that are no delta, the answer, and the push to the readers.  A stored event changes the
  * stream in memory first, and nobody is told of it before it is in the log. */
 #include "im/event/internal.h"
-#include "im/level.h"
 #include "im/message/tell.h"
 
 #define LANES_MAX 1000 /* of one message */
@@ -268,7 +267,7 @@ static void put_done(struct wk_call *c)
 
 /* With the end of the message go the newest pieces of its lanes: what is complete has its text. */
 static void put_request(struct wk_buf *b, struct im_stream *st, const struct im_lane *l,
-                        uint64_t first, bool name_owner)
+                        uint64_t first)
 {
     struct wk_buf key = WK_BUF_INIT, row = WK_BUF_INIT;
 
@@ -279,10 +278,8 @@ static void put_request(struct wk_buf *b, struct im_stream *st, const struct im_
     wk_buf_str(b, wk_buf_slice(&row));
     wk_buf_u64(b, first);
     wk_buf_u64(b, l->chunk_next);
-    if (name_owner) { /* for rows_take_owner */
-        wk_buf_str(b, WK_LIT(""));
-        wk_buf_u64(b, st->message_seq);
-    }
+    wk_buf_str(b, WK_LIT("")); /* for rows_take_owner */
+    wk_buf_u64(b, st->message_seq);
     if (wk_slice_eq(wk_buf_slice(&l->key), WK_LIT(IM_LANE_FINISH)))
         (void)im_flush_gather(st, b); /* what finds no room comes with the next pieces */
     b->oom |= key.oom | row.oom;
@@ -313,10 +310,10 @@ static struct im_put *put_new(struct wk_call *c, const struct im_event *e)
     return p;
 }
 
-static void put_choose_form(const struct im_slot *is, struct im_lane *l)
+/* A lane that was loaded keeps the form of its row until a leader writes it. */
+static void put_choose_form(struct im_lane *l)
 {
-    l->saves_seal = l->saves_intact = im_level(is->im) >= WK_LEVEL_6;
-    l->saves_half = im_level(is->im) >= WK_LEVEL_7;
+    l->saves_seal = l->saves_intact = l->saves_half = true;
 }
 
 /* Changes the stream in memory, and makes p->call the command that stores the change. */
@@ -332,7 +329,7 @@ static int put_prepare(struct im_slot *is, struct im_stream *st, struct im_put *
     if (im_lane_store(l, &p->e, im_event_kind_of(p->e.type), st->seq + 1) != WKIM_OK ||
         im_stream_settle(st) != WKIM_OK)
         return WKIM_ENOMEM;
-    put_choose_form(is, l);
+    put_choose_form(l);
     st->seq++;
     p->seq = l->seq;
     p->status = l->status;
@@ -341,7 +338,7 @@ static int put_prepare(struct im_slot *is, struct im_stream *st, struct im_put *
     if (st->passing)
         return WKIM_OK;
     const uint16_t op = im_life_begin_put(&in, is, st, &p->e, before);
-    put_request(&in, st, l, first, im_level(is->im) >= WK_LEVEL_3);
+    put_request(&in, st, l, first);
     wk_call_init(&p->call, op, wk_blob_take(&in), put_done);
     return p->call.in ? WKIM_OK : WKIM_ENOMEM;
 }
@@ -386,8 +383,7 @@ int im_event_put(struct im_slot *is, struct wk_call *c, struct im_stream *st,
 
 /* Writes the request that saves the deltas of l, and returns its command.  Text that they have
  * replaced must leave the store, which only a row of the lane does. */
-static uint16_t put_request_deltas(struct wk_buf *b, const struct im_slot *is, struct im_stream *st,
-                                   struct im_lane *l)
+static uint16_t put_request_deltas(struct wk_buf *b, struct im_stream *st, struct im_lane *l)
 {
     if (!l->needs_row) {
         while (!im_flush_gather(st, b) && !b->oom)
@@ -395,9 +391,9 @@ static uint16_t put_request_deltas(struct wk_buf *b, const struct im_slot *is, s
         return IM_EVENT_CHUNKS;
     }
     const uint64_t first = l->chunk_first;
-    put_choose_form(is, l);
+    put_choose_form(l);
     im_lane_note_row(l);
-    put_request(b, st, l, first, im_level(is->im) >= WK_LEVEL_3);
+    put_request(b, st, l, first);
     return IM_EVENT_PUT;
 }
 
@@ -411,7 +407,7 @@ int im_event_save_deltas(struct im_slot *is, struct wk_call *c, struct im_stream
     WK_ASSERT(l && !st->passing);
     if (!p)
         return WKIM_ENOMEM;
-    const uint16_t op = put_request_deltas(&in, is, st, l);
+    const uint16_t op = put_request_deltas(&in, st, l);
     wk_call_init(&p->call, op, wk_blob_take(&in), put_done);
     if (!p->call.in) {
         put_failed(is->events, st, p->e.key);

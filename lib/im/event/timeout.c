@@ -8,7 +8,6 @@
  *
  * A stream never ends before the whole timeout has passed since its last event. */
 #include "im/event/internal.h"
-#include "im/level.h"
 #include "im/stream_requests.h"
 
 #define TICK_MS_MIN 250
@@ -48,8 +47,7 @@ static void timeout_expect_rows(struct im_events *ev)
 
 void im_events_lead(struct im_slot *is)
 {
-    if (im_level(is->im) >= WK_LEVEL_6)
-        timeout_expect_rows(is->events);
+    timeout_expect_rows(is->events);
 }
 
 bool im_stream_open_applied(struct im_slot *is, const struct im_command *cmd)
@@ -82,8 +80,7 @@ static struct wk_call *timeout_row_call(const struct im_stream_open *row, struct
 
 static void timeout_store_row(struct im_slot *is, const struct im_stream_open *row)
 {
-    struct wk_call *c =
-        im_level(is->im) >= WK_LEVEL_6 ? timeout_row_call(row, wk_slot_shard(is->slot)) : NULL;
+    struct wk_call *c = timeout_row_call(row, wk_slot_shard(is->slot));
 
     if (c)
         wk_slot_send(is->slot, c);

@@ -1,7 +1,6 @@
 /* The identity of a slot's feed.  Positions start at 0 in every cluster, so without it a cursor
  * would also fit a cluster that was imported or started empty. */
 #include "im/feed/internal.h"
-#include "im/level.h"
 
 #define HISTORY_KEY WK_LIT("i")
 
@@ -56,8 +55,6 @@ void im_feed_copy_request(const struct im_slot *is, struct wk_buf *out)
     uint64_t id = 0;
 
     wk_buf_u32(out, wk_slot_id(is->slot));
-    if (im_level(is->im) < WK_LEVEL_3)
-        return;
     if (wk_clock_random(is->im->opt.clock, &id, sizeof(id)) != WKIM_OK)
         id = im_wall_ms(is->im);
     wk_buf_u64(out, id | 1);

@@ -4,7 +4,6 @@
  * trimming reads no change.  The leader computes the command's effect once a second, and proposes
  * it only if there is one. */
 #include "im/feed/internal.h"
-#include "im/level.h"
 
 #define CHECK_MS 1000
 #define ERASE_PAUSE_MS 5
@@ -171,7 +170,7 @@ static void upkeep_name_history(struct im_slot *is)
     struct im_feed_history history;
     struct wk_buf b = WK_BUF_INIT;
 
-    if (im_level(is->im) < WK_LEVEL_3 || im_feed_history_get(is, &history) != WKIM_OK || history.id)
+    if (im_feed_history_get(is, &history) != WKIM_OK || history.id)
         return;
     im_feed_copy_request(is, &b);
     upkeep_send(is, IM_FEED_COPY, &b);
@@ -185,7 +184,7 @@ static bool upkeep_needed(struct im_slot *is)
            head->erased < head->floor;
 }
 
-/* Nothing is due before the slot's first copy, which needs feature level 2. */
+/* Nothing is due before the slot's first copy. */
 static void upkeep_check(struct wk_timer *timer)
 {
     struct im_slot *is = WK_CONTAINER(timer, struct im_slot, feed_timer);

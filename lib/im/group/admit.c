@@ -5,7 +5,6 @@
 #include "im/actor.h"
 #include "im/charge.h"
 #include "im/history_requests.h"
-#include "im/level.h"
 #include "im/message/check.h"
 #include "im/relation.h"
 
@@ -21,12 +20,11 @@ struct admission {
 static struct im_group_rules admit_rules(const struct im *im, wkim_slice accounts)
 {
     return (struct im_group_rules){ .current = true,
-                                    .admins_mute =
-                                        im->opt.clients.admins_mute && im_level(im) >= WK_LEVEL_5,
+                                    .admins_mute = im->opt.clients.admins_mute,
                                     .accounts = accounts,
-                                    .buckets = im_level(im) >= WK_LEVEL_6,
-                                    .applications = im_level(im) >= WK_LEVEL_7,
-                                    .entry_rows = im_level(im) >= WK_LEVEL_7 };
+                                    .buckets = true,
+                                    .applications = true,
+                                    .entry_rows = true };
 }
 
 static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group_change r,
@@ -51,7 +49,7 @@ static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group
     if (r.action != WKIM_GROUP_CREATE)
         r.rules.n = 0; /* those of an earlier leader */
     im_group_change_encode(&in, &r);
-    if (r.action != WKIM_GROUP_CREATE && im_level(is->im) >= WK_LEVEL_5)
+    if (r.action != WKIM_GROUP_CREATE)
         im_group_rules_encode(&in, &rules);
     im_propose_next(is, c, c->op, &in);
 }
@@ -200,8 +198,7 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_chan
         im_conv_hidden_encode(&in, &(struct im_conv_hidden){ .uid = r->actor, .key = r->key });
         im_ask(is->im, wk_slot_shard(is->slot), &a->question, IM_LEFT_AT,
                wk_cluster_slot_of(wk_slot_cluster(is->slot), r->actor), &in, admit_got_departure);
-    } else if (im_level(is->im) >= WK_LEVEL_5 &&
-               im_heirs_needed(ch, removes ? r->uids : WK_LIT(""))) {
+    } else if (im_heirs_needed(ch, removes ? r->uids : WK_LIT(""))) {
         im_heirs_ask(is, ch, r->admitted, admit_end, a);
     } else {
         admit_end(a, WKIM_OK, WK_LIT(""));

@@ -5,7 +5,6 @@
 #include "im/channel/sleepers.h"
 #include "im/deliver/deliver.h"
 #include "im/history/history.h"
-#include "im/level.h"
 #include "im/profile.h"
 #include "store/uncommitted.h"
 
@@ -280,7 +279,7 @@ static int apply_answer(const struct change *x, struct wk_buf *out)
             causes[n++] = (uint8_t)apply_why_skipped(x, uid);
         }
     }
-    if (n && im_level(x->e.is->im) >= WK_LEVEL_7) {
+    if (n) {
         wk_buf_str(out, WK_LIT(""));
         wk_buf_bytes(out, causes, n);
     }

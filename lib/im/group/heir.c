@@ -3,7 +3,6 @@
 #include "im/group/internal.h"
 #include <stdlib.h>
 #include <wkim/channel.h>
-#include "im/level.h"
 #include "im/relation.h"
 
 struct asking {
@@ -101,7 +100,7 @@ enum wk_call_result im_group_list_handle(struct im_slot *is, struct wk_call *c)
     struct im_channel *ch;
     size_t n;
 
-    if (result != WK_CALL_PROPOSE || im_level(is->im) < WK_LEVEL_5 ||
+    if (result != WK_CALL_PROPOSE ||
         im_list_parse(&r, wk_blob_slice(c->in), false, &n) != WKIM_OK ||
         r.key.type != WKIM_CHANNEL_GROUP || r.list == WK_LIST_ALLOW ||
         im_channel_get(is, r.key.type, r.key.id, &ch) != WKIM_OK || !im_roles_of(ch).owned ||

@@ -5,7 +5,6 @@
 #include "im/channel/mutes.h"
 #include "im/deliver/deliver.h"
 #include "im/deliver/live.h"
-#include "im/level.h"
 #include "im/outbox.h"
 #include "im/update/update.h"
 #include "proto/jsonrpc.h"
@@ -190,9 +189,9 @@ bool im_group_applied(struct im_slot *is, const struct im_command *cmd)
     im_channel_key_decode(&in, &key);
     if (cmd->call->number[0] & IM_GROUP_WEBHOOK)
         im_pending_tell(is, IM_PENDING_GROUP, WK_CLASS_USER);
-    if (cmd->call->number[0] & IM_GROUP_HINT && im_level(is->im) >= WK_LEVEL_4)
+    if (cmd->call->number[0] & IM_GROUP_HINT)
         notify_hint(is, cmd, &key);
-    if (key.type == WKIM_CHANNEL_LIVE && im_level(is->im) >= WK_LEVEL_6)
+    if (key.type == WKIM_CHANNEL_LIVE)
         notify_room(is, cmd->call);
     return im_outbox_applied(is, cmd);
 }

@@ -6,7 +6,6 @@
 #include "im/history/internal.h"
 #include "base/clock.h"
 #include "im/channel/expiring.h"
-#include "im/level.h"
 
 #define PAUSE_TIMES 2         /* a step is followed by so many times its own duration of rest */
 #define PAUSE_MIN_MS 2
@@ -276,8 +275,6 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
         is->keep.woken = false;
         st->epoch = is->keep.epoch;
         st->look.slot = wk_slot_id(is->slot);
-        is->keep.pass.changed |= is->keep.changed;
-        is->keep.changed = false;
         st->look.pass = is->keep.pass;
         wk_buf_bytes(&st->look.cursor, is->keep.cursor.p, is->keep.cursor.n);
     }
@@ -336,7 +333,7 @@ static void keeper_next(struct im_keeper *k)
         keeper_follow(is, o);
         if ((is->keep.erasing || is->keep.loading) && !erase)
             erase = is;
-        if (sweeps && !sweep && is->sweep.due_ms <= age_ms && im_level(k->im) >= WK_LEVEL_5)
+        if (sweeps && !sweep && is->sweep.due_ms <= age_ms)
             sweep = is;
         if (!passes)
             continue;

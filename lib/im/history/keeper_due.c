@@ -1,11 +1,10 @@
 /* A pass of the retention worker over one slot: which channels it checks, and what it writes to the
- * retention index (channel/due.h).  All channels are read only to build the index, or below feature
- * level 5, which has none.  Reader thread. */
+ * retention index (channel/due.h).  All channels are read only to build the index.
+ * Reader thread. */
 #include "im/history/internal.h"
 #include "base/clock.h"
 #include "im/channel/due.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 
 #define EDIT_BYTES_MAX (256U << 10) /* of one step */
 #define CLOCK_SKEW_MS 2000
@@ -63,10 +62,7 @@ static bool due_check(struct im_look *l, const struct wk_channel_key *key)
         return false;
     if (due_ms <= l->pass.until_ms) /* each pass has an end */
         due_ms = l->pass.until_ms + 1;
-    if (due_ms < l->pass.earliest_ms)
-        l->pass.earliest_ms = due_ms;
-    if (l->pass.indexed)
-        l->rc = due_schedule(l, key, due_ms);
+    l->rc = due_schedule(l, key, due_ms);
     l->more = ++l->checked >= l->im->opt.retention.batch || l->edits.n >= EDIT_BYTES_MAX;
     return true;
 }
@@ -134,8 +130,6 @@ static void due_check_index(struct im_look *l, uint8_t kind, uint64_t *from, uin
 {
     struct listing list = { .to = to, .left = l->im->opt.retention.batch };
 
-    if (!l->pass.indexed)
-        return;
     due_check_list(l, &list, due_list(l, kind, *from, &list));
     if (!l->more)
         *from = to + 1;
@@ -187,7 +181,7 @@ static void due_check_with_holes(struct im_look *l)
 
     due_check_list(l, &list,
                    wk_channel_scan(l->store, l->slot, due_cursor(l, &at), due_list_channel, &list));
-    if (l->pass.indexed && !l->more) {
+    if (!l->more) {
         l->pass.state.complete = true;
         due_save_state(l);
     }
@@ -203,13 +197,6 @@ static void due_begin(struct im_look *l)
     struct listing marks = { .to = UINT64_MAX, .left = 1 };
 
     p->until_ms = l->age_ms;
-    p->indexed = im_level(l->im) >= WK_LEVEL_5;
-    if (!p->indexed) {
-        s->complete = !p->changed && l->age_ms < p->earliest_ms;
-        p->earliest_ms = s->complete ? p->earliest_ms : IM_NEVER;
-        p->changed = false;
-        return;
-    }
     int rc = im_due_state_get(l->store, l->slot, s);
     if (rc == WKIM_OK)
         rc = due_list(l, IM_DUE_MARK, s->generation, &marks);

@@ -1,8 +1,8 @@
 /* The buckets behind im/charge.h. */
 #include "im/charge.h"
+#include "im/internal.h"
 #include "im/actor.h"
 #include "im/client.h"
-#include "im/level.h"
 #include "quota/factors.h"
 
 #define USERS_MAX 262144u /* with a bucket that is not full, per budget and class: 4 MiB */
@@ -104,22 +104,11 @@ void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
 {
     struct im_charge own = *usual;
     const struct im_charge *charge = &own;
-    const uint32_t level = charge->budget < WK_BUDGET_GROUP_ADDS ? WK_LEVEL_4 : WK_LEVEL_5;
     struct wk_buf in = WK_BUF_INIT;
 
     own.limit = wk_factors_apply(im->opt.factors, own.uid, own.limit);
     wk_call_init(c, IM_CHARGE, NULL, done);
     if (charge_is_waived(im, s, charge->uid)) {
-        done(c);
-        return;
-    }
-    if (im_level(im) < level) {
-        if (!im->alone && !atomic_exchange(&im->budgets_logged, true))
-            wk_log(im->opt.log, WK_LOG_WARN, "im", "budgets_per_node",
-                   "text=\"below feature level %u, each node counts a user's budgets by itself: "
-                   "update every node, then run `wkim-server upgrade`\"",
-                   level);
-        charge_take(im, s, c, charge);
         done(c);
         return;
     }
@@ -135,8 +124,7 @@ void im_charge_send_pair(struct im *im, struct wk_shard *s, struct wk_call *c,
     struct wk_buf next = WK_BUF_INIT;
 
     own.limit = wk_factors_apply(im->opt.factors, own.uid, own.limit);
-    if (im_level(im) >= WK_LEVEL_6)
-        im_charge_encode(&next, &own);
+    im_charge_encode(&next, &own);
     if (!next.oom)
         both.next = wk_buf_slice(&next);
     im_charge_send(im, s, c, &both, done);

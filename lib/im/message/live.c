@@ -4,7 +4,6 @@
 #include "im/channel/roles.h"
 #include "im/deliver/live.h"
 #include "im/flag_requests.h"
-#include "im/level.h"
 #include "im/profile.h"
 #include "proto/jsonrpc.h"
 
@@ -57,7 +56,7 @@ static int live_judge(struct im_slot *is, struct wk_call *c, const struct im_kno
     c->number[1] = denied ? wk_slot_term(is->slot) << 48 ^ denied->serial << 8 ^ known->flags : 0;
     wk_buf_str(&c->out, wk_buf_slice(&reasons));
     wk_buf_u32(&c->out, r.viewers);
-    if (rc == WKIM_OK && r.viewers && im_live_version(ch) && im_level(is->im) >= WK_LEVEL_6)
+    if (rc == WKIM_OK && r.viewers && im_live_version(ch))
         rc = live_put_settings(is, ch, &c->out);
     if (rc == WKIM_OK)
         rc = reasons.oom || c->out.oom ? WKIM_ENOMEM : im_live_lease(is, ch, &r);

@@ -13,7 +13,6 @@
 #include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/deliver/pace.h"
-#include "im/level.h"
 #include "im/stream_requests.h"
 #include "im/message/gate.h"
 #include "im/message/internal.h"
@@ -174,23 +173,13 @@ static enum wk_call_result message_refuse(struct wk_call *c, enum im_refusal why
     return WK_CALL_DONE;
 }
 
-/* The sender's node may run release 0.3 below level 4, and 0.5 below level 6.  It must not be told
- * a cause that it has no row for.  Such a refusal is recorded here instead. */
-static enum wk_call_result message_refuse_sender(struct im_slot *is, struct wk_call *c,
-                                                 const struct im_send_head *h, enum im_refusal why,
+static enum wk_call_result message_refuse_sender(struct wk_call *c, enum im_refusal why,
                                                  int64_t message_id)
 {
-    const uint32_t known_from = why > IM_REFUSED_LIVE_LONG ? WK_LEVEL_6 : WK_LEVEL_4;
-
     (void)message_refuse(c, why, message_id);
     /* No wait would help, although the reason of a rate limit suggests that. */
     if (why == IM_REFUSED_LIVE_LONG)
         c->reason = WKIM_REASON_NOT_ALLOW_SEND;
-    if (why > IM_REFUSED_JWT_PROVIDER && im_level(is->im) < known_from &&
-        im_conn_node(h->conn) != is->im->opt.node_id) {
-        im_send_call_refused(is->im, c);
-        c->cause = 0;
-    }
     return WK_CALL_DONE;
 }
 
@@ -256,8 +245,7 @@ static bool message_is_pushed(const struct im *im, const struct wk_record *r)
 {
     return im_pending_wanted(im, IM_PENDING_PUSH) &&
            (r->flags & (WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE)) == WKIM_FLAG_RED_DOT &&
-           r->channel_type != WKIM_CHANNEL_LIVE && r->channel_type != WKIM_CHANNEL_AGENT &&
-           im_level(im) >= WK_LEVEL_3;
+           r->channel_type != WKIM_CHANNEL_LIVE && r->channel_type != WKIM_CHANNEL_AGENT;
 }
 
 /* A stream's timeout runs from its message, so its row goes into the log just ahead; it times out
@@ -267,8 +255,7 @@ static bool message_open_stream(struct im_slot *is, const struct wk_record *r, b
     const struct im_options *o = &is->im->opt;
     struct wk_buf in = WK_BUF_INIT;
 
-    if (!(r->setting & WKIM_SETTING_STREAM) || !r->client_msg_no.n || !o->event_quiet_ms ||
-        im_level(is->im) < WK_LEVEL_6)
+    if (!(r->setting & WKIM_SETTING_STREAM) || !r->client_msg_no.n || !o->event_quiet_ms)
         return false;
     const struct im_stream_open row = { .key = { r->channel_type, r->channel_id },
                                         .message_id = (uint64_t)r->message_id,
@@ -488,7 +475,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);
-        return message_refuse_sender(is, c, &h, why, r.message_id);
+        return message_refuse_sender(c, why, r.message_id);
     }
     c->reason = WKIM_REASON_SUCCESS;
     wk_record_patch(c->in->p + (h.record.p - c->in->p), message_least_seq(is, ch, &channel, &r),

@@ -3,7 +3,6 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "im/message/message.h"
 #include "im/message/unfound.h"
 
@@ -21,9 +20,8 @@ static bool tombstone_marks_wanted(const struct im *im)
 
 bool im_tombstones_wanted(const struct im *im, const struct wk_row_channel *row, uint64_t to)
 {
-    return im_level(im) >= WK_LEVEL_3 &&
-           (tombstone_marks_wanted(im) ||
-            (im->opt.idempotent && to + IM_MSGNO_WINDOW > row->last_seq_floor));
+    return tombstone_marks_wanted(im) ||
+           (im->opt.idempotent && to + IM_MSGNO_WINDOW > row->last_seq_floor);
 }
 
 void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload)
@@ -105,7 +103,7 @@ void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct 
     if ((im->opt.idempotent || r->setting & WKIM_SETTING_STREAM) &&
         (deleted || r->timestamp_ms + RETRIED_MS > now_ms))
         t.fingerprint = im_msgno_fingerprint(r->client_msg_no);
-    if (im_level(im) < WK_LEVEL_3 || (!t.fingerprint && !t.withdrawn))
+    if (!t.fingerprint && !t.withdrawn)
         return;
     t.digest = t.fingerprint ? im_tombstone_digest(r) : 0;
     if (!request->n)
@@ -153,7 +151,7 @@ enum wk_call_result im_channel_delete_handle(struct im_slot *is, struct wk_call 
 
     im_channel_key_decode(&in, &key);
     const bool purge = wk_cursor_u8(&in);
-    if (!purge || in.bad || im_level(is->im) < WK_LEVEL_3 || !tombstone_marks_wanted(is->im))
+    if (!purge || in.bad || !tombstone_marks_wanted(is->im))
         return WK_CALL_PROPOSE;
     const wkim_channel_id id = im_key_id(&key);
     wk_channel_id_put_command(&commands, &id);

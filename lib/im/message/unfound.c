@@ -12,7 +12,6 @@
 #include "base/hash.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "store/txn.h"
 
 #define PLACES 65536U
@@ -75,7 +74,7 @@ void im_unfound_add(struct im *im, struct wk_buf *request, wkim_slice lookup, wk
 {
     struct im_lookup l;
 
-    if (im->alone || im_level(im) < WK_LEVEL_7 || im_lookup_decode(&l, lookup) != WKIM_OK)
+    if (im->alone || im_lookup_decode(&l, lookup) != WKIM_OK)
         return;
     const struct missing m = { request, l.key, found, im_wall_ms(im) };
 

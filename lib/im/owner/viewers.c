@@ -7,7 +7,6 @@
  * lists one by one, and only its timer frees a channel. */
 #include "im/owner/viewers.h"
 #include "im/actor.h"
-#include "im/level.h"
 #include "im/owner/internal.h"
 #include "proto/jsonrpc.h"
 
@@ -311,7 +310,7 @@ uint8_t im_viewer_set(struct im *im, struct im_conn *c, wkim_slice channel_id, b
     }
     if (!c->online || c->kicked)
         return WKIM_REASON_KICK;
-    if (!channel_id.n || channel_id.n > WK_CHANNEL_ID_BYTES_MAX || im_level(im) < WK_LEVEL_5)
+    if (!channel_id.n || channel_id.n > WK_CHANNEL_ID_BYTES_MAX)
         return WKIM_REASON_NOT_SUBSCRIBER;
     if (others == CHANNELS_MAX || wk_bucket_debt(&c->joins, s->now_us) / JOIN_US >= JOIN_BURST)
         return WKIM_REASON_RATE_LIMIT;

@@ -1,4 +1,4 @@
-/* IM_PUSH_FILTER: one job reads the rows of all candidates, then the shard drops the devices
+/* IM_PUSH_FILTER_AT: one job reads the rows of all candidates, then the shard drops the devices
  * whose connection has the message. */
 #include "im/push/push.h"
 #include "im/conversation/state.h"
@@ -285,14 +285,10 @@ static void filter_rows_read(struct im_slot *is, struct wk_call *c)
     filter_continue(f);
 }
 
-/* The older request does not say which delivery it means, so a connection is enough. */
 static int filter_decode(struct filter *f, const struct wk_call *c)
 {
-    f->at = (struct im_push_filter_at){ .stored_ms = UINT64_MAX,
-                                        .answered = true,
-                                        .filter = wk_blob_slice(c->in) };
-    const int rc =
-        c->op == IM_PUSH_FILTER ? WKIM_OK : im_push_filter_at_decode(&f->at, f->at.filter);
+    const int rc = im_push_filter_at_decode(&f->at, wk_blob_slice(c->in));
+
     return rc == WKIM_OK ? im_push_filter_decode(&f->request, f->at.filter) : rc;
 }
 

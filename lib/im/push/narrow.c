@@ -11,7 +11,6 @@
 #include "im/push/narrow.h"
 #include "im/channel/subset.h"
 #include "im/deliver/deliver.h"
-#include "im/level.h"
 #include "im/push/push.h"
 
 #define MEMBERS_PER_SLOT_MIN 16 /* a question costs as much as reading several rows */
@@ -28,8 +27,7 @@ struct im_narrowing {
 
 bool im_narrowing_pays(const struct im *im, const struct im_members *members)
 {
-    return members->n > IM_LONG_MEMBERS && members->n / im->n_owners >= MEMBERS_PER_SLOT_MIN &&
-           (im->alone || im_level(im) >= WK_LEVEL_7);
+    return members->n > IM_LONG_MEMBERS && members->n / im->n_owners >= MEMBERS_PER_SLOT_MIN;
 }
 
 static struct wk_buf *narrow_question(struct im_narrowing *n, uint32_t slot, uint64_t limit)

@@ -6,7 +6,6 @@
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/event/event.h"
-#include "im/level.h"
 #include "im/message/audience.h"
 #include "im/profile.h"
 #include "im/push/narrow.h"
@@ -36,7 +35,6 @@ struct selection {
     struct wk_buf title;         /* the payload's push.title, if it is trusted */
     struct wk_buf names;         /* the JSON members that each device gets */
     struct wk_scatter *filters, *sender;
-    uint16_t filter_op;
     bool filtered, any_failed, any_device;
     bool newest;             /* the channel has no later message */
     struct wk_buf undecided; /* (str im_push_target)* */
@@ -142,14 +140,13 @@ static bool select_reaches(const struct selection *s, uint32_t slot)
 
 static void select_begin_filter(const struct selection *s, uint32_t slot, struct wk_buf *filter)
 {
-    if (s->filter_op == IM_PUSH_FILTER_AT)
-        im_push_filter_at_encode(filter,
-                                 &(struct im_push_filter_at){ .stored_ms = s->message.timestamp_ms,
-                                                              .answered = !s->unanswered[slot] });
+    im_push_filter_at_encode(filter,
+                             &(struct im_push_filter_at){ .stored_ms = s->message.timestamp_ms,
+                                                          .answered = !s->unanswered[slot] });
     im_push_filter_encode(filter, &(struct im_push_filter){ .key = s->request.key,
                                                             .seq = s->request.seq,
                                                             .badge = s->is->im->opt.push_badge });
-    if (s->mentioned && im_level(s->is->im) >= WK_LEVEL_5)
+    if (s->mentioned)
         im_push_candidate_encode(filter,
                                  &(struct im_push_candidate){ .sender = s->message.from_uid });
 }
@@ -462,8 +459,7 @@ static void select_ask_sender(struct selection *s)
     const uint32_t slot = select_sender_slot(s);
     struct wk_slot *own = s->is->slot;
 
-    if (s->title.n || !s->message.from_uid.n || im_level(s->is->im) < WK_LEVEL_4 ||
-        s->failed[slot] || !select_reaches(s, slot) ||
+    if (s->title.n || !s->message.from_uid.n || s->failed[slot] || !select_reaches(s, slot) ||
         wk_scatter_new(&s->sender, wk_slot_cluster(own), wk_slot_shard(own)) != WKIM_OK) {
         select_read(s, select_read_answer, select_end);
         return;
@@ -514,7 +510,7 @@ static void select_ask(struct im_slot *is, struct wk_call *c)
         !im_is_system(is->im, wk_slot_shard(is->slot)->index, s->message.from_uid))
         wk_buf_clear(&s->title);
     if (c->code == WKIM_OK)
-        wk_scatter_send(s->filters, s->filter_op, select_filtered, s);
+        wk_scatter_send(s->filters, IM_PUSH_FILTER_AT, select_filtered, s);
     else
         select_end(is, c);
 }
@@ -588,8 +584,6 @@ enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
     s->store = wk_slot_store(is->slot);
     s->id = im_key_id(&s->request.key);
     s->group = s->request.key.type != WKIM_CHANNEL_PERSON;
-    s->filter_op =
-        is->im->alone || im_level(is->im) >= WK_LEVEL_4 ? IM_PUSH_FILTER_AT : IM_PUSH_FILTER;
     s->failed = s->unanswered + is->im->n_owners;
     if (row.id)
         im_window_unanswered(is, row.id, s->unanswered);

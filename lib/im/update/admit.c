@@ -7,7 +7,6 @@
 #include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
-#include "im/level.h"
 #include "im/event/event.h"
 #include "im/message/check.h"
 #include "im/message/gate.h"
@@ -275,7 +274,7 @@ static int admit_found(struct lookup *l)
     }
     l->u.now_ms = im_wall_ms(l->is->im);
     if (l->waiting->op == IM_REACT)
-        l->u.any_spelling = im_level(l->is->im) >= WK_LEVEL_3;
+        l->u.any_spelling = true;
     /* Otherwise the client_msg_no could be that of somebody else's stream. */
     if (l->waiting->op == IM_REVOKE && im_events_shared_name(l->is->im, &r).n)
         l->u.flags |= IM_UPDATE_PURGE_EVENTS;
@@ -316,7 +315,7 @@ static void admit_receipt(struct lookup *l)
     struct wk_buf reader = WK_BUF_INIT;
 
     if (l->u.key.type == WKIM_CHANNEL_PERSON && !l->u.blocks_nobody &&
-        im_level(l->is->im) >= WK_LEVEL_4 && im_relations_are_stored(l->is->im))
+        im_relations_are_stored(l->is->im))
         wk_buf_str(&reader, l->u.uid);
     if (reader.n && !reader.oom)
         im_relations_ask(l->is->im, wk_slot_shard(l->is->slot), wkim_channel_id_peer(&id, l->u.uid),
@@ -350,8 +349,7 @@ static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verd
         im_ask_within(is, c, &l->call, IM_MESSAGE_GET, &in, admit_answered);
         return WKIM_OK;
     }
-    if (v->from_source && im_members_has(v->from_source, l->u.uid) &&
-        im_level(is->im) >= WK_LEVEL_3)
+    if (v->from_source && im_members_has(v->from_source, l->u.uid))
         l->u.flags |= IM_UPDATE_MEMBER;
     admit_receipt(l);
     return WKIM_OK;

@@ -15,7 +15,6 @@
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/deliver/live.h"
-#include "im/level.h"
 #include "im/message/check.h"
 #include "im/update/chat_page.h"
 #include "im/update/update.h"
@@ -55,19 +54,17 @@ bool im_broadcast_to_room(struct im_slot *is, const struct wk_channel_key *key)
 {
     struct wk_row_channel row;
 
-    return key->type == WKIM_CHANNEL_LIVE && im_level(is->im) >= WK_LEVEL_6 &&
+    return key->type == WKIM_CHANNEL_LIVE &&
            im_channel_row(is, key->type, key->id, &row) == WKIM_OK && row.open;
 }
 
 /* Without the client API only the back-end reads, and a page could show what it keeps from users.
- * Below level 7, a node may not know to leave out those who have cleared a message.  The end of a
- * lane is an event itself, and a page could not show it. */
+ * The end of a lane is an event itself, and a page could not show it. */
 bool im_broadcast_to_chat(struct im_slot *is, const struct im_announcement *a)
 {
     struct im_channel *ch;
 
-    if (!is->im->opt.clients.read_history || im_level(is->im) < WK_LEVEL_7 ||
-        a->kind == WKIM_CHANGE_STREAM)
+    if (!is->im->opt.clients.read_history || a->kind == WKIM_CHANGE_STREAM)
         return false;
     if (a->key.type == WKIM_CHANNEL_PERSON)
         return true;

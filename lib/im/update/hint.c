@@ -19,7 +19,6 @@
 #include "im/user/user.h"
 #include "proto/hints.h"
 #include "proto/jsonrpc.h"
-#include "im/level.h"
 #include "im/state_requests.h"
 
 #define INTERVAL_MS 1000
@@ -274,8 +273,8 @@ static void hint_announce(struct im_slot *is, const struct im_announcement *a)
                       .seq = a->seq,
                       .version = a->version };
 
-    /* The cursor has nothing of commands, and no removals below level 3. */
-    if (im_key_id(&a->key).command || (removed && im_level(is->im) < WK_LEVEL_3))
+    /* The cursor has nothing of commands. */
+    if (im_key_id(&a->key).command)
         return;
     const bool to_chat = im_broadcast_to_chat(is, a);
     const bool broadcast = to_chat || im_broadcast_to_room(is, &a->key);
@@ -348,7 +347,7 @@ static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool mov
     struct wk_channel_key key;
 
     im_channel_key_decode(in, &key);
-    if (!(is->leads || is->im->alone) || im_level(is->im) < WK_LEVEL_3 || !im_user_find(is, uid))
+    if (!(is->leads || is->im->alone) || !im_user_find(is, uid))
         return;
     const wkim_channel_id id = im_key_id(&key);
     wk_buf_printf(&command, "{\"type\":99,\"cmd\":\"conversationUpdated\",\"param\":");
@@ -379,8 +378,7 @@ bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd)
     const bool configured = decoded && state.action == IM_CONV_CONFIGURE;
     char id[32] = "";
 
-    /* An older gateway node would show this id to connections that have not asked for it. */
-    if (decoded && state.action == IM_CONV_READ_TO && im_level(is->im) >= WK_LEVEL_8)
+    if (decoded && state.action == IM_CONV_READ_TO)
         (void)snprintf(id, sizeof(id), WK_HINT_READ "%" PRIu64,
                        state.seq < state.last_seq ? state.seq : state.last_seq);
     if (cmd->call->stage)

@@ -6,7 +6,6 @@
 #include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
-#include "im/level.h"
 #include "im/update/spelling.h"
 
 #define PAGE_BYTES (8u << 20)
@@ -107,8 +106,6 @@ static int read_spellings(struct reading *r, uint64_t seq, wkim_slice counts, wk
     const bool lists_users = r->u.include & IM_INCLUDE_REACTORS;
     bool mine = false;
 
-    if (im_level(r->is->im) < WK_LEVEL_3)
-        return 0;
     if (im_spelling_next(&c, emoji).p != emoji.p)
         return 1;
     if (!im_spelling_next(&c, emoji).n && !lists_users)
@@ -370,11 +367,7 @@ static int read_run(struct reading *r)
         return read_scan(r, IM_TABLE_UPDATE, channel, im_key_with_number(&from, &u->key, u->seq),
                          read_counts, NULL);
     }
-    if (im_level(r->is->im) >= WK_LEVEL_3)
-        return read_reactors(r, found_seq);
-    return read_scan(
-        r, IM_TABLE_REACTION, im_key_of_reaction(&prefix, &u->key, found_seq, u->emoji, WK_LIT("")),
-        im_key_of_reaction(&from, &u->key, found_seq, u->emoji, u->after_uid), read_user, NULL);
+    return read_reactors(r, found_seq);
 }
 
 void im_update_read(struct im_slot *is, struct wk_call *c)

@@ -1,6 +1,5 @@
 /* Checks the token of a login: the manager's, a stored one, or a JWT. */
 #include "im/user/user.h"
-#include "im/level.h"
 
 /* IM_REFUSED_TOKEN_UNKNOWN if the node has no managerToken. */
 static enum im_refusal authenticate_manager(struct im_secret *secret, wkim_slice token)
@@ -76,7 +75,7 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
         return IM_PERMITTED;
     struct wk_buf claims = WK_BUF_INIT;
     struct im_credentials signed_login = *login;
-    if (o->clients.self_service && im_level(is->im) >= WK_LEVEL_4)
+    if (o->clients.self_service)
         signed_login.claims = &claims;
     enum im_refusal why = authenticate_stored(is, login, out);
     const bool is_signed = why == IM_REFUSED_TOKEN_UNKNOWN || why == IM_REFUSED_TOKEN_WRONG;

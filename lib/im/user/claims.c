@@ -4,7 +4,6 @@
 
 #include "base/fold.h"
 #include "im/channel/channel.h"
-#include "im/level.h"
 #include "im/profile.h"
 
 static void claims_write(struct im_slot *is, const struct im_profile_change *change)
@@ -40,7 +39,6 @@ void im_claims_fill_profile(struct im_slot *is, wkim_slice uid, const struct im_
                             wkim_slice claims)
 {
     struct im_profile_change change = { .key = { WKIM_CHANNEL_PERSON, uid } };
-    const bool level_5 = im_level(is->im) >= WK_LEVEL_5;
     struct wk_buf row = WK_BUF_INIT, text = WK_BUF_INIT;
     struct wk_row_channel person;
     struct im_profile now;
@@ -49,9 +47,9 @@ void im_claims_fill_profile(struct im_slot *is, wkim_slice uid, const struct im_
 
     claims_read(&change, &text, claims, &now);
     if (change.fields) {
-        change.how = level_5 ? IM_PROFILE_CONFIRM : IM_PROFILE_FILL;
+        change.how = IM_PROFILE_CONFIRM;
         change.to.token_ms = grant->issued_ms ? grant->issued_ms : grant->expires_ms;
-    } else if (level_5 && is->im->opt.all_users && !row.n) {
+    } else if (is->im->opt.all_users && !row.n) {
         change.fields = change.to.flags = IM_PROFILE_SIGNED_IN;
     }
     if (rc == WKIM_OK && im_profile_merge(&now, &change) > 0 &&

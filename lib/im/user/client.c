@@ -1,6 +1,6 @@
 #include "im/client.h"
+#include "im/internal.h"
 
-#include "im/level.h"
 #include "proto/content.h"
 
 bool im_client_is_restricted(const struct im *im)
@@ -68,9 +68,7 @@ enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_rec
 
 wkim_slice im_client_addressee(const struct im *im, const wkim_channel_id *id, wkim_slice from)
 {
-    /* Older releases expect IM_SEND_PEER only for two persons. */
-    const bool asks = id->channel_type == WKIM_CHANNEL_PERSON ||
-                      (im->opt.clients.listed && (im->alone || im_level(im) >= WK_LEVEL_4));
+    const bool asks = id->channel_type == WKIM_CHANNEL_PERSON || im->opt.clients.listed;
 
     return asks ? im_addressee(id, from) : wk_slice(NULL, 0);
 }

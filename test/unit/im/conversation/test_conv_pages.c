@@ -1,7 +1,6 @@
 /* A paged sync ranks conversations by IM_NEWEST, an unpaged one by their messages.  Both must give
  * the same conversations, byte for byte. */
 #include "../im_test.h"
-#include "base/level.h"
 #include "im/update/update.h"
 
 #define CHATS 48
@@ -309,25 +308,6 @@ static void many_channels_of_one_slot_are_ranked_in_several_jobs(void **state)
     cl_answer_fini(&a);
 }
 
-static void nodes_of_feature_level_1_are_not_asked_to_rank(void **state)
-{
-    static _Atomic uint32_t level = WK_LEVEL_1;
-    const struct query query = { .count = 1 };
-    (void)state;
-
-    start_with_messages();
-    struct cl_answer ranked = sync_page(&query, 2);
-    const uint64_t rankings = calls_of(IM_NEWEST);
-    c.im->opt.level = &level;
-    c.im->alone = false;
-    struct cl_answer read = sync_page(&query, 2);
-    c.im->alone = true;
-    assert_int_equal(calls_of(IM_NEWEST), rankings);
-    assert_true(read.out.n > 0 && wk_slice_eq(wk_buf_slice(&read.out), wk_buf_slice(&ranked.out)));
-    cl_answer_fini(&ranked);
-    cl_answer_fini(&read);
-}
-
 #define T(f) cmocka_unit_test_teardown(f, stop)
 
 int main(void)
@@ -338,7 +318,6 @@ int main(void)
         T(only_the_slots_of_the_page_are_asked_for_messages),
         T(a_page_stays_full_when_a_conversation_goes_after_the_ranking),
         T(many_channels_of_one_slot_are_ranked_in_several_jobs),
-        T(nodes_of_feature_level_1_are_not_asked_to_rank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

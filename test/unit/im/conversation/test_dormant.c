@@ -1,11 +1,9 @@
-/* Dormant rows and the cache change no answer.  The same random changes run twice: at feature
- * level 4 without a cache, where every row is read, and at level 5.  Level 6 is compared with
- * level 5 in the same way: its one round of IM_CHANNEL_STATE changes no answer either. */
+/* Dormant rows and the cache change no answer.  The same random changes run twice: without either,
+ * where every row is read, and with both. */
 #include "im/conversation/account.h"
 #include <wkim/conversation.h>
 #include "im/channel/heal.h"
 #include "im/history_requests.h"
-#include "im/level.h"
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "store/browse.h"
@@ -26,6 +24,7 @@ static struct chat {
 static unsigned n_chats;
 static uint64_t cache_bytes;
 static bool all_large; /* also with a cache that could hold the account */
+static bool tidying_held;
 static bool polls;     /* a poll and the totals follow single changes */
 static _Atomic uint64_t wall_ms;
 static struct wk_rng rng;
@@ -54,7 +53,7 @@ static void tune(struct cl *node, struct im_options *o)
     static const struct wk_clock clock = { clock_now_us, clock_wall_ms, .random = clock_random };
 
     o->clock = &clock;
-    o->level = &node->level;
+    (void)node;
     o->summary_bytes = cache_bytes;
     o->eager_dormancy = cache_bytes && (cache_bytes <= 2048 || all_large);
     o->conversations_max = SMALL;
@@ -88,7 +87,13 @@ static void move(const struct chat *ch, uint8_t kind)
     assert_int_equal(cl_conv_move(&c, "me", ch->key.type, ch->name, kind, 2), WKIM_OK);
 }
 
-static void start(uint32_t level, uint64_t cache, unsigned n)
+/* A shard tidies one account at a time, so no row becomes dormant while it seems to be busy. */
+static void hold_tidying(bool hold)
+{
+    c.im->shards[cl_shard_index(&c, "me")].tidying = tidying_held = hold;
+}
+
+static void start(uint64_t cache, unsigned n)
 {
     char members[32];
 
@@ -97,7 +102,7 @@ static void start(uint32_t level, uint64_t cache, unsigned n)
     wall_ms = UINT64_C(1800000000000);
     cl_new(&c, &(struct cl_options){ .slots = 4, .tune = tune });
     pass(0);
-    c.level = level;
+    hold_tidying(false);
     for (unsigned i = 0; i < n; i++) {
         struct chat *ch = &chats[i];
         *ch = (struct chat){ .key.type = i % 3 ? PERSON : GROUP };
@@ -253,7 +258,7 @@ static void note_answers(uint64_t since_ms)
 static bool is_tidy(void *arg)
 {
     (void)arg;
-    return !c.im->shards[cl_shard_index(&c, "me")].tidying;
+    return tidying_held || !c.im->shards[cl_shard_index(&c, "me")].tidying;
 }
 
 static void tidy(void)
@@ -299,28 +304,32 @@ static void note_polls(uint64_t since_ms)
     }
 }
 
-static char *play(uint32_t level, uint64_t cache, unsigned n)
+static char *play(bool dormancy, uint64_t cache, unsigned n)
 {
     unsigned seen = 0;
 
-    start(WK_LEVEL_4, cache, n);
+    start(cache, n);
+    hold_tidying(true);
     wk_rng_seed(&rng, n);
     for (unsigned round = 0; round < ROUNDS; round++) {
         const uint64_t since_ms = wall_ms;
         for (unsigned i = 0; i < 40; i++)
             change_something();
-        c.level = level;
+        if (round == 0)
+            hold_tidying(!dormancy);
         note_answers(since_ms);
         tidy();
         seen |= states();
-        if (round == ROUNDS / 2)
+        if (round == ROUNDS / 2) {
             cl_restart(&c, true);
+            hold_tidying(!dormancy);
+        }
         pass(0);
         note_answers(since_ms);
         if (polls)
             note_polls(since_ms);
     }
-    const bool sleeps = level > WK_LEVEL_4 && n > im_account_awake_max(c.im);
+    const bool sleeps = dormancy && n > im_account_awake_max(c.im);
     seen |= (unsigned)polls << IM_AWAKE; /* Only an expiring message is sure to keep a row awake. */
     assert_int_equal(seen, sleeps ? (1U << IM_FORGOTTEN) - 1 : 1);
     cl_free(&c);
@@ -330,10 +339,10 @@ static char *play(uint32_t level, uint64_t cache, unsigned n)
     return text;
 }
 
-static void compare(uint32_t level, uint64_t cache, unsigned n)
+static void compare(uint64_t cache, unsigned n)
 {
-    char *expected = play(level - 1, level == WK_LEVEL_5 ? 0 : cache, n);
-    char *found = play(level, cache, n);
+    char *expected = play(false, 0, n);
+    char *found = play(true, cache, n);
 
     for (size_t at = 0, length; expected[at]; at += length) {
         length = strcspn(expected + at, "\n") + 1;
@@ -347,14 +356,14 @@ static void compare(uint32_t level, uint64_t cache, unsigned n)
 static void the_index_gives_the_same_answers(void **state)
 {
     (void)state;
-    compare(WK_LEVEL_5, 1024, 60);
+    compare(1024, 60);
 }
 
 static void the_cached_newest_rows_give_the_same_answers(void **state)
 {
     (void)state;
     all_large = true;
-    compare(WK_LEVEL_6, 64 << 20, 60);
+    compare(64 << 20, 60);
     all_large = false;
 }
 
@@ -362,23 +371,23 @@ static void the_held_changes_and_cached_counts_give_the_same_answers(void **stat
 {
     (void)state;
     all_large = polls = true;
-    compare(WK_LEVEL_5, 64 << 20, 60);
+    compare(64 << 20, 60);
     all_large = polls = false;
 }
 
 static void the_cache_gives_the_same_answers(void **state)
 {
     (void)state;
-    compare(WK_LEVEL_5, 16 << 20, CHATS_MAX);
+    compare(16 << 20, CHATS_MAX);
 }
 
-static void one_round_gives_the_same_answers(void **state)
+static void other_sizes_give_the_same_answers(void **state)
 {
     (void)state;
-    compare(WK_LEVEL_6, 0, SMALL);
-    compare(WK_LEVEL_6, 64 << 20, SMALL - 1);
-    compare(WK_LEVEL_6, 2048, 60);
-    compare(WK_LEVEL_6, 64 << 20, 100);
+    compare(0, SMALL);
+    compare(64 << 20, SMALL - 1);
+    compare(2048, 60);
+    compare(64 << 20, 100);
 }
 
 /* Calls to the channels' slots: of IM_CHANNEL_STATE, or of the operations that it stands for. */
@@ -408,12 +417,9 @@ static void catch_up(uint64_t since_ms)
 static void a_list_or_catch_up_asks_each_slot_once(void **state)
 {
     (void)state;
-    start(WK_LEVEL_5, 1 << 20, SMALL);
+    start(1 << 20, SMALL);
     pass(DAY_MS);
     say(&chats[2], false, 0);
-    catch_up(wall_ms);
-    assert_int_equal(questions(true), 0);
-    c.level = WK_LEVEL_6;
     const uint64_t single = questions(false);
     catch_up(0);
     catch_up(wall_ms);
@@ -441,7 +447,7 @@ static uint64_t tidy_steps_of_a_read_after(uint64_t ms)
 static void busy_chats_are_not_examined_at_every_read(void **state)
 {
     (void)state;
-    start(WK_LEVEL_6, 64 << 20, IM_ACCOUNT_SMALL + 10);
+    start(64 << 20, IM_ACCOUNT_SMALL + 10);
     assert_int_not_equal(tidy_steps_of_a_read_after(0), 0);
     assert_int_equal(tidy_steps_of_a_read_after(DAY_MS / 24), 0);
     assert_int_equal(states(), 1U << IM_AWAKE);
@@ -471,13 +477,13 @@ static void a_message_counts_before_its_notice_arrives(void **state)
     struct chat *ch = chats;
     (void)state;
 
-    start(WK_LEVEL_5, 1024, 20);
+    start(1024, 20);
     while (ch->key.type != GROUP || cl_shard_index(&c, ch->stored) == cl_shard_index(&c, "me"))
         assert_true(++ch < chats + n_chats);
     move(ch, IM_CONV_CLEAR);
     tidy();
     cl_settle(&c);
-    c.level = WK_LEVEL_4; /* nothing becomes dormant again */
+    hold_tidying(true);
     const uint64_t before = total(false);
     c.halted = 1U << cl_shard_index(&c, "me");
     say(ch, false, 0);
@@ -498,7 +504,7 @@ static void a_new_epoch_trusts_no_dormant_row(void **state)
     struct wk_txn *txn;
     (void)state;
 
-    start(WK_LEVEL_5, 1024, 1);
+    start(1024, 1);
     tidy();
     assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
     wk_row_delete_prefix(txn, cl_slot(&c, "g0"), IM_TABLE_SLEEPERS, WK_LIT(""));
@@ -522,7 +528,7 @@ static bool has_healed(void *arg)
 static void start_with_an_unread_chat(void)
 {
     all_large = true;
-    start(WK_LEVEL_6, 64 << 20, 1);
+    start(64 << 20, 1);
     say(chats, false, 0);
     tidy();
     cl_settle(&c);
@@ -582,7 +588,7 @@ static void a_cached_count_follows_the_end_of_a_mute(void **state)
 static void an_erasure_leaves_no_index_and_no_sleeper(void **state)
 {
     (void)state;
-    start(WK_LEVEL_5, 1024, 6);
+    start(1024, 6);
     tidy();
     assert_int_equal(rows(IM_TABLE_SLEEPERS), n_chats);
     for (unsigned i = 0; i < n_chats; i++) {
@@ -602,7 +608,7 @@ int main(void)
         cmocka_unit_test(the_cached_newest_rows_give_the_same_answers),
         cmocka_unit_test(the_held_changes_and_cached_counts_give_the_same_answers),
         cmocka_unit_test(the_cache_gives_the_same_answers),
-        cmocka_unit_test(one_round_gives_the_same_answers),
+        cmocka_unit_test(other_sizes_give_the_same_answers),
         cmocka_unit_test(a_list_or_catch_up_asks_each_slot_once),
         cmocka_unit_test(busy_chats_are_not_examined_at_every_read),
         cmocka_unit_test_teardown(a_message_counts_before_its_notice_arrives, gone),

@@ -1,6 +1,5 @@
 /* Retention reads what is due, not what exists. */
 #include "base/clock.h"
-#include "base/level.h"
 #include "im/history_requests.h"
 #include "im/internal.h"
 #include "../im_test.h"
@@ -31,21 +30,14 @@ static unsigned passes(void)
     return reads;
 }
 
-static void tune(struct cl *node, struct im_options *options)
-{
-    options->level = &node->level;
-}
+static const struct im_retention retention = {
+    .on = true, .batch = 32, .trim = 1000, .scan_ms = 60000, .keep = { .age_s = 30 * DAY_S }
+};
 
-static void start(uint32_t level)
+static void start(void)
 {
-    const struct im_retention retention = {
-        .on = true, .batch = 32, .trim = 1000, .scan_ms = 60000, .keep = { .age_s = 30 * DAY_S }
-    };
-
-    cl_new(&c,
-           &(struct cl_options){ .shards = 1, .slots = 1, .retention = retention, .tune = tune });
+    cl_new(&c, &(struct cl_options){ .shards = 1, .slots = 1, .retention = retention });
     c.wall_ms = wk_wall_ms(); /* which revisions follow */
-    c.level = level;
     passes();
 }
 
@@ -110,7 +102,7 @@ static unsigned rows(uint8_t table)
 static void only_due_chats_are_read_also_after_a_restart(void **state)
 {
     (void)state;
-    start(WK_LEVEL_5);
+    start();
     put((struct cl_send){ .to = "old" });
     days(20);
     put_in_all();
@@ -132,21 +124,21 @@ static void only_due_chats_are_read_also_after_a_restart(void **state)
     assert_int_equal(rows(IM_TABLE_DUE), 1);
 }
 
-static void the_index_waits_for_its_level(void **state)
+/* So it is in data of release 0.4.0, and wherever retention was off. */
+static void chats_from_before_the_index_get_into_it(void **state)
 {
     (void)state;
-    start(WK_LEVEL_4);
+    cl_new(&c, &(struct cl_options){ .shards = 1, .slots = 1 });
+    c.wall_ms = wk_wall_ms();
     put_in_all();
     days(20);
     put_in_all();
-    passes();
-    assert_in_range(passes(), 0, FEW_READS);
+    assert_int_equal(rows(IM_TABLE_DUE), 0);
+    c.opt.retention = retention;
+    cl_restart(&c, false);
     days(11);
     passes();
     assert_all("2");
-    assert_int_equal(rows(IM_TABLE_DUE), 0);
-    c.level = WK_LEVEL_5;
-    passes();
     assert_int_equal(rows(IM_TABLE_DUE), 1 + 2 * CHATS);
     days(20);
     passes();
@@ -159,7 +151,7 @@ static void other_limits_of_the_node_reach_idle_chats(void **state)
     const char *const left[] = { "2,3", "3", "" };
 
     (void)state;
-    start(WK_LEVEL_5);
+    start();
     put_in_all();
     days(2);
     put_in_all();
@@ -183,7 +175,7 @@ static void limits_of_a_channel_reach_its_commands_and_later_messages(void **sta
     struct wk_buf request = WK_BUF_INIT;
 
     (void)state;
-    start(WK_LEVEL_5);
+    start();
     for (int i = 0; i < 5; i++) {
         put((struct cl_send){ .to = "g" });
         put((struct cl_send){ .to = "g", .cmd = true });
@@ -200,21 +192,18 @@ static void limits_of_a_channel_reach_its_commands_and_later_messages(void **sta
 
 static void the_holes_of_an_empty_chat_end(void **state)
 {
-    for (uint32_t level = WK_LEVEL_4; level <= WK_LEVEL_5; level++) {
-        start(level);
-        for (int i = 0; i < 9; i++)
-            put((struct cl_send){ .to = "g", .expire_s = 1 });
-        passes();
-        assert_int_equal(rows(IM_TABLE_HOLE), 9);
-        c.level = WK_LEVEL_5;
-        days(31);
-        passes();
-        assert_int_equal(rows(IM_TABLE_HOLE), 0);
-        assert_in_range(rows(IM_TABLE_UPDATE) + rows(IM_TABLE_REVISION_INDEX), 0, 2);
-        put((struct cl_send){ .to = "g" });
-        assert_history("g", "10");
-        gone(state);
-    }
+    (void)state;
+    start();
+    for (int i = 0; i < 9; i++)
+        put((struct cl_send){ .to = "g", .expire_s = 1 });
+    passes();
+    assert_int_equal(rows(IM_TABLE_HOLE), 9);
+    days(31);
+    passes();
+    assert_int_equal(rows(IM_TABLE_HOLE), 0);
+    assert_in_range(rows(IM_TABLE_UPDATE) + rows(IM_TABLE_REVISION_INDEX), 0, 2);
+    put((struct cl_send){ .to = "g" });
+    assert_history("g", "10");
 }
 
 static void an_early_timestamp_takes_no_younger_message_with_it(void **state)
@@ -222,7 +211,7 @@ static void an_early_timestamp_takes_no_younger_message_with_it(void **state)
     const int64_t steps[] = { 0, 20, -365, 0, 365 };
 
     (void)state;
-    start(WK_LEVEL_5);
+    start();
     for (int i = 0; i < 5; i++) {
         days(steps[i]);
         put((struct cl_send){ .to = "g" });
@@ -236,10 +225,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(only_due_chats_are_read_also_after_a_restart, gone),
-        cmocka_unit_test_teardown(the_index_waits_for_its_level, gone),
+        cmocka_unit_test_teardown(chats_from_before_the_index_get_into_it, gone),
         cmocka_unit_test_teardown(other_limits_of_the_node_reach_idle_chats, gone),
         cmocka_unit_test_teardown(limits_of_a_channel_reach_its_commands_and_later_messages, gone),
-        cmocka_unit_test(the_holes_of_an_empty_chat_end),
+        cmocka_unit_test_teardown(the_holes_of_an_empty_chat_end, gone),
         cmocka_unit_test_teardown(an_early_timestamp_takes_no_younger_message_with_it, gone),
     };
 

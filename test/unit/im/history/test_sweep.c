@@ -4,7 +4,6 @@
 #include "im/group_requests.h"
 #include "im/history/sweep.h"
 #include "im/history_requests.h"
-#include "im/level.h"
 #include "im/profile.h"
 #include "im/update/update.h"
 #include "../im_test.h"
@@ -42,7 +41,7 @@ static bool nothing_is_due(void *arg)
 {
     (void)arg;
     c.now_ms += 5;
-    return !rows(IM_TABLE_ERASE) && (c.level < WK_LEVEL_5 || slot()->sweep.due_ms > c.wall_ms);
+    return !rows(IM_TABLE_ERASE) && slot()->sweep.due_ms > c.wall_ms;
 }
 
 static void pass(unsigned days)
@@ -51,16 +50,10 @@ static void pass(unsigned days)
     cl_until(&c, nothing_is_due, NULL);
 }
 
-static void share_level(struct cl *node, struct im_options *o)
-{
-    o->level = &node->level;
-}
-
 static void start(bool forget)
 {
     cl_new(&c, &(struct cl_options){ .shards = 1,
                                      .slots = 1,
-                                     .tune = share_level,
                                      .retention = { .on = !forget,
                                                     .batch = 100,
                                                     .scan_ms = 1000,
@@ -134,23 +127,19 @@ static void expect(const uint8_t *tables, unsigned n)
     }
 }
 
-static void groups_of_level_4_leave_one_row_each_despite_restarts(void **state)
+static void groups_leave_one_row_each_despite_restarts(void **state)
 {
     char group[16];
     (void)state;
 
     start(true);
-    c.level = WK_LEVEL_4;
     for (int i = 0; i < 40; i++) {
         (void)snprintf(group, sizeof(group), "g%d", i);
         use(group);
         change(group, i % 2 ? WKIM_GROUP_LEAVE : WKIM_GROUP_DISBAND);
         trim(group);
     }
-    pass(100);
-    assert_int_equal(rows(IM_TABLE_SWEEP), 0);
-    c.level = WK_LEVEL_5;
-    pass(0);
+    pass(30);
     assert_true(rows(IM_TABLE_SWEEP) > 1);
     cl_restart(&c, false);
     pass(29);
@@ -332,7 +321,7 @@ static void an_idle_slot_is_not_scanned(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(groups_of_level_4_leave_one_row_each_despite_restarts, gone),
+        cmocka_unit_test_teardown(groups_leave_one_row_each_despite_restarts, gone),
         cmocka_unit_test_teardown(retention_alone_removes_nothing_that_callers_see, gone),
         cmocka_unit_test_teardown(rows_in_use_stay_even_if_they_were_listed, gone),
         cmocka_unit_test_teardown(the_row_of_pins_ends_with_a_purge_or_in_an_empty_channel, gone),

@@ -1,7 +1,6 @@
 /* Selecting the devices of a large group reads rows for those who have one, and finds them all. */
 #include "im/push_requests.h"
 #include "../im_nodes.h"
-#include "base/level.h"
 
 #define SLOTS 4
 #define FEW 300
@@ -38,7 +37,7 @@ static int count_scan(void *self, enum wk_column c, const struct wk_range *r, wk
 
 static void tune(struct cl *cl, struct im_options *o)
 {
-    o->level = &cl->level;
+    (void)cl;
     o->push_max_age_ms = UINT64_MAX / 2; /* the rig's messages are from an earlier year */
 }
 
@@ -158,10 +157,6 @@ static void the_rows_read_follow_the_devices(void **state)
     assert_int_equal(notify("many"), usual + 1); /* the newcomer's row */
     set_device(0, false);
     assert_true(notify("many") < usual);
-
-    for (unsigned i = 0; i < n.n; i++)
-        n.node[i].level = WK_LEVEL_6; /* not every node would know the question */
-    assert_true(notify("many") > MANY);
 }
 
 /* The slots have too many devices to list, and more news than they keep. */

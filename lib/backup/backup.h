@@ -8,9 +8,7 @@
 
 #define WK_BACKUP_CLUSTER_BYTES 16
 /* With the slots that a backup has, and the slot count. */
-#define WK_BACKUP_INCOMPLETE                                                                       \
-    "incomplete: this node has %u of %u slots, and the others need feature level 3 "               \
-    "(wkim-server upgrade)"
+#define WK_BACKUP_INCOMPLETE "incomplete: the backup has %u of %u slots"
 
 struct wk_backup_head {
     uint8_t cluster[WK_BACKUP_CLUSTER_BYTES]; /* zeros: a node alone */

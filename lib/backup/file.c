@@ -216,7 +216,7 @@ int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err)
     }
     if (h->dedup)
         wk_buf_u64(&f->frame, h->row_bytes);
-    if (h->level >= WK_LEVEL_3 && h->replicas) /* older releases refuse a longer head */
+    if (h->replicas)
         wk_buf_u8(&f->frame, (uint8_t)h->replicas);
     return wk_backup_file_write(f, err);
 }
@@ -297,7 +297,7 @@ static int file_read_head(struct wk_backup_file *f, wkim_error *err)
         h->applied[i].mark = wk_cursor_u64(&c);
     }
     h->row_bytes = h->dedup ? wk_cursor_u64(&c) : 0;
-    h->replicas = h->level >= WK_LEVEL_3 && wk_cursor_left(&c) ? wk_cursor_u8(&c) : 0;
+    h->replicas = wk_cursor_left(&c) ? wk_cursor_u8(&c) : 0;
     return c.bad || wk_cursor_left(&c) ? wk_backup_file_damaged(f, err) : WKIM_OK;
 }
 

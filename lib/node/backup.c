@@ -10,7 +10,6 @@
 #include "node/backup_source.h"
 #include "node/data.h"
 #include "node/files/dir.h"
-#include "node/level.h"
 
 #define CHUNK_BYTES (1u << 20)
 #define FAILED_MARK "BACKUP_FAILED" /* when a backup with files began that has not succeeded */
@@ -375,10 +374,7 @@ int wkim_backup_stream_open_with(wkim_node *n, const wkim_backup_options *option
     rc = backup_lock(n);
     if (rc != WKIM_OK)
         return rc;
-    if (o.dedup)
-        rc = wk_api_require_level(n, WK_LEVEL_4, "a backup with dedup");
-    if (rc == WKIM_OK)
-        rc = backup_start(n, &o, NULL, 0);
+    rc = backup_start(n, &o, NULL, 0);
     if (rc == WKIM_OK)
         *id = n->backup->job->gather.id;
     return backup_unlock(n, rc);

@@ -1,5 +1,4 @@
 #include "node/backup_gather.h"
-#include "base/level.h"
 #include "control/control.h"
 #include "node/backup_source.h"
 #include "node/cluster.h"
@@ -234,7 +233,7 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
     int rc = g->answers ? WKIM_OK : wkim_queue_new(&g->answers);
 
     g->may_retry = false;
-    g->remote = n->control && wkim_node_level(n) >= WK_LEVEL_3;
+    g->remote = n->control != NULL;
     g->head.slot_count = wk_cluster_slot_count(n->cluster);
     g->head.unix_ms = wk_clock_wall_ms(n->clock);
     /* Replicas lag independently: one may have deleted an effect that another does not have yet.

@@ -13,7 +13,7 @@ struct wk_gather {
     bool may_retry; /* a read met damage: after another wk_gather_begin it uses another replica */
     /* Private. */
     wkim_queue *answers;
-    bool remote;      /* the feature level allows asking other nodes */
+    bool remote;      /* there are other nodes to ask */
     uint32_t pending; /* requests of this round without an answer */
     uint64_t round, renewed_ms;
     uint64_t wanted[WK_SLOT_COUNT_MAX];  /* applied by the leader */

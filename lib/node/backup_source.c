@@ -94,7 +94,7 @@ static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request 
                                     ? slot.first_effect - restored.index_offset
                                     : 0;
         }
-        if (wk_store_level(store) >= WK_LEVEL_3 && !wk_cluster_is_alone(s->node->cluster) &&
+        if (!wk_cluster_is_alone(s->node->cluster) &&
             (found == WKIM_ECORRUPT || wk_standing_is_bad(s->node->cluster, i)))
             slot.index = 0; /* the asker takes another replica */
         else if (found < 0 && found != WKIM_ENOTFOUND)

@@ -6,13 +6,13 @@
 
 #define WK_SNAPSHOT_LEASE_MS 120000 /* a snapshot that nobody asks for is released after this */
 
-/* Requests to WK_RELAY_BACKUP.  Between nodes they need feature level 3. */
+/* Requests to WK_RELAY_BACKUP. */
 enum wk_snapshot_action {
     WK_SNAPSHOT_TAKE = 0, /* replaces the asker's snapshot -> u32 level, a wk_snapshot_slot each */
     WK_SNAPSHOT_READ = 1, /* -> wk_snapshot_part */
     WK_SNAPSHOT_RENEW = 2,
     WK_SNAPSHOT_RELEASE = 3, /* good_ms is the backup's time if it is complete and stored */
-    WK_SNAPSHOT_WINDOW = 4   /* level 4: READ, limited by the wk_snapshot_window in `window` */
+    WK_SNAPSHOT_WINDOW = 4   /* READ, limited by the wk_snapshot_window in `window` */
 };
 /* clang-format off */
 #define WK_SNAPSHOT_REQUEST(X) X(u8, action) X(u16, asker) X(u64, backup_id) X(u64, good_ms) \

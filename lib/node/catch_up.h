@@ -5,10 +5,10 @@
 #include <wkim/conversation.h>
 
 struct wk_sync_options {
-    /* For the client port.  The sync is enforced, and from feature level 4 and without only_unread,
+    /* For the client port.  The sync is enforced, and without only_unread,
      * it returns every conversation that has changed in any way, with a `state`. */
     bool catch_up;
-    /* From feature level 6, conversations whose slot does not answer are left out. */
+    /* Conversations whose slot does not answer are left out. */
     bool partial;
 };
 /* wkim_conversation_sync, without `channels`. */

@@ -12,7 +12,6 @@
  * the call without waiting for the read.  All steps run on the shard of the call's slot. */
 #include "node/checks.h"
 
-#include "base/level.h"
 #include "im/access_requests.h"
 #include "im/charge.h"
 #include "im/group_requests.h"
@@ -425,8 +424,7 @@ static const struct plan *checks_plan_of(uint16_t op)
 /* Almost every check may ask a data source, which must hear nothing of a token that fails. */
 bool wk_checks_are_available(const wkim_node *n, bool publishes)
 {
-    return wkim_node_level(n) >= WK_LEVEL_6 && !n->im->opt.source.system &&
-           !(publishes && wk_stages_enabled(n));
+    return !n->im->opt.source.system && !(publishes && wk_stages_enabled(n));
 }
 
 void wk_checks_begin(struct wk_caller *caller)

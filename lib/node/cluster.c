@@ -461,7 +461,7 @@ int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slo
     if (!n->control)
         return wk_refuse(WKIM_EUNSUPPORTED, "the node is alone, without a cluster");
     wk_members_command(&in, &c);
-    if (what == WKIM_CLUSTER_REMOVE && node && wkim_node_level(n) >= WK_LEVEL_3)
+    if (what == WKIM_CLUSTER_REMOVE && node)
         return cluster_remove(n, c.node, &in, q, tag);
     return wk_api_send(n, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &in, WK_REPLY_NONE,
                        cluster_say_refused, wk_slice(NULL, 0), q, tag);

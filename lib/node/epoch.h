@@ -3,7 +3,7 @@
 #define WK_NODE_EPOCH_H
 #include <wkim/node.h>
 
-/* Asks the first serving slot from `start` on, modulo the slot count.  Needs feature level 2. */
+/* Asks the first serving slot from `start` on, modulo the slot count. */
 int wk_node_epoch_get(wkim_node *n, uint64_t start, wkim_queue *q, uint64_t tag);
 /* The epoch in a successful reply. */
 uint64_t wk_reply_epoch(const wkim_reply *r);

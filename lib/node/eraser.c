@@ -3,7 +3,6 @@
 #include "im/erasure/erasure.h"
 #include "node/files/deleter.h"
 #include "node/files/peers.h"
-#include "node/level.h"
 #include "node/reply.h"
 #include "node/task.h"
 #include <stdio.h>
@@ -84,7 +83,7 @@ int wk_eraser_start(wkim_node *n, wkim_slice uid, const char *actor, const char 
     /* A uid with a separator could name the channel of two other users. */
     if (wkim_uid_check(uid) != WKIM_ID_FINE)
         return wk_refuse(WKIM_EINVAL, "uid is blank, too long, reserved, or has one of @ # &");
-    int rc = wk_api_require_level(n, WK_LEVEL_2, "erasing a user");
+    int rc = wk_api_started(n);
     if (rc != WKIM_OK)
         return rc;
     if (n->world)
@@ -146,23 +145,18 @@ const wkim_erasure *wkim_reply_erasure(const wkim_reply *r)
 
 static bool eraser_is_in_charge(const struct wkim_node *n)
 {
-    return wkim_node_level(n) >= WK_LEVEL_2 &&
-           wk_cluster_leader(n->cluster, IM_ERASURE_SLOT) == n->set.node_id;
+    return wk_cluster_leader(n->cluster, IM_ERASURE_SLOT) == n->set.node_id;
 }
 
 /* Ends the connections, and revokes the tokens and the rights of a system account. */
 static int eraser_sign_out(struct wk_eraser *e)
 {
     struct wk_task *t = &e->task;
-    struct wk_buf in = WK_BUF_INIT;
+    struct wk_buf in = WK_BUF_INIT, uid = WK_BUF_INIT;
 
-    if (wkim_node_level(t->node) >= WK_LEVEL_5) {
-        struct wk_buf uid = WK_BUF_INIT;
-
-        wk_buf_str(&uid, wk_buf_slice(&e->uid));
-        wk_task_send(t, IM_ERASED_KICK, wk_api_slot(t->node, wk_buf_slice(&e->uid)), &uid);
-        (void)wk_task_wait(t, NULL); /* The sign-out below reaches whom this has missed. */
-    }
+    wk_buf_str(&uid, wk_buf_slice(&e->uid));
+    wk_task_send(t, IM_ERASED_KICK, wk_api_slot(t->node, wk_buf_slice(&e->uid)), &uid);
+    (void)wk_task_wait(t, NULL); /* The sign-out below reaches whom this has missed. */
     wk_task_note(t, wkim_user_kick(t->node, wk_buf_slice(&e->uid), -1, t->queue, 0));
     wk_buf_u8(&in, 0);
     wk_buf_str(&in, wk_buf_slice(&e->uid));

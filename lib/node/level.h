@@ -4,7 +4,8 @@
 #include "base/level.h"
 #include "node/node.h"
 
-/* WKIM_OK if the cluster has reached `level`.  Otherwise WKIM_EUNSUPPORTED, or WKIM_ENOLEADER
+/* WKIM_OK if the node has started, and the cluster has reached `level` or that is not above the
+ * floor, for which calls wait by themselves.  Otherwise WKIM_EUNSUPPORTED, or WKIM_ENOLEADER
  * before the node has a cluster; wkim_last_error names `feature` and the remedy.  Check on the
  * node where a request enters: a slot's leader may learn of a new level later.  Any thread. */
 int wk_api_require_level(const struct wkim_node *n, uint32_t level, const char *feature);

@@ -42,7 +42,7 @@ void wk_losses_put(const struct wk_losses *losses, struct wk_store *s, struct wk
 {
     struct wk_loss loss = { 0 }, earlier = { 0 };
 
-    if (wk_store_level(s) >= WK_LEVEL_7 && !skips_entries)
+    if (wk_store_level(s) >= WK_LEVEL_FLOOR && !skips_entries)
         wk_loss_of_slot(&loss, &losses->all, slot);
     /* The new damage may have taken the record of an earlier loss. */
     if (losses->repaired_before && wk_lossy_mark_may_be_lost(&loss, slot))

@@ -7,7 +7,7 @@
 #include "config/compat.h"
 #include "crypto/crypto.h"
 #include "node/clock.h"
-#include "node/level.h"
+#include "node/node.h"
 #include "node/send_rules.h"
 
 static int message_make_msg_no(const struct wkim_node *n, char out[34])
@@ -163,8 +163,6 @@ static int message_check_send(const wkim_send *s, struct wkim_node *n)
         rc = wk_api_check_uids("subscribers", s->subscribers, s->n_subscribers);
     if (rc == WKIM_OK)
         rc = wk_message_check_enforced(s);
-    if (rc == WKIM_OK && s->flags & WKIM_FLAG_KEEP_UNREAD)
-        rc = wk_api_require_level(n, WK_LEVEL_7, "keep_unread");
     return rc == WKIM_OK && !list ? message_check_names(s) : rc;
 }
 
@@ -233,7 +231,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                            .client_msg_no = s.client_msg_no,
                            .topic = s.topic,
                            .payload = s.payload };
-    r.flags |= wk_send_read_flag(n, s.flags & (uint8_t)~WKIM_FLAG_DUP, s.topic);
+    r.flags |= wk_send_read_flag(s.flags & (uint8_t)~WKIM_FLAG_DUP, s.topic);
     uint32_t slot;
     if (rc == WKIM_OK)
         rc = wk_api_channel_slot(n, type, &sid, &slot);

@@ -47,7 +47,7 @@ static bool address_is_stand_in(wkim_slice text)
 /* ---- APNs ------------------------------------------------------------------------------------ */
 
 /* The number of digits, or 0 if there is anything but digits and punctuation. */
-static size_t address_scan(struct wk_buf *out, wkim_slice token, bool fold)
+static size_t address_scan(struct wk_buf *out, wkim_slice token)
 {
     size_t n = 0;
 
@@ -59,7 +59,7 @@ static size_t address_scan(struct wk_buf *out, wkim_slice token, bool fold)
         } else if (address_among(c, DIGITS)) {
             n++;
             if (out)
-                wk_buf_u8(out, fold ? c | 0x20 : c);
+                wk_buf_u8(out, c | 0x20);
         } else if (!address_among(c, BLANKS "<>[]-:")) {
             return 0;
         }
@@ -69,7 +69,7 @@ static size_t address_scan(struct wk_buf *out, wkim_slice token, bool fold)
 
 static const char *address_apns_problem(wkim_slice token)
 {
-    const size_t n = address_scan(NULL, token, false);
+    const size_t n = address_scan(NULL, token);
 
     if (n >= APNS_DIGITS_MIN && n % 2 == 0)
         return NULL;
@@ -83,9 +83,9 @@ static const char *address_apns_problem(wkim_slice token)
            "in base64. A Firebase token needs the provider \"fcm\"";
 }
 
-bool wk_push_apns_digits(struct wk_buf *out, wkim_slice token, bool fold)
+bool wk_push_apns_digits(struct wk_buf *out, wkim_slice token)
 {
-    return !address_apns_problem(token) && address_scan(out, token, fold);
+    return !address_apns_problem(token) && address_scan(out, token);
 }
 
 void wk_push_apns_spellings(struct wk_buf *out, wkim_slice digits, wkim_slice given)

@@ -1,6 +1,5 @@
 #include "node/relay.h"
 #include "base/cursor.h"
-#include "node/level.h"
 #include "node/reply.h"
 
 #define ANSWER_BYTES_MAX (32u << 20)
@@ -88,8 +87,6 @@ static int relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node
 {
     int rc = wk_api_check_node(node_id);
 
-    if (rc == WKIM_OK && node_id != n->set.node_id)
-        rc = wk_api_require_level(n, WK_LEVEL_2, "asking another node");
     if (rc == WKIM_OK)
         rc = wk_api_enter(n);
     if (rc != WKIM_OK)

@@ -28,7 +28,7 @@ typedef int (*wk_relay_fn)(void *user, wkim_slice request, struct wk_relayed *ha
 /* NULL removes the handler.  The previous one is not called after this returns. */
 void wk_node_relay_serve(wkim_node *n, enum wk_relay_service service, wk_relay_fn fn, void *user);
 void wk_node_relay_answer(struct wk_relayed *handle, int code, wkim_slice answer);
-/* The answer is in wkim_reply_json.  Asking another node needs feature level 2. */
+/* The answer is in wkim_reply_json. */
 int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
                        wkim_slice request, wkim_queue *q, uint64_t tag);
 /* Rewrites a successful answer in place.  Runs on a shard, and returns WKIM_OK or an error. */

@@ -6,7 +6,6 @@
 #include <semaphore.h>
 #include <time.h>
 
-#include "base/level.h"
 #include "im/erasure/erasure.h"
 #include "im/history_requests.h"
 #include "node/node.h"
@@ -179,26 +178,12 @@ static void reread_ask_erasure(struct copy *c)
 {
     struct wk_buf in = WK_BUF_INIT;
 
-    if (wkim_node_level(c->all->node) < WK_LEVEL_2 || !wk_uid_fits(c->message.from_uid)) {
+    if (!wk_uid_fits(c->message.from_uid)) {
         reread_not_erased(c);
         return;
     }
     wk_buf_str(&in, c->message.from_uid);
     reread_ask(c, IM_ERASURE_GET, IM_ERASURE_SLOT, &in, reread_got_erasure);
-}
-
-/* From the answer of IM_LIMITS_GET: whether retention has left this number alone. */
-static bool reread_is_retained(wkim_slice rows, uint64_t seq)
-{
-    for (struct wk_cursor c = wk_cursor(rows); wk_cursor_left(&c) && !c.bad;) {
-        const wkim_slice name = wk_cursor_str(&c);
-        const uint64_t first = wk_cursor_u64(&c), last = wk_cursor_u64(&c);
-
-        (void)wk_cursor_u64(&c);
-        if (wk_slice_eq(name, WK_LIT("history")))
-            return first <= seq && seq <= last;
-    }
-    return false;
 }
 
 static void reread_got_cause(struct wk_call *call)
@@ -207,9 +192,7 @@ static void reread_got_cause(struct wk_call *call)
 
     if (call->code != WKIM_OK)
         reread_settle(c, WK_COPY_UNKNOWN);
-    else if (call->op == IM_WITHDRAWN
-                 ? call->number[0] != 0
-                 : reread_is_retained(wk_buf_slice(&call->out), c->message.message_seq))
+    else if (call->number[0])
         reread_settle(c, WK_COPY_REMOVED);
     else
         reread_ask_erasure(c);
@@ -225,14 +208,9 @@ static void reread_ask_cause(struct copy *c)
 
     if (!q.expired && !c->all->outlives_retention) {
         reread_settle(c, WK_COPY_REMOVED);
-    } else if (wkim_node_level(c->all->node) >= WK_LEVEL_3) {
+    } else {
         im_withdrawn_encode(&in, &q);
         reread_ask(c, IM_WITHDRAWN, c->call.slot, &in, reread_got_cause);
-    } else if (q.expired) {
-        reread_ask_erasure(c);
-    } else {
-        im_channel_key_encode(&in, q.key.type, q.key.id);
-        reread_ask(c, IM_LIMITS_GET, c->call.slot, &in, reread_got_cause);
     }
 }
 

@@ -1,7 +1,5 @@
 #include "node/restore.h"
-#include "base/level.h"
 #include "im/restored.h"
-#include "node/level.h"
 #include "node/node.h"
 #include "node/reply.h"
 
@@ -18,7 +16,7 @@ int wk_restore_call(wkim_node *n, uint32_t slot, uint16_t op, wkim_slice request
 {
     WK_REMOTE_READ(&slot, &op, &request);
     struct wk_buf in = WK_BUF_INIT;
-    const int rc = wk_api_require_level(n, WK_LEVEL_4, "an online restore");
+    const int rc = wk_api_started(n);
 
     if (rc != WKIM_OK)
         return rc;

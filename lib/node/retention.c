@@ -6,14 +6,11 @@
  *
  * Two members exchange all that they know when their link opens, and when one reloads a key.  So a
  * node also learns the settings of members that are away, and it keeps them in the file RETENTION.
- * The cluster metadata could hold them only from feature level 7 on, which would leave a cluster
- * that has not run `upgrade` without either protection or retention.
  *
  * What always holds:
  *   - A node never deletes more than its own file allows.
  *   - It deletes nothing while it lacks the settings of a member that stores data, or has not yet
  *     heard a member that is in reach.  If that lasts, it says so.
- *   - Nothing is sent to an earlier release, and such a release ignores the file.
  *
  * An entry is a u16 node id, the uuid of its data, a u64 stamp that grows with each change, and a
  * string of u64 values in the order of `keys`, to which later releases may append.  A request and
@@ -27,7 +24,6 @@
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/hash.h"
-#include "base/level.h"
 #include "control/control.h"
 #include "node/node.h"
 
@@ -96,7 +92,6 @@ struct extreme {
 struct agreement {
     struct extreme most[KEYS], least[KEYS]; /* by what they keep */
     uint16_t awaited;                       /* deletion waits for this member; 0: for none */
-    bool awaited_is_old;                    /* it runs an earlier release */
     bool is_reported;                       /* the wait is more than a moment */
 };
 
@@ -309,8 +304,7 @@ static void retention_ask_if_due(struct wk_retention *r, const struct wk_members
 
     if (x->link != link)
         x->link = 0;
-    const bool due =
-        link && member->level >= WK_LEVEL_7 && !x->under_way && (!x->link || x->stamp != stamp);
+    const bool due = link && !x->under_way && (!x->link || x->stamp != stamp);
     struct request *q = due ? wk_calloc(1, sizeof(*q)) : NULL;
 
     if (q) {
@@ -387,15 +381,12 @@ static struct agreement retention_agree(const struct wk_retention *r, const stru
             wk_members_awaits(o))
             continue;
         const struct entry *e = &r->entries[o->id];
-        const bool old = o->level < WK_LEVEL_7;
-        const bool known = !old && e->stamp && memcmp(e->uuid, o->uuid, sizeof(e->uuid)) == 0;
+        const bool known = e->stamp && memcmp(e->uuid, o->uuid, sizeof(e->uuid)) == 0;
 
         if (known)
             retention_count(&a, o->id, e);
-        if (!a.awaited && (!known || retention_expects_news(r, o->id, now_ms))) {
+        if (!a.awaited && (!known || retention_expects_news(r, o->id, now_ms)))
             a.awaited = o->id;
-            a.awaited_is_old = old;
-        }
     }
     for (enum key k = 0; k < KEYS; k++)
         WK_ASSERT(retention_rank(k, a.most[k].value) >=
@@ -419,7 +410,7 @@ static void retention_update(struct wk_retention *r, const struct wk_members *m,
 
     if (!a.awaited || a.awaited == r->self)
         r->agreed_ms = now_ms;
-    a.is_reported = a.awaited_is_old || now_ms > r->agreed_ms + CONTACT_MS + TICK_MS;
+    a.is_reported = now_ms > r->agreed_ms + CONTACT_MS + TICK_MS;
     r->agreed = a;
     pthread_mutex_unlock(&r->lock);
     r->node->set.cluster_clock_delay_ms = a.most[CLOCK].node == r->self ? 0 : a.most[CLOCK].value;
@@ -560,10 +551,10 @@ void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *
     }
     if (!a.awaited || !a.is_reported || !would_delete)
         return;
-    (void)snprintf(
-        text, sizeof(text), "retention is paused, because the settings of node %u are unknown: %s",
-        a.awaited,
-        a.awaited_is_old ? "it runs a release before 0.7.0" : "it has not reported them");
+    (void)snprintf(text, sizeof(text),
+                   "retention is paused, because the settings of node %u are unknown: it has not "
+                   "reported them",
+                   a.awaited);
     warn(user, WK_RETENTION_PAUSED, text);
 }
 

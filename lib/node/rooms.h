@@ -11,6 +11,6 @@ int wk_bans_are_stored(const wkim_node *n);
  * wkim_reply_name for each of `uids`, which is (str uid)*, who has written there. */
 int wk_room_senders(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_slice uids,
                     wkim_queue *q, uint64_t tag);
-/* Why skipped[i] of a local reply was not added, or NULL below feature level 7. */
+/* Why skipped[i] of a local reply was not added, or NULL. */
 const char *wk_group_why_skipped(const wkim_group_result *result, size_t i);
 #endif

@@ -1,6 +1,5 @@
 #include "node/scrub.h"
 #include "im/event/requests.h"
-#include "node/level.h"
 #include "node/reply.h"
 #include "node/task.h"
 #include <stdio.h>
@@ -136,7 +135,7 @@ static void *scrub_run(void *arg)
 
     (void)pthread_setname_np(pthread_self(), "wk-scrub");
     for (uint32_t slot = 0; rc == WKIM_OK && slot < wk_cluster_slot_count(n->cluster); slot++) {
-        for (int i = 0; rc == WKIM_OK && i < 2 && wkim_node_level(n) >= WK_LEVEL_3; i++)
+        for (int i = 0; rc == WKIM_OK && i < 2; i++)
             rc = scrub_streams(s, slot, i == 1);
         if (rc == WKIM_OK)
             rc = scrub_catch_up(s, slot);

@@ -1,5 +1,5 @@
 /* One replicated value for secrets that the nodes of a cluster share.  No public call reads it.
- * It needs feature level 2.  Any thread. */
+ * Any thread. */
 #ifndef WK_NODE_SECRETS_H
 #define WK_NODE_SECRETS_H
 #include "node/node.h"

@@ -1,7 +1,6 @@
 #include "node/send_rules.h"
 
 #include "base/hash.h"
-#include "base/level.h"
 #include "im/client.h"
 #include "node/admit.h"
 #include "proto/topic.h"
@@ -10,12 +9,12 @@
 
 /* DUP says that a SEND comes from a queue, and so proves nothing about what its user has seen
  * since. Unlike a bit of the setting, no release stores it or passes it on to receivers. */
-uint8_t wk_send_read_flag(struct wkim_node *n, uint8_t flags, wkim_slice topic)
+uint8_t wk_send_read_flag(uint8_t flags, wkim_slice topic)
 {
     const bool has_unread = !(flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_SYNC_ONCE));
     const bool keeps = flags & (WKIM_FLAG_KEEP_UNREAD | WKIM_FLAG_DUP) || wk_topic_root(topic);
 
-    return has_unread && keeps && wkim_node_level(n) >= WK_LEVEL_7 ? WKIM_FLAG_KEEP_UNREAD : 0;
+    return has_unread && keeps ? WKIM_FLAG_KEEP_UNREAD : 0;
 }
 
 enum im_refusal wk_send_rules(const struct wk_node_shard *ns, const struct wk_record *r)

@@ -11,7 +11,7 @@ enum im_refusal wk_send_rules(const struct wk_node_shard *ns, const struct wk_re
 uint32_t wk_send_stages(const struct wkim_node *n, const struct wk_record *r);
 /* WKIM_FLAG_KEEP_UNREAD if the send must not mark its chat as read, and otherwise 0.  `flags` are
  * those of a back-end's send, or of a client's frame. */
-uint8_t wk_send_read_flag(struct wkim_node *n, uint8_t flags, wkim_slice topic);
+uint8_t wk_send_read_flag(uint8_t flags, wkim_slice topic);
 
 /* The rest is for quotas with shed_first. */
 enum im_refusal wk_visitor_check(struct wkim_node *n, const struct wk_quota *q,

@@ -5,7 +5,7 @@
 
 /* wkim_event_put in the name of `actor`, unless that is empty.  With a text_offset that is not
  * negative, a delta gets WKIM_ECONFLICT unless the lane's text has so many bytes.  Without one,
- * append_only checks a whole text from feature level 6, and means nothing in any other event. */
+ * append_only checks a whole text, and means nothing in any other event. */
 int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t text_offset,
                     wkim_queue *q, uint64_t tag);
 /* Sends an encoded IM_EVENT that has an actor, once it has passed the user's checks. */

@@ -2,7 +2,7 @@
 
 #include <jansson.h>
 
-#include "node/level.h"
+#include "node/node.h"
 
 static enum im_refusal verifier_check(const struct im_verifier *front,
                                       const struct im_credentials *login, struct im_grant *out)
@@ -13,8 +13,7 @@ static enum im_refusal verifier_check(const struct im_verifier *front,
     const struct im_verifier *v = n->verifier.current;
     const enum im_refusal why = v ? v->check(v, login, out) : IM_REFUSED_TOKEN_UNKNOWN;
     pthread_rwlock_unlock(&n->verifier.lock);
-    /* Below level 2 the token could not be revoked. */
-    return why == IM_PERMITTED && wkim_node_level(n) < WK_LEVEL_2 ? IM_REFUSED_JWT_LEVEL : why;
+    return why;
 }
 
 void wk_node_verifier_init(struct wkim_node *n)

@@ -3,14 +3,13 @@
 #include <stdio.h>
 #include "im/access_requests.h"
 #include "im/refusal.h"
-#include "node/level.h"
 
 int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int action, uint16_t op)
 {
     int rc = wk_api_check_uid("login_uid", login_uid);
 
     if (rc == WKIM_OK)
-        rc = wk_api_require_level(t->node, WK_LEVEL_3, "an enforced read");
+        rc = wk_api_started(t->node);
     if (rc != WKIM_OK) {
         wk_buf_fini(&t->id);
         return rc;

@@ -18,12 +18,10 @@ int wk_api_started(const struct wkim_node *n)
 
 int wk_api_require_level(const struct wkim_node *n, uint32_t level, const char *feature)
 {
-    if (level <= WK_LEVEL_1)
-        return WKIM_OK;
     const int rc = wk_api_started(n);
     const uint32_t current = wkim_node_level(n);
 
-    if (rc != WKIM_OK || current >= level)
+    if (rc != WKIM_OK || level <= WK_LEVEL_FLOOR || current >= level)
         return rc;
     if (current == 0)
         return wk_refuse(WKIM_ENOLEADER, "the node has not joined its cluster yet");

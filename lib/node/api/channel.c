@@ -8,7 +8,6 @@
 #include "base/limits.h"
 #include "im/answer.h"
 #include "node/node.h"
-#include "node/level.h"
 #include "node/people.h"
 
 _Static_assert(WK_KEEP_DIRECT_BAN == IM_KEEP_DIRECT_BAN, "keep is passed on as it is");
@@ -38,11 +37,9 @@ static int channel_check_history(struct wkim_node *n, uint32_t flags)
                                       WKIM_CHANNEL_FLAG_HISTORY_DEFAULT);
     const int rc = wk_api_started(n);
 
-    if (rc != WKIM_OK || !history)
-        return rc;
-    return history & (history - 1)
-               ? wk_refuse(WKIM_EINVAL, "flags has more than one WKIM_CHANNEL_FLAG_HISTORY_*")
-               : wk_api_require_level(n, WK_LEVEL_3, "a channel's history setting");
+    if (rc == WKIM_OK && history & (history - 1))
+        return wk_refuse(WKIM_EINVAL, "flags has more than one WKIM_CHANNEL_FLAG_HISTORY_*");
+    return rc;
 }
 
 int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, uint32_t flags,
@@ -70,15 +67,12 @@ int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel
         rc = channel_start_change(n, &in, channel_type, channel_id, &slot);
     if (rc != WKIM_OK)
         return rc;
-    keep = wkim_node_level(n) >= WK_LEVEL_5 ? keep : 0;
     wk_buf_u32(&in, flags & ~keep);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
-    if (wkim_node_level(n) >= WK_LEVEL_5) {
-        wk_buf_u8(&in, true);
-        wk_buf_u64(&in, keep);
-        wk_buf_u64(&in, im_setting_to_log(open));
-        wk_buf_u64(&in, im_setting_to_log(slow_mode));
-    }
+    wk_buf_u8(&in, true);
+    wk_buf_u64(&in, keep);
+    wk_buf_u64(&in, im_setting_to_log(open));
+    wk_buf_u64(&in, im_setting_to_log(slow_mode));
     return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, channel_fill_set,
                        wk_slice(NULL, 0), q, tag);
 }

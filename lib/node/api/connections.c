@@ -4,7 +4,6 @@
 #include "base/limits.h"
 #include "cluster/scatter.h"
 #include "im/ranking.h"
-#include "node/level.h"
 #include "node/node.h"
 
 #define RANK_STEPS 32 /* ranking a million connections at once would stop a shard for 0.4 s */
@@ -144,8 +143,6 @@ int wkim_node_connections_page(wkim_node *n, const wkim_conn_page *page, wkim_qu
 
     if (rc == WKIM_OK)
         rc = connections_check(&p);
-    if (rc == WKIM_OK && p.exact_uid)
-        rc = wk_api_require_level(n, WK_LEVEL_2, "listing the connections of one user");
     if (rc == WKIM_OK)
         rc = connections_new(&l, n);
     if (rc != WKIM_OK)

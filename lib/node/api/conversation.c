@@ -1,6 +1,5 @@
 #include "node/reply.h"
 #include "base/hash.h"
-#include "base/level.h"
 #include "base/limits.h"
 #include "im/answer.h"
 #include "im/state_requests.h"
@@ -108,11 +107,10 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
 int wk_node_sync(wkim_node *n, const wkim_conversation_query *c, struct wk_sync_options how,
                  wkim_queue *q, uint64_t tag)
 {
-    const bool all = how.catch_up && !c->only_unread && wkim_node_level(n) >= WK_LEVEL_4;
+    const bool all = how.catch_up && !c->only_unread;
     const uint16_t plain = c->enforce || how.catch_up ? IM_CONV_SYNC_AS : IM_CONV_SYNC;
 
-    return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : plain, c,
-                                 how.partial && wkim_node_level(n) >= WK_LEVEL_6, q, tag);
+    return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : plain, c, how.partial, q, tag);
 }
 
 bool wk_reply_sync_is_partial(const wkim_reply *r)

@@ -3,7 +3,6 @@
 #include "im/refusal.h"
 #include "im/state_requests.h"
 #include "node/checks.h"
-#include "node/level.h"
 
 #define YEAR_2017_S 1500000000
 #define ALL_FIELDS (WKIM_CONVERSATION_MUTE | WKIM_CONVERSATION_PIN | WKIM_CONVERSATION_EXTRA)
@@ -32,7 +31,7 @@ static int state_ready(const wkim_node *n, wkim_slice uid)
 
     if (rc == WKIM_OK && !wkim_config_int(n->cfg, "conversation.on"))
         return wk_refuse(WKIM_EINVAL, "conversations are switched off (conversation.on)");
-    return rc == WKIM_OK ? wk_api_require_level(n, WK_LEVEL_3, "conversation state") : rc;
+    return rc;
 }
 
 /* A time before 2017 was meant as a duration.  1 is the customary "long ago". */

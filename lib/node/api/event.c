@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include "im/event/lane.h"
 #include "im/event/requests.h"
-#include "node/level.h"
 #include "node/node.h"
 #include "node/user_event.h"
 #include "proto/event_payload.h"
@@ -164,7 +163,7 @@ static void event_fill_put(struct wk_api_call *a, struct wkim_reply *r)
     wk_event_fill_cause(a, r);
     if (r->code == WKIM_ECONFLICT)
         snprintf(r->text, sizeof(r->text),
-                 "another message with this client_msg_no has events: both can from level 3 on");
+                 "another message with this client_msg_no has events");
 }
 
 static bool event_has_whole_text(const struct wk_event_payload *p, enum im_event_kind kind)
@@ -199,8 +198,6 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
     struct wk_arena arena;
 
     int rc = event_check_put(n, e);
-    if (rc == WKIM_OK && (actor.n || text_offset >= 0))
-        rc = wk_api_require_level(n, WK_LEVEL_5, "an event with enforce or text_offset");
     if (rc != WKIM_OK)
         return rc;
     wk_arena_init(&arena, 0);
@@ -212,8 +209,7 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
              : wk_refuse(WKIM_ENOMEM, "out of memory");
     if (rc == WKIM_OK && text_offset >= 0)
         rc = event_check_offset(e, &p, im_event_kind_of(type));
-    else if (rc == WKIM_OK && e->append_only && event_has_whole_text(&p, im_event_kind_of(type)) &&
-             wkim_node_level(n) >= WK_LEVEL_6)
+    else if (rc == WKIM_OK && e->append_only && event_has_whole_text(&p, im_event_kind_of(type)))
         text_offset = 0;
     if (rc != WKIM_OK) {
         wk_arena_fini(&arena);

@@ -5,7 +5,6 @@
 #include "base/base64.h"
 #include "base/json_write.h"
 #include "im/event/lane.h"
-#include "node/level.h"
 #include "node/node.h"
 #include "proto/content.h"
 
@@ -26,7 +25,7 @@ static int event_text_payload(struct wk_buf *out, const wkim_event *e, enum im_e
     return out->oom ? wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM)) : WKIM_OK;
 }
 
-static int event_check_options(const wkim_node *n, const wkim_event *e, enum im_event_kind kind)
+static int event_check_options(const wkim_event *e, enum im_event_kind kind)
 {
     if (e->text_offset > INT64_MAX)
         return wk_refuse(WKIM_EINVAL, "text_offset is too large");
@@ -36,8 +35,6 @@ static int event_check_options(const wkim_node *n, const wkim_event *e, enum im_
         return wk_refuse(WKIM_EINVAL, "allow_longer is only for a delta or end with append_only");
     if (e->enforce ? !e->login_uid.p || wk_slice_blank(e->login_uid) : e->login_uid.n != 0)
         return wk_refuse(WKIM_EINVAL, "enforce and login_uid, the acting user, go together");
-    if (e->append_only && kind != IM_EVENT_DELTA)
-        return wk_api_require_level(n, WK_LEVEL_6, "a snapshot or end with append_only");
     return WKIM_OK;
 }
 
@@ -53,7 +50,7 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
     if (rc != WKIM_OK)
         return rc;
     const enum im_event_kind kind = im_event_kind_of(e.event_type);
-    rc = event_check_options(n, &e, kind);
+    rc = event_check_options(&e, kind);
     if (!e.text.n && !e.payload.n && e.append_only && kind == IM_EVENT_DELTA) {
         e.payload = WK_LIT("{\"kind\":\"text\",\"delta\":\"\"}");
     } else if (rc == WKIM_OK && e.text.n) {

@@ -3,11 +3,10 @@
 #include "im/feed/feed.h"
 #include <stdio.h>
 #include "node/feed.h"
-#include "node/level.h"
 
 int wk_node_feed_ready(const wkim_node *n)
 {
-    const int rc = wk_api_require_level(n, WK_LEVEL_2, "the change feed");
+    const int rc = wk_api_started(n);
 
     if (rc == WKIM_OK && !n->im->opt.feed.on)
         return wk_refuse(WKIM_EUNSUPPORTED, "the change feed is off: set feed.on on every node");

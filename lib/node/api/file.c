@@ -8,7 +8,6 @@
 #include <strings.h>
 
 #include "base/hex.h"
-#include "base/level.h"
 #include "base/sized.h"
 #include "im/answer.h"
 #include "im/channel/file_records.h"
@@ -16,7 +15,6 @@
 #include "im/profile.h"
 #include "node/charged.h"
 #include "node/files/url.h"
-#include "node/level.h"
 #include "node/people.h"
 
 /* An upload may begin until its URL expires, and goes on while it averages a byte a millisecond. */
@@ -61,7 +59,6 @@ int wk_file_ready(const wkim_node *n, bool needs_address)
     return wk_file_dir_key(n->file_dir, key);
 }
 
-/* Below level 4 the access rule knows only the channel. */
 static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                       uint8_t type, int action)
 {
@@ -72,17 +69,13 @@ static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice
         rc = wk_api_target_enforce(t, uid, action, 0);
     if (rc != WKIM_OK)
         return rc;
-    s->op = wkim_node_level(n) >= WK_LEVEL_4 ? IM_FILES : IM_READ_AS;
-    if (s->op == IM_FILES) {
-        const struct im_files request = { .key = t->key,
-                                          .uid = uid,
-                                          .upload = action == WKIM_ACTION_SEND };
+    const struct im_files request = { .key = t->key,
+                                      .uid = uid,
+                                      .upload = action == WKIM_ACTION_SEND };
 
-        wk_buf_clear(&t->request);
-        im_files_encode(&t->request, &request);
-    } else {
-        im_channel_key_encode(&t->request, type, t->key.id);
-    }
+    s->op = IM_FILES;
+    wk_buf_clear(&t->request);
+    im_files_encode(&t->request, &request);
     im_file_channel_part(s->channel, &t->key);
     return WKIM_OK;
 }
@@ -90,7 +83,7 @@ static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice
 /* Avatars have no access rule but the uploader's bans (im/actor.h). */
 static int file_begin_avatar(struct asking *s, wkim_node *n, wkim_slice uid)
 {
-    int rc = wk_api_require_level(n, WK_LEVEL_4, "an avatar");
+    int rc = wk_api_started(n);
 
     if (rc == WKIM_OK)
         rc = wk_api_check_uid("login_uid", uid);
@@ -234,10 +227,6 @@ static void file_on_admitted(struct wk_call *c)
     if (snprintf(seq, sizeof(seq), "%0*" PRIx64, IM_FILE_SEQ_DIGITS, c->number[0]) ==
         IM_FILE_SEQ_DIGITS)
         memcpy(a->text.p + (u.id.p - a->text.p) + IM_FILE_RANDOM_AT, seq, IM_FILE_SEQ_DIGITS);
-    if (wkim_node_level(a->node) < WK_LEVEL_8) {
-        wk_api_done(c);
-        return;
-    }
     wk_buf_bytes(&request, a->text.p, a->text.n);
     wk_file_call_next(a, IM_FILE_ADD, c->slot, &request, wk_api_done);
 }

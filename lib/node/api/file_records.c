@@ -7,9 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/level.h"
 #include "im/channel/file_records.h"
-#include "node/level.h"
 
 #define PAGE_DEFAULT 50
 #define CURSOR_BYTES 48
@@ -92,7 +90,7 @@ int wkim_file_list(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, ui
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &kind, &cursor, &limit);
     struct im_file_list list = { .uid = login_uid, .kind = kind, .limit = limit };
     struct wk_api_target t;
-    int rc = wk_api_require_level(n, WK_LEVEL_8, "the list of files");
+    int rc = wk_api_started(n);
 
     if (rc == WKIM_OK)
         rc = wk_api_check_given("cursor", cursor.p, cursor.n);
@@ -221,10 +219,8 @@ static void records_fill_info(struct wk_api_call *a, struct wkim_reply *r)
 int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&file_id);
-    int rc = wk_file_ready(n, true);
+    const int rc = wk_file_ready(n, true);
 
-    if (rc == WKIM_OK)
-        rc = wk_api_require_level(n, WK_LEVEL_8, "looking up a file");
     return rc == WKIM_OK ? records_find(n, file_id, records_on_got, records_fill_info, q, tag) : rc;
 }
 
@@ -249,16 +245,14 @@ static void records_fill_deleted(struct wk_api_call *a, struct wkim_reply *r)
     if (r->code == WKIM_ENOTFOUND)
         (void)snprintf(r->text, sizeof(r->text),
                        "the file has no record: it has been deleted, is an avatar, or is from "
-                       "before feature level 8");
+                       "before release 0.9.0");
 }
 
 int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&file_id);
-    int rc = wk_file_ready(n, false);
+    const int rc = wk_file_ready(n, false);
 
-    if (rc == WKIM_OK)
-        rc = wk_api_require_level(n, WK_LEVEL_8, "deleting a file");
     return rc == WKIM_OK ? records_find(n, file_id, records_on_found, records_fill_deleted, q, tag)
                          : rc;
 }

@@ -9,7 +9,6 @@
 #include "im/profile.h"
 #include "node/client.h"
 #include "node/flags.h"
-#include "node/level.h"
 #include "node/people.h"
 #include "node/rooms.h"
 
@@ -24,7 +23,7 @@ static const struct {
     [IM_GROUP_ROLE_TOO_LOW] = { WKIM_EDENIED, "forbidden", "the user's role does not allow this" },
     [IM_GROUP_UNOWNED] = { WKIM_EDENIED, "forbidden",
                            "the group has no owner, so only the back-end can change it; its admins "
-                           "mute with clients.adminsModerate at feature level 5" },
+                           "mute with clients.adminsModerate" },
     [IM_GROUP_SILENCED] = { WKIM_EDENIED, "forbidden",
                             "the user is muted or banned, or the group is banned" },
     [IM_GROUP_NOT_OFFERED] = { WKIM_EDENIED, "forbidden",
@@ -266,8 +265,7 @@ int wk_bans_are_stored(const wkim_node *n)
 
 static int group_ready(const wkim_node *n, wkim_slice login_uid, bool live)
 {
-    const int rc = wk_api_require_level(n, live ? WK_LEVEL_5 : WK_LEVEL_4,
-                                        live ? "a live room" : "managing groups");
+    const int rc = wk_api_started(n);
 
     if (rc == WKIM_OK && !live && n->im->opt.source.members)
         return wk_refuse(WKIM_ECONFIG, "a data source supplies the members (datasource.membersOn)");
@@ -365,7 +363,7 @@ static int group_take_settings(struct im_group_change *r, const wkim_group_reque
                            "name who_adds, who_sends or max_members, or slow_mode or history");
 }
 
-/* Whether this kind of channel has the action, at this feature level. */
+/* Whether this kind of channel has the action. */
 static int group_check_action(const wkim_node *n, const struct im_group_change *r)
 {
     const bool live = r->key.type == WKIM_CHANNEL_LIVE;
@@ -377,17 +375,10 @@ static int group_check_action(const wkim_node *n, const struct im_group_change *
                          "a room needs ban to remove a user, who could otherwise join again");
     if (!im_group_type_fits(r))
         return wk_refuse(WKIM_EINVAL, "channel_type must be 2: a room has no owner or member list");
-    if (r->action >= WKIM_GROUP_INVITE)
-        return wk_api_require_level(n, WK_LEVEL_6, "an invitation");
-    if (r->action == WKIM_GROUP_SETTINGS && r->history)
-        return wk_api_require_level(n, WK_LEVEL_6, "history as a group's setting");
-    if (!live && r->action > WKIM_GROUP_DISBAND)
-        return wk_api_require_level(n, WK_LEVEL_5, "lifting a ban, or staying out of a group");
-    if (!live || r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
-        return WKIM_OK;
-    if (r->uids.n && wk_bans_are_stored(n) != WKIM_OK)
-        return WKIM_ECONFIG;
-    return wk_api_require_level(n, WK_LEVEL_6, "moderating a room beyond mutes");
+    const bool bans_in_room = live && r->uids.n && r->action < WKIM_GROUP_INVITE &&
+                              r->action != WKIM_GROUP_ROLE && r->action != WKIM_GROUP_MUTE;
+
+    return bans_in_room && wk_bans_are_stored(n) != WKIM_OK ? WKIM_ECONFIG : WKIM_OK;
 }
 
 /* Checks and copies what the action reads. */
@@ -551,16 +542,14 @@ static int group_get(wkim_node *n, uint16_t op, wkim_slice login_uid, wkim_slice
                      const struct im_uid_range *range, wkim_queue *q, uint64_t tag)
 {
     struct wk_api_target t;
-    int rc = op == IM_GROUP_JOINING ? wk_api_require_level(n, WK_LEVEL_6, "joining") : WKIM_OK;
+    int rc = group_ready(n, login_uid, false);
 
-    if (rc == WKIM_OK)
-        rc = group_ready(n, login_uid, false);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, WKIM_CHANNEL_GROUP, channel_id, login_uid);
     if (rc != WKIM_OK)
         return rc;
     im_group_read_encode(&t.request, &(struct im_group_read){ .key = t.key, .uid = login_uid });
-    if (range && wkim_node_level(n) >= WK_LEVEL_7)
+    if (range)
         im_uid_range_encode(&t.request, range);
     wk_buf_fini(&t.id);
     return wk_api_send(n, op, t.slot, &t.request, WK_REPLY_NONE, group_fill, login_uid, q, tag);
@@ -593,10 +582,8 @@ static int group_ask(wkim_node *n, uint16_t op, struct im_group_query query,
                      uint64_t tag)
 {
     struct wk_api_target t;
-    int rc = wk_api_require_level(n, WK_LEVEL_6, "a room's state, or the list of mutes");
+    int rc = group_ready(n, query.uid, query.key.type == WKIM_CHANNEL_LIVE);
 
-    if (rc == WKIM_OK)
-        rc = group_ready(n, query.uid, query.key.type == WKIM_CHANNEL_LIVE);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, query.key.type, query.key.id, query.uid);
     if (rc != WKIM_OK)
@@ -631,10 +618,8 @@ int wkim_group_preview(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id
     WK_REMOTE_READ(&login_uid, &channel_id, &code);
     struct im_group_query query = { .key = { WKIM_CHANNEL_GROUP, channel_id }, .uid = login_uid };
     char word[IM_INVITE_CODE_BYTES];
-    int rc = wk_api_require_level(n, WK_LEVEL_6, "an invitation");
+    int rc = group_take_code(&query.code, word, code);
 
-    if (rc == WKIM_OK)
-        rc = group_take_code(&query.code, word, code);
     return rc == WKIM_OK ? group_ask(n, IM_GROUP_PREVIEW, query, group_fill_preview, q, tag) : rc;
 }
 

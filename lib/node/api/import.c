@@ -11,7 +11,6 @@
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
 #include "im/changes.h"
-#include "im/channel/roles.h"
 #include "im/restored.h"
 #include "node/api/import_plan.h"
 #include "node/cluster.h"
@@ -332,42 +331,10 @@ static void import_put_last(struct wk_bundle **all, size_t n, enum wk_bundle_sco
     }
 }
 
-static int import_check_item(void *node, const struct wk_item *item)
+static int import_ignore_item(void *user, const struct wk_item *item)
 {
-    const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
-    const bool has_roles =
-        item->kind == WK_ITEM_GROUP && im_roles_valid(item->channel_type, item->value);
-    const wkim_slice roles = has_roles ? item->value : WK_LIT("");
-    struct im_standing s;
-
-    for (struct wk_cursor c = wk_cursor(im_roles_from(roles).entries); im_standing_next(&s, &c);)
-        if (s.absent == IM_STAYS_OUT && wkim_node_level(node) < WK_LEVEL_5)
-            return WKIM_EUNSUPPORTED;
-    if (im_roles_from(roles).invite.n && wkim_node_level(node) < WK_LEVEL_6)
-        return WKIM_EUNSUPPORTED;
-    if (item->channel_type == WKIM_CHANNEL_LIVE && wkim_node_level(node) < WK_LEVEL_6 &&
-        (im_roles_from(roles).part || im_roles_from(roles).admins_send))
-        return WKIM_EUNSUPPORTED;
-    if ((item->first_hidden_to || item->second_hidden_to) && wkim_node_level(node) < WK_LEVEL_7)
-        return WKIM_EUNSUPPORTED;
-    if (item->kind != WK_ITEM_PROFILE && item->flags & WKIM_FLAG_KEEP_UNREAD &&
-        wkim_node_level(node) < WK_LEVEL_7)
-        return WKIM_EUNSUPPORTED;
-    if (item->kind == WK_ITEM_PIN && wkim_node_level(node) < WK_LEVEL_6)
-        return WKIM_EUNSUPPORTED;
-    if ((item->command == WK_CONVERSATION_SUSPENDED || item->kind > WK_ITEM_PUSH_DEVICE) &&
-        wkim_node_level(node) < WK_LEVEL_4)
-        return WKIM_EUNSUPPORTED;
-    if ((item->send_ban_direct || item->send_bans_lifted || item->open || item->slow_mode ||
-         (roles.n && item->channel_type == WKIM_CHANNEL_LIVE)) &&
-        wkim_node_level(node) < WK_LEVEL_5)
-        return WKIM_EUNSUPPORTED;
-    if (item->kind >= WK_ITEM_PROFILE && wkim_node_level(node) < WK_LEVEL_4)
-        return WKIM_EUNSUPPORTED;
-    if ((item->history_all || item->history_joined || import_has_settings(item) ||
-         item->kind == WK_ITEM_PUSH_DEVICE) && wkim_node_level(node) < WK_LEVEL_3)
-        return WKIM_EUNSUPPORTED;
-    return is_new && wkim_node_level(node) < WK_LEVEL_2 ? WKIM_EUNSUPPORTED : WKIM_OK;
+    (void)user, (void)item;
+    return WKIM_OK;
 }
 
 static int import_ignore_line(void *user, wkim_slice line)
@@ -380,8 +347,8 @@ static int import_ignore_line(void *user, wkim_slice line)
  * and the newest messages do not shut out all earlier ones by mistake. */
 static int import_check_bundles(const struct importing *i, struct wk_bundle **all, wkim_error *err)
 {
-    const struct wk_bundle_reader reader = { import_check_item, import_ignore_line, i->node };
-    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_5);
+    const struct wk_bundle_reader reader = { import_ignore_item, import_ignore_line, NULL };
+    const bool check = i->node && !i->fresh;
     int rc = WKIM_OK;
 
     if (i->fresh && i->opt->fresh && wk_bundle_scope(all[0]) == WK_BUNDLE_DELTA)
@@ -389,12 +356,6 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
                        "ones cannot be added later: import those first, or merge to do without");
     for (size_t k = 0; check && rc == WKIM_OK && k < i->opt->n_dirs; k++)
         rc = wk_bundle_read(all[k], &reader, err);
-    if (rc == WKIM_EUNSUPPORTED && wkim_node_level(i->node) >= WK_LEVEL_2)
-        (void)wk_api_require_level(i->node, wkim_node_level(i->node) + 1, "this bundle");
-    else if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
-        (void)wk_api_require_level(i->node, WK_LEVEL_2,
-                                   "a bundle with records, expiring tokens, revocations or "
-                                   "message updates");
     return rc;
 }
 
@@ -696,10 +657,6 @@ static int import_all(struct importing *i, wkim_error *err)
         rc = import_files_prepare(i, err);
     if (rc == WKIM_OK && i->node)
         rc = import_begin(i, err);
-    if (rc == WKIM_OK && skips)
-        rc = wk_api_require_level(i->node, WK_LEVEL_4, "skip_seq");
-    if (rc == WKIM_OK && i->node && i->continues)
-        rc = wk_api_require_level(i->node, WK_LEVEL_7, "continuing an import");
     if (rc != WKIM_OK)
         return rc;
     rc = import_lanes_init(&i->lanes, writes ? i->node->cluster : NULL);
@@ -709,7 +666,7 @@ static int import_all(struct importing *i, wkim_error *err)
         rc = i->bundles ? import_bundles(i, err) : import_run(i, err);
     if (rc == WKIM_OK && skips)
         rc = import_add_skip(i, err);
-    if (rc == WKIM_OK && writes && wkim_node_level(i->node) >= WK_LEVEL_4)
+    if (rc == WKIM_OK && writes)
         rc = import_new_epoch(i);
     import_files_end(i);
     import_lanes_fini(&i->lanes);

@@ -16,7 +16,6 @@
 #include "backup/file.h"
 #include "backup/files.h"
 #include "base/folder.h"
-#include "base/level.h"
 #include "bundle/bundle.h"
 #include "im/channel/file_links.h"
 #include "node/api/target.h"
@@ -290,11 +289,6 @@ void import_files_end(struct importing *i)
     import_seen_fini(&i->shared);
 }
 
-static bool files_have_records(const struct importing *i)
-{
-    return i->node && wkim_node_level(i->node) >= WK_LEVEL_8;
-}
-
 static int files_put_record(struct importing *i, const struct wk_item *item, uint8_t state,
                             uint64_t seq)
 {
@@ -317,7 +311,7 @@ static int files_put_record(struct importing *i, const struct wk_item *item, uin
  * gets no record unless it has one, and is then never deleted. */
 static int files_record(struct importing *i, const struct wk_item *item, bool is_new)
 {
-    if (!files_have_records(i))
+    if (!i->node)
         return WKIM_OK;
     int rc = files_put_record(i, item, is_new ? IM_FILE_UPLOADED : 0, item->seq);
 
@@ -338,8 +332,6 @@ int import_file_record(struct importing *i, const struct wk_item *item)
         item->created_ms > INT64_MAX || item->updated_ms > INT64_MAX ||
         !wk_file_is_content_type(item->content_type))
         return import_leave_out(i, item, "its state, times or content_type are invalid");
-    if (i->node && !files_have_records(i))
-        return import_leave_out(i, item, "the record of a file needs feature level 8");
     /* A message that the bundle lacks may have the file, and a new record would not know it. */
     const int is_ahead = import_is_ahead(i, item);
 

@@ -13,7 +13,6 @@
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "im/row_forms.h"
-#include "base/level.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -223,8 +222,7 @@ static int import_message_again(struct importing *i, const struct wk_item *item,
 int import_update(struct importing *i, const struct wk_item *item)
 {
     /* The members of a large group of a data source have receipts, but are not stored. */
-    const bool member =
-        item->kind == WK_ITEM_RECEIPT && i->node && wkim_node_level(i->node) >= WK_LEVEL_3;
+    const bool member = item->kind == WK_ITEM_RECEIPT;
     const struct im_update u = { .key = { item->channel_type, item->channel_id },
                                  .uid = item->uid.n ? item->uid : WK_LIT(WKIM_SYSTEM_UID),
                                  .seq = item->seq, .now_ms = item->updated_ms,
@@ -464,7 +462,7 @@ static int import_state(struct importing *i, const struct wk_item *item)
         wk_buf_u8(&i->row, item->renewed);
         wk_buf_u64(&i->row, item->first_hidden_to);
         wk_buf_u64(&i->row, item->second_hidden_to);
-    } else if (item->renewed && i->node && wkim_node_level(i->node) >= WK_LEVEL_3) {
+    } else if (item->renewed) {
         wk_buf_u8(&i->row, 1);
     }
     return import_put(i, item, IM_IMPORT_STATE);

@@ -7,7 +7,6 @@
 #include "node/admit.h"
 #include "node/api/view.h"
 #include "node/client.h"
-#include "node/level.h"
 #include "node/message_call.h"
 
 #include <stdio.h>
@@ -231,7 +230,7 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
     if (rc == WKIM_OK && f->enforce)
         rc = wk_api_target_enforce(t, f->login_uid, WKIM_ACTION_READ, IM_MESSAGE_GET);
     if (rc == WKIM_OK)
-        message_put_names(f, wkim_node_level(n) >= WK_LEVEL_7 ? payload_max : 0, t);
+        message_put_names(f, payload_max, t);
     return rc;
 }
 

@@ -9,7 +9,6 @@
 #include "im/profile.h"
 #include "im/refusal.h"
 #include "im/relation.h"
-#include "node/level.h"
 #include "node/reply.h"
 
 /* With a separator, a uid would name the chat of two users. */
@@ -24,14 +23,14 @@ static int profile_check_uid(const char *name, wkim_slice uid)
 
 static int profile_ready(const wkim_node *n, wkim_slice login_uid)
 {
-    const int rc = wk_api_require_level(n, WK_LEVEL_4, "a profile");
+    const int rc = wk_api_started(n);
 
     return rc == WKIM_OK && login_uid.n ? profile_check_uid("login_uid", login_uid) : rc;
 }
 
 int wk_people_need_lists(const wkim_node *n)
 {
-    const int rc = wk_api_require_level(n, WK_LEVEL_4, "blocking, privacy or presence");
+    const int rc = wk_api_started(n);
 
     if (rc == WKIM_OK && !im_relations_are_stored(n->im))
         return wk_refuse(WKIM_ECONFIG, "the data source supplies the users' allow and deny lists");
@@ -138,8 +137,7 @@ int wkim_profile_set(wkim_node *n, wkim_slice login_uid, const wkim_profile *pro
         rc = wk_people_need_lists(n);
     if (rc != WKIM_OK)
         return rc;
-    c.by_room_admin =
-        login_uid.n && c.key.type == WKIM_CHANNEL_LIVE && wkim_node_level(n) >= WK_LEVEL_6;
+    c.by_room_admin = login_uid.n && c.key.type == WKIM_CHANNEL_LIVE;
     im_profile_change_encode(&in, &c);
     rc = wk_api_prepare(&a, n, IM_PROFILE_SET, im_channel_slot(n->cluster, c.key.type, c.key.id),
                         &in, WK_LIT(""), q, tag);

@@ -1,30 +1,19 @@
 /* The calls of wkim/push.h. */
 #include "node/reply.h"
 #include "im/push_requests.h"
-#include "node/level.h"
 #include "node/push_address.h"
 
-static int push_ready(const wkim_node *n, wkim_slice uid)
-{
-    const int rc = wk_api_ready_uid(n, uid);
-
-    return rc == WKIM_OK ? wk_api_require_level(n, WK_LEVEL_3, "push") : rc;
-}
-
-/* Below level 4, a slot cannot be told that two spellings are one device.  Capitals then stay, so
- * that the token still replaces its stored self. */
-static void push_encode(const wkim_node *n, struct wk_buf *in, struct im_registration r)
+static void push_encode(struct wk_buf *in, struct im_registration r)
 {
     const wkim_slice given = r.token;
-    const bool fold = wk_api_require_level(n, WK_LEVEL_4, "push") == WKIM_OK;
     struct wk_buf digits = WK_BUF_INIT;
     const bool apns =
-        wk_slice_eq(r.provider, WK_LIT("apns")) && wk_push_apns_digits(&digits, given, fold);
+        wk_slice_eq(r.provider, WK_LIT("apns")) && wk_push_apns_digits(&digits, given);
 
     if (apns)
         r.token = wk_buf_slice(&digits);
     im_registration_encode(in, &r);
-    if (apns && fold)
+    if (apns)
         wk_push_apns_spellings(in, r.token, given);
     in->oom |= digits.oom;
     wk_buf_fini(&digits);
@@ -38,7 +27,7 @@ int wkim_push_register(wkim_node *n, const wkim_push_device *d, wkim_queue *q, u
     int rc = WK_SIZED_IN(&device, d, "wkim_push_device");
 
     if (rc == WKIM_OK)
-        rc = push_ready(n, device.uid);
+        rc = wk_api_ready_uid(n, device.uid);
     if (rc != WKIM_OK)
         return rc;
     const struct im_registration r = { .registered_ms = wk_clock_wall_ms(n->clock),
@@ -48,7 +37,7 @@ int wkim_push_register(wkim_node *n, const wkim_push_device *d, wkim_queue *q, u
         problem = wk_push_address_problem(&device, true);
     if (problem)
         return wk_refuse(WKIM_EINVAL, "%s", problem);
-    push_encode(n, &in, r);
+    push_encode(&in, r);
     return wk_api_send(n, IM_PUSH_REGISTER, wk_api_slot(n, r.uid), &in, WK_REPLY_NONE, NULL,
                        WK_LIT(""), q, tag);
 }
@@ -61,7 +50,7 @@ int wkim_push_unregister(wkim_node *n, wkim_slice uid, wkim_slice device_id, uin
                                      .device_id = device_id,
                                      .until_ms = registered_ms ? registered_ms : UINT64_MAX };
     struct wk_buf in = WK_BUF_INIT;
-    int rc = push_ready(n, uid);
+    int rc = wk_api_ready_uid(n, uid);
 
     if (rc == WKIM_OK)
         rc = wk_api_check_id("device_id", device_id);
@@ -94,7 +83,7 @@ int wkim_push_devices(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&uid);
     struct wk_buf in = WK_BUF_INIT;
-    const int rc = push_ready(n, uid);
+    const int rc = wk_api_ready_uid(n, uid);
 
     if (rc != WKIM_OK)
         return rc;

@@ -12,7 +12,6 @@
 #include "im/history_requests.h"
 #include "im/profile.h"
 #include "im/report_requests.h"
-#include "node/level.h"
 #include "proto/content.h"
 
 #define PAGE_DEFAULT 20
@@ -158,7 +157,7 @@ static void report_on_read(struct wk_call *c)
     struct reporting *x = WK_CONTAINER(c, struct reporting, call);
     struct wkim_node *n = x->api->node;
     const struct im_reported *r = &x->report;
-    const bool level_5 = wkim_node_level(n) >= WK_LEVEL_5, paged = c->op == IM_MESSAGE_SYNC;
+    const bool paged = c->op == IM_MESSAGE_SYNC;
     struct wk_cursor found = wk_cursor(wk_buf_slice(&c->out));
     struct wk_buf in = WK_BUF_INIT;
     struct wk_record m = { 0 };
@@ -167,13 +166,13 @@ static void report_on_read(struct wk_call *c)
     if (rc == WKIM_OK && (wk_record_decode(&m, wk_cursor_str(&found)) != WKIM_OK ||
                           (x->refusal && m.timestamp_ms > x->former.left_ms)))
         rc = x->refusal ? x->refusal : WKIM_ENOTFOUND;
-    if (level_5 && !x->refusal && (rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND)) {
+    if (!x->refusal && (rc == WKIM_EDENIED || rc == WKIM_ENOTFOUND)) {
         x->refusal = rc;
         im_conv_hidden_encode(&in, &(struct im_conv_hidden){ .uid = r->reporter, .key = r->key });
         report_ask(x, IM_LEFT_AT, wk_api_slot(n, r->reporter), &in, report_on_left);
     } else if (rc != WKIM_OK) {
         report_end(x, rc);
-    } else if (level_5 && !paged && m.setting & WKIM_SETTING_STREAM) {
+    } else if (!paged && m.setting & WKIM_SETTING_STREAM) {
         /* A page of history also has the deltas that are not stored yet. */
         im_range_encode(&in, &(struct im_range){ .key = r->key,
                                                  .start = m.message_seq,
@@ -227,13 +226,11 @@ int wkim_message_report(wkim_node *n, wkim_slice login_uid, wkim_slice channel_i
 
     if ((reason.n && !reason.p) || !im_profile_is_text(reason))
         return wk_refuse(WKIM_EINVAL, "reason must be UTF-8 of at most 2048 bytes, without NUL");
-    int rc = wk_api_require_level(n, WK_LEVEL_4, "a report");
+    int rc = wk_api_started(n);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
     if (rc == WKIM_OK)
-        rc = wk_api_target_enforce(
-            &t, login_uid, wkim_node_level(n) >= WK_LEVEL_5 ? IM_ACTION_REPORT : WKIM_ACTION_READ,
-            IM_MESSAGE_GET);
+        rc = wk_api_target_enforce(&t, login_uid, IM_ACTION_REPORT, IM_MESSAGE_GET);
     if (rc != WKIM_OK)
         return rc;
     const struct im_reported r = { .key = t.key,

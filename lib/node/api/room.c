@@ -5,7 +5,6 @@
 #include "im/group_requests.h"
 #include "im/live_requests.h"
 #include "node/flags.h"
-#include "node/level.h"
 #include "node/people.h"
 
 int wk_room_check(const wkim_node *n, int open, int slow_mode)
@@ -14,7 +13,7 @@ int wk_room_check(const wkim_node *n, int open, int slow_mode)
         return wk_refuse(WKIM_EINVAL, "open must be 0 or 1");
     if (slow_mode < -1 || slow_mode > IM_SLOW_MODE_MAX_S)
         return wk_refuse(WKIM_EINVAL, "slow_mode must be 0 to %d seconds", IM_SLOW_MODE_MAX_S);
-    return wk_api_require_level(n, WK_LEVEL_5, "a live room");
+    return wk_api_started(n);
 }
 
 int wkim_room_set(wkim_node *n, wkim_slice channel_id, int open, int slow_mode, wkim_queue *q,

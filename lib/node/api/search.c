@@ -7,7 +7,6 @@
 #include "node/reply.h"
 
 #include "im/search/search.h"
-#include "node/level.h"
 #include "proto/id.h"
 #include "store/browse.h"
 
@@ -297,8 +296,6 @@ int wkim_search(wkim_node *n, const wkim_search_query *query, wkim_queue *q, uin
         rc = search_check(&sized);
     if (rc == WKIM_OK)
         rc = wk_api_started(n);
-    if (rc == WKIM_OK)
-        rc = wk_api_require_level(n, WK_LEVEL_2, "searching");
     if (rc == WKIM_OK)
         rc = search_start(n, &sized, q, tag);
     return rc == WKIM_ENOMEM ? wk_refuse(rc, "%s", wkim_strerror(rc)) : rc;

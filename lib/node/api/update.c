@@ -8,7 +8,6 @@
 #include "node/api/notify_cmd.h"
 #include "node/api/view.h"
 #include "node/checks.h"
-#include "node/level.h"
 
 #define PAGE_DEFAULT 100
 #define PLACEHOLDER "{\"type\":1006,\"content\":\"This message was recalled\"}"
@@ -212,10 +211,6 @@ static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool noti
 
     if (rc == WKIM_OK)
         rc = update_check("login_uid", u.uid, !anonymous, WK_UID_BYTES_MAX);
-    if (rc == WKIM_OK && (op == IM_PIN || (op == IM_UPDATES && u.include & WKIM_INCLUDE_PINS)))
-        rc = wk_api_require_level(n, WK_LEVEL_6, "a pin");
-    if (rc == WKIM_OK && op == IM_UPDATES && u.include)
-        rc = wk_api_require_level(n, WK_LEVEL_3, "including deletions or streams");
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, u.key.type, u.key.id, u.uid);
     if (rc != WKIM_OK)
@@ -226,8 +221,6 @@ static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool noti
     u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
     u.now_ms = wk_clock_wall_ms(n->clock);
     const bool staged = update_is_staged(op, &u);
-    if (wkim_node_level(n) < WK_LEVEL_3) /* release 0.2.0 accepts `enforce` on these routes */
-        u.flags &= (uint8_t)~IM_UPDATE_AS_USER;
     im_update_encode(&t.request, &u);
     return update_submit(&t, op, staged, &command, q, tag);
 }

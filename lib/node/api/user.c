@@ -2,7 +2,6 @@
 #include "base/limits.h"
 #include "cluster/scatter.h"
 #include "im/answer.h"
-#include "node/level.h"
 #include "node/people.h"
 
 int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t device_flag,
@@ -33,8 +32,7 @@ int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     if (expire_s)
         wk_buf_u64(&in, wk_clock_wall_ms(n->clock) + (uint64_t)expire_s * 1000);
-    if (wkim_node_level(n) >= WK_LEVEL_4)
-        wk_buf_u8(&in, 1); /* signs_out */
+    wk_buf_u8(&in, 1); /* signs_out */
     return wk_api_send(n, expire_s ? IM_TOKEN_SET_EXPIRING : IM_TOKEN_SET, wk_api_slot(n, uid), &in,
                        WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q, tag);
 }
@@ -49,7 +47,7 @@ static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_fla
         return rc;
     if (device_flag < -1 || device_flag > UINT8_MAX)
         return wk_refuse(WKIM_EINVAL, "device_flag is %d: it must be from -1 to 255", device_flag);
-    if (n->verifier.current && wkim_node_level(n) != WK_LEVEL_1)
+    if (n->verifier.current)
         op = IM_DEVICE_REVOKE;
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
@@ -280,7 +278,7 @@ int wk_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id
     wk_buf_u64(&in, (uint64_t)conn_id);
     wk_buf_u8(&in, silent);
     wk_buf_u64(&in, node_id);
-    wk_buf_u8(&in, banned); /* earlier releases ignore it */
+    wk_buf_u8(&in, banned);
     return wk_api_send(n, IM_CONN_KICK, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }

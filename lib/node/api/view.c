@@ -2,7 +2,6 @@
 #include "im/update/update.h"
 #include "im/view_requests.h"
 #include "node/api/target.h"
-#include "node/level.h"
 
 static int view_fill_items(struct wkim_reply *r, struct wk_cursor items)
 {
@@ -65,7 +64,7 @@ static int view_check(wkim_node *n, const wkim_message_range *r)
         return wk_refuse(WKIM_EINVAL, "root_seq is for the view of a thread only");
     if (r->with_reactions)
         rc = wk_api_check_bytes("login_uid", r->login_uid.n, WK_ID_BYTES_MAX);
-    return rc == WKIM_OK ? wk_api_require_level(n, WK_LEVEL_6, "a view of the history") : rc;
+    return rc;
 }
 
 bool wk_api_is_view(const wkim_message_range *r)

@@ -3,7 +3,7 @@
 #define WK_NODE_API_VIEW_H
 #include "node/reply.h"
 
-/* Whether the range uses any of that.  Such a call needs feature level 6. */
+/* Whether the range uses any of that. */
 bool wk_api_is_view(const wkim_message_range *r);
 int wk_api_view(wkim_node *n, const wkim_message_range *r, wkim_queue *q, uint64_t tag);
 

@@ -432,7 +432,7 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
                            .topic = s->topic,
                            .stream_no = s->stream_no,
                            .payload = plain };
-    r.flags |= wk_send_read_flag(c->node, flags, s->topic);
+    r.flags |= wk_send_read_flag(flags, s->topic);
     if (!wk_node_recv_fits(c->node, &r, s->channel_id)) {
         wk_buf_fini(&sid);
         return IM_REFUSED_RECV_LONG;

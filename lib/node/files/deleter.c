@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/level.h"
 #include "im/channel/file_records.h"
 #include "node/files/bucket.h"
 #include "node/files/signing.h"
@@ -344,7 +343,7 @@ void wk_file_deleter_poll(struct wk_file_deleter *d)
 {
     struct wk_file_figures figures = { 0 };
 
-    if (!d->node->started || wkim_node_level(d->node) < WK_LEVEL_8)
+    if (!d->node->started)
         return;
     if (!d->queues) {
         d->slots = wk_cluster_slot_count(d->node->cluster);

@@ -9,16 +9,14 @@
 
 #include <errno.h>
 
-#include "base/level.h"
 #include "node/cluster.h"
 
 #define ERASURE_POLL_MS 20
 
-/* Attachments need feature level 3, so a cluster below it has none. */
 static int peers_list(wkim_node *n, struct wk_file_peers *out)
 {
     struct wk_status *s = NULL;
-    const int rc = n->links && wkim_node_level(n) >= WK_LEVEL_3 ? wk_node_status(n, &s) : WKIM_OK;
+    const int rc = n->links ? wk_node_status(n, &s) : WKIM_OK;
 
     out->n = 0;
     for (uint32_t i = 0; s && i < s->n_nodes; i++) {
@@ -87,7 +85,6 @@ struct wk_file_mismatch wk_file_peers_compare(const struct wk_file_peers *peers,
     return (struct wk_file_mismatch){ 0 };
 }
 
-/* A release before 0.8 has no folder, and answers WKIM_ESTOPPED. */
 static int peers_erase_on(struct wk_task *t, uint64_t node, const struct wk_file_question *q,
                           bool *any_folder)
 {
@@ -105,8 +102,6 @@ static int peers_erase_on(struct wk_task *t, uint64_t node, const struct wk_file
     *any_folder |= a.has_folder;
     if (t->stop)
         return WKIM_ESTOPPED;
-    if (rc == WKIM_ESTOPPED && node != t->node->set.node_id)
-        return WKIM_OK;
     return rc == WKIM_OK && a.erasing != WK_ERASING_DONE ? WKIM_EIO : rc;
 }
 

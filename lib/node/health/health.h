@@ -15,7 +15,7 @@ void wk_check_tokens(const json_t *answers, json_t *list);
 /* verification.c: the body of GET /cluster/verify; owned */
 json_t *wk_report_verification(wkim_node *n);
 /* restart.c: appends the JSON of wkim_node_may_stop.  status and health are the bodies of
- * GET /cluster/status and /cluster/health; a server before release 0.3 has no health. */
+ * GET /cluster/status and /cluster/health. */
 void wk_restart_judge(const json_t *status, const json_t *health, struct wk_buf *out);
 
 #endif

@@ -9,7 +9,6 @@
 #include "node/health/health.h"
 
 #include "base/json.h"
-#include "node/level.h"
 #include "node/ready.h"
 #include "node/relay.h"
 #include "node/replication.h"
@@ -200,7 +199,7 @@ int wkim_node_may_stop(wkim_node *n, wkim_queue *q, uint64_t tag)
     if (n->in_service)
         return wk_node_relay_verdict(n, may_stop_of_service, q, tag);
     rc = may_stop_of_plain_node(n, NULL, &out);
-    if (rc == WKIM_OK && (!may_stop_is_yes(&out) || wkim_node_level(n) < WK_LEVEL_2))
+    if (rc == WKIM_OK && !may_stop_is_yes(&out))
         return wk_reply_at_once(&out, q, tag);
     wk_buf_fini(&out);
     return rc == WKIM_OK ? may_stop_after_round_trip(n, q, tag) : rc;
@@ -217,13 +216,12 @@ int wkim_status_judge(const wkim_config *cfg, const char *status, const char *he
         return wk_refuse(WKIM_EINVAL, "cfg, status or out is NULL");
     json_t *all = json_loads(status, JSON_ALLOW_NUL, NULL);
     json_t *verdict = health ? json_loads(health, JSON_ALLOW_NUL, NULL) : NULL;
-    const bool needs_verdict = health || json_object_get(all, "replication");
     struct wk_buf answer = WK_BUF_INIT;
     int rc = WKIM_OK;
 
     if (!may_stop_has_list(all, "slots"))
         rc = wk_refuse(WKIM_EINVAL, "status is not a body of GET /cluster/status");
-    else if (needs_verdict && !may_stop_has_list(verdict, "reasons"))
+    else if (!may_stop_has_list(verdict, "reasons"))
         rc = wk_refuse(WKIM_EINVAL, "health is not a body of GET /cluster/health");
     else
         wk_restart_judge(all, verdict, &answer);

@@ -1,8 +1,8 @@
 /* Decides whether a cluster has settled, and whether one of its nodes may be stopped.
  *
  * Scripts and programs restart the next node as soon as the answer is yes, so it must be the same
- * wherever they ask.  The rule is therefore a function of two documents that every server has
- * served since release 0.3: the status, and the verdict with its problems.  A node builds them for
+ * wherever they ask.  The rule is therefore a function of two documents that every server
+ * serves: the status, and the verdict with its problems.  A node builds them for
  * itself, and `wkim-server status` fetches them.  What each problem means for a restart is the
  * column `holds` of problems.def; no key is named here.
  *
@@ -32,7 +32,6 @@ static bool restart_has_fault(const json_t *health)
     return false;
 }
 
-/* Release 0.1 does not report `ready`. */
 static bool restart_is_at_rest(const json_t *status)
 {
     const json_t *slots = json_object_get(status, "slots");
@@ -68,24 +67,10 @@ static bool restart_holds_node(const json_t *problems, const json_t *problem, js
     return holds == WK_HOLDS_ALL;
 }
 
-/* Servers before release 0.7 only tell whether the cluster survives the loss of any node.
- * Those before 0.3 only list the replicas, which all work once the cluster has settled. */
-static bool restart_is_fragile(const json_t *status)
-{
-    const json_t *replication = json_object_get(status, "replication");
-    const json_t *slots = json_object_get(status, "slots");
-
-    for (size_t i = 0; i < json_array_size(slots); i++)
-        if (json_array_size(json_object_get(json_array_get(slots, i), "replicas")) < 3)
-            return true;
-    return replication && !wk_doc_int(replication, "survives_nodes");
-}
-
 /* Why the node that wrote the documents must keep running, or NULL.  Borrowed from `health`. */
-static const char *restart_obstacle(const json_t *status, const json_t *health, bool settled)
+static const char *restart_obstacle(const json_t *status, const json_t *health)
 {
     const json_t *problems = json_object_get(health, "reasons");
-    const json_t *needing = json_object_get(health, "groups_needing_node");
 
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const json_t *problem = json_array_get(problems, i);
@@ -93,12 +78,13 @@ static const char *restart_obstacle(const json_t *status, const json_t *health, 
         if (restart_holds_node(problems, problem, wk_doc_int(status, "node")))
             return wk_doc_str(problem, "text");
     }
-    if (!needing && !settled)
-        return "the cluster has not settled";
-    const bool is_needed = needing ? json_integer_value(needing) > 0 : restart_is_fragile(status);
+    const json_t *needing = json_object_get(health, "groups_needing_node");
 
-    return is_needed ? "slots would have no majority without it; they need three working replicas"
-                     : NULL;
+    if (!needing)
+        return "the server does not say which slots need it";
+    if (json_integer_value(needing) > 0)
+        return "slots would have no majority without it; they need three working replicas";
+    return NULL;
 }
 
 void wk_restart_judge(const json_t *status, const json_t *health, struct wk_buf *out)
@@ -106,7 +92,7 @@ void wk_restart_judge(const json_t *status, const json_t *health, struct wk_buf 
     WK_ASSERT(json_is_object(status));
     const bool fault = restart_has_fault(health);
     const bool settled = !fault && restart_is_at_rest(status);
-    const char *obstacle = restart_obstacle(status, health, settled);
+    const char *obstacle = restart_obstacle(status, health);
     json_t *answer = json_pack("{s:I, s:b, s:s, s:b, s:b}", "node", wk_doc_int(status, "node"),
                                "may_stop", obstacle == NULL, "reason", obstacle ? obstacle : "",
                                "settled", settled, "fault", fault);

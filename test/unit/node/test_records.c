@@ -202,26 +202,6 @@ static void bundles_carry_records_to_another_slot_count(void **state)
     assert_int_equal(expect_record(&other, "\xfe", "\xff\"", ""), binary);
 }
 
-static void records_need_feature_level_2(void **state)
-{
-    char folder[PATH_BYTES];
-    (void)state;
-
-    put(&t, "u", "k", "v");
-    export_node();
-    node_start(&other, NULL);
-    expect_answer(&other, call_send(&other, "a", "b", "n", NULL), WKIM_OK);
-    node_stop(&other);
-    tmpdir_path(&other.dir, folder, sizeof(folder), "data/state");
-    assert_true(wk_folder_put(folder, "FORMAT", text("wkim store 3\n")));
-    node_start(&other, NULL);
-    expect_refusal(wkim_store_put(other.n, text("u"), text("k"), text(""), other.q, 0),
-                   WKIM_EUNSUPPORTED, "upgrade");
-    expect_refusal(import_into_other(0, NULL), WKIM_EUNSUPPORTED, "upgrade");
-    node_stop(&other);
-    node_start(&other, NULL); /* the refused import has not locked the folder */
-}
-
 static int change_first_node(int what)
 {
     assert_int_equal(wkim_node_cluster_change(other.n, what, 1, 0, 0, other.q, 0), WKIM_OK);
@@ -278,7 +258,6 @@ int main(void)
         TEST(limits_are_exact_and_named),
         TEST(a_restore_keeps_records_and_reuses_no_version),
         TEST(bundles_carry_records_to_another_slot_count),
-        TEST(records_need_feature_level_2),
         TEST(records_move_with_their_slot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

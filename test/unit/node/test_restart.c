@@ -1,4 +1,4 @@
-/* Whether a node may be stopped: the rule on the documents of each release, and the calls of a
+/* Whether a node may be stopped: the rule on a server's documents, and the calls of a
  * single node.  test/bindings/operators.py restarts a cluster by the answer. */
 #include "node_test.h"
 #include <jansson.h>
@@ -6,7 +6,6 @@
 #include "node/health/problem.h"
 
 #define SLOTS "'node':1,'slot_count':1,'slots':[{'leader':1,'replicas':[1,2,3]}]"
-#define STATUS_0_1 "{" SLOTS ",'waits':[]}"
 #define STATUS "{" SLOTS ",'waits':[],'ready':true,'replication':{'survives_nodes':1}}"
 #define PROBLEM(key, severity, node)                                                               \
     "{'groups_needing_node':0,'reasons':[{'key':'" key "','severity':'" severity "','node':" #node \
@@ -43,15 +42,7 @@ static const struct verdict {
     { STATUS, PROBLEM("slot_copies','advice':'Wait.", "notice", 2), true, "this problem" },
     { STATUS, PROBLEM("node_left", "notice", 1), true, "" },
     { STATUS, PROBLEM("cluster_apart", "critical", 2), false, "this problem" },
-    /* Releases 0.3 to 0.6 */
-    { STATUS, "{'reasons':[]}", true, "" },
-    { "{" SLOTS ",'replication':{'survives_nodes':0}}", "{'reasons':[]}", true, NO_MAJORITY },
-    { "{" SLOTS ",'ready':false,'replication':{'survives_nodes':1}}", "{'reasons':[]}", false,
-      "the cluster has not settled" },
-    /* Releases 0.1 and 0.2 */
-    { STATUS_0_1, NULL, true, "" },
-    { "{" SLOTS ",'waits':[{'key':'node_silent'}]}", NULL, false, "the cluster has not settled" },
-    { "{'slot_count':1,'slots':[{'leader':1,'replicas':[1]}]}", NULL, true, NO_MAJORITY },
+    { STATUS, "{'reasons':[]}", true, "the server does not say which slots need it" },
 };
 
 /* Owned.  The documents above have ' for ". */
@@ -91,7 +82,7 @@ static void expect(json_t *answer_take, bool settled, const char *reason)
     json_decref(answer_take);
 }
 
-static void the_rule_judges_the_documents_of_every_release(void **state)
+static void the_rule_judges_the_documents(void **state)
 {
     (void)state;
     for (const struct verdict *v = verdicts; v < verdicts + sizeof(verdicts) / sizeof(*v); v++)
@@ -172,7 +163,7 @@ static void a_single_node_is_needed_and_verifies_its_files(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_rule_judges_the_documents_of_every_release),
+        cmocka_unit_test(the_rule_judges_the_documents),
         cmocka_unit_test(what_is_no_status_gets_no_answer),
         cmocka_unit_test(no_row_holds_more_nodes_than_the_first_with_its_key),
         cmocka_unit_test(a_single_node_is_needed_and_verifies_its_files),

@@ -115,8 +115,7 @@ static int channels_on_conversations(void *user, size_t call, const wkim_reply *
     }
     /* Large groups and info channels are readable without a conversation. */
     const int64_t type = ft_number(q->request, "channel_type");
-    if (rc == WKIM_OK && !q->n_channels && type > WKIM_CHANNEL_PERSON &&
-        wkim_node_level(q->owner->node) >= WK_LEVEL_3)
+    if (rc == WKIM_OK && !q->n_channels && type > WKIM_CHANNEL_PERSON)
         rc = channels_add_named(q, wk_json_member(q->request, "channel_id"), type);
     return rc;
 }

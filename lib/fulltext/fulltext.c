@@ -42,9 +42,6 @@ static int fulltext_configure(struct wk_fulltext *f, const wkim_config *cfg)
     f->folder = data ? wk_format("%s/search", data) : NULL;
     f->path = f->folder ? wk_format("%s/index.db", f->folder) : NULL;
     wk_free(data);
-    f->external_members =
-        wkim_config_int(cfg, "datasource.membersOn") &&
-        (*wkim_config_get(cfg, "datasource.addr") || wkim_config_int(cfg, "datasource.inProcess"));
     f->n_fields = wkim_config_list(cfg, "search.fields", 0, f->fields);
     if (wk_fulltext_check(cfg) != WKIM_OK)
         return WKIM_ECONFIG;

@@ -121,7 +121,6 @@ struct wk_fulltext {
     char *folder, *path;
     const char *fields[FT_FIELDS_MAX];
     size_t n_fields;
-    bool external_members; /* a data source keeps the member lists */
     uint32_t fields_digest;
     uint64_t reserve; /* storage.reserve */
     int64_t compaction_delay_s;
@@ -165,7 +164,7 @@ struct ft_channel {
     uint32_t slot;
     uint8_t type;
     bool has_hits, denied;
-    uint64_t cleared_seq, joined_ms;
+    uint64_t cleared_seq;
 };
 
 struct ft_hit {

@@ -40,9 +40,6 @@ int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request,
     *out = NULL;
     if (!f)
         return wk_refuse(WKIM_EUNSUPPORTED, "search is off: set search.on");
-    if (wkim_node_level(f->node) < 2)
-        return wk_refuse(WKIM_EUNSUPPORTED,
-                         "search needs feature level 2: run `wkim-server upgrade`");
     struct ft_query q = { .owner = f,
                           .deadline_ms = wk_now_ms() + FT_TIMEOUT_MS,
                           .limits = limits };

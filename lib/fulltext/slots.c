@@ -31,7 +31,7 @@ bool ft_reaches(const struct wk_fulltext *f, uint16_t node)
 
 bool ft_is_partitioned(const struct wk_fulltext *f)
 {
-    return wkim_node_level(f->node) >= WK_LEVEL_3 && !wk_cluster_is_alone(f->node->cluster);
+    return !wk_cluster_is_alone(f->node->cluster);
 }
 
 void ft_slots_place(struct wk_fulltext *f)

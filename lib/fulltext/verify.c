@@ -13,8 +13,7 @@
 
 struct access {
     struct ft_query *query;
-    size_t *channels;      /* those that are asked */
-    wkim_slice before_uid; /* sorts directly before the uid among UTF-8 names */
+    size_t *channels; /* those that are asked */
 };
 
 struct page {
@@ -41,15 +40,6 @@ static wkim_slice verify_prefix(wkim_slice id, char separator)
     const uint8_t *end = memchr(id.p, separator, id.n);
 
     return end ? wk_slice(id.p, (size_t)(end - id.p)) : id;
-}
-
-/* Whether the channel's name makes the user a participant. */
-static bool verify_is_own(const struct ft_channel *c, wkim_slice uid)
-{
-    wkim_channel_id id;
-
-    wkim_channel_id_read(&id, c->type, c->id);
-    return wk_slice_eq(id.uids[0], uid) || wk_slice_eq(id.uids[1], uid);
 }
 
 static void verify_hide_before(struct ft_channel *c, uint64_t first_seq)
@@ -79,63 +69,27 @@ static int verify_on_rule(void *user, size_t i, const wkim_reply *reply)
     return wkim_reply_code(reply) == WKIM_EDENIED ? WKIM_OK : wkim_reply_code(reply);
 }
 
-/* Below feature level 3 a leader may not know the access rule, so its member list has to do. */
-static int verify_ask_member(void *user, size_t i, wkim_queue *queue)
-{
-    const struct access *a = user;
-    const struct ft_query *q = a->query;
-    const struct ft_channel *c = &q->channels[a->channels[i]];
-
-    return wkim_channel_list_get(q->owner->node, WKIM_LIST_SUBSCRIBER, verify_name(c, q->uid),
-                                 c->type, a->before_uid, 1, queue, i);
-}
-
-static int verify_on_member(void *user, size_t i, const wkim_reply *reply)
-{
-    const struct access *a = user;
-    const struct ft_query *q = a->query;
-    const wkim_member *member = wkim_reply_member(reply, 0);
-    struct ft_channel *c = &q->channels[a->channels[i]];
-
-    if (!member || !wk_slice_eq(member->uid, q->uid))
-        c->denied = !q->owner->external_members;
-    else if (reply->u.join_seq)
-        verify_hide_before(c, reply->u.join_seq);
-    else /* The leader runs release 0.2.0, or the member was imported from WuKongIM. */
-        c->joined_ms = member->created_ms;
-    return wkim_reply_code(reply);
-}
-
 int ft_check_access(struct ft_query *q)
 {
-    uint8_t *before = wk_arena_alloc(&q->arena, q->uid.n + 1);
-    struct access a = { q,
-                        wk_arena_alloc(&q->arena, (q->n_channels + 1) * sizeof(size_t)),
-                        { before, q->uid.n + 1 } };
-    const bool rule = wkim_node_level(q->owner->node) >= WK_LEVEL_3;
+    struct access a = { q, wk_arena_alloc(&q->arena, (q->n_channels + 1) * sizeof(size_t)) };
     size_t count = 0, kept = 0;
 
-    if (!before || !a.channels)
+    if (!a.channels)
         return WKIM_ENOMEM;
-    memcpy(before, q->uid.p, q->uid.n);
-    before[q->uid.n - 1]--;
-    before[q->uid.n] = 0xff;
     for (size_t i = 0; i < q->n_channels; i++) {
         struct ft_channel *c = &q->channels[i];
 
         /* Conversation lists hide the chat with the system account. */
         c->denied = c->type == WKIM_CHANNEL_PERSON &&
                     wk_slice_eq(verify_name(c, q->uid), WK_LIT(WKIM_SYSTEM_UID));
-        if (c->has_hits && !c->denied && (rule || !verify_is_own(c, q->uid)))
+        if (c->has_hits && !c->denied)
             a.channels[count++] = i;
     }
-    const int rc = ft_calls(q->owner, count, rule ? verify_ask_rule : verify_ask_member,
-                            rule ? verify_on_rule : verify_on_member, &a, q->deadline_ms);
+    const int rc = ft_calls(q->owner, count, verify_ask_rule, verify_on_rule, &a, q->deadline_ms);
     for (size_t i = 0; i < q->n_hits; i++) {
         const struct ft_hit hit = q->hits[i];
 
-        if (!hit.channel->denied && hit.seq > hit.channel->cleared_seq &&
-            hit.time_ms >= hit.channel->joined_ms)
+        if (!hit.channel->denied && hit.seq > hit.channel->cleared_seq)
             q->hits[kept++] = hit;
     }
     q->n_hits = kept;

@@ -1,4 +1,4 @@
-/* What one node asks of another's index (WK_RELAY_SEARCH), from feature level 3 on. */
+/* What one node asks of another's index (WK_RELAY_SEARCH). */
 #ifndef WK_FULLTEXT_WIRE_H
 #define WK_FULLTEXT_WIRE_H
 #include "im/request.h"

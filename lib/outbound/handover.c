@@ -97,8 +97,6 @@ static int handover_to(struct wk_handover *h, uint16_t to)
 /* Returns why letters stay, or NULL. */
 static const char *handover_all(struct wk_handover *h, const struct wk_status *s)
 {
-    if (wkim_node_level(h->node) < WK_LEVEL_3)
-        return "handing them over needs feature level 3";
     for (uint32_t i = 0; i < s->n_nodes && !h->unwritable; i++) {
         const struct wk_status_node *to = &s->nodes[i];
 

@@ -1,4 +1,4 @@
-/* A leaving node moves its dead letters to an active one, from feature level 3 on.  It removes a
+/* A leaving node moves its dead letters to an active one.  It removes a
  * letter only after the other node has synced it, so a failure can duplicate letters but loses
  * none.
  *

@@ -87,7 +87,6 @@ static void banner_say_client_rules(struct wkim_service *s)
     const bool content = !wkim_config_int(c, "clients.systemContent");
     const bool chats = wkim_config_int(c, "clients.newChatsPerHour") > 0;
     const bool bytes = wkim_config_int(c, "files.bytesPerDay") > 0;
-    const uint32_t level = wkim_node_level(s->node);
 
     if (wkim_config_int(c, "tokenAuthOn") && !(types && content && chats && bytes))
         wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
@@ -100,11 +99,6 @@ static void banner_say_client_rules(struct wkim_service *s)
         wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
                         "text=\"each connection of a user has its own limits.sendPerSecond; set "
                         "limits.sendPerSecondPerUser\"");
-    if ((types || content) && level && level < WK_LEVEL_4)
-        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
-                        "text=\"clients.channelTypes and clients.systemContent hold in full only "
-                        "from feature level 4: update every node, then run `wkim-server "
-                        "upgrade`\"");
 }
 
 static void banner_say_unprotected(struct wkim_service *s)

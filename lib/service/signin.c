@@ -145,7 +145,7 @@ static int signin_try_exchange(wkim_service *s, uint64_t deadline)
     return rc;
 }
 
-/* Below feature level 2 or without a majority this fails, and the keyring stays as it is.
+/* Without a majority this fails, and the keyring stays as it is.
  * True: a single node has read its sign-outs, and needs no further exchange. */
 static bool signin_exchange(wkim_service *s)
 {
@@ -180,8 +180,6 @@ int wk_signin_start(wkim_service *s)
 {
     struct wk_signin *in = &s->signin;
 
-    if (!s->node->control && wkim_node_level(s->node) < WK_LEVEL_5)
-        return WKIM_OK;
     const int rc = wkim_queue_new(&in->queue);
     if (rc != WKIM_OK || signin_exchange(s))
         return rc;

@@ -5,7 +5,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/flags.h"
-#include "node/level.h"
+#include "node/node.h"
 #include "node/people.h"
 
 #include <wkim/channel.h>
@@ -122,9 +122,8 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
         wk_answer_error(r, wkim_last_error()->text);
     else if (b->history.n && !body_history_flag(b->history))
         wk_answer_error(r, "history must be all, joined or default");
-    else if (rc != WKIM_OK || (b->history.n && wk_api_require_level(wk_req_node(r), WK_LEVEL_3,
-                                                                    "history") != WKIM_OK))
-        wk_coded_refuse_level(r);
+    else if (rc != WKIM_OK)
+        wk_coded_refuse(r, rc, NULL, wkim_last_error()->text);
     else
         return true;
     return false;

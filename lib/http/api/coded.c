@@ -3,7 +3,7 @@
 #include "http/answer.h"
 #include "http/decode.h"
 #include "node/charged.h"
-#include "node/level.h"
+#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -50,15 +50,6 @@ void wk_coded_refuse_level(struct wk_req *r)
 {
     wk_answer_field(r, "X-WK-Upgrade-Needed", "1");
     wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
-}
-
-bool wk_coded_require_level(struct wk_req *r, uint32_t level, const char *feature)
-{
-    const bool reached = wk_api_require_level(wk_req_node(r), level, feature) == WKIM_OK;
-
-    if (!reached)
-        wk_coded_refuse_level(r);
-    return reached;
 }
 
 static void coded_refuse_over_budget(struct wk_req *r, const wkim_reply *reply, uint64_t retry_s)

@@ -19,8 +19,6 @@ void wk_refuse_by(struct wk_req *r, const struct wk_error_row *rows, int rc, con
 void wk_coded_refuse(struct wk_req *r, int rc, const char *refusal, const char *text);
 /* Returns `valid`, and answers 400 if it is false. */
 bool wk_coded_require(struct wk_req *r, bool valid, const char *text);
-/* Whether the cluster has reached this feature level.  Otherwise it answers 503. */
-bool wk_coded_require_level(struct wk_req *r, uint32_t level, const char *feature);
 /* As wk_req_call, wk_answer_failed and wk_answer_then_ok. */
 void wk_coded_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
                    int rc);

@@ -9,16 +9,15 @@
 #include "http/api/coded.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/level.h"
+#include "node/node.h"
 
 #define WORD_BYTES 32       /* more than the name of any field */
 #define SPELT_LETTERS_MIN 5 /* shorter names are close to other words, as `on` is to `os` */
 
 bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid)
 {
-    return !enforce || (wk_coded_require(r, !wk_text_blank(uid),
-                                         "enforce needs the reader: login_uid or uid") &&
-                        wk_coded_require_level(r, WK_LEVEL_3, "enforce"));
+    return !enforce ||
+           wk_coded_require(r, !wk_text_blank(uid), "enforce needs the reader: login_uid or uid");
 }
 
 bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid)

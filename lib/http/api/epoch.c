@@ -1,6 +1,5 @@
 #include "http/api/epoch.h"
 
-#include "base/level.h"
 #include "http/answer.h"
 #include "http/route.h"
 #include "node/epoch.h"
@@ -38,7 +37,7 @@ bool wk_epoch_ready(struct wk_req *r)
     struct wk_http *http = r->thread->http;
     const bool asked = r->call.then == epoch_on_reply;
 
-    if (atomic_load(&http->epoch_known) || wkim_node_level(http->node) == WK_LEVEL_1) {
+    if (atomic_load(&http->epoch_known)) {
         wk_epoch_header(r, wk_node_epoch_now(http->node, atomic_load(&http->epoch)));
         return true;
     }

@@ -1,7 +1,6 @@
 /* Sending: /message/send, /message/sendbatch. */
 #include "http/answer.h"
 #include "base/hash.h"
-#include "base/level.h"
 #include "base/logger.h"
 #include "http/api/channel_body.h"
 #include "http/api/coded.h"
@@ -425,8 +424,7 @@ void wk_api_message_send(struct wk_req *r)
         s.subscribers = b.subscribers.p;
         s.n_subscribers = b.subscribers.n;
     }
-    if (!message_enforce_ready(r, s) ||
-        (s.flags & WKIM_FLAG_KEEP_UNREAD && !wk_coded_require_level(r, WK_LEVEL_7, "keep_unread")))
+    if (!message_enforce_ready(r, s))
         return;
     const int async = wk_req_options(r)->send_async || wk_req_query_i64(r, "async") == 1;
 

@@ -84,7 +84,7 @@ static bool profile_has_lists(struct wk_req *r)
     if (rc == WKIM_ECONFIG)
         wk_answer_coded(r, 404, "not_configured", wkim_last_error()->text);
     else if (rc != WKIM_OK)
-        wk_coded_refuse_level(r);
+        wk_coded_refuse(r, rc, NULL, wkim_last_error()->text);
     return rc == WKIM_OK;
 }
 

@@ -1,6 +1,5 @@
 #include "http/api/reactions.h"
 
-#include "base/level.h"
 #include "http/text.h"
 
 unsigned wk_include_bits(const struct wk_strs *include)
@@ -56,8 +55,7 @@ int wk_reactions_fetch(struct wk_reactions *x, struct wk_http_call *c,
     if (!x->reply) /* a view brings those of its own messages */
         x->counts = wkim_reply_updates(page);
     if (x->counts || x->reply || count == 0 ||
-        !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS) ||
-        wkim_node_level(wk_req_node(r)) < WK_LEVEL_2)
+        !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS))
         return 0;
     x->call.req = r;
     const int rc = wkim_reaction_counts(wk_req_node(r), login_uid, channel_id, channel_type,

@@ -10,7 +10,7 @@
 #include "http/route.h"
 #include "http/text.h"
 
-#include "node/level.h"
+#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -49,8 +49,6 @@ BODY(channel_reads, );
  * back-end may leave out login_uid. */
 static const struct update_body *update_decode_fields(struct wk_req *r, bool needs_user)
 {
-    if (!wk_coded_require_level(r, WK_LEVEL_2, "this route"))
-        return NULL;
     struct update_body *b = r->state = wk_req_alloc(r, sizeof(*b));
 
     if (!b) {

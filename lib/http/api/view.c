@@ -3,7 +3,7 @@
 #include "http/api/coded.h"
 #include "http/api/reactions.h"
 #include "http/text.h"
-#include "node/level.h"
+#include "node/node.h"
 
 static const char *const names[] = {
     [WKIM_VIEW_ALL] = "",
@@ -22,8 +22,7 @@ bool wk_view_choose(struct wk_req *r, struct wk_view *out, wkim_slice name, uint
         !wk_coded_require(r, root_seq || view != WKIM_VIEW_THREAD,
                           "the view thread needs root_seq, the message_seq of its root") ||
         !wk_coded_require(r, !root_seq || view == WKIM_VIEW_THREAD,
-                          "root_seq is for the view thread only") ||
-        (view && !wk_coded_require_level(r, WK_LEVEL_6, "a view")))
+                          "root_seq is for the view thread only"))
         return false;
     *out = (struct wk_view){ .view = (uint32_t)view, .root_seq = root_seq };
     return true;
@@ -36,11 +35,9 @@ void wk_view_apply(const struct wk_req *r, wkim_message_range *range, struct wk_
 
     range->view = chosen.view;
     range->root_seq = chosen.root_seq;
-    /* Below level 6 no message is a reply, so the plain page is the right answer. */
-    const bool has_views = wkim_node_level(wk_req_node(r)) >= WK_LEVEL_6;
-    range->with_threads = bits & WK_INCLUDE_THREADS && has_views;
+    range->with_threads = (bits & WK_INCLUDE_THREADS) != 0;
     /* A client's page is short, so looking up each message costs less than a second call. */
-    const bool in_one_call = range->view || range->with_threads || (r->user.n && has_views);
+    const bool in_one_call = range->view || range->with_threads || r->user.n;
     range->with_reactions = in_one_call && bits & WKIM_INCLUDE_REACTIONS;
 }
 

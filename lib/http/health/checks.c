@@ -390,7 +390,7 @@ static void checks_acks(const wkim_node *own, long long id, long long ack_ms, js
                        "node %lld acknowledges messages in %lld ms (p99)", id, ack_ms);
 }
 
-void wk_check_figures(const wkim_node *own, const json_t *report, long long id, json_t *list)
+static void checks_figures(const wkim_node *own, const json_t *report, long long id, json_t *list)
 {
     const json_t *values = json_object_get(report, "values");
     const long long disk = wk_doc_int(report, "disk_free_percent");
@@ -507,5 +507,5 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_search(m->http->host.fulltext, s->node, list);
     checks_attachments(m->http->node->file_dir, s->node, list);
     checks_backup(m->http->node, s->node, list);
-    wk_check_figures(m->http->node, report, s->node, list);
+    checks_figures(m->http->node, report, s->node, list);
 }

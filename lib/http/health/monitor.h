@@ -53,9 +53,6 @@ int wk_overview_level(struct wk_monitor *m, const struct wk_status *s, const jso
 /* checks.c: appends this node's problems.  Under the lock. */
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
                    json_t *list);
-/* The part that needs only figures, which is all that a node of release 0.2 reports.
- * own: this node if the report is its own, or else NULL. */
-void wk_check_figures(const wkim_node *own, const json_t *report, long long id, json_t *list);
 /* clock.c: this node's clock */
 void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);
 /* sign_in.c: this node's sign-in, and the nodes that accept other JWTs than the rest */

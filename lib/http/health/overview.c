@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/level.h"
 #include "http/metrics/history.h"
 #include "http/manager/operator.h"
 #include "http/manager/relay.h"
@@ -108,23 +107,20 @@ static bool overview_is_effect(const json_t *problem, const json_t *all)
     return false;
 }
 
-/* Releases before 0.9 announce their stop only after their clients have left.  But their service
- * responds with 503 at once: with a plain text body while it finishes its requests, and then with
- * WKIM_ESTOPPED.  If a node supports level 7, only a stop or a start causes these two responses. */
-static bool overview_service_is_down(const struct wk_status *s, long long id, const json_t *body,
-                                     const char *message)
+/* A service that stops or starts responds with 503: with a plain text body while it finishes its
+ * requests, and otherwise with WKIM_ESTOPPED. */
+static bool overview_service_is_down(const json_t *body, const char *message)
 {
-    return wk_status_node(s, (uint64_t)id)->member->level >= WK_LEVEL_7 &&
-           (json_is_string(body) || strstr(message, wkim_strerror(WKIM_ESTOPPED)) != NULL);
+    return json_is_string(body) || strstr(message, wkim_strerror(WKIM_ESTOPPED)) != NULL;
 }
 
-static void overview_judge_answer(const struct wk_status *s, const json_t *answer, json_t *list)
+static void overview_judge_answer(const json_t *answer, json_t *list)
 {
     const long long id = wk_doc_int(answer, "node_id"), status = wk_doc_int(answer, "status");
     const json_t *body = json_object_get(answer, "body");
     const char *message = wk_doc_str(json_object_get(body, "error"), "message");
 
-    if (status == 503 && overview_service_is_down(s, id, body, message)) {
+    if (status == 503 && overview_service_is_down(body, message)) {
         if (!wk_problem_find(list, "node_offline", id))
             wk_problem_add(list, WK_PROBLEM_NODE_STOPPING, id, 0,
                            "node %lld is stopping or starting", id);
@@ -134,11 +130,9 @@ static void overview_judge_answer(const struct wk_status *s, const json_t *answe
                                                           : WK_PROBLEM_FIGURES_MISSING;
 
         wk_problem_add(list, kind, id, 0, "the figures of node %lld are missing (%s)", id,
-                       *message ? message : "it is busy or runs an older release");
-    } else if (json_array_extend(list, json_object_get(body, "problems")) != 0) {
-        wk_check_figures(NULL, body, id, list);
-        if (!json_is_true(json_object_get(body, "ready")))
-            wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, id, 0, "node %lld is not ready", id);
+                       *message ? message : "it is busy");
+    } else {
+        (void)json_array_extend(list, json_object_get(body, "problems"));
     }
 }
 
@@ -152,7 +146,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
         const json_int_t id = wk_doc_int(json_array_get(answers, i), "node_id");
 
         if (id != s->node && wk_status_linked(s, (uint64_t)id))
-            overview_judge_answer(s, json_array_get(answers, i), all);
+            overview_judge_answer(json_array_get(answers, i), all);
     }
     wk_check_tokens(answers, all);
     wk_check_behaviour(answers, all);

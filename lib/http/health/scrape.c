@@ -3,7 +3,6 @@
 #include "http/health/monitor.h"
 
 #include "base/clock.h"
-#include "base/level.h"
 #include "http/manager/operator.h"
 #include "http/manager/relay.h"
 #include "node/node.h"
@@ -34,9 +33,8 @@ int wk_monitor_verdict(struct wk_monitor *m)
     return level;
 }
 
-/* Some problems, such as join tokens that differ, show only in the reports of all nodes.  Releases
- * before level 4 want credentials for theirs, and behind a shard that hangs requests would pile up.
- */
+/* Some problems, such as join tokens that differ, show only in the reports of all nodes.  Behind a
+ * shard that hangs, requests would pile up. */
 void wk_monitor_gather(struct wk_monitor *m, const struct wk_status *s)
 {
     const wkim_node *n = m->http->node;
@@ -47,7 +45,7 @@ void wk_monitor_gather(struct wk_monitor *m, const struct wk_status *s)
                      now_ms >= m->gathered_ms + scrape_gather_ms(s);
     m->gathered_ms = due ? now_ms : m->gathered_ms;
     pthread_mutex_unlock(&m->lock);
-    if (due && s->n_nodes > 1 && s->members.level >= WK_LEVEL_4 &&
+    if (due && s->n_nodes > 1 &&
         wk_vitals_wait_ms(n->cluster, WK_RESOURCE_SHARDS, wk_node_now_ms(n)) < WK_VITALS_HUNG_MS)
         (void)wk_relayed_verdict(m->http, WK_LIT(""), NULL);
 }

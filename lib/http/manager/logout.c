@@ -1,7 +1,6 @@
 /* /manager/logout: adds the caller's login to the shared sign-outs, by compare and swap. */
 #include "http/manager/page.h"
 
-#include "base/level.h"
 #include "http/auth/auth.h"
 #include "node/secrets.h"
 
@@ -46,8 +45,6 @@ void wk_manager_logout(struct wk_req *r)
     else if (!wk_accounts_login(r->thread->http->accounts, token, wk_req_time_s(r), login) ||
              !login->token)
         wk_answer_ok(r);
-    else if (wkim_node_level(wk_req_node(r)) < WK_LEVEL_5)
-        wk_page_refuse(r, 409, "ending a login needs feature level 5: run wkim-server upgrade");
     else
         wk_page_call(r, logout_received,
                      wk_node_secrets_get(wk_req_node(r), wk_req_queue(r), WKIM_TAG(&r->call)));

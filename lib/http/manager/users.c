@@ -2,7 +2,6 @@
 #include "http/manager/steps.h"
 
 #include "base/hash.h"
-#include "base/level.h"
 
 #include <wkim/conversation.h>
 #include <wkim/id.h>
@@ -198,8 +197,6 @@ void wk_manager_user_ban(struct wk_req *r)
         return;
     *(struct wk_flag_change *)page->own =
         (struct wk_flag_change){ .channel_id = body.uid, .channel_type = WKIM_CHANNEL_PERSON };
-    if (wkim_node_level(wk_req_node(r)) < WK_LEVEL_2)
-        wk_page_refuse(r, 400, "banning needs feature level 2: run wkim-server upgrade");
-    else if (wk_flag_change_add(page, "banned", body.banned, WKIM_CHANNEL_FLAG_BAN))
+    if (wk_flag_change_add(page, "banned", body.banned, WKIM_CHANNEL_FLAG_BAN))
         wk_step_change_flags(page, users_ban_stored);
 }

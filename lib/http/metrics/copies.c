@@ -1,4 +1,4 @@
-/* From feature level 3 on, each node sends its new points to all others.  A node that has just
+/* Each node sends its new points to all others.  A node that has just
  * started gets their whole day, and the copies that it cannot get from their source.
  *
  * Message: u16 sender, u64 its start time, u16 node described, u8 values per point, then repeated
@@ -9,7 +9,6 @@
 
 #include "base/clock.h"
 #include "base/cursor.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "node/cluster.h"
 #include "node/relay.h"
@@ -85,8 +84,7 @@ static void copies_tick(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    if (!newest || newest->at_s == c->sent_s || wkim_node_level(c->http->node) < WK_LEVEL_3 ||
-        wk_node_status(c->http->node, &s) != WKIM_OK)
+    if (!newest || newest->at_s == c->sent_s || wk_node_status(c->http->node, &s) != WKIM_OK)
         return;
     c->sent_s = newest->at_s;
     for (struct peer *p = c->peers; p < c->peers + WK_NODE_ID_MAX + 1; p++) {

@@ -156,12 +156,12 @@ static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slic
 }
 
 /* Fetches the attachments from the node, unless `from` names their folder on this host. */
-static int backup_copy_files(const struct watch *w, const char *from)
+static int backup_copy_files(const struct watch *w)
 {
     struct fetching f = {w, {.seconds = READ_S, .keeps = true}};
     wkim_backup_files done = WKIM_INIT(wkim_backup_files);
     const wkim_backup_copy_options how = {
-        .size = sizeof(how), .from = from, .fetch = from ? NULL : backup_fetch, .user = &f,
+        .size = sizeof(how), .fetch = backup_fetch, .user = &f,
         .to = w->o->files_to, .previous = w->o->previous,
         .reserve = (uint64_t)wkim_config_int(w->cfg, "storage.reserve")};
     const int rc = wkim_backup_copy_files(&how, &done);
@@ -186,7 +186,7 @@ static bool backup_is_left_to_restic(const struct watch *w, const char *folder)
 }
 
 /* Does all that lies between the messages and the success.  `folder` is the node's, or NULL. */
-static int backup_finish(const struct watch *w, const char *folder, bool fetches)
+static int backup_finish(const struct watch *w, const char *folder)
 {
     const bool has_files = w->o->files_to && folder && *folder;
     const bool copies = has_files && !backup_is_left_to_restic(w, folder);
@@ -194,7 +194,7 @@ static int backup_finish(const struct watch *w, const char *folder, bool fetches
 
     if (w->script && (!freopen("/dev/null", "w", stdout) || dprintf(SCRIPT_FD, "saved\n") < 0))
         return 1;
-    if (copies && backup_copy_files(w, fetches ? NULL : folder) != 0)
+    if (copies && backup_copy_files(w) != 0)
         return 1;
     if (!w->script)
         return 0;
@@ -209,8 +209,6 @@ static int backup_to_output(const struct watch *w, json_t **answer)
     struct wk_asked chunk = {.seconds = w->dedup ? 0 : READ_S};
     unsigned long long offset = 0;
     const char *folder = json_string_value(json_object_get(w->opened, "files_dir"));
-    /* A node of 0.8.0 sends no files, and names their folder only when the stream is closed. */
-    const bool is_older = w->o->files_to && !folder;
     char body[96];
     int rc;
 
@@ -223,19 +221,14 @@ static int backup_to_output(const struct watch *w, json_t **answer)
         offset += chunk.n;
         free(chunk.text);
     } while (rc == 0 && chunk.n);
-    if (rc == 0 && !is_older)
-        rc = backup_finish(w, folder, true);
+    if (rc == 0)
+        rc = backup_finish(w, folder);
     if (rc != 0) {
         json_decref(backup_tell(w, STREAM "/close"));
         return rc;
     }
     (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"stored\":true}", w->stream);
-    rc = wk_ask(w->cfg, STREAM "/close", body, answer);
-    if (rc == 0 && is_older) {
-        rc = backup_finish(w, json_string_value(json_object_get(*answer, "files_dir")), false);
-        (void)json_object_del(*answer, "files_dir");
-    }
-    return rc;
+    return wk_ask(w->cfg, STREAM "/close", body, answer);
 }
 
 static int backup_to_folder(const struct watch *w, const char *name, json_t **answer)
@@ -293,37 +286,18 @@ static int backup_open_stream(struct watch *w)
     return rc;
 }
 
-/* The wkim-backup of 0.8.0 copies the attachments itself, and wants their path in this file. */
-static int backup_note_files(const wkim_config *cfg, const char *note, const char *dir)
-{
-    FILE *f = fopen(note, "we");
-
-    if (f)
-        fprintf(f, "%lld\n%s\n", (long long)wkim_config_int(cfg, "storage.reserve"), dir);
-    if (f && fclose(f) == 0)
-        return 0;
-    fprintf(stderr, "backup: %s: %s\n", note, strerror(errno));
-    return 1;
-}
-
-/* Returns 1 if attachments were asked for, and a node of 0.8.0 has not saved them. */
-static int backup_tell_files(const wkim_config *cfg, const struct wk_options *o,
-                             const json_t *answer)
+static void backup_tell_files(const json_t *answer)
 {
     const char *dir = json_string_value(json_object_get(answer, "files_dir"));
-    const char *note = getenv("WKIM_BACKUP_NOTE");
 
-    if (dir && note)
-        return backup_note_files(cfg, note, dir);
     if (json_object_get(answer, "files"))
         printf("backup: %lld attachments, %lld bytes\n", backup_number(answer, "files"),
                backup_number(answer, "files_bytes"));
     if (json_is_true(json_object_get(answer, "bucket")))
         fprintf(stderr, "backup: the attachments in the bucket are not included\n");
     if (dir)
-        fprintf(stderr, "backup: the attachments in %s are not included: %s\n", dir,
-                o->files ? "upgrade the node" : "use wkim-backup, --files or --files-to");
-    return dir && o->files;
+        fprintf(stderr, "backup: the attachments in %s are not included: use wkim-backup, --files "
+                        "or --files-to\n", dir);
 }
 
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
@@ -342,13 +316,11 @@ int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
         fprintf(w.stream ? stderr : stdout, "backup: %lld of %lld slots, %lld bytes%s%s\n", slots,
                 all, backup_number(answer, "bytes"), dir ? ", in " : "", dir ? dir : "");
     if (rc == 0 && slots < all) {
-        fprintf(stderr, "backup: incomplete: the other slots are on other nodes. Run `wkim-server "
-                        "upgrade` (feature level 3) and repeat it, or back up every node with "
-                        "--partial and put all files into one folder\n");
+        fprintf(stderr, "backup: incomplete: no node had the other slots\n");
         rc = !o->partial;
     }
     if (rc == 0)
-        rc = backup_tell_files(cfg, o, answer);
+        backup_tell_files(answer);
     json_decref(w.opened);
     json_decref(answer);
     return rc < 0 ? 2 : rc;

@@ -126,17 +126,10 @@ static int change_follow(struct change *c, const wkim_config *cfg)
 
 static void change_mention_letters(const struct change *c, const wkim_config *cfg)
 {
-    json_t *all;
-
-    if ((!*wkim_config_get(cfg, "webhook.httpAddr") && !*wkim_config_get(cfg, "push.httpAddr") &&
-         !*wkim_config_get(cfg, "webhook.grpcAddr")) ||
-        wk_ask(cfg, "/cluster/status", NULL, &all) != 0)
-        return;
-    printf(change_number(all, "level") < 3
-               ? "replay or drop the dead letters of node %u: below feature level 3 they stay\n"
-               : "remove node %u before you stop it: that confirms its dead letters have moved\n",
-           c->node);
-    json_decref(all);
+    if (*wkim_config_get(cfg, "webhook.httpAddr") || *wkim_config_get(cfg, "push.httpAddr") ||
+        *wkim_config_get(cfg, "webhook.grpcAddr"))
+        printf("remove node %u before you stop it: that confirms its dead letters have moved\n",
+               c->node);
 }
 
 int wk_change(const wkim_config *cfg, const struct wk_options *o)

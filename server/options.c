@@ -54,7 +54,7 @@ static const struct {
     {"lossy", 0, SWITCH(lossy),
      "           import, recover: do without missing data; repair-data: allow a member"},
     {"partial", 0, SWITCH(partial),
-     "           backup: below feature level 3, accept this node's slots alone"},
+     "           backup: exit with 0 even if slots are missing"},
     {"dedup", 0, SWITCH(dedup),
      "           backup -: an order in which restic stores only what is new"},
     {"files", 0, SWITCH(files), "           backup NAME: also save the attachments of files.dir"},

@@ -95,7 +95,7 @@ static long process_lock_owner(int fd, const char *path)
 {
     struct flock lock = {.l_type = F_WRLCK};
 
-    /* Releases before 0.6.0 take no record lock. */
+    /* A file system may lack record locks, or not know their owner. */
     if (fcntl(fd, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK || lock.l_pid < 0)
         return process_read_pid(path);
     return lock.l_pid;

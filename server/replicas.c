@@ -28,7 +28,7 @@ void wk_replicas_print(const json_t *status)
     const json_int_t nodes = replicas_figure(status, "survives_nodes");
     const json_int_t zones = replicas_figure(status, "survives_zones");
 
-    if (!per_slot) /* no cluster yet, or an older release */
+    if (!per_slot) /* no cluster yet */
         return;
     printf("%s%lld replica%s per slot; the cluster now survives %lld node failure%s and %lld zone "
            "failure%s%s\n",

@@ -142,8 +142,7 @@ int wk_status_print(const wkim_config *cfg, int ok_to_stop)
 
     if (wk_ask(cfg, "/cluster/status", NULL, &all) != 0)
         return 2;
-    /* Servers before release 0.3, which added `replication`, give no verdict here. */
-    if (json_object_get(all, "replication") && wk_ask(cfg, "/cluster/health", NULL, &health) != 0) {
+    if (wk_ask(cfg, "/cluster/health", NULL, &health) != 0) {
         json_decref(all);
         return 2;
     }
@@ -156,9 +155,8 @@ int wk_status_print(const wkim_config *cfg, int ok_to_stop)
     }
     json_array_foreach (json_object_get(all, "slots"), i, item)
         served += status_number(item, "leader") != 0;
-    const json_t *waits = json_object_get(all, "waits");
     const long long slots = status_number(all, "slot_count");
-    const json_t *ready = json_object_get(all, "ready"); /* release 0.1 does not report it */
+    const json_t *ready = json_object_get(all, "ready");
     const int fine = json_is_true(json_object_get(answer, "settled"));
 
     const long long leader = status_number(all, "controller");
@@ -174,9 +172,8 @@ int wk_status_print(const wkim_config *cfg, int ok_to_stop)
         if (*status_text(item, "text"))
             printf("storage of %lld: %s\n", status_number(item, "id"), status_text(item, "text"));
     status_print_level(all);
-    if (health)
-        printf("verdict: %s\n", status_text(health, "verdict"));
-    if (ready && !fine)
+    printf("verdict: %s\n", status_text(health, "verdict"));
+    if (!fine)
         printf("this node %s clients (/health: %s)\n",
                json_is_true(ready) || json_is_true(json_object_get(health, "ready"))
                    ? "still accepts" : "cannot serve", json_is_true(ready) ? "ok" : "error");
@@ -184,7 +181,7 @@ int wk_status_print(const wkim_config *cfg, int ok_to_stop)
     json_array_foreach (json_object_get(all, "warnings"), i, item)
         if (!status_lists(health, json_string_value(item)))
             printf("warning: %s\n", json_string_value(item));
-    json_array_foreach (health ? json_object_get(health, "reasons") : waits, i, item)
+    json_array_foreach (json_object_get(health, "reasons"), i, item)
         status_print_problem(item);
     if (!json_is_true(json_object_get(answer, "fault")))
         status_print_reasons(all, health, slots - (long long)served);

@@ -67,9 +67,8 @@ static const char *upgrade_older_release(const json_t *status)
 
         if (!json_equal(json_object_get(node, "id"), json_object_get(status, "node")))
             continue;
-        if (!version)
-            return "0.1"; /* its status names no versions */
-        if (upgrade_level(node) < WKIM_FEATURE_LEVEL && strcmp(version, wkim_version()) != 0)
+        if (version && upgrade_level(node) < WKIM_FEATURE_LEVEL &&
+            strcmp(version, wkim_version()) != 0)
             return version;
     }
     return NULL;

@@ -14,7 +14,7 @@ int wk_verify_command(const wkim_config *cfg, int merge)
     json_decref(answer);
     if (merge)
         puts("slots that differ or have rows set aside are being merged: `status` shows the "
-             "result\nmessages that were set aside return only from feature level 7 on");
+             "result");
     else
         puts("the check has started: `status` shows its progress and any damage");
     return 0;

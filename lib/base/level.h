@@ -8,14 +8,6 @@
 #define WK_BASE_LEVEL_H
 #include <wkim/version.h>
 
-#define WK_LEVEL_1 1u /* release 0.1 */
-#define WK_LEVEL_2 2u /* release 0.2 */
-#define WK_LEVEL_3 3u /* release 0.3 */
-#define WK_LEVEL_4 4u /* release 0.4 */
-#define WK_LEVEL_5 5u /* release 0.5 */
-#define WK_LEVEL_6 6u /* release 0.6 */
-#define WK_LEVEL_7 7u /* release 0.7 */
-#define WK_LEVEL_8 8u /* release 0.9 */
 #define WK_LEVEL_FLOOR 8u
 #define WK_LEVEL_FLOOR_RELEASE "0.9.0" /* the first release that supports the floor */
 #define WK_LEVEL_FLOOR_MANUAL "docs/operations/upgrade.md#from-080-or-earlier"

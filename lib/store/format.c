@@ -9,7 +9,7 @@
 #include "base/folder.h"
 
 #define FORMAT_HEAD "wkim store "
-#define FORMAT_LEVEL_1 WK_STORE_FORMAT_OF(WK_LEVEL_1)
+#define FORMAT_LEVEL_1 WK_STORE_FORMAT_OF(1)
 
 static int format_io_fail(struct wkim_error *err, const char *what, const char *path)
 {

@@ -11,7 +11,7 @@ _Static_assert(WK_STORE_FORMAT == WK_STORE_FORMAT_OF(WK_LEVEL_NEWEST), "one form
 /* Formats 1 and 2 are older than feature levels and count as level 1. */
 static inline uint32_t wk_store_level_of(uint32_t format)
 {
-    return format > WK_STORE_FORMAT_OF(WK_LEVEL_1) ? format - WK_STORE_FORMAT_OF(0) : WK_LEVEL_1;
+    return format > WK_STORE_FORMAT_OF(1) ? format - WK_STORE_FORMAT_OF(0) : 1;
 }
 
 /* The level of the store in dir, or the newest if its file cannot be read. */

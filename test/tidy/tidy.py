@@ -707,6 +707,17 @@ def planted_faults():
                 yield "test/sim/" + listed, 0, "the text of %s is not in %s exactly once" % (name, path)
 
 
+@check("no code names a feature level up to the floor")
+def old_levels():
+    floor = int(re.search(r"WK_LEVEL_FLOOR (\d+)", read("lib/base/level.h")).group(1))
+    level = r"\b(?:wkim_node_level|im_level|wk_store_level|wk_format_level)\((?:[^()]|\([^()]*\))*\)"
+    uses = r"\bWK_LEVEL_(\d+)|%s\s*(?:[<>]=?|[=!]=)\s*([1-9]\d*)|\bwk_api_require_level\([^,]*,\s*(\d+)" % level
+    for f in c_files("lib", "server", "bindings", "examples"):
+        for m in re.finditer(uses, code_of(f)):
+            if int(m.group(m.lastindex)) <= floor:
+                yield f, code_of(f).count("\n", 0, m.start()) + 1, "every node that serves has level %d (lib/base/level.h)" % floor
+
+
 @check("TOML files parse")
 def toml_parses():
     for f in fnmatch.filter(FILES, "*.toml"):

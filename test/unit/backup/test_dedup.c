@@ -72,7 +72,7 @@ static int append(void *out, wkim_slice bytes)
 
 static struct wk_buf save(bool dedup)
 {
-    static struct wk_backup_head head = { .slot_count = SLOTS, .level = WK_LEVEL_4 };
+    static struct wk_backup_head head = { .slot_count = SLOTS, .level = WK_LEVEL_NEWEST };
     struct wk_backup_progress progress = { 0 };
     struct wk_buf out = WK_BUF_INIT;
     const struct wk_backup_source from = { &head, read_part, &out, &progress };

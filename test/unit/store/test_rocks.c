@@ -238,7 +238,7 @@ static void a_store_of_format_1_is_read_and_gets_the_present_format(void **state
     assert_non_null(file);
     assert_non_null(fgets(text, sizeof(text), file));
     assert_int_equal(fclose(file), 0);
-    snprintf(present, sizeof(present), "wkim store %u\n", WK_STORE_FORMAT_OF(WK_LEVEL_1));
+    snprintf(present, sizeof(present), "wkim store %u\n", WK_STORE_FORMAT_OF(1));
     assert_string_equal(text, present);
 }
 

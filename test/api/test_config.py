@@ -217,8 +217,9 @@ class Config(unittest.TestCase):
         code, err, _ = self.check(text='cluster:\n  nodeId: 1002\n  initNodes:\n    - "1001@10.0.0.1:11110"\n'
                                        '    - "1002@10.0.0.2:11110"\n')
         said = [line for line in err.splitlines() if "cluster" in line]
-        self.assertEqual((code, len(said)), (0, 1), err)
-        self.assertRegex(said[0], "^info: upgrade: a node without data .*cluster.joinToken")
+        self.assertEqual((code, len(said)), (0, 2), err)
+        self.assertRegex(said[0], "^warning: config: cluster.joinToken: is not set, .* would not start")
+        self.assertRegex(said[1], "^info: upgrade: a node without data .*cluster.joinToken")
         code, err, _ = self.check(text='cluster:\n  nodeId: 1002\n  serverAddr: "10.0.0.2:11110"\n'
                                        '  seed: "1001@10.0.0.1:11110"\n')
         said = [line for line in err.splitlines() if not line.startswith(("warning: ", "info: "))]

@@ -199,6 +199,7 @@ static int count_scan(void *self, enum wk_column column, const struct wk_range *
 
 static uint64_t cost_of_conversation(void)
 {
+    cl_settle(&c); /* background work would be counted too */
     c.own_ops.scan = count_scan;
     rows_read = 0;
     check_conversation();

@@ -376,6 +376,7 @@ struct im {
     bool ending; /* the shards have stopped: nothing is handed over any more */
     bool alone;  /* there can be no other nodes: nothing is kept, asked or confirmed for them */
     _Atomic uint64_t event_streams, event_bytes; /* in memory */
+    _Atomic bool malformed_logged[IM_OPS]; /* machine/machine.c */
     _Atomic uint64_t event_unsaved; /* slots with deltas that are not in the log yet */
     _Atomic uint64_t source_waiting, source_refused, source_lost;
     _Atomic uint32_t questions[WK_CLASSES];      /* put to the data source, under a quota */

@@ -332,6 +332,17 @@ static uint64_t machine_command_id(struct wk_slot *slot, uint64_t id)
     return id + (im_slot_of(slot)->restored.state.index_offset << 16);
 }
 
+/* Such a command cannot stop the slot, because logs also have the malformed requests that their
+ * leader has refused in apply.  But a missing decoder would look the same, and lose data. */
+static void machine_tell_malformed(const struct im_slot *is, uint16_t op, wkim_slice in)
+{
+    if (!atomic_exchange(&is->im->malformed_logged[op], true))
+        wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "command_malformed",
+               "slot=%u op=%s bytes=%zu text=\"a command in the log does not parse, and has no "
+               "effect; further ones of this kind are not logged\"",
+               wk_slot_id(is->slot), im_op_name(op), in.n);
+}
+
 static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, uint64_t id,
                          uint16_t op, wkim_slice in, struct wk_call *c)
 {
@@ -361,6 +372,7 @@ static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, u
     rc = ops[op].apply(im_slot_of(slot), txn, &cmd);
     if (rc != WKIM_EPROTO)
         return rc;
+    machine_tell_malformed(im_slot_of(slot), op, in);
     if (c)
         c->code = WKIM_EINVAL;
     return WKIM_OK;

@@ -2,9 +2,11 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 #include <cmocka.h>
 #include <wkim/channel.h>
 #include "base/limits.h"
+#include "im/internal.h"
 #include "replica.h"
 
 static struct replica r;
@@ -71,6 +73,28 @@ static void who_asked_for_a_change_hears_that_it_was_refused(void **state)
     wk_buf_fini(&b);
 }
 
+static void count_malformed(void *count, int level, const char *room, const char *event,
+                            const char *fields)
+{
+    (void)room;
+    *(unsigned *)count += level == WK_LOG_ERROR && strcmp(event, "command_malformed") == 0 &&
+                          strstr(fields, "op=TRIM") != NULL;
+}
+
+/* In a replay nobody waits for the answer, so a missing decoder would go unnoticed. */
+static void a_command_that_does_not_parse_is_logged_once(void **state)
+{
+    unsigned count = 0;
+    const struct wk_log log = { .level = WK_LOG_ERROR, .sink = count_malformed, .user = &count };
+    (void)state;
+
+    r.im->opt.log = &log;
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(rp_apply(&r, IM_TRIM, WK_LIT("\xc8"), NULL), WKIM_OK);
+    r.im->opt.log = NULL;
+    assert_int_equal(count, 1);
+}
+
 static void an_id_without_room_in_the_rows_is_refused(void **state)
 {
     static uint8_t id[2 * WK_ID_BYTES_MAX];
@@ -93,6 +117,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bytes_without_a_meaning_leave_no_row, fresh, gone),
         cmocka_unit_test_setup_teardown(who_asked_for_a_change_hears_that_it_was_refused, fresh,
                                         gone),
+        cmocka_unit_test_setup_teardown(a_command_that_does_not_parse_is_logged_once, fresh, gone),
         cmocka_unit_test_setup_teardown(an_id_without_room_in_the_rows_is_refused, fresh, gone),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

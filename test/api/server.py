@@ -210,11 +210,6 @@ class Server:
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
-    def at_level_2(self):
-        """Marks the data of a stopped, empty server as feature level 2."""
-        next(self.root.glob("data/**/state/FORMAT")).write_text("wkim store 4\n")
-        return self
-
     def kill(self):
         """kill -9: nothing is flushed, nobody is told."""
         self.process.send_signal(signal.SIGKILL)

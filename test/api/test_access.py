@@ -31,10 +31,6 @@ class Access(srv.Running, unittest.TestCase):
                               timeout=120, check=False)
         return done.returncode, done.stdout + done.stderr
 
-    def at_level_2(self, server):
-        server.stop()
-        return server.at_level_2()
-
     def test_stored_members(self):
         check_table(self, self.start())
 
@@ -159,21 +155,10 @@ class Access(srv.Running, unittest.TestCase):
         self.ann.ok("/channel/info", history="joined")
         self.server.stop()
         self.assertEqual(self.command(self.server, "export", "--out", bundle)[0], 0)
-        self.assertIn("feature level 3", self.command(self.at_level_2(self.serve(OPTIONS)), "import", bundle)[1])
         copy = self.serve(OPTIONS, start=False)
         self.assertEqual(self.command(copy, "import", bundle)[0], 0)
         self.assertEqual(Reader(copy.start(), "cleo").sees(), [3])
         self.assertEqual(copy.call("GET", "/channel/info?channel_id=room&channel_type=2")[1]["history"], "joined")
-
-    def test_level_2_refuses_what_is_new_and_keeps_the_rest(self):
-        self.at_level_2(self.start()).start()
-        self.join_late()
-        self.assertEqual(self.cleo.finds(), [3])
-        self.assertEqual(self.ann.refusal("/channel/messagesync", enforce=True), (503, "unavailable"))
-        self.assertIn("feature level 3", str(self.ann.post("/channel/info", history="joined")))
-        reaction = {"message_id": self.ann.send("x"), "emoji": "+", "on": True}
-        self.ann.ok("/channel/info", channel_id="cleo", channel_type=1, send_ban=1)
-        self.assertEqual([user.may("/message/reaction", **reaction) for user in (self.ann, self.cleo)], [True, False])
 
 
 if __name__ == "__main__":

@@ -38,12 +38,6 @@ class OneNode(Budgets, srv.Running, unittest.TestCase):
         server = self.serve({"limits": {"sendPerSecond": 50, "sendPerSecondPerUser": 0}})
         srv.wait_for(lambda: "set limits.sendPerSecondPerUser" in server.tail(200))
 
-    def test_below_level_4(self):
-        self.start({"limits": {"sendPerSecondPerUser": 1000}}).stop()
-        self.server.at_level_2().start()
-        self.ok("/user/systemuids_add", uids=["helpdesk"])
-        self.check_a_chat_is_charged_once()
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -55,14 +55,6 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertRegex(
             self.server.tail(1000), "unprotected.* set: clients.channelTypes clients.systemContent=false files.bytesPerDay\""))
 
-    def test_a_low_feature_level_is_reported(self):
-        self.start(clients=CLOSED)
-        self.server.stop()
-        self.server.at_level_2()
-        self.server.start()
-        self.assertEqual(self.say(self.login("eve"), ("ben|shop", 3)), rules.BAD_TYPE)
-        srv.eventually(lambda: self.assertRegex(self.server.tail(1000), "unprotected.*from feature level 4"))
-
     def test_back_ends_and_system_accounts_are_exempt(self):
         self.start(clients=CLOSED)
         ok(self.server, "/user/systemuids_add", uids=["robot"])

@@ -52,22 +52,21 @@ class Exact(test_streams.Case):
         self.assertEqual(self.texts(), ["Do not"])
 
     def test_a_final_snapshot_becomes_the_answer(self) -> None:
-        for level in 2, 3:
-            self.begin(level)
-            for kind in "finish", "close", "cancel", "error":
-                self.open(kind)
-                self.deltas(kind, "1:hole")
-                for text in kind, "too late":
-                    self.assertEqual(self.event(kind, kind=kind, payload={"snapshot": whole(text)}), 200)
-            for number, pieces, snapshot in ("bare", [], whole("bare")), ("json", ["1:kept", "1:kept"], {"tokens": 3}):
-                self.open(number)
-                self.deltas(number, *pieces)
-                self.assertEqual(self.event(number, kind="finish", payload={"snapshot": snapshot}), 200)
-            before = self.texts()
-            self.server.kill()
-            self.server.start()
-            self.assertEqual([before, self.texts()], [["finish", "close", "cancel", "error", "bare", "kept"]] * 2)
-            self.assertEqual(self.event("bare", enforce=True, from_uid="bot"), 503 if level == 2 else 200)
+        self.begin()
+        for kind in "finish", "close", "cancel", "error":
+            self.open(kind)
+            self.deltas(kind, "1:hole")
+            for text in kind, "too late":
+                self.assertEqual(self.event(kind, kind=kind, payload={"snapshot": whole(text)}), 200)
+        for number, pieces, snapshot in ("bare", [], whole("bare")), ("json", ["1:kept", "1:kept"], {"tokens": 3}):
+            self.open(number)
+            self.deltas(number, *pieces)
+            self.assertEqual(self.event(number, kind="finish", payload={"snapshot": snapshot}), 200)
+        before = self.texts()
+        self.server.kill()
+        self.server.start()
+        self.assertEqual([before, self.texts()], [["finish", "close", "cancel", "error", "bare", "kept"]] * 2)
+        self.assertEqual(self.event("bare", enforce=True, from_uid="bot"), 200)
 
     def test_offsets_count_bytes(self) -> None:
         self.begin()

@@ -365,12 +365,6 @@ class Groups(srv.Running, unittest.TestCase):
             self.assertEqual([int(read["message_seq"]) for read in bob.ok("/channel/reads")["reads"]], [seen])
             self.assertEqual(self.ann.ok("/conversations/unread")["total"], 0)
 
-    def test_an_older_feature_level_is_named(self):
-        server = self.serve()
-        self.assertEqual(server.stop(), 0)
-        status, answer = server.at_level_2().start().post("/group/create", {})
-        self.assertEqual((status, "feature level 4" in answer["msg"]), (503, True), answer)
-
     def test_a_data_source_keeps_the_members(self):
         self.start(datasource=data_source(self)[0])
         self.assertEqual(self.ann.refusal("/group/create"), (404, "not_configured"))

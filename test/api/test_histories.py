@@ -20,13 +20,11 @@ class Histories(Case):
     def page(self, cursor):
         return self.ok("/feed/read", cursors=[{"slot": 0, "cursor": cursor}])["slots"][0]
 
-    def test_a_cursor_survives_the_upgrade_but_fits_no_other_cluster(self):
-        self.begin(level=2)
+    def test_a_cursor_fits_no_other_cluster(self):
+        self.begin()
         sink = Sink(self.server).drain()
         old = sink.cursors[0]
         send(self.server, "ann", "g", "before")
-        self.command(self.server, "upgrade")
-        srv.wait_for(lambda: self.page(old)["history"] != "0")
         send(self.server, "ann", "g", "after")
         self.ok("/feed/ack", consumer="a", slot=0, cursor=old)
         self.assertEqual(sink.drain().texts("g"), {1: "before", 2: "after"})

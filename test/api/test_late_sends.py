@@ -28,13 +28,9 @@ class Scene(srv.Running, unittest.TestCase):
                 "webhook": {"httpAddr": self.hook.url, **webhook,
                             "focusEvents": EVENTS, "msgNotifyEventPushInterval": "10ms"}}
 
-    def start(self, options, level=3):
+    def start(self, options):
         self.server = self.serve({**options, "managerToken": "secret"}, token="secret")
         self.nodes = getattr(self.server, "nodes", [self.server])
-        if level == 2:
-            self.server.stop()
-            self.server.at_level_2()
-            self.server.start()
         self.ann, self.cat = User(self.server, "ann"), User(self.server, "cat")
         self.direct = User(self.server, "ann", channel_id="away", channel_type=1)
         self.ann.ok("/channel", subscribers=["ann", "ben", "cat", "away"])
@@ -97,8 +93,8 @@ class Scene(srv.Running, unittest.TestCase):
         self.await_queues()
         self.assert_taken(["final", "kept", "last", RECALLED], ["final", "kept", "last"])
 
-    def make_letters(self, level=3):
-        self.start(self.options(msgNotifyEventRetryMaxCount=1), level)
+    def make_letters(self):
+        self.start(self.options(msgNotifyEventRetryMaxCount=1))
         self.send_all()
         srv.eventually(lambda: self.assertEqual(self.shown(), sorted(list(self.ids) * 2)))
 
@@ -109,14 +105,12 @@ class LateSends(Scene):
         self.check_queued_copies()
 
     def test_dead_letters_are_shown_and_replayed_as_they_are_now(self):
-        for level in (2, 3):
-            with self.subTest(level=level):
-                self.make_letters(level)
-                self.change()
-                self.erase()
-                self.assertEqual(self.shown(), ["final", "final", "kept", "kept", RECALLED])
-                self.replay()
-                self.assert_taken(["final", "kept", RECALLED], ["final", "kept"])
+        self.make_letters()
+        self.change()
+        self.erase()
+        self.assertEqual(self.shown(), ["final", "final", "kept", "kept", RECALLED])
+        self.replay()
+        self.assert_taken(["final", "kept", RECALLED], ["final", "kept"])
 
     def test_retention_neither_discards_a_dead_letter_nor_revives_its_old_text(self):
         self.make_letters()

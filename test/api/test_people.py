@@ -268,13 +268,6 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.ok("/profile/set", **ROOM, name="Room")
         self.assertEqual([c.ok("/profiles", channels=[ROOM])["channels"][0]["name"] for c in (self.ann, self.eve)], ["", "Room"])
 
-        old = self.serve({"files": self.server.options["files"]})
-        old.stop()
-        old.at_level_2().start()
-        for path, body in {**WRITES, "/profiles": {}, "/user/presence": {}}.items():
-            status, answer = old.post(path, {"login_uid": "ann", **body})
-            self.assertEqual((status, "feature level 4" in answer["msg"]), (503, True), path)
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -316,17 +316,6 @@ class Pins(srv.Running, unittest.TestCase):
         self.assertEqual([m["message_idstr"] for m in User(self.server, "ann").history(view="pinned", limit=20)], messages[::2])
         self.assertEqual(sorted(row["pins"] for key, row in sink.rows.items() if key[0] == "channel" and "pins" in row), [["1"], ["1", "3"]])
 
-    def test_pins_wait_for_feature_level_6(self):
-        self.start()
-        message = self.author.send("rules")
-        self.server.stop()
-        next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 7\n")
-        self.server.start()
-        for path, body in (("/message/pin", {"message_id": message, "on": True}), ("/channel/messagesync", {"view": "pinned"}),
-                           ("/channel/messageupdates", {"include": ["pins"]})):
-            status, answer = self.ann.caller.call(path, {**ROOM, **body})
-            self.assertEqual((status, "feature level 6" in answer["msg"]), (503, True), answer)
-
 
 if __name__ == "__main__":
     unittest.main()

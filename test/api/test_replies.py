@@ -3,7 +3,6 @@ import json
 import random
 import re
 import shutil
-import subprocess
 import unittest
 
 import client_api
@@ -240,30 +239,20 @@ class Limits(Case):
 
 
 class Index(Case):
-    def test_it_begins_at_level_6_survives_a_crash_and_is_rebuilt_by_an_import(self):
-        self.server = self.serve(srv.merged(client_api.OPTIONS, OPTIONS), token="manager")
-        self.server.stop()
-        client_api.open_port(self.server)
-        next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 7\n")
-        self.server.start()
-        self.open_room()
+    def test_it_survives_a_crash_and_is_rebuilt_by_an_import(self):
+        self.start()
         root = self.say()
-        early = self.say(root)
-        for status, answer in self.backend.post(SYNC, view="main"), self.bob.call(SYNC, {**ROOM, "view": "thread", "root_seq": 1}):
-            self.assertEqual((status, answer["code"], "feature level 6" in answer["msg"]), (503, "unavailable", True))
-        self.assertEqual(self.bob.ok(SYNC, **ROOM, include=["threads"]), self.bob.ok(SYNC, **ROOM))
-        subprocess.run([srv.PROGRAM, "upgrade", "-c", self.server.config], check=True, capture_output=True)
         self.say(root)
         self.server.kill()
         self.server.start()
         self.say(root)
-        self.assertEqual(outline(self.bob), {root: 2, early: 0})
+        self.assertEqual(outline(self.bob), {root: 2})
         check_views_equal_history(self, self.bob)
         bundle = export(self.server)
         shutil.rmtree(self.server.root / "data")
         run(self.server, "import", bundle)
         self.server.start()
-        self.assertEqual((outline(self.backend), self.thread(root, self.backend)), ({root: 3}, [2, 3, 4]))
+        self.assertEqual((outline(self.backend), self.thread(root, self.backend)), ({root: 2}, [2, 3]))
 
 
 if __name__ == "__main__":

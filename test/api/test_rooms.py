@@ -153,16 +153,6 @@ class Rooms(srv.Running, unittest.TestCase):
         self.ok("/channel/batch", channels=[{**STAGE, "channel_id": f"r{i}", "open": 1} for i in range(17)])
         self.assertEqual([self.eve.call("/room/join", {"channel_id": f"r{i}"})[0] for i in range(17)], [200] * 16 + [429])
 
-    def test_rooms_wait_for_their_feature_level(self) -> None:
-        self.server = self.serve({"managerToken": "manager"}, token="manager")
-        self.server.stop()
-        self.server.at_level_2().start()
-        for path in "/channel", "/room/join", "/group/member":
-            status, answer = self.server.post(path, {**STAGE, "open": 1, "uid": "ann", "login_uid": "ann", "member": "bob", "role": "admin"})
-            self.assertEqual((status, "feature level 5" in answer["msg"]), (503, True), answer)
-        self.ok("/channel", open=0)
-        self.assertEqual(self.settings("/manager/v1/channel"), (None, None))
-
     def check_moderation(self) -> None:
         ann, bob = self.connect("ann"), self.connect("bob")
         enable_hints(ann)

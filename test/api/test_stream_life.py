@@ -19,12 +19,8 @@ TIMEOUT = "chunkInactivityTimeout"
 
 
 class Case(srv.Running, unittest.TestCase):
-    def start(self, options=None, level=None):
+    def start(self, options=None):
         self.server = client_api.serve(self, {"search": {"on": False}, **(options or {})})
-        if level:
-            self.assertEqual(self.server.stop(), 0)
-            next(self.server.root.glob("data/**/state/FORMAT")).write_text(f"wkim store {level + 2}\n")
-            self.server.start()
         self.users = {uid: client_api.Caller(self.server, uid) for uid in ("bot", "ann", "bob", "cat")}
         self.ok("/channel", subscribers=list(self.users))
 
@@ -218,9 +214,8 @@ class Ends(Case):
                 self.assertEqual(ended(hook), {"m": ("abandoned", "Half an")})
             srv.eventually(has_ended)
 
-    def test_below_level_6(self):
-        self.start(level=5)
-        self.assertEqual(self.server.call("GET", "/cluster/nodes")[1]["level"], 5)
+    def test_a_stop_in_a_direct_chat_ends_every_lane_and_survives_a_crash(self):
+        self.start()
         self.open("m", channel_id="ann", channel_type=1)
         to_ann, to_bot = ({"channel_id": uid, "channel_type": 1} for uid in ("ann", "bot"))
         self.write("m", "hm", "thinking", user="bot", **to_ann)
@@ -228,9 +223,6 @@ class Ends(Case):
         self.assertEqual(self.post("m", "delta", delta("x"), "new", "bot", **to_ann), "cancelled")
         self.restart("1s")
         self.assertEqual(self.seen("m", **to_bot), ("cancelled", {"main": "cancelled", "thinking": "cancelled"}))
-        self.open("dead")
-        self.write("dead", "Half")
-        srv.eventually(lambda: self.assertEqual(self.seen("dead"), ("abandoned", {"main": "error"})))
 
 
 class Away(Case):

@@ -16,12 +16,8 @@ EVENT_IDS = itertools.count()
 
 
 class Case(srv.Running, unittest.TestCase):
-    def begin(self, level=3, **options):
+    def begin(self, **options):
         self.server = self.serve({**OPTIONS, **options})
-        if level == 2:
-            self.assertEqual(self.server.stop(), 0)
-            self.server.at_level_2()
-            self.server.start()
         self.ok("/channel", subscribers=["ann", "bob", "bot"])
 
     def command(self, server, *words):
@@ -68,21 +64,20 @@ class Streams(Case):
         ends = {"recall": lambda m: self.ok("/message/revoke", login_uid="ann", message_id=m),
                 "delete": lambda m: self.ok("/message/delete", message_ids=[int(m)]),
                 "trim": lambda m: self.ok("/messages/retention", through_seq=1000)}
-        for level in (2, 3):
-            self.begin(level)
-            for (name, end), flag in itertools.product(reversed(ends.items()), (1, 0)):
-                with self.subTest(level=level, end=name, is_stream=flag):
-                    number = f"{name}{flag}"
-                    message = self.open(number, is_stream=flag)
-                    self.write(number, "swordfish", event_key="saved")
-                    self.assertEqual(self.event(number, "swordfish"), 200)
-                    end(message)
-                    self.assertEqual([self.event(number, "swordfish"), self.event(number, kind="close")], [404, 404])
-                    self.assertEqual(self.lanes(number), [])
-            self.open("kept")
-            self.write("kept", "herring")
-            files = self.scrubbed_files()
-            self.assertEqual((b"swordfish" in files, b"herring" in files), (False, True))
+        self.begin()
+        for (name, end), flag in itertools.product(reversed(ends.items()), (1, 0)):
+            with self.subTest(end=name, is_stream=flag):
+                number = f"{name}{flag}"
+                message = self.open(number, is_stream=flag)
+                self.write(number, "swordfish", event_key="saved")
+                self.assertEqual(self.event(number, "swordfish"), 200)
+                end(message)
+                self.assertEqual([self.event(number, "swordfish"), self.event(number, kind="close")], [404, 404])
+                self.assertEqual(self.lanes(number), [])
+        self.open("kept")
+        self.write("kept", "herring")
+        files = self.scrubbed_files()
+        self.assertEqual((b"swordfish" in files, b"herring" in files), (False, True))
 
     def test_an_expired_stream_is_closed_and_unreadable(self):
         self.begin(retention={"on": False})
@@ -123,23 +118,7 @@ class Streams(Case):
         self.write("m", "guest", from_uid="cat")
         self.assertEqual(self.texts(), ["guest"])
 
-    def test_a_stream_of_level_2_stays_with_its_sender(self):
-        self.begin(level=2)
-        self.open("m", "ann")
-        self.assertEqual(self.event("m", "old "), 200)
-        second = self.open("m", "bob")
-        self.assertEqual(self.event("m", "his", from_uid="bob"), 409)
-        self.assertEqual(self.server.stop(), 0)
-        self.command(self.server.start(), "upgrade")
-        self.assertEqual(self.texts(), ["old ", ""])
-        self.write("m", "his", from_uid="bob")
-        self.write("m", "new", from_uid="ann")
-        self.assertEqual(self.texts(), ["old new", "his"])
-        self.ok("/message/delete", message_ids=[int(second)])
-        self.assertEqual(self.texts(), ["old new"])
-        self.assertIn(b"old new", self.scrubbed_files())
-
-    def test_catching_up_sees_the_end_of_a_stream_of_level_2(self):
+    def test_catching_up_sees_the_end_of_a_stream(self):
         def updates(cursor):
             return self.ok("/channel/messageupdates", login_uid="ann", update_cursor=cursor,
                            include=["deletions", "streams"])
@@ -147,12 +126,11 @@ class Streams(Case):
         def listed(since):
             page = self.ok("/conversation/list", uid="ann", completed_coverage=since)
             return [c["channel_id"] for c in page["conversations"]]
-        self.begin(level=2)
+        self.begin()
         for kind in ("close", "finish"):
             self.open(kind)
             self.assertEqual(self.event(kind, kind), 200)
         self.open("later", is_stream=0)
-        self.command(self.server, "upgrade")
         for kind in ("close", "finish"):
             cursor = updates("")["next_update_cursor"]
             since = int(time.time() * 1000)
@@ -161,14 +139,6 @@ class Streams(Case):
             self.assertEqual([m["stream_data"] for m in updates(cursor)["updates"]], [b64(kind)])
             self.assertEqual(self.server.stop(), 0)  # The next stream is read from the store.
             self.server.start()
-
-    def test_rows_with_the_id_of_a_newer_message_belong_to_their_writer(self):
-        self.begin(level=2)
-        self.open("m", "ann")
-        self.write("m", "hers", from_uid="ann", message_id=int(self.open("m", "bob")))  # as 0.2.0 stored it
-        self.assertEqual(self.server.stop(), 0)
-        self.server.start()
-        self.assertEqual(self.texts(), ["hers", ""])
 
     def test_erasure_and_scrub_remove_stray_lanes(self):
         self.begin(event={"allowOrphan": True})

@@ -1,7 +1,6 @@
 """Typing signals, unread mentions, and profiles in lists and push titles."""
 import json
 import re
-import subprocess
 import time
 import unittest
 
@@ -160,21 +159,19 @@ class Mentions(Case):
         ann.say("room", 2, naming("bob"))
         self.assertLess(min(cost() for _ in range(3)), 30)
 
-    def test_the_field_needs_self_service_and_the_index_level_4(self):
+    def test_the_field_needs_self_service(self):
         self.server = self.serve(client_api.OPTIONS, token="manager")
         self.server.stop()
         client_api.open_port(self.server)
-        self.server.at_level_2().start()
+        self.server.start()
         self.open_room()
-        say(self.ann, mention=ALL)
-        subprocess.run([srv.PROGRAM, "upgrade", "-c", self.server.config], check=True, capture_output=True)
         self.assertEqual(self.login("ann").say("room", 2, naming("bob", *map(str, range(200))), flags=wkproto.RED_DOT)["reasonCode"], OK)
         self.expect(bob=None)
         self.server.kill()
         self.server.options["clientApi"]["selfService"] = True
         self.server.write_config()
         self.server.start()
-        self.expect(bob=2, cat=None)
+        self.expect(bob=1, cat=None)
 
 
 class Profiles(Case):

@@ -1,15 +1,12 @@
 """Which sends mark a chat as read, and how the sender's own messages are left out of the count."""
 import random
 import shutil
-import subprocess
 import unittest
 
-import client_api
-import server as srv
 import wkproto
 from test_export import export, run
-from test_replies import OPTIONS, Case
-from updates import RED, ROOM, b64
+from test_replies import Case
+from updates import RED, ROOM
 
 
 class Unread(Case):
@@ -87,21 +84,6 @@ class Unread(Case):
         self.assertEqual(self.standing("cat")[0], 0)
         self.backend.ok("/conversations/setUnread", uid="cat", unread=1000)
         self.assertEqual(self.standing("cat"), (4, 0))
-
-    def test_it_begins_at_level_7(self):
-        self.server = self.serve(srv.merged(client_api.OPTIONS, OPTIONS), token="manager")
-        self.server.stop()
-        client_api.open_port(self.server)
-        next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 8\n")
-        self.server.start()
-        self.open_room()
-        self.bob_says(self.say(**RED))
-        self.assertEqual(self.standing(), (0, 2))
-        status, answer = self.server.post("/message/send", {**ROOM, "from_uid": "bob", "payload": b64("hi"), "keep_unread": True})
-        self.assertEqual((status, "feature level 7" in answer["msg"]), (503, True))
-        subprocess.run([srv.PROGRAM, "upgrade", "-c", self.server.config], check=True, capture_output=True)
-        self.bob_says(self.say(**RED))
-        self.assertEqual(self.standing(), (1, 2))
 
 
 if __name__ == "__main__":

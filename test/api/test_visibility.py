@@ -209,14 +209,6 @@ class Erasure(srv.Running, unittest.TestCase):
                 erase(self.server, "ben")
             self.assertEqual(Caller(self.server, "ben").call("/file/links", {**chat, "file_ids": [file]})[0], status)
 
-    def test_below_level_7_it_stores_no_position(self) -> None:
-        self.start()
-        self.assertEqual(self.server.stop(), 0)
-        next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 8\n")
-        self.server.start()
-        erase(self.server, "ben")
-        self.assertEqual(self.reads("ben", "ann"), ["to ben"])
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,4 +1,4 @@
-"""Joins go on while the group's leader is lost.  test/compat/test_level_5.py has a cluster below level 6."""
+"""Joins go on while the group's leader is lost."""
 import concurrent.futures
 import http.client
 import itertools

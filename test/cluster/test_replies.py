@@ -1,7 +1,4 @@
-"""Every node shows the same threads, also after the loss of a leader.
-
-test/compat/test_level_5.py has the refusal of views in a cluster below feature level 6.
-"""
+"""Every node shows the same threads, also after the loss of a leader."""
 import unittest
 
 import three  # isort: split

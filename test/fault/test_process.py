@@ -43,25 +43,21 @@ class Process(srv.Running, unittest.TestCase):
         self.assertEqual(load.missing(server, senders.acked), {})
 
     def test_search_starts_at_the_join_whatever_the_clock_said(self):
-        for level in 2, 3:
-            server = self.serve({**load.OPTIONS, "search": {"on": True}})
-            server.stop()
-            if level == 2:
-                server.at_level_2()
-            faults = load.Faults(server.root)
-            server.environment = faults.environment
-            ann = Reader(server.start(), "ann")
-            ann.ok("/channel", subscribers=["ann"])
-            ann.send(text("plan"))
-            for uid, seconds in ("behind", -60), ("ahead", 60):
-                faults.step_clock(seconds)
-                srv.eventually(lambda: self.assertEqual(scrape(server).get("wkim_clock_offset_seconds"), 0))
-                ann.ok("/channel/subscriber_add", subscribers=[uid])
-            faults.step_clock(0)
+        server = self.serve({**load.OPTIONS, "search": {"on": True}}, start=False)
+        faults = load.Faults(server.root)
+        server.environment = faults.environment
+        ann = Reader(server.start(), "ann")
+        ann.ok("/channel", subscribers=["ann"])
+        ann.send(text("plan"))
+        for uid, seconds in ("behind", -60), ("ahead", 60):
+            faults.step_clock(seconds)
             srv.eventually(lambda: self.assertEqual(scrape(server).get("wkim_clock_offset_seconds"), 0))
-            ann.send(text("plan"))
-            srv.eventually(lambda: self.assertEqual(ann.finds(), [1, 2]))
-            self.assertEqual([Reader(server, uid).finds() for uid in ("behind", "ahead")], [[2], [2]], level)
+            ann.ok("/channel/subscriber_add", subscribers=[uid])
+        faults.step_clock(0)
+        srv.eventually(lambda: self.assertEqual(scrape(server).get("wkim_clock_offset_seconds"), 0))
+        ann.send(text("plan"))
+        srv.eventually(lambda: self.assertEqual(ann.finds(), [1, 2]))
+        self.assertEqual([Reader(server, uid).finds() for uid in ("behind", "ahead")], [[2], [2]])
 
     def test_a_clock_that_is_stepped(self):
         server = self.serve(load.OPTIONS, start=False)

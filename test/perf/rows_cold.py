@@ -1,6 +1,6 @@
 """Loads on old data: chats that are not in memory, on a slow disk and after a crash.
 
-The release writes the data once. For the other sides except "level3", this build raises its feature level. It is all
+The release writes the data once. For the other sides, this build raises its feature level. It is all
 kept in WKIM_PERF_DATA, by default build/perf-data. Ten million messages take 4 GB and several minutes.
 """
 
@@ -77,7 +77,7 @@ def write_data(run: Run, target: pathlib.Path, messages_each: int, base: pathlib
 def old_data(run: Run, messages_each: int) -> pathlib.Path:
     """Returns a node's folder."""
     base = DATA / str(messages_each)
-    kept = base if run.side in ("release", "level3") else base.with_suffix(".upgraded")
+    kept = base if run.side == "release" else base.with_suffix(".upgraded")
     if not base.exists():
         if run.side != "release":
             raise Failed("the release has not written its data yet: add the rows old-chats and crash-start first")
@@ -186,7 +186,6 @@ def start_after_kill(run: Run) -> Figures:
 ROWS = {
     "old-chats": Row("sends to 10,000 old chats on a slow disk, and an active chat meanwhile", wake_old_chats,
                      targets={"per_s": ">= 0.9", "active_slowdown": "build <= 2.5"}, default=True),
-    "old-chats-level3": Row("old-chats on the release's data as it is", wake_old_chats, "level3"),
     "crash-start": Row("start after kill -9 with 10 million messages", start_after_kill,
                        targets={"start_s": "<= 1.1"}),
     # A load of its own, which runs after crash-start has written the data.

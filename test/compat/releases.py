@@ -51,6 +51,7 @@ NUMBERED = [
 ]
 V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9 = NUMBERED
 PREVIOUS = NUMBERED[-1]
+FLOOR = int(re.findall(r"WK_LEVEL_FLOOR (\d+)", (ROOT / "lib/base/level.h").read_text())[0])
 LONG = bool(os.environ.get("LONG"))
 
 
@@ -84,6 +85,12 @@ def go(folder, *words, **more):
 
 def command(program, node, *words, code=0):
     return run(program, *words, "--config", node.config, code=code)
+
+
+def said(program, node, *words):
+    """The output of a command, whatever its exit code is."""
+    return subprocess.run([program, *words, "--config", node.config], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          timeout=600, check=False).stdout
 
 
 def launch(program, node):

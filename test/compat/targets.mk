@@ -20,6 +20,16 @@ compat: compat-builds app-packages ## data, programs and clusters of earlier rel
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature and field
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"
 
+RECORDED := $(patsubst test/compat/recorded/%.tar.xz,%,$(wildcard test/compat/recorded/[0-9]*.tar.xz))
+.PHONY: old-data record-data
+old-data: all mirror $(B)/test/fault/shim.so ## the recorded data of every release opens whole; needs no old build (root; RELEASES=0.4.0)
+	$(call install_deps,$(DEPS_TEST) postgresql xz-utils)
+	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel $(foreach r,$(or $(RELEASES),$(RECORDED)),\
+	  "env RELEASES=$(r) sh test/network.sh python3 test/compat/compat.py test_recorded")
+
+record-data: compat-builds ## record the data of a new release in test/compat/recorded (root; RELEASES=0.9.0)
+	@sh test/network.sh unshare -u sh -c 'hostname recorder && exec python3 test/compat/record.py $(RELEASES)'
+
 .PHONY: file-model
 file-model: compat-builds s3-tools ## long random runs of attachments on three nodes, in a folder and on SeaweedFS (WKIM_TEST_SEED=7)
 	@sh test/suites.sh $(foreach t,InFolder InSeaweed,\

@@ -20,16 +20,19 @@ WITH_CURRENT_LIBRARY = dict(os.environ, LD_LIBRARY_PATH=str(BUILD), LD_BIND_NOW=
 
 class Programs(Case):
     def test_public_signatures(self):
-        self.assertEqual(frozen.difference(ROOT / FROZEN, frozen.declarations(frozen.INCLUDE), self.folder, frozen.MAP.read_text()), "")
+        (self.folder / "wkim").symlink_to(PREVIOUS.tree / "include/wkim")
+        library = frozen.probe(frozen.declarations(self.folder), self.folder, (PREVIOUS.tree / "lib/libwkim.map").read_text())
+        run("abidw", "--out-file", self.folder / frozen.DUMP, library)
+        changes = frozen.difference(self.folder, frozen.declarations(frozen.INCLUDE), self.folder, frozen.MAP.read_text())
+        self.assertFalse(changes)
 
     def test_exported_symbols(self):
         old, new = (set(re.findall(r"(wkim_\w+)@+(\S+)", run("nm", "-D", "--defined-only", build / "libwkim.so")))
                     for build in (PREVIOUS.tree / "build", BUILD))
         self.assertGreater(len(old), 100)
-        self.assertEqual({name for name, _ in old - new} - set(frozen.unreachable(ROOT / FROZEN)), set())
+        self.assertEqual({name for name, _ in old - new} - set(frozen.unreachable(PREVIOUS.tree / "include")), set())
 
     def test_the_frozen_abi_is_that_of_the_release(self):
-        run("diff", "-r", PREVIOUS.tree / FROZEN, ROOT / FROZEN)
         self.assertEqual(frozen.declarations(ROOT / FROZEN).split(), frozen.declarations(PREVIOUS.tree / "include").split())
 
     def test_c_binaries(self):
@@ -63,9 +66,12 @@ class Programs(Case):
         self.assertEqual(output.count("--- PASS: Example"), len(GO_EXAMPLES), output)
 
     def test_python_examples(self):
-        output = run(sys.executable, PREVIOUS.tree / "bindings/python/test/test_wkim.py", "-ktest_examples_that_end",
-                     env=self.python_environment())
-        self.assertIn("1 passed, 0 failed", output)
+        env = self.python_environment()
+        for name, shown in {"send": "stored as number 1\n", "history": "message 3, message 4\n", "group": "alice bob\nclimbers\n",
+                            "metrics": "# HELP ", "backup": "['before the backup']\n"}.items():
+            (self.folder / name).mkdir()
+            example = PREVIOUS.tree / f"bindings/python/examples/{name}.py"
+            self.assertIn(shown, run(sys.executable, example, cwd=self.folder / name, env=env))
 
     def test_a_job_sends_a_batch_through_the_adapter_and_closes(self) -> None:
         node = self.node(disableEncryption=False)

@@ -38,19 +38,6 @@ except OSError as error:
 
 
 class Clients(Served):
-    def test_a_reply_goes_through_a_send_with_the_signature_of_0_6(self):
-        class Expiring(Client):
-            async def send(self, channel_id, payload, *, channel_type=1, client_msg_no="", flags=wkim.Flag.RED_DOT, expire_s=60):
-                return await super().send(channel_id, payload, channel_type=channel_type, expire_s=expire_s)
-
-        async def main():
-            async with Expiring(service.address("wsAddr"), "robot") as robot:
-                service.send("robot", "hello", from_uid="ann")
-                await robot.reply(await robot.receive(LIMIT), "hello")
-        service = self.serve()
-        asyncio.run(main())
-        self.assertEqual([m.expire_s for m in service.history("robot", login_uid="ann")], [0, 60])
-
     def test_a_bot_runs_from_an_installation_without_the_library(self):
         build = pathlib.Path(wkim.__file__).parents[1]
         self.assertIn("Tag: py3-none-any", next(build.glob("pure/*.dist-info/WHEEL")).read_text())

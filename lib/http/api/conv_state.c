@@ -22,9 +22,8 @@ struct state_body {
 static const struct wk_field settings_fields[] = { USER, CHANNEL, F(mute_until, I64),
                                                    F(pinned, BOOL), F(extra, STR) };
 static const struct wk_field position_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL) };
-static const struct wk_field read_fields[] = {
-    USER, CHANNEL, F(message_seq, DECIMAL), F(can_wait, BOOL), F(include_state, STRS)
-};
+static const struct wk_field read_fields[] = { USER, CHANNEL, F(message_seq, DECIMAL),
+                                               F(can_wait, BOOL), F(include_state, STRS) };
 static const struct wk_field unread_fields[] = { USER };
 WK_BODY(conversation_settings, "conversation_settings", settings_fields);
 WK_BODY(conversation_position, "conversation_position", position_fields);

@@ -24,9 +24,8 @@ struct file_body {
 #define F(name, kind) WK_FIELD(struct file_body, name, kind)
 #define CHANNEL                                                                                    \
     F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8), F(avatar, BOOL)
-static const struct wk_field upload_fields[] = {
-    CHANNEL, F(size, U64), F(content_type, STR), F(enforce, BOOL), F(for_message, BOOL)
-};
+static const struct wk_field upload_fields[] = { CHANNEL, F(size, U64), F(content_type, STR),
+                                                 F(enforce, BOOL), F(for_message, BOOL) };
 static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS) };
 static const struct wk_field list_fields[] = { F(login_uid, STR),   F(channel_id, STR),
                                                F(channel_type, U8), F(kind, STR),

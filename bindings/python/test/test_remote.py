@@ -257,7 +257,7 @@ class Remote(Served):
         self.assertRaisesRegex(wkim.Error, "EBUSY", node.send, "ben", "hello")
 
     def test_a_server_without_deduplication_or_token_refuses_what_needs_them(self):
-        self.serve({"message.idempotent": False, "managerToken": ""})
+        self.serve({"message.idempotent": False, "managerToken": "", "httpOpen": True})
         proxy = self.enter(Proxy(self.url))
         node = self.connect(proxy.url, token="")
         proxy.lose = 1

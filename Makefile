@@ -97,7 +97,7 @@ load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
 HELP_EVERYDAY := all deps dev run run-cluster quick check lint format install uninstall clean
-HELP_BUILDING := help help-all install-lib web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze layouts-record layouts-freeze release-check release
+HELP_BUILDING := help help-all install-lib web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze layouts-record layouts-freeze record-data release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
 	@awk -v goal=$@ -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \

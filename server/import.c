@@ -231,7 +231,7 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
                         "reports every conflict; for a newer export of imported chats, give "
                         "--continue\n");
     else if (n && !o->dry_run && rc != WKIM_ECONFIG && rc != WKIM_EUNSUPPORTED &&
-             rc != WKIM_EINVAL && rc != WKIM_ENOTFOUND)
+             rc != WKIM_EINVAL && rc != WKIM_ENOTFOUND && rc != WKIM_EVERSION)
         fprintf(stderr, "import: not finished; the same command goes on with it\n");
     return 2;
 }

@@ -1,5 +1,6 @@
 /* The newest document that this node has: stored, handed to the shards, told to the node. */
 #include "control/internal.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "store/level.h"
 
@@ -17,10 +18,17 @@ static int document_store(struct wk_control *k, const struct wk_members *m, bool
                           struct wkim_error *err)
 {
     struct wk_buf b = WK_BUF_INIT;
+    const uint32_t before = wk_store_level(k->opt.store);
     int rc = wk_store_raise_level(k->opt.store, m->level, err);
 
     if (rc != WKIM_OK)
         return rc;
+    /* A single node's data has had no document, so node/level.c does not see this rise. */
+    if (k->holds && before < WK_LEVEL_FLOOR)
+        wk_log(k->opt.log, WK_LOG_WARN, "node", "level_raised",
+               "from=%u to=%u text=\"the data now needs " WK_LEVEL_FLOOR_RELEASE " or later, and "
+               "new features are on: see " WK_LEVEL_FLOOR_MANUAL "\"",
+               before, m->level);
     wk_members_encode(m, 0, &b);
     rc = b.oom ? wk_fail(err, WKIM_ENOMEM, "out of memory")
                : wk_control_own_put(k, "document", wk_buf_slice(&b), flush, err);

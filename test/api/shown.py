@@ -1,4 +1,4 @@
-"""What connections get of a chat's changes, by what they say they show.  test/cluster and test/compat use it too."""
+"""What connections get of a chat's changes, by what they say they show.  test/cluster uses it too."""
 import base64
 import itertools
 import json

@@ -1,8 +1,9 @@
 """Random changes to files and messages on three nodes, compared with file_rules.py.
 
-A run begins on 0.8.0 and upgrades node by node.  Each round kills a leader while files are due for deletion.  One round backs the
-cluster up halfway, and restores it at the end.  After each round, the folder or the bucket must hold exactly the files that the
-rules say.  The seed fixes the changes, but not their timing.
+A run begins with the recorded cluster of 0.8.0 under 0.9.0, and upgrades node by node.
+Each round kills a leader while files are due for deletion.  One round backs the cluster up halfway, and restores it at the end.
+After each round, the folder or the bucket must hold exactly the files that the rules say.
+The seed fixes the changes, but not their timing.
 
   sh test/network.sh python3 test/compat/compat.py file_model.InFolder      WKIM_TEST_SEED and WKIM_TEST_ROUNDS change the run
 """
@@ -20,6 +21,7 @@ import time
 from typing import Any
 
 from file_rules import File, Message, Rules
+from recordings import archive, cluster_of, data_of, unpack
 from releases import NEW, ROOT, V0_8, Case, command, run, srv, start, three
 
 # isort: split
@@ -33,7 +35,7 @@ ROUNDS = int(os.environ.get("WKIM_TEST_ROUNDS", "2"))
 WRITERS, READER = ["ann", "bob", "cleo"], "reader"   # The reader is never erased.
 DIRECT = "ann@reader"
 KINDS = {"image": "image/png", "video": "video/mp4", "audio": "audio/ogg", "other": "application/pdf"}
-SLOTS, WAIT_S = 4, 120
+SLOTS, WAIT_S = 6, 120
 # How often a round has each change.
 CHANGES = {"upload": 3, "upload_avatar": 1, "send_new": 14, "send_encrypted": 2, "share_again": 7, "quote": 5, "name_any": 6,
            "name_ended": 3, "edit": 6, "recall": 3, "delete_message": 3, "expire": 2, "trim": 2, "delete_file": 2, "purge": 1, "erase": 1}
@@ -49,7 +51,6 @@ def b64(data: bytes) -> str:
 class World(Case):
     """The cluster and the requests.  Each request can be repeated, because a leader may be missing."""
 
-    old = V0_8
     has_bytes_in_backup: bool
 
     def files(self) -> dict[str, Any]:
@@ -66,12 +67,15 @@ class World(Case):
         self.steps: list[str] = []
         self.epoch, self.has_records = "0", False
         options = {"managerToken": "manager", "files": self.files(), "cluster": {"slotCount": SLOTS}, "storage": {"sync": False},
-                   "retention": {"on": seed % 2 == 1, "scanInterval": "1s"}}
-        self.servers = three.Cluster(options, token="manager")
+                   "retention": {"on": seed % 2 == 1, "scanInterval": "1s"}, "defaults": "0.7"}
+        unpack(archive(V0_8), self.folder, "nodes-3")
+        self.servers = cluster_of(options, token="manager")
         self.addCleanup(self.end, self.servers)
         self.nodes: list[srv.Server] = self.servers.nodes
         self.asked = itertools.cycle(self.nodes)
-        for node in self.nodes:
+        for number, node in enumerate(self.nodes):
+            shutil.copytree(self.folder / f"nodes-3/{number}", data_of(node))
+            (data_of(node) / "CLOCK").unlink()      # After such a long stop, a node would put off what it deletes by age.
             client_api.open_port(node)
             node.program = str(self.old.server)
         self.servers.start()
@@ -301,7 +305,7 @@ class Model(Changes):
         if seed == 1:   # Another seed may miss a situation.
             self.assertEqual(SITUATIONS - (+self.rules.seen).keys(), set())
             self.assertEqual(set(states), {"unrecorded", "uploaded", "declared", "carried", "ended"})
-            self.assertTrue(self.of_0_8 & self.rules.stored())
+            self.assertTrue(self.of_level_7 & self.rules.stored())
             self.assertTrue(any(file.encrypted and file.recorded and file.stored for file in self.rules.files.values()))
 
     def step(self, *changes: str) -> None:
@@ -310,15 +314,14 @@ class Model(Changes):
             getattr(self, change)()
 
     def upgrade(self) -> None:
-        """The files of 0.8.0 and of the mixed cluster get no record."""
+        """Files get no record at feature level 7.  The first node of this build raises the cluster to 8."""
         self.step(*["new_group"] * 3, *["send_new"] * 6, "upload", "upload_avatar", "send_encrypted", "name_any")
-        self.of_0_8 = self.rules.stored()
+        self.of_level_7 = self.rules.stored()
         for node in self.nodes:
             self.switch(node)
+            srv.wait_for(lambda: all(one.post("/file/list", self.at(DIRECT, READER))[0] == 200 for one in self.nodes), WAIT_S)
+            self.has_records = True
             self.step("send_new", "name_any", "recall")
-        command(NEW, self.nodes[0], "upgrade")
-        srv.wait_for(lambda: all(node.post("/file/list", self.at(DIRECT, READER))[0] == 200 for node in self.nodes), WAIT_S)
-        self.has_records = True
         self.step(*["send_new"] * 6)
 
     def play_round(self, backs_up: bool) -> None:

@@ -1,4 +1,4 @@
-"""Records the data of releases with their own builds: make record-data RELEASES=0.9.0.  recorded/README has the details."""
+"""Records the data of the previous release with its own build: make record-data.  recorded/README has the details."""
 import itertools
 import json
 import os
@@ -12,8 +12,8 @@ from typing import Any
 from unittest import mock
 
 from record_writes import Writes, logged
-from recordings import BACKUPS, GIVEN_UP, SETTINGS, archive, await_webhooks, cluster_of, cluster_sizes, data_of, has_files
-from releases import FIRST, NUMBERED, ROOT, V0_1, V0_4, Case, command, launch, run, said, srv, start, three, wkproto
+from recordings import GIVEN_UP, SETTINGS, archive, await_webhooks, cluster_of, data_of
+from releases import ROOT, Case, command, launch, run, said, srv, start, three
 
 # isort: split
 import client_api
@@ -43,43 +43,39 @@ class Recorder(Case):
     def setUp(self) -> None:
         super().setUp()
         self.facts: dict[str, Any] = {}
-        self.options = srv.merged(SETTINGS, {"defaults": "0.7"} if self.old.level >= 7 else {})
+        self.options = SETTINGS | self.old.own_options
 
     def keep(self, source: Path, name: str) -> None:
-        shutil.copytree(source, self.folder / name, ignore=LEFT_OUT, dirs_exist_ok=True)
+        shutil.copytree(source, self.folder / name, ignore=LEFT_OUT)
 
     def export(self, node: srv.Server, name: str) -> None:
         self.assertEqual(node.stop(), 0)
-        command((V0_1 if self.old is FIRST else self.old).server, node, "export", "--out", self.folder / name)
+        command(self.old.server, node, "export", "--out", self.folder / name)
 
     def write(self, server: srv.Server | three.Cluster, name: str) -> None:
         self.fill(server, name)
-        Writes(self.old, getattr(server, "nodes", [server])[0], name).all()
+        Writes(getattr(server, "nodes", [server])[0], name).all()
 
     def record_node(self) -> None:
         """The first round of writes ends in tables.  The second is only in the log when the node is killed."""
-        hook, level = Receiver(), self.old.level
+        hook = Receiver()
         self.addCleanup(hook.close)
         more = {"search": {"on": True}, "retention": {"on": True, "scanInterval": "1s"},
                 "webhook": {"httpAddr": hook.url, "msgNotifyEventPushInterval": "20ms", "msgNotifyEventRetryMaxCount": 1000}}
         node = self.serve(srv.merged(self.options, more), start=False)
-        if has_files(self.old):
-            node.options["files"] = {"dir": "files"}
-            client_api.open_port(node)
+        node.options["files"] = {"dir": "files"}
+        client_api.open_port(node)
         self.facts["files"] = {}
         for name in "stored", "logged":
             start(self.old.server, node)
             flushed = tables(node)
             self.write(node, name)
-            writes = Writes(self.old, node, name)
+            writes = Writes(node, name)
             writes.expiry(data_of(node))
-            if has_files(self.old):
-                self.facts["files"] |= writes.files(data_of(node))
-            if name == "stored" and level >= 2:
+            self.facts["files"] |= writes.files(data_of(node))
+            if name == "stored":
                 self.record_consumers(node)
-            if name == "stored" and level >= 3:
                 writes.token_spellings()
-            if name == "stored" and level >= 7:
                 self.record_erased_streams(node)
         await_webhooks(node)
         hook.status = 503
@@ -89,16 +85,14 @@ class Recorder(Case):
         self.assertEqual(tables(node), flushed, "a flush has stored a part of the second round")
         self.facts["commands"] = sorted(logged(data_of(node)))
         self.keep(data_of(node), "node")
-        if has_files(self.old):
-            self.keep(node.root / "data/files", "files")
+        self.keep(node.root / "data/files", "files")
         node.options["retention"]["on"] = False
         node.write_config()
         hook.status = 200
         start(self.old.server, node)
         srv.wait_for(lambda: self.facts["unannounced"] in [message["message_idstr"] for message in hook.messages()], 60, "the webhook")
         await_webhooks(node)
-        if self.old is not FIRST:
-            self.record_backups(node)
+        self.record_backups(node)
         self.export(node, "export")
 
     def record_erased_streams(self, node: srv.Server) -> None:
@@ -122,16 +116,14 @@ class Recorder(Case):
 
     def record_backups(self, node: srv.Server) -> None:
         program = self.old.server
-        command(program, node, "backup", "saved", *["--files"] * (self.old.level >= 8))
+        command(program, node, "backup", "saved", "--files")
         self.keep(node.root / "data/backups/saved", "backup")
         for name, flags in ("backup.stream", []), ("backup.dedup", ["--dedup"]):
-            if self.old.level >= BACKUPS[name]:
-                (self.folder / name).write_bytes(subprocess.check_output([program, "backup", "-", *flags, "-c", node.config], timeout=600))
-        if has_files(self.old):
-            run(self.old.tree / "server/tools/wkim-backup", node.root / "nightly", "1", "-c", node.config,
-                env={**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"})
-            [nightly] = (node.root / "nightly").glob("auto-*")
-            self.keep(nightly, "backup.nightly")
+            (self.folder / name).write_bytes(subprocess.check_output([program, "backup", "-", *flags, "-c", node.config], timeout=600))
+        run(self.old.tree / "server/tools/wkim-backup", node.root / "nightly", "1", "-c", node.config,
+            env={**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"})
+        [nightly] = (node.root / "nightly").glob("auto-*")
+        self.keep(nightly, "backup.nightly")
 
     def restart(self, cluster: three.Cluster) -> None:
         for node in cluster.up:
@@ -144,78 +136,48 @@ class Recorder(Case):
         for node in cluster.nodes:
             srv.eventually(lambda node=node: command(self.old.server, node, "status"), 120)  # type: ignore[misc]
 
-    def record_cluster(self, count: int) -> None:
-        """Only the cluster of three nodes gets all kinds of writes."""
-        cluster, folder, program = cluster_of(self.options, count), f"nodes-{count}", self.old.server
+    def record_cluster(self) -> None:
+        cluster = cluster_of(self.options)
         self.addCleanup(self.end, cluster)
         for name in "stored", "logged":
             self.restart(cluster)
             flushed = tables(*cluster.nodes)
-            if count == 3:
-                self.write(cluster, name)
-            else:
-                Writes(self.old, cluster.nodes[0], name).every_slot()
+            self.write(cluster, name)
         for node in cluster.nodes:
             node.kill()
         self.assertEqual(tables(*cluster.nodes), flushed, "a flush has stored a part of the second round")
         for number, node in enumerate(cluster.nodes):
-            self.keep(data_of(node), f"{folder}/{number}")
+            self.keep(data_of(node), f"nodes-3/{number}")
         self.restart(cluster)
-        for node in cluster.nodes if self.old.level < 3 and count > 3 else cluster.nodes[:1]:   # A node saves only its own slots.
-            command(program, node, "backup", "saved")
-            self.keep(node.root / "data/backups/saved", f"{folder}/backup")
-        whole = cluster.nodes[0]
-        if count > 3:   # No member has all slots.
-            whole = self.serve(self.options, start=False)
-            command(program, whole, "restore", self.folder / folder / "backup")
-        self.export(whole, f"{folder}/export")
-        if count == 3 and has_files(self.old):
-            self.record_recovery(cluster)
-        cluster.close()     # The next one needs its ports.
+        command(self.old.server, cluster.nodes[0], "backup", "saved")
+        self.keep(cluster.nodes[0].root / "data/backups/saved", "nodes-3/backup")
+        self.export(cluster.nodes[0], "nodes-3/export")
+        self.record_recovery(cluster)
 
     def record_recovery(self, cluster: three.Cluster) -> None:
-        """The first node gives up the two others.  From 0.9.0 on, a node that hears of that marks its directory."""
+        """The first node gives up the two others.  A node that hears of that marks its directory."""
         self.restart(cluster)
         survivor, other, given_up = cluster.nodes
         other.kill()
         given_up.kill()
         srv.eventually(lambda: command(self.old.server, survivor, "recover", "1002", "1003", "--yes"), 120)
-        srv.eventually(lambda: Writes(self.old, survivor, "recovered").every_slot(), 120)
-        if self.old.level >= 8:
-            launch(self.old.server, given_up)
-            srv.eventually(lambda: self.assertIn(GIVEN_UP, said(self.old.server, given_up, "status")), 120)
-            given_up.kill()
+        srv.eventually(lambda: Writes(survivor, "recovered").every_slot(), 120)
+        launch(self.old.server, given_up)
+        srv.eventually(lambda: self.assertIn(GIVEN_UP, said(self.old.server, given_up, "status")), 120)
+        given_up.kill()
         survivor.kill()
         self.keep(data_of(survivor), "recovered/0")
         self.keep(data_of(given_up), "recovered/2")
         start(self.old.server, survivor)
-        srv.eventually(lambda: Writes(self.old, survivor, "recovered").ann.ok("/conversation/sync", uid="ann"), 120)
+        srv.eventually(lambda: Writes(survivor, "recovered").ann.ok("/conversation/sync", uid="ann"), 120)
         self.export(survivor, "recovered/export")
-
-    def record_large_table(self) -> None:
-        """18 MB of messages in one uncompressed table.  Their payloads repeat, so that the archive stays small."""
-        storage = {"memtableSize": "256MiB", "compression": "none"}
-        node = start(self.old.server, self.serve(srv.merged(self.options, {"storage": storage, "tokenAuthOn": False}), start=False))
-        node.post("/channel", {"channel_id": "large", "channel_type": 2, "subscribers": ["ann"]})
-        ann = wkproto.login(node.tcp, "ann")
-        for seq in range(300):
-            self.assertEqual(ann.say("large", 2, b"%06d" % seq * 10000)["reasonCode"], 1)
-        ann.close()
-        self.assertEqual(node.stop(), 0)
-        self.keep(data_of(node), "large")
-        self.export(node, "large-export")
 
     def runTest(self) -> None:
         self.record_node()
-        for count in cluster_sizes(self.old):
-            self.record_cluster(count)
-        if self.old is V0_4:
-            self.record_large_table()
+        self.record_cluster()
         (self.folder / "facts.json").write_text(json.dumps(self.facts, indent=1))
         pack(self.folder, archive(self.old))
 
 
 if __name__ == "__main__":
-    known = {release.version or release.commit: release for release in (FIRST, *NUMBERED)}
-    suite = unittest.TestSuite(type(name, (Recorder,), {"old": known[name]})() for name in sys.argv[1:])
-    sys.exit(not (suite.countTestCases() and unittest.TextTestRunner().run(suite).wasSuccessful()))
+    sys.exit(not unittest.TextTestRunner().run(Recorder()).wasSuccessful())

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from recordings import APNS_TOKEN, PLAIN, STYLED
-from releases import ROOT, Release, console, srv, wkproto
+from releases import ROOT, console, srv, wkproto
 
 # isort: split
 import pushed
@@ -56,8 +56,8 @@ def text(words: str, **more: Any) -> str:
 class Writes:
     """One round of writes to a node.  `name` keeps its users and groups apart from those of another round."""
 
-    def __init__(self, release: Release, node: srv.Server, name: str) -> None:
-        self.level, self.node, self.name = release.level, node, name
+    def __init__(self, node: srv.Server, name: str) -> None:
+        self.node, self.name = node, name
         self.ann, self.ben = User(node, "ann"), User(node, "ben")
 
     def ok(self, path: str, **body: Any) -> Any:
@@ -77,12 +77,9 @@ class Writes:
         return user
 
     def all(self) -> None:
-        for level, part in ((1, self.messages), (1, self.connection), (2, self.updates), (2, self.erasure), (3, self.devices),
-                            (4, self.people), (4, self.mention), (5, self.room), (6, self.threads)):
-            if self.level >= level:
-                part()
-        if self.level == 1:
-            self.first_forms()
+        for part in (self.messages, self.connection, self.updates, self.erasure, self.devices, self.people, self.mention, self.room,
+                     self.threads):
+            part()
 
     def every_slot(self) -> None:
         for number in range(18):
@@ -105,16 +102,6 @@ class Writes:
             elif end == "purged":
                 stream.ok("/channel/delete", purge=1)
 
-    def first_forms(self) -> None:
-        """A denied member, whose conversation is removed and not suspended.  A stream that a stop saves in pieces."""
-        group = self.group("denying", "ann", "denied")
-        group.send("hello", wait=1)
-        srv.wait_for(lambda: len(self.ok("/conversation/sync", uid="denied", msg_count=1)) == 1, 60, "the conversation")
-        group.ok("/channel/blacklist_add", uids=["denied"])
-        stream = self.group("open", "ann")
-        stream.send("{}", client_msg_no="m", is_stream=1, wait=1)
-        stream.ok("/message/event", client_msg_no="m", event_id="e", event_type="stream.delta", payload={"kind": "text", "delta": "begun"})
-
     def expiry(self, data: Path) -> None:
         """Returns when the retention has removed a message."""
         before = logged(data)["OVER"]
@@ -132,7 +119,7 @@ class Writes:
         self.ok("/user/token", uid=f"{self.name}-expiring", token="t", expire=FAR_S)
         message = self.ann.send(text("first draft"), wait=1)
         self.ann.ok("/message/update", **edit(message, text(f"word edited {self.name}")))
-        for user, emoji in (self.ben, STYLED), (self.ben, PLAIN), (self.ann, PLAIN):    # 0.2.0 stores both spellings.
+        for user, emoji in (self.ben, STYLED), (self.ben, PLAIN), (self.ann, PLAIN):
             user.ok("/message/reaction", message_id=message, emoji=emoji, on=True)
 
     def erasure(self) -> None:
@@ -143,8 +130,7 @@ class Writes:
         User(self.node, uid, channel_id="ann", channel_type=1).send("erased too", wait=1)
         user.ok("/message/reaction", message_id=User(self.node, "ann", **user.channel).send("it stays", wait=1), emoji="+1", on=True)
         user.ok("/channel/read", message_seq="2")
-        if self.level >= 4:
-            self.ok("/profile/set", login_uid=uid, name="Erased")
+        self.ok("/profile/set", login_uid=uid, name="Erased")
         self.manage("user/erase", {"uid": uid})
         srv.wait_for(lambda: self.manage(f"user/erase?uid={uid}")["state"] == "done", 120, "the erasure")
         self.manage("user/ban", {"uid": f"{self.name}-banned", "banned": True})
@@ -156,7 +142,6 @@ class Writes:
         self.ok("/store/delete", partition=self.name, key="deleted")
 
     def token_spellings(self) -> None:
-        """0.3.0 stores an APNs token as it is given."""
         token = APNS_TOKEN.hex()
         for uid, spelling in ("upper", token.upper()), ("spaced", f"<{APNS_TOKEN.hex(' ', 4)}>"), ("mixed", token.replace("a", "A")):
             pushed.register(self.node, uid, "old", provider="apns", token=spelling)
@@ -206,6 +191,6 @@ class Writes:
                 kept[target["file_id"]] = content
             else:
                 self.ann.ok("/message/revoke", message_id=message)
-        if self.level >= 8:     # The leader notes the time of a file's end a moment later.
-            srv.wait_for(lambda: logged(data)["FILE_STEPS"] > before, 120, "the end of the file")
+        # The leader notes the time of a file's end a moment later.
+        srv.wait_for(lambda: logged(data)["FILE_STEPS"] > before, 120, "the end of the file")
         return kept

@@ -1,4 +1,4 @@
-"""What record.py and test_recorded.py agree on.  recorded/README describes the recordings."""
+"""What record.py and the tests of its archives agree on.  recorded/README describes the recordings."""
 import gzip
 import json
 import random
@@ -62,8 +62,8 @@ def await_webhooks(node: srv.Server) -> None:
                  60, "the webhooks")
 
 
-def cluster_of(options: dict[str, Any], count: int = 3) -> three.Cluster:
-    cluster = three.Cluster(options, count)
+def cluster_of(options: dict[str, Any], count: int = 3, **more: Any) -> three.Cluster:
+    cluster = three.Cluster(options, count, **more)
     for port, node in enumerate(cluster.nodes, FIRST_PORT):
         node.ports["cluster"] = port
     cluster.write_config()

@@ -1,5 +1,4 @@
-"""The released builds, and test servers that can switch between them and the current build."""
-import functools
+"""The releases, and test servers that can switch between the previous one and the current build."""
 import importlib.util
 import os
 import pathlib
@@ -27,46 +26,43 @@ OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"
 
 
 class Release:
-    def __init__(self, commit, version, level, targets="all examples mirror", options=None):
-        self.commit, self.targets = commit, targets.split()
-        self.tree, self.version, self.level = BUILD / "compat" / commit, version, level
+    def __init__(self, commit, version, level, options=None):
+        self.commit, self.tree, self.version, self.level = commit, BUILD / "compat" / commit, version, level
         self.server = self.tree / "build/wkim-server"
-        self.options = srv.merged(OPTIONS, {"feed": {"on": True}} if level >= 2 else {}) | (options or {})
+        self.own_options = options or {}
+        self.options = srv.merged(OPTIONS, {"feed": {"on": True}}) | self.own_options
 
-    def build(self):
-        subprocess.run(["sh", ROOT / "test/compat/build.sh", self.commit, *self.targets], check=True)
+    def build(self, *targets):
+        subprocess.run(["sh", ROOT / "test/compat/build.sh", self.commit, *targets], check=True)
 
 
-FIRST = Release("9114ef45", "", 1, "server")
+# Each release has an archive in recorded/.  Only the previous one is built.
+FIRST = Release("9114ef45", "", 1)
 NUMBERED = [
-    Release("3ff2f577", "0.1.0", 1, "server examples"),
-    Release("69c2cc8b", "0.2.0", 2, "server examples mirror"),
-    Release("1e9a0660", "0.3.0", 3, "server examples mirror"),
-    Release("e7f753c0", "0.4.0", 4, "server examples mirror"),
-    Release("1200d9ea", "0.5.0", 5, "server examples mirror"),
-    Release("06dae310", "0.6.0", 6, "server examples mirror"),
-    Release("38844edc", "0.7.0", 7, "server examples mirror"),
+    Release("3ff2f577", "0.1.0", 1),
+    Release("69c2cc8b", "0.2.0", 2),
+    Release("1e9a0660", "0.3.0", 3),
+    Release("e7f753c0", "0.4.0", 4),
+    Release("1200d9ea", "0.5.0", 5),
+    Release("06dae310", "0.6.0", 6),
+    Release("38844edc", "0.7.0", 7),
     Release("107f96da", "0.8.0", 7),
     Release("1ccc7bde", "0.9.0", 8, options={"defaults": "0.7"}),     # With this line, it behaves as today's build.
 ]
-V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9 = NUMBERED
+V0_1, V0_4, V0_8, V0_9 = (NUMBERED[minor - 1] for minor in (1, 4, 8, 9))
 PREVIOUS = NUMBERED[-1]
 FLOOR = int(re.findall(r"WK_LEVEL_FLOOR (\d+)", (ROOT / "lib/base/level.h").read_text())[0])
 LONG = bool(os.environ.get("LONG"))
 
 
 def long(test):
-    """Tags a slow test of an older release, which only `make compat LONG=1` runs."""
+    """Tags a test that needs the build of 0.8.0, which only `make compat LONG=1` makes."""
     return test if LONG else None
 
 
-def from_a_lower_level(test):
-    """Tags a test that needs an older feature level.  In place of a release with today's, it gets the last one before that."""
-    @functools.wraps(test)
-    def with_that_release(self):
-        self.old = [release for release in NUMBERED if release.level <= min(self.old.level, LEVEL - 1)][-1]
-        test(self)
-    return with_that_release
+def with_a_new_level(test):
+    """Tags a test of `wkim-server upgrade`, which has something to do only if this build has a higher level than the previous release."""
+    return test if PREVIOUS.level < LEVEL else None
 
 
 def run(*argv, code=0, **more):
@@ -168,7 +164,8 @@ class Case(srv.Running, unittest.TestCase):
 
 
 if __name__ == "__main__":  # make compat-builds
-    for release in (FIRST, *NUMBERED):
-        release.build()
+    PREVIOUS.build("all", "examples", "mirror")
+    if LONG:
+        V0_8.build("all")
     if not (PREVIOUS.tree / ADAPTER).exists():
         run("npm", "run", "prepare", cwd=PREVIOUS.tree / "bindings/typescript")

@@ -1,20 +1,19 @@
-COMPAT_TESTS := test_rolling test_configurations test_given_up test_programs test_data test_bindings test_consumers test_names \
-  test_backup_levels test_search_levels test_level_3 test_level_4 test_level_5 test_level_8 test_enforce test_erasures \
-  test_wrong_clock test_full_folder test_adapter test_conversion test_examples file_model.InFolder $(if $(LONG),test_between)
+COMPAT_TESTS := test_rolling test_configurations test_floor_builds test_given_up test_programs test_data test_bindings test_consumers \
+  test_names test_full_folder test_adapter test_conversion test_examples file_model.InFolder
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv btrfs-progs e2fsprogs xfsprogs \
 	  $(DEPS_GUIDES) nginx caddy prometheus prometheus-alertmanager curl jq)
 	@$(MAKE) -j$(JOBS) --no-print-directory all mirror $(B)/test/fault/shim.so
-	@JOBS=$(JOBS) python3 test/compat/releases.py
+	@JOBS=$(JOBS) LONG=$(LONG) python3 test/compat/releases.py
 	@python3 test/compat/test_bindings.py
 	@cd test/compat/goapi && go build -buildvcs=false -o ../../../build/compat/goapi
 
-compat: compat-builds app-packages ## data, programs and clusters of earlier releases work with this build (ONLY=test_data, LONG=1)
+compat: compat-builds app-packages ## data, programs and clusters of the previous release work with this build (ONLY=test_data, LONG=1)
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
 	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel \
-	  $(if $(ONLY),,"sh test/network.sh python3 test/guides/manual.py $(B) test/compat/setup.md") \
+	  $(if $(LONG),$(if $(ONLY),,"sh test/network.sh python3 test/guides/manual.py $(B) test/compat/setup.md")) \
 	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
 
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature and field
@@ -25,10 +24,11 @@ RECORDED := $(patsubst test/compat/recorded/%.tar.xz,%,$(wildcard test/compat/re
 old-data: all mirror $(B)/test/fault/shim.so ## the recorded data of every release opens whole; needs no old build (root; RELEASES=0.4.0)
 	$(call install_deps,$(DEPS_TEST) postgresql xz-utils)
 	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel $(foreach r,$(or $(RELEASES),$(RECORDED)),\
-	  "env RELEASES=$(r) sh test/network.sh python3 test/compat/compat.py test_recorded")
+	  "env RELEASES=$(r) sh test/network.sh python3 test/compat/compat.py test_recorded") \
+	  $(if $(RELEASES),,$(foreach t,FromLevel1 FromLevel7,"sh test/network.sh python3 test/compat/compat.py test_floor.$(t)"))
 
-record-data: compat-builds ## record the data of a new release in test/compat/recorded (root; RELEASES=0.9.0)
-	@sh test/network.sh unshare -u sh -c 'hostname recorder && exec python3 test/compat/record.py $(RELEASES)'
+record-data: compat-builds ## record the data of the previous release in test/compat/recorded (root)
+	@sh test/network.sh unshare -u sh -c 'hostname recorder && exec python3 test/compat/record.py'
 
 .PHONY: file-model
 file-model: compat-builds s3-tools ## long random runs of attachments on three nodes, in a folder and on SeaweedFS (WKIM_TEST_SEED=7)

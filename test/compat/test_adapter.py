@@ -1,10 +1,7 @@
-"""The adapter against older servers, and the previous release's adapter against this build."""
-import os
-import sys
-import unittest
+"""The adapter against the previous server, and the previous adapter against this build."""
 from pathlib import Path
 
-from releases import ADAPTER, NEW, PREVIOUS, ROOT, V0_8, Case, run, start
+from releases import ADAPTER, NEW, PREVIOUS, ROOT, Case, run, start
 
 # isort: split
 import client_api
@@ -31,10 +28,3 @@ class App(Case):
 
     def test_this_adapter_with_the_previous_server(self) -> None:
         self.check(ROOT / ADAPTER, PREVIOUS.server, defaults="0.7")
-
-
-class OlderServer(unittest.TestCase):
-    """A server of 0.8.0 knows neither include_state nor the positions in hints."""
-
-    def test_a_session_of_the_adapter_and_of_the_simulated_user(self) -> None:
-        run(sys.executable, ROOT / "test/perf/test_app_user.py", env={**os.environ, "OLDER_SERVER": str(V0_8.server)})

@@ -3,7 +3,7 @@ import json
 import shutil
 import sys
 
-from releases import BUILD, NEW, ROOT, V0_8, Case, command, run, srv, start
+from releases import BUILD, NEW, ROOT, Case, command, run, srv, start
 
 # isort: split
 from feed import Sink
@@ -102,7 +102,3 @@ class Consumers(Case):
             shutil.rmtree(node.root / "data")
             command(NEW, node, word, node.root / folder)
             self.assertEqual(append(new), "++++")
-
-
-class ConsumersOfLevel7(Consumers):
-    old = V0_8

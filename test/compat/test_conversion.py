@@ -11,12 +11,12 @@ import pathlib
 import random
 import re
 import runpy
-import shutil
 import socket
 import sys
 import tempfile
 
-from releases import NEW, ROOT, V0_4, V0_5, Case, launch, run, srv, start, wkproto
+from recordings import CHATS, MESSAGES, TABLE_OPTIONS, TABLE_SAMPLES, TABLES, payload, unpack
+from releases import NEW, PREVIOUS, ROOT, Case, launch, run, srv
 
 sys.path.append(str(ROOT / "test/fault"))
 from disks import MIB, Disk
@@ -24,18 +24,8 @@ from disks import MIB, Disk
 Faults = runpy.run_path(str(ROOT / "test/fault/load.py"))["Faults"]
 KINDS, CODECS = ("ext4", "xfs", "btrfs", "ext3"), ("lz4", "zstd", "none")
 ROUNDS = int(os.environ.get("WKIM_TEST_ROUNDS", len(KINDS)))
-CHATS, MESSAGES = 6, 100
-OPTIONS = {"cluster": {"slotCount": 2}, "storage": {"reserve": "1MiB", "segmentSize": "1MiB"}}
-
-
-def text(chat, seq):
-    """LZ4 halves it, and ZSTD at its default level halves that again."""
-    source = random.Random(chat * 10000 + seq)
-    return b"".join(source.randbytes(100).hex().encode() * 2 for _ in range(100))
-
-
-def noise(chat, seq):
-    return random.Random(chat * 10000 + seq).randbytes(30000)
+STRANDED = {"stranded-on-tmpfs": "lz4-none-text", "stranded-on-btrfs": "lz4-lz4-noise"}     # what 0.5.0 has made of which sample
+STRANDED_FREE = MIB // 4
 
 
 def probe(node, path, port="http"):
@@ -48,38 +38,21 @@ class Conversion(Case):
     @classmethod
     def setUpClass(cls):
         cls.samples = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-
-    def sample(self, codecs, payload):
-        """A data folder of 0.4.0 with two tables of messages, one in each codec."""
-        root = self.samples / "-".join((*codecs, payload.__name__))
-        if root.exists():
-            return root / "data"
-        root.mkdir()
-        node = self.serve(srv.merged(OPTIONS, {"storage": {"memtableSize": "256MiB"}}), start=False, root=root)
-        for half, codec in enumerate(codecs):
-            node.options["storage"]["compression"] = codec
-            node.write_config()
-            start(V0_4.server, node)
-            for chat in range(CHATS):
-                node.post("/channel", {"channel_id": f"g{chat}", "channel_type": 2, "subscribers": ["ann"]})
-            ann = wkproto.login(node.tcp, "ann")
-            for seq in range(half * MESSAGES // 2 + 1, (half + 1) * MESSAGES // 2 + 1):
-                for number in [ann.send(f"g{chat}", 2, payload(chat, seq)) for chat in range(CHATS)]:
-                    self.assertEqual(ann.wait("SENDACK", 60, clientSeq=number)["reasonCode"], 1)
-            ann.close()
-            self.assertEqual(node.stop(), 0)
-        return root / "data"
+        unpack(TABLES, cls.samples, *TABLE_SAMPLES, *STRANDED)
 
     @contextlib.contextmanager
-    def old_node(self, kind, free, codecs=("lz4", "lz4"), codec="lz4", payload=noise):
+    def old_node(self, kind, free, sample="lz4-lz4-noise", codec="lz4"):
         """A stopped node on a disk of its own, with so many bytes free."""
         root = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
-        sample, self.payload = self.sample(codecs, payload), payload
+        self.payload = STRANDED.get(sample, sample).split("-")[-1]
         with Disk(root / "disk", 96 * MIB, kind) as self.disk:
-            shutil.copytree(sample, root / "disk/node")
+            data = root / "disk/node/data"
+            data.parent.mkdir()
+            # A conversion leaves holes, which free nothing on btrfs.
+            run("cp", "-a", "--sparse=" + ("auto" if sample == "stranded-on-tmpfs" else "never"), self.samples / sample, data)
             self.disk.leave_free(free)
-            options = srv.merged(OPTIONS, {"rootDir": str(root / "disk/node"), "storage": {"compression": codec}})
-            self.state, self.faults = root / "disk/node/data/state", Faults(root)
+            options = srv.merged(TABLE_OPTIONS, {"rootDir": str(data.parent), "storage": {"compression": codec}})
+            self.state, self.faults = data / "state", Faults(root)
             node = srv.Server(options, root=root, environment=self.faults.environment)
             try:
                 yield node
@@ -94,7 +67,7 @@ class Conversion(Case):
             _, page = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": f"g{chat}", "channel_type": 2,
                                                          "pull_mode": 1, "start_message_seq": 1, "limit": MESSAGES}, 120)
             found = [base64.b64decode(m["payload"]) for m in page["messages"]]
-            self.assertTrue(found == [self.payload(chat, seq) for seq in range(1, MESSAGES + 1)], (chat, len(found)))
+            self.assertTrue(found == [payload(self.payload, chat, seq) for seq in range(1, MESSAGES + 1)], (chat, len(found)))
         self.assertEqual(node.stop(), 0)
 
     def assert_start_fails(self, node):
@@ -116,12 +89,11 @@ class Conversion(Case):
         for number in range(ROUNDS):
             draw = random.Random(f"{srv.SEED} {number}")
             kind = KINDS[(srv.SEED + number) % len(KINDS)]
-            codecs, codec = (draw.choice(CODECS), draw.choice(CODECS)), draw.choice(CODECS)
-            free, payload = int(2 * MIB * 6 ** draw.random()), draw.choice((text, noise))
+            sample, codec, free = draw.choice(TABLE_SAMPLES), draw.choice(CODECS), int(2 * MIB * 6 ** draw.random())
             kills = [(draw.randrange(1, 90), draw.choice((srv.Server.kill, srv.Server.stop)))
                      for _ in range(draw.randrange(1, 3))]
-            with self.subTest(seed=srv.SEED, round=number, kind=kind, codecs=codecs, codec=codec, free=free, kills=kills), \
-                    self.old_node(kind, free, codecs, codec, payload) as node:
+            with self.subTest(seed=srv.SEED, round=number, kind=kind, sample=sample, codec=codec, free=free, kills=kills), \
+                    self.old_node(kind, free, sample, codec) as node:
                 for syncs, how in kills:
                     self.interrupt(node, syncs, how)
                 self.assert_serves_all(node)
@@ -161,22 +133,14 @@ class Conversion(Case):
             self.faults.end()
             self.assert_serves_all(node)
             self.assertIn("tables_converting percent=100", node.tail(1000))
-            self.assert_serves_all(node, V0_4.server)
-
-    def strand_with_0_5(self, node):
-        for _ in range(2):
-            launch(V0_5.server, node)
-            self.assert_start_fails(node)
-        self.assertTrue((self.state / "messages.part").exists())
+            self.assert_serves_all(node, PREVIOUS.server)
 
     def test_a_folder_that_0_5_left_half_converted_opens(self):
-        with self.old_node("tmpfs", 4 * MIB, ("lz4", "none"), "none", text) as node:  # the output outgrows the input
-            self.strand_with_0_5(node)
+        with self.old_node("tmpfs", STRANDED_FREE, "stranded-on-tmpfs", "none") as node:  # the output outgrows the input
             self.assert_serves_all(node)
 
     def test_or_the_message_says_how_much_space_it_needs(self):
-        with self.old_node("btrfs", 4 * MIB) as node:
-            self.strand_with_0_5(node)
+        with self.old_node("btrfs", STRANDED_FREE, "stranded-on-btrfs") as node:
             launch(NEW, node)
             self.assert_start_fails(node)
             more = int(re.findall(r"needs (\d+) MiB more", node.tail())[-1])

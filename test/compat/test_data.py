@@ -1,8 +1,8 @@
-"""Data folders, backups and bundles of a release open whole, and a single node can roll back."""
+"""Data folders, backups and bundles of the previous release open whole, and a single node can roll back."""
 import gzip
 import shutil
 
-from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, V0_3, V0_8, Case, command, from_a_lower_level, start, status
+from releases import LEVEL, NEW, Case, command, start, status, with_a_new_level
 
 
 def export(program, node, name):
@@ -12,9 +12,7 @@ def export(program, node, name):
     return {line for path in (node.root / name).glob("*.gz") for line in gzip.decompress(path.read_bytes()).splitlines()}
 
 
-class FirstRelease(Case):
-    old = FIRST
-
+class Folders(Case):
     def reopen(self, how):
         node = start(self.old.server, self.node())
         verify = self.fill(node)
@@ -23,8 +21,7 @@ class FirstRelease(Case):
         verify()
         self.assertEqual(status(node)["level"], self.old.level)
         # Exports also show the fields that no route returns.
-        exporter = V0_1 if self.old is FIRST else self.old
-        self.assertEqual(export(exporter.server, node, "old"), export(NEW, node, "new"),
+        self.assertEqual(export(self.old.server, node, "old"), export(NEW, node, "new"),
                          "the releases read the rows differently")
         command(NEW, node, "check-data")
 
@@ -33,22 +30,6 @@ class FirstRelease(Case):
 
     def test_after_kill(self):
         self.reopen("kill")
-
-
-class Level2(FirstRelease):
-    old = V0_2
-
-
-class Level3(FirstRelease):
-    old = V0_3
-
-
-class Level7(FirstRelease):
-    old = V0_8
-
-
-class Folders(FirstRelease):
-    old = PREVIOUS
 
     def test_rollback_reads_new_rows_and_log_entries(self):
         node = start(self.old.server, self.node())
@@ -59,7 +40,7 @@ class Folders(FirstRelease):
             verify()
         self.assertEqual(export(self.old.server, node, "old"), export(NEW, node, "new"))
 
-    @from_a_lower_level
+    @with_a_new_level
     def test_upgrade_survives_a_kill_and_locks_the_old_release_out(self):
         node = start(self.old.server, self.node())
         verify = self.fill(node)
@@ -120,13 +101,14 @@ class Copies(Case):
         command(NEW, start(NEW, node), "restore", folder, "--online")
         verify()
 
-    @from_a_lower_level
     def test_a_backup_of_the_new_level_needs_the_new_release(self):
         node = self.node()
         folder, verify = self.backup(NEW, node)
-        self.assertIn("a newer version wrote", command(self.old.server, node, "restore", folder, code=1))
+        if self.old.level < LEVEL:
+            self.assertIn("a newer version wrote", command(self.old.server, node, "restore", folder, code=1))
         command(NEW, node, "restore", folder)
-        self.assert_old_release_refuses(node)
+        if self.old.level < LEVEL:
+            self.assert_old_release_refuses(node)
         self.assertEqual(status(start(NEW, node))["level"], LEVEL)
         verify()
 
@@ -141,16 +123,3 @@ class Copies(Case):
         self.assertEqual(export(NEW, node, "new"), records)
         start(NEW, node)
         verify()
-
-
-class FoldersOfLevel1(Folders):
-    old = V0_1
-
-
-class CopiesOfLevel1(Copies):
-    old = V0_1
-
-
-class CopiesOfLevel7(Copies):
-    old = V0_8
-    test_a_backup_of_the_new_level_needs_the_new_release = None     # Copies runs it with this release.

@@ -1,28 +1,22 @@
-"""The tables of 0.4.0, which compacted in whole runs, convert on a disk that is 80 % full and can go back."""
+"""The tables of 0.4.0, which compacted in whole runs, convert on a disk that is 80 % full and then open in the previous release."""
 import base64
-import random
 import re
 import runpy
 import shutil
 
-from releases import NEW, NUMBERED, ROOT, Case, command, launch, run, srv, start, wkproto
-
-CHATS, MESSAGES, PAYLOAD_BYTES = 40, 250, 10000
-
-
-def payload(chat, seq):
-    return random.Random(chat * 10000 + seq).randbytes(PAYLOAD_BYTES)
+from recordings import FULL_CHATS as CHATS
+from recordings import FULL_MESSAGES as MESSAGES
+from recordings import TABLES, payload, unpack
+from releases import NEW, ROOT, Case, command, launch, run, srv, start, wkproto
 
 
 class FullFolder(Case):
-    old = NUMBERED[3]
-
     def assert_history(self, node, first):
         for chat in range(CHATS):
             _, page = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": f"g{chat}", "channel_type": 2,
                                                          "pull_mode": 1, "start_message_seq": 1, "limit": MESSAGES}, 120)
             found = [base64.b64decode(m["payload"]) for m in page["messages"] if m["message_seq"] <= MESSAGES]
-            self.assertTrue(found == [payload(chat, seq) for seq in range(first, MESSAGES + 1)], (chat, len(found)))
+            self.assertTrue(found == [payload("noise", chat, seq) for seq in range(first, MESSAGES + 1)], (chat, len(found)))
 
     def kill_during_conversion(self, node, state):
         faults = runpy.run_path(str(ROOT / "test/fault/load.py"))["Faults"](self.folder)
@@ -38,7 +32,6 @@ class FullFolder(Case):
 
         for piece in "0.sst", "9.sst":
             kill_when((part / piece).exists, 100)
-        self.assertIn("is newer than", command(self.old.server, node, "server", code=1))
         self.assertIn("half converted", command(NEW, node, "repair-data", code=2))
         kill_when(lambda: not part.exists(), 30)
         for syncs in range(2, 12):  # while the family is replaced
@@ -50,6 +43,8 @@ class FullFolder(Case):
         disk.mkdir()
         run("mount", "-t", "tmpfs", "-o", "size=2g", "none", disk)
         self.addCleanup(run, "umount", disk)
+        unpack(TABLES, disk, "full")
+        (disk / "full").rename(disk / "data")
         storage = {"memtableSize": "4MiB", "logSize": "8MiB", "segmentSize": "1MiB"}
         node = self.serve({"storage": storage, "cluster": {"slotCount": 6}, "api": {"metrics": True}},
                           start=False, root=self.folder)
@@ -64,17 +59,6 @@ class FullFolder(Case):
             client.close()
             self.assertEqual(reasons, {1})
 
-        start(self.old.server, node)
-        for chat in range(CHATS):
-            node.post("/channel", {"channel_id": f"g{chat}", "channel_type": 2, "subscribers": ["ann"]})
-        ann = wkproto.login(node.tcp, "ann")
-        for seq in range(1, MESSAGES + 1):
-            for number in [ann.send(f"g{chat}", 2, payload(chat, seq)) for chat in range(CHATS)]:
-                self.assertEqual(ann.wait("SENDACK", 60, clientSeq=number)["reasonCode"], 1)
-            if seq % 10 == 0:
-                srv.wait_for(lambda: not compacting(), 300)
-        ann.close()
-        node.stop()
         self.assertGreater(max(table.stat().st_size for table in disk.rglob("*.sst")), 40 << 20)
         size = shutil.disk_usage(disk).used * 5 // 4
         run("mount", "-o", f"remount,size={size}", disk)

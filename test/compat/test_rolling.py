@@ -1,14 +1,14 @@
-"""Nodes of a release and of the current build form one cluster."""
+"""Nodes of the previous release and of the current build form one cluster."""
 import contextlib
 import re
 import shutil
+import subprocess
 
-from load import Load
-from releases import LEVEL, NEW, V0_1, V0_6, Case, command, console, from_a_lower_level, launch, long, run, srv, start, status, three, wkproto
+from load import CHANNELS, Load, history
+from releases import LEVEL, NEW, Case, command, launch, run, srv, start, status, three, with_a_new_level, wkproto
 
 # isort: split
 import checksums
-import trimming
 
 
 class Clusters(Case):
@@ -89,7 +89,7 @@ class Rolling(Clusters):
         fragile = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "slotReplicaCount": 1}})
         says(fragile.nodes[0], 1, "slots would have no majority without it")
 
-    @from_a_lower_level
+    @with_a_new_level
     def test_upgrade_names_the_member_that_prevents_it(self):
         cluster = self.cluster(NEW, self.old.server, NEW)
         first, second, third = cluster.nodes
@@ -139,71 +139,40 @@ class Mixed(Clusters):
         self.settle(cluster, self.old.level)
         verify()
 
-    def test_retention_waits_for_the_last_old_node_and_not_for_the_upgrade(self):
-        """A node before 0.7.0 cannot report its limits, so the others cannot tell what it wants to keep."""
-        self.old = min(self.old, V0_6, key=lambda release: release.level)
-        cluster = three.Cluster({"cluster": {"slotCount": trimming.SLOTS}, "retention": {"on": True, "scanInterval": "1s"}})
+    def test_either_release_backs_up_a_mixed_cluster_and_the_other_restores_it(self):
+        old = self.old.server
+        cluster = three.Cluster(self.old.options, count=4)
         self.addCleanup(self.end, cluster)
-        *new, old = cluster.nodes
-        for node in new:
-            node.options["retention"] = {**node.options["retention"], "maxMessages": 2}
-            node.write_config()
-        launch(self.old.server, old)
-        for node in new:
-            launch(NEW, node)
+        for node in cluster.nodes:
+            launch(old, node)
         cluster.wait()
-        trimming.write(old, 4)
-        srv.eventually(lambda: self.assertEqual(trimming.problems(new[0]), [("retention_paused", (
-            "retention is paused, because the settings of node 1003 are unknown: it runs a release before 0.7.0"))]), 60)
-        srv.eventually(lambda: self.assertIn("may be stopped", command(NEW, old, "status", "--ok-to-stop")), 60)
-        old.options["retention"] = {**old.options["retention"], "maxMessages": 3}
-        old.write_config()
-        start(NEW, old)
-        trimming.await_lengths(old, 3)
+        for node in cluster.nodes[2:]:
+            start(NEW, node)
+        for node in cluster.nodes:
+            srv.eventually(lambda node=node: command(NEW, node, "status"), 120)
+        cluster.settle()
+        self.assertTrue(all(node["replicas"] < 6 for node in status(cluster)["nodes"]), "a node needs no peer")
+        load = self.load(cluster)
+        load.stop()
+        expected = [history(cluster, channel) for channel in CHANNELS]
+        for writer, reader, node in (old, NEW, cluster.nodes[0]), (NEW, old, cluster.nodes[3]):
+            self.assertIn("6 of 6 slots", command(writer, node, "backup", "whole"))
+            stream = node.root / "stream"
+            stream.write_bytes(subprocess.check_output([writer, "backup", "-", "--dedup", "-c", node.config], timeout=600))
+            for backup in node.root / "data/backups/whole", stream:
+                restored = self.node()
+                command(reader, restored, "restore", backup)
+                self.assertEqual(status(start(reader, restored))["level"], self.old.level)
+                self.assertEqual([history(restored, channel) for channel in CHANNELS], expected)
 
-    @from_a_lower_level
     def test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node(self):
         cluster = self.cluster(NEW, NEW, NEW)
         self.settle(cluster, LEVEL)
         late = cluster.nodes[2]
         late.kill()
         shutil.rmtree(late.root / "data")
-        launch(self.old.server, late)
-        srv.eventually(lambda: self.assertIn(f"the cluster is at {LEVEL}: install a newer release", late.tail()))
+        if self.old.level < LEVEL:
+            launch(self.old.server, late)
+            srv.eventually(lambda: self.assertIn(f"the cluster is at {LEVEL}: install a newer release", late.tail()))
         start(NEW, late)
         self.settle(cluster, LEVEL)
-
-
-class FromLevel1(Rolling):
-    old = V0_1
-    test_upgrade_and_rollback_under_load_lose_nothing = long(Rolling.test_upgrade_and_rollback_under_load_lose_nothing)
-
-    def test_passwords_survive_an_upgrade_that_also_rotates_the_join_token(self):
-        cluster = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "joinToken": "old"}})
-        nodes = cluster.nodes
-        passwords, tokens = [console.password(n) for n in nodes], [console.admin(n) for n in nodes]
-        for i, node in enumerate(nodes):
-            node.options["cluster"].update(joinToken="new", previousJoinToken="old")
-            node.write_config()
-            start(NEW, node)
-            self.settle(cluster, self.old.level)
-            self.chat(cluster, f"step{i}-")
-            self.assertEqual(console.statuses(nodes, console.admin(node)), [200 if n is node else 401 for n in nodes])
-        srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/upgrade", {})[0], 200))
-        srv.eventually(lambda: self.assertEqual([console.statuses(nodes, t) for t in tokens], [[200] * 3] * 3))
-        self.assertEqual([console.password(n) for n in nodes], passwords)
-        for password in passwords:
-            console.login(nodes[0].ports["manager"], "admin", password)
-
-    def test_relaying_and_erasure_wait_for_the_upgrade(self):
-        cluster = self.cluster(*[self.old.server] * 3)
-        node = cluster.nodes[0]
-        start(NEW, node)
-        self.settle(cluster, self.old.level)
-        port, token = node.ports["manager"], console.login(node.ports["manager"], "root", "root-pw")
-        for path, body in (("logs?on_node=1002", None), ("user/erase", {"uid": "ann"})):
-            code, answer = console.call(port, "/manager/v1/" + path, body, token)
-            self.assertEqual(code, 409, answer)
-            self.assertIn("wkim-server upgrade", answer["error"]["message"])
-        nodes = console.call(port, "/manager/v1/overview", token=token)[1]["nodes"]
-        self.assertEqual([(n["online"], "values" in n) for n in nodes], [(True, True), (True, False), (True, False)])

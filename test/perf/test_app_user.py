@@ -19,7 +19,6 @@ from app_user import AppUser, Key, fields_of
 from device import Json, Times
 from programs import ROOT, SERVER, Api, LimitedNode, Node, Wkim, stop_all
 
-OLDER = os.environ.get("OLDER_SERVER")  # a program without include_state, for ../compat/test_adapter.py
 TOKEN, LIMIT_S = "made-up", 60
 TEXT = json.dumps({"type": 1, "content": "text"}).encode()
 POSITIONS = ("completed_coverage", "update_cursor")  # whose values only count as set or not
@@ -98,7 +97,7 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
         folder = tempfile.TemporaryDirectory(prefix="wkim-perf-")
         self.addCleanup(folder.cleanup)
         self.addCleanup(stop_all)
-        node = Wkim(pathlib.Path(folder.name), "node", program=OLDER or SERVER, node=LimitedNode, settings={
+        node = Wkim(pathlib.Path(folder.name), "node", program=SERVER, node=LimitedNode, settings={
             "clientApi.addr": "", "storage.sync": "false", "external.ip": "127.0.0.1"}).nodes[0]
         self.api, real, simulated = Api(node.http), Real("real"), Simulated("simulated", node)
         await real.start(node)
@@ -150,10 +149,9 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
 
         await step("signing in", lambda side: side.do("sign_in"))
         opening = await step("opening a group", lambda side: side.do("open", side.group), read)
-        if not OLDER:
-            self.assertEqual([path for path in sorted(opening.elements()) if path[0] == "/"], ["/channel/messagesync", "/conversations/read"])
+        self.assertEqual([path for path in sorted(opening.elements()) if path[0] == "/"], ["/channel/messagesync", "/conversations/read"])
         reading = await step("a message in it", lambda side: self.peer_sends(side, side.group), "message", read)
-        self.assertEqual((reading["/conversations/read"], reading["/conversation/retry"] > 0), (1, bool(OLDER)))
+        self.assertEqual((reading["/conversations/read"], reading["/conversation/retry"] > 0), (1, False))
         await step("another member reads it", peer_changes("/conversations/read", "group", message_seq=2), "messages_changed")
         await step("a reaction", peer_changes("/message/reaction", "group", emoji="+", on=True), "messages_changed")
         await step("a recall", peer_changes("/message/revoke", "group"), "message_updated")

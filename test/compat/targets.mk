@@ -23,9 +23,10 @@ RECORDED := $(patsubst test/compat/recorded/%.tar.xz,%,$(wildcard test/compat/re
 .PHONY: old-data record-data
 old-data: all mirror $(B)/test/fault/shim.so ## the recorded data of every release opens whole; needs no old build (root; RELEASES=0.4.0)
 	$(call install_deps,$(DEPS_TEST) postgresql xz-utils)
-	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel $(foreach r,$(or $(RELEASES),$(RECORDED)),\
+	@SUITE_JOBS=$(or $(SUITE_JOBS),3) sh test/suites.sh --parallel $(foreach r,$(or $(RELEASES),$(RECORDED)),\
 	  "env RELEASES=$(r) sh test/network.sh python3 test/compat/compat.py test_recorded") \
-	  $(if $(RELEASES),,$(foreach t,FromLevel1 FromLevel7,"sh test/network.sh python3 test/compat/compat.py test_floor.$(t)"))
+	  $(if $(RELEASES),,$(foreach t,test_floor.FromLevel1 test_floor.FromLevel7 test_old_streams,\
+	  "sh test/network.sh python3 test/compat/compat.py $(t)"))
 
 record-data: compat-builds ## record the data of the previous release in test/compat/recorded (root)
 	@sh test/network.sh unshare -u sh -c 'hostname recorder && exec python3 test/compat/record.py'

@@ -259,6 +259,7 @@ class Recorded(Recording):
             self.assertCountEqual([json.loads(message["payload_json"])["content"] for message in answer["messages"]],
                                   [form.format(name) for form in ("word {} 消息", "word edited {}") for name in ("stored", "logged")])
         srv.eventually(found, 60)
+        self.assertEqual((node.root / "out.log").read_text().count("search_index_rebuilding"), self.old.level < 8)
 
     @needs(lambda release: release.level >= 2)
     def test_the_mirror_continues_in_its_tables(self) -> None:

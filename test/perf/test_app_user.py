@@ -8,7 +8,6 @@ import asyncio
 import base64
 import collections
 import json
-import os
 import pathlib
 import tempfile
 import unittest

@@ -4,7 +4,7 @@
  * A call with a login_uid is judged as that user.  Without one it acts as the back-end, which may
  * do everything.  A refusal has a wkim_reply_refusal:
  *   WKIM_EDENIED    "channel_not_accessible" (no member, or no such group), "forbidden" (the role,
- *                   ban or send_ban), "budget_exceeded", "moderation_refused" (the name),
+ *                   ban or send_ban), "budget_exceeded", "moderation_refused" (a new group),
  *                   "approval_required" (the invitation needs the owner to add the user)
  *   WKIM_ENOTFOUND  "member_not_found"
  *   WKIM_ECONFLICT  "group_full", "limit_reached", "owner_required", "idempotency_conflict" */

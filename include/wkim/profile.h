@@ -22,7 +22,7 @@ typedef struct wkim_profile {
     wkim_slice uid;
     wkim_slice channel_id;
     wkim_slice name;   /* one line of UTF-8 */
-    wkim_slice avatar; /* an http or https URL, or a file id from wkim_avatar_upload */
+    wkim_slice avatar; /* a file id from wkim_avatar_upload; the back-end may give an http(s) URL */
     wkim_slice extra;  /* UTF-8, for the application */
     uint8_t channel_type;
     /* A user's flags read as 0 for other users. */

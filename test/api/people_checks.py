@@ -71,7 +71,8 @@ class People:
 
     def check_profiles(self):
         whole = {"name": '<b>"安"</b> 👩‍💻', "avatar": "https://example.com/a.png", "extra": '{"bio":"a\nb"}'}
-        self.ann.ok("/profile/set", **whole)
+        self.ann.ok("/profile/set", name=whole["name"], extra=whole["extra"])
+        self.ok("/profile/set", uid="ann", avatar=whole["avatar"])
         self.ok("/profile/set", **ROOM, name="Room")
         asked = {"uids": ["nobody", "ann", "ann"], "channels": [ROOM, to("ann"), {**ROOM, "channel_id": "none"}]}
         for caller, name in (self.bob, "Room"), (self.eve, ""):

@@ -1,5 +1,6 @@
 """Groups that their members manage.  Races, restarts, backups and exports are in test/consistency."""
 import concurrent.futures
+import base64
 import json
 import time
 import unittest
@@ -163,17 +164,24 @@ class Groups(srv.Running, unittest.TestCase):
         self.backend("/channel/info", channel_id="ann", channel_type=1, send_ban=1)
         self.assertEqual(self.ann.refusal("/group/create"), FORBIDDEN)
 
-    def test_the_name_passes_moderation(self):
+    def test_every_new_group_passes_moderation(self):
         verdict = {"allow": False}
         hook = Endpoint(lambda *_: (200, {}, json.dumps(verdict).encode()))
         self.addCleanup(hook.close)
         self.start(webhook={"before_send": {"enabled": True, "http_addr": hook.url, "timeout": "20s"}})
-        self.assertEqual(self.ann.refusal("/group/create", name="rude"), (403, "moderation_refused"))
-        self.assertEqual(self.ann.ok("/conversation/list")["conversations"], [])
+        for name in {"name": "rude"}, {"name": ""}, {}:
+            self.assertEqual(self.ann.refusal("/group/create", uids=["bob"], **name), (403, "moderation_refused"))
+            status, answer = self.server.post("/group/create", {"login_uid": "ann", "uids": ["bob"], **name})
+            self.assertEqual((status, answer["code"]), (403, "moderation_refused"))
+        self.assertEqual([user.ok("/conversation/list")["conversations"] for user in (self.ann, self.bob)], [[], []])
         verdict["allow"] = True
         g = self.ann.ok("/group/create", name="徒步 <b>", uids=["bob"])
         self.assertEqual(self.bob.ok("/profiles", channels=[g])["channels"][0]["name"], "徒步 <b>")
         self.assertIn("name", self.ann.call("/group/create", {"name": "x" * 101})[1]["msg"])
+        for given in "", "Named by the moderator":
+            verdict["payload"] = base64.b64encode(json.dumps({"content": given}).encode()).decode()
+            g = self.ann.ok("/group/create", uids=["bob"])
+            self.assertEqual(self.bob.ok("/profiles", channels=[g])["channels"][0]["name"], given)
 
     def test_limits_and_bad_requests(self):
         self.start(storage={"sync": False})

@@ -81,7 +81,11 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.start()
         private = self.ann.ok("/file/upload", **ROOM, size=1, content_type="image/png")["file_id"]
         longest = {"name": "😀" * 100, "avatar": "https://" + "a" * 2040, "extra": "x" * 2048}
-        self.ann.ok("/profile/set", **longest)
+        self.ok("/profile/set", uid="ann", avatar=longest["avatar"])
+        self.ann.ok("/profile/set", name=longest["name"], extra=longest["extra"])
+        for url in "javascript:alert(1)", 'https://a/"x', longest["avatar"] + "a", private:
+            status, answer = self.server.post("/profile/set", {"uid": "ann", "avatar": url})
+            self.assertEqual((status, "avatar" in answer["msg"]), (400, True), url)
         for path, field, values in [
                 ("/profile/set", "name", ["x" * 101, "a\nb", "a\0b", "\u202egnp", " \u3000", 5, None]),
                 ("/profile/set", "avatar", ["javascript:alert(1)", 'https://a/"x', longest["avatar"] + "a", private]),
@@ -100,17 +104,31 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.assertEqual(self.eve.refusal("/profile/set", **to("ann"), name="x")[0], 400)
         self.assertEqual(self.profile("ann"), {"uid": "ann", **longest})
 
+    def test_only_the_back_end_sets_the_url_of_an_avatar(self):
+        self.start()
+        self.ok("/group/member", **ROOM, member="ann", role="owner")
+        for of, whose in ({}, {"uid": "ann"}), (ROOM, ROOM):
+            self.ok("/profile/set", **whose, avatar="https://example.com/ours.png")
+            for url in "https://example.com/a.png", "HTTP://example.com/a.png":
+                change = {**of, "name": "New", "avatar": url}
+                for status, answer in self.ann.call("/profile/set", change), self.server.post("/profile/set", {"login_uid": "ann", **change}):
+                    self.assertEqual((status, answer.get("code")), (400, "invalid_request"))
+                    self.assertIn("only the back-end may set a URL", answer["msg"])
+        seen = self.bob.ok("/profiles", uids=["ann"], channels=[ROOM])
+        self.assertEqual([(p["name"], p["avatar"]) for p in seen["users"] + seen["channels"]], [("", "https://example.com/ours.png")] * 2)
+
     def test_locks_roles_and_moderation(self):
         def moderate(offer):
             payload = json.loads(base64.b64decode(offer["payload"]))
             offers.append((offer["from_uid"], offer["channel_id"], offer["client_msg_no"]))
             content = payload["content"].replace("darn", "****").replace("long", "x" * 101)
-            return {"allow": "evil" not in str(payload), "payload": b64(json.dumps({"content": content}))}
+            return {"allow": "evil" not in str(payload) and picture != payload["avatar"], "payload": b64(json.dumps({"content": content}))}
 
         offers = []
         self.start(webhook={"before_send": {"enabled": True, "http_addr": self.endpoint(moderate), "timeout": "20s"}})
+        picture = self.ann.ok("/file/upload", **PICTURE)["file_id"]
         self.ann.ok("/profile/set", name="darn Ann", extra="kept")
-        for change in {"name": "evil"}, {"extra": "evil"}, {"avatar": "https://evil.example"}, {"name": "long"}:
+        for change in {"name": "evil"}, {"extra": "evil"}, {"avatar": picture}, {"name": "long"}:
             self.assertEqual(self.ann.refusal("/profile/set", **change), (403, "moderation_refused"))
         self.assertEqual(self.profile("ann"), {"uid": "ann", "name": "**** Ann", "avatar": "", "extra": "kept"})
         self.ok("/profile/set", uid="ann", name="darn", name_locked=True)

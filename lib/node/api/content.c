@@ -195,6 +195,8 @@ static enum im_refusal content_rewrite_profile(struct wk_content *c, struct wk_a
     (void)content_take(&to->avatar, message, "avatar");
     (void)content_take(&to->extra, message, "extra");
     const bool valid = content_take(&to->name, message, "content") && !im_profile_problem(to);
+    if (a->call.op == IM_GROUP_CREATE && to->name.n)
+        c->profile.fields |= WKIM_PROFILE_NAME;
     wk_buf_bytes(out, a->call.in->p, c->at);
     im_profile_change_encode(out, &c->profile);
     json_decref(message);

@@ -477,7 +477,7 @@ static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice 
 {
     const uint16_t op = r->action == WKIM_GROUP_CREATE ? IM_GROUP_CREATE : IM_GROUP_CHANGE;
     const struct im_profile_change profile = {
-        .key = r->key, .actor = r->actor, .fields = WKIM_PROFILE_NAME, .to.name = name
+        .key = r->key, .actor = r->actor, .fields = name.n ? WKIM_PROFILE_NAME : 0, .to.name = name
     };
     const wkim_slice code =
         r->action == WKIM_GROUP_INVITE ? im_invite_at(r->invite, 0).code : WK_LIT("");
@@ -490,7 +490,7 @@ static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice 
     wk_buf_fini(&t.id);
     im_group_change_encode(&t.request, r);
     const size_t profile_at = t.request.n;
-    if (op == IM_GROUP_CREATE && name.n)
+    if (op == IM_GROUP_CREATE)
         im_profile_change_encode(&t.request, &profile);
     rc = wk_api_prepare(&a, n, op, t.slot, &t.request, code, q, tag);
     if (a) {

@@ -75,6 +75,10 @@ static int profile_take_fields(struct im_profile_change *c, const wkim_profile *
         wk_api_check_given("avatar", c->to.avatar.p, c->to.avatar.n) != WKIM_OK ||
         wk_api_check_given("extra", c->to.extra.p, c->to.extra.n) != WKIM_OK)
         return WKIM_EINVAL;
+    /* Everybody who loads a URL tells its host their address. */
+    if (c->actor.n && c->to.avatar.n && !im_is_avatar_id(c->to.avatar))
+        return wk_refuse(WKIM_EINVAL, "avatar must be the file id of an avatar upload: only the "
+                                      "back-end may set a URL");
     const char *problem = im_profile_problem(&c->to);
     return problem ? wk_refuse(WKIM_EINVAL, "%s", problem) : WKIM_OK;
 }

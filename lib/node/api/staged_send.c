@@ -332,9 +332,10 @@ void wk_api_moderate_profile(struct wk_api_call *a, size_t at)
 {
     const wkim_slice in = wk_blob_slice(a->call.in);
     struct im_profile_change change;
+    /* A new group enters other users' lists, even if it has no name. */
     const bool staged =
         im_profile_change_decode(&change, wk_slice(in.p + at, in.n - at)) == WKIM_OK &&
-        change.actor.n && im_profile_has_text(&change.to);
+        change.actor.n && (a->call.op == IM_GROUP_CREATE || im_profile_has_text(&change.to));
 
     if (wk_checks_take(a, staged))
         return;

@@ -51,29 +51,19 @@ export function pictureUpload(id: string, logo: string): PictureField {
   };
 }
 
-// Without a bucket, a picture can only be linked.
-function pictureAddress(before: string): PictureField {
-  const input = h('input', { id: 'avatar-url', type: 'url', placeholder: 'https://', value: before });
-  return {
-    node: h('div', null, h('label', { for: input.id }, t('pictureAddress')), input),
-    value: async () => (input.value.trim() === before ? undefined : input.value.trim()),
-  };
-}
-
 export async function profileDialog(store: Store, group?: Chat): Promise<void> {
   const { id, type } = group ?? { id: store.uid, type: PERSON };
   await store.directory.ask(id, type);
   const before: Profile = store.directory.profile(id, type);
-  const { files } = store.config;
-  const picture = files ? pictureUpload(id, before.logo) : pictureAddress(before.avatar);
+  const picture = store.config.files ? pictureUpload(id, before.logo) : undefined;
   const name = h('input', { id: 'profile-name', maxlength: 100, autocomplete: 'off', autofocus: true, value: before.name });
   const submit = async (): Promise<void> => {
-    const changes = { name: name.value.trim() === before.name ? undefined : name.value.trim(), avatar: await picture.value() };
+    const changes = { name: name.value.trim() === before.name ? undefined : name.value.trim(), avatar: await picture?.value() };
     if (group && changes.name === '') throw new Error(t('idMissing'));
     if (changes.name !== undefined || changes.avatar !== undefined) await store.connection.setProfile(changes, group);
   };
   const [title, label] = type === ROOM ? ['editRoom', 'roomId'] : group ? ['editGroup', 'groupId'] : ['editProfile', 'displayName'];
   formDialog({ title: t(title), verb: t('save'), submit },
-    files ? picture.node : null, h('label', { for: name.id }, t(label)), name,
-    !group && h('p', { class: 'hint' }, t('nameAbout', { uid: id })), !files && picture.node);
+    picture?.node ?? null, h('label', { for: name.id }, t(label)), name,
+    !group && h('p', { class: 'hint' }, t('nameAbout', { uid: id })));
 }

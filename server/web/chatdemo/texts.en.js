@@ -72,7 +72,7 @@ export const TEXTS = {
   sendOriginalAbout: 'This browser cannot read {name} as a picture, and so cannot remove its metadata. The file may tell where it was taken.',
   settings: 'Settings', editProfile: 'Edit profile', displayName: 'Name',
   nameAbout: 'People find you as @{uid}, which is shown beside your name.', choosePicture: 'Choose a picture',
-  removePicture: 'Remove picture', pictureAddress: 'Link to a picture', privacy: 'Privacy',
+  removePicture: 'Remove picture', privacy: 'Privacy',
   onlyKnown: 'Refuse messages from strangers',
   onlyKnownAbout: 'When this is on, only people you have written to can write to you or add you to a group.',
   blockedPeople: 'Blocked people', nobodyBlocked: 'You have not blocked anybody.', block: 'Block',

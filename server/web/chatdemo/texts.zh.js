@@ -68,7 +68,7 @@ export const TEXTS = {
   sendOriginal: '发送原文件？', sendOriginalAbout: '此浏览器无法将 {name} 读取为图片，因此无法移除其元数据。文件中可能含有拍摄地点。',
   settings: '设置', editProfile: '编辑资料', displayName: '昵称',
   nameAbout: '别人通过 @{uid} 找到你，它会显示在昵称旁边。', choosePicture: '选择头像', removePicture: '移除头像',
-  pictureAddress: '头像链接', privacy: '隐私', onlyKnown: '拒收陌生人消息',
+  privacy: '隐私', onlyKnown: '拒收陌生人消息',
   onlyKnownAbout: '开启后，只有你联系过的人才能给你发消息或邀请你进群。', blockedPeople: '黑名单',
   nobodyBlocked: '黑名单为空。', block: '加入黑名单', unblock: '移出黑名单',
   blockAbout: '{name} 将无法给你发消息、邀请你进群或查看你的在线状态。', youBlocked: '你已将对方加入黑名单。',

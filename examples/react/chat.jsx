@@ -49,7 +49,7 @@ function Message({ chat, message }) {
   return (
     <li data-key={key}>
       <b><Name chat={chat} channel={person(fromUID)} />:</b> {remoteExtra.revoke ? <i>recalled</i> : streamText || content.conversationDigest}
-      {content instanceof chat.MessageFile && content.url && <button onClick={download}>Download</button>}
+      {content instanceof sdk.MediaMessageContent && content.url && <button onClick={download}>Download</button>}
       {message.uploadProgress !== undefined && <progress value={message.uploadProgress} aria-label="Uploading" />}
       {status === sdk.MessageStatus.Wait && ' …'}
       {status === sdk.MessageStatus.Fail && <Retry chat={chat} message={message} />}
@@ -67,7 +67,7 @@ function Thread({ chat, channel }) {
     timeline.jump('newest');
   }
   function attach({ target }) {
-    for (const file of target.files) send(new chat.MessageFile(file));
+    for (const file of target.files) send(file.type.startsWith('image/') ? new sdk.MessageImage(file) : new chat.MessageFile(file));
     target.value = '';
   }
   return (
@@ -110,7 +110,7 @@ function Chats({ chat, uid, peer, onSignOut }) {
 function Session({ token, ...props }) {
   const [chat, setChat] = useState(null);
   useEffect(() => {
-    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE, store: localStorage, previewBytes: 1024 });
+    const installed = install(sdk, { url: CLIENT_API, uid: props.uid, token, cache: CACHE, previewBytes: 1024 });
     setChat(installed);
     return () => installed.close();
   }, [props.uid, token]);

@@ -9,11 +9,12 @@ import { json } from 'node:stream/consumers';
 import { withBrowser } from '../browser/browser.mjs';
 import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
+import { leaving } from './leaving.mjs';
 import { POSITIONS, animations, recording, tagged } from './samples.mjs';
 
 const SITE = 'http://127.0.0.1:8000';
 const server = await Server.one({ storage: { sync: false }, files: { dir: 'files', publicUrl: `${SITE}/im` },
-  limits: { sendPerSecond: 1000 }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000 } });
+  limits: { sendPerSecond: 1000 }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 1000, selfService: true } });
 const folder = path.join(repository, 'examples/react/');
 const script = createRequire(folder)('esbuild').buildSync({ bundle: true, write: false, preserveSymlinks: true, globalName: 'app',
   stdin: { resolveDir: folder, contents: `export * as sdk from 'wukongimjssdk'; export { install } from 'wkim-client';
@@ -210,6 +211,66 @@ async function sending(page, check, load) {
   }
 }
 
+// It runs in the page, and gives the size and the corners' colours of a picture as it is shown.
+async function looks(base64) {
+  const bitmap = await createImageBitmap(window.blobOf(base64));
+  const painter = new OffscreenCanvas(2, 2).getContext('2d');
+  Object.assign(painter, { imageSmoothingEnabled: false }).drawImage(bitmap, 0, 0, 2, 2);
+  return [bitmap.width, bitmap.height, ...painter.getImageData(0, 0, 2, 2).data];
+}
+
+async function uploading(page, check, load) {
+  const paint = async (type) => Buffer.from(await page.evaluate(async (as) => window.base64Of(await window.paint(as, [80, 40], 'lines')), type), 'base64');
+  const hasPosition = (file) => POSITIONS.some((position) => file.includes(position));
+  const looksOf = (file) => page.evaluate(looks, file.toString('base64'));
+  // Gives the stored file, or the code of the failure.
+  async function uploaded(file, how) {
+    const result = await page.evaluate(async ([base64, way]) => {
+      const { chat, app: { sdk } } = window;
+      const [blob, to] = [new Blob([window.blobOf(base64)], { type: 'image/jpeg' }), window.group('plain')];
+      const send = (content) => new Promise((done, fail) => {
+        chat.on('error', fail);
+        chat.im.chatManager.addMessageStatusListener(done);
+        chat.im.chatManager.send(content, to);
+      });
+      const last = async () => (await chat.im.chatManager.syncMessages(to, new sdk.SyncOptions())).at(-1);
+      const linkAfter = (action) => action.then(last).then(({ content }) => chat.fileUrl(to, content.url));
+      return {
+        image: () => linkAfter(send(new sdk.MessageImage(blob, 80, 40))),
+        file: () => linkAfter(send(new chat.MessageFile(blob, 'a.jpg'))),
+        edit: () => linkAfter(last().then((message) => chat.edit(message, new sdk.MessageImage(blob, 80, 40)))),
+        avatar: () => chat.setProfile({ avatar: blob }).then(() => chat.profile(new sdk.Channel('ann', 1), 0)).then(({ logo }) => logo),
+      }[way]().catch((error) => error.code ?? String(error));
+    }, [file.toString('base64'), how]);
+    return result.startsWith(SITE) ? Buffer.from(await (await fetch(result)).arrayBuffer()) : result;
+  }
+  await server.group('plain', ['ann', 'ben']);
+  for (const cached of [false, true]) {
+    await check(`${cached ? 'with' : 'without'} the cache, a MessageImage, an edit and an avatar lose the position and keep the orientation`, async () => {
+      await load(cached);
+      for (const type of ['jpeg', 'png', 'webp']) {
+        for (const [how, orientation] of [['image', 1], ['image', 6], ['edit', 3], ['avatar', 5]]) {
+          const photo = tagged[type](await paint(type), orientation, [80, 40]);
+          const stored = await uploaded(photo, how);
+          assert.ok(Buffer.isBuffer(stored) && hasPosition(photo) && !hasPosition(stored), `${type} as ${how}`);
+          assert.deepEqual(await looksOf(stored), await looksOf(photo), `${type} as ${how}`);
+        }
+      }
+      const photo = tagged.jpeg(await paint('jpeg'), 6);
+      assert.deepEqual(await uploaded(photo, 'file'), photo);
+    });
+  }
+  await check('a picture that only the browser can read loses its position, and one that nothing can read is not uploaded', async () => {
+    await load();
+    const jpeg = tagged.jpeg(await paint('jpeg'), 6);
+    const at = 4 + jpeg.readUInt16BE(4);
+    const stored = await uploaded(Buffer.concat([jpeg.subarray(0, at), Buffer.from('junk'), jpeg.subarray(at)]), 'image');
+    assert.deepEqual([hasPosition(stored), (await looksOf(stored)).slice(0, 2)], [false, [40, 80]]);
+    const heic = Buffer.concat([Buffer.from('\0\0\0\x18ftypheic'), ...POSITIONS]);
+    assert.deepEqual([await uploaded(heic, 'image'), await uploaded(heic, 'avatar'), count('PUT')], ['cannot_decode', 'cannot_decode', 1]);
+  });
+}
+
 // Waits until the cache has so many files.
 const saved = (page, files) => eventually('the files are saved', async () => files === await page.evaluate(() => new Promise((done) => {
   indexedDB.open('wkim:files').onsuccess = ({ target: { result: database } }) => {
@@ -312,7 +373,7 @@ try {
       Object.assign(proxy, { aheadS: 0, mostBytes: Infinity });
     }));
     await load();
-    for (const part of [preparing, sending, showing]) await part(page, check, load);
+    for (const part of [preparing, sending, showing, uploading, leaving]) await part(page, check, load, server);
   });
 } finally {
   site.close().closeAllConnections();

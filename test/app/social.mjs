@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { eventually, test } from '../sdk/suite.mjs';
 import { App, same } from './client.mjs';
+import { POSITIONS, animations } from './samples.mjs';
 
 const download = async (url) => (await fetch(url)).text();
 
@@ -29,6 +30,20 @@ export async function social(run, server) {
     await joe.away(() => ida.chat.groups.setRole(ida.room, joe.uid, 'admin'));
     await joe.chat.setProfile({ name: 'Joe' });
     await eventually('what was missed', () => roles() === 'Ida 1,Joe 2', 30000);
+  });
+  await check('a picture loses its position without a browser, and a user cannot link one', async () => {
+    const bytes = new Uint8Array(animations(Buffer.alloc(0)).gif);
+    await ida.chat.setProfile({ avatar: { size: bytes.length, type: 'image/gif', arrayBuffer: async () => bytes.buffer } });
+    const stored = await download((await joe.chat.profile(joe.channel(ida.uid, 1), 0)).logo);
+    same([stored.slice(0, 6), stored.includes(POSITIONS[1]), Buffer.from(bytes).includes(POSITIONS[1])], ['GIF89a', false, true]);
+    await assert.rejects(ida.chat.setProfile({ avatar: 'https://example.com/a.png' }), { status: 400 });
+  });
+  await check("a sign-out removes a phone's push registration, and no other device's", async () => {
+    const phone = await new App(run, server).install(`kim-${run.name}`).synced();
+    await server.post('/push/register', { uid: phone.uid, device_id: 'other', device_flag: 1, provider: 'fcm', token: `other-${run.name}` });
+    await phone.chat.api.post('/push/register', { device_id: 'phone', provider: 'fcm', token: `phone-${run.name}` });
+    await phone.chat.signOut();
+    same((await server.post('/push/devices', { uid: phone.uid })).devices.map((device) => device.device_id), ['other']);
   });
   await check('typing stays out of the queue, the listeners and the preview', async () => {
     const [typists, own] = [[], []];

@@ -4,7 +4,7 @@ import { fromLatin1, toText } from './bytes.js';
 import type { Context, Sdk } from './context.js';
 import type { FileData } from './platform.js';
 
-const FILE = 8;
+const [PICTURE, FILE] = [2, 8];
 const QUOTES_MAX = 8; // A reply holds the payload that it quotes, which may be a reply.
 
 type Json = Record<string, unknown>;
@@ -60,6 +60,11 @@ export function fileClass({ MediaMessageContent }: Sdk): MessageFileClass {
   };
   fileClasses.set(MediaMessageContent, known);
   return known;
+}
+
+/** An app may have a class of its own for pictures, or give one of the SDK's another type. */
+export function isPicture({ MessageImage }: Sdk, content: wk.MessageContent): boolean {
+  return content.contentType === PICTURE || content instanceof MessageImage;
 }
 
 const pictureClasses = new WeakMap<object, Sdk['MessageImage']>();

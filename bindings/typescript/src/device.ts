@@ -2,7 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import type { Context } from './context.js';
 import type { Profiles } from './profiles.js';
-import type { Keeper, Saved } from './saved.js';
+import type { Keeper, Saved, Store } from './saved.js';
 import type { Sync } from './sync.js';
 import type { TimelineOptions } from './timeline.js';
 import type { Entry } from './window.js';
@@ -19,6 +19,8 @@ export interface Parts {
 
 /** Made by `cache` of 'wkim-client/cache'. */
 export interface Cache {
+  /** Takes what is unsaved when the page unloads, unless the app passes a `store`. */
+  readonly store?: Store;
   attach(parts: Parts): Device;
 }
 

@@ -5,6 +5,8 @@ import { fromLatin1 } from './bytes.js';
 import type { Context } from './context.js';
 
 export const FILE_ID = /^[0-9a-f]{32}(\/[0-9a-f]{32}){2}$/;
+/** Until it is uploaded, a picture's preview stands in the payload as this and a data URL. So it is saved with its message. */
+export const TO_UPLOAD = 'upload:';
 const AVATARS = '0'.repeat(32);
 
 const PRIMES = Array.from({ length: 310 }, (_, i) => i + 2).filter((n, _, all) => all.every((d) => d >= n || n % d));

@@ -2,7 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { fromBase64 } from './bytes.js';
-import { parseJson } from './content.js';
+import { isPicture, parseJson } from './content.js';
 import type { Context } from './context.js';
 import { FILE_ID, isForeign } from './file_ids.js';
 import { canCarry, showsUrl } from './file_life.js';
@@ -13,8 +13,6 @@ import { Transfer } from './transfer.js';
 
 export { FILE_ID, fileLink };
 
-/** Until it is uploaded, a picture's preview stands in the payload as this and a data URL. So it is saved with its message. */
-export const TO_UPLOAD = 'upload:';
 const INLINE = /^upload:data:(image\/\w+);base64,(.*)$/;
 const ANY_ID = ['1', '2', '3'].map((digit) => digit.repeat(32)).join('/');
 
@@ -32,7 +30,7 @@ export interface FileIds {
 /** Without a channel, the file is an avatar. */
 export async function upload(context: Context, channel: wk.Channel | null, file: FileData,
   canceller: Canceller = new Canceller(), onProgress?: (progress: number) => void): Promise<string> {
-  return new Transfer(context, { channel }, file, canceller, onProgress).run();
+  return new Transfer(context, { channel, isPicture: !channel }, file, canceller, onProgress).run();
 }
 
 /** What a payload has in place of the ids that its chat needs: an id of another chat or user, or an inline preview. */
@@ -68,7 +66,8 @@ export async function editedPayload(context: Context, { channel, content: before
   const standIns = standInsOf(context, channel, content.encode());
   const source = standIns.url ?? (id ? undefined : content.file);
   if (source) {
-    const { url, preview } = await uploadAll(context, { channel, forMessage: showsUrl(content, ANY_ID) }, source, standIns.preview, new Canceller());
+    const to = { channel, forMessage: showsUrl(content, ANY_ID), isPicture: isPicture(context.sdk, content) };
+    const { url, preview } = await uploadAll(context, to, source, standIns.preview, new Canceller());
     content.url = content.remoteUrl = url;
     if (preview !== undefined && content.contentObj) content.contentObj.preview = preview;
   }
@@ -83,7 +82,7 @@ export async function fileUrl(context: Context, channel: wk.Channel, fileId: str
 async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, packet: wk.SendPacket, canceller: Canceller,
   onProgress?: (progress: number) => void): Promise<FileIds> {
   const { preview } = standInsOf(context, channel, packet.payload);
-  const to = { channel, forMessage: canCarry(packet) && showsUrl(content, ANY_ID) };
+  const to = { channel, forMessage: canCarry(packet) && showsUrl(content, ANY_ID), isPicture: isPicture(context.sdk, content) };
   for (;;) {
     try {
       return await uploadAll(context, to, content.file, preview, canceller, onProgress);

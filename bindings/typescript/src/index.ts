@@ -20,10 +20,11 @@ import { SIDE_MAX, preparePicture } from './pictures.js';
 import type { FileData } from './platform.js';
 import { PREVIEW_BYTES_MIN, hideBlocked } from './previews.js';
 import { type ChannelProfile, Profiles } from './profiles.js';
+import { PushRegistrations } from './push.js';
 import { installReceiving } from './receiving.js';
 import { Replies } from './replies.js';
 import { Rooms } from './rooms.js';
-import { Saved, type Store } from './saved.js';
+import { Saved, type Store, scopeOf } from './saved.js';
 import { Sending } from './sending.js';
 import { recallFrom } from './spam.js';
 import { checkSpelling } from './spelling.js';
@@ -56,7 +57,7 @@ export interface Options extends ApiOptions {
   profile?: (channel: wk.Channel) => Profile | Promise<Profile>;
   /** Also fetch stored commands after each connect. This acknowledges them for all of the user's devices. */
   commands?: boolean;
-  /** Keeps unsent messages across a reload, separately for each `url` and `uid`. */
+  /** Keeps unsent messages across a reload, separately for each `url` and `uid`. A cache in `indexedDb()` defaults it to `localStorage`. */
   store?: Store;
   /** A blocked person's message is neither a conversation's preview nor a mention. It is also the default for timelines. */
   hideBlocked?: boolean;
@@ -127,6 +128,7 @@ class Chat {
   private readonly signals: Typing;
   private readonly statuses: RoomStatuses;
   private readonly media: Media;
+  private readonly push: PushRegistrations;
 
   constructor(sdk: Sdk, options: Options, visitor: boolean) {
     this.api = new ClientApi(options);
@@ -140,7 +142,9 @@ class Chat {
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
     const { url, uid } = options;
-    this.saved = options.store && new Saved(this.context, options.store, url, uid);
+    this.push = new PushRegistrations(this.context, scopeOf(url, uid));
+    const store = options.store ?? options.cache?.store;
+    this.saved = store && new Saved(this.context, store, url, uid);
     this.context.device = options.cache?.attach({ context: this.context, sync: this.sync, profiles: this.profiles, url, uid, saved: this.saved });
     this.sending = new Sending(this.context, (message) => {
       this.context.streams.attachSent(message);
@@ -186,10 +190,13 @@ class Chat {
     closing.start();
   }
 
-  /** Closes the chat, and removes the user's cache and saved messages from the device. Rejects if they may have stayed. */
+  /** Closes the chat, and removes the user's cache, saved messages and this device's push registrations. Rejects if any may have stayed. */
   async signOut(): Promise<void> {
     const removals = [this.context.device?.clear(), this.saved?.clear()];
     this.close();
+    removals.push(this.push.removeAll());
+    // An app may reload the page as soon as this settles, so one failure must not end the wait for the others.
+    await Promise.all(removals.map((removal) => removal?.catch(() => undefined)));
     await Promise.all(removals);
   }
 
@@ -327,7 +334,7 @@ class Chat {
     return this.profiles.get(channel, maxAgeMs);
   }
 
-  /** Changes the user's profile, or that of `group`. Omitted fields stay, and a file is uploaded first. */
+  /** Changes the user's profile, or that of `group`. Omitted fields stay. A file is uploaded first, without its metadata. */
   async setProfile(changes: { name?: string; avatar?: string | FileData; extra?: string }, group?: wk.Channel): Promise<void> {
     const { context } = this;
     const avatar = typeof changes.avatar === 'object' ? await upload(context, null, changes.avatar) : changes.avatar;
@@ -364,7 +371,7 @@ class Chat {
     await this.context.post('/message/report', message.channel, { message_id: message.messageID, reason });
   }
 
-  /** Returns a file id for a payload of your own. The SDK's media messages upload their file themselves. */
+  /** Uploads the file as it is, and returns its id for a payload of your own. The SDK's media messages upload their file themselves. */
   upload(channel: wk.Channel, file: FileData, onProgress?: (progress: number) => void): Promise<string> {
     return upload(this.context, channel, file, undefined, typeof onProgress === 'function' ? onProgress : undefined);
   }
@@ -392,7 +399,7 @@ class Chat {
     return this.media.show(element, message, options);
   }
 
-  /** Registers a browser's Web Push subscription. */
+  /** Registers a browser's Web Push subscription, until `signOut`. */
   async registerPush(deviceId: string, subscription: PushSubscription): Promise<void> {
     const { endpoint, keys } = subscription.toJSON();
     await this.api.post('/push/register', { device_id: deviceId, provider: 'web', endpoint, ...keys });

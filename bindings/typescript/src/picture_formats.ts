@@ -2,7 +2,8 @@
 //
 // Only the parts that are needed to draw the picture are copied. EXIF, XMP, IPTC, comments, embedded thumbnails, unknown
 // parts and whatever follows the picture's end are left out. The orientation goes with the EXIF data, so it is returned.
-import { fromLatin1, toLatin1 } from './bytes.js';
+// For a picture that nobody is going to turn, `withOrientation` puts it back.
+import { crc32, fromLatin1, toLatin1 } from './bytes.js';
 
 export interface Stripped {
   type: string;
@@ -18,8 +19,10 @@ const [APP0, APP1, APP2, APP14, APP15, COMMENT, SCAN, END] = [0xe0, 0xe1, 0xe2, 
 const JFIF_BYTES = 18; // without a thumbnail
 const PNG_CHUNKS = ['IHDR', 'PLTE', 'IDAT', 'IEND', 'tRNS', 'gAMA', 'cHRM', 'sRGB', 'iCCP', 'sBIT', 'cICP', 'acTL', 'fcTL', 'fdAT'];
 const WEBP_CHUNKS = ['VP8X', 'ICCP', 'ANIM', 'ANMF', 'ALPH', 'VP8 ', 'VP8L'];
-const [WEBP_METADATA_FLAGS, WEBP_FRAME_BYTES] = [0x0c, 16];
+const [WEBP_METADATA_FLAGS, WEBP_EXIF_FLAG, WEBP_FRAME_BYTES] = [0x0c, 0x08, 16];
 const [GIF_FRAME, GIF_EXTENSION, GIF_END, GIF_CONTROL] = [0x2c, 0x21, 0x3b, 0xf9];
+/** How the formats with a place for EXIF begin: ours, TIFF and cameras' raw files, Photoshop, HEIF and videos, JPEG XL and JPEG 2000. */
+const MAY_HAVE_METADATA = /^(\xff\xd8\xff|\x89PNG|RIFF[^]{4}WEBP|GIF8|II[*+U]\0|IIR[OS]|MM\0[*+]|MMOR|FUJIFILM|8BPS|[^]{4}(ftyp|JXL |jP {2}))/;
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 const textAt = (bytes: Uint8Array, at: number, length: number): string => toLatin1(bytes.subarray(at, at + length));
@@ -147,6 +150,30 @@ export function strip(bytes: Uint8Array): Stripped | undefined {
     if (error instanceof RangeError) return undefined; // A length points beyond the end.
     throw error;
   }
+}
+
+/** The parts, with EXIF data that has only the orientation. */
+export function withOrientation({ type, parts, orientation }: Stripped): Uint8Array[] {
+  if (orientation === 1) return parts;
+  const exif = `MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0${String.fromCharCode(orientation)}\0\0\0\0\0\0`;
+  const length = String.fromCharCode(exif.length);
+  const insert = (at: number, part: Uint8Array): Uint8Array[] => [...parts.slice(0, at), part, ...parts.slice(at)];
+  if (type === 'image/jpeg') {
+    return insert(parts[1][1] === APP0 ? 2 : 1, fromLatin1(`\xff\xe1\0${String.fromCharCode(exif.length + 8)}Exif\0\0${exif}`));
+  }
+  if (type === 'image/png') {
+    const chunk = fromLatin1(`\0\0\0${length}eXIf${exif}\0\0\0\0`);
+    viewOf(chunk).setUint32(chunk.length - 4, crc32(`eXIf${exif}`));
+    return insert(2, chunk);
+  }
+  const header = parts.find((part) => hasAt(part, 0, 'VP8X'));
+  if (!header) return parts; // Without it, readers look for no EXIF data.
+  header[8] |= WEBP_EXIF_FLAG;
+  return riffChunk('RIFF', [...parts.slice(1), ...riffChunk('EXIF', [fromLatin1(exif)])]);
+}
+
+export function mayHaveMetadata(bytes: Uint8Array): boolean {
+  return MAY_HAVE_METADATA.test(textAt(bytes, 0, 12));
 }
 
 /** A canvas would keep only its first frame. */

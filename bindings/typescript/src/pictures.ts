@@ -7,9 +7,9 @@ import { ApiError } from './api.js';
 import { toBase64 } from './bytes.js';
 import { pictureClass } from './content.js';
 import type { Sdk } from './context.js';
-import { TO_UPLOAD } from './files.js';
-import { type Stripped, isAnimatedAvif, strip } from './picture_formats.js';
-import { type FileData, readFile } from './platform.js';
+import { TO_UPLOAD } from './file_ids.js';
+import { type Stripped, isAnimatedAvif, mayHaveMetadata, strip, withOrientation } from './picture_formats.js';
+import { type FileData, isBlob, readFile } from './platform.js';
 import { Slots } from './slots.js';
 
 export const SIDE_MAX = 2560;
@@ -111,4 +111,29 @@ export async function preparePicture(sdk: Sdk, file: FileData, maxSide: number):
   if (typeof file?.size !== 'number') throw new TypeError('preparePicture takes a File or a Blob');
   if (typeof document === 'undefined' || typeof createImageBitmap !== 'function') throw cannotDecode('that needs the codecs of a browser');
   return decoder.run(() => prepare(sdk, file, maxSide)).catch((error) => Promise.reject(cannotDecode(error)));
+}
+
+/** React Native's Blob, which has no `arrayBuffer`, cannot be made of bytes. */
+function fileLike(given: FileData, parts: Uint8Array[]): FileData {
+  const { type } = given;
+  if (isBlob(given) && typeof given.arrayBuffer === 'function') return new Blob(parts as BlobPart[], { type });
+  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
+  parts.reduce((at, part) => {
+    bytes.set(part, at);
+    return at + part.length;
+  }, 0);
+  return { size: bytes.length, type, arrayBuffer: async () => bytes.buffer };
+}
+
+/**
+ * What to upload for a picture that has these bytes. A JPEG, PNG, WebP or GIF keeps its pixels, and needs no browser. The browser
+ * encodes any other format anew. Bytes of no known format, such as encrypted ones, stay as they are. Rejects with `cannot_decode`.
+ */
+export async function withoutMetadata(sdk: Sdk, file: FileData, bytes: Uint8Array): Promise<FileData> {
+  if (!mayHaveMetadata(bytes)) return file;
+  const stripped = strip(bytes);
+  if (stripped) return fileLike(file, withOrientation(stripped));
+  return preparePicture(sdk, file, SIDE_MAX).then((picture) => picture.file as FileData, () => {
+    throw new ApiError(415, 'cannot_decode', "the picture's metadata cannot be removed, because it is damaged or its format cannot be read here");
+  });
 }

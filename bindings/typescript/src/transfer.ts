@@ -8,6 +8,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError, noAnswer, retrying, succeeded } from './api.js';
 import type { Context } from './context.js';
 import { answerMs } from './packets.js';
+import { withoutMetadata } from './pictures.js';
 import { Canceller, type FileData, type HttpResponse, isBlob, readFile } from './platform.js';
 import { SILENCE_MS, Silence, answered, seconds } from './silence.js';
 
@@ -25,6 +26,8 @@ export interface Destination {
   channel: wk.Channel | null;
   /** A stored message will show its id. The server then ends the file if no such message comes. */
   forMessage?: boolean;
+  /** It goes without its metadata. */
+  isPicture?: boolean;
 }
 
 interface Target {
@@ -63,10 +66,9 @@ function refusalOf(response: HttpResponse): ApiError {
 }
 
 /** A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error. */
-async function checkReadable(file: FileData): Promise<void> {
+async function bytesOf(file: FileData): Promise<Uint8Array> {
   try {
-    const read = readFile(isBlob(file) ? file.slice(0, 1) : file);
-    await answered(read, SILENCE_MS, (ms) => noAnswer('its method `arrayBuffer`', ms));
+    return new Uint8Array(await answered(readFile(file), SILENCE_MS, (ms) => noAnswer('its method `arrayBuffer`', ms)));
   } catch (error) {
     throw new JudgedError(0, `the file cannot be read, and may have been changed or deleted: ${error}`, false);
   }
@@ -116,11 +118,12 @@ export class Transfer {
   private percent?: number;
 
   /** `onProgress` gets the part that has been sent, from 0 to 1, at most once for each percent of an attempt. */
-  constructor(private readonly context: Context, private readonly to: Destination, private readonly file: FileData,
+  constructor(private readonly context: Context, private readonly to: Destination, private file: FileData,
     private readonly canceller: Canceller, private readonly onProgress?: (progress: number) => void) {}
 
   /** Resolves with the file's id. */
   async run(): Promise<string> {
+    if (this.to.isPicture) this.file = await withoutMetadata(this.context.sdk, this.file, await bytesOf(this.file));
     await retrying(() => this.askForUrl());
     const id = await retrying(() => this.attempt());
     this.report(1);
@@ -170,7 +173,7 @@ export class Transfer {
     } catch (error) {
       const reason = canceller.reason ?? request.reason;
       if (reason) throw reason;
-      await checkReadable(file);
+      await bytesOf(isBlob(file) ? file.slice(0, 1) : file);
       throw new ApiError(0, 'upload_failed', `${origin} is unreachable, or a proxy or a bucket's CORS rules refuse the upload: ${error}`);
     } finally {
       canceller.followers.delete(request);

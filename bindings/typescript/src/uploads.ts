@@ -4,7 +4,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { fromLatin1, toLatin1 } from './bytes.js';
-import { parseJson } from './content.js';
+import { isPicture, parseJson } from './content.js';
 import type { Context } from './context.js';
 import { FILE_ID } from './file_ids.js';
 import { canCarry } from './file_life.js';
@@ -56,7 +56,8 @@ export class QueuedUpload {
     if (!source && this.renewals) throw endedError(this.packet);
     if (!source) throw new Error(`the file of message ${this.packet.clientMsgNo} is no longer on this device`);
     this.task.status = context.sdk.TaskStatus.processing;
-    const ids = await uploadAll(context, { channel, forMessage: canCarry(this.packet) }, source, standIns.preview, this.canceller, onProgress);
+    const to = { channel, forMessage: canCarry(this.packet), isPicture: isPicture(context.sdk, content) };
+    const ids = await uploadAll(context, to, source, standIns.preview, this.canceller, onProgress);
     return { ...ids, uploadedAt: Date.now(), renewals: this.renewals };
   }
 

@@ -1,13 +1,13 @@
 // The entry point 'wkim-client/cache': keeps a user's chats and outbox on the device.
 import type { Cache, Device, Parts } from '../device.js';
-import { scopeOf } from '../saved.js';
+import { type Store, scopeOf } from '../saved.js';
 import { checkSpelling } from '../spelling.js';
 import { serverOrCache } from './asking.js';
 import { Copy } from './copy.js';
 import { Outbox } from './outbox.js';
 import { Pages } from './pages.js';
 import { Reads } from './reads.js';
-import { type DeviceStorage, Items } from './storage.js';
+import { BLOBS, type DeviceStorage, Items } from './storage.js';
 
 export type { Cache, DeviceStorage };
 
@@ -49,6 +49,15 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
   };
 }
 
+/** An unloading page cannot wait for IndexedDB. An app's own storage may encrypt, so nothing is written beside that. */
+function storeBeside(storage: DeviceStorage): Store | undefined {
+  try {
+    return BLOBS in storage ? localStorage : undefined;
+  } catch {
+    return undefined; // It is missing or forbidden.
+  }
+}
+
 /** The value for the option `cache` of `install`. It can serve one user after another. */
 export function cache(storage: DeviceStorage, options: CacheOptions = {}): Cache {
   const { maxBytes = 4 << 20, maxOutboxBytes = 64 << 20, maxItemBytes = Number.MAX_SAFE_INTEGER } = options;
@@ -59,5 +68,5 @@ export function cache(storage: DeviceStorage, options: CacheOptions = {}): Cache
   for (const [name, value] of Object.entries({ maxBytes, maxOutboxBytes, maxItemBytes })) {
     if (!Number.isSafeInteger(value) || value < BYTES_MIN) throw new RangeError(`${name} must be an integer of at least ${BYTES_MIN}, not ${value}`);
   }
-  return { attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes, maxItemBytes }) };
+  return { store: storeBeside(storage), attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes, maxItemBytes }) };
 }

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from recordings import SETTINGS, await_webhooks, data_of
-from releases import NEW, ROOT, V0_1, V0_8, command, console, run, said, srv, three
+from releases import FLOOR, LEVEL, NEW, ROOT, V0_1, V0_8, command, console, run, said, srv, three
 from test_recorded import Recording, stored_level
 
 sys.path.append(str(ROOT / "test/fault"))
@@ -60,6 +60,20 @@ class Floor(Recording):
 
 class FromLevel7(Floor):
     old = V0_8
+
+    def test_the_verdict_asks_for_the_upgrade_until_it_is_done(self) -> None:
+        def notices() -> list[dict[str, str]]:
+            health = node.call("GET", "/cluster/health")[1]
+            return [reason for reason in health["reasons"] if reason["key"] == "upgrade_needed"]
+
+        node = self.killed().start(60)
+        (notice,) = notices()
+        self.assertEqual(notice["severity"], "notice")
+        self.assertIn(f"the feature level is {FLOOR}, and these fixes wait for level {LEVEL}", notice["text"])
+        self.assertIn("`wkim-server upgrade`", notice["advice"])
+        self.assertIn(notice["text"], said(NEW, node, "status"))
+        command(NEW, node, "upgrade")
+        self.assertEqual(notices(), [])
 
     def test_three_nodes_go_on_once_the_dead_one_is_discarded(self) -> None:
         self.check_discard(3)

@@ -265,7 +265,7 @@ static void verdict_lost_replicas(const struct wk_members *m, json_t *list)
 
 static void verdict_versions(const struct wk_status *s, json_t *list)
 {
-    bool mixed = false, upgradable = s->n_nodes > 0 && s->members.level >= WK_LEVEL_FLOOR;
+    bool mixed = false;
     const char *seen = "";
 
     for (uint32_t i = 0; i < s->n_nodes; i++) {
@@ -273,13 +273,21 @@ static void verdict_versions(const struct wk_status *s, json_t *list)
 
         mixed |= *seen && *version && strcmp(seen, version) != 0;
         seen = *version ? version : seen;
-        upgradable &= s->nodes[i].member->level > s->members.level;
     }
     if (mixed)
         wk_problem_add(list, WK_PROBLEM_MIXED_VERSIONS, 0, 0, "the nodes run different versions");
-    if (upgradable)
-        wk_problem_add(list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, 0,
-                       "every node supports a higher feature level than the cluster uses");
+}
+
+/* Below the floor, verdict_floor has the problem.  The manual's section lists the same fixes. */
+static void verdict_level(const wkim_node *n, json_t *list)
+{
+    const uint32_t level = wkim_node_level(n);
+
+    if (level >= WK_LEVEL_FLOOR && level < WK_LEVEL_NEWEST)
+        wk_problem_add(list, WK_PROBLEM_UPGRADE_NEEDED, 0, level,
+                       "the feature level is %u, and these fixes wait for level %u: "
+                       "those of access and removal that store new data",
+                       level, WK_LEVEL_NEWEST);
 }
 
 /* The node reports these entries of `waits` among its own problems. */
@@ -324,6 +332,7 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         verdict_nodes(n, s, waits, &faults, list);
         verdict_lost_replicas(&s->members, list);
         verdict_versions(s, list);
+        verdict_level(n, list);
         for (size_t i = 0; i < json_array_size(waits); i++)
             if (!verdict_covers(n, s, &faults, json_array_get(waits, i)))
                 wk_problem_add_wait(list, json_array_get(waits, i));

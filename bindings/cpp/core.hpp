@@ -891,6 +891,7 @@ public:
         return call<Page<Message>>(wkim_message_sync, &r);
     }
 
+    // A disbanded channel is purged first and starts empty, unless the flags have UNDELETE.
     Call<> set_channel(Channel c, uint32_t flags = 0) // enum wkim_channel_flag
     {
         return call<Done>(wkim_channel_set, c.id, c.kind(), flags);

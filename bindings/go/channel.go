@@ -43,9 +43,11 @@ const (
 	ChannelSendBan       = C.WKIM_CHANNEL_FLAG_SEND_BAN
 	ChannelLarge         = C.WKIM_CHANNEL_FLAG_LARGE
 	ChannelAllowStranger = C.WKIM_CHANNEL_FLAG_ALLOW_STRANGER
+	ChannelUndelete      = C.WKIM_CHANNEL_FLAG_UNDELETE // only for SetChannel
 )
 
-// SetChannel makes a channel, or overwrites its flags.
+// SetChannel makes a channel, or overwrites its flags. A disbanded channel is purged first and starts
+// empty. With ChannelUndelete, it comes back with its members and messages instead.
 func (n *Node) SetChannel(ctx context.Context, c Channel, flags uint32) error {
 	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		return C.native_channel_set(n.c, c.ID, c.kind(), C.uint32_t(flags), q, tag)
@@ -150,7 +152,7 @@ func (n *Node) ChannelInfo(ctx context.Context, c Channel) (ChannelInfo, error) 
 	})
 }
 
-// DisbandChannel makes a channel refuse messages. Its data stays.
+// DisbandChannel makes a channel refuse messages. Its data stays until SetChannel makes it again.
 func (n *Node) DisbandChannel(ctx context.Context, c Channel) error {
 	return n.deleteChannel(ctx, c, false)
 }

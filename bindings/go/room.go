@@ -40,6 +40,7 @@ func (n *Node) LiveRooms(uid string) LiveRooms { return LiveRooms{n, actor(uid)}
 func (n *Node) BackendLiveRooms() LiveRooms { return LiveRooms{node: n} }
 
 // SetRoomOpen opens or closes a live room, and creates its channel if necessary.
+// A deleted room that is opened starts empty.
 func (n *Node) SetRoomOpen(ctx context.Context, id string, open bool) error {
 	return n.setRoom(ctx, id, flag(open), -1)
 }

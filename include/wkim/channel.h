@@ -20,9 +20,12 @@ enum wkim_channel_flag {
      * without any, the channel keeps its setting. */
     WKIM_CHANNEL_FLAG_HISTORY_ALL = 256,
     WKIM_CHANNEL_FLAG_HISTORY_JOINED = 512,  /* only messages since they joined */
-    WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024 /* follow channel.history again; never returned */
+    WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024, /* follow channel.history again; never returned */
+    WKIM_CHANNEL_FLAG_UNDELETE = 2048         /* see wkim_channel_set; never returned */
 };
-/* Create or overwrite all flags. */
+/* Creates a channel, or overwrites all its flags.  A deleted channel, which is one with the flag
+ * DISBAND, is purged first, so the new one starts empty.  With the flag UNDELETE, it comes back
+ * with its members and messages instead.  A person channel is never purged. */
 WKIM_API int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
                               uint32_t flags, wkim_queue *q, uint64_t tag);
 

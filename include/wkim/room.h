@@ -28,7 +28,7 @@ typedef struct wkim_room_state {
 } wkim_room_state;
 
 /* Creates the channel if necessary, and keeps its flags.  open is 0 or 1, slow_mode 0 to 3600; -1
- * keeps the value. */
+ * keeps the value.  With open 1, a deleted room starts empty, as in wkim_channel_set. */
 WKIM_API int wkim_room_set(wkim_node *n, wkim_slice channel_id, int open, int slow_mode,
                            wkim_queue *q, uint64_t tag);
 /* Answers wkim_room or WKIM_ENOTFOUND.  With a login_uid, it is an enforced read (access.h). */

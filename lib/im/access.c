@@ -33,6 +33,11 @@ bool im_open_to_users(const struct im *im, uint8_t type)
     return im_open_type(type) && !im->opt.clients.listed;
 }
 
+bool im_is_deleted(const struct im *im, uint8_t type, const struct wk_row_channel *row)
+{
+    return row->disband && !im_open_to_users(im, type);
+}
+
 bool im_type_is_offered(const struct im *im, uint8_t type)
 {
     return !im->opt.clients.listed || im->opt.clients.types[type];

@@ -8,6 +8,9 @@
 #include "im/request.h"
 
 #define IM_KEEP_DIRECT_BAN 0x10000u /* in `keep`: send_ban, if it is direct */
+/* In `keep`, for the leader: the request creates the channel, so a deleted one is purged first
+ * (history/recreate.c).  It means nothing to apply. */
+#define IM_KEEP_NOTHING_DELETED (UINT64_C(1) << 32)
 #define IM_SLOW_MODE_MAX_S 3600
 
 /* A change to a room's `open` or `slow_mode` is the new value or IM_SETTING_KEPT.  The log holds it

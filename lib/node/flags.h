@@ -6,6 +6,8 @@
 
 /* In the `keep` of wk_channel_change_flags: a send_ban that wk_send_ban has set. */
 #define WK_KEEP_DIRECT_BAN 0x10000u
+/* Likewise: the call creates the channel, so it starts empty if it was deleted. */
+#define WK_KEEP_NOTHING_DELETED (UINT64_C(1) << 32)
 /* Sets send_ban, or reads it if `on` is NULL.  `expected` may be NULL. */
 int wk_send_ban(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, const bool *on,
                 const uint64_t *expected, wkim_queue *q, uint64_t tag);

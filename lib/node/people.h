@@ -13,7 +13,7 @@ void wk_api_moderate_profile(struct wk_api_call *a, size_t at);
 /* wkim_channel_set for bans.  The flags in `keep` stay as they are stored.
  * open and slow_mode: as in wkim_room_set, and already checked. */
 int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
-                            uint32_t flags, uint32_t keep, int open, int slow_mode, wkim_queue *q,
+                            uint32_t flags, uint64_t keep, int open, int slow_mode, wkim_queue *q,
                             uint64_t tag);
 /* WKIM_OK if users can block each other here; else the error, with its text for wkim_last_error. */
 int wk_people_need_lists(const wkim_node *n);

@@ -100,7 +100,8 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
             for flags, expected in ({"ban": 1}, 19), ({"ban": 0, "disband": 1}, 24), ({"disband": 0}, SENT):
                 ok(self.server, "/channel/info", **named(channel), **flags)
                 self.assertEqual(self.say(ben, channel), expected)
-                User(self.server, "agent", **named(channel)).send(TEXT)
+                backend = self.server.post("/message/send", {**named(channel), "from_uid": "agent", "payload": "e30=", "wait": 1})
+                self.assertEqual((backend[0], backend[1].get("reason")), (400, 24) if expected == 24 else (200, SENT))
             ok(self.server, "/channel/blacklist_add", **named(channel), uids=["ben"])
             self.assertEqual(self.say(ben, channel), rules.DENIED)
         ok(self.server, "/channel", **named(("news", 6)), subscribers=["ben"])

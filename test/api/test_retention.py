@@ -120,7 +120,8 @@ class Retention(srv.Running, unittest.TestCase):
         self.assertEqual(self.ok(server, "/conversation/channels", {"uid": "ann"}), [desk])
         self.ok(server, "/channel/delete", {**desk, "purge": 1})
         self.assertEqual(self.ok(server, "/conversation/channels", {"uid": "ann"}), [])
-        send()                                                  # disband does not hold for type 3
+        self.ok(server, "/channel/info", {**desk, "disband": 0})
+        send()
         found = self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})
         self.assertEqual([(c["channel_id"], c["unread"]) for c in found], [("ann|desk", 1)])
         self.assertEqual([m["message_seq"] for m in self.ok(server, "/message/sync", {"uid": "ann"})], [2])

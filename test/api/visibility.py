@@ -25,31 +25,31 @@ from updates import User, edit, enable_hints, show
 #   +  The reader gets the visible content.        .  The reader gets no content.
 #   p  The same, and the pin from before the join.  x  Every request is refused.
 TABLE = """
-          newcomer returner cleared left banned visitor erased deleter
-history   +        +        +       x    x      +       +      +
-main      +        +        +       x    x      +       +      +
-thread    +        +        +       x    x      +       +      +
-pins      p        p        +       x    x      +       +      +
-batch     +        +        +       .    .      x       +      +
-lookup    +        +        +       x    x      +       +      +
-updates   +        +        +       x    x      +       +      +
-lanes     +        +        +       x    x      +       +      +
-reactors  +        +        +       x    x      x       +      +
-files     p        p        +       x    x      +       +      +
-file_list p        p        +       x    x      +       +      +
-search    +        +        +       .    .      x       +      +
-commands  +        +        +       .    .      x       +      +
-sync      +        +        +       .    .      x       +      +
-chosen    +        +        +       .    .      x       +      +
-list      +        +        +       .    .      x       +      +
-retry     +        +        +       .    .      x       +      +
-unread    +        +        +       .    .      x       +      +
-messages  +        +        +       .    .      +       +      +
-streams   +        +        +       .    .      +       +      +
-hints     +        +        +       .    .      .       +      +
-changes   .        .        .       .    .      +       .      .
-pages     +        +        +       .    .      .       +      +
-push      +        +        +       .    .      .       +      +
+          newcomer returner cleared left banned visitor erased deleter heir former
+history   +        +        +       x    x      +       +      +       +    x
+main      +        +        +       x    x      +       +      +       +    x
+thread    +        +        +       x    x      +       +      +       +    x
+pins      p        p        +       x    x      +       +      +       +    x
+batch     +        +        +       .    .      x       +      +       +    .
+lookup    +        +        +       x    x      +       +      +       +    x
+updates   +        +        +       x    x      +       +      +       +    x
+lanes     +        +        +       x    x      +       +      +       +    x
+reactors  +        +        +       x    x      x       +      +       +    x
+files     p        p        +       x    x      +       +      +       +    x
+file_list p        p        +       x    x      +       +      +       +    x
+search    +        +        +       .    .      x       +      +       +    .
+commands  +        +        +       .    .      x       +      +       +    .
+sync      +        +        +       .    .      x       +      +       +    .
+chosen    +        +        +       .    .      x       +      +       +    .
+list      +        +        +       .    .      x       +      +       +    .
+retry     +        +        +       .    .      x       +      +       +    .
+unread    +        +        +       .    .      x       +      +       +    .
+messages  +        +        +       .    .      +       +      +       +    .
+streams   +        +        +       .    .      +       +      +       +    .
+hints     +        +        +       .    .      .       +      +       +    .
+changes   .        .        .       .    .      +       .      .       .    .
+pages     +        +        +       .    .      .       +      +       +    .
+push      +        +        +       .    .      .       +      +       +    .
 """
 # The other routes and events, by the reason why they have no row.
 NO_ROW = {
@@ -196,6 +196,7 @@ class Reader:
     change: Callable[["Scene"], Any]   # hides what has been written so far
     member: bool = True                # from the start
     reads_on: bool = True              # what is written after the change
+    purges: bool = False               # The change removes the old messages for the author too.
 
 
 def add(s: "Scene") -> None:
@@ -227,6 +228,13 @@ def delete_and_start_anew(s: "Scene") -> None:
     start_anew(s)
 
 
+def reuse_id(s: "Scene") -> None:
+    """Another group gets the id.  It shows its whole history, and only the author is in both."""
+    s.backend.ok("/channel/delete")
+    s.backend.ok("/channel", subscribers=[s.author.uid, *([s.reader.uid] if s.kind.reads_on else [])], history="all")
+    assert s.server.post("/group/member", {**s.author.channel, "member": s.author.uid, "role": "owner"})[0] == 200
+
+
 READERS = {
     "newcomer": Reader(2, add, member=False),
     "returner": Reader(2, come_back),
@@ -236,6 +244,8 @@ READERS = {
     "visitor": Reader(9, fill_room, member=False),
     "erased": Reader(1, start_anew),
     "deleter": Reader(1, delete_and_start_anew),
+    "heir": Reader(2, reuse_id, member=False, purges=True),
+    "former": Reader(2, reuse_id, reads_on=False, purges=True),
 }
 
 
@@ -293,7 +303,8 @@ class Scene:
         self.reader.cursor = json.loads(raw)["next_update_cursor"] if status == 200 else ""
 
     def go_on(self) -> None:
-        self.old.go_on()
+        if not self.kind.purges:
+            self.old.go_on()
         self.new.begin()
         self.new.go_on()
         self.contents.append(self.new)
@@ -308,7 +319,7 @@ class Scene:
     def cause_pages(self) -> None:
         """Pages are collected, so the first changes share one.  The last gets a page of its own, which has nothing hidden."""
         self.backend.ok("/channel/read", message_seq=self.new.seqs["reply"])
-        for emoji, contents in ("shared", self.contents), ("alone", [self.new]):
+        for emoji, contents in ("shared", [self.new] if self.kind.purges else self.contents), ("alone", [self.new]):
             for content in contents:
                 self.backend.ok("/message/reaction", message_id=content.ids["reply"], emoji=emoji + content.name, on=True)
             self.author.await_page(emoji + self.new.name)

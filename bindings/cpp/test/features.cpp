@@ -350,6 +350,8 @@ static void history(Node &node)
           messages.remove(all).get().count == 2);
     node.disband_channel(room).get();
     CHECK(node.channel(room).get().flags == WKIM_CHANNEL_FLAG_DISBAND);
+    node.set_channel(room, WKIM_CHANNEL_FLAG_UNDELETE).get();
+    CHECK(node.channel(room).get().flags == 0 && !node.members(room).get().empty());
     node.purge_channel(room).get();
     CHECK(node.members(room).get().empty());
 }

@@ -92,6 +92,17 @@ class Embedded(Served):
         groups.end_invite(team, login_uid="ann")
         self.assertEqual(groups.joining(team).code, "")
 
+    def test_a_deleted_channel_starts_empty_unless_it_is_undeleted(self):
+        node = self.open()
+        for kind, create, kept in ((2, partial(node.channel_set, "old"), False),
+                                   (2, partial(node.channel_set, "old", flags=wkim.ChannelFlag.UNDELETE), True),
+                                   (9, partial(node.live_rooms.configure, "old", open=True), False)):
+            node.members_change("old", wkim.ListOp.ADD, ["ann"], channel_type=kind)
+            node.channel_delete("old", channel_type=kind)
+            create()
+            info = node.channel_get("old", channel_type=kind)
+            self.assertEqual((info.flags, info.subscribers), (0, kept))
+
     def test_a_live_room_has_viewers_and_admins(self):
         node = self.open()
         rooms = node.live_rooms

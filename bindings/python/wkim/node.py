@@ -443,7 +443,10 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
     # ---- channels ----
 
     async def channel_set(self, channel_id: str, *, channel_type: int = ChannelType.GROUP, flags: int = 0) -> None:
-        """Makes a channel, or overwrites its flags (ChannelFlag)."""
+        """Makes a channel, or overwrites its flags (ChannelFlag).
+
+        A deleted channel is purged first and starts empty.  With ChannelFlag.UNDELETE, it comes back as it was.
+        """
         await self._call(_nothing, LIB.wkim_channel_set, put(channel_id), _kind(channel_type), flags)
 
     async def channel_get(self, channel_id: str, *, channel_type: int = ChannelType.GROUP) -> ChannelInfo:

@@ -171,11 +171,11 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
     const bool slows = slow_mode >= 0 && open < 0; /* slowing a room down must not lift a ban */
     const bool *dialect = wk_req_options(r)->preset;
     const bool keeps = !dialect[WK_PRESET_WUKONGIM2] || dialect[WK_PRESET_WUKONGIM3];
-    uint32_t keep = 0;
+    const uint32_t flags = body_flags(b);
+    uint64_t keep = 0;
 
     if (wk_req_options(r)->compat[WK_COMPAT_KEEP_BANS])
         keep = WKIM_CHANNEL_FLAG_DISBAND | body_if_omitted(json, "send_ban", WK_KEEP_DIRECT_BAN);
-    /* A deleted channel has disband, so the routes that create a channel have to clear it. */
     if (slows || (keeps && r->route->body == &wk_body_channel_info))
         keep |= body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND);
     if (slows || keeps)
@@ -183,9 +183,12 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
                 body_if_omitted(json, "send_ban", WKIM_CHANNEL_FLAG_SEND_BAN) |
                 body_if_omitted(json, "large", WKIM_CHANNEL_FLAG_LARGE) |
                 body_if_omitted(json, "allow_stranger", WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
-    return wk_channel_change_flags(wk_req_node(r), b->channel_id, b->channel_type, body_flags(b),
-                                   keep & ~body_flags(b), open, slow_mode,
-                                   wk_req_queue(r), WKIM_TAG(c));
+    /* A request that clears disband without naming it asks for a new channel, not the old one. */
+    if (keeps && body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND) & ~keep)
+        keep |= WK_KEEP_NOTHING_DELETED;
+    return wk_channel_change_flags(wk_req_node(r), b->channel_id, b->channel_type, flags,
+                                   keep & ~(uint64_t)flags, open, slow_mode, wk_req_queue(r),
+                                   WKIM_TAG(c));
 }
 
 void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_channel_body *b,

@@ -16,6 +16,8 @@ int im_channel_dissolve(struct im_slot *is, struct wk_txn *txn, const struct im_
 /* Removes its settings, roles and profile. */
 int im_channel_forget_group(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* recreate.c */
+enum wk_call_result im_channel_set_handle(struct im_slot *is, struct wk_call *c);
 /* keeper.c: the leader's work on histories in the background */
 int im_keep_new(struct im *im); /* a keeper per shard */
 void im_keep_free(struct im *im);

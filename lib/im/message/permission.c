@@ -84,7 +84,8 @@ static enum im_refusal permission_check_flags(const struct im_actor *s, bool sen
 
     if (sends && !s->trusted ? im_open_to_users(s->is->im, s->id->channel_type)
                              : im_open_type(s->id->channel_type))
-        return IM_PERMITTED;
+        return im_is_deleted(s->is->im, s->id->channel_type, s->row) ? IM_REFUSED_DISBAND
+                                                                     : IM_PERMITTED;
     if (sends && s->row->ban)
         return IM_REFUSED_BAN;
     if (sends && k && k->flags & IM_SOURCE_BAN)

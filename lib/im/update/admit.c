@@ -372,7 +372,7 @@ static int admit_backend(struct im_slot *is, uint16_t op, const struct im_update
     const bool adds = op == IM_EDIT || (op == IM_PIN && u->flags & IM_UPDATE_ON);
     const int rc = adds ? im_channel_row(is, u->key.type, u->key.id, &row) : WKIM_OK;
 
-    return row.disband && !im_open_type(u->key.type) ? WKIM_EDENIED : rc;
+    return im_is_deleted(is->im, u->key.type, &row) ? WKIM_EDENIED : rc;
 }
 
 static enum wkim_action admit_action(uint16_t op, const struct im_update *u)

@@ -11,6 +11,7 @@
 #include "node/people.h"
 
 _Static_assert(WK_KEEP_DIRECT_BAN == IM_KEEP_DIRECT_BAN, "keep is passed on as it is");
+_Static_assert(WK_KEEP_NOTHING_DELETED == IM_KEEP_NOTHING_DELETED, "keep is passed on as it is");
 
 /* WKIM_OK with the key in *in and *slot, or why not. */
 static int channel_start(struct wkim_node *n, struct wk_buf *in, uint8_t type, wkim_slice id,
@@ -46,7 +47,11 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
                      wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&channel_id, &channel_type, &flags);
-    return wk_channel_change_flags(n, channel_id, channel_type, flags, 0, -1, -1, q, tag);
+    const bool creates = !(flags & (WKIM_CHANNEL_FLAG_DISBAND | WKIM_CHANNEL_FLAG_UNDELETE));
+
+    return wk_channel_change_flags(n, channel_id, channel_type,
+                                   flags & ~(uint32_t)WKIM_CHANNEL_FLAG_UNDELETE,
+                                   creates ? WK_KEEP_NOTHING_DELETED : 0, -1, -1, q, tag);
 }
 
 static void channel_fill_set(struct wk_api_call *a, struct wkim_reply *r)
@@ -56,7 +61,7 @@ static void channel_fill_set(struct wk_api_call *a, struct wkim_reply *r)
 }
 
 int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
-                            uint32_t flags, uint32_t keep, int open, int slow_mode, wkim_queue *q,
+                            uint32_t flags, uint64_t keep, int open, int slow_mode, wkim_queue *q,
                             uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
@@ -67,7 +72,7 @@ int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel
         rc = channel_start_change(n, &in, channel_type, channel_id, &slot);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_u32(&in, flags & ~keep);
+    wk_buf_u32(&in, (uint32_t)(flags & ~keep));
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     wk_buf_u8(&in, true);
     wk_buf_u64(&in, keep);

@@ -21,10 +21,11 @@ int wkim_room_set(wkim_node *n, wkim_slice channel_id, int open, int slow_mode, 
 {
     WK_REMOTE_WRITE(&channel_id, &open, &slow_mode);
     const int rc = wk_room_check(n, open, slow_mode);
+    const uint64_t keep = UINT32_MAX | (open == 1 ? WK_KEEP_NOTHING_DELETED : 0);
 
     return rc != WKIM_OK ? rc
-                         : wk_channel_change_flags(n, channel_id, WKIM_CHANNEL_LIVE, 0, UINT32_MAX,
-                                                   open, slow_mode, q, tag);
+                         : wk_channel_change_flags(n, channel_id, WKIM_CHANNEL_LIVE, 0, keep, open,
+                                                   slow_mode, q, tag);
 }
 
 const wkim_room *wkim_reply_room(const wkim_reply *r)

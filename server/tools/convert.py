@@ -53,6 +53,8 @@ def parse_arguments() -> argparse.Namespace:
     for command in rows, export:
         command.add_argument("--out", type=Path, metavar="DIR", help="the new bundle")
         command.add_argument("--uids", type=Path, metavar="FILE", help="a table that maps each user's id to a uid")
+        command.add_argument("--writers-are-members", action="store_true", help="where a group has no list of members, "
+                             "all who ever wrote in it become members and read all of it, also those who have left")
         command.add_argument("--files", type=Path, metavar="DIR", help="the folder with the files of the messages")
         command.add_argument("--since", metavar="TIME", help="for import --continue: the source has all messages from "
                              "this time on, or from 0; a date alone is the day on which it begins")
@@ -91,7 +93,7 @@ def convert(args: argparse.Namespace, out: Path, account: Account) -> None:
     downloads = attachments.Downloads(args.files) if args.files else None
     since = coverage.parse_since(args.since, vars(args).get("zone"), vars(args).get("dates"))
     with bundle.working_index(out) as db:
-        history = History(db, out, account)
+        history = History(db, out, account, args.writers_are_members)
         uids = Uids(db)
         if mapping:
             table.read_uids(reader, mapping, uids)

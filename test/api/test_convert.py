@@ -82,7 +82,10 @@ class Converting(unittest.TestCase):
         return output.getvalue()
 
     def table(self, code, content, *words):
-        return self.convert(code, "table", self.file("messages.csv", content), *words)
+        return self.convert(code, "table", self.file("messages.csv", content), "--writers-are-members", *words)
+
+    def members(self, group):
+        return [member["uid"] for member in self.records("member") if member["channel_id"] == group]
 
     def zipped(self, files, prefix=""):
         with zipfile.ZipFile(self.dir / "export.zip", "w", zipfile.ZIP_DEFLATED) as archive:
@@ -102,6 +105,20 @@ class Converting(unittest.TestCase):
 
 
 class Tables(Converting):
+    def test_writers_become_members_only_on_request(self):
+        messages = self.file("messages.csv", CLEAN)
+        for words in (), ("--lossy",), ("--dry-run",), ("--groups", self.file("groups.csv", "group,name\nteam,Team\n")):
+            self.assertRegex(self.convert(2, "table", messages, *words), "'team' are unknown.*--members.*--writers-are-members")
+        self.convert(0, "table", messages, "--members", self.file("members.csv", "group,uid\nteam,anna\n"))
+        self.assertEqual(self.members("team"), ["anna"])
+        others = self.file("members.csv", "group,uid\nother,anna\n")
+        self.assertIn("so it gets no members: 'team'", self.convert(1, "table", messages, "--members", others))
+        self.assertEqual(self.members("team"), [])
+        for code, words in (0, ()), (1, ("--members", others)):
+            self.table(code, CLEAN, *words)
+            self.assertEqual(self.members("team"), ["1001", "anna"])
+        self.convert(0, "table", self.file("direct.csv", f"time,from,to,text\n{NOON},anna,ben,hi\n"))
+
     def test_saved_forms_give_the_same_bundle(self):
         self.table(0, CLEAN)
         self.assertEqual(self.texts(), ['Grüße, "Ben"\nbis bald', "Café?", "NULL"])
@@ -424,6 +441,16 @@ class Slack(Converting):
             self.assertIn(part, output)
         roles = {group["channel_id"]: base64.b64decode(group["value"]) for group in self.records("group")}
         self.assertIn(b"U1\x03\0\0\x02U2\x02", roles["C1"])
+
+    def test_guests_and_those_who_left_are_no_members_of_an_archived_channel(self):
+        export = self.zipped(workspace(**{
+            "users.json": [*PEOPLE, {"id": "U4", "is_restricted": True}, {"id": "U5", "deleted": True}],
+            "old/2024-01-02.json": [said(20, "U2", subtype="channel_leave"), *(said(10 + n, f"U{n}") for n in range(1, 7)),
+                                    said(21, "U3", subtype="channel_leave"), said(22, "U3", subtype="channel_join")]}))
+        self.convert(0, "slack", export)
+        self.assertEqual(self.members("C2"), ["U1", "U3"])
+        self.convert(0, "slack", export, "--writers-are-members")
+        self.assertEqual(self.members("C2"), [f"U{n}" for n in range(1, 7)])
 
     def test_two_exports_never_add_up_their_members(self):
         later = workspace(**{"groups.json": [{"id": "G1", "name": "secret", "members": ["U1"]}],

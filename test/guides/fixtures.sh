@@ -84,6 +84,7 @@ wukongim_data() {
 # Runs the page's query on a small database.
 old_chat_database() {
     wkim-server init --set rootDir=new
+    printf 'group,uid\nteam,anna\nteam,ben\n' >members.csv
     python3 - >messages.csv <<'END'
 import csv, sqlite3, sys
 db = sqlite3.connect(":memory:")

@@ -55,7 +55,7 @@ def measure(count):
         write_table(table, count)
         began, disk = time.monotonic(), 0
         with log.open("w") as output:
-            tool = subprocess.Popen([sys.executable, TOOL, "table", table, "--out", Path(folder, "bundle")],
+            tool = subprocess.Popen([sys.executable, TOOL, "table", "--writers-are-members", table, "--out", Path(folder, "bundle")],
                                     stdout=output, stderr=output)
         while not (ended := os.wait4(tool.pid, os.WNOHANG))[0]:
             disk = max(disk, disk_bytes(tool.pid))
@@ -88,9 +88,9 @@ def time_switch(server: Path, count: int) -> None:
             bulk.write(next(last))
             bulk.writelines(row for row in last if int(row.partition(",")[0]) < count * 99 // 100)
         step("init", server, "init")
-        step("bulk conversion", sys.executable, TOOL, "table", "bulk.csv", "--out", "bulk")
+        step("bulk conversion", sys.executable, TOOL, "table", "--writers-are-members", "bulk.csv", "--out", "bulk")
         step("bulk import", server, "import", "-c", "wk.yaml", "bulk")
-        step("last conversion", sys.executable, TOOL, "table", "last.csv", "--out", "last")
+        step("last conversion", sys.executable, TOOL, "table", "--writers-are-members", "last.csv", "--out", "last")
         step("dry run", server, "import", "-c", "wk.yaml", "--continue", "--dry-run", "last")
         step("last import", server, "import", "-c", "wk.yaml", "--continue", "last")
         step("start", server, "-d", "-c", "wk.yaml")

@@ -55,7 +55,7 @@ def main() -> None:
         split(folder / "whole.csv", args.rows, folder / "bulk.csv", folder / "last.csv")
         take = args.server, "import", "-i", "--set", f"rootDir={folder / 'node'}"
         for stage in "bulk", "last":
-            run(f"convert {stage}", sys.executable, TOOL, "table", folder / f"{stage}.csv", "--out", folder / stage)
+            run(f"convert {stage}", sys.executable, TOOL, "table", "--writers-are-members", folder / f"{stage}.csv", "--out", folder / stage)
         run("import bulk", *take, folder / "bulk")
         run("dry run", *take, "--continue", "--dry-run", folder / "last")
         run("continue", *take, "--continue", folder / "last")

@@ -59,13 +59,15 @@ drop table timed;
 create index messages_by_id on messages (chat, id);
 """
 # A message's sequence number is its rowid less the `before` of its chat.
-CHATS = f"""
+CHATS = """
 create table chats (id text primary key, before, count, first_ms, last_ms) without rowid;
 insert into chats select chat, a - 1, b - a + 1, (select ms from messages where rowid = a),
                          (select ms from messages where rowid = b)
     from (select chat, min(rowid) as a, max(rowid) as b from messages group by chat);
 insert or ignore into chats select id, 0, 0, created_ms, created_ms from groups;
 insert or ignore into groups select id, '', '', 0, 0, 0, 0 from chats where not instr(id, '@');
+"""
+WRITERS = f"""
 insert or ignore into members select chat, sender, 1 from messages
     where chat in (select id from groups where not listed) and sender != '{SYSTEM_UID}' group by chat, sender;
 """
@@ -91,7 +93,7 @@ class Group:
     created_ms: int = 0
     archived: bool = False
     history_all: bool = False  # also for those who join later
-    listed: bool = False  # otherwise those who wrote in it are its members
+    listed: bool = False  # the source says who its members are
 
 
 def text_payload(text: str, content_type: int = 1) -> bytes:
@@ -112,8 +114,8 @@ def describe(place: int | str) -> str:
 
 
 class History:
-    def __init__(self, db: sqlite3.Connection, folder: Path, account: Account) -> None:
-        self.db, self.account = db, account
+    def __init__(self, db: sqlite3.Connection, folder: Path, account: Account, writers_are_members: bool) -> None:
+        self.db, self.account, self.writers_are_members = db, account, writers_are_members
         self.coverage = Coverage()
         self.waiting: list[Message] = []
         self.waiting_bytes = 0
@@ -173,7 +175,7 @@ class History:
     def sort(self) -> None:
         self.account.stop_if_unreadable()
         self.flush()
-        steps = REPEATS, BY_TIME, BY_CHAT, CHATS
+        steps = REPEATS, BY_TIME, BY_CHAT, CHATS + (WRITERS if self.writers_are_members else "")
         for done, step in enumerate(steps, 1):
             self.db.executescript(step)
             self.account.progress("sorting, step", done, len(steps))

@@ -28,6 +28,7 @@ NOTICES = re.compile(r"(channel|group)_\w+|bot_(add|remove|enable|disable)|(un)?
 # Exports for compliance also log what users have since changed or deleted.
 LOGGED = {"message_changed": "it is Slack's record of an edit", "message_deleted": "its author has deleted it",
           "message_replied": "it is Slack's record of a reply"}
+LEAVES = "channel_leave", "group_leave"
 ADDED_BOT = re.compile(r"/services/(B\w+)\|([^<>]+)>")
 SLACKBOT = "USLACKBOT"
 CLOCK = times.Clock(None, None)
@@ -37,6 +38,7 @@ CLOCK = times.Clock(None, None)
 class Chat:
     id: str  # as stored
     lacks_members: bool = False  # archiving empties a public channel's list, so those who took part stand in
+    took_part: dict[str, tuple[int, bool]] = field(default_factory=dict)  # each user's last time, and whether they left then
     pins: set[str] = field(default_factory=set)
 
 
@@ -79,6 +81,7 @@ class Workspace:
         self.downloads, self.downloaded = downloads, downloads.by_slack_id() if downloads else {}
         self.shown: set[tuple[str, str]] = set()  # each chat's attached files
         self.deactivated: set[str] = set()
+        self.full_members: set[str] = set()  # unlike guests, they may read every public channel
         self.first_lists: dict[str, tuple[PurePosixPath, frozenset[str]]] = {}  # each group's export and members
         self.texts = Texts()
         self.ranks: dict[str, int] = {}  # of the workspace's admins and owners, who manage every channel
@@ -110,6 +113,15 @@ class Workspace:
         for done, path in enumerate(days, 1):
             self.day(path)
             self.account.progress("files read", done, len(days))
+        for chats in self.chats.values():
+            for chat in chats:
+                self.add_stand_ins(chat)
+
+    def add_stand_ins(self, chat: Chat) -> None:
+        """An export need not record that somebody has left, so only those stand in who could read the channel anyway."""
+        for slack_id, (_, has_left) in chat.took_part.items():
+            if self.history.writers_are_members or (slack_id in self.full_members and not has_left):
+                self.history.add_member(chat.id, self.uids.of(slack_id), MEMBER)
 
     def user(self, slack_id: str, name: str, picture: str) -> str:
         """Returns the uid. Guests and bots are in no list, and are known from their first message."""
@@ -122,6 +134,8 @@ class Workspace:
     def listed_user(self, _path: PurePosixPath, item: Object) -> None:
         profile = object_in(item.get("profile"))
         self.user(text_in(item.get("id")), name_in(profile) or name_in(item), picture_in(profile))
+        if not any(item.get(flag) for flag in ("deleted", "is_restricted", "is_ultra_restricted", "is_stranger")):
+            self.full_members.add(item["id"])
         if item.get("deleted"):
             self.deactivated.add(item["id"])
         elif rank := sum(bool(item.get(flag)) for flag in WORKSPACE_ROLES):
@@ -276,8 +290,8 @@ class Workspace:
             return
         microseconds, ts = microseconds_of(message.get("ts")), str(message["ts"])
         uid, alias = self.sender(message)
-        if chat.lacks_members and message.get("user"):
-            self.history.add_member(chat.id, uid, MEMBER)
+        if chat.lacks_members and (user := text_in(message.get("user"))):
+            chat.took_part[user] = max(chat.took_part.get(user, (0, False)), (microseconds, subtype in LEAVES))
         files, linked = self.attached(chat, message, place)
         text = self.texts.message(message, linked)
         if not text and not files and message.get("reply_count"):

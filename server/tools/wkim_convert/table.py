@@ -98,15 +98,27 @@ class Table:
                 self.reader.read(source, columns, take)
         coverage = self.history.coverage
         coverage.has_member_lists, coverage.lacks_rows = bool(members), self.account.has_unreadable_messages
-        if members:
-            self.history.flush()
-            for (group,) in self.history.db.execute("""select chat from staged where not instr(chat, '@')
-                    and chat not in (select id from groups where listed) group by chat"""):
-                self.account.warn(f"a group is not in {members.path}, so those who wrote in it are its members", quoted(group))
+        self.check_members(members)
         self.history.sort()
         if members:
             coverage.unlisted = {group for (group,) in self.history.db.execute("select id from groups where not listed")}
         self.warn_of_lookalikes()
+
+    def check_members(self, members: Source | None) -> None:
+        """Messages do not say who has left a group, so its writers become members only on request."""
+        by_writers = self.history.writers_are_members
+        if by_writers and not members:
+            return
+        self.account.stop_if_unreadable()
+        self.history.flush()
+        for (group,) in self.history.db.execute("""select chat from staged where not instr(chat, '@')
+                and chat not in (select id from groups where listed) group by chat"""):
+            if not members:
+                raise ValueError(f"the members of groups such as {quoted(group)} are unknown. List them with --members. With "
+                                 "--writers-are-members instead, all who ever wrote in a group read all of it, also those "
+                                 "who have left")
+            result = "those who wrote in it are its members" if by_writers else "it gets no members"
+            self.account.warn(f"a group is not in {members.path}, so {result}", quoted(group))
 
     def warn_of_lookalikes(self) -> None:
         """Ids are compared exactly, so each spelling is a user or a group of its own."""

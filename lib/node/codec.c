@@ -140,11 +140,11 @@ static void codec_from_public(struct wk_packet *p, const wkim_packet *o)
     switch (o->type) {
     case WK_PACKET_CONNECT:
         p->u.connect = (struct wk_connect){ o->version, o->device_flag, o->timestamp, o->device_id,
-                                            o->uid, o->token, o->key };
+                                            o->uid, o->token, o->key, false };
         break;
     case WK_PACKET_CONNACK:
         p->u.connack = (struct wk_connack){ o->flags & 1, o->version, o->reason, o->timestamp,
-                                            o->node_id,   o->key,     o->salt };
+                                            o->node_id,   o->key,     o->salt,   { NULL, 0 } };
         break;
     case WK_PACKET_SEND:
         p->u.send = (struct wk_send){ .setting = o->setting,

@@ -9,6 +9,7 @@ void wk_connack_read(struct wk_reader *r, uint8_t version, bool has_version, str
     out->server_key = wk_read_str(r, "connack.serverKey");
     out->salt = wk_read_str(r, "connack.salt");
     out->node_id = version >= 4 ? wk_read_u64(r, "connack.nodeId") : 0;
+    out->client_api = wk_slice(NULL, 0);
 }
 
 void wk_connack_write(struct wk_writer *w, uint8_t version, const struct wk_connack *in)

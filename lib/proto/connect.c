@@ -9,6 +9,7 @@ void wk_connect_read(struct wk_reader *r, struct wk_connect *out)
     out->token = wk_read_str(r, "connect.token");
     out->client_timestamp = (int64_t)wk_read_u64(r, "connect.clientTimestamp");
     out->client_key = wk_read_str(r, "connect.clientKey");
+    out->asks_client_api = false;
 }
 
 void wk_connect_write(struct wk_writer *w, const struct wk_connect *in)

@@ -121,6 +121,8 @@ static void encode_connack(struct wk_buf *out, const struct wk_connack *c, unsig
     encode_member_i64(out, "timeDiff", c->time_diff);
     encode_member_u64(out, "reasonCode", c->reason);
     encode_member_u64(out, "nodeId", c->node_id);
+    if (c->client_api.n)
+        encode_member_text(out, "clientApi", c->client_api);
     if (!(dialect & WK_JSON_SNAKE_TWINS))
         return;
     encode_member_u64(out, "server_version", c->server_version);

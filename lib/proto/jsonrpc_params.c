@@ -228,6 +228,7 @@ void wk_json_params_connect(struct wk_json_params *p, struct wk_json_in *out)
     c->client_timestamp = params_number(p, "clientTimestamp", INT64_MIN, INT64_MAX);
     c->uid = params_text(p, "uid");
     c->token = params_text(p, "token");
+    c->asks_client_api = params_octet(p, "clientApi") != 0;
     out->snake_case = p->snake_case;
 }
 

@@ -24,6 +24,7 @@ struct wk_connect {
     uint8_t version, device_flag;
     int64_t client_timestamp; /* ms */
     wkim_slice device_id, uid, token, client_key;
+    bool asks_client_api; /* JSON only */
 };
 struct wk_connack {
     bool has_server_version; /* header bit 0; set iff the client sent version > 3 */
@@ -31,6 +32,7 @@ struct wk_connack {
     int64_t time_diff; /* ms */
     uint64_t node_id;
     wkim_slice server_key, salt;
+    wkim_slice client_api; /* JSON only: a URL, or ":PORT" on the host of this connection */
 };
 struct wk_send {
     uint8_t setting, channel_type;

@@ -20,6 +20,7 @@ int wk_session_connect(struct wk_session *s, const struct wk_connect *c, bool ha
     *h = (struct wk_handshake){ .client_timestamp = c->client_timestamp,
                                 .offered = c->version,
                                 .has_id = has_id,
+                                .asks_client_api = c->asks_client_api,
                                 .key_n = key.n,
                                 .id_n = id.n };
     if (key.n)
@@ -78,6 +79,17 @@ static struct wk_packet handshake_connack(const struct wk_session *s, uint8_t re
                                               .node_id = s->node_id } };
 }
 
+bool wk_session_asks_client_api(const struct wk_session *s)
+{
+    return s->handshake && s->handshake->asks_client_api;
+}
+
+void wk_session_name_client_api(struct wk_session *s, wkim_slice address)
+{
+    WK_ASSERT(s->handshake);
+    s->handshake->client_api = address;
+}
+
 int wk_session_accept(struct wk_session *s, uint64_t wall_ms)
 {
     if (s->state != WK_SESSION_CONNECTING)
@@ -91,6 +103,7 @@ int wk_session_accept(struct wk_session *s, uint64_t wall_ms)
     struct wk_packet p = handshake_connack(s, WKIM_REASON_SUCCESS);
     char key[WK_BASE64_LEN(32)];
     p.u.connack.time_diff = (int64_t)(wall_ms - (uint64_t)h->client_timestamp);
+    p.u.connack.client_api = h->client_api;
     if (handshake_has_keys(s)) {
         wk_base64_encode(key, h->server_pub, sizeof(h->server_pub));
         p.u.connack.server_key = wk_slice(key, sizeof(key));

@@ -93,6 +93,10 @@ bool wk_session_blocked(const struct wk_session *s);
 size_t wk_session_pending_in(const struct wk_session *s); /* bytes kept, not yet consumed */
 size_t wk_session_pending_out(const struct wk_session *s); /* bytes queued; seals nothing */
 
+/* A JSON client may ask in its CONNECT where the client API is.  The address is borrowed until
+ * wk_session_accept, which sends it. */
+bool wk_session_asks_client_api(const struct wk_session *s);
+void wk_session_name_client_api(struct wk_session *s, wkim_slice address);
 /* Derives the keys and queues CONNACK success.  When the client key is unusable it queues CONNACK
  * 21 or 2 instead (15: no randomness), goes to CLOSING and returns WKIM_ECRYPTO.  WKIM_ENOMEM:
  * CLOSING without an answer.  WKIM_ESTOPPED: the session is not in CONNECTING.  wall_ms is for

@@ -23,7 +23,8 @@ struct wk_handshake {
     uint8_t server_pub[32];   /* valid when key_reason is success */
     uint8_t key_reason;       /* 0: keys not looked at yet */
     uint8_t offered;          /* version the client sent */
-    bool has_id;
+    bool has_id, asks_client_api;
+    wkim_slice client_api;    /* borrowed */
     size_t key_n, id_n;
     uint8_t text[];           /* client key, then JSON id */
 };

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -88,10 +89,54 @@ func newCatchUp(o Options, urls []string) (*catchUp, error) {
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
 }
 
+// namedURL returns the URL of the client API that a login has named, or "". The token of an encrypted
+// connection stays encrypted.
+func namedURL(socketURL, address string) string {
+	socket, err := url.Parse(socketURL)
+	if err != nil {
+		return ""
+	}
+	if strings.HasPrefix(address, ":") {
+		address = "http://" + net.JoinHostPort(socket.Hostname(), address[1:])
+	}
+	if strings.HasPrefix(address, "https://") || strings.HasPrefix(address, "http://") && socket.Scheme == "ws" {
+		return address
+	}
+	return ""
+}
+
+// startNamedAPI turns the catch-up on if the server has named an API that works. It fails only if ctx is cancelled.
+func (c *Client) startNamedAPI(ctx context.Context) error {
+	named, ok := c.namedAPI.Load().(string)
+	if !ok {
+		return nil
+	}
+	api, err := newCatchUp(c.options, []string{named})
+	if err == nil {
+		err = api.start(ctx)
+	}
+	switch {
+	case err == nil:
+		c.catchUp = api
+	case errors.Is(ctx.Err(), context.Canceled):
+		return err
+	default:
+		c.options.Log.Print("wkim: gaps will be reported instead of filled: ", err)
+	}
+	return nil
+}
+
 // ownAPI returns a copy with a fresh token, for requests beside those of the catch-up.
 func (c *Client) ownAPI(ctx context.Context) (*catchUp, error) {
-	api := &catchUp{options: c.options, urls: c.catchUp.urls, http: c.catchUp.http}
+	api := &catchUp{options: c.options, urls: c.apiURLs(), http: c.catchUp.http}
 	return api, api.renewToken(ctx)
+}
+
+func (c *Client) apiURLs() []string {
+	if c.findsAPI {
+		return []string{c.namedAPI.Load().(string)}
+	}
+	return c.catchUp.urls
 }
 
 func (u *catchUp) renewToken(ctx context.Context) (err error) {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log"
 	"sync"
+	"sync/atomic"
 )
 
 // Options says who logs in, and where. URLs and UID are required.
@@ -24,6 +25,8 @@ type Options struct {
 	OnConnect  func()      // runs on its own goroutine after each login
 	OnEvent    func(Event) // must not block or call the client
 	Log        *log.Logger // gets failed reconnects; nil means the standard logger
+	// IgnoreGaps makes Dial's client neither fetch nor report what it has missed during a reconnect.
+	IgnoreGaps bool
 }
 
 var (
@@ -31,6 +34,9 @@ var (
 	ErrClosed = errors.New("wkim: the client is closed")
 	// ErrLost is returned for a NoPersist message whose answer was lost with the connection.
 	ErrLost = errors.New("wkim: the connection was lost")
+	// ErrGap is returned by Receive in the place of messages that could not be fetched. The client goes on.
+	ErrGap = errors.New("wkim: messages may have been missed during a reconnect: " +
+		"use DialWithCatchUp with the URL of the client API, or set IgnoreGaps")
 )
 
 const (
@@ -45,16 +51,20 @@ type Client struct {
 	options Options
 	cancel  context.CancelFunc
 	done    chan struct{}
-	err     error // why it has ended; set before done is closed
-	unread  chan *Message
+	err     error         // why it has ended; set before done is closed
+	unread  chan *Message // nil stands for a gap
 	outbox  chan outgoingFrame
 	catchUp *catchUp // nil: off
 	turns   *turns
+
+	findsAPI bool         // the server is asked where the client API is, and gaps are reported
+	namedAPI atomic.Value // the URL from the latest login that has named one
 
 	inbox   sync.Mutex
 	seen    [2]map[int64]bool // recent message ids, and the generation before
 	fetched map[int64]bool    // ids of the latest catch-up, however many
 	behind  bool              // a catch-up is due
+	inGap   bool              // the last entry of unread was a gap
 	held    []*Message        // what has arrived meanwhile
 
 	rooms   sync.Map         // *Room by Channel
@@ -65,10 +75,11 @@ type Client struct {
 }
 
 // Dial returns when the user is logged in. It tries each URL once; ctx only limits that.
+// After each reconnect the client fetches the stored messages that it has missed, from the client API that
+// the server names. Receive returns them before newer ones, or ErrGap if that API cannot be used.
 func Dial(ctx context.Context, o Options) (*Client, error) { return dial(ctx, o, nil) }
 
-// DialWithCatchUp is Dial for a client that misses no stored message. After each reconnect it fetches
-// them from the client API at apiURLs, and Receive returns them before newer ones.
+// DialWithCatchUp is Dial with the client API at apiURLs. The client waits for that API, and never has a gap.
 func DialWithCatchUp(ctx context.Context, o Options, apiURLs ...string) (*Client, error) {
 	catchUp, err := newCatchUp(o, apiURLs)
 	if err != nil {
@@ -86,16 +97,19 @@ func dial(ctx context.Context, o Options, catchUp *catchUp) (*Client, error) {
 	}
 	c := &Client{options: o, done: make(chan struct{}), unread: make(chan *Message, unreadMax),
 		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}, catchUp: catchUp, watched: map[Channel]bool{},
-		turns: &turns{requests: make(chan struct{}, requestsMax)}}
+		turns: &turns{requests: make(chan struct{}, requestsMax)}, findsAPI: catchUp == nil && !o.IgnoreGaps}
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if catchUp != nil {
-		if err := catchUp.start(ctx); err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
+	if c.findsAPI {
+		err = c.startNamedAPI(ctx)
+	} else if catchUp != nil {
+		err = catchUp.start(ctx)
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
 	}
 	life, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
@@ -122,7 +136,9 @@ func (c *Client) Close() error {
 }
 
 // Send returns when the message is stored. A refusal is a Reason. If ctx ends, the outcome is unknown.
-func (c *Client) Send(ctx context.Context, m Outgoing) (Sent, error) { return c.send(ctx, m, "", false) }
+func (c *Client) Send(ctx context.Context, m Outgoing) (Sent, error) {
+	return c.send(ctx, m, "", false)
+}
 
 // SendTopic is Send with a topic. That of a received Message keeps the answer in its thread, and
 // ThreadTopic starts one. An empty topic is none.
@@ -194,17 +210,18 @@ func (c *Client) Reply(ctx context.Context, m *Message, payload []byte) (Sent, e
 }
 
 // Receive returns the next message. Once the client has ended and all are read, it returns the cause.
+// After ErrGap it can be called again.
 func (c *Client) Receive(ctx context.Context) (*Message, error) {
 	select {
 	case m := <-c.unread:
-		return m, nil
+		return messageOrGap(m)
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-c.done:
 	}
 	select {
 	case m := <-c.unread:
-		return m, nil
+		return messageOrGap(m)
 	default:
 		return nil, c.err
 	}

@@ -148,6 +148,67 @@ func TestClientsChatReconnectAndEnd(t *testing.T) {
 	failsWith(client.ErrClosed)(ann.Receive(ctx))
 }
 
+func TestWhatAReconnectMissesIsFetchedOrReported(t *testing.T) {
+	const noAPI, wrongAPI = "WK_CLIENTAPI_ADDR=", "WK_FILES_PUBLICURL=http://API/wrong"
+	for name, c := range map[string]struct {
+		before, after string
+		ignore        bool
+		want          []string
+	}{
+		"fetched":         {want: []string{"missed", "live"}},
+		"ignored":         {ignore: true, want: []string{"live"}},
+		"no API":          {before: noAPI, after: noAPI, want: []string{"gap", "live"}},
+		"never worked":    {before: wrongAPI, want: []string{"gap", "live"}},
+		"no longer works": {after: wrongAPI, want: []string{"gap", "live"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+			defer cancel()
+			s := server{t, t.TempDir(), "ws://" + freeAddress(), freeAddress(), freeAddress()}
+			start := func(variable string) func() {
+				return s.start(strings.Fields(strings.Replace(variable, "//API", "//"+s.clientAPI, 1))...)
+			}
+			say := func(text string) {
+				s.await("POST", "/message/send", fmt.Sprintf(`{"from_uid": "ann", "channel_id": "bot", "channel_type": 1, "payload": %q}`,
+					base64.StdEncoding.EncodeToString(client.Text(text))), "")
+			}
+			kill, logins := start(c.before), make(chan bool, 9)
+			s.await("POST", "/user/token", `{"uid": "bot", "token": "t"}`, "")
+			var offline sync.Mutex
+			bot := ok(client.Dial(ctx, client.Options{URLs: []string{s.ws}, UID: "bot", IgnoreGaps: c.ignore,
+				OnConnect: func() { logins <- true },
+				TokenFunc: func(context.Context) (string, error) {
+					offline.Lock()
+					defer offline.Unlock()
+					return "t", nil
+				}}))
+			defer bot.Close()
+			offline.Lock()
+			kill()
+			start(c.after)
+			say("missed")
+			offline.Unlock()
+			for i := 0; i < 2; i++ {
+				select {
+				case <-logins:
+				case <-ctx.Done():
+					t.Fatal("no login")
+				}
+			}
+			say("live")
+			for _, want := range c.want {
+				got := "gap"
+				if m, err := bot.Receive(ctx); !errors.Is(err, client.ErrGap) {
+					got = ok(m, err).Text()
+				}
+				if got != want {
+					t.Fatalf("%q, not %q", got, want)
+				}
+			}
+		})
+	}
+}
+
 func TestABotAnswersTheSystemAndCatchesUp(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

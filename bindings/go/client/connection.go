@@ -73,7 +73,7 @@ func (c *Client) logIn(ctx context.Context, url string) (conn *websocket.Conn, e
 		return nil, err
 	}
 	result := make(chan error, 1)
-	go func(conn *websocket.Conn) { result <- handshake(conn, o) }(conn)
+	go func(conn *websocket.Conn) { result <- c.handshake(conn, url, o) }(conn)
 	select {
 	case err = <-result:
 	case <-ctx.Done():
@@ -86,14 +86,22 @@ func (c *Client) logIn(ctx context.Context, url string) (conn *websocket.Conn, e
 	return conn, nil
 }
 
-func handshake(conn *websocket.Conn, o Options) error {
+func (c *Client) handshake(conn *websocket.Conn, url string, o Options) error {
 	var response frame
 	login := map[string]any{"uid": o.UID, "token": o.Token, "deviceId": o.DeviceID, "deviceFlag": o.DeviceFlag}
+	if c.findsAPI {
+		login["clientApi"] = 1
+	}
 	if err := conn.WriteMessage(websocket.TextMessage, encode("login", "connect", login)); err != nil {
 		return err
 	}
 	if err := conn.ReadJSON(&response); err != nil {
 		return err
+	}
+	var result struct{ ClientAPI string }
+	_ = json.Unmarshal(response.Result, &result) // failure reports a malformed result
+	if named := namedURL(url, result.ClientAPI); named != "" {
+		c.namedAPI.Store(named)
 	}
 	return response.failure()
 }
@@ -144,6 +152,11 @@ func (c *Client) run(ctx context.Context, conn *websocket.Conn) (err error) {
 			c.fallBehind()
 			c.loseRooms()
 			conn, err = c.reconnect(ctx)
+		}
+		if err == nil && c.findsAPI && c.catchUp == nil {
+			if err = c.reportGap(); err != nil {
+				_ = conn.Close()
+			}
 		}
 	}
 	return err

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// namedAPIPatience is how long an API that the server has named may fail before a gap is reported.
+const namedAPIPatience = time.Minute
+
 var errUnread = fmt.Errorf("wkim: %d messages are unread: call Receive", unreadMax)
 
 // arrived takes a message of the connection. It waits while older ones are being fetched.
@@ -37,10 +40,34 @@ func (c *Client) keep(m *Message) error {
 	}
 	select {
 	case c.unread <- m:
+		c.inGap = false
 		return nil
 	default:
 		return errUnread
 	}
+}
+
+// reportGap queues a gap, unless one still waits at the end of the queue.
+func (c *Client) reportGap() error {
+	c.inbox.Lock()
+	defer c.inbox.Unlock()
+	if c.inGap && len(c.unread) > 0 {
+		return nil
+	}
+	select {
+	case c.unread <- nil:
+		c.inGap = true
+		return nil
+	default:
+		return errUnread
+	}
+}
+
+func messageOrGap(m *Message) (*Message, error) {
+	if m == nil {
+		return nil, ErrGap
+	}
+	return m, nil
 }
 
 // fallBehind holds new messages back until fetchMissed has succeeded. No connection is being served.
@@ -65,14 +92,28 @@ func (c *Client) fetchMissed(ctx context.Context) error {
 		c.fetched[id] = true
 		return err
 	}
+	if c.findsAPI {
+		c.catchUp.urls = c.apiURLs()
+	}
+	var deadline time.Time
 	for pause := 100 * time.Millisecond; ; pause *= 2 {
 		err := c.catchUp.missed(ctx, deliver)
+		if deadline.IsZero() {
+			deadline = time.Now().Add(namedAPIPatience)
+		}
+		refused := errors.As(err, new(refusedRequest))
 		switch {
 		case err == nil:
 			return c.releaseHeld()
 		case ctx.Err() != nil:
 			return nil
-		case errors.As(err, new(refusedRequest)):
+		case c.findsAPI && (refused || time.Now().After(deadline)):
+			c.options.Log.Print(err)
+			if err := c.reportGap(); err != nil {
+				return err
+			}
+			return c.releaseHeld()
+		case refused:
 			return err
 		case pause > pauseMax:
 			pause = pauseMax

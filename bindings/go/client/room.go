@@ -34,7 +34,7 @@ type Room struct {
 }
 
 // Join watches a live room, starting with its last history messages (at most 200). A refusal is a
-// Reason; ctx only limits the call. History, and filling gaps from it, need DialWithCatchUp.
+// Reason; ctx only limits the call. History, and filling gaps from it, need the client API.
 func (c *Client) Join(ctx context.Context, id string, history int) (*Room, error) {
 	if history < 0 || history > pageSize {
 		return nil, fmt.Errorf("wkim: history must be from 0 to %d, not %d", pageSize, history)
@@ -65,7 +65,7 @@ func (r *Room) Channel() Channel { return r.channel }
 // Leave stops watching.
 func (r *Room) Leave() { r.end(ErrLeft) }
 
-// Viewers counts the connections in the room. It needs DialWithCatchUp.
+// Viewers counts the connections in the room. It needs the client API.
 func (r *Room) Viewers(ctx context.Context) (int, error) {
 	if r.client.catchUp == nil {
 		return 0, errors.New("wkim: Viewers needs the client API: use DialWithCatchUp")

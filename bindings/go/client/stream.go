@@ -52,7 +52,7 @@ type lane struct {
 	shared     bool // somebody else has changed the text, so only deltas without an offset may follow
 }
 
-// Stream sends a message whose text appears while produce writes it. It needs DialWithCatchUp, and
+// Stream sends a message whose text appears while produce writes it. It needs the client API, and
 // clientApi.streams on the server. Lost and throttled requests are repeated, and no text is doubled
 // or left out. If the stream ends early, produce's context ends and its writes fail; Stream waits
 // for it. The answer counts as cancelled if ctx is, and as failed after any other error.

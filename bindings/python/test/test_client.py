@@ -9,13 +9,15 @@ import subprocess
 import sys
 import threading
 import urllib.request
+from unittest import mock
 
 import test_application
 import wkim
 from test_remote import Served, srv
 from test_wkim import LIMIT, TESTS
-from wkim.client import Client, SyncClient
+from wkim.client import Client, Gap, SyncClient
 
+WITH_API = {"clientApi.addr": "127.0.0.1:0"}
 PURE_BOT = """
 import asyncio, os, select, sys, concurrent.futures.thread, random
 del os.register_at_fork, os.fork, select.poll  # as on Windows
@@ -150,6 +152,8 @@ class Clients(Served):
                 await asyncio.to_thread(self.serve, tls)
                 self.assertEqual([sent.message_seq for sent in await sending], [1, 2, 3])
                 self.service.send("bot", "stop", from_uid="ann")
+                with self.assertRaises(Gap):
+                    await bot.receive(LIMIT)
                 async for message in bot:
                     self.assertEqual((message.text, logins), ("stop", [1, 1]))
                     await bot.close()
@@ -171,6 +175,48 @@ class Clients(Served):
         self.service.send("bot", "notice")
         bot.reply(bot.receive(LIMIT), "noted")
         self.assertEqual([m.text for m in self.service.history(wkim.node.SYSTEM_UID, login_uid="bot")], ["notice", "noted"])
+
+    def miss_one(self, before, after, **options):
+        """A bot for which "missed" was stored during a restart, and "live" after it.  The server's configuration changes."""
+        online, logins = threading.Event(), queue.Queue()
+        url = self.serve({"tokenAuthOn": True, **before}).address("wsAddr")
+        self.service.token_set("bot", "t")
+        online.set()
+        bot = self.enter(SyncClient(url, "bot", token=lambda: online.wait(LIMIT) and "t", on_connect=lambda: logins.put(1), **options))
+        online.clear()
+        self.service.close()
+        self.serve({"tokenAuthOn": True, "wsAddr": url, **after}).send("bot", "missed", from_uid="ann")
+        online.set()
+        for _ in range(2):
+            logins.get(timeout=LIMIT)
+        self.service.send("bot", "live", from_uid="ann")
+        return bot
+
+    def expect_gap(self, bot):
+        self.assertRaisesRegex(Gap, "missed during a reconnect", bot.receive, LIMIT)
+        self.assertEqual(bot.receive(LIMIT).text, "live")
+
+    def test_a_bot_catches_up_where_the_latest_login_says(self):
+        bot = self.miss_one(WITH_API, WITH_API)
+        self.assertEqual([bot.receive(LIMIT).text for _ in range(2)], ["missed", "live"])
+
+    def test_a_gap_is_reported_without_a_client_api(self):
+        self.expect_gap(self.miss_one({}, {}))
+
+    def test_a_gap_is_reported_if_the_named_api_never_worked(self):
+        self.expect_gap(self.miss_one({**WITH_API, "files.publicUrl": "http://127.0.0.1:1"}, WITH_API))
+
+    def test_a_gap_is_reported_if_the_named_api_stays_away(self):
+        with mock.patch("wkim.client.CATCH_UP_S", 0):
+            self.expect_gap(self.miss_one(WITH_API, {}))
+
+    def test_gaps_can_be_ignored(self):
+        self.assertEqual(self.miss_one(WITH_API, WITH_API, catch_up=False).receive(LIMIT).text, "live")
+
+    def test_the_token_of_an_encrypted_connection_stays_encrypted(self):
+        for url, address, want in (("ws://[::1]:5200/ws", ":5400", "http://[::1]:5400"), ("wss://a", ":5400", ""), ("ws://a", "", ""),
+                                   ("wss://a", "http://a/im", ""), ("wss://a", "https://a/im", "https://a/im")):
+            self.assertEqual(wkim._catch_up.named_url(url, address), want)
 
     def test_a_bot_catches_up_once_and_in_order(self):
         config = {"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0"}

@@ -19,7 +19,7 @@ class ClientRooms(srv.Running, unittest.TestCase):
 
     def open(self, catch_up=True):
         (ws, api), token = urls(self.server), client_api.Caller(self.server, "bot", flag=0).token
-        bot = SyncClient(ws, "bot", token=lambda: self.online.wait(LIMIT) and token, catch_up=api if catch_up else None)
+        bot = SyncClient(ws, "bot", token=lambda: self.online.wait(LIMIT) and token, catch_up=api if catch_up else False)
         self.addCleanup(bot.close)
         return bot.__enter__()
 

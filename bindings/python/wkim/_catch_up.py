@@ -26,6 +26,15 @@ def stored_id(uid: str, channel_id: str, channel_type: int) -> str:
     return uid + "@" + channel_id if channel_type == ChannelType.PERSON else channel_id
 
 
+def named_url(socket_url: str, address: str) -> str:
+    """The URL of the client API that a login has named, or "".  The token of an encrypted connection stays encrypted."""
+    if address.startswith(":"):
+        host = urllib.parse.urlsplit(socket_url).hostname or ""
+        address = "http://" + ("[%s]" % host if ":" in host else host) + address
+    is_safe = address.startswith("https://") or (address.startswith("http://") and socket_url.startswith("ws://"))
+    return address if is_safe else ""
+
+
 class CatchUp:
     """Knows how far each chat has been delivered.  Its calls raise EAGAIN if they may work later."""
 

@@ -74,7 +74,7 @@ class Room:
                 yield await self.receive()
 
     async def viewers(self) -> int:
-        """The number of connections in the room.  It needs the client's catch_up."""
+        """The number of connections in the room.  It needs the client API."""
         if self._api is None:
             raise Error(Err.EINVAL, "viewers() needs catch_up, the URL of the client API")
         return await self._api.viewers(self.channel_id)

@@ -10,11 +10,12 @@ import json
 import random
 import ssl
 import threading
+import time
 import uuid
-from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Iterable, Iterator, NamedTuple, Optional, TypeVar, Union
+from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Iterable, Iterator, Literal, NamedTuple, Optional, TypeVar, Union
 
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
-from ._catch_up import PAGE, CatchUp, stored_id
+from ._catch_up import PAGE, CatchUp, named_url, stored_id
 from ._extras import SYSTEM_UID, Payload, encode
 from ._library import RETRY_REASONS, Error, Path, Refused
 from ._native import LOGGER
@@ -27,17 +28,22 @@ try:
 except ImportError as missing:
     raise ImportError('wkim.client needs websockets 15 or later: pip install "wkim[client]"') from missing
 
-__all__ = ["Client", "Room", "SyncClient", "SyncRoom"]
+__all__ = ["Client", "Gap", "Room", "SyncClient", "SyncRoom"]
 T = TypeVar("T")
 PING_S = 30
 CONNECT_S = 10
 PAUSE_S_MAX = 5
+CATCH_UP_S = 60  # for so long an API that the server has named may fail
 JOIN_TRIES = 5  # of the first join; later ones go on
 UNREAD_MAX = 100000
 REMEMBERED_IDS = 10000
 REQUEST_BYTES_MAX = 1 << 20  # the server closes the connection after a longer one
 FLAGS = {"noPersist": Flag.NO_PERSIST, "redDot": Flag.RED_DOT, "syncOnce": Flag.SYNC_ONCE}
 SETTINGS = {"receipt": 0x80, "signal": 0x20, "topic": 0x08, "stream": 0x02}
+
+
+class Gap(Error):
+    """Raised by receive, in the place of messages that may have been missed during a reconnect.  The client goes on."""
 
 
 class _Request(NamedTuple):
@@ -99,27 +105,30 @@ class Client:
     token may be a function, which is called for each login.  on_connect runs after each login, and on_event gets the
     pieces of streamed messages; neither may block.  timeout limits a send.
 
-    catch_up is the URL of the client API, or several.  After each reconnect the client fetches there the stored
-    messages that it has missed, and delivers them before newer ones.
+    After each reconnect the client fetches the stored messages that it has missed from the client API, and delivers
+    them before newer ones.  The server says where that API is.  If the client cannot use it, receive raises Gap.
+    catch_up gives its URL instead, or several, and the client then waits for it.  With False, gaps pass unnoticed.
     """
 
     def __init__(self, urls: Union[str, Iterable[str]], uid: str, *, token: Union[str, Callable[[], str]] = "",
                  device_flag: int = 0, device_id: str = "", ca_file: Path = "", timeout: float = 30,
                  on_connect: Optional[Callable[[], object]] = None,
                  on_event: Optional[Callable[[dict[str, Any]], object]] = None,
-                 catch_up: Union[str, Iterable[str], None] = None) -> None:
+                 catch_up: Union[str, Iterable[str], Literal[False], None] = None) -> None:
         self.uid = uid
         self._urls = [urls] if isinstance(urls, str) else list(urls)
         if not self._urls or not all(url.startswith(("ws://", "wss://")) for url in self._urls):
             raise Error(Err.EINVAL, "urls must start with ws:// or wss://, as in ws://127.0.0.1:5200")
         apis = [catch_up] if isinstance(catch_up, str) else list(catch_up or ())
         secure = any(url.startswith(("wss", "https")) for url in self._urls + apis)
-        self._tls = ssl.create_default_context() if secure else None
+        self._tls = ssl.create_default_context() if secure or ca_file else None
         if self._tls and ca_file:
             self._tls.load_verify_locations(ca_file)
-        self._device = {"uid": uid, "deviceId": device_id or uuid.uuid4().hex, "deviceFlag": device_flag}
+        self._device: dict[str, Any] = {"uid": uid, "deviceId": device_id or uuid.uuid4().hex, "deviceFlag": device_flag}
         self._token, self._timeout, self._on_connect, self._on_event = token, timeout, on_connect, on_event
         self._catch_up = CatchUp(apis, uid, device_flag, self._current_token, self._tls) if apis else None
+        self._finds_api = not apis and catch_up is not False
+        self._named_api = ""  # by the latest login that has named one
         self._held: Optional[list[Message]] = None  # what arrives while a catch-up is due
         self._fetched: set[int] = set()  # ids of the latest catch-up, however many
         self._joined: dict[str, Room] = {}
@@ -127,7 +136,7 @@ class Client:
         self._ids = itertools.count(1)
         self._requests: dict[str, _Request] = {}
         self._seen: collections.OrderedDict[int, None] = collections.OrderedDict()
-        self._unread: collections.deque[Message] = collections.deque()
+        self._unread: collections.deque[Union[Message, Gap]] = collections.deque()
         self._outbox: Optional[asyncio.Queue[str]] = None  # of the current connection
         self._task: Optional[asyncio.Task[None]] = None
         self._ended: Optional[Error] = Error(Err.ESTOPPED, "the client is not open: use it inside `with`")
@@ -141,7 +150,9 @@ class Client:
             raise Error(Err.EEXIST, "the client is open already")
         socket = await self._connect()
         try:
-            if self._catch_up is not None:
+            if self._finds_api:
+                self._catch_up = await self._start_named_api()
+            elif self._catch_up is not None:
                 await self._catch_up.start()
         except BaseException:
             await socket.close()
@@ -151,6 +162,17 @@ class Client:
         self._task = asyncio.create_task(self._run(socket))
         await asyncio.sleep(0)  # the task takes the socket over
         return self
+
+    async def _start_named_api(self) -> Optional[CatchUp]:
+        if not self._named_api:
+            return None
+        catch_up = CatchUp([self._named_api], self.uid, self._device["deviceFlag"], self._current_token, self._tls)
+        try:
+            await catch_up.start()
+        except Error as error:
+            LOGGER.warning("client %r will report gaps instead of filling them: %s", self.uid, error.text)
+            return None
+        return catch_up
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
@@ -173,7 +195,7 @@ class Client:
         """Sends a message whose text appears piece by piece.  Returns False if it was stopped before its end.
 
         A piece is text of the answer, or (lane, text) for another lane, such as "reasoning".  None adds nothing.
-        It needs catch_up, and clientApi.streams on the server.  A failed request is repeated for up to timeout, a
+        It needs the client API, and clientApi.streams on the server.  A failed request is repeated for up to timeout, a
         throttled one for longer, and no text is doubled or left out.  A plain iterable runs on a thread of its own, so
         it may block.  If it raises, the stream ends with an error.  If this call is cancelled, so is the stream."""
         if self._catch_up is None:
@@ -208,7 +230,7 @@ class Client:
                                channel_type=message.channel_type, topic=topic)
 
     async def receive(self, timeout: Optional[float] = None) -> Message:
-        """The next message.  Raises ETIMEOUT, or what ended the client once all messages are read."""
+        """The next message.  Raises ETIMEOUT, Gap, or what ended the client once all messages are read."""
         while not self._unread:
             if self._ended is not None:
                 raise self._ended
@@ -217,7 +239,9 @@ class Client:
                 await asyncio.wait_for(self._news.wait(), timeout)
             except asyncio.TimeoutError:
                 raise Error(Err.ETIMEOUT, "no message came within %s s" % timeout) from None
-        return self._unread.popleft()
+        if isinstance(found := self._unread.popleft(), Gap):
+            raise found
+        return found
 
     async def __aiter__(self) -> AsyncIterator[Message]:
         with until_closed():
@@ -227,7 +251,7 @@ class Client:
     async def join(self, channel_id: str, *, history: int = 0) -> Room:
         """Watches a live room, also after a reconnect, starting with its last `history` messages.  Raises Refused.
 
-        History, and filling gaps from it, need catch_up."""
+        History, and filling gaps from it, need the client API."""
         if not 0 <= history <= PAGE:
             raise Error(Err.EINVAL, "history must be from 0 to %d, not %r" % (PAGE, history))
         if history and self._catch_up is None:
@@ -294,8 +318,10 @@ class Client:
         socket = await connect(url, ssl=self._tls if url.startswith("wss") else None, proxy=None, max_size=None,
                                ping_interval=None, close_timeout=1)
         try:
-            await socket.send(json.dumps({"id": "0", "method": "connect", "params": {**self._device, "token": token}}))
-            _result("the login", json.loads(await socket.recv()))
+            login = {**self._device, "token": token, "clientApi": int(self._finds_api)}
+            await socket.send(json.dumps({"id": "0", "method": "connect", "params": login}))
+            result = _result("the login", json.loads(await socket.recv()))
+            self._named_api = named_url(url, result.get("clientApi", "")) or self._named_api
         except BaseException:
             await socket.close()
             raise
@@ -336,12 +362,26 @@ class Client:
                 if self._catch_up is not None and self._held is None:
                     self._held, self._fetched = [], set()
                 socket = await self._reconnect()
+                if self._finds_api and self._catch_up is None:
+                    self._report_gap("the client cannot use the server's client API")
+                elif self._finds_api and self._catch_up is not None:
+                    self._catch_up.urls = [self._named_api]
             await socket.close()
         except Exception as error:
             self._fail(error)
 
-    async def _fetch_missed(self, catch_up: CatchUp, socket: ClientConnection) -> None:
-        pause = 0.1
+    async def _recover(self, catch_up: CatchUp, socket: ClientConnection) -> None:
+        try:
+            await self._fetch_missed(catch_up)
+            held, self._held = self._held or [], None
+            for message in held:
+                self._keep(message)
+        except Exception as error:
+            self._fail(error)
+            socket.transport.abort()
+
+    async def _fetch_missed(self, catch_up: CatchUp) -> None:
+        pause, deadline = 0.1, None
         while self._held is not None:
             try:
                 async for message in catch_up.missed():
@@ -349,17 +389,23 @@ class Client:
                         await asyncio.sleep(0.1)
                     self._keep(message)
                     self._fetched.add(message.message_id)
-                held, self._held = self._held, None
-                for message in held:
-                    self._keep(message)
-            except Exception as error:
-                if not isinstance(error, Error) or error.code != Err.EAGAIN:
-                    self._fail(error)
-                    socket.transport.abort()
-                    return
+                break
+            except Error as error:
+                deadline = deadline or time.monotonic() + CATCH_UP_S
+                if self._finds_api and (error.code != Err.EAGAIN or time.monotonic() >= deadline):
+                    self._report_gap(error.text)
+                    break
+                if error.code != Err.EAGAIN:
+                    raise
                 LOGGER.warning("client %r: %s", self.uid, error.text)
                 await asyncio.sleep(pause)
                 pause = min(pause * 2, PAUSE_S_MAX)
+
+    def _report_gap(self, cause: str) -> None:
+        if not self._unread or not isinstance(self._unread[-1], Gap):
+            self._unread.append(Gap(Err.EUNKNOWN, "messages may have been missed during a reconnect: %s.  Give catch_up the "
+                                                  "URL of the client API, or False to ignore gaps" % cause))
+            self._news.set()
 
     def _fail(self, error: Exception) -> None:
         self._end(error if isinstance(error, Error) else Error(Err.EPROTO, "the client failed: %r" % error))
@@ -381,7 +427,7 @@ class Client:
         tasks = [asyncio.create_task(_write(socket, outbox)), asyncio.create_task(self._ping(socket))]
         tasks += [asyncio.create_task(self._rejoin(room)) for room in self._joined.values()]
         if self._catch_up is not None:
-            tasks.append(asyncio.create_task(self._fetch_missed(self._catch_up, socket)))
+            tasks.append(asyncio.create_task(self._recover(self._catch_up, socket)))
         try:
             if self._on_connect is not None:
                 asyncio.get_running_loop().call_soon(self._on_connect)
@@ -463,7 +509,7 @@ class SyncClient:
                  device_flag: int = 0, device_id: str = "", ca_file: Path = "", timeout: float = 30,
                  on_connect: Optional[Callable[[], object]] = None,
                  on_event: Optional[Callable[[dict[str, Any]], object]] = None,
-                 catch_up: Union[str, Iterable[str], None] = None) -> None:
+                 catch_up: Union[str, Iterable[str], Literal[False], None] = None) -> None:
         self.uid = uid
         self._client = Client(urls, uid, token=token, device_flag=device_flag, device_id=device_id, ca_file=ca_file,
                               timeout=timeout, on_connect=on_connect, on_event=on_event, catch_up=catch_up)

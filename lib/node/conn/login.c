@@ -137,6 +137,15 @@ static bool login_await_keys(struct wk_conn *c)
     return wk_timer_arm(&c->shard->timers, &c->retry, now + pause) == WKIM_OK;
 }
 
+/* Where clients reach the client API.  Without a public URL, only its port is certain. */
+static wkim_slice login_client_api(const wkim_config *cfg)
+{
+    const char *url = wkim_config_get(cfg, "files.publicUrl");
+    const char *port = strrchr(wkim_config_get(cfg, "clientApi.addr"), ':');
+
+    return wk_str(*url || !port ? url : port);
+}
+
 /* im_conn_ops.login */
 void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cause)
 {
@@ -169,6 +178,8 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
         c->quota = im_quota_of(c->node->im, c->im.uid);
         im_client_expect(c->node->im, c->shard->index);
         wk_conn_count_login(c);
+        if (wk_session_asks_client_api(c->session))
+            wk_session_name_client_api(c->session, login_client_api(c->node->cfg));
         if (wk_session_accept(c->session, c->shard->wall_ms) == WKIM_OK) {
             c->out_packets++;
             c->paused = !wk_conn_is_known(c) && wk_conn_waits(c); /* with input behind CONNECT */

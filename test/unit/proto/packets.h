@@ -370,13 +370,13 @@ TEST_FN struct wk_packet make_packet(struct maker *m, uint8_t type, uint8_t v)
     switch (type) {
     case WK_PACKET_CONNECT:
         p.u.connect = (struct wk_connect){ M_U8,        M_U8,        M_I64,      make_str(m),
-                                           make_str(m), make_str(m), make_str(m) };
+                                           make_str(m), make_str(m), make_str(m), false };
         break;
     case WK_PACKET_CONNACK:
         p.flags &= 1;
         p.u.connack = (struct wk_connack){ p.flags, p.flags ? M_U8 : 0, M_U8, M_I64,
                                            v >= 4 ? (uint64_t)M_I64 : 0, make_str(m),
-                                           make_str(m) };
+                                           make_str(m), { NULL, 0 } };
         break;
     case WK_PACKET_DISCONNECT:
         p.u.disconnect = (struct wk_disconnect){ M_U8, make_str(m) };

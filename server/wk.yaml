@@ -289,8 +289,8 @@ webhook:
 # Executables named *.wkp in <rootDir>/plugins are started and kept running (docs/features/plugins.md).
 #plugin:
 #  timeout: 1s                    # for the Send hooks of all plugins together
-#  failOpen: []                   # plugins whose failed Send hook lets the message pass
-#  required: []                   # plugins without whose Send hook messages are refused
+#  failOpen: []                   # filters that are skipped when they fail or are not connected
+#  required: []                   # filters that are needed even before they are installed
 #  maxFrame: 64MiB                # a plugin that sends a larger frame is disconnected
 #  socketPath: /run/wukongim/plugins.sock   # default: <rootDir>/run/wukongim.sock
 #  install: []                    # URLs of plugins to download at the start

@@ -13,6 +13,7 @@
 
 #define QUIET_MS 500 /* a file must stay unchanged this long */
 #define KILL_MS 5000
+#define GONE_MS 3000 /* a file may be missing this long while it is being replaced */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000 /* a process that runs this long resets its back-off */
 
@@ -24,6 +25,7 @@ struct file {
     bool runnable;     /* present, and was quiet since it appeared */
     pid_t pid;         /* 0: not running */
     int signal;        /* the last one sent */
+    uint64_t seen_ms;  /* when a scan last found it */
     uint64_t start_ms; /* when it was started, or is to be */
     uint64_t stop_ms;  /* when it was asked to stop, or 0 */
     uint64_t backoff_ms, restarts;
@@ -94,6 +96,7 @@ static void files_note(struct wk_plugins *h, const char *name, const struct stat
     }
     f->changed = !same;
     f->seen = *st;
+    f->seen_ms = wk_now_ms();
     f->present = true;
 }
 
@@ -211,10 +214,10 @@ void plugin_files_tick(struct wk_plugins *h)
             files_escalate(f, wk_now_ms() - f->stop_ms);
         if (f->pid)
             continue;
-        if (!f->present) {
+        if (!f->present && (h->stopped_ms || wk_now_ms() - f->seen_ms >= GONE_MS)) {
             wk_list_remove(it);
             wk_free(f);
-        } else if (f->runnable && !f->changed && wk_now_ms() >= f->start_ms) {
+        } else if (f->present && f->runnable && !f->changed && wk_now_ms() >= f->start_ms) {
             files_start(h, f);
         }
     }
@@ -229,6 +232,11 @@ const char *plugin_file_of(const struct plugin_conn *c)
             return f->name;
     }
     return NULL;
+}
+
+bool plugin_file_is_installed(const struct wk_plugins *h, const char *name)
+{
+    return !h->scan_ms || files_find(h, name);
 }
 
 bool plugin_files_starting(const struct wk_plugins *h)

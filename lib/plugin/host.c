@@ -54,6 +54,7 @@ static void host_on_tick(evutil_socket_t fd, short what, void *user)
         h->stopped_ms && !plugin_persist_flush(h) && wk_now_ms() - h->stopped_ms < PLUGIN_CALL_MS;
     if (!draining)
         plugin_files_tick(h);
+    plugin_filters_update(h);
     if (!h->ready &&
         (!plugin_files_starting(h) || wk_now_ms() - h->started_ms >= PLUGIN_CONTROL_MS)) {
         pthread_mutex_lock(&h->lock);
@@ -82,7 +83,6 @@ static void *host_main(void *user)
                         wk_log_quote(path, sizeof(path), h->socket_path, strlen(h->socket_path)),
                         cause);
     (void)wk_folder_make(h->folder);
-    plugin_records_load(h);
     plugin_installer_start(h);
     event_active(h->tick, EV_TIMEOUT, 0);
     (void)event_base_dispatch(h->base);
@@ -144,7 +144,12 @@ int wk_plugins_new(struct wk_plugins **out, wkim_node *node, const wkim_config *
     wk_list_init(&h->files);
     if (!host_make_loop(h) || !host_make_paths(h) || !plugin_receiver_new(h))
         return wk_refuse(WKIM_ENOMEM, "plugins: out of memory or file descriptors");
-    return plugin_send_install(h);
+    const int rc = plugin_send_install(h);
+    if (rc != WKIM_OK)
+        return rc;
+    plugin_records_load(h);
+    plugin_filters_update(h); /* The HTTP API may send before the plugins start. */
+    return WKIM_OK;
 }
 
 int wk_plugins_start(struct wk_plugins *h, int wait_ms)

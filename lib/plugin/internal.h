@@ -19,6 +19,8 @@
 #define PLUGIN_BACKLOG_MAX ((size_t)64 << 20) /* bytes in each queue */
 #define PLUGIN_CALL_MS 5000                   /* for a route, or one message of PersistAfter */
 #define PLUGIN_CONTROL_MS 3000                /* to start, to stop and to take a configuration */
+/* In a record: the server did not start this plugin, so no file says whether it is installed. */
+#define PLUGIN_EXTERNAL "external"
 
 enum plugin_hook { PLUGIN_SEND = 1, PLUGIN_PERSIST_AFTER = 2, PLUGIN_RECEIVE = 4 };
 
@@ -43,7 +45,8 @@ struct plugin_conn {
     unsigned hooks;                      /* enum plugin_hook */
     int32_t priority;
     bool persist_sync, reply_sync, closing;
-    struct wk_map pending; /* our requests, by id */
+    uint64_t send_failed_ms; /* when its last Send call refused a message by failing, or 0 */
+    struct wk_map pending;   /* our requests, by id */
     struct wk_list pending_order;
     size_t n_requests; /* its requests under way */
     struct wk_map streams;
@@ -80,13 +83,13 @@ struct wk_plugins {
     const struct wk_log *log;
     uint64_t node_id;
     uint32_t send_timeout_ms;
-    bool send_required; /* plugin.required is set */
     char *folder, *sandbox, *state_folder, *socket_path;
 
     pthread_t thread;
     _Atomic bool started, stopping;
-    pthread_mutex_t lock; /* guards the next four */
+    pthread_mutex_t lock; /* guards the next five */
     struct wk_list inbox, operations;
+    struct wk_filter_state shown; /* in the verdict */
     bool ready;
     pthread_cond_t became_ready;
     int inbox_fd;
@@ -103,6 +106,10 @@ struct wk_plugins {
     unsigned hooks;         /* of all running plugins */
     struct wk_list requests, files;
     json_t *records; /* by plugin number; NULL if the file is unreadable */
+
+    bool is_absent;    /* an expected filter is not connected */
+    uint64_t absences; /* how often that was found */
+    struct wk_filter_state last_absent;
 
     struct im_tap tap;
     _Atomic size_t message_bytes; /* of all struct plugin_message */
@@ -172,10 +179,11 @@ void plugin_call_start(struct plugin_request *r);
 void plugin_records_load(struct wk_plugins *h);
 /* Takes `record`; NULL deletes it.  After a failure (errno) nothing has changed. */
 bool plugin_records_put(struct wk_plugins *h, const char *no, json_t *record);
-json_t *plugin_record_new(const Pdk__PluginInfo *info, const json_t *old);
+json_t *plugin_record_new(const Pdk__PluginInfo *info, const json_t *old, bool is_external);
 json_t *plugin_record_configure(json_t *record, wkim_slice text, wkim_error *err);
 json_t *plugin_record_masked(const json_t *record);
 void plugin_json_dump(struct wk_buf *out, const json_t *value);
+bool plugin_json_is_text(const json_t *value, const char *text);
 
 /* request.c.  A handler calls one of finish, end, fail and await. */
 void plugin_request_handle(struct plugin_conn *c, const struct plugin_route *route,
@@ -216,6 +224,11 @@ bool plugin_receiver_new(struct wk_plugins *h);
 void plugin_receiver_add(struct plugin_receiver *r, struct plugin_message *m); /* takes m */
 void plugin_receiver_free(struct plugin_receiver *r);
 
+/* filters.c */
+bool plugin_fails_open(const struct wk_plugins *h, const char *no);
+/* Call it after a change of the running plugins, their records or their files. */
+void plugin_filters_update(struct wk_plugins *h);
+
 /* send.c */
 int plugin_send_install(struct wk_plugins *h);
 
@@ -225,6 +238,8 @@ void plugin_operations_open(struct wk_plugins *h);
 /* files.c */
 bool plugin_file_name_is_valid(const char *name);
 void plugin_files_tick(struct wk_plugins *h);
+/* Also true before the first scan of the folder, and for a few seconds after a removal. */
+bool plugin_file_is_installed(const struct wk_plugins *h, const char *name);
 bool plugin_files_starting(const struct wk_plugins *h);
 const char *plugin_file_of(const struct plugin_conn *c); /* NULL: started by somebody else */
 uint64_t plugin_file_restarts(const struct wk_plugins *h, const char *name);

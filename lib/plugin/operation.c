@@ -96,6 +96,7 @@ static void operation_uninstall(struct operation *op, const char *no, const json
         (void)wk_fail(&err, WKIM_EIO, "cannot remove the plugin: %s", strerror(errno));
     while (err.code == WKIM_OK && plugin_find(h, wk_str(no)))
         plugin_ask_to_stop(plugin_find(h, wk_str(no)));
+    plugin_filters_update(h);
     operation_finish(op, err.code, wk_str(err.text));
 }
 

@@ -7,14 +7,14 @@
 #include <stdbool.h>
 #include <wkim/node.h>
 
+#include "base/limits.h"
+
 struct wk_out_tls;
 struct wk_plugins;
 
 /* Before the node starts.  Borrows node and cfg.  Call wk_plugins_free also after a failure. */
 int wk_plugins_new(struct wk_plugins **out, wkim_node *node, const wkim_config *cfg,
                    struct wk_out_tls *tls);
-/* WKIM_ECONFIG, with the cause in wkim_last_error, if wk_plugins_new would refuse cfg. */
-int wk_plugins_check(const wkim_config *cfg);
 /* Once the node is ready.  WKIM_EAGAIN: installed plugins are still starting, so call it again; it
  * gives them 3 seconds in all.  An unusable socket or folder is logged and is no failure. */
 int wk_plugins_start(struct wk_plugins *h, int wait_ms);
@@ -36,6 +36,21 @@ int wk_plugins_call(struct wk_plugins *h, uint64_t node_id, enum wk_plugins_op o
  * plugin is unknown; WKIM_ESTOPPED: it is offline; WKIM_ETIMEOUT, WKIM_EPROTO: it hangs, or fails.
  */
 int wk_plugins_result(const wkim_reply *reply, wkim_slice *out);
+
+/* Why the plugins with a Send hook make this node refuse messages. */
+enum wk_filter_trouble {
+    WK_FILTERS_WELL,
+    WK_FILTERS_UNKNOWN, /* the records are unreadable */
+    WK_FILTER_REQUIRED,
+    WK_FILTER_ABSENT,
+    WK_FILTER_FAILING
+};
+struct wk_filter_state {
+    enum wk_filter_trouble trouble;
+    char no[WK_PLUGIN_NO_BYTES_MAX + 1]; /* the first plugin that has it */
+};
+struct wk_filter_state wk_plugins_filters(struct wk_plugins *h); /* h NULL: all is well */
+const char *wk_filter_trouble_text(enum wk_filter_trouble trouble);
 
 enum wk_plugins_stat {
     WK_PLUGINS_RUNNING,

@@ -1,5 +1,6 @@
 /* The description and configuration of each plugin, in one JSON file per node.  A record is the
- * object that GET /plugins shows, plus `secrets`: every field that was ever declared secret. */
+ * object that GET /plugins shows, plus PLUGIN_EXTERNAL and `secrets`: every field that was ever
+ * declared secret. */
 #include "plugin/internal.h"
 
 #include <errno.h>
@@ -80,7 +81,7 @@ static json_t *records_string(ProtobufCBinaryData text)
     return json_stringn((const char *)plugin_slice(text).p, text.len);
 }
 
-json_t *plugin_record_new(const Pdk__PluginInfo *info, const json_t *old)
+json_t *plugin_record_new(const Pdk__PluginInfo *info, const json_t *old, bool is_external)
 {
     json_t *methods = json_array(), *fields = json_array(), *secrets = json_object();
     int failed = 0, is_ai = 0;
@@ -108,12 +109,13 @@ json_t *plugin_record_new(const Pdk__PluginInfo *info, const json_t *old)
                   records_string(info->name), "version", records_string(info->version), "priority",
                   info->priority, "is_ai", is_ai, "methods", methods, "config_template", "fields",
                   fields, "secrets", secrets));
+    failed |= json_object_set_new(record, PLUGIN_EXTERNAL, json_boolean(is_external));
     if (failed)
         json_decref(record);
     return failed ? NULL : record;
 }
 
-static bool records_text_is(const json_t *value, const char *text)
+bool plugin_json_is_text(const json_t *value, const char *text)
 {
     return json_is_string(value) && strcmp(json_string_value(value), text) == 0;
 }
@@ -129,11 +131,11 @@ static int records_check_types(const json_t *record, const json_t *config, wkim_
 
         if (!value || json_is_null(value))
             continue;
-        if (records_text_is(type, "number") && !json_is_number(value))
+        if (plugin_json_is_text(type, "number") && !json_is_number(value))
             return wk_fail(err, WKIM_EINVAL, "config.%s must be a number", name);
-        if (records_text_is(type, "bool") && !json_is_boolean(value))
+        if (plugin_json_is_text(type, "bool") && !json_is_boolean(value))
             return wk_fail(err, WKIM_EINVAL, "config.%s must be true or false", name);
-        if ((records_text_is(type, "string") || records_text_is(type, "secret")) &&
+        if ((plugin_json_is_text(type, "string") || plugin_json_is_text(type, "secret")) &&
             !json_is_string(value))
             return wk_fail(err, WKIM_EINVAL, "config.%s must be a string", name);
     }
@@ -149,7 +151,7 @@ static bool records_unmask(const json_t *record, json_t *config)
         const char *name = json_object_iter_key(it);
         json_t *stored = json_object_get(json_object_get(record, "config"), name);
 
-        if (records_text_is(json_object_get(config, name), MASK) &&
+        if (plugin_json_is_text(json_object_get(config, name), MASK) &&
             (stored ? json_object_set(config, name, stored) : json_object_del(config, name)) != 0)
             return false;
     }
@@ -188,5 +190,6 @@ json_t *plugin_record_masked(const json_t *record)
         }
     }
     (void)json_object_del(shown, "secrets");
+    (void)json_object_del(shown, PLUGIN_EXTERNAL);
     return shown;
 }

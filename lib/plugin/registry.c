@@ -1,8 +1,6 @@
 /* Which plugins are running, and in which order they are called. */
 #include "plugin/internal.h"
 
-#include "node/stages.h"
-
 bool plugin_name_is_valid(wkim_slice name)
 {
     for (size_t i = 0; i < name.n; i++)
@@ -52,7 +50,7 @@ static void registry_update(struct wk_plugins *h)
     }
     h->stats[WK_PLUGINS_RUNNING] = count;
     h->tap.on = (h->hooks & (PLUGIN_PERSIST_AFTER | PLUGIN_RECEIVE)) != 0;
-    wk_stage_enable(h->node, WK_SEND_STAGE_PLUGINS, h->send_required || h->hooks & PLUGIN_SEND);
+    plugin_filters_update(h);
 }
 
 void plugin_unregister(struct plugin_conn *c)

@@ -4,7 +4,6 @@
 #include "node/stages.h"
 
 #define STAGE_MARGIN_MS 1000 /* the node's own timeout only backs up ours */
-#define REQUIRED_MAX 64
 
 struct chain {
     struct plugin_job job;
@@ -14,7 +13,7 @@ struct chain {
     struct wk_arena arena; /* holds the payload of the last response */
     wkim_slice payload;
     uint32_t reason;
-    uint64_t met; /* a bit for each entry of plugin.required that has had its turn */
+    uint64_t absences; /* the host's count before the first plugin was asked */
     /* The plugin asked last.  This is no pointer, because plugins come and go meanwhile. */
     int32_t priority;
     char no[WK_PLUGIN_NO_BYTES_MAX + 1];
@@ -22,37 +21,23 @@ struct chain {
 
 static void send_advance(struct chain *chain);
 
-static bool send_fails_open(const struct chain *chain)
+static void send_refuse_unfiltered(const struct chain *chain)
 {
-    const char *no;
+    struct wk_plugins *h = chain->host;
 
-    for (size_t i = 0; i < wkim_config_list(chain->host->config, "plugin.failOpen", i, &no); i++)
-        if (strcmp(no, chain->no) == 0)
-            return true;
-    return false;
+    h->stats[WK_PLUGINS_SEND_FAILURES]++;
+    plugin_warn(h, "plugin_send_failed", h->last_absent.no,
+                wk_str(wk_filter_trouble_text(h->last_absent.trouble)));
+    wk_stage_fail(chain->offer, false);
 }
 
-static void send_note_turn(struct chain *chain)
+/* Notes for the verdict how the call of the plugin that was asked last has ended. */
+static void send_note_result(const struct chain *chain, bool failed)
 {
-    const char *no;
+    struct plugin_conn *c = plugin_find(chain->host, wk_str(chain->no));
 
-    for (size_t i = 0; i < wkim_config_list(chain->host->config, "plugin.required", i, &no); i++)
-        chain->met |= (uint64_t)(strcmp(no, chain->no) == 0) << i;
-}
-
-static bool send_missed_required(const struct chain *chain)
-{
-    const char *no;
-
-    for (size_t i = 0; i < wkim_config_list(chain->host->config, "plugin.required", i, &no); i++) {
-        if (chain->met >> i & 1)
-            continue;
-        chain->host->stats[WK_PLUGINS_SEND_FAILURES]++;
-        plugin_warn(chain->host, "plugin_send_failed", no,
-                    WK_LIT("it is in plugin.required, but is not connected with a Send hook"));
-        return true;
-    }
-    return false;
+    if (c)
+        c->send_failed_ms = failed ? wk_now_ms() : 0;
 }
 
 static void send_free(struct chain *chain)
@@ -66,8 +51,9 @@ static bool send_survives(struct chain *chain, wkim_slice cause)
 {
     chain->host->stats[WK_PLUGINS_SEND_FAILURES]++;
     plugin_warn(chain->host, "plugin_send_failed", chain->no, cause);
-    if (send_fails_open(chain))
+    if (plugin_fails_open(chain->host, chain->no))
         return true;
+    send_note_result(chain, true);
     wk_stage_fail(chain->offer, false);
     send_free(chain);
     return false;
@@ -87,6 +73,7 @@ static bool send_take_response(struct chain *chain, wkim_slice body)
     chain->arena = arena;
     chain->payload = plugin_slice(packet->payload);
     chain->reason = packet->reason ? packet->reason : WKIM_REASON_SUCCESS;
+    send_note_result(chain, false);
     return true;
 }
 
@@ -147,18 +134,17 @@ static void send_advance(struct chain *chain)
 
         chain->priority = c->priority;
         memcpy(chain->no, c->no, sizeof(chain->no));
-        send_note_turn(chain);
         /* A plugin that may fail must leave time for those behind it. */
-        if (now < chain->deadline_ms &&
-            send_ask(chain, c, (chain->deadline_ms - now) / (send_fails_open(chain) ? left : 1)))
+        const size_t parts = plugin_fails_open(chain->host, chain->no) ? left : 1;
+        if (now < chain->deadline_ms && send_ask(chain, c, (chain->deadline_ms - now) / parts))
             return;
         if (!send_survives(chain, WK_LIT("the plugins do not keep up")))
             return;
     }
     if (chain->reason != WKIM_REASON_SUCCESS)
         (void)wkim_admit_refuse(chain->offer, (int)chain->reason);
-    else if (send_missed_required(chain))
-        wk_stage_fail(chain->offer, false);
+    else if (chain->absences != chain->host->absences) /* a filter may have missed its turn */
+        send_refuse_unfiltered(chain);
     else if (wk_slice_eq(chain->payload, wkim_reply_offer(chain->offer)->payload))
         (void)wkim_admit_accept(chain->offer);
     else if (wkim_admit_replace(chain->offer, chain->payload) == WKIM_ETOOBIG)
@@ -169,8 +155,15 @@ static void send_advance(struct chain *chain)
 
 static void send_run(struct wk_plugins *h, struct plugin_job *job)
 {
-    (void)h;
-    send_advance(WK_CONTAINER(job, struct chain, job));
+    struct chain *chain = WK_CONTAINER(job, struct chain, job);
+
+    if (h->is_absent) {
+        send_refuse_unfiltered(chain);
+        send_free(chain);
+        return;
+    }
+    chain->absences = h->absences;
+    send_advance(chain);
 }
 
 /* @shard */
@@ -193,13 +186,6 @@ static void send_on_offer(wkim_reply *offer)
     plugin_post(h, &chain->job);
 }
 
-int wk_plugins_check(const wkim_config *cfg)
-{
-    if (wkim_config_list(cfg, "plugin.required", 0, NULL) > REQUIRED_MAX)
-        return wk_refuse(WKIM_ECONFIG, "plugin.required: at most %d plugins", REQUIRED_MAX);
-    return WKIM_OK;
-}
-
 int plugin_send_install(struct wk_plugins *h)
 {
     h->send_timeout_ms = (uint32_t)wkim_config_int(h->config, "plugin.timeout");
@@ -207,14 +193,6 @@ int plugin_send_install(struct wk_plugins *h)
                                          .timeout_ms = h->send_timeout_ms + STAGE_MARGIN_MS,
                                          .tag = WKIM_TAG(h),
                                          .on_offer = send_on_offer };
-    const char *no;
-    const size_t required = wkim_config_list(h->config, "plugin.required", 0, &no);
 
-    if (wk_plugins_check(h->config) != WKIM_OK)
-        return WKIM_ECONFIG;
-    const int rc = wk_stage_install(h->node, WK_SEND_STAGE_PLUGINS, NULL, &options, 0);
-
-    h->send_required = required != 0;
-    wk_stage_enable(h->node, WK_SEND_STAGE_PLUGINS, h->send_required);
-    return rc;
+    return wk_stage_install(h->node, WK_SEND_STAGE_PLUGINS, NULL, &options, 0);
 }

@@ -17,7 +17,6 @@
 #include "fulltext/fulltext.h"
 #include "listen/stream.h"
 #include "node/seeds.h"
-#include "plugin/plugin.h"
 #include "registry/registry.h"
 
 #define FLAGS_KNOWN                                                                                \
@@ -29,8 +28,7 @@
 static void check_modules(const wkim_config *cfg, struct wk_problems *p)
 {
     static int (*const checks[])(const wkim_config *) = { wk_seeds_check, wk_streams_check,
-                                                          wk_registry_check, wk_plugins_check,
-                                                          wk_fulltext_check };
+                                                          wk_registry_check, wk_fulltext_check };
 
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
         if (checks[i](cfg) != WKIM_OK)

@@ -140,7 +140,7 @@ class Forms(unittest.TestCase):
                 ["cluster.discovery.etcd.prefix=/", "cluster.discovery.etcd.endpoints=http://127.0.0.1:1"],
                 ["cluster.discovery.kubernetes.service=Not_A_Name", "cluster.discovery.kubernetes.namespace=im",
                  "cluster.discovery.kubernetes.apiUrl=https://127.0.0.1:1"],
-                [f"cluster.seed={many}"], [f"search.fields={many}"], [f"plugin.required={many}"],
+                [f"cluster.seed={many}"], [f"search.fields={many}"],
                 ["webhook.inProcess=true", "webhook.httpAddr=http://127.0.0.1:1"],
                 ["push.inProcess=true", "push.httpAddr=http://127.0.0.1:1"],
                 ["datasource.inProcess=true", "datasource.addr=http://127.0.0.1:1"],

@@ -86,6 +86,8 @@ class Faults(fixture.Case):
             plugin.close()
         srv.eventually(lambda: self.assertEqual(node.call("GET", "/plugins")[1][0]["status"], 3))
         self.assertEqual(node.call("GET", "/plugins/p/x"), (400, {"msg": "plugin offline", "status": 503}))
+        self.assertEqual(ann.say("bob", 1, b"hi")["reasonCode"], SYSTEM_ERROR)
+        self.ok(fixture.manage(node, "/plugin/uninstall", {"plugin_no": "p"}))
         self.assertEqual(ann.say("bob", 1, b"hi")["messageSeq"], 1)
 
     def test_routes_reach_the_newer_of_two_connections(self):

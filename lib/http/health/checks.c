@@ -17,6 +17,7 @@
 #include "node/replication.h"
 #include "node/restore.h"
 #include "node/unfilled.h"
+#include "plugin/plugin.h"
 
 #define DISK_CRITICAL_PERCENT 5
 #define DISK_LOW_PERCENT 10
@@ -440,6 +441,25 @@ static void checks_search(struct wk_fulltext *index, long long id, json_t *list)
                        "the search indexer of node %lld has not caught up for %lld s", id, lag);
 }
 
+static void checks_filters(struct wk_plugins *plugins, long long id, json_t *list)
+{
+    static const enum wk_problem_kind kinds[] = {
+        [WK_FILTER_REQUIRED] = WK_PROBLEM_FILTER_REQUIRED,
+        [WK_FILTER_ABSENT] = WK_PROBLEM_FILTER_ABSENT,
+        [WK_FILTER_FAILING] = WK_PROBLEM_FILTER_FAILING,
+    };
+    const struct wk_filter_state s = wk_plugins_filters(plugins);
+    const char *why = wk_filter_trouble_text(s.trouble);
+
+    if (s.trouble == WK_FILTERS_UNKNOWN)
+        wk_problem_add(list, WK_PROBLEM_FILTERS_UNKNOWN, id, 0,
+                       "node %lld refuses its users' messages: %s", id, why);
+    else if (s.trouble)
+        wk_problem_add(list, kinds[s.trouble], id, 0,
+                       "node %lld refuses its users' messages because of the plugin %s: %s", id,
+                       s.no, why);
+}
+
 static void checks_attachments(struct wk_file_dir *dir, long long id, json_t *list)
 {
     static const enum wk_problem_kind kinds[] = {
@@ -505,6 +525,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_refusals(m, s->node, list);
     checks_doors(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);
+    checks_filters(m->http->host.plugins, s->node, list);
     checks_attachments(m->http->node->file_dir, s->node, list);
     checks_backup(m->http->node, s->node, list);
     checks_figures(m->http->node, report, s->node, list);

@@ -42,6 +42,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   delivery_behind: (r) => `节点 ${r.node} 的大群消息投递已延迟 ${r.n} 毫秒`,
   webhook_lag: (r) => `节点 ${r.node} 的 Webhook 已延迟 ${r.n} 秒`,
   search_index_stopped: (r) => `节点 ${r.node} 已停止更新搜索索引`,
+  filter_unavailable: (r) => `节点 ${r.node} 的过滤插件不可用，用户的消息被拒绝`,
   dead_letters: (r) => `节点 ${r.node} 有 ${r.n} 封 Webhook 死信`,
   certificate_expiring: (r) => `节点 ${r.node} 从 ${r.subject} 加载的证书将在 ${(r.n ?? 0) + 1} 天内过期`,
   certificate_expired: (r) => `节点 ${r.node} 从 ${r.subject} 加载的证书已过期`,

@@ -111,7 +111,7 @@ func (c *Client) startNamedAPI(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	api, err := newCatchUp(c.options, []string{named})
+	api, err := newCatchUp(c.apiOptions(), []string{named})
 	if err == nil {
 		err = api.start(ctx)
 	}
@@ -128,8 +128,16 @@ func (c *Client) startNamedAPI(ctx context.Context) error {
 
 // ownAPI returns a copy with a fresh token, for requests beside those of the catch-up.
 func (c *Client) ownAPI(ctx context.Context) (*catchUp, error) {
-	api := &catchUp{options: c.options, urls: c.apiURLs(), http: c.catchUp.http}
+	api := &catchUp{options: c.apiOptions(), urls: c.apiURLs(), http: c.catchUp.http}
 	return api, api.renewToken(ctx)
+}
+
+func (c *Client) apiOptions() Options {
+	o := c.options
+	if c.findsAPI {
+		o.TokenFunc = func(context.Context) (string, error) { return c.loginToken.Load().(string), nil }
+	}
+	return o
 }
 
 func (c *Client) apiURLs() []string {

@@ -57,8 +57,9 @@ type Client struct {
 	catchUp *catchUp // nil: off
 	turns   *turns
 
-	findsAPI bool         // the server is asked where the client API is, and gaps are reported
-	namedAPI atomic.Value // the URL from the latest login that has named one
+	findsAPI   bool         // the server is asked where the client API is, and gaps are reported
+	namedAPI   atomic.Value // the URL from the latest login that has named one
+	loginToken atomic.Value // for that API, since asking for another token may end the connection's
 
 	inbox   sync.Mutex
 	seen    [2]map[int64]bool // recent message ids, and the generation before

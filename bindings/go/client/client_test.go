@@ -175,14 +175,19 @@ func TestWhatAReconnectMissesIsFetchedOrReported(t *testing.T) {
 			kill, logins := start(c.before), make(chan bool, 9)
 			s.await("POST", "/user/token", `{"uid": "bot", "token": "t"}`, "")
 			var offline sync.Mutex
+			var tokens atomic.Int32
 			bot := ok(client.Dial(ctx, client.Options{URLs: []string{s.ws}, UID: "bot", IgnoreGaps: c.ignore,
 				OnConnect: func() { logins <- true },
 				TokenFunc: func(context.Context) (string, error) {
 					offline.Lock()
 					defer offline.Unlock()
+					tokens.Add(1)
 					return "t", nil
 				}}))
 			defer bot.Close()
+			if tokens.Load() != 1 {
+				t.Fatal("a token was taken that no login needed")
+			}
 			offline.Lock()
 			kill()
 			start(c.after)

@@ -98,6 +98,7 @@ func (c *Client) handshake(conn *websocket.Conn, url string, o Options) error {
 	if err := conn.ReadJSON(&response); err != nil {
 		return err
 	}
+	c.loginToken.Store(o.Token)
 	var result struct{ ClientAPI string }
 	_ = json.Unmarshal(response.Result, &result) // failure reports a malformed result
 	if named := namedURL(url, result.ClientAPI); named != "" {

@@ -200,6 +200,12 @@ class Clients(Served):
         bot = self.miss_one(WITH_API, WITH_API)
         self.assertEqual([bot.receive(LIMIT).text for _ in range(2)], ["missed", "live"])
 
+    def test_the_named_api_gets_the_token_of_the_login(self):
+        service, token = self.serve({"tokenAuthOn": True, **WITH_API}), mock.Mock(return_value="t")
+        service.token_set("bot", "t")
+        self.enter(SyncClient(service.address("wsAddr"), "bot", token=token))
+        token.assert_called_once()
+
     def test_a_gap_is_reported_without_a_client_api(self):
         self.expect_gap(self.miss_one({}, {}))
 

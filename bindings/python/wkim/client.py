@@ -129,6 +129,7 @@ class Client:
         self._catch_up = CatchUp(apis, uid, device_flag, self._current_token, self._tls) if apis else None
         self._finds_api = not apis and catch_up is not False
         self._named_api = ""  # by the latest login that has named one
+        self._login_token = ""  # for that API, since asking for another token may end the connection's
         self._held: Optional[list[Message]] = None  # what arrives while a catch-up is due
         self._fetched: set[int] = set()  # ids of the latest catch-up, however many
         self._joined: dict[str, Room] = {}
@@ -166,7 +167,7 @@ class Client:
     async def _start_named_api(self) -> Optional[CatchUp]:
         if not self._named_api:
             return None
-        catch_up = CatchUp([self._named_api], self.uid, self._device["deviceFlag"], self._current_token, self._tls)
+        catch_up = CatchUp([self._named_api], self.uid, self._device["deviceFlag"], lambda: self._login_token, self._tls)
         try:
             await catch_up.start()
         except Error as error:
@@ -322,6 +323,7 @@ class Client:
             await socket.send(json.dumps({"id": "0", "method": "connect", "params": login}))
             result = _result("the login", json.loads(await socket.recv()))
             self._named_api = named_url(url, result.get("clientApi", "")) or self._named_api
+            self._login_token = token
         except BaseException:
             await socket.close()
             raise
